@@ -2,7 +2,7 @@
 import { deepEqual, equal } from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { around, CONFIG } from './testing/loop.ts';
-import { reports } from './testing/running.ts';
+import { firstReport, reports } from './testing/running.ts';
 
 const [DB] = CONFIG.groups;
 
@@ -20,14 +20,14 @@ async function withGroup(t: TestContext) {
 describe('a group that runs everywhere', () => {
   it('runs without a lease, and the guard is told nothing of it', async (t) => {
     const { coordinator, guard } = await withGroup(t);
-    const report = await reports(coordinator, 'it runs', ({ groups }) => groups?.[0]?.state === 'running');
+    const report = await firstReport(coordinator, 'it runs', ({ groups }) => groups?.[0]?.state === 'running');
     deepEqual([report.groups?.[0]?.epoch, report.groups?.[0]?.revision, report.leases, report.claims], [0, 1, [], []]);
     deepEqual([guard.asked('arm'), guard.asked('hold')], [[], []]);
   });
 
   it('is stopped by order, and runs again by the next one', async (t) => {
     const { coordinator, order } = await withGroup(t);
-    await reports(coordinator, 'it runs', ({ groups }) => groups?.[0]?.state === 'running');
+    await firstReport(coordinator, 'it runs', ({ groups }) => groups?.[0]?.state === 'running');
     coordinator.changes = () => ({ everywhere: [{ ...order, order: 'stop' }] });
     await reports(coordinator, 'it is stopped', ({ groups }) => groups?.[0]?.state === 'stopped');
     coordinator.changes = () => ({ everywhere: [order] });
@@ -36,7 +36,7 @@ describe('a group that runs everywhere', () => {
 
   it('that needs a lease from now on is claimed when nothing of it is left, and the coordinator has heard that', async (t) => {
     const { coordinator } = await withGroup(t);
-    await reports(coordinator, 'it runs', ({ groups }) => groups?.[0]?.state === 'running');
+    await firstReport(coordinator, 'it runs', ({ groups }) => groups?.[0]?.state === 'running');
     coordinator.config = { ...CONFIG, revision: 2 };
     coordinator.changes = () => ({ everywhere: [] });
     await reports(

@@ -13,7 +13,18 @@ import { bootMs, silent } from '../system/index.ts';
 import { until } from '../system/testing/system.ts';
 import type { AgentLoop } from './loop.ts';
 import { type Around, around, CONFIG } from './testing/loop.ts';
-import { breakDisk, epochsOf, pause, phaseOf, release, reports, running, stateOf, T } from './testing/running.ts';
+import {
+  breakDisk,
+  epochsOf,
+  firstReport,
+  pause,
+  phaseOf,
+  release,
+  reports,
+  running,
+  stateOf,
+  T,
+} from './testing/running.ts';
 
 describe('P2, O4: a grant', () => {
   it('is on disk before the guard is asked, and the group starts when that has answered', async (t) => {
@@ -41,7 +52,7 @@ describe('P2, O4: a grant', () => {
     const { dir, guard, coordinator, start } = await around(t);
     breakDisk(dir);
     const loop = await start();
-    const report = await reports(coordinator, 'it is given back', (one) => one.releases.length > 0);
+    const report = await firstReport(coordinator, 'it is given back', (one) => one.releases.length > 0);
     match(report.releases[0]?.failure?.reason ?? '', /not started: cannot write/);
     deepEqual(guard.asked('arm'), []);
     equal(stateOf(loop), 'failed');
@@ -51,7 +62,7 @@ describe('P2, O4: a grant', () => {
     const { guard, coordinator, start } = await around(t);
     guard.refusals.set('arm', 'error full 200 groups are the limit');
     const loop = await start();
-    await reports(coordinator, 'it is given back', (one) => one.releases.length > 0);
+    await firstReport(coordinator, 'it is given back', (one) => one.releases.length > 0);
     equal(stateOf(loop), 'stopped');
   });
 
@@ -72,7 +83,7 @@ describe('P2, O4: a grant', () => {
     coordinator.grant = false;
     await reports(coordinator, 'it is in force', (one) => one.revision === 2 && one.refusals !== undefined);
     answer();
-    await reports(coordinator, 'it is given back', (one) => one.releases.length > 0);
+    await firstReport(coordinator, 'it is given back', (one) => one.releases.length > 0);
     equal(stateOf(loop), 'stopped');
   });
 });

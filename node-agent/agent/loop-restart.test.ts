@@ -9,7 +9,18 @@ import { bootMs, Cgroups } from '../system/index.ts';
 import { isAlive, until } from '../system/testing/system.ts';
 import { EXIT_GUARD_LOST } from './loop.ts';
 import { around, CONFIG } from './testing/loop.ts';
-import { hasCgroups, NOBODY, pause, phaseOf, release, reports, running, stateOf, T } from './testing/running.ts';
+import {
+  firstReport,
+  hasCgroups,
+  NOBODY,
+  pause,
+  phaseOf,
+  release,
+  reports,
+  running,
+  stateOf,
+  T,
+} from './testing/running.ts';
 
 describe('P3: an agent that starts', () => {
   it('with a guard that remembers a lease goes on with it, as the same incarnation', async (t) => {
@@ -37,7 +48,7 @@ describe('P3: an agent that starts', () => {
       `fired db 4 ${deadline - 350} 100 clean`,
     ];
     await start();
-    const report = await reports(coordinator, 'it is given back', (one) => one.releases.length > 0);
+    const report = await firstReport(coordinator, 'it is given back', (one) => one.releases.length > 0);
     deepEqual(report.releases, [{ group: 'db', epoch: 4, forced: true }]);
     deepEqual(
       coordinator.reports.flatMap(({ leases }) => leases),
@@ -62,7 +73,7 @@ describe('P3: an agent that starts', () => {
         ];
         if (known) writeFileSync(join(dir, 'config.json'), JSON.stringify(CONFIG));
         await start();
-        const report = await reports(coordinator, 'it is given back', (one) => one.releases.length > 0);
+        const report = await firstReport(coordinator, 'it is given back', (one) => one.releases.length > 0);
         equal(report.releases[0]?.failure?.severity, isFailure ? 'hard' : undefined);
       }
   });
@@ -75,7 +86,7 @@ describe('P3: an agent that starts', () => {
     guard.state = ['incarnation alice-7', `group db 4 ${deadline} ${fire} armed 2:alice,bob`];
     writeFileSync(join(dir, 'config.json'), JSON.stringify(CONFIG));
     await start();
-    const report = await reports(coordinator, 'it is given back', (one) => one.releases.length > 0);
+    const report = await firstReport(coordinator, 'it is given back', (one) => one.releases.length > 0);
     deepEqual(report.releases, [{ group: 'db', epoch: 4, forced: true }]);
     deepEqual(
       coordinator.reports.flatMap(({ leases }) => leases),
@@ -86,10 +97,11 @@ describe('P3: an agent that starts', () => {
 
   it('with a guard that remembers its quarantine waits it out', async (t) => {
     const { guard, coordinator, start } = await around(t);
-    guard.state = ['incarnation alice-7', `note quarantine ${bootMs() + 30_000}`];
+    const endMs = bootMs() + 600_000;
+    guard.state = ['incarnation alice-7', `note quarantine ${endMs}`];
     await start();
     const report = await reports(coordinator, 'it waits', (one) => one.revision === 1);
-    ok(report.quarantineMs > 25_000, String(report.quarantineMs));
+    ok(report.sentMs + report.quarantineMs >= endMs, String(report.quarantineMs));
   });
 
   it('with a guard that remembers a promise keeps out, and says so', async (t) => {
@@ -114,7 +126,7 @@ describe('P3: an agent that starts', () => {
     ok(noted >= 0 && noted < guard.lines.findIndex((line) => line.startsWith('incarnation ')));
     ok(Number(guard.lines[noted]?.split(' ')[2]) >= before + promiseMs);
     const report = await reports(coordinator, 'it reports', (one) => one.revision === 1);
-    ok(report.quarantineMs > promiseMs - 2_000);
+    ok(report.sentMs + report.quarantineMs >= before + promiseMs);
     deepEqual(coordinator.reports[0]?.epochs, { db: 3 }, 'and it knows what it has seen');
     deepEqual(report.claims, []);
   });
@@ -158,7 +170,7 @@ describe('P3: a group', () => {
     await pause();
     ok(known());
     release(coordinator);
-    await reports(coordinator, 'it is given back', (one) => one.releases.length > 0);
+    await firstReport(coordinator, 'it is given back', (one) => one.releases.length > 0);
     await until('it is forgotten', () => !known());
   });
 });

@@ -43,7 +43,15 @@ export const phaseOf = (loop: AgentLoop): unknown => (loop.status().groups as { 
 /** Long enough for what must not happen: of that there is no condition to wait for. */
 export const pause = (ms = 150) => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Until some later report is like this. */
+/**
+ * Waits for the first report like this, which may have arrived already. For what an agent tells once, such as a release: it reports while
+ * `start` is still under way.
+ */
+export function firstReport(coordinator: FakeCoordinator, what: string, is: (report: Report) => boolean) {
+  return until(what, () => coordinator.reports.find(is));
+}
+
+/** Waits for a later report like this. For what an agent tells once, no `await` may stand between the cause and this call. */
 export async function reports(coordinator: FakeCoordinator, what: string, is: (report: Report) => boolean) {
   const from = coordinator.reports.length;
   return until(what, () => coordinator.reports.slice(from).find(is));
