@@ -1,5 +1,6 @@
 /** How a cluster is healed; and outages of the coordinator that find everything else in order, for which no group may pay. */
 import type { Lease } from '../../worker/decide/index.ts';
+import { eligibleVoters } from '../../worker/decide/leases/voters.ts';
 import type { Availability } from './availability.ts';
 import { EditedKind } from './editor.ts';
 import type { Faults } from './faults/faults.ts';
@@ -35,7 +36,9 @@ export class Calm {
     cluster.wan.clear();
     cluster.lan.clear();
     cluster.grantsLost = 0;
-    Object.assign(coordinator, { slowDiskMs: 0, timersLateMs: 0, writeFails: false });
+    coordinator.timersLateMs = 0;
+    coordinator.disk.slowMs = 0;
+    coordinator.disk.failsNext = false;
     coordinator.begin();
     if (cluster.kind.isToApply(coordinator.state?.durable.config ?? null))
       coordinator.act({ type: 'apply', config: cluster.kind.config() });
@@ -76,7 +79,7 @@ export class Calm {
 
   /**
    * A group whose owner never gave it back may be taken by the voters of then alone, and where rules keep those away, by nobody
-   * (docs/simulator.md). A removed one is taken by nobody, and keeps its resources from other groups. What helps is that its last owner is
+   * (docs/handbook.md). A removed one is taken by nobody, and keeps its resources from other groups. What helps is that its last owner is
    * switched off, and said to be.
    */
   #freeStranded(): void {
@@ -99,13 +102,30 @@ export class Calm {
     }
   }
 
-  /** Not even that helps where the document has taken the voters out of `on`, and the owner had not confirmed its lease: one of them has to come back. */
-  #openToVoters(group: string, { provenDeadAt, leaseMs }: Lease): void {
+  /**
+   * C6: where the owner had not confirmed its lease, even then only its voters may take the group. The operator moves the groups that it runs
+   * `with` to one of them, and puts them back into `on`.
+   */
+  #openToVoters(group: string, lease: Lease): void {
     const { coordinator, kind, world } = this.#faults.cluster;
-    if (!(kind instanceof EditedKind) || coordinator.wall() - (provenDeadAt ?? 0) < 2 * leaseMs) return;
+    if (coordinator.wall() - (lease.provenDeadAt ?? 0) < 2 * lease.leaseMs) return;
+    this.#moveLeaders(group, eligibleVoters(lease) ?? []);
+    if (!(kind instanceof EditedKind)) return;
     world.count('opened to voters');
     kind.openToAll(group);
     coordinator.act({ type: 'apply', config: kind.config() });
+  }
+
+  /** Moves the groups that this one runs `with` to one of these nodes. */
+  #moveLeaders(group: string, nodes: readonly string[]): void {
+    const { cluster } = this.#faults;
+    const { groups } = cluster.kind.config();
+    for (const leader of groups[group]?.with ?? []) {
+      const to = nodes.find((node) => groups[leader]?.on.includes(node));
+      if (to === undefined) continue;
+      cluster.world.count('leader moved to a voter');
+      cluster.coordinator.act({ type: 'move', group: leader, to, operation: cluster.operation() });
+    }
   }
 
   /** Calm, then the coordinator is away, by one way or another. Nothing else is wrong, or the nodes that own nothing fail one after the other. */

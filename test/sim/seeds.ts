@@ -62,4 +62,12 @@ export const FAILED: readonly FailedSeed[] = [
     edited: true,
     only: ['edits'],
   },
+  {
+    bug: 'the simulator left a write to fail after all faults had ended, and so lost the document that its operator applied',
+    seed: 7_010_000,
+  },
+  {
+    bug: 'only the voters of an unconfirmed lease could take a group over, and the simulated operator left the group that it runs with elsewhere',
+    seed: 7_020_037,
+  },
 ];
