@@ -8,6 +8,9 @@ import { adopt, freshCoordinator, keepSpares, lookAt, replaced, unnoticed, urlOf
 import { SETTLED_MS, safe } from '../outage-steps.ts';
 import { clusterTest, lasting, runningOnAlice } from '../steps.ts';
 
+/** An agent asks its peers for 10 s after its start, and follows them although it hears the first coordinator. */
+const ASKS_MS = 12_000;
+
 clusterTest(
   'two nodes are given another coordinator while the third still hears the first: neither grants what somebody runs, and when the first ends all are together',
   replaced,
@@ -16,6 +19,7 @@ clusterTest(
     await cluster.settled('running', { group: 'mail', on: 'bob' });
     await safe(cluster);
     await keepSpares(cluster);
+    await lasting(ASKS_MS, 'bob to ask no more for a later coordinator');
     const first = cluster.lab.arbiter.address('uplink');
     await unnoticed(cluster, t, async () => {
       for (const name of ['alice', 'carol'])
