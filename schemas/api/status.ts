@@ -42,7 +42,7 @@ const outageSchema = z.object({
   survives: z.boolean(),
   /** It would also outlive the loss of every other node, from the third second on: all voters can abstain. */
   alone: z.literal(true).optional(),
-  /** If its owner is lost, another node may be granted it. False if the owner is the only voter. */
+  /** If its owner is lost, another node may be granted it. False if the owner is the only voter, or all others still abstain. */
   takeover: z.boolean(),
   /** V: the owner needs the promises of these, and only these may take over from it. Empty without an owner. */
   voters: z.array(nameSchema),

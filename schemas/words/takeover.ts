@@ -58,7 +58,7 @@ function mayTakeOver({ owner, outage }: Group, node: string): boolean {
   return owner === null || outage === undefined || (outage.takeover && outage.voters.includes(node));
 }
 
-/** The owner is the only voter although the group may run on other nodes: if the owner is lost, none takes over. */
+/** No other node votes, or all that do still abstain, although the group may run there: if the owner is lost, none takes over. */
 export function hasNoTakeover({ owner, candidates, outage }: Group): boolean {
   return owner !== null && candidates.length > 1 && outage?.takeover === false;
 }

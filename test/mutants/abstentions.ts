@@ -5,6 +5,7 @@ const FILE = 'node-agent/leases/keeper/abstentions.ts';
 const TEST = 'node-agent/leases/keeper/abstentions.test.ts';
 const COORDINATOR = 'worker/decide/leases/abstentions.ts';
 const COORDINATOR_TEST = 'worker/decide/leases/abstentions.test.ts';
+const ADOPTION_TEST = 'worker/decide/leases/adoption.test.ts';
 const KEEPS_OUT = 'abstains on disk before it says so, and then takes the group from nobody';
 
 export const ABSTENTIONS: readonly Mutant[] = [
@@ -215,5 +216,25 @@ export const ABSTENTIONS: readonly Mutant[] = [
       'worker/decide/placement/copies.test.ts',
       'has the only copy that is known to be whole, also when it is confirmed dead',
     ],
+  },
+  {
+    name: 'ended-by-its-owner',
+    rule: 'A5',
+    guard: 'the release of an unknown lease frees only those that abstain for the node that released it',
+    file: COORDINATOR,
+    find: ' && (ended.incarnation ?? incarnation) === incarnation',
+    replace: '',
+    why: 'two coordinators grant one epoch, and the release by one owner frees those that the other counts on',
+    check: [ADOPTION_TEST, 'frees those that abstain when that owner gives back a lease which it never knew'],
+  },
+  {
+    name: 'ended-not-by-hearsay',
+    rule: 'A5',
+    guard: 'an epoch that nodes have told of since a restore does not count as over',
+    file: COORDINATOR,
+    find: ' || restored !== null ? {}',
+    replace: ' ? {}',
+    why: 'the newest document is applied, and its group is granted while a silent owner runs it alone',
+    check: [ADOPTION_TEST, 'frees nobody who abstains from a group that only the newest document has'],
   },
 ];

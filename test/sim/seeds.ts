@@ -70,4 +70,8 @@ export const FAILED: readonly FailedSeed[] = [
     bug: 'only the voters of an unconfirmed lease could take a group over, and the simulated operator left the group that it runs with elsewhere',
     seed: 7_020_037,
   },
+  {
+    bug: 'a group was removed and added again while a voter abstained from its last lease: nobody was granted it any more',
+    seed: 7_090_075,
+  },
 ];

@@ -2,7 +2,7 @@
 
 import type { Reply } from '../../schemas/wire/reply.ts';
 import { type Report, versionProblem } from '../../schemas/wire/report.ts';
-import { sameAbstentions } from './leases/abstentions.ts';
+import { abstentionsAfter } from './leases/abstentions.ts';
 import { isLater, learnOfOlder, otherHistory } from './leases/history.ts';
 import { freedom, timingOf } from './leases/lease.ts';
 import { liveNode } from './leases/liveness.ts';
@@ -153,7 +153,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
       (report.newestOnly === true && report.coordinator?.instance === before.volatile.instance) ||
       own?.newestOnly === true,
     promised: newest?.promised ?? samePromises(live?.promised, report.promised ?? NO_PROMISES),
-    abstained: newest === undefined ? sameAbstentions(live?.abstained, report.abstained) : newest.abstained,
+    ...abstentionsAfter(live, newest ?? report, now),
     leftovers: own?.leftovers ?? [],
     hindered: newest === undefined ? sameHindrances(live?.hindered, report.hindered) : newest.hindered,
     found: newest === undefined ? foundAfter(live, report) : newest.found,

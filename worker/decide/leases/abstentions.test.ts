@@ -88,4 +88,51 @@ describe('a node that abstains from the lease of a lost owner', () => {
     cluster.report('alice', { releases: [{ group: 'db', epoch }] });
     equal(told().over?.length, 1);
   });
+
+  test('is free when the group was removed and added again while the node was away, but not from a later lease', () => {
+    const { cluster, abstained } = afterOutage();
+    const [{ epoch }] = abstained;
+    cluster.report('alice', { releases: [{ group: 'db', epoch }] });
+    cluster.handle({ type: 'apply', config: config({}) });
+    equal(cluster.state.durable.groups.db, undefined);
+    cluster.handle({ type: 'apply', config: config({ db: ['alice', 'bob'] }) });
+    equal(cluster.group().lease, null);
+    equal(cluster.report('bob', { abilities, abstained }).over?.length, 1);
+    const later = abstained.map((one) => ({ ...one, epoch: epoch + 1 }));
+    equal(cluster.report('bob', { abilities, abstained: later }).over, undefined);
+  });
+});
+
+describe('a node that still abstains although the owner reports', () => {
+  function renewed(abstaining: readonly string[], seconds: number) {
+    const cluster = promised(true);
+    const { owner, incarnation, epoch, voters } = cluster.lease();
+    const abstained = [{ group: 'db', owner, incarnation, epoch }];
+    const second = (nodes: readonly string[]) => {
+      cluster.wait(1_000, []);
+      cluster.renew('alice', epoch, { leases: [{ group: 'db', epoch, voters: voters.version, backed: true }] });
+      for (const node of ['bob', 'carol']) cluster.report(node, nodes.includes(node) ? { abilities, abstained } : {});
+      return statusOf(cluster.state, cluster.now).groups.db?.outage;
+    };
+    for (let passed = 1; passed < seconds; passed++) second(abstaining);
+    return { outage: second(abstaining), second };
+  }
+
+  test('could not take over, which is about to change', () => {
+    const { outage, second } = renewed(['bob', 'carol'], 1);
+    deepEqual([outage?.takeover, outage?.settling], [false, true]);
+    const freed = second([]);
+    deepEqual([freed?.takeover, freed?.settling], [true, undefined]);
+  });
+
+  test('is named if that lasts', () => {
+    const { outage } = renewed(['bob', 'carol'], 12);
+    deepEqual([outage?.takeover, outage?.settling], [false, undefined]);
+    match(outage?.reason ?? '', /^bob and carol keep out since the coordinator was away, until alice reaches them/);
+  });
+
+  test('leaves the takeover to another voter', () => {
+    const { outage } = renewed(['bob'], 12);
+    deepEqual([outage?.takeover, outage?.reason], [true, undefined]);
+  });
 });

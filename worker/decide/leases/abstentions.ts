@@ -4,11 +4,11 @@
  */
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
-import type { Report } from '../../../schemas/wire/report.ts';
+import type { Release, Report } from '../../../schemas/wire/report.ts';
 import { groupOfLease } from '../documents/group-names.ts';
 import { computedOnce } from '../memo.ts';
 import { isDeclaredDead, withGroup } from '../records.ts';
-import type { ClusterState, GroupRecord, NodeLive } from '../state.ts';
+import type { ClusterState, Durable, GroupRecord, NodeLive } from '../state.ts';
 import { inDoubt } from './history.ts';
 import { liveNode, ownerReports } from './liveness.ts';
 
@@ -27,7 +27,8 @@ function isOver(state: ClusterState, group: GroupRecord | undefined, told: Absta
   if (isDeclaredDead(state.durable.nodes[owner], incarnation)) return true;
   // a group is dropped when nothing of it can run; data that may be older does not know that
   if (group === undefined) return state.durable.restored === null && !inDoubt(state, now);
-  const { lease } = group;
+  const { lease, ended } = group;
+  if (ended !== undefined && epoch <= ended.epoch && (ended.incarnation ?? incarnation) === incarnation) return true;
   if (lease === null) return isReplaced(state, group.name, told, now);
   if (lease.released && lease.epoch >= epoch) return true;
   // an owner of a later epoch ends it by its own ask, together with the promise
@@ -41,6 +42,23 @@ function isReplaced(state: ClusterState, group: string, { owner, incarnation }: 
   const live = liveNode(state, owner);
   if (live === undefined || live.incarnation === incarnation || live.readyAt > now) return false;
   return !live.leftovers.some((left) => left.group === group);
+}
+
+/**
+ * A5: what a new group knows of the leases that a dropped one had under this name. A node that was away may still abstain from one of them. After a restore
+ * the highest epoch may be of a lease that runs.
+ */
+export function endedBefore({ highestEpochs, restored }: Durable, lease: string): Pick<GroupRecord, 'ended'> {
+  const epoch = highestEpochs[lease];
+  return epoch === undefined || restored !== null ? {} : { ended: { epoch } };
+}
+
+/** A5, C7: notes the release of a lease that was granted by data which is lost. A release is final, however late it arrives (O5). */
+export function onUnknownRelease(state: ClusterState, { incarnation }: Report, release: Release): ClusterState {
+  const { epoch } = release;
+  const group = state.durable.groups[release.group];
+  if (group === undefined || epoch <= Math.max(group.lease?.epoch ?? 0, group.ended?.epoch ?? 0)) return state;
+  return withGroup(state, { ...group, ended: { epoch, incarnation } });
 }
 
 /** Incarnations of a node that may run a group without those which say so, also where this data knows of no such lease. */
@@ -57,9 +75,20 @@ export function abstentionsOver(state: ClusterState, { abstained = [] }: Report,
   return over.length === 0 ? {} : { over };
 }
 
-/** @returns the old object where the report says the same, so that nothing counts as changed. */
-export function sameAbstentions(before: NodeLive['abstained'], told: Report['abstained']): NodeLive['abstained'] {
-  return JSON.stringify(before) === JSON.stringify(told) ? before : told;
+type Abstaining = Pick<NodeLive, 'abstained' | 'abstainedAt'>;
+
+/** @returns the old values where the node says the same, so that nothing counts as changed. */
+export function abstentionsAfter(before: Abstaining | undefined, { abstained }: Abstaining, now: number): Abstaining {
+  if (JSON.stringify(before?.abstained) === JSON.stringify(abstained))
+    return { abstained: before?.abstained, abstainedAt: before?.abstainedAt };
+  return { abstained, abstainedAt: abstained === undefined ? undefined : now };
+}
+
+/** A3: nodes that abstain from the group's lease, and so could not take over from its owner before it has taken them back (A4). */
+export function abstainingNodes({ volatile }: ClusterState, { name, lease }: GroupRecord): string[] {
+  return abstentionsOf(volatile.nodes)
+    .filter(({ group, epoch }) => group === name && epoch === lease?.epoch)
+    .map(({ by }) => by);
 }
 
 /** Why a node does not claim the group, or is not granted it, although its owner is silent (A3). */

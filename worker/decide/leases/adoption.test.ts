@@ -138,6 +138,32 @@ describe('a coordinator that takes the place of a lost one', () => {
     }
   });
 
+  test('frees nobody who abstains from a group that only the newest document has', () => {
+    const abstained = [{ group: 'mail', owner: 'alice', incarnation: 'alice-1', epoch: 5 }];
+    const cluster = adopted({ epochs: { mail: 5 } });
+    cluster.handle({ type: 'confirm-history' });
+    equal(cluster.handle({ type: 'apply', config: config({ db: NODES, web: NODES, mail: NODES }) }).refused, undefined);
+    equal(goesOver(cluster, 'bob', { abilities: [KEEPS_SPARE, ABSTAINS], abstained }).over, undefined);
+  });
+
+  test('frees those that abstain when that owner gives back a lease which it never knew', () => {
+    const abstained = [{ group: 'db', owner: 'alice', incarnation: 'alice-1', epoch: 5 }];
+    for (const [node, epoch, isOver] of [
+      ['alice', 5, true],
+      ['alice', 4, false],
+      ['carol', 5, false],
+    ] as const) {
+      const cluster = adopted();
+      goesOver(cluster, node, { releases: [{ group: 'db', epoch }] });
+      for (const other of NODES) goesOver(cluster, other);
+      equal(
+        goesOver(cluster, 'bob', { abilities: [KEEPS_SPARE, ABSTAINS], abstained }).over?.length,
+        isOver ? 1 : undefined,
+        `${node} ${epoch}`,
+      );
+    }
+  });
+
   test('asks all anew when it starts again', () => {
     const cluster = adopted();
     for (const node of ['alice', 'bob']) goesOver(cluster, node);

@@ -3,6 +3,7 @@
  */
 import type { Outage } from '../../../schemas/api/api.ts';
 import { ABSTAINS } from '../../../schemas/wire/abilities.ts';
+import { abstainingNodes } from '../leases/abstentions.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { isGone, isSilent, isSucceeded, liveNode, lostSince, ownerReports } from '../leases/liveness.ts';
 import { eligibleVoters, promisingNodes } from '../leases/voters.ts';
@@ -38,11 +39,13 @@ export function outageOf(state: ClusterState, group: GroupRecord, now: number): 
     : requires === null
       ? missingFor(state, group, lease, now)
       : 'it is to stop with the contact to the coordinator (`requires: uplink`)';
-  const takers = eligibleVoters(lease) ?? on;
-  const takeover = takers.some((node) => node !== lease.owner);
+  const takers = (eligibleVoters(lease) ?? on).filter((node) => node !== lease.owner);
+  const abstaining = abstainingNodes(state, group).filter((node) => takers.includes(node));
+  const takeover = takers.length > abstaining.length;
   const young =
     missing !== undefined && requires === null && (isYoung(state, group, lease, now) || hasNewsSoon(state, lease, now));
-  const reasons = [missing, takeover ? undefined : whyAlone(state, group, lease, now)];
+  const reasons = [missing, takeover ? undefined : whyNoTakeover(state, group, lease, abstaining, now)];
+  const settling = young || isSettling(state, group, lease) || isTakenBackSoon(state, abstaining, now);
   const reason = reasons.filter((one) => one !== undefined).join('; ');
   return {
     survives: missing === undefined,
@@ -50,7 +53,7 @@ export function outageOf(state: ClusterState, group: GroupRecord, now: number): 
     takeover,
     voters: [...lease.voters.names],
     ...uplink,
-    ...(young || isSettling(state, group, lease) ? { settling: true } : {}),
+    ...(settling ? { settling } : {}),
     ...(reason === '' ? {} : { reason }),
   };
 }
@@ -95,6 +98,11 @@ function hasNewsSoon(state: ClusterState, { owner, voters }: Lease, now: number)
   });
 }
 
+/** A4: has one of these voters just said that it abstains? The owner takes it back with its next questions. */
+function isTakenBackSoon({ volatile }: ClusterState, abstaining: readonly string[], now: number): boolean {
+  return abstaining.some((node) => now - (volatile.nodes[node]?.abstainedAt ?? 0) <= PEERS_BACK_MS);
+}
+
 /** @returns why the group would not outlive an outage; undefined: it would. */
 function missingFor(state: ClusterState, group: GroupRecord, lease: Lease, now: number): string | undefined {
   // it runs on by promises already
@@ -129,6 +137,18 @@ function whyUnbacked(state: ClusterState, lease: Lease, now: number): string {
   if (full.length > 0) return full.join('; ');
   const who = others.length === 1 ? `${list(others)} has not promised` : `not all of ${list(others)} have promised`;
   return `${who} ${lease.owner} to keep out: do they reach each other?`;
+}
+
+function whyNoTakeover(
+  state: ClusterState,
+  group: GroupRecord,
+  lease: Lease,
+  abstaining: readonly string[],
+  now: number,
+): string {
+  if (abstaining.length === 0) return whyAlone(state, group, lease, now);
+  const [keep, them] = abstaining.length === 1 ? ['keeps', 'it'] : ['keep', 'them'];
+  return `${list(abstaining)} ${keep} out since the coordinator was away, until ${lease.owner} reaches ${them}`;
 }
 
 /** Why the owner is the only voter. */

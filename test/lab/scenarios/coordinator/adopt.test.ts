@@ -7,6 +7,7 @@ import { labUnavailable, until } from '../../index.ts';
 import { releasedBinary, releaseUnavailable } from '../../product/released.ts';
 import {
   adopt,
+  document,
   freshCoordinator,
   keepSpares,
   lookAt,
@@ -16,8 +17,8 @@ import {
   unnoticed,
   urlOf,
 } from '../adopt-steps.ts';
-import { livesOnPromises, runsAbove, safe } from '../outage-steps.ts';
-import { clusterTest, names, runningOnAlice } from '../steps.ts';
+import { goesOnWithout, livesOnPromises, runsAbove, safe } from '../outage-steps.ts';
+import { clusterTest, names, nothingLeft, pidsOf, runningOnAlice } from '../steps.ts';
 
 clusterTest(
   'the coordinator is lost with its disk: one command on one node, all follow another one, no client notices, and then a failover works',
@@ -114,5 +115,24 @@ clusterTest(
       });
       await cluster.healthy();
     });
+  },
+);
+
+clusterTest(
+  'a group that its owner gave up while the coordinator was lost starts again under the new one',
+  { ...replaced, document: document.replace(':server" }', ':server" }\n        onFail: move') },
+  async (cluster) => {
+    const alice = await runningOnAlice(cluster);
+    await safe(cluster);
+    await keepSpares(cluster);
+    await lose(cluster);
+    await goesOnWithout(alice, ['bob', 'carol']);
+    for (const pid of pidsOf(alice, 'nginx')) process.kill(pid, 'SIGKILL');
+    await nothingLeft(cluster, alice);
+    const url = await freshCoordinator(cluster);
+    const done = await adopt(cluster, alice, url);
+    equal(done.code, 0, done.stderr);
+    await lookAt(cluster, url);
+    await runsAbove(cluster, 1, 40_000);
   },
 );

@@ -93,6 +93,8 @@ clusterTest(
         deadlineMs: 60_000,
         what: 'every node to have told the new coordinator what it has seen',
       });
+      // the restart was a short outage: alice has to take its voters back
+      await safe(cluster);
       await cluster.healthy();
       await lab.host('alice').powerCut();
       await cluster.settled('running', { on: 'bob', deadlineMs: 30_000 });
