@@ -7,7 +7,7 @@ import type { TestContext } from 'node:test';
 import type { Failures, Simulation } from '../../../../schemas/api/api.ts';
 import { LEASE_PROFILES } from '../../../../schemas/limits.ts';
 import { Client, type Cluster, DeadlineError, monotonicMs, resources, until, VIP } from '../../index.ts';
-import { safe } from '../outage-steps.ts';
+import { goesOnWithout, safe } from '../outage-steps.ts';
 import { backAndReady, clusterTest, lasting } from '../steps.ts';
 
 const { leaseMs, renewMs } = LEASE_PROFILES.default;
@@ -241,12 +241,17 @@ clusterTest(
     await cluster.product.startCoordinator();
     await allRun();
 
-    // and with it a voter of some of them
-    const dead = (await cluster.status()).groups.web?.owner === 'bob' ? 'carol' : 'bob';
+    // and then the voter of web, which owns the others
+    const dead = 'bob';
+    await everythingRuns(cluster, { web: 'carol', second: dead, more: dead });
+    await cluster.healthy('web', 20_000, 2);
     simulation = await simulate(cluster, ['--coordinator-down', '--down', dead]);
-    ok(simulation.down.includes('web') && simulation.down.includes('strict'), simulation.down.join());
+    deepEqual(simulation.down, ['second', 'more', 'strict']);
     await goesAway(`coordinator and ${dead} away`, simulation, async () => {
-      await Promise.all([cluster.product.stopCoordinator('SIGKILL'), cluster.host(dead).powerCut()]);
+      await cluster.product.stopCoordinator('SIGKILL');
+      await goesOnWithout(cluster.host('carol'), [dead]);
+      sinceMs = monotonicMs();
+      await cluster.host(dead).powerCut();
     });
     await cluster.product.startCoordinator();
     await cluster.host(dead).boot();
