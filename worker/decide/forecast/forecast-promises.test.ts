@@ -202,6 +202,9 @@ describe('where all agents can abstain', () => {
   test('a voter that is lost while the coordinator is away costs nothing', () => {
     const simulation = simulate(able(), { down: ['bob'], coordinatorDown: true });
     deepEqual([db(simulation).how, simulation.down], ['stays', []]);
+    deepEqual(simulation.warnings, [
+      'bob is taken to be lost at least 2 s after the coordinator; any earlier, db may stop',
+    ]);
   });
 
   test('without its owner the group waits for that, or for a word about it', () => {

@@ -212,7 +212,7 @@ function warningsOf(ending: Ending, groups: Simulation['groups'], after: Status[
     ...assumedAlive.map(
       (name) => `the coordinator has just started and has not heard from ${name}: it is taken for alive`,
     ),
-    ...(whatIf.coordinatorDown ? [] : lastNodes(groups, after)),
+    ...(whatIf.coordinatorDown ? lostLater(ending) : lastNodes(groups, after)),
     ...notYetJoined(ending),
     ...unknownPolicies(ending),
     ...(whatIf.coordinatorDown ? [] : failbacks(ending)),
@@ -221,6 +221,19 @@ function warningsOf(ending: Ending, groups: Simulation['groups'], after: Status[
       ? []
       : ['the coordinator’s data was restored: what the nodes know beyond it is not simulated']),
   ];
+}
+
+/** A1: warns where a group goes on only because a lost voter had the time to abstain. */
+function lostLater({ whatIf, after, outage }: Ending): string[] {
+  const { renewMs } = timingOf(after);
+  const goOn = Object.values(after.durable.groups).filter(({ name }) => outage?.goesOn.has(name) === true);
+  return whatIf.down.flatMap((node) => {
+    const names = goOn.filter(({ lease }) => lease?.voters.names.includes(node) === true).map(({ name }) => name);
+    if (names.length === 0) return [];
+    return [
+      `${node} is taken to be lost at least ${(2 * renewMs) / 1_000} s after the coordinator; any earlier, ${names.join(', ')} may stop`,
+    ];
+  });
 }
 
 /** Warns of groups that no other node could take over. */
