@@ -387,6 +387,7 @@ export class AgentLoop {
       {
         ...told,
         ...examinations.told,
+        ...this.#parts.letGo.take(),
         ...this.#drills.told(this.#keep, nowMs),
         ...(mustTellEpochs(this.#keep)
           ? { things: reporting.things(groups.things(running.map(({ name }) => name))), members: lan.members() }
@@ -424,6 +425,7 @@ export class AgentLoop {
     if (asked !== undefined && reply.everywhere !== undefined && reply.generation >= (coordinator?.generation ?? 0))
       this.#parts.groups.everywhere.heard(reply.everywhere, asked);
     this.#parts.groups.heard();
+    void this.#parts.letGo.heard(reply);
     if (reply.problem === undefined && !this.#parts.reporting.isFoundKnown(this.#parts.groups.found()))
       this.#decide({ type: 'news' });
     this.#parts.drbd.answered(reply, asked?.number);

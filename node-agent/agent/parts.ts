@@ -24,6 +24,7 @@ import type { Log } from '../system/index.ts';
 import { DrbdQuestions } from './drbd-questions.ts';
 import { Effects } from './effects.ts';
 import { Following } from './following.ts';
+import { LetGo } from './let-go.ts';
 import type { Guard, Link, Machine } from './machine.ts';
 import type { Notifier } from './notifier.ts';
 import { Reporting } from './reporting.ts';
@@ -68,6 +69,7 @@ export interface Parts {
   readonly groups: Groups;
   readonly examinations: Examinations;
   readonly drbd: DrbdQuestions;
+  readonly letGo: LetGo;
   readonly link: Link;
   readonly following: Following;
   readonly spare: SpareHere;
@@ -190,6 +192,7 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
   });
   return {
     ...{ journal, reporting, guardedLeases, fencing, mended, needs, groups, drbd, link, lan, following, effects },
+    letGo: new LetGo({ keep: loop.keep, isDown: (group) => groups.get(group)?.isDown !== false, seen }),
     spare: new SpareHere(files, log),
     examinations: new Examinations((question, signal) => groups.examine(question, signal), news),
     notifier: machine.notifier({

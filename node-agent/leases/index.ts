@@ -4,7 +4,7 @@ export { beginning } from './beginning.ts';
 export { abilitiesWith, NodeFencing, type NodeFencingOptions } from './fencing.ts';
 export { upgradeGuard } from './guard-upgrade.ts';
 export { endOfProcess, GuardedLeases } from './guarded-leases.ts';
-export { isToAbstain, isUnanswered, type Waiting, waitingForOwner } from './keeper/abstentions.ts';
+export { hasEnded, isToAbstain, isUnanswered, type Waiting, waitingForOwner } from './keeper/abstentions.ts';
 export { beginDrill, type Drill, findingsOf, judge } from './keeper/drill.ts';
 export { livesOnPromises } from './keeper/expiry.ts';
 export {

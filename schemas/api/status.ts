@@ -46,6 +46,8 @@ const outageSchema = z.object({
   takeover: z.boolean(),
   /** V: the owner needs the promises of these, and only these may take over from it. Empty without an owner. */
   voters: z.array(nameSchema),
+  /** Voters that still keep out since an outage of the coordinator, and so would not take over. Left out: none. */
+  abstaining: z.array(nameSchema).optional(),
   /** By the document, it stops when its owner loses the coordinator. */
   requires: z.literal('uplink').optional(),
   /** These values will change in a moment: the coordinator or the group has just started, or the voters are changing. */

@@ -236,6 +236,11 @@ export const replySchema = z.object({
     .array(z.object({ group: nameSchema, incarnation: identifier }))
     .max(MAX_GROUPS)
     .optional(),
+  /** Leases of this incarnation that its report did not name, and from which other nodes abstain (A5): it is to say which are over (`letGo`). */
+  awaited: z
+    .array(z.object({ group: nameSchema, epoch }))
+    .max(MAX_GROUPS)
+    .optional(),
   /** This coordinator says when an abstention is over. Without it no node abstains. Only to a node that can (`ABSTAINS`). */
   frees: z.boolean().optional(),
   /** Of each group that runs everywhere, this node included, or did. A group that is left out goes on by the last order. Only to a node that can run them (`RUNS_EVERYWHERE`). */

@@ -313,6 +313,14 @@ export const reportSchema = z.object({
     .array(z.object({ group: nameSchema, owner: nameSchema, incarnation: identifier, epoch }))
     .max(MAX_GROUPS)
     .optional(),
+  /**
+   * Of a reply's `awaited`: this incarnation has nothing of these leases any more, and their epochs on disk (A5). That stays true, however late the report
+   * arrives.
+   */
+  letGo: z
+    .array(z.object({ group: nameSchema, epoch }))
+    .max(MAX_GROUPS)
+    .optional(),
   /** Where it listens for its peers; null: it does not. Sent when changed, until acknowledged. */
   endpoint: peerEndpointSchema.nullable().optional(),
   /** Its fencing. Sent when changed, until acknowledged; left out by older agents. */

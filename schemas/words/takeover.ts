@@ -53,9 +53,10 @@ export function missingAfter({
   return able.flatMap(({ node, lacks = [] }) => lacks.map((lack) => ({ node, ...lack })));
 }
 
-/** Only voters may take over from a lost owner. */
+/** Only voters may take over from a lost owner, and none that abstains. */
 function mayTakeOver({ owner, outage }: Group, node: string): boolean {
-  return owner === null || outage === undefined || (outage.takeover && outage.voters.includes(node));
+  if (owner === null || outage === undefined) return true;
+  return outage.takeover && outage.voters.includes(node) && outage.abstaining?.includes(node) !== true;
 }
 
 /** No other node votes, or all that do still abstain, although the group may run there: if the owner is lost, none takes over. */
@@ -65,7 +66,8 @@ export function hasNoTakeover({ owner, candidates, outage }: Group): boolean {
 
 /** The candidates will be known in a moment: the coordinator has just started, or the voters are changing. */
 export function unheard(group: Group): boolean {
-  if (hasNoTakeover(group) && group.outage?.settling === true) return true;
+  const { settling, abstaining } = group.outage ?? {};
+  if (settling === true && (hasNoTakeover(group) || abstaining !== undefined)) return true;
   return group.candidates.some(
     ({ node, reasons }) =>
       node !== group.owner && reasons.some(({ rule }) => rule === 'unheard' || rule === 'epochs-unreported'),

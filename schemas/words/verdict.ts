@@ -263,6 +263,7 @@ function aloneText(name: string, group: Group): string {
   const why = others.flatMap(({ node, reasons: [first] }) =>
     first === undefined || isToldOfNode(first) ? [] : [`${node} ${reasonText(first, { group: name, node })}`],
   );
+  for (const node of group.outage?.abstaining ?? []) why.push(`${node} keeps out since the coordinator was away`);
   return `no other node could take ${name} over from ${group.owner}${because(someOf(why, '; ') || undefined)}`;
 }
 

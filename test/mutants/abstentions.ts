@@ -5,7 +5,8 @@ const FILE = 'node-agent/leases/keeper/abstentions.ts';
 const TEST = 'node-agent/leases/keeper/abstentions.test.ts';
 const COORDINATOR = 'worker/decide/leases/abstentions.ts';
 const COORDINATOR_TEST = 'worker/decide/leases/abstentions.test.ts';
-const ADOPTION_TEST = 'worker/decide/leases/adoption.test.ts';
+const LET_GO = 'node-agent/agent/let-go.ts';
+const LET_GO_TEST = 'node-agent/agent/let-go.test.ts';
 const KEEPS_OUT = 'abstains on disk before it says so, and then takes the group from nobody';
 
 export const ABSTENTIONS: readonly Mutant[] = [
@@ -218,23 +219,43 @@ export const ABSTENTIONS: readonly Mutant[] = [
     ],
   },
   {
-    name: 'ended-by-its-owner',
+    name: 'let-go-when-ended',
     rule: 'A5',
-    guard: 'the release of an unknown lease frees only those that abstain for the node that released it',
-    file: COORDINATOR,
-    find: ' && (ended.incarnation ?? incarnation) === incarnation',
+    guard: 'an owner does not say of a lease that it still has that it is over',
+    file: FILE,
+    find: ' && (leases[group]?.epoch ?? Number.POSITIVE_INFINITY) > epoch',
     replace: '',
-    why: 'two coordinators grant one epoch, and the release by one owner frees those that the other counts on',
-    check: [ADOPTION_TEST, 'frees those that abstain when that owner gives back a lease which it never knew'],
+    why: 'a voter takes over while the owner runs the group, or still stops it',
+    check: [LET_GO_TEST, 'says nothing while it has the lease, also one that is lost'],
   },
   {
-    name: 'ended-not-by-hearsay',
+    name: 'let-go-when-down',
     rule: 'A5',
-    guard: 'an epoch that nodes have told of since a restore does not count as over',
+    guard: 'an owner says that a lease is over only when the group is down',
+    file: LET_GO,
+    find: ' && (keep().leases[lease.group] !== undefined || isDown(lease.group))',
+    replace: '',
+    why: 'a voter takes over while a stop command still runs',
+    check: [LET_GO_TEST, 'says nothing while something of the group is not down'],
+  },
+  {
+    name: 'let-go-durable',
+    rule: 'A5',
+    guard: 'an owner says that a lease is over only when its epoch is on disk',
+    file: LET_GO,
+    find: '      await seen.onDisk(keep);\n',
+    replace: '',
+    why: 'its next agent is granted the same epoch, and the old word frees those that it counts on',
+    check: [LET_GO_TEST, 'says nothing of an epoch that it could still be granted'],
+  },
+  {
+    name: 'let-go-of-that-epoch',
+    rule: 'A5',
+    guard: 'the word of an owner frees from that one lease',
     file: COORDINATOR,
-    find: ' || restored !== null ? {}',
-    replace: ' ? {}',
-    why: 'the newest document is applied, and its group is granted while a silent owner runs it alone',
-    check: [ADOPTION_TEST, 'frees nobody who abstains from a group that only the newest document has'],
+    find: ' && one.epoch === epoch',
+    replace: '',
+    why: 'the end of one lease frees those that the next one counts on',
+    check: [COORDINATOR_TEST, 'is not free by the word of another node, or about another lease'],
   },
 ];

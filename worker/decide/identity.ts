@@ -154,6 +154,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
       own?.newestOnly === true,
     promised: newest?.promised ?? samePromises(live?.promised, report.promised ?? NO_PROMISES),
     ...abstentionsAfter(live, newest ?? report, now),
+    letGo: own?.letGo,
     leftovers: own?.leftovers ?? [],
     hindered: newest === undefined ? sameHindrances(live?.hindered, report.hindered) : newest.hindered,
     found: newest === undefined ? foundAfter(live, report) : newest.found,

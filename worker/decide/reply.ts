@@ -14,7 +14,7 @@ import { documentRevision } from '../../schemas/wire/revisions.ts';
 import { asNodesSay } from './documents/group-names.ts';
 import { canRunEverywhere } from './everywhere/instances.ts';
 import { ordersFor } from './everywhere/orders.ts';
-import { abstentionsOver } from './leases/abstentions.ts';
+import { abstentionsOver, leasesAwaited } from './leases/abstentions.ts';
 import { mayClaim } from './leases/grant-conditions.ts';
 import { gathers, inDoubt, mustTellEpochs, unknownMembers } from './leases/history.ts';
 import { isHeldBy, takeoverMs, timingOf, waitOrigin } from './leases/lease.ts';
@@ -47,7 +47,7 @@ export function buildReply(state: ClusterState, report: Report, verdicts: Verdic
   if (gathers(state)) return { ...reply, tellEpochs: true };
   reply.observed = observations(state, report, now);
   if (report.abilities?.includes(ABSTAINS) === true)
-    Object.assign(reply, { frees: true }, abstentionsOver(state, report, now));
+    Object.assign(reply, { frees: true }, abstentionsOver(state, report, now), leasesAwaited(state, report, now));
   const everywhere = ordersFor(state, report.node, now);
   if (everywhere !== undefined) reply.everywhere = everywhere;
   const { restored, revision } = state.durable;

@@ -8,7 +8,7 @@ import { acceptsAgain } from './accepts.ts';
 import { nameNow } from './documents/group-names.ts';
 import { onInstances } from './everywhere/instances.ts';
 import { identify, overtaken } from './identity.ts';
-import { onAbstained, onUnknownRelease } from './leases/abstentions.ts';
+import { onAbstained, onLetGo } from './leases/abstentions.ts';
 import { answerGathering } from './leases/adoption.ts';
 import { onClaim } from './leases/claims.ts';
 import { enterOwner, gathers, learnEpochs } from './leases/history.ts';
@@ -58,10 +58,8 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
     state = onAbstained(state, report, now);
     state = withDisks(state, report);
   }
-  for (const release of report.releases) {
-    run(onRelease(state, report, release, now));
-    state = onUnknownRelease(state, report, release);
-  }
+  for (const release of report.releases) run(onRelease(state, report, release, now));
+  state = onLetGo(state, report);
   const renewals = report.leases.map((told) => {
     if (!overtaken(before, report)) run(enterOwner(state, report, told, now));
     const held = { ...told, group: nameNow(state.durable, told.group) };

@@ -156,11 +156,6 @@ export interface GroupRecord {
   } | null;
   /** This owner may have written replicated data without these nodes: they have abstained from its lease (leases/abstentions.ts). Left out: none has. */
   readonly alone?: { readonly owner: string; readonly incarnation: string; readonly without: readonly string[] };
-  /**
-   * A5: leases that are over although this record never had them, so that nobody abstains from them any more: all up to this epoch; with an
-   * incarnation, only those of that owner. Left out: none is known.
-   */
-  readonly ended?: { readonly epoch: number; readonly incarnation?: string };
   /** The node that was last Primary for the group's data. Left out: none was yet. */
   readonly writer?: string;
   /** This data comes from a spare, and no node has been Primary since: nobody knows who has every write. */
@@ -312,6 +307,8 @@ export interface NodeLive {
   readonly abstained?: Report['abstained'] | undefined;
   /** When it first reported just these. Left out: it abstains from none. */
   readonly abstainedAt?: number | undefined;
+  /** A5: leases, by the names that nodes use, that this incarnation has said to be over. Left out: none. */
+  readonly letGo?: Report['letGo'] | undefined;
   /** Strays, by its newest report: what it still has of groups without a lease. `told`: an event has reported it. */
   readonly leftovers: readonly (Leftover & { readonly told: boolean })[];
   /** The machine that it runs on, and the address of the coordinator that it uses. Left out: it has not reported them. */

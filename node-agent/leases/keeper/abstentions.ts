@@ -190,6 +190,11 @@ export function abstentionsOver(
   return still.length === Object.keys(abstentions).length ? abstentions : Object.fromEntries(still);
 }
 
+/** A5: has this node's lease of this epoch ended for good? It takes up no grant of an epoch that it has seen (P2). */
+export function hasEnded({ epochs, leases }: KeepState, { group, epoch }: Lease): boolean {
+  return (epochs[group] ?? 0) >= epoch && (leases[group]?.epoch ?? Number.POSITIVE_INFINITY) > epoch;
+}
+
 export function abstentionsToReport({ abstentions }: KeepState): NonNullable<Report['abstained']> {
   return Object.entries(abstentions).map(([group, { owner, incarnation, epoch }]) => ({
     group,

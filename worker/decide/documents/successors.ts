@@ -1,7 +1,6 @@
 /** Recognises renamed groups in a new document. A group with the same things is the same group: it keeps its lease and its state, and runs on. */
 import type { Config } from '../../../schemas/document/config.ts';
 import type { Things } from '../../../schemas/resources/index.ts';
-import { endedBefore } from '../leases/abstentions.ts';
 import { declaredThings, keepThings } from '../leases/things.ts';
 import { newGroup, withDurable, withVolatile } from '../records.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
@@ -82,7 +81,7 @@ export function succeed(
   for (const name of Object.keys(next.groups)) {
     if (groups[name] !== undefined) continue;
     const id = freeLeaseName(name, Object.values(groups));
-    groups[name] = { ...newGroup(name, now), ...(id === name ? {} : { id }), ...endedBefore(before.durable, id) };
+    groups[name] = id === name ? newGroup(name, now) : { ...newGroup(name, now), id };
   }
   return { state: withNames(withDurable(before, { groups }), renamed), renamed };
 }

@@ -2,6 +2,8 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { ABSTAINS } from '../../../schemas/wire/abilities.ts';
+import { successor } from '../../../schemas/words/takeover.ts';
+import { verdictOf } from '../../../schemas/words/verdict.ts';
 import { statusOf } from '../status/status.ts';
 import { config } from '../testing/cluster.ts';
 import { promised } from '../testing/forecast.ts';
@@ -89,17 +91,39 @@ describe('a node that abstains from the lease of a lost owner', () => {
     equal(told().over?.length, 1);
   });
 
-  test('is free when the group was removed and added again while the node was away, but not from a later lease', () => {
-    const { cluster, abstained } = afterOutage();
+  test('is free when the owner, asked about a lease that it does not name any more, says that it is over', () => {
+    const { cluster, abstained, told } = afterOutage();
+    const lease = { group: 'db', epoch: abstained[0].epoch };
+    const leases = [{ ...lease, voters: 1 }];
+    equal(cluster.report('alice', { abilities, leases }).awaited, undefined);
+    equal(cluster.report('alice').awaited, undefined, 'an agent that cannot answer');
+    deepEqual(cluster.report('alice', { abilities }).awaited, [lease]);
+    equal(told().over, undefined, 'a report without the lease may be older than its grant');
+    equal(cluster.report('alice', { abilities, letGo: [lease] }).awaited, undefined);
+    cluster.report('alice', { abilities });
+    equal(told().over?.length, 1);
+  });
+
+  test('is not free by the word of another node, or about another lease', () => {
+    const { cluster, abstained, told } = afterOutage();
     const [{ epoch }] = abstained;
-    cluster.report('alice', { releases: [{ group: 'db', epoch }] });
+    const later = abstained.map((one) => ({ ...one, epoch: epoch + 1 }));
+    cluster.report('carol', { abilities, letGo: [{ group: 'db', epoch }] });
+    cluster.report('alice', { abilities, letGo: [{ group: 'web', epoch }] });
+    equal(told().over, undefined);
+    cluster.report('alice', { abilities, letGo: [{ group: 'db', epoch }] });
+    equal(cluster.report('bob', { abilities, abstained: later }).over, undefined);
+  });
+
+  test('is freed by the owner when the group was removed and added again meanwhile', () => {
+    const { cluster, abstained, told } = afterOutage();
+    const lease = { group: 'db', epoch: abstained[0].epoch };
+    cluster.report('alice', { releases: [lease] });
     cluster.handle({ type: 'apply', config: config({}) });
-    equal(cluster.state.durable.groups.db, undefined);
     cluster.handle({ type: 'apply', config: config({ db: ['alice', 'bob'] }) });
     equal(cluster.group().lease, null);
-    equal(cluster.report('bob', { abilities, abstained }).over?.length, 1);
-    const later = abstained.map((one) => ({ ...one, epoch: epoch + 1 }));
-    equal(cluster.report('bob', { abilities, abstained: later }).over, undefined);
+    cluster.report('alice', { abilities, letGo: cluster.report('alice', { abilities }).awaited });
+    equal(told().over?.length, 1);
   });
 });
 
@@ -115,7 +139,7 @@ describe('a node that still abstains although the owner reports', () => {
       return statusOf(cluster.state, cluster.now).groups.db?.outage;
     };
     for (let passed = 1; passed < seconds; passed++) second(abstaining);
-    return { outage: second(abstaining), second };
+    return { cluster, outage: second(abstaining), second };
   }
 
   test('could not take over, which is about to change', () => {
@@ -131,8 +155,17 @@ describe('a node that still abstains although the owner reports', () => {
     match(outage?.reason ?? '', /^bob and carol keep out since the coordinator was away, until alice reaches them/);
   });
 
-  test('leaves the takeover to another voter', () => {
-    const { outage } = renewed(['bob'], 12);
-    deepEqual([outage?.takeover, outage?.reason], [true, undefined]);
+  test('leaves the takeover to another voter, and status warns when that one is drained', () => {
+    const { cluster, outage } = renewed(['bob'], 12);
+    deepEqual([outage?.takeover, outage?.abstaining, outage?.reason], [true, ['bob'], undefined]);
+    equal(successor(statusOf(cluster.state, cluster.now).groups.db), 'carol');
+    cluster.handle({ type: 'node-standby', node: 'carol', operation: 'op_1' });
+    const note = verdictOf(statusOf(cluster.state, cluster.now)).notes.find(({ kind }) => kind === 'no-takeover');
+    match(note?.text ?? '', /bob keeps out since the coordinator was away/);
+  });
+
+  test('raises no note in the first seconds', () => {
+    const { cluster } = renewed(['bob', 'carol'], 3);
+    deepEqual(verdictOf(statusOf(cluster.state, cluster.now)).notes, []);
   });
 });

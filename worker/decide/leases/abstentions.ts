@@ -3,13 +3,13 @@
  * other voter since. The node may take the group when that incarnation of the owner is known to be over.
  */
 import type { Reason } from '../../../schemas/api/decisions.ts';
+import { MAX_GROUPS } from '../../../schemas/limits.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
-import type { Release, Report } from '../../../schemas/wire/report.ts';
-import { groupOfLease } from '../documents/group-names.ts';
+import type { Report } from '../../../schemas/wire/report.ts';
+import { asNodesSay, groupOfLease, leaseName } from '../documents/group-names.ts';
 import { computedOnce } from '../memo.ts';
-import { isDeclaredDead, withGroup } from '../records.ts';
-import type { ClusterState, Durable, GroupRecord, NodeLive } from '../state.ts';
-import { inDoubt } from './history.ts';
+import { isDeclaredDead, withGroup, withLive } from '../records.ts';
+import type { ClusterState, GroupRecord, NodeLive } from '../state.ts';
 import { liveNode, ownerReports } from './liveness.ts';
 
 type Abstained = NonNullable<Report['abstained']>[number];
@@ -21,21 +21,29 @@ const abstentionsOf = computedOnce((nodes: ClusterState['volatile']['nodes']) =>
   ),
 );
 
-/** A5. @param group that has the lease now; undefined: none has. */
+/** A5. @param group that has the lease now; undefined: none has, and `told` has the name of the lease. */
 function isOver(state: ClusterState, group: GroupRecord | undefined, told: Abstained, now: number): boolean {
   const { owner, incarnation, epoch } = told;
   if (isDeclaredDead(state.durable.nodes[owner], incarnation)) return true;
-  // a group is dropped when nothing of it can run; data that may be older does not know that
-  if (group === undefined) return state.durable.restored === null && !inDoubt(state, now);
-  const { lease, ended } = group;
-  if (ended !== undefined && epoch <= ended.epoch && (ended.incarnation ?? incarnation) === incarnation) return true;
-  if (lease === null) return isReplaced(state, group.name, told, now);
+  if (isLetGo(state, group === undefined ? told.group : leaseName(group), told)) return true;
+  // that the data has no such lease proves nothing: it may be older than the lease (C7)
+  if (group === undefined || group.lease === null) return isReplaced(state, group?.name ?? told.group, told, now);
+  const { lease } = group;
   if (lease.released && lease.epoch >= epoch) return true;
   // an owner of a later epoch ends it by its own ask, together with the promise
   if (lease.provenDeadAt !== null && (lease.epoch === epoch || (lease.epoch > epoch && lease.confirmedAt !== null)))
     return true;
   return lease.barred[owner] === undefined && isReplaced(state, group.name, told, now);
 }
+
+/** Has this incarnation of the owner said that the lease is over? */
+function isLetGo({ volatile }: ClusterState, lease: string, { owner, incarnation, epoch }: Abstained): boolean {
+  const live = volatile.nodes[owner];
+  return live?.incarnation === incarnation && live.letGo?.some(isLease(lease, epoch)) === true;
+}
+
+const isLease = (group: string, epoch: number) => (one: { readonly group: string; readonly epoch: number }) =>
+  one.group === group && one.epoch === epoch;
 
 /** Does the owner's machine report as another incarnation, which has found nothing left of the group, and whose quarantine is over? */
 function isReplaced(state: ClusterState, group: string, { owner, incarnation }: Abstained, now: number): boolean {
@@ -44,21 +52,35 @@ function isReplaced(state: ClusterState, group: string, { owner, incarnation }: 
   return !live.leftovers.some((left) => left.group === group);
 }
 
-/**
- * A5: what a new group knows of the leases that a dropped one had under this name. A node that was away may still abstain from one of them. After a restore
- * the highest epoch may be of a lease that runs.
- */
-export function endedBefore({ highestEpochs, restored }: Durable, lease: string): Pick<GroupRecord, 'ended'> {
-  const epoch = highestEpochs[lease];
-  return epoch === undefined || restored !== null ? {} : { ended: { epoch } };
+/** The abstentions from leases of this incarnation, one for each lease, by the names that nodes use. */
+function abstentionsFor({ durable, volatile }: ClusterState, { node, incarnation }: Report): Abstained[] {
+  const its = abstentionsOf(volatile.nodes)
+    .filter((told) => told.owner === node && told.incarnation === incarnation)
+    .map((told) => ({ ...told, group: asNodesSay(durable, told.group) }));
+  return [...new Map(its.map((told) => [`${told.group} ${told.epoch}`, told])).values()];
 }
 
-/** A5, C7: notes the release of a lease that was granted by data which is lost. A release is final, however late it arrives (O5). */
-export function onUnknownRelease(state: ClusterState, { incarnation }: Report, release: Release): ClusterState {
-  const { epoch } = release;
-  const group = state.durable.groups[release.group];
-  if (group === undefined || epoch <= Math.max(group.lease?.epoch ?? 0, group.ended?.epoch ?? 0)) return state;
-  return withGroup(state, { ...group, ended: { epoch, incarnation } });
+/**
+ * A5: asks an owner about leases that it does not name any more, while others still abstain from them. It could not give them back, or the record of that is
+ * gone: with a removed group, or with a lost coordinator.
+ * @param report it names groups by their leases.
+ */
+export function leasesAwaited(state: ClusterState, report: Report, now: number): Pick<Reply, 'awaited'> {
+  const awaited = abstentionsFor(state, report)
+    .filter(({ group, epoch }) => !report.leases.some(isLease(group, epoch)))
+    .filter((told) => !isOver(state, groupOfLease(state.durable, told.group), told, now))
+    .slice(0, MAX_GROUPS)
+    .map(({ group, epoch }) => ({ group, epoch }));
+  return awaited.length === 0 ? {} : { awaited };
+}
+
+/** Notes the owner's answer to that, for the leases from which somebody still abstains. */
+export function onLetGo(state: ClusterState, report: Report): ClusterState {
+  const live = state.volatile.nodes[report.node];
+  if (report.letGo === undefined || live === undefined) return state;
+  const said = [...(live.letGo ?? []), ...report.letGo];
+  const letGo = abstentionsFor(state, report).flatMap(({ group, epoch }) => said.find(isLease(group, epoch)) ?? []);
+  return withLive(state, report.node, { ...live, letGo });
 }
 
 /** Incarnations of a node that may run a group without those which say so, also where this data knows of no such lease. */
@@ -84,10 +106,10 @@ export function abstentionsAfter(before: Abstaining | undefined, { abstained }: 
   return { abstained, abstainedAt: abstained === undefined ? undefined : now };
 }
 
-/** A3: nodes that abstain from the group's lease, and so could not take over from its owner before it has taken them back (A4). */
-export function abstainingNodes({ volatile }: ClusterState, { name, lease }: GroupRecord): string[] {
-  return abstentionsOf(volatile.nodes)
-    .filter(({ group, epoch }) => group === name && epoch === lease?.epoch)
+/** A3: nodes that abstain from a lease of the group, and so could not take over from its owner before it has reached them (A4, A5). */
+export function abstainingNodes(state: ClusterState, group: GroupRecord, now: number): string[] {
+  return abstentionsOf(state.volatile.nodes)
+    .filter((told) => told.group === group.name && !isOver(state, group, told, now))
     .map(({ by }) => by);
 }
 

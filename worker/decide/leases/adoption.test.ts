@@ -138,30 +138,51 @@ describe('a coordinator that takes the place of a lost one', () => {
     }
   });
 
-  test('frees nobody who abstains from a group that only the newest document has', () => {
-    const abstained = [{ group: 'mail', owner: 'alice', incarnation: 'alice-1', epoch: 5 }];
-    const cluster = adopted({ epochs: { mail: 5 } });
-    cluster.handle({ type: 'confirm-history' });
-    equal(cluster.handle({ type: 'apply', config: config({ db: NODES, web: NODES, mail: NODES }) }).refused, undefined);
-    equal(goesOver(cluster, 'bob', { abilities: [KEEPS_SPARE, ABSTAINS], abstained }).over, undefined);
-  });
-
-  test('frees those that abstain when that owner gives back a lease which it never knew', () => {
+  describe('and a node that abstains from a lease which it never knew', () => {
+    const abilities = [KEEPS_SPARE, ABSTAINS];
     const abstained = [{ group: 'db', owner: 'alice', incarnation: 'alice-1', epoch: 5 }];
-    for (const [node, epoch, isOver] of [
-      ['alice', 5, true],
-      ['alice', 4, false],
-      ['carol', 5, false],
-    ] as const) {
-      const cluster = adopted();
-      goesOver(cluster, node, { releases: [{ group: 'db', epoch }] });
-      for (const other of NODES) goesOver(cluster, other);
-      equal(
-        goesOver(cluster, 'bob', { abilities: [KEEPS_SPARE, ABSTAINS], abstained }).over?.length,
-        isOver ? 1 : undefined,
-        `${node} ${epoch}`,
-      );
+
+    /** bob and carol report for a minute. @returns whether bob was told that it is over. */
+    function isFreed(cluster: TestCluster): boolean {
+      const replies = Array.from({ length: 60 }, () => {
+        cluster.tickAfter(1_000);
+        goesOver(cluster, 'carol');
+        return goesOver(cluster, 'bob', { abilities, abstained });
+      });
+      return replies.some(({ over }) => over !== undefined);
     }
+
+    test('asks the owner, and frees the node when the lease is over', () => {
+      const cluster = adopted();
+      goesOver(cluster, 'alice');
+      equal(isFreed(cluster), false);
+      const { awaited } = goesOver(cluster, 'alice', { abilities });
+      deepEqual(awaited, [{ group: 'db', epoch: 5 }]);
+      goesOver(cluster, 'alice', { abilities, letGo: awaited });
+      equal(isFreed(cluster), true);
+    });
+
+    test('does not free it because the group is removed or added while its owner is silent', () => {
+      const cluster = adopted();
+      cluster.handle({ type: 'confirm-history' });
+      for (const document of [DOCUMENT, config({ web: NODES }), DOCUMENT]) {
+        equal(cluster.handle({ type: 'apply', config: document }).refused, undefined);
+        equal(isFreed(cluster), false);
+      }
+      equal(cluster.state.durable.restored, null);
+    });
+
+    test('frees it by confirm-dead also of an owner that the lost coordinator had removed', () => {
+      const cluster = adopted({ spare: spareOf({ nodes: spareOf().nodes.slice(1) }) });
+      equal(isFreed(cluster), false);
+      equal(cluster.handle({ type: 'confirm-dead', node: 'alise' }).refused?.code, 'node-unknown');
+      equal(cluster.handle({ type: 'confirm-dead', node: 'alice' }).refused, undefined);
+      equal(isFreed(cluster), true);
+      deepEqual(
+        Object.keys(cluster.state.durable.nodes).filter((name) => !cluster.state.durable.nodes[name].removed),
+        ['bob', 'carol'],
+      );
+    });
   });
 
   test('asks all anew when it starts again', () => {

@@ -18,7 +18,7 @@ import type { ClusterState, CoordinatorEvent, GroupRecord, NodeRecord, Outcome }
 import { objectionText, waitReasons } from '../status/group-state.ts';
 import { onCancel } from './cancel.ts';
 import { onDrill } from './drill.ts';
-import { onConfirmDead, onEnrol, onReady, onRekey, onRemove, onStandby } from './node-actions.ts';
+import { formerMember, onConfirmDead, onEnrol, onReady, onRekey, onRemove, onStandby } from './node-actions.ts';
 import { handsOff, requiredFirst, startBlocker } from './pause.ts';
 import { onMaintenance, onPause, onResume } from './pause-actions.ts';
 import { onRecall } from './recall.ts';
@@ -60,7 +60,7 @@ export function onAction(state: ClusterState, action: Action, now: number): Outc
     case 'node-remove':
       return withJoinedNode(state, action.node, (node) => onRemove(state, node, action.force, now));
     case 'confirm-dead':
-      return withNodeOnRecord(state, action.node, (node) => onConfirmDead(state, node, now));
+      return onConfirmDead(state, state.durable.nodes[action.node] ?? formerMember(action.node), now);
     case 'confirm-history':
       return onConfirmHistory(state, now);
     case 'drill':
@@ -81,13 +81,8 @@ function withKnownGroup(state: ClusterState, name: string, act: (group: GroupRec
 }
 
 function withJoinedNode(state: ClusterState, name: string, act: (node: NodeRecord) => Outcome): Outcome {
-  return withNodeOnRecord(state, name, (node) => (node.removed ? unknownNode(state, name) : act(node)));
-}
-
-/** Also for a removed node: its leases are still on record. */
-function withNodeOnRecord(state: ClusterState, name: string, act: (node: NodeRecord) => Outcome): Outcome {
   const node = state.durable.nodes[name];
-  return node === undefined ? unknownNode(state, name) : act(node);
+  return node === undefined || node.removed ? unknownNode(state, name) : act(node);
 }
 
 /** What an operator has to end first, such as a pause; undefined: nothing. */

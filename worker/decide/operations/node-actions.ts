@@ -180,6 +180,11 @@ export function onConfirmDead(before: ClusterState, record: NodeRecord, now: num
   return { state, effects: [event(now, { kind: 'node.declared-dead', severity: 'warning', node: name, detail })] };
 }
 
+/** Stands for a node that this data never knew: a lost coordinator may have removed it while others abstain for it (A5). */
+export function formerMember(name: string): NodeRecord {
+  return { ...newNode(name, '', 0), removed: true };
+}
+
 function isHeard(state: ClusterState, { ended, lastSeenAt }: NodeLive, now: number): boolean {
   const { renewMs, retries, retryMs } = timingOf(state);
   return ended === null && now - lastSeenAt <= renewMs + retries * retryMs;

@@ -40,7 +40,7 @@ export function outageOf(state: ClusterState, group: GroupRecord, now: number): 
       ? missingFor(state, group, lease, now)
       : 'it is to stop with the contact to the coordinator (`requires: uplink`)';
   const takers = (eligibleVoters(lease) ?? on).filter((node) => node !== lease.owner);
-  const abstaining = abstainingNodes(state, group).filter((node) => takers.includes(node));
+  const abstaining = abstainingNodes(state, group, now).filter((node) => takers.includes(node));
   const takeover = takers.length > abstaining.length;
   const young =
     missing !== undefined && requires === null && (isYoung(state, group, lease, now) || hasNewsSoon(state, lease, now));
@@ -52,6 +52,7 @@ export function outageOf(state: ClusterState, group: GroupRecord, now: number): 
     ...(missing === undefined && canGoOnAlone(state, lease) ? { alone: true } : {}),
     takeover,
     voters: [...lease.voters.names],
+    ...(abstaining.length === 0 ? {} : { abstaining }),
     ...uplink,
     ...(settling ? { settling } : {}),
     ...(reason === '' ? {} : { reason }),
@@ -148,7 +149,10 @@ function whyNoTakeover(
 ): string {
   if (abstaining.length === 0) return whyAlone(state, group, lease, now);
   const [keep, them] = abstaining.length === 1 ? ['keeps', 'it'] : ['keep', 'them'];
-  return `${list(abstaining)} ${keep} out since the coordinator was away, until ${lease.owner} reaches ${them}`;
+  // such an owner asks no voter for anything
+  const isMute = state.durable.config?.groups[group.name]?.requires === 'uplink';
+  const end = isMute ? 'the group is stopped or moved' : `${lease.owner} reaches ${them}`;
+  return `${list(abstaining)} ${keep} out since the coordinator was away, until ${end}`;
 }
 
 /** Why the owner is the only voter. */

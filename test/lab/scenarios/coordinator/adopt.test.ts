@@ -1,6 +1,6 @@
 /**
  * The coordinator is lost with its disk, and another one takes its place at another address, while everything runs.
- * Covers: worker/cluster/spares worker/decide/leases/adoption node-agent/agent/following node-agent/link/elsewhere node-agent/cli/commands/coordinator
+ * Covers: worker/cluster/spares worker/decide/leases/adoption node-agent/agent/following node-agent/agent/let-go node-agent/link/elsewhere node-agent/cli/commands/coordinator
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { labUnavailable, until } from '../../index.ts';
@@ -17,7 +17,7 @@ import {
   unnoticed,
   urlOf,
 } from '../adopt-steps.ts';
-import { goesOnWithout, livesOnPromises, runsAbove, safe } from '../outage-steps.ts';
+import { goesOnWithout, guardState, livesOnPromises, localStatus, runsAbove, safe } from '../outage-steps.ts';
 import { clusterTest, names, nothingLeft, pidsOf, runningOnAlice } from '../steps.ts';
 
 clusterTest(
@@ -119,7 +119,7 @@ clusterTest(
 );
 
 clusterTest(
-  'a group that its owner gave up while the coordinator was lost starts again under the new one',
+  'a group that its owner gave up while the coordinator was lost starts again under the new one, also after a restart of that agent',
   { ...replaced, document: document.replace(':server" }', ':server" }\n        onFail: move') },
   async (cluster) => {
     const alice = await runningOnAlice(cluster);
@@ -129,6 +129,14 @@ clusterTest(
     await goesOnWithout(alice, ['bob', 'carol']);
     for (const pid of pidsOf(alice, 'nginx')) process.kill(pid, 'SIGKILL');
     await nothingLeft(cluster, alice);
+    await until(async () => !/^group web /m.test(await guardState(alice)), {
+      deadlineMs: 20_000,
+      what: 'the guard to forget the lease',
+    });
+    // the release that it could not deliver goes with it
+    await cluster.product.agent(alice).stop('SIGKILL');
+    await cluster.product.agent(alice).start();
+    await until(() => localStatus(alice), { deadlineMs: 20_000, what: 'the agent to answer' });
     const url = await freshCoordinator(cluster);
     const done = await adopt(cluster, alice, url);
     equal(done.code, 0, done.stderr);

@@ -1,0 +1,36 @@
+/** A5: which leases an owner says to be over. */
+import { deepEqual } from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { heldLease, Keeper, START } from '../leases/testing/keeper.ts';
+import { LetGo } from './let-go.ts';
+
+const awaited = [{ group: 'db', epoch: 5 }];
+const lease = (epoch: number, phase = 'active') => ({ db: { ...heldLease({ epoch, deadlineMs: START }), phase } });
+
+async function asked(state = {}, { isDown = true, onDisk = async () => {} } = {}) {
+  const keeper = new Keeper({ epochs: { db: 5 }, leases: {}, ...state });
+  const letGo = new LetGo({ keep: () => keeper.state, isDown: () => isDown, seen: { onDisk } });
+  await letGo.heard({ awaited });
+  return letGo;
+}
+
+describe('an owner that is asked about a lease', () => {
+  test('says once that it is over, also while it runs the group by a later one', async () => {
+    for (const letGo of [await asked(), await asked({ epochs: { db: 6 }, leases: lease(6) }, { isDown: false })])
+      deepEqual([letGo.take(), letGo.take()], [{ letGo: awaited }, {}]);
+  });
+
+  test('says nothing while it has the lease, also one that is lost', async () => {
+    for (const phase of ['active', 'draining', 'lost', 'stuck'])
+      deepEqual((await asked({ leases: lease(5, phase) })).take(), {}, phase);
+  });
+
+  test('says nothing while something of the group is not down', async () => {
+    deepEqual((await asked({}, { isDown: false })).take(), {});
+  });
+
+  test('says nothing of an epoch that it could still be granted', async () => {
+    deepEqual((await asked({ epochs: { db: 4 } })).take(), {});
+    deepEqual((await asked({}, { onDisk: () => Promise.reject(new Error('the disk is full')) })).take(), {});
+  });
+});

@@ -1,0 +1,43 @@
+/** A5: answers the coordinator's question which leases of this node are over, so that other nodes abstain from them no longer. */
+import type { Reply } from '../../schemas/wire/reply.ts';
+import type { Report } from '../../schemas/wire/report.ts';
+import { hasEnded, type KeepState, type SeenEpochs } from '../leases/index.ts';
+
+export interface LetGoOptions {
+  readonly keep: () => KeepState;
+  /** Is nothing of the group running or being stopped here? */
+  readonly isDown: (group: string) => boolean;
+  readonly seen: Pick<SeenEpochs, 'onDisk'>;
+}
+
+export class LetGo {
+  readonly #options: LetGoOptions;
+  #toTell: Report['letGo'];
+
+  constructor(options: LetGoOptions) {
+    this.#options = options;
+  }
+
+  async heard({ awaited = [] }: Pick<Reply, 'awaited'>): Promise<void> {
+    const { keep, isDown, seen } = this.#options;
+    // what runs by a later lease is that one's
+    const over = awaited.filter(
+      (lease) => hasEnded(keep(), lease) && (keep().leases[lease.group] !== undefined || isDown(lease.group)),
+    );
+    if (over.length === 0) return;
+    try {
+      // or the next agent of this incarnation could be granted the same epoch again
+      await seen.onDisk(keep);
+      this.#toTell = over;
+    } catch {
+      // `seen` has told of the failure, and the coordinator asks again
+    }
+  }
+
+  /** For the next report alone: a coordinator of an earlier version, which never asks, would refuse every report with it. */
+  take(): Pick<Report, 'letGo'> {
+    const letGo = this.#toTell;
+    this.#toTell = undefined;
+    return letGo === undefined ? {} : { letGo };
+  }
+}
