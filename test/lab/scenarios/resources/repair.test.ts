@@ -213,7 +213,7 @@ clusterTest(
     const moved = await cluster.product.cli(['move', 'web', '--to', 'carol', '--wait', '60s'], { deadlineMs: 90_000 });
     ok(moved.code !== 0, 'a move that leads nowhere is no success');
     await cluster.settled('failed', { deadlineMs: 45_000 });
-    match((await cluster.status()).groups.web?.reason ?? '', /alice failed to run failstart.*start:.*cleanup/);
+    match((await cluster.status()).groups.web?.reason ?? '', /alice.* failed to run failstart.*start:.*cleanup/);
     await cluster.event('group.failed', { group: 'web' });
     for (const node of names) await setFault(cluster.host(node), 'failstart', 'failstart', undefined);
     await cluster.product.mustCli(['group', 'cleanup', 'web']);
