@@ -34,7 +34,7 @@ export class LetGo {
     }
   }
 
-  /** For the next report alone: a coordinator of an earlier version, which never asks, would refuse every report with it. */
+  /** For the next report alone: the coordinator asks again if that is lost, and one of an earlier version never asks. */
   take(): Pick<Report, 'letGo'> {
     const letGo = this.#toTell;
     this.#toTell = undefined;

@@ -192,7 +192,8 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
   });
   return {
     ...{ journal, reporting, guardedLeases, fencing, mended, needs, groups, drbd, link, lan, following, effects },
-    letGo: new LetGo({ keep: loop.keep, isDown: (group) => groups.get(group)?.isDown !== false, seen }),
+    // a stray that is left alone may be what the lease has left running
+    letGo: new LetGo({ keep: loop.keep, isDown: (group) => groups.get(group)?.isReady(undefined) !== false, seen }),
     spare: new SpareHere(files, log),
     examinations: new Examinations((question, signal) => groups.examine(question, signal), news),
     notifier: machine.notifier({

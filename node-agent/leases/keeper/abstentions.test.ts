@@ -3,7 +3,7 @@ import { deepEqual, equal, notEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { LEASE_PROFILES, takeoverWaitMs } from '../../../schemas/limits.ts';
 import { heldLease, Keeper, renewed, START } from '../testing/keeper.ts';
-import { isToAbstain } from './abstentions.ts';
+import { isToAbstain, waitingForOwner } from './abstentions.ts';
 import { composeAsks } from './keeper.ts';
 
 const T = LEASE_PROFILES.default;
@@ -375,4 +375,14 @@ describe('a voter', () => {
     });
     deepEqual(keeper.state.releases, {});
   });
+});
+
+test('in an outage a node waits for the silent owner of a group, unless that was removed', () => {
+  const abstention = { owner: 'bob', incarnation: 'bob-1', epoch: 1, number: 1 };
+  const { state } = new Keeper({
+    groups: { db: {} },
+    unanswered: 5,
+    abstentions: { db: abstention, gone: abstention },
+  });
+  deepEqual(waitingForOwner(state, state.beganMs + 60_000), [{ group: 'db', epoch: 1, owner: 'bob' }]);
 });

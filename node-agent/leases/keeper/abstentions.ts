@@ -89,7 +89,8 @@ export function waitingForOwner(state: KeepState, nowMs: number): readonly Waiti
   if (!isUnanswered(state)) return [];
   return Object.entries(state.abstentions).flatMap(([group, { epoch, owner }]) => {
     const heardMs = Math.max(state.promises[group]?.untilMs ?? 0, state.beganMs + state.timing.promiseMs);
-    return nowMs < heardMs ? [] : [{ group, epoch, owner }];
+    // nobody waits for a group that was removed
+    return nowMs < heardMs || state.groups[group] === undefined ? [] : [{ group, epoch, owner }];
   });
 }
 

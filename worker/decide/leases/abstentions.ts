@@ -89,6 +89,15 @@ export function incarnationsAlone({ volatile }: ClusterState, owner: string): st
   return [...new Set(told.map(({ incarnation }) => incarnation))];
 }
 
+/** C7: groups that a node may run alone by leases which this data does not know. No record would show that another machine has taken its name. */
+export function unknownLeasesOf(state: ClusterState, owner: string, now: number): string[] {
+  const told = abstentionsOf(state.volatile.nodes).filter((one) => {
+    const group = state.durable.groups[one.group];
+    return one.owner === owner && one.epoch > (group?.lease?.epoch ?? 0) && !isOver(state, group, one, now);
+  });
+  return [...new Set(told.map(({ group }) => group))];
+}
+
 /** What the node is told of its abstentions. It names groups by their leases. */
 export function abstentionsOver(state: ClusterState, { abstained = [] }: Report, now: number): Pick<Reply, 'over'> {
   const over = abstained
@@ -122,9 +131,12 @@ export function objectionByAbstention(
 ): Reason | undefined {
   const told = abstentionsOf(state.volatile.nodes).find(
     // C7: a lease that this data does not know keeps everybody out
-    (one) => one.group === group.name && (one.by === node || one.epoch > (group.lease?.epoch ?? 0)),
+    (one) =>
+      one.group === group.name &&
+      (one.by === node || one.epoch > (group.lease?.epoch ?? 0)) &&
+      !isOver(state, group, one, now),
   );
-  if (told === undefined || isOver(state, group, told, now)) return undefined;
+  if (told === undefined) return undefined;
   if (group.lease !== null && ownerReports(state, group.lease, now)) return undefined;
   const { owner } = told;
   const detail = `${owner} may run it alone since the coordinator was away`;

@@ -172,6 +172,25 @@ describe('a coordinator that takes the place of a lost one', () => {
       equal(cluster.state.durable.restored, null);
     });
 
+    test('lets no other machine join under the owner’s name before confirm-dead', () => {
+      const cluster = adopted();
+      cluster.handle({ type: 'confirm-history' });
+      isFreed(cluster);
+      const joins = () => cluster.handle({ type: 'enrol', node: 'alice', publicKey: 'of another machine' }).refused;
+      match(joins()?.detail ?? '', /alice may still run db; if it is off, `holdfast confirm-dead alice` first/);
+      cluster.handle({ type: 'confirm-dead', node: 'alice' });
+      equal(joins(), undefined);
+    });
+
+    test('keeps everybody out for one lease although another one is over', () => {
+      const cluster = adopted();
+      cluster.handle({ type: 'confirm-history' });
+      isFreed(cluster);
+      goesOver(cluster, 'carol', { abstained: [{ group: 'db', owner: 'dave', incarnation: 'dave-1', epoch: 6 }] });
+      goesOver(cluster, 'alice', { abilities, letGo: [{ group: 'db', epoch: 5 }] });
+      match(cluster.claim('alice').refused[0]?.reason ?? '', /dave may run it alone/);
+    });
+
     test('frees it by confirm-dead also of an owner that the lost coordinator had removed', () => {
       const cluster = adopted({ spare: spareOf({ nodes: spareOf().nodes.slice(1) }) });
       equal(isFreed(cluster), false);
@@ -182,6 +201,8 @@ describe('a coordinator that takes the place of a lost one', () => {
         Object.keys(cluster.state.durable.nodes).filter((name) => !cluster.state.durable.nodes[name].removed),
         ['bob', 'carol'],
       );
+      cluster.handle({ type: 'recall', node: 'alice', publicKey: 'key of alice', since: cluster.now - 1_000 });
+      equal(goesOver(cluster, 'alice').problem?.code, 'declared-dead');
     });
   });
 

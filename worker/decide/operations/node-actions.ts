@@ -1,7 +1,7 @@
 /** Actions on nodes: join, standby, ready, remove, confirm-dead. */
 import { MAX_NODES } from '../../../schemas/limits.ts';
 import { groupsOn, instancesOn, withoutInstances } from '../everywhere/instances.ts';
-import { incarnationsAlone } from '../leases/abstentions.ts';
+import { incarnationsAlone, unknownLeasesOf } from '../leases/abstentions.ts';
 import { currentOwner, freeAtOnce, remainingMs, timingOf } from '../leases/lease.ts';
 import { lostSince } from '../leases/liveness.ts';
 import { eligibleVoters, excludeVoter, newestVoters } from '../leases/voters.ts';
@@ -32,6 +32,13 @@ export function onEnrol(state: ClusterState, name: string, publicKey: string, no
       state,
       'node-exists',
       `${name} is joined and alive; \`holdfast node remove ${name}\` first, or join under another name`,
+    );
+  const alone = known?.publicKey === publicKey ? [] : unknownLeasesOf(state, name, now);
+  if (alone.length > 0)
+    return refuse(
+      state,
+      'node-exists',
+      `the machine that had the name ${name} may still run ${alone.join(', ')}; if it is off, \`holdfast confirm-dead ${name}\` first, or join under another name`,
     );
   const others = Object.values(state.durable.nodes).filter((node) => !node.removed && node.name !== name);
   if (others.length >= MAX_NODES)

@@ -35,7 +35,13 @@ export function onRecall(
   // another machine may have had the name then: what it promised is not known
   const state = known === undefined ? before : withBarred(before, node);
   const { mode, maintenance } = known?.removed === false ? known : newNode(node, publicKey, now);
-  const record: NodeRecord = { ...newNode(node, publicKey, now), joinedAt: since, mode, maintenance };
+  const record: NodeRecord = {
+    ...newNode(node, publicKey, now),
+    joinedAt: since,
+    mode,
+    maintenance,
+    declaredDead: known?.declaredDead ?? null,
+  };
   const joined = withVolatile(withNode(state, record), { nodes: withoutKeys(state.volatile.nodes, [node]) });
   const why = `${node} has joined, or changed its key, since it was saved`;
   const held = olderData(joined, { node, leaseMs: timingOf(joined).leaseMs }, why, now);
