@@ -49,7 +49,10 @@ export class SimulatedPeers implements PeerSocket {
     if (address === undefined) return;
     const { node, incarnation } = this.#options;
     const sequence = this.#agent.host.nextSequence();
-    this.#send(address, { type: 'ask', from: node, to, incarnation, sequence, session: null, ...body });
+    const { id, leaseMs, leases } = body;
+    // an older agent asks nobody to abstain
+    const asked = this.#agent.host.version === 'older' ? { id, leaseMs, leases } : body;
+    this.#send(address, { type: 'ask', from: node, to, incarnation, sequence, session: null, ...asked });
   }
 
   /** No coordinator is replaced here. */
