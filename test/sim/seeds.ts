@@ -74,4 +74,9 @@ export const FAILED: readonly FailedSeed[] = [
     bug: 'a group was removed and added again while a voter abstained from its last lease: nobody was granted it any more',
     seed: 7_090_075,
   },
+  {
+    bug: 'after a restore the newest document found its groups by the stale one: resources changed their leases, and were restarted',
+    seed: 7_200_084,
+    edited: true,
+  },
 ];

@@ -1,6 +1,7 @@
 /** Recognises renamed groups in a new document. A group with the same things is the same group: it keeps its lease and its state, and runs on. */
 import type { Config } from '../../../schemas/document/config.ts';
 import type { Things } from '../../../schemas/resources/index.ts';
+import { hasOlderConfig } from '../leases/history.ts';
 import { declaredThings, keepThings } from '../leases/things.ts';
 import { newGroup, withDurable, withVolatile } from '../records.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
@@ -34,21 +35,37 @@ export function formerNames(state: ClusterState, next: Config): ReadonlyMap<stri
 }
 
 /** All pairs of a new and a known group that have something in common. */
-function likenesses({ durable }: ClusterState, next: Config): Likeness[] {
+function likenesses(state: ClusterState, next: Config): Likeness[] {
+  const { durable } = state;
   const havers = new Map<string, Map<string, number>>();
   const has = (name: string, things: Things, weight: number) => {
     for (const thing of Object.keys(things)) havers.set(thing, (havers.get(thing) ?? new Map()).set(name, weight));
   };
+  const told = toldAfterRestore(state);
   for (const { name, lease } of Object.values(durable.groups)) {
+    if (told.has(name)) continue;
     has(name, lease?.things ?? {}, 1 / 2);
     has(name, declaredThings(durable.config?.groups[name]), 1);
   }
+  for (const [name, things] of told) for (const thing of Object.keys(things)) havers.set(thing, new Map([[name, 1]]));
   return Object.values(next.groups).flatMap((group) => {
     const counts = new Map<string, number>();
     for (const thing of Object.keys(declaredThings(group)))
       for (const [name, weight] of havers.get(thing) ?? []) counts.set(name, (counts.get(name) ?? 0) + weight);
     return [...counts].map(([name, count]) => ({ heir: group.name, name, count }));
   });
+}
+
+/** C7: by group, what its owner says that it has, while nodes work by a later document than this data. That counts before the stale document. */
+function toldAfterRestore(state: ClusterState): ReadonlyMap<string, Things> {
+  const { durable, volatile } = state;
+  if (!hasOlderConfig(state)) return new Map();
+  return new Map(
+    Object.values(durable.groups).flatMap(({ name, lease }) => {
+      if (lease === null || lease.released || volatile.renewals[name] === undefined) return [];
+      return [[name, lease.things ?? declaredThings(durable.config?.groups[name])] as const];
+    }),
+  );
 }
 
 /** @returns by old name: the new one. A removed group gets another name if a new group has its name. */

@@ -216,7 +216,7 @@ export function enterOwner(before: ClusterState, report: Report, held: HeldLease
  * C7: do nodes have a later configuration than this data? They keep it, and nothing is granted until somebody applies the newest document or confirms the
  * old one: groups may have other names and resources by now.
  */
-function hasOlderConfig({ durable }: ClusterState): boolean {
+export function hasOlderConfig({ durable }: ClusterState): boolean {
   return (durable.restored?.revision ?? 0) > durable.revision;
 }
 

@@ -103,6 +103,19 @@ describe('C7, C8: data that may be older than what the nodes run', () => {
     deepEqual(unitsOf(both, 'web'), ['nginx', 'mysql']);
   });
 
+  test('the newest document finds its groups by what their owners have, whatever the restored one calls them', () => {
+    const cluster = restored();
+    const revision = cluster.state.durable.revision + 1;
+    // lost documents have exchanged the resources, and then the names
+    for (const [node, lease, units] of [
+      ['alice', 'db', ['nginx']],
+      ['bob', 'web', ['disk', 'mysql']],
+    ] as const)
+      cluster.report(node, { ...heard(cluster), revision, leases: renewals([lease]), ...things(lease, units) });
+    cluster.handle({ type: 'apply', config: documentOf({ db: 'bob: disk mysql', web: 'alice: nginx' }) });
+    deepEqual([cluster.lease('db').owner, cluster.lease('web').owner], ['bob', 'alice']);
+  });
+
   test('the numbers of revisions repeat: what a node says by one before it has heard this instance frees nothing', () => {
     const cluster = restored();
     cluster.handle({ type: 'apply', config: documentOf({ ...OLD, db: 'alice: disk', sql: 'carol: mysql' }) });
