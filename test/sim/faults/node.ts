@@ -48,7 +48,10 @@ export function shutDown(faults: Faults, host: Host): void {
     if (world.quiet) host.powerOn();
   };
   agent.handOver(() => end('handed over'));
-  world.after(60_000, () => end('shut down too late'));
+  world.after(60_000, () => {
+    // an agent that was still starting has not heard of it, and all faults may have ended since
+    if (agent.ending) end('shut down too late');
+  });
 }
 
 export const NODE: Kinds = {
