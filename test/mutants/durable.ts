@@ -70,7 +70,7 @@ export const DURABLE: readonly Mutant[] = [
     guard: 'where disk or guard fail nothing is answered',
     file: EFFECTS,
     find: '        this.#lan.answer(to, id, undefined);\n',
-    replace: '        this.#lan.answer(to, id, { promised, refused });\n',
+    replace: '        this.#lan.answer(to, id, verdict);\n',
     why: 'an owner counts on a promise that nobody keeps',
     check: [LOOP_TEST, 'is not answered when the guard refuses it'],
   },
