@@ -32,7 +32,7 @@ function node(change: Partial<Moves> = {}) {
     link: { moveTo: ({ url }) => did.push(`move ${url}`) },
     lan: { where: (knows) => asked.push(knows) },
     journal: { add: ({ kind }) => did.push(kind) },
-    keep: () => keep as unknown as KeepState,
+    keep: () => keep as unknown as KeepState, // it reads these two fields alone
     clock: {
       bootMs: () => nowMs,
       now: () => nowMs,

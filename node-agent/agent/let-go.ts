@@ -20,13 +20,13 @@ export class LetGo {
 
   async heard({ awaited = [] }: Pick<Reply, 'awaited'>): Promise<void> {
     const { keep, isDown, seen } = this.#options;
-    // what runs by a later lease is that one's
+    // with a later lease the group need not be down: what runs belongs to that lease
     const over = awaited.filter(
       (lease) => hasEnded(keep(), lease) && (keep().leases[lease.group] !== undefined || isDown(lease.group)),
     );
     if (over.length === 0) return;
     try {
-      // or the next agent of this incarnation could be granted the same epoch again
+      // an epoch that is not on disk could be granted again to the next agent of this incarnation
       await seen.onDisk(keep);
       this.#toTell = over;
     } catch {

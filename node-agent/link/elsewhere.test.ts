@@ -75,7 +75,7 @@ test('what the place before still says is not heard', () => {
       onReply: ({ id }: Reply) => heard.push(id),
       onRefused: () => heard.push('refused'),
       onOtherWay: () => heard.push('other way'),
-    } as unknown as TransportOptions,
+    } as unknown as TransportOptions, // the link hands the other options on unread
   );
   link.start();
   link.moveTo({ url: 'http://new/' } as Identity);

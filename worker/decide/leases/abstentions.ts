@@ -74,7 +74,7 @@ export function leasesAwaited(state: ClusterState, report: Report, now: number):
   return awaited.length === 0 ? {} : { awaited };
 }
 
-/** Notes the owner's answer to that, for the leases from which somebody still abstains. */
+/** Notes the owner's answer to `leasesAwaited`, for the leases from which somebody still abstains. */
 export function onLetGo(state: ClusterState, report: Report): ClusterState {
   const live = state.volatile.nodes[report.node];
   if (report.letGo === undefined || live === undefined) return state;
@@ -89,7 +89,10 @@ export function incarnationsAlone({ volatile }: ClusterState, owner: string): st
   return [...new Set(told.map(({ incarnation }) => incarnation))];
 }
 
-/** C7: groups that a node may run alone by leases which this data does not know. No record would show that another machine has taken its name. */
+/**
+ * C7: lists the groups that a node may run alone by leases which this data does not know. Another machine must not take the node's name meanwhile: it
+ * would pass for the owner's next incarnation, and free those that abstain.
+ */
 export function unknownLeasesOf(state: ClusterState, owner: string, now: number): string[] {
   const told = abstentionsOf(state.volatile.nodes).filter((one) => {
     const group = state.durable.groups[one.group];
