@@ -100,7 +100,8 @@ const ROOMS: Record<string, readonly string[]> = {
   groups: ['conditions', 'guard', 'leases', 'policy', 'resources', 'state', 'system'],
   agent: ['groups', 'guard', 'leases', 'link', 'peers', 'policy', 'resources', 'state', 'system', 'version.ts'],
   doctor: ['groups', 'guard', 'leases', 'link', 'policy', 'resources', 'state', 'system'],
-  cli: ['agent', 'doctor', 'groups', 'guard', 'leases', 'link', 'policy', 'state', 'system', 'version.ts'],
+  import: ['policy', 'system'],
+  cli: ['agent', 'doctor', 'groups', 'guard', 'import', 'leases', 'link', 'policy', 'state', 'system', 'version.ts'],
 };
 
 test('in node-agent/ a room knows only those it stands on, and enters them by their index', () => {
