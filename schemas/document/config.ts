@@ -58,6 +58,16 @@ const timeouts = z
         `How long a stop may take before it is forced. ${otherwise('stopMs', 'as long as the unit’s TimeoutStopSec= allows, which may be for ever')}`,
       ),
     monitor: durationSchema.optional().describe(`How long a monitor may take. ${otherwise('monitorMs')}`),
+    promote: durationSchema
+      .optional()
+      .describe(
+        'How long the promotion of an `ocf` with `promotable` may take. Left out: that of the agent’s meta-data, else as long as a start.',
+      ),
+    demote: durationSchema
+      .optional()
+      .describe(
+        'How long the demotion of an `ocf` with `promotable` may take. Left out: that of the agent’s meta-data, else as long as a stop.',
+      ),
   })
   .describe(
     `How long its actions may take, each at most ${formatDuration(MAX_OPERATION_MS)}; one that takes longer is killed and has failed.`,
@@ -122,6 +132,38 @@ export const labelSchema = z
 
 const groupNames = z.union([nameSchema.transform((name) => [name]), z.array(nameSchema).max(MAX_GROUPS)]);
 
+/** A rule that names groups: one entry or a list, each a bare name or the mapping that says more. */
+function entries<Mapping extends z.ZodObject>(mapping: Mapping) {
+  return z.union([nameSchema, z.array(z.union([nameSchema, mapping])).max(MAX_GROUPS), mapping]);
+}
+
+const orderSchema = z.strictObject({
+  group: nameSchema.describe('The group that comes first.'),
+  optional: z.boolean().optional().meta({
+    description:
+      'true: it orders only starts and stops that coincide. This group does not wait for one that is stopped, has failed or has no node.',
+    default: false,
+  }),
+  only: z
+    .enum(['start', 'stop'])
+    .optional()
+    .describe(
+      'start: this group starts after the other, and they stop in any order; stop: this group stops before the other, and they start in any order. Left out: both.',
+    ),
+});
+
+const apartSchema = z.strictObject({
+  group: nameSchema.describe('The group with which this one never shares a node.'),
+  givesWay: z.boolean().optional().meta({
+    description: 'true: when the other group needs this one’s node, this one stops there first, and moves or waits.',
+    default: false,
+  }),
+});
+
+const notNearSchema = z.strictObject({
+  not: nameSchema.describe('The group whose node this one avoids, as long as it has another.'),
+});
+
 const groupKeys = z.strictObject({
   on: z
     .array(nameSchema)
@@ -150,7 +192,7 @@ const groupKeys = z.strictObject({
       'true: it runs on each node of `on`, once each, and needs no lease. For services that may run on several nodes at once, never for an address, DRBD or a shared disk.',
     default: false,
   }),
-  after: groupNames
+  after: entries(orderSchema)
     .optional()
     .describe(
       'Groups that must be up, on whatever node, before this one starts; stopped together, this one stops first. Left out: it waits for none.',
@@ -160,10 +202,15 @@ const groupKeys = z.strictObject({
     .describe(
       'Groups on whose node this one runs: it starts where they are, and follows them when they move. Left out: it follows none.',
     ),
-  apart: groupNames
+  apart: entries(apartSchema)
     .optional()
     .describe(
       'Groups on whose node this one never starts; it waits rather than share a node with them. Left out: it shares with any.',
+    ),
+  near: entries(notNearSchema)
+    .optional()
+    .describe(
+      'Groups whose node this one prefers, or avoids (`{ not: batch }`), the most important first. It outranks `prefer` and the order of `on`, and never keeps the group from starting; a running group moves for it only by `failback`. Left out: none.',
     ),
   prefer: z
     .union([z.string().transform((entry) => [entry]), z.array(z.string()).max(MAX_NODES)])
@@ -256,17 +303,39 @@ export const documentSchema = z
 
 export type Document = z.output<typeof documentSchema>;
 
+/** An entry of `after`. */
+export interface Order {
+  readonly group: string;
+  /** It holds only while the other group is starting or about to start. */
+  readonly optional?: true;
+  /** Left out: it orders starts and stops. */
+  readonly only?: 'start' | 'stop';
+}
+
+/** An entry of `near`. */
+export interface Nearness {
+  readonly group: string;
+  /** The group avoids the node of the other one. */
+  readonly not?: true;
+}
+
 export interface GroupConfig {
   readonly name: string;
   /** Where it may run, best first. */
   readonly on: readonly string[];
   readonly resources: readonly ResourceDeclaration[];
-  /** Must be up before it starts. */
+  /** Must be up before it starts, and stop after it. `ordersOf` gives these and `looselyAfter` as one list. */
   readonly after: readonly string[];
+  /** The entries of `after` that are optional or one-way. Left out: none. */
+  readonly looselyAfter?: readonly Order[];
   /** It runs on their node. */
   readonly with: readonly string[];
   /** It never starts on their node. */
   readonly apart: readonly string[];
+  /** Those of `apart` for which it leaves its node. Left out: none. */
+  readonly givesWayTo?: readonly string[];
+  /** The most important first. Left out: none. */
+  readonly near?: readonly Nearness[];
   /** Names of nodes and labels, best first. */
   readonly prefer: readonly string[];
   /** Null: it stays put. */

@@ -2,9 +2,10 @@
 import { belongsToOne, type ResourceDeclaration } from '../resources/index.ts';
 import type { GroupConfig } from './config.ts';
 import type { PartsOfGroup, Report } from './parts.ts';
+import { rulesOf } from './relations.ts';
 
 /** Rules that choose a node, or say what has to end the group there. */
-const OF_ONE_NODE = ['after', 'with', 'apart', 'prefer', 'failback', 'failover', 'requires', 'fence'] as const;
+const OF_ONE_NODE = ['with', 'apart', 'near', 'prefer', 'failback', 'failover', 'requires', 'fence'] as const;
 
 /**
  * @param declared the group's resources; where one could not be read, what is returned counts for nothing.
@@ -14,8 +15,9 @@ export function everywhereOf(
   { name, rules, needs, resources }: PartsOfGroup,
   declared: readonly ResourceDeclaration[],
   report: Report,
-): Pick<GroupConfig, 'everywhere'> {
-  if (rules.everywhere !== true) return {};
+): Partial<GroupConfig> {
+  const { fence: _fence, ...related }: Partial<GroupConfig> = rulesOf(rules);
+  if (rules.everywhere !== true) return related;
   declared.forEach((resource, index) => {
     const what = belongsToOne(resource);
     if (what === undefined) return;
@@ -42,5 +44,5 @@ export function everywhereOf(
       ['groups', name, word],
       `the group runs on each node of \`on\` (\`everywhere\`), so \`${word}\` decides nothing here; leave it out`,
     );
-  return { everywhere: true };
+  return { ...related, everywhere: true };
 }

@@ -9,10 +9,10 @@ type WrittenGroup = z.output<typeof groupSchema>;
 type WrittenNeed = NonNullable<WrittenGroup['needs']>[number];
 
 /** What a group says of its place beside other groups. */
-type WrittenRules = Partial<
+export type WrittenRules = Partial<
   Pick<
     WrittenGroup,
-    'after' | 'with' | 'apart' | 'prefer' | 'failback' | 'failover' | 'requires' | 'fence' | 'everywhere'
+    'after' | 'with' | 'apart' | 'near' | 'prefer' | 'failback' | 'failover' | 'requires' | 'fence' | 'everywhere'
   >
 >;
 

@@ -27,7 +27,7 @@ testRefusals(
     'the group itself': [{ web: 'apart: [web]' }, '7 groups.web.apart[0]', /`web` is this group itself/],
     'a group twice': [{ db: '', web: 'after: [db, db]' }, '8 groups.web.after[1]', /`db` stands twice in `after`/],
     'the only group, after another': [{ web: 'after: db' }, '7', /no group `db`; there is no other group/],
-    'a rule left empty': [{ web: 'after: ' }, '7', /`after` is empty; it must be text or a list/],
+    'a rule left empty': [{ web: 'after: ' }, '7', /`after` is empty; it must be text, a list or a mapping with group/],
     'more groups than anybody can oversee': [
       {
         ...Object.fromEntries(Array.from({ length: 33 }, (_, index) => [`g${index}`, ''])),

@@ -1,16 +1,18 @@
 /**
- * The rules between groups (`after`, `with`, `apart`) and for their place (`prefer`, `failback`, `failover`): whatever can never
+ * The rules between groups (`after`, `with`, `apart`, `near`) and for their place (`prefer`, `failback`, `failover`): whatever can never
  * work is refused here, so that what is in force can be trusted to make sense.
  */
 import { MAX_PREFERENCES, MAX_RELATED_GROUPS } from '../limits.ts';
 import { nearest } from '../spelling.ts';
 import { namesText } from '../words/phrases.ts';
-import { type GroupConfig, labelSchema } from './config.ts';
-import type { Parts, PartsOfGroup, Report } from './parts.ts';
+import { findCircles } from './circles.ts';
+import { type GroupConfig, labelSchema, type Nearness, type Order } from './config.ts';
+import type { Parts, PartsOfGroup, Report, WrittenRules } from './parts.ts';
 import { checkRange } from './policy.ts';
-import type { Path, Source } from './source.ts';
+import { holdsFor, waitedFor, writtenEntries } from './relations.ts';
+import { type Path, property, type Source } from './source.ts';
 
-const RELATIONS = ['after', 'with', 'apart'] as const;
+const RELATIONS = ['after', 'with', 'apart', 'near'] as const;
 type Relation = (typeof RELATIONS)[number];
 const MIN_FAILBACK_MS = 1_000;
 /** More names than this help nobody who mistyped one. */
@@ -18,6 +20,7 @@ const NAMES_SHOWN = 12;
 
 interface Context {
   readonly groups: ReadonlyMap<string, GroupConfig>;
+  readonly written: ReadonlyMap<string, WrittenRules>;
   readonly source: Source;
   readonly report: Report;
 }
@@ -29,7 +32,8 @@ export function checkRules(
   source: Source,
   report: Report,
 ): void {
-  const context: Context = { groups, source, report };
+  const written = new Map(parts.groups.map(({ name, rules }) => [name, rules]));
+  const context: Context = { groups, written, source, report };
   for (const part of parts.groups) {
     for (const relation of RELATIONS) checkNames(part, relation, context);
     checkPlace(part, parts, context);
@@ -37,31 +41,51 @@ export function checkRules(
   // what follows walks from group to group, and would say again of every walk what is wrong with a name
   const sound = new Map([...groups].map(([name, group]) => [name, withKnownNames(group, groups)]));
   const among: Context = { ...context, groups: sound };
-  if (findCycles(among)) return;
+  if (checkCycles(among)) return;
   checkTogether(among);
   checkApart(among);
   checkTogetherWithApart(among);
+  checkGivingWay(among);
+  checkNear(among);
 }
 
 function withKnownNames(group: GroupConfig, groups: Context['groups']): GroupConfig {
-  const known = (names: readonly string[]) => [
-    ...new Set(names.filter((name) => name !== group.name && groups.has(name))),
-  ];
-  return { ...group, after: known(group.after), with: known(group.with), apart: known(group.apart) };
+  const isKnown = (name: string) => name !== group.name && groups.has(name);
+  const known = (names: readonly string[] = []) => [...new Set(names.filter(isKnown))];
+  return {
+    ...group,
+    after: known(group.after),
+    looselyAfter: group.looselyAfter?.filter((order) => isKnown(order.group)) ?? [],
+    with: known(group.with),
+    apart: known(group.apart),
+    givesWayTo: known(group.givesWayTo),
+    near: group.near?.filter((entry) => isKnown(entry.group)) ?? [],
+  };
 }
 
-/** Where the name of `other` stands in a rule of the group; one name may stand without a list. */
+/** Where an entry of a rule of the group stands; one entry may stand without a list. */
 function placeOf({ name }: { name: string }, word: string, index: number, source: Source): Path {
   const path = ['groups', name, word];
-  return source.writtenAt(path) === undefined ? [...path, index] : path;
+  return Array.isArray(path.reduce<unknown>(property, source.value)) ? [...path, index] : path;
+}
+
+function placeOfName(name: string, relation: Relation, other: string, { written, source }: Context): Path {
+  const index = writtenEntries(written.get(name) ?? {}, relation).findIndex(({ group }) => group === other);
+  return placeOf({ name }, relation, Math.max(index, 0), source);
+}
+
+/** A group may stand twice in `after`: once for starts and once for stops. */
+function overlap(one: Order, other: Order): boolean {
+  return one.group === other.group && (one.only === undefined || holdsFor(other, one.only));
 }
 
 function checkNames(part: PartsOfGroup, relation: Relation, { groups, source, report }: Context): void {
-  const names = part.rules[relation] ?? [];
+  const names = writtenEntries(part.rules, relation);
   const path = ['groups', part.name, relation];
   if (names.length > MAX_RELATED_GROUPS)
     report.atValue(path, `${names.length} groups; \`${relation}\` takes at most ${MAX_RELATED_GROUPS}`);
-  names.forEach((other, index) => {
+  names.forEach((entry, index) => {
+    const other = entry.group;
     const at = placeOf(part, relation, index, source);
     const others = [...groups.keys()].filter((name) => name !== part.name);
     if (other === part.name)
@@ -73,7 +97,8 @@ function checkNames(part: PartsOfGroup, relation: Relation, { groups, source, re
         at,
         `\`${other}\` runs on each of its nodes (\`everywhere\`); keep this group off them by its \`on\``,
       );
-    else if (names.indexOf(other) !== index) report.atValue(at, `\`${other}\` stands twice in \`${relation}\``);
+    else if (names.findIndex((each) => overlap(each, entry)) !== index)
+      report.atValue(at, `\`${other}\` stands twice in \`${relation}\``);
   });
 }
 
@@ -94,7 +119,7 @@ function checkPlace(part: PartsOfGroup, { nodes, labels }: Pick<Parts, 'labels' 
     report.atKey(failback, '`failback` moves the group by itself, `failover: manual` forbids that; keep one of them');
   // one that runs everywhere leaves a choice
   const leader = rules.with?.find((name) => context.groups.get(name)?.everywhere !== true);
-  for (const word of ['failback', 'prefer'] as const)
+  for (const word of ['failback', 'prefer', 'near'] as const)
     if (leader !== undefined && rules[word] !== undefined)
       report.atKey(
         path(word),
@@ -132,45 +157,66 @@ function checkPrefer(part: PartsOfGroup, labels: Parts['labels'], { groups, sour
   });
 }
 
-interface Step {
-  readonly relation: 'after' | 'with';
-  readonly to: string;
-}
-
-/** `after` and `with` together: a group must not, over others, wait for itself. @returns whether any was found. */
-function findCycles(context: Context): boolean {
-  const { groups, source, report } = context;
-  const state = new Map<string, 'open' | 'done'>();
-  let found = false;
-  /** @param way the steps from the first group to this one. */
-  const visit = (name: string, way: readonly (Step & { from: string })[]): void => {
-    state.set(name, 'open');
-    for (const step of steps(groups.get(name))) {
-      const next = [...way, { ...step, from: name }];
-      if (state.get(step.to) === undefined) visit(step.to, next);
-      else if (state.get(step.to) === 'open') {
-        found = true;
-        const cycle = next.slice(next.findIndex(({ from }) => from === step.to));
-        const index = groups.get(name)?.[step.relation].indexOf(step.to) ?? 0;
-        const at = placeOf({ name }, step.relation, index, source);
-        const chain = [name, ...rotated(cycle, name).map(({ relation, to }) => `${relation} ${to}`)].join(' ');
-        report.atValue(at, `these wait for each other for ever: ${chain}`);
-      }
+/** A group must not, over others, wait for itself, neither to start nor to stop. @returns whether any does. */
+function checkCycles(context: Context): boolean {
+  const { groups, report } = context;
+  const byName = Object.fromEntries(groups);
+  return (['start', 'stop'] as const).some((direction) => {
+    const circles = findCircles(groups.keys(), (name) => [
+      ...waitedFor(byName, name, direction).map(({ group }) => ({ relation: 'after' as const, to: group })),
+      ...(groups.get(name)?.with ?? []).map((to) => ({ relation: 'with' as const, to })),
+    ]);
+    for (const circle of circles) {
+      const [{ from, relation, to }] = circle;
+      const chain = [from, ...circle.map((step) => `${step.relation} ${step.to}`)].join(' ');
+      const when = direction === 'stop' ? ' when they stop' : '';
+      report.atValue(placeOfName(from, relation, to, context), `these wait for each other for ever${when}: ${chain}`);
     }
-    state.set(name, 'done');
-  };
-  for (const name of groups.keys()) if (state.get(name) === undefined) visit(name, []);
-  return found;
+    return circles.length > 0;
+  });
 }
 
-function steps(group: GroupConfig | undefined): Step[] {
-  return (['after', 'with'] as const).flatMap((relation) => (group?.[relation] ?? []).map((to) => ({ relation, to })));
+/** Of groups that give way to each other in a circle, each would drive out the next. */
+function checkGivingWay(context: Context): void {
+  const { groups, report } = context;
+  const steps = (name: string) => (groups.get(name)?.givesWayTo ?? []).map((to) => ({ to }));
+  for (const circle of findCircles(groups.keys(), steps)) {
+    const [{ from, to }] = circle;
+    const chain = circle.map((step) => `${step.from} to ${step.to}`).join(', ');
+    report.atValue(
+      placeOfName(from, 'apart', to, context),
+      `these give way to each other (${chain}); leave \`givesWay\` out at the one that is to keep its node`,
+    );
+  }
 }
 
-/** The same circle, told from the group at which it is reported. */
-function rotated<T extends { from: string }>(cycle: readonly T[], first: string): T[] {
-  const index = cycle.findIndex(({ from }) => from === first);
-  return [...cycle.slice(index), ...cycle.slice(0, index)];
+function checkNear(context: Context): void {
+  for (const group of context.groups.values())
+    for (const entry of group.near ?? []) {
+      const problem = neverNear(group, entry, context.groups);
+      if (problem !== undefined) context.report.atValue(placeOfName(group.name, 'near', entry.group, context), problem);
+    }
+}
+
+/** @returns why this entry of `near` can never decide anything. */
+function neverNear(group: GroupConfig, { group: other, not }: Nearness, groups: Context['groups']): string | undefined {
+  const { name } = group;
+  // told of the whole key already
+  if (group.everywhere === true || leadersOf(name, groups).size > 1) return undefined;
+  const nothing = (why: string) => `${why}, so \`near\` decides nothing here; leave it out`;
+  const chain = leadersOf(other, groups).get(name);
+  if (chain !== undefined) return nothing(`\`${other}\` follows this group (${chain})`);
+  if (group.with.includes(other)) return nothing(`it runs only where \`${other}\` runs (\`with\`)`);
+  if (group.apart.includes(other) || groups.get(other)?.apart.includes(name) === true)
+    return nothing(`\`${name}\` and \`${other}\` never share a node (\`apart\`)`);
+  const [mine, theirs] = [sharedNodes(name, groups), sharedNodes(other, groups)];
+  if (mine.length === 1) return nothing(`it can run on ${mine[0]} only`);
+  if (mine.length > 0 && theirs.length > 0 && !mine.some((node) => theirs.includes(node)))
+    return nothing(`\`${name}\` and \`${other}\` have no node in common`);
+  const back = groups.get(other)?.near?.find((entry) => entry.group === name);
+  return not === true && back !== undefined && back.not !== true
+    ? `it avoids \`${other}\`, which seeks it (\`near\` of ${other}); keep one of the two rules`
+    : undefined;
 }
 
 /** The group and whatever decides over its node, each with the words that lead there: `web with app with db`. */
