@@ -217,6 +217,8 @@ export const OPERATION_TIMES = {
   ocf: { startMs: 20_000, stopMs: 20_000, monitorMs: 20_000, monitorIntervalMs: 10_000 },
   /** A start outlasts the time in which DRBD notices that the old Primary is gone (ping-int 10 s and some). Changes are told as events. */
   drbd: { startMs: 60_000, stopMs: 60_000, monitorMs: 10_000, monitorIntervalMs: 10_000 },
+  /** Start and stop are the agent's promote and demote, with its times. The instance tells when its role changes. */
+  promote: { startMs: 120_000, stopMs: 120_000, monitorMs: 20_000, monitorIntervalMs: 10_000 },
   /** `onStart` and `onStop`. Nothing is monitored: a script has run, or has not. */
   script: { startMs: 20_000, stopMs: 20_000, monitorMs: 10_000, monitorIntervalMs: 600_000 },
 } as const satisfies Record<string, OperationTimes>;

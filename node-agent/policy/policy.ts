@@ -65,6 +65,8 @@ export class Policy {
   check(declaration: BareDeclaration): Verdict {
     if (declaration.type === 'ocf') return this.#checkOcf(declaration.agent, declaration.params);
     if (declaration.type === 'script') return this.#checkScripts(scriptNames(declaration));
+    // it runs nothing but the agent of the instance, which is checked with its own group
+    if (declaration.type === 'promote') return { allowed: true };
     const refused = waysOf(declaration).map((way) => this.#checkListed(way));
     return [this.#checkListed(declaration), ...refused].reduce((first, next) => (first.allowed ? next : first));
   }

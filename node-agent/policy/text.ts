@@ -38,6 +38,7 @@ export class PolicyText {
       return undefined;
     }
     if (declaration.type === 'ocf') return this.#addAgentOf(declaration);
+    if (declaration.type === 'promote') return undefined;
     for (const way of waysOf(declaration)) this.addListed(way);
     return this.addListed(declaration);
   }

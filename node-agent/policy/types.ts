@@ -39,10 +39,10 @@ export interface ListType<Declared> {
 export type NodeDefaults = Readonly<Partial<Record<ListName, readonly string[]>>>;
 
 /** `ocf` has no list: it names the values of each parameter (policy.ts). Nor have scripts: the policy has their commands. */
-export type ListName = Exclude<ResourceKind, 'ocf' | 'script'> | 'check' | 'route';
+export type ListName = Exclude<ResourceKind, 'ocf' | 'promote' | 'script'> | 'check' | 'route';
 
 /** What a list decides about: a resource, what a check or a need asks, or what comes with an address. */
-export type Listed = Exclude<BareDeclaration, { type: 'ocf' | 'script' }> | Asked | Way;
+export type Listed = Exclude<BareDeclaration, { type: 'ocf' | 'promote' | 'script' }> | Asked | Way;
 
 export const LIST_TYPES: { readonly [Type in ListName]: ListType<Extract<Listed, { type: Type }>> } = {
   vip: {

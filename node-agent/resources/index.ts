@@ -63,6 +63,7 @@ const TYPES: { readonly [Type in ResourceKind]: ResourceType<DeclarationOf<Type>
     },
     alternatives: agentNames,
   },
+  promote: { create: async () => ({ problem: 'this agent cannot promote' }), secondHarms: () => 'data' },
   script: {
     create: (declaration, context) => ScriptResource.create(declaration, context),
     secondHarms: () => undefined,

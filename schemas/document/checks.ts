@@ -23,6 +23,7 @@ import { scriptsOf } from './group-scripts.ts';
 import type { InParts } from './in-parts.ts';
 import { problem } from './issues.ts';
 import type { Parts, PartsOfGroup, Report, WrittenLease } from './parts.ts';
+import { withPromotion } from './promotion.ts';
 import { checkResources, type Taken } from './resources.ts';
 import { checkRules } from './rules.ts';
 import type { Source } from './source.ts';
@@ -67,6 +68,10 @@ export function* check(parts: Parts, source: Source): InParts<Checked> {
       ...needs,
       ...everywhere,
     };
+  }
+  for (const part of parts.groups) {
+    const group = groups[part.name];
+    if (group !== undefined) groups[part.name] = withPromotion(part, group, groups, report);
   }
   checkFences(timing, groups, report);
   yield;

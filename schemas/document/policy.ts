@@ -6,6 +6,12 @@ import type { Report, WrittenResource } from './parts.ts';
 import type { Path } from './source.ts';
 
 const MIN_WINDOW_MS = 1_000;
+const ACTIONS = ['start', 'stop', 'monitor', 'promote', 'demote'] as const;
+
+function timeoutOf({ timeouts = {} }: WrittenResource, action: (typeof ACTIONS)[number]): number | undefined {
+  const given: { readonly [Action in typeof action]?: number | undefined } = timeouts;
+  return given[action];
+}
 
 /** Reports a time outside of its range. */
 export function checkRange(at: Path, ms: number | undefined, least: number, report: Report): void {
@@ -15,8 +21,7 @@ export function checkRange(at: Path, ms: number | undefined, least: number, repo
 }
 
 export function checkTimes(resource: WrittenResource, path: Path, report: Report): void {
-  for (const action of ['start', 'stop', 'monitor'] as const)
-    checkRange([...path, 'timeouts', action], resource.timeouts?.[action], 1, report);
+  for (const action of ACTIONS) checkRange([...path, 'timeouts', action], timeoutOf(resource, action), 1, report);
   checkRange([...path, 'interval'], resource.interval, MIN_INTERVAL_MS, report);
   checkRange([...path, 'failures', 'window'], resource.failures?.window, MIN_WINDOW_MS, report);
 }
@@ -49,13 +54,14 @@ export function checkPolicy(
     );
 }
 
-export function timesOf({ timeouts, interval }: WrittenResource): DeclaredTimes {
-  return {
-    ...(timeouts?.start === undefined ? {} : { startMs: timeouts.start }),
-    ...(timeouts?.stop === undefined ? {} : { stopMs: timeouts.stop }),
-    ...(timeouts?.monitor === undefined ? {} : { monitorMs: timeouts.monitor }),
-    ...(interval === undefined ? {} : { monitorIntervalMs: interval }),
-  };
+export function timesOf(resource: WrittenResource): DeclaredTimes {
+  const times: DeclaredTimes = {};
+  for (const action of ACTIONS) {
+    const ms = timeoutOf(resource, action);
+    if (ms !== undefined) times[`${action}Ms`] = ms;
+  }
+  if (resource.interval !== undefined) times.monitorIntervalMs = resource.interval;
+  return times;
 }
 
 /** The failure policy with every default filled in. */

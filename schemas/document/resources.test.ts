@@ -9,7 +9,7 @@ testRefusals('resources', {
       '6 .drbd',
       /the name of one DRBD resource, as `drbdadm sh-resources` lists them/,
     ],
-    'a resource without a kind': ['id: x', '6', /no kind; it needs vip, drbd, mount, service or ocf/],
+    'a resource without a kind': ['id: x', '6', /no kind; it needs vip, drbd, mount, service, ocf or promote/],
     'two kinds in one resource': [
       'vip: 192.0.2.10/24\nocf: { agent: heartbeat:nginx }',
       '7:9 .ocf',
@@ -62,7 +62,7 @@ testRefusals('resources', {
     'an OCF agent without braces': [
       'ocf: "heartbeat:nginx"',
       '6',
-      /must be a mapping with agent, params and acceptRisk, not “heartbeat:nginx”/,
+      /must be a mapping with agent, params, promotable and acceptRisk, not “heartbeat:nginx”/,
       '{ agent: heartbeat:nginx }',
     ],
     'a list as parameter': [

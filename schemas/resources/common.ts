@@ -15,6 +15,9 @@ const timesSchema = z.strictObject({
   stopMs: operationMs,
   monitorMs: operationMs,
   monitorIntervalMs: operationMs,
+  /** Only of a promotable OCF agent. */
+  promoteMs: operationMs,
+  demoteMs: operationMs,
 });
 export type DeclaredTimes = z.infer<typeof timesSchema>;
 

@@ -6,6 +6,7 @@ import type { Dependence, Ending, Kind, ProblemAt, Remainder, Thing } from './ki
 import { mount, mountDeclaration, mountSchema } from './mount.ts';
 import { ocf, ocfDeclaration, ocfSchema } from './ocf.ts';
 import { ofOneNode } from './ocf-remainders.ts';
+import { promote, promoteDeclaration, promoteSchema } from './promote.ts';
 import { scriptDeclaration, scripts, type WrittenScripts } from './script.ts';
 import { service, serviceDeclaration, serviceSchema } from './service.ts';
 import { vip, vipDeclaration, vipSchema } from './vip.ts';
@@ -34,6 +35,7 @@ export const writtenKinds = {
   mount: mountSchema.optional(),
   service: serviceSchema.optional(),
   ocf: ocfSchema.optional(),
+  promote: promoteSchema.optional(),
 };
 
 /** A resource as coordinator and agent know it. */
@@ -43,6 +45,7 @@ export const declarationSchema = z.discriminatedUnion('type', [
   mountDeclaration,
   serviceDeclaration,
   ocfDeclaration,
+  promoteDeclaration,
   scriptDeclaration,
 ]);
 
@@ -66,6 +69,7 @@ const KINDS: { readonly [Type in ResourceKind]: Kind<Written<Type>, BareOf<Type>
   mount,
   service,
   ocf,
+  promote,
   script: scripts,
 };
 /** Those of which a document has resources. */
@@ -145,6 +149,8 @@ export function belongsToOne(resource: ResourceDeclaration): string | undefined 
       return resource.disk === 'shared' ? 'a shared disk' : undefined;
     case 'ocf':
       return ofOneNode(resource.agent, resource.params);
+    case 'promote':
+      return 'the promoted role';
     case 'service':
     case 'script':
       return undefined;

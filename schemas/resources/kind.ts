@@ -27,7 +27,7 @@ export const durationSchema = z
  * together identify it.
  */
 export interface Thing {
-  readonly what: 'address' | 'DRBD resource' | 'device' | 'directory' | 'unit' | 'agent';
+  readonly what: 'address' | 'DRBD resource' | 'device' | 'directory' | 'unit' | 'agent' | 'promotion of';
   readonly name: string;
   /** Key of the document's value that names it. */
   readonly part: string;

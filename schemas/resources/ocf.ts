@@ -23,6 +23,14 @@ export const ocfSchema = z
       .describe(
         `Parameters of the agent, at most ${MAX_PARAMETERS}. Checked against its meta-data and against the policy of the node. Numbers and booleans are taken as they are written. Left out: the agent’s own defaults.`,
       ),
+    promotable: z
+      .union([z.boolean(), z.literal('all')])
+      .optional()
+      .meta({
+        description:
+          'For an agent with the actions promote and demote, in a group that runs everywhere. true: each node runs it unpromoted, and a group with `promote` has one of them promoted; all: every instance is promoted when the agent allows it (Galera). See replicated.md.',
+        default: false,
+      }),
     acceptRisk: z
       .literal(TWICE_RISK)
       .optional()
@@ -37,6 +45,7 @@ export const ocfDeclaration = z.strictObject({
   ...common,
   agent: z.string(),
   params: z.record(z.string(), z.string()),
+  promotable: z.literal([true, 'all']).optional(),
 });
 
 /** By their names, agents that add addresses. */
@@ -60,12 +69,14 @@ const CLIENT_ADDRESSES: Readonly<Record<string, string>> = {
 };
 
 export const ocf: Kind<z.output<typeof ocfSchema>, Bare<typeof ocfDeclaration>> = {
-  read({ agent: written, params = {}, acceptRisk }, problem) {
+  read({ agent: written, params = {}, promotable = false, acceptRisk }, problem) {
     // Pacemaker writes the standard before it: ocf:heartbeat:nginx
     const agent = written.replace(/^ocf::?(?=[^:]+:)/, '');
     if (acceptRisk !== undefined && remainderOf(agent, params) === 'nothing')
       problem('acceptRisk', `${agent} leaves nothing behind that two nodes may not have: leave \`acceptRisk\` out`);
-    return { type: 'ocf', agent, params };
+    if (promotable !== false && /:drbd$/.test(agent))
+      problem('promotable', 'Holdfast promotes DRBD by itself: write `drbd: RESOURCE` in the group that uses the disk');
+    return { type: 'ocf', agent, params, ...(promotable === false ? {} : { promotable }) };
   },
   defaultId: ({ agent }) => nameFrom(agent.slice(agent.indexOf(':') + 1), 'ocf'),
   /** Two of a document may be alike: whether that makes sense only the agent knows. */

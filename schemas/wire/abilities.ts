@@ -36,6 +36,8 @@ export const SHORT_LEASES = 'short-leases';
 export const DRILLS = 'drills';
 /** It abstains from the leases of an owner that the coordinator does not answer (A1). */
 export const ABSTAINS = 'abstains';
+/** It runs promotable OCF agents, and `promote`. */
+export const PROMOTES = 'promotes';
 /** Not an ability, but sent with them, because every coordinator accepts these: the running guard is of another version than the agent. */
 export const OLD_GUARD = 'old-guard';
 
@@ -43,11 +45,14 @@ export const OLD_GUARD = 'old-guard';
 const NEW_KEYS = { patienceMs: KNOWS_PATIENCE, check: CHECKS, routes: ROUTES, rules: ROUTES } as const;
 
 /** The same for types of resources. */
-const NEW_TYPES: Readonly<Partial<Record<ResourceDeclaration['type'], string>>> = { script: RUNS_SCRIPTS };
+const NEW_TYPES: Readonly<Partial<Record<ResourceDeclaration['type'], string>>> = {
+  script: RUNS_SCRIPTS,
+  promote: PROMOTES,
+};
 
 /** Can the agent run resources of this type? Over one that it does not know it would drop the whole configuration. */
-export function knowsType(abilities: readonly string[], { type }: ResourceDeclaration): boolean {
-  const ability = NEW_TYPES[type];
+export function knowsType(abilities: readonly string[], declared: ResourceDeclaration): boolean {
+  const ability = 'promotable' in declared ? PROMOTES : NEW_TYPES[declared.type];
   return ability === undefined || abilities.includes(ability);
 }
 

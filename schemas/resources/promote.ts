@@ -1,0 +1,28 @@
+/** `promote: GROUP`: the instance of a promotable OCF agent is promoted on the node that has the lease, and demoted when the group stops. */
+import * as z from 'zod';
+import { nameSchema } from '../names.ts';
+import { type Bare, common } from './common.ts';
+import { type Kind, nameFrom } from './kind.ts';
+
+export const promoteSchema = nameSchema.describe(
+  'A group that runs everywhere and has an `ocf` with `promotable: true`. Its instance is promoted on the node that runs this group, and demoted when this group stops. See replicated.md.',
+);
+
+/** `group`: the one that runs the instances, by its name in the document. */
+export const promoteDeclaration = z.strictObject({ type: z.literal('promote'), ...common, group: nameSchema });
+
+export const promote: Kind<z.output<typeof promoteSchema>, Bare<typeof promoteDeclaration>> = {
+  read: (group) => ({ type: 'promote', group }),
+  defaultId: ({ group }) => nameFrom(`promote-${group}`, 'promote'),
+  things: ({ group }) => [{ what: 'promotion of', name: group, part: 'promote' }],
+  dependence: () => undefined,
+  endings: [
+    {
+      proof: 'its `demote` succeeded and its monitor no longer says "promoted"; or its processes were killed',
+      by: 'the guard, which kills the instance',
+      needs: 'processes that can be killed',
+      stuck: 'reset the machine',
+    },
+  ],
+  remainder: () => 'nothing',
+};
