@@ -1,0 +1,118 @@
+/** Gives each line of a file its findings and its verdict, by the rule of `Finding`. */
+import { type Finding, VERDICTS, type Verdict } from '../draft.ts';
+import type { Source } from '../source.ts';
+
+/** Lines that have the same findings, with only blank lines and comments between them. */
+export interface Passage {
+  /** The numbers of the lines, ascending. */
+  readonly lines: readonly number[];
+  readonly verdict: Verdict;
+  readonly findings: readonly Finding[];
+}
+
+export interface JudgedFile {
+  readonly name: string;
+  readonly passages: readonly Passage[];
+}
+
+export const NOT_UNDERSTOOD: Finding = {
+  old: 'not understood',
+  verdict: 'not possible',
+  what: 'the import does not know this line; if it has an effect, add that to the document by hand',
+};
+
+/** Findings with the same first and last line. */
+interface Statement {
+  readonly line: number;
+  readonly lastLine: number;
+  readonly findings: Finding[];
+}
+
+/**
+ * @param findings those with a place in this file.
+ * @param isWhole false for a file that was only consulted: its lines without a finding are not judged.
+ */
+export function judged(source: Source, findings: readonly Finding[], isWhole: boolean): JudgedFile {
+  const says = linesThatSaySomething(source.text);
+  const covering = coveringFindings(statementsOf(findings, says.length - 1), says);
+  const unknown = [NOT_UNDERSTOOD];
+  const passages: Passage[] = [];
+  let open: { readonly lines: number[]; readonly findings: readonly Finding[] } | undefined;
+  for (let line = 1; line < says.length; line++) {
+    if (says[line] === 0) continue;
+    const own = covering[line] ?? (isWhole ? unknown : undefined);
+    if (own === undefined) open = undefined;
+    else if (open !== undefined && areSame(open.findings, own)) open.lines.push(line);
+    else {
+      const passage = { lines: [line], verdict: worstOf(own), findings: own };
+      passages.push(passage);
+      open = passage;
+    }
+  }
+  return { name: source.name, passages };
+}
+
+export function worstOf(findings: readonly Finding[]): Verdict {
+  let worst = 0;
+  for (const { verdict } of findings) worst = Math.max(worst, VERDICTS.indexOf(verdict));
+  return VERDICTS[worst] ?? 'not possible';
+}
+
+function areSame(one: readonly Finding[], other: readonly Finding[]): boolean {
+  const isSame = ({ old, verdict, what }: Finding, index: number) =>
+    other[index]?.old === old && other[index].what === what && other[index].verdict === verdict;
+  return one === other || (one.length === other.length && one.every(isSame));
+}
+
+/** By line, counted from 1: 1 if it is neither blank nor a comment. */
+function linesThatSaySomething(text: string): Uint8Array {
+  const isXml = text.trimStart().startsWith('<');
+  const lines = (isXml ? withoutXmlComments(text) : text).split('\n');
+  const saysSomething = isXml ? /\S/ : /^\s*[^\s#!]/;
+  const says = new Uint8Array(lines.length + 1);
+  for (let index = 0; index < lines.length; index++) if (saysSomething.test(lines[index] ?? '')) says[index + 1] = 1;
+  return says;
+}
+
+/** Keeps the line breaks. */
+function withoutXmlComments(text: string): string {
+  return text.replace(/<!--[\s\S]*?(?:-->|$)/g, (comment) => comment.replace(/[^\n]+/g, ''));
+}
+
+/** @returns the narrowest first. */
+function statementsOf(findings: readonly Finding[], lines: number): Statement[] {
+  const statements = new Map<number, Statement>();
+  for (const finding of findings) {
+    const line = Math.min(lines, Math.max(1, finding.at?.line ?? 1));
+    const lastLine = Math.min(lines, Math.max(line, finding.at?.lastLine ?? line));
+    const key = (lastLine - line) * (lines + 1) + line;
+    const known = statements.get(key);
+    if (known === undefined) statements.set(key, { line, lastLine, findings: [finding] });
+    else known.findings.push(finding);
+  }
+  return [...Float64Array.from(statements.keys()).sort()].flatMap((key) => statements.get(key) ?? []);
+}
+
+/** By line. Marks in `says` each line at which a finding begins: behind a prompt, a command looks like a comment. */
+function coveringFindings(statements: readonly Statement[], says: Uint8Array): (readonly Finding[] | undefined)[] {
+  const covering = new Array<readonly Finding[] | undefined>(says.length);
+  // by line: the span of the narrowest statement on it, and the last line of the widest one so far that begins there
+  const spans = new Int32Array(says.length);
+  const ends = new Int32Array(says.length);
+  for (const { line: first, lastLine, findings } of statements) {
+    const span = lastLine - first + 1;
+    says[first] = 1;
+    for (let line = first; line <= lastLine; line++) {
+      const known = covering[line];
+      if (known === undefined) {
+        covering[line] = findings;
+        spans[line] = span;
+      } else if (line === first || spans[line] === span) covering[line] = findings.concat(known);
+      // narrower statements have these lines
+      const end = ends[line] ?? 0;
+      if (end > line && end - line + 1 < span) line = end;
+    }
+    ends[first] = lastLine;
+  }
+  return covering;
+}
