@@ -1,0 +1,52 @@
+/** Reads a Pacemaker configuration in any of its four notations. Several files make one configuration, in the order given. */
+import { ImportError, type Source } from '../../source.ts';
+import type { Configuration } from '../model.ts';
+import { readCib } from './cib/index.ts';
+import { cibStart, pacemakerKind, withoutColours } from './kind.ts';
+import { MAX_CHARACTERS, MAX_LINES } from './limits.ts';
+import { resolve } from './resolve/index.ts';
+import { Statements } from './statements.ts';
+
+export { type PacemakerKind, pacemakerKind } from './kind.ts';
+
+function checkSize({ name, text }: Source): void {
+  const next = 'Leave out what is not configuration: `cibadmin --query --scope configuration` does.';
+  if (text.length > MAX_CHARACTERS) throw new ImportError(`${name} is larger than 10 MB`, next);
+  let lines = 0;
+  for (let index = text.indexOf('\n'); index >= 0; index = text.indexOf('\n', index + 1))
+    if (++lines > MAX_LINES) throw new ImportError(`${name} has more than ${MAX_LINES} lines`, next);
+}
+
+function readXmlFile(statements: Statements, file: string, text: string): void {
+  const start = cibStart(text) ?? 0;
+  const end = text.lastIndexOf('>') + 1;
+  const before = text.slice(0, start).split('\n');
+  // A prompt may follow the XML; a tag that is cut off may not.
+  const after = text.includes('<', end) ? [] : text.slice(end).split('\n');
+  const outside = (lines: readonly string[], first: number) => {
+    for (const [index, content] of lines.entries()) {
+      const at = { file, line: first + index, lastLine: first + index };
+      if (content.trim() !== '') statements.note(at, 'text', 'not needed', 'it stands outside of the XML');
+    }
+  };
+  outside(before, 1);
+  readCib(statements, text.slice(start, after.length === 0 ? undefined : end), { file, line: before.length });
+  if (after.some((line) => line.trim() !== '')) outside(after, text.slice(0, end).split('\n').length);
+}
+
+/** @throws ImportError if a file is none of Pacemaker's, is XML that is not well-formed, or exceeds one of `limits.ts`. */
+export function readPacemaker(sources: readonly Source[]): Configuration {
+  const statements = new Statements();
+  for (const source of sources) {
+    checkSize(source);
+    const text = withoutColours(source.text);
+    const kind = pacemakerKind(text);
+    if (kind === 'cib') readXmlFile(statements, source.name, text);
+    else
+      throw new ImportError(
+        `${source.name} is not a configuration of Pacemaker`,
+        'Give the output of `cibadmin --query`, `crm configure show` or `pcs config`, or a list of `pcs` commands.',
+      );
+  }
+  return resolve(statements);
+}

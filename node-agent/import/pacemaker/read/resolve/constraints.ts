@@ -1,0 +1,255 @@
+/** Each constraint becomes statements about single resources: sets, tags, templates and patterns are written out. */
+import { ImportError } from '../../../source.ts';
+import type { Action, Colocation, Constraint, Location, Order, Role, Rule, Ticket } from '../../model.ts';
+import { MAX_CONSTRAINTS, OBJECT_STEPS } from '../limits.ts';
+import { actionOf, booleanOf, roleOf, scoreOf } from '../spellings.ts';
+import type { Statements } from '../statements.ts';
+import { encloses, type Options, type ResourceSet, shown, Unreadable, type WrittenConstraint } from '../written.ts';
+import { followRule } from './pairs.ts';
+import { type Match, matching } from './pattern.ts';
+import { between, isSequential, type Link, reversed, within } from './sets.ts';
+
+interface Scope {
+  readonly statements: Statements;
+  /** The resources that have no parent. Only those match a pattern. */
+  readonly top: readonly string[];
+  /** The resources that a tag or a template stands for. */
+  readonly aliases: ReadonlyMap<string, readonly string[]>;
+}
+
+function required(options: Options, name: string): string {
+  const value = options.get(name);
+  if (value === undefined) throw new Unreadable(`it has no \`${name}\``);
+  return value;
+}
+
+/** `Started` says the same as no role. */
+function roleIn(options: Options, name = 'role'): Role | undefined {
+  const word = options.get(name);
+  if (word === undefined || word === '') return undefined;
+  const role = roleOf(word);
+  if (role === undefined) throw new Unreadable(`\`${shown(word)}\` is not a role`);
+  return role === 'Started' ? undefined : role;
+}
+
+function actionIn(options: Options): Action {
+  const word = options.get('action') ?? 'start';
+  const action = actionOf(word);
+  if (action === undefined) throw new Unreadable(`\`${shown(word)}\` is not start, stop, promote or demote`);
+  return action;
+}
+
+function expand({ statements, aliases }: Scope, { at }: WrittenConstraint, ids: readonly string[]): string[] {
+  return ids.flatMap((id) => {
+    const meant = aliases.get(id);
+    statements.spend(OBJECT_STEPS * (meant?.length ?? 0), at);
+    return meant ?? id;
+  });
+}
+
+/** One side of a constraint without sets, as the set that Pacemaker makes of a tag. */
+function side(scope: Scope, written: WrittenConstraint, name: string, key: string, value?: string): ResourceSet {
+  const options: Options = new Map(value === undefined ? [] : [[key, value]]);
+  return { options, members: expand(scope, written, [required(written.options, name)]) };
+}
+
+function setsOf(scope: Scope, written: WrittenConstraint): ResourceSet[] {
+  return written.sets.map(({ options, members }) => ({ options, members: expand(scope, written, members) }));
+}
+
+function submatched(text: string, { groups }: Match): string {
+  return groups.length === 0 ? text : text.replace(/%(\d)/g, (whole, digit) => groups[Number(digit)] ?? whole);
+}
+
+/** The rule for one resource. Every copy counts as work, because the translator evaluates each. */
+function ruleFor(scope: Scope, written: WrittenConstraint, rule: Rule, match: Match): Rule {
+  scope.statements.spend(OBJECT_STEPS * rule.expressions.length, written.at);
+  const expressions = rule.expressions.map((one) => {
+    if (one.kind === 'rule') return ruleFor(scope, written, one, match);
+    return one.kind === 'attribute' ? { ...one, attribute: submatched(one.attribute, match) } : one;
+  });
+  return { ...rule, expressions };
+}
+
+function* locations(scope: Scope, written: WrittenConstraint): Generator<Location> {
+  const { id, options, at } = written;
+  const pattern = options.get('rsc-pattern');
+  const node = options.get('node');
+  const rules = written.rules.map((rule) => followRule(scope.statements, rule));
+  if (node !== undefined) {
+    const expressions = [{ kind: 'attribute', attribute: '#uname', operation: 'eq', value: node } as const];
+    rules.unshift({ options, rule: { kind: 'rule', join: 'and', expressions }, at });
+  }
+  if (rules.length === 0) throw new Unreadable('it has neither a node nor a rule');
+  const simple = pattern === undefined && written.sets.length === 0;
+  const subjects =
+    pattern === undefined
+      ? (simple ? [side(scope, written, 'rsc', 'role')] : setsOf(scope, written)).flatMap((set) =>
+          set.members.map((member) => ({ id: member, groups: [], role: roleIn(set.options) })),
+        )
+      : matching(scope.statements, pattern, scope.top, at).map((match) => ({ ...match, role: undefined }));
+  for (const subject of subjects)
+    for (const stated of rules) {
+      const role = roleIn(stated.options) ?? subject.role ?? roleIn(options);
+      const attribute = stated.options.get('score-attribute');
+      const score = stated.options.get('score');
+      // The constraint's end date stays with it, so that it does not look permanent.
+      const rule: Rule = options.has('lifetime')
+        ? { kind: 'rule', join: 'and', expressions: [stated.rule, { kind: 'date' }] }
+        : stated.rule;
+      yield {
+        kind: 'location',
+        id,
+        resource: subject.id,
+        ...(role && { role }),
+        rule: ruleFor(scope, written, rule, subject),
+        score:
+          score === undefined && attribute !== undefined
+            ? { attribute: submatched(attribute, subject) }
+            : scoreOf(required(stated.options, 'score')),
+        at: encloses(at, stated.at) ? at : stated.at,
+      };
+    }
+}
+
+function* colocations(scope: Scope, written: WrittenConstraint): Generator<Colocation> {
+  const { id, options, at } = written;
+  const score = scoreOf(options.get('score') ?? '0');
+  // Pacemaker ignores `node-attribute` where there are sets.
+  const attribute = written.sets.length === 0 ? options.get('node-attribute') : undefined;
+  const colocation = (link: Link, strength: number): Colocation => {
+    const role = roleIn(link.oneSet.options);
+    const withRole = roleIn(link.otherSet.options);
+    return {
+      kind: 'colocation',
+      id,
+      resource: link.one,
+      ...(role && { role }),
+      with: link.other,
+      ...(withRole && { withRole }),
+      score: strength,
+      ...(attribute !== undefined && attribute !== '#uname' && { attribute }),
+      ...(booleanOf(options.get('influence')) === false && { influence: false }),
+      at,
+    };
+  };
+  if (written.sets.length === 0) {
+    const dependent = side(scope, written, 'rsc', 'role', options.get('rsc-role'));
+    const primary = side(scope, written, 'with-rsc', 'role', options.get('with-rsc-role'));
+    for (const link of between(dependent, 'all', primary, 'all')) yield colocation(link, score);
+  }
+  // Inside a set a member depends on the one before it; but a set depends on the set after it.
+  let previous: ResourceSet | undefined;
+  for (const set of setsOf(scope, written)) {
+    const own = set.options.has('score') ? scoreOf(required(set.options, 'score')) : score;
+    const forwards = own > 0 && (set.options.get('ordering') ?? 'group') !== 'group';
+    if (isSequential(set) && own !== 0)
+      for (const link of within(set, own > 0 ? 'next' : 'all')) yield colocation(forwards ? link : reversed(link), own);
+    if (previous !== undefined && score !== 0)
+      for (const link of between(
+        previous,
+        isSequential(previous) ? 'first' : 'all',
+        set,
+        isSequential(set) ? 'last' : 'all',
+      ))
+        yield colocation(link, score);
+    previous = set;
+  }
+}
+
+function strengthOf(options: Options): Order['strength'] {
+  const kind = options.get('kind')?.toLowerCase();
+  if (kind === undefined) return scoreOf(options.get('score') ?? 'INFINITY') === 0 ? 'optional' : 'mandatory';
+  if (kind === 'mandatory' || kind === 'optional' || kind === 'serialize') return kind;
+  throw new Unreadable(`\`${shown(kind)}\` is not Mandatory, Optional or Serialize`);
+}
+
+function* orders(scope: Scope, written: WrittenConstraint): Generator<Order> {
+  const { id, options, at } = written;
+  const strength = strengthOf(options);
+  const order = (link: Link, kind: Order['strength'], oneOfSeveral: boolean, symmetrical?: string): Order => ({
+    kind: 'order',
+    id,
+    first: link.one,
+    firstAction: actionIn(link.oneSet.options),
+    next: link.other,
+    nextAction: actionIn(link.otherSet.options),
+    strength: kind,
+    symmetrical: kind !== 'serialize' && booleanOf(symmetrical ?? options.get('symmetrical')) !== false,
+    ...(oneOfSeveral && { oneOfSeveral }),
+    at,
+  });
+  if (written.sets.length === 0) {
+    const action = options.get('first-action');
+    const first = side(scope, written, 'first', 'action', action);
+    const next = side(scope, written, 'then', 'action', options.get('then-action') ?? action);
+    const any = booleanOf(options.get('require-all')) === false;
+    for (const link of between(first, 'all', next, 'all')) yield order(link, strength, any);
+  }
+  // Without `sequential` Pacemaker orders all members of two sets. Where the order is mandatory, the two ends say the same.
+  const isChain = (set: ResourceSet) =>
+    booleanOf(set.options.get('sequential')) ?? (strength === 'mandatory' && !set.options.has('kind'));
+  let previous: ResourceSet | undefined;
+  for (const set of setsOf(scope, written)) {
+    if (previous !== undefined) {
+      const starts = ['start', 'promote'].includes(actionIn(previous.options));
+      const any = starts && previous.members.length > 1 && booleanOf(previous.options.get('require-all')) === false;
+      const from = !any && isChain(previous) ? 'last' : 'all';
+      for (const link of between(previous, from, set, !any && isChain(set) ? 'first' : 'all'))
+        yield order(link, strength, any);
+    }
+    const own = set.options.has('kind') ? strengthOf(set.options) : strength;
+    if (own === 'serialize' || isSequential(set))
+      for (const link of within(set, own === 'serialize' ? 'all' : 'next'))
+        yield order(link, own, false, set.options.get('symmetrical'));
+    previous = set;
+  }
+}
+
+function* tickets(scope: Scope, written: WrittenConstraint): Generator<Ticket> {
+  const ticket = required(written.options, 'ticket');
+  for (const set of written.sets.length === 0 ? [side(scope, written, 'rsc', 'role')] : setsOf(scope, written))
+    for (const resource of set.members) yield { kind: 'ticket', id: written.id, resource, ticket, at: written.at };
+}
+
+const RESOLVERS = { location: locations, colocation: colocations, order: orders, ticket: tickets };
+const INSTANCE_OPTIONS = ['rsc-instance', 'with-rsc-instance', 'first-instance', 'then-instance'];
+
+function aliasesOf(statements: Statements): Map<string, string[]> {
+  const aliases = new Map<string, string[]>();
+  for (const { kind, id } of statements.resources.values()) if (kind === 'template') aliases.set(id, []);
+  for (const { id, template } of statements.resources.values())
+    if (template !== undefined) aliases.get(template)?.push(id);
+  for (const [tag, members] of statements.tags) if (!statements.resources.has(tag)) aliases.set(tag, members);
+  return aliases;
+}
+
+export function resolveConstraints(statements: Statements, top: readonly string[]): Constraint[] {
+  const scope: Scope = { statements, top, aliases: aliasesOf(statements) };
+  const constraints: Constraint[] = [];
+  let made = 0;
+  for (const written of statements.constraints.values()) {
+    const { kind, at, options } = written;
+    const old = `${kind} ${written.id}`;
+    const resolved = statements.attempt(at, old, () => {
+      const some: Constraint[] = [];
+      for (const constraint of RESOLVERS[kind](scope, written)) {
+        if (++made > MAX_CONSTRAINTS)
+          throw new ImportError(
+            `the constraints and their sets make more than ${MAX_CONSTRAINTS} pairs of resources`,
+            'Import the configuration in parts.',
+            at,
+          );
+        some.push(constraint);
+      }
+      return some;
+    });
+    if (resolved?.length === 0) statements.note(at, old, 'not needed', 'it has no effect on any resource');
+    if (kind !== 'location' && options.has('lifetime'))
+      statements.note(at, old, 'not possible', 'it has a lifetime, but is imported for good: remove the rule in time');
+    if (INSTANCE_OPTIONS.some((name) => options.has(name)))
+      statements.note(at, old, 'not possible', 'it names one instance of a clone, but is imported for all: check it');
+    for (const constraint of resolved ?? []) constraints.push(constraint);
+  }
+  return constraints;
+}

@@ -1,0 +1,84 @@
+/** Sets of name-value pairs become one list, in which the first of a name counts. */
+import type { Pair } from '../../model.ts';
+import { OBJECT_STEPS } from '../limits.ts';
+import { roleOf } from '../spellings.ts';
+import type { Statements } from '../statements.ts';
+import { type PairSet, shown, spanning, Unreadable, type WrittenPair, type WrittenRule } from '../written.ts';
+
+/** Among the sets of cluster properties this one comes first, whatever the scores are. */
+export const BOOTSTRAP_SET = 'cib-bootstrap-options';
+
+const PRESENT_NAMES = new Map([
+  ['master-max', 'promoted-max'],
+  ['master-node-max', 'promoted-node-max'],
+]);
+
+function missing(id: string): Unreadable {
+  return new Unreadable(`it refers to \`${shown(id)}\`, which the files do not declare`);
+}
+
+/** @throws Unreadable */
+export function followRule(statements: Statements, written: WrittenRule): WrittenRule {
+  const ref = written.options.get('id-ref');
+  if (ref === undefined) return written;
+  const rule = statements.named.rules.get(ref);
+  if (rule === undefined) throw missing(ref);
+  return { ...rule, at: written.at };
+}
+
+function followSet(statements: Statements, set: PairSet): PairSet {
+  if (set.ref === undefined) return set;
+  const found = statements.named.sets.get(set.ref);
+  if (found === undefined) throw missing(set.ref);
+  statements.spend(OBJECT_STEPS * found.pairs.length, set.at);
+  const rule = found.rule && { ...found.rule, at: set.at };
+  return { ...found, rule, pairs: found.pairs.map((pair) => ({ ...pair, at: set.at })) };
+}
+
+function followPair(statements: Statements, pair: WrittenPair): Pair | undefined {
+  const { ref } = pair;
+  if (ref === undefined) return pair;
+  return statements.attempt(pair.at, 'id-ref', () => {
+    const found = statements.named.pairs.get(ref);
+    if (found === undefined) throw missing(ref);
+    return { name: pair.name || found.name, value: found.value, at: pair.at };
+  });
+}
+
+function rank(set: PairSet): number {
+  return set.id === BOOTSTRAP_SET ? Number.MAX_VALUE : Math.max(-1e9, Math.min(1e9, set.score ?? 0));
+}
+
+/**
+ * The set with the highest score comes first, and of equal sets the last one, as in Pacemaker 2.1.
+ * The place of a pair includes its rule, so that the rule's lines get the pair's verdict.
+ */
+export function flatten(statements: Statements, written: readonly PairSet[]): Pair[] {
+  const pairs: Pair[] = [];
+  if (written.length === 0) return pairs;
+  const sets = written.flatMap((set) =>
+    set.ref === undefined ? set : (statements.attempt(set.at, 'id-ref', () => followSet(statements, set)) ?? []),
+  );
+  for (const set of sets.reverse().sort((one, other) => rank(other) - rank(one))) {
+    const { rule: stated } = set;
+    const rule = stated && statements.attempt(set.at, 'rule', () => followRule(statements, stated));
+    if (stated !== undefined && rule === undefined) continue;
+    if (rule !== undefined && set.pairs.length === 0)
+      statements.note(rule.at, 'rule', 'not needed', 'its set has no values');
+    for (const entry of set.pairs) {
+      const pair = followPair(statements, entry);
+      if (pair === undefined) continue;
+      const at = rule === undefined ? pair.at : spanning(pair.at, rule.at);
+      if (pair.value === '#default') statements.note(at, `${pair.name}=#default`, 'not needed', 'it is the default');
+      else pairs.push(rule === undefined ? pair : { ...pair, at, rule: rule.rule });
+    }
+  }
+  return pairs;
+}
+
+/** A meta attribute, or a value of an operation, in today's words. */
+export function present(pair: Pair): Pair {
+  const name = PRESENT_NAMES.get(pair.name) ?? pair.name;
+  const value = (name === 'role' || name === 'target-role' ? roleOf(pair.value) : undefined) ?? pair.value;
+  return name === pair.name && value === pair.value ? pair : { ...pair, name, value };
+}

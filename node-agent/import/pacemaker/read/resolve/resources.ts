@@ -1,0 +1,140 @@
+/** Builds the tree of resources, with templates written out. */
+import type { Place } from '../../../source.ts';
+import type { Group, Operation, Primitive, Resource } from '../../model.ts';
+import { OBJECT_STEPS } from '../limits.ts';
+import { booleanOf } from '../spellings.ts';
+import { type Statements, USE_THE_CIB } from '../statements.ts';
+import { type Agent, encloses, newResource, type PairSet, type WrittenResource } from '../written.ts';
+import { flatten, present } from './pairs.ts';
+
+/** Stands for a resource that the files name but do not describe. Without it, a group would start without that member. */
+const UNKNOWN_AGENT: Agent = { standard: 'unknown', type: 'undeclared' };
+
+function lacks(statements: Statements, owner: WrittenResource, id: string): void {
+  const what = `the files do not declare \`${id}\` in a way that fits here: add the file that does, or ${USE_THE_CIB}`;
+  statements.note(owner.at, `${owner.kind} ${owner.id}`, 'not possible', what);
+}
+
+function size(sets: readonly PairSet[]): number {
+  return sets.reduce((sum, set) => sum + 1 + set.pairs.length, 0);
+}
+
+function operationsOf(statements: Statements, written: WrittenResource, at: Place): Operation[] {
+  const { operationsRef: ref } = written;
+  const shared = ref === undefined ? undefined : statements.named.operations.get(ref);
+  if (ref !== undefined && shared === undefined) lacks(statements, written, ref);
+  return [...written.operations, ...(shared?.operations ?? [])].map((operation) => {
+    if (at !== written.at || shared !== undefined) statements.spend(OBJECT_STEPS * (1 + size(operation.values)), at);
+    return { name: operation.name, values: flatten(statements, operation.values).map(present), at: operation.at };
+  });
+}
+
+/** An operation of the resource replaces those of the template with the same name and role. */
+function operationKey({ name, values }: Operation): string {
+  return `${name} ${values.some((pair) => pair.name === 'role' && pair.value === 'Promoted')}`;
+}
+
+function primitiveOf(statements: Statements, written: WrittenResource): Primitive {
+  const found = written.template === undefined ? undefined : statements.resources.get(written.template);
+  const template = found?.kind === 'template' ? found : undefined;
+  if (written.template !== undefined && template === undefined) lacks(statements, written, written.template);
+  const inherited = (part: 'params' | 'meta' | 'utilization') => {
+    if (template === undefined) return flatten(statements, written[part]);
+    statements.spend(OBJECT_STEPS * size(template[part]), written.at);
+    return flatten(statements, [...template[part], ...written[part]]);
+  };
+  let operations = operationsOf(statements, written, written.at);
+  if (template !== undefined) {
+    const own = new Set(operations.map(operationKey));
+    const more = operationsOf(statements, template, written.at).filter((one) => !own.has(operationKey(one)));
+    operations = [...operations, ...more];
+  }
+  return {
+    kind: 'primitive',
+    id: written.id,
+    ...(template?.agent ?? written.agent ?? UNKNOWN_AGENT),
+    params: inherited('params'),
+    meta: inherited('meta').map(present),
+    utilization: inherited('utilization'),
+    operations,
+    ...(written.advisedOperations === true && { advisedOperations: true }),
+    at: written.at,
+  };
+}
+
+function mayHold(parent: WrittenResource, child: WrittenResource): boolean {
+  return (
+    child.kind === 'primitive' || (child.kind === 'group' && (parent.kind === 'clone' || parent.kind === 'master'))
+  );
+}
+
+export function resolveResources(statements: Statements): Resource[] {
+  const owners = new Map<string, WrittenResource>();
+  for (const parent of statements.resources.values())
+    for (const id of parent.members) {
+      const child = statements.resources.get(id);
+      if (child !== undefined && mayHold(parent, child) && !owners.has(id)) owners.set(id, parent);
+    }
+
+  const membersOf = (parent: WrittenResource): WrittenResource[] =>
+    [...new Set(parent.members)].map((id) => {
+      const member = owners.get(id) === parent ? statements.resources.get(id) : undefined;
+      if (member !== undefined) return member;
+      statements.spend(10 * OBJECT_STEPS, parent.at);
+      lacks(statements, parent, id);
+      return newResource('primitive', statements.resources.has(id) ? `${parent.id}:${id}` : id, parent.at);
+    });
+  const declared = ({ id, at, meta, params }: WrittenResource) => ({
+    id,
+    meta: flatten(statements, meta).map(present),
+    params: flatten(statements, params),
+    at,
+  });
+  const childOf = (written: WrittenResource): Primitive | Group =>
+    written.kind === 'group'
+      ? {
+          kind: 'group',
+          ...declared(written),
+          members: membersOf(written).map((member) => primitiveOf(statements, member)),
+        }
+      : primitiveOf(statements, written);
+
+  const resources: Resource[] = [];
+  for (const written of statements.resources.values()) {
+    const old = `${written.kind} ${written.id}`;
+    for (const change of written.changes)
+      statements.note(change.at, change.old, 'over', `as a part of ${old}: line ${written.at.line} has the verdict`);
+    if (owners.has(written.id)) continue;
+    if (written.kind === 'template') {
+      statements.note(written.at, old, 'not needed', 'each resource that uses it gets its values');
+    } else if (written.kind === 'primitive' || written.kind === 'group') {
+      resources.push(childOf(written));
+    } else {
+      const [child] = membersOf(written);
+      const common = declared(written);
+      if (written.kind === 'bundle') {
+        resources.push({ kind: 'bundle', ...common, ...(child && { child: primitiveOf(statements, child) }) });
+      } else if (child === undefined) {
+        statements.note(written.at, old, 'not needed', 'it has no resource');
+      } else {
+        const flag = [...common.meta, ...common.params].find(({ name }) => name === 'promotable');
+        if (flag !== undefined && !encloses(written.at, flag.at))
+          statements.note(
+            flag.at,
+            'promotable',
+            'over',
+            `as a part of ${old}: line ${written.at.line} has the verdict`,
+          );
+        resources.push({
+          kind: 'clone',
+          ...common,
+          meta: common.meta.filter((pair) => pair !== flag),
+          params: common.params.filter((pair) => pair !== flag).map(present),
+          promotable: written.kind === 'master' || booleanOf(flag?.value) === true,
+          child: childOf(child),
+        });
+      }
+    }
+  }
+  return resources;
+}

@@ -1,0 +1,208 @@
+/** What the files have said so far. Declarations add to it, commands change it, and what they undo becomes a finding. */
+import type { Finding, Verdict } from '../../draft.ts';
+import { ImportError, type Place } from '../../source.ts';
+import type { Other, Pair } from '../model.ts';
+import { MAX_STEPS } from './limits.ts';
+import {
+  encloses,
+  type PairSet,
+  shown,
+  Unreadable,
+  type WrittenConstraint,
+  type WrittenNode,
+  type WrittenResource,
+  type WrittenRule,
+} from './written.ts';
+
+export const USE_THE_CIB = 'import the output of `cibadmin --query` instead';
+
+/** The options of a constraint that name a resource. */
+export const RESOURCE_OPTIONS = ['rsc', 'with-rsc', 'first', 'then'] as const;
+
+export class Statements {
+  name: string | undefined;
+  readonly nodes = new Map<string, WrittenNode>();
+  readonly properties: PairSet[] = [];
+  readonly resourceDefaults: PairSet[] = [];
+  readonly operationDefaults: PairSet[] = [];
+  readonly resources = new Map<string, WrittenResource>();
+  readonly constraints = new Map<string, WrittenConstraint>();
+  readonly tags = new Map<string, string[]>();
+  readonly others: Other[] = [];
+  readonly findings: Finding[] = [];
+
+  /** What an `id-ref` can name. */
+  readonly named = {
+    sets: new Map<string, PairSet>(),
+    pairs: new Map<string, Pair>(),
+    rules: new Map<string, WrittenRule>(),
+    operations: new Map<string, WrittenResource>(),
+  };
+
+  readonly #parents = new Map<string, WrittenResource>();
+  #steps = 0;
+
+  /** @throws ImportError once the work exceeds `MAX_STEPS`. */
+  spend(steps: number, at: Place): void {
+    this.#steps += steps;
+    if (this.#steps > MAX_STEPS)
+      throw new ImportError(
+        'the configuration is too large once its commands, templates and references are written out',
+        'Import it in parts.',
+        at,
+      );
+  }
+
+  note(at: Place, old: string, verdict: Verdict, what: string): void {
+    this.findings.push({ at, old, verdict, what });
+  }
+
+  /** A line that only gives the text its structure. */
+  frame(at: Place, old: string): void {
+    this.note(at, old, 'not needed', 'it only structures the file');
+  }
+
+  /** Runs `read`. If the statement is unreadable, the result is a finding and undefined. */
+  attempt<Result>(at: Place, old: string, read: () => Result): Result | undefined {
+    try {
+      return read();
+    } catch (thrown) {
+      if (!(thrown instanceof Unreadable)) throw thrown;
+      this.note(at, old, 'not possible', `${thrown.reason}: correct the line, or ${USE_THE_CIB}`);
+      return undefined;
+    }
+  }
+
+  undone(at: Place, old: string, by: Place): void {
+    const line = by.file === at.file ? `line ${by.line}` : `${by.file}:${by.line}`;
+    this.note(at, old, 'not needed', `${line} replaces or removes it`);
+  }
+
+  /** The node of that name. A second declaration gets a finding. */
+  node(name: string, at: Place, declared: boolean): WrittenNode {
+    const node = this.nodes.get(name) ?? { name, type: 'member', declared: false, attributes: [], utilization: [], at };
+    this.nodes.set(name, node);
+    if (declared && node.declared) this.note(at, `node ${name}`, 'not needed', 'the node is declared already');
+    else if (declared) Object.assign(node, { declared, at });
+    return node;
+  }
+
+  tag(id: string, members: string[], at: Place): void {
+    this.tags.set(id, members);
+    this.note(at, `tag ${id}`, 'not needed', 'a constraint that names the tag counts for each of its resources');
+  }
+
+  /** Of a URL the text keeps only the host, because the rest often is a secret. */
+  alert(name: string, recipients: readonly string[], at: Place): void {
+    const named = recipients.map((recipient) =>
+      recipient.includes('://') ? (URL.parse(recipient)?.host ?? 'a URL') : recipient,
+    );
+    this.others.push({ kind: 'alert', text: `alert ${name}${named.length > 0 ? ` to ${named.join(', ')}` : ''}`, at });
+  }
+
+  /** Replaces a resource of the same id. */
+  declare(resource: WrittenResource): void {
+    const earlier = this.resources.get(resource.id);
+    if (earlier !== undefined) this.#retire(earlier, resource.at);
+    this.resources.set(resource.id, resource);
+    for (const member of resource.members) this.#parents.set(member, resource);
+  }
+
+  /** Replaces a constraint of the same id. */
+  constrain(constraint: WrittenConstraint): void {
+    this.removeConstraint(constraint.id, constraint.at);
+    this.constraints.set(constraint.id, constraint);
+  }
+
+  /** @throws Unreadable */
+  resource(id: string): WrittenResource {
+    const resource = this.resources.get(id);
+    if (resource === undefined) throw new Unreadable(`no line before it declares the resource \`${shown(id)}\``);
+    return resource;
+  }
+
+  parentOf(id: string): WrittenResource | undefined {
+    return this.#parents.get(id);
+  }
+
+  /** Gives each name its value, as a command does. An empty value removes the name. */
+  assign(sets: PairSet[], pairs: readonly Pair[]): void {
+    for (const pair of pairs) {
+      let target: PairSet | undefined;
+      for (const set of sets) {
+        this.spend(1 + set.pairs.length, pair.at);
+        if (set.rule !== undefined || set.ref !== undefined) continue;
+        target ??= set;
+        const index = set.pairs.findIndex(({ name }) => name === pair.name);
+        for (const earlier of index < 0 ? [] : set.pairs.splice(index, 1))
+          this.undone(earlier.at, shown(earlier.name), pair.at);
+      }
+      if (pair.value === '') this.note(pair.at, shown(pair.name), 'not needed', 'it restores the default');
+      else if (target === undefined) sets.push({ pairs: [pair], at: pair.at });
+      else target.pairs.push(pair);
+    }
+  }
+
+  /** Moves a resource into a group, clone or bundle. */
+  adopt(parent: WrittenResource, id: string, at: Place, beside?: { readonly id: string; readonly after: boolean }) {
+    this.release(id, at, parent);
+    this.spend(beside === undefined ? 1 : parent.members.length, at);
+    const index = beside === undefined ? -1 : parent.members.indexOf(beside.id);
+    parent.members.splice(index < 0 ? parent.members.length : index + Number(beside?.after), 0, id);
+    this.#parents.set(id, parent);
+  }
+
+  /** Takes a resource out of its parent. A group or clone that becomes empty goes too, unless it is `kept`. */
+  release(id: string, by: Place, kept?: WrittenResource): void {
+    const parent = this.#parents.get(id);
+    if (parent === undefined) return;
+    this.#parents.delete(id);
+    this.spend(parent.members.length, by);
+    parent.members = parent.members.filter((member) => member !== id);
+    if (parent.members.length === 0 && parent !== kept && parent.kind !== 'bundle') this.removeResource(parent.id, by);
+  }
+
+  /** Removes it from its parent and from the constraints. Its members stay. */
+  removeResource(id: string, by: Place): void {
+    const resource = this.resources.get(id);
+    if (resource === undefined) return;
+    this.resources.delete(id);
+    this.#retire(resource, by);
+    this.release(id, by);
+    for (const constraint of this.searchConstraints(by)) {
+      const hadSets = constraint.sets.length > 0;
+      for (const set of constraint.sets) set.members = set.members.filter((member) => member !== id);
+      if (hadSets) constraint.sets = constraint.sets.filter((set) => set.members.length > 0);
+      const names = RESOURCE_OPTIONS.some((option) => constraint.options.get(option) === id);
+      if (names || (hadSets && constraint.sets.length === 0)) this.removeConstraint(constraint.id, by);
+    }
+  }
+
+  removeConstraint(id: string, by: Place): boolean {
+    const constraint = this.constraints.get(id);
+    if (constraint === undefined) return false;
+    for (const at of [constraint.at, ...constraint.rules.map((rule) => rule.at)])
+      if (at === constraint.at || !encloses(constraint.at, at)) this.undone(at, `${constraint.kind} ${id}`, by);
+    return this.constraints.delete(id);
+  }
+
+  /** All constraints, for a command that has to look at each. */
+  *searchConstraints(at: Place): Generator<WrittenConstraint> {
+    for (const constraint of this.constraints.values()) {
+      this.spend(
+        constraint.sets.reduce((steps, set) => steps + 8 + set.members.length, 8),
+        at,
+      );
+      yield constraint;
+    }
+  }
+
+  #retire(resource: WrittenResource, by: Place): void {
+    const old = `${resource.kind} ${resource.id}`;
+    this.undone(resource.at, old, by);
+    const sets = [...resource.params, ...resource.meta, ...resource.utilization];
+    for (const { at } of [...sets.flatMap((set) => set.pairs), ...resource.operations, ...resource.changes])
+      if (!encloses(resource.at, at)) this.undone(at, old, by);
+    for (const member of resource.members) if (this.#parents.get(member) === resource) this.#parents.delete(member);
+  }
+}
