@@ -14,7 +14,7 @@ const MAX_IN_SUMMARY = 20;
 
 export function reportText(output: Output): string {
   const { general, sources, steps, config } = output;
-  const parts = [summary(output), ...sources.map(fileText)];
+  const parts = [summaryText(output), ...sources.map(fileText)];
   if (general.length > 0)
     parts.push(['Without a line', ...general.map((one) => row('  ', one, sentence(one)))].join('\n'));
   let number = 0;
@@ -27,7 +27,7 @@ export function reportText(output: Output): string {
   return `${parts.join('\n\n')}\n`;
 }
 
-function summary({ whole, config, groups, lines, sources }: Output): string {
+export function summaryText({ whole, config, groups, lines, sources }: Output): string {
   const leftOut = groups.filter((group) => group.leftOut !== undefined);
   const made = `${count(groups.length - leftOut.length, 'group')} on ${count(config.nodes.length, 'node')}`;
   const counts = Object.entries(lines).map(([verdict, number]) => `${number} ${verdict}`);

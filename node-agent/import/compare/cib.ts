@@ -1,0 +1,130 @@
+/** A CIB as that of a healthy cluster, and the places that a simulated one records. */
+import { isTrue } from '../resources/index.ts';
+import { below, child, type Element, element } from './xml.ts';
+
+/** By the id of a primitive or a clone. */
+export type PacemakerPlaces = ReadonlyMap<string, { readonly active: string[]; readonly promoted?: string[] }>;
+
+/** Nobody is fenced and no quorum is needed. What was unmanaged is compared as it will be when it is managed again. */
+const SETTINGS = new Map([
+  ['stonith-enabled', 'false'],
+  ['fencing-enabled', 'false'],
+  ['no-quorum-policy', 'ignore'],
+  ['maintenance-mode', 'false'],
+  ['maintenance', 'false'],
+  ['is-managed', 'true'],
+  ['is-managed-default', 'true'],
+]);
+const PROPERTIES = ['stonith-enabled', 'fencing-enabled', 'no-quorum-policy'];
+
+/**
+ * The configuration alone, with every node up and nothing running.
+ * @param nodes those that the configuration does not have are added.
+ * @returns undefined if `root` is neither a CIB nor its configuration.
+ */
+export function coldCib(root: Element, nodes: readonly string[]): Element | undefined {
+  const configuration = root.name === 'configuration' ? root : below(root, 'configuration')[0];
+  if (configuration === undefined) return undefined;
+  for (const set of below(configuration, 'cluster_property_set', 'meta_attributes', 'nodes'))
+    for (const { attributes } of below(set, 'nvpair')) {
+      const value = SETTINGS.get(attributes.name ?? '');
+      if (value !== undefined) attributes.value = value;
+    }
+  const properties = PROPERTIES.map((name) => [name, SETTINGS.get(name) ?? ''] as const);
+  child(configuration, 'crm_config').children.push(pairs('cluster_property_set', 'holdfast-compare', properties));
+  const declared = child(configuration, 'nodes').children;
+  for (const uname of nodes)
+    if (!declared.some((node) => node.attributes.uname === uname))
+      declared.push(element('node', { id: `holdfast-${declared.length}`, uname }));
+  for (const section of ['resources', 'constraints']) child(configuration, section);
+  const schema = root.attributes['validate-with'] ?? 'none';
+  const versions = { admin_epoch: '0', epoch: '1', num_updates: '0' };
+  const cib = element('cib', { ...versions, 'validate-with': schema, 'have-quorum': '1' }, [configuration]);
+  for (const node of nodes) setNode(cib, node, 'up');
+  return cib;
+}
+
+function pairs(name: string, id: string, all: readonly (readonly [string, string])[]): Element {
+  const children = all.map(([key, value], index) => element('nvpair', { id: `${id}-${index}`, name: key, value }));
+  return element(name, { id }, children);
+}
+
+/** Either way nothing runs on the node afterwards. */
+export function setNode(cib: Element, uname: string, state: 'up' | 'down'): void {
+  const configuration = child(cib, 'configuration');
+  const { id = uname } =
+    child(configuration, 'nodes').children.find((node) => node.attributes.uname === uname)?.attributes ?? {};
+  const isUp = state === 'up';
+  const member = isUp ? 'member' : 'down';
+  const membership = { in_ccm: `${isUp}`, crmd: isUp ? 'online' : 'offline', join: member, expected: member };
+  const told = pairs('instance_attributes', `status-${id}`, isUp ? healthyAttributes(configuration) : []);
+  const status = child(cib, 'status');
+  status.children = [
+    ...status.children.filter((one) => one.attributes.uname !== uname),
+    element('node_state', { id, uname, ...membership }, [
+      element('lrm', { id }, [element('lrm_resources')]),
+      element('transient_attributes', { id }, [told]),
+    ]),
+  ];
+}
+
+/** What agents write about a healthy node: its copies may be promoted, its links are up, and what it pings answers. */
+function healthyAttributes(configuration: Element): [string, string][] {
+  const values = new Map<string, string>();
+  for (const clone of below(configuration, 'master', 'clone').filter(isPromotable))
+    for (const { attributes } of below(clone, 'primitive')) values.set(`master-${attributes.id}`, '10000');
+  const permanent = new Set(below(child(configuration, 'nodes'), 'nvpair').map(({ attributes }) => attributes.name));
+  for (const { attributes } of below(child(configuration, 'constraints'), 'expression', 'rule')) {
+    const name = attributes.attribute ?? attributes['score-attribute'];
+    if (name === undefined || /^(?:#|master-)/.test(name) || permanent.has(name)) continue;
+    values.set(name, name.startsWith('ethmonitor') ? '1' : '1000');
+  }
+  return [...values];
+}
+
+function isPromotable({ name, children }: Element): boolean {
+  const meta = children.filter((one) => one.name === 'meta_attributes').flatMap((one) => one.children);
+  return (
+    name === 'master' || meta.some(({ attributes }) => attributes.name === 'promotable' && isTrue(attributes.value))
+  );
+}
+
+/** Gives nodes other names, in place. */
+export function rename(cib: Element, names: ReadonlyMap<string, string>): void {
+  for (const { attributes } of below(cib, 'node', 'node_state', 'rsc_location', 'expression', 'nvpair'))
+    for (const key of ['uname', 'node', 'value']) {
+      const name = names.get(attributes[key] ?? '');
+      if (name !== undefined) attributes[key] = name;
+    }
+}
+
+const CHANGES = ['start', 'stop', 'promote', 'demote'];
+
+/** By the last action of each resource on each node. Stonith devices are left out. */
+export function placesIn(cib: Element): PacemakerPlaces {
+  const places = new Map<string, { active: string[]; promoted?: string[] }>();
+  const resources = child(child(cib, 'configuration'), 'resources');
+  const idsOf = (some: readonly Element[]) => some.map(({ attributes }) => attributes.id ?? '');
+  const primitives = below(resources, 'primitive').filter(({ attributes }) => attributes.class !== 'stonith');
+  for (const id of idsOf(primitives)) places.set(id, { active: [] });
+  const clones = below(resources, 'master', 'clone');
+  for (const clone of clones.filter(isPromotable))
+    for (const id of idsOf(below(clone, 'primitive'))) places.set(id, { active: [], promoted: [] });
+  for (const node of child(cib, 'status').children)
+    for (const { attributes, children } of below(node, 'lrm_resource')) {
+      const last = children
+        .map((one) => one.attributes)
+        .filter(({ operation = '' }) => CHANGES.includes(operation))
+        .toSorted((a, b) => Number(a['call-id']) - Number(b['call-id']))
+        .at(-1)?.operation;
+      // instances of a unique clone are numbered
+      const place = places.get(attributes.id ?? '') ?? places.get(attributes.id?.replace(/:\d+$/, '') ?? '');
+      if (last !== undefined && last !== 'stop') place?.active.push(node.attributes.uname ?? '');
+      if (last === 'promote') place?.promoted?.push(node.attributes.uname ?? '');
+    }
+  for (const clone of clones) {
+    const last = places.get(idsOf(below(clone, 'primitive')).at(-1) ?? '');
+    if (last !== undefined) places.set(clone.attributes.id ?? '', last);
+  }
+  return places;
+}
