@@ -72,7 +72,9 @@ export async function compare(
 ): Promise<Comparison> {
   const ours = forecast(output);
   const oldNames = output.nodes.map(({ old }) => old);
-  const root = sources.length === 1 ? parseXml(sources[0]?.text ?? '') : undefined;
+  const { text = '' } = (sources.length === 1 && sources[0]) || {};
+  // without the prompts around it
+  const root = parseXml(text.slice(text.indexOf('<'), text.lastIndexOf('>') + 1));
   const cold = root && coldCib(root, oldNames);
   if (cold === undefined)
     return { ...ours, withoutPacemaker: 'crm_simulate needs one whole CIB as XML, which `cibadmin --query` prints' };

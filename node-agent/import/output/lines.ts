@@ -66,7 +66,8 @@ function areSame(one: readonly Finding[], other: readonly Finding[]): boolean {
 
 /** By line, counted from 1: 1 if it is neither blank nor a comment. */
 function linesThatSaySomething(text: string): Uint8Array {
-  const isXml = text.trimStart().startsWith('<');
+  // a prompt may stand before it
+  const isXml = /^\s*(?:[^\n]*\n\s*)?<[?!a-z]/.test(text.slice(0, 4_096));
   const lines = (isXml ? withoutXmlComments(text) : text).split('\n');
   const saysSomething = isXml ? /\S/ : /^\s*[^\s#!]/;
   const says = new Uint8Array(lines.length + 1);
