@@ -1,0 +1,70 @@
+/** What every step of the translation knows, and the groups that the steps fill in. */
+import type { DraftScript, Finding, WrittenResource } from '../../draft.ts';
+import type { Translation } from '../../resources/index.ts';
+import type { Configuration, Score } from '../model.ts';
+import type { ClusterNode } from './nodes.ts';
+import type { Part, Parts } from './parts.ts';
+import type { WrittenNeed } from './sensors.ts';
+
+export interface Cluster {
+  readonly configuration: Configuration;
+  readonly nodes: readonly ClusterNode[];
+  /** Names of remote and guest nodes. */
+  readonly remote: ReadonlySet<string>;
+  readonly parts: Parts;
+  readonly translations: Map<Part, Translation>;
+  readonly findings: Finding[];
+  readonly scripts: Map<string, DraftScript>;
+}
+
+export interface After {
+  readonly optional: boolean;
+  readonly only?: 'start' | 'stop' | undefined;
+}
+
+/** A group of the document while it is being made. */
+export class Plan {
+  readonly name: string;
+  /** In the order of their start. */
+  readonly parts: readonly Part[];
+  readonly stopped: boolean;
+  /** It chooses the node: the plan itself, or the first of several that Pacemaker kept together. */
+  readonly head: Plan;
+  readonly with = new Set<Plan>();
+  readonly after = new Map<Plan, After>();
+  /** It gives way to these. */
+  readonly apart = new Set<Plan>();
+  readonly near = new Map<Plan, Score>();
+  readonly needs = new Map<string, WrittenNeed>();
+  /** Of the nodes for which a location has one. */
+  readonly scores = new Map<ClusterNode, Score>();
+  /** The constraints that gave the scores. */
+  readonly scoredBy = new Set<string>();
+  /** Best first. */
+  on: readonly ClusterNode[] = [];
+  leftOut: string | undefined;
+
+  constructor(name: string, parts: readonly Part[], stopped: boolean, head?: Plan) {
+    this.name = name;
+    this.parts = parts;
+    this.stopped = stopped;
+    this.head = head ?? this;
+  }
+
+  get everywhere(): boolean {
+    return this.parts[0]?.runs === 'everywhere';
+  }
+
+  /** The group whose node it follows. */
+  get leader(): Plan | undefined {
+    return [...this.with].find((other) => !other.everywhere);
+  }
+}
+
+/** The plan of each part. One whose whole group is dropped has none. */
+export type Plans = ReadonlyMap<Part, Plan>;
+
+export function writtenOf({ translations }: Cluster, part: Part): WrittenResource | undefined {
+  const translation = translations.get(part);
+  return translation?.is === 'carried' ? translation.written : undefined;
+}

@@ -1,0 +1,115 @@
+/** The parts of a plan as the resources of its group, with the verdicts on their lines. */
+import type { DraftResource, Finding } from '../../draft.ts';
+import { Names } from '../../names.ts';
+import { isFalse, isTrue } from '../../resources/index.ts';
+import type { Clone, Group } from '../model.ts';
+import type { Cluster, Plan, Plans } from './cluster.ts';
+import { Operations } from './operations.ts';
+import { cloneNumber, META_AMONG_PARAMS, ownersOf, type Part } from './parts.ts';
+import { ofMeta, ofUtilization } from './settings.ts';
+import { judged, valueIn } from './values.ts';
+
+/** Agents that move a guest while it runs. */
+const MIGRATES = /^(?:VirtualDomain|Xen|ManageVE)$/;
+
+/** The group whose instances a role promotes. DRBD has none. */
+export function instancesOf({ parts }: Cluster, plans: Plans, role: Part): Plan | undefined {
+  const instance = parts.named(role.primitive.id).find(({ runs }) => runs === 'everywhere');
+  return role.runs === 'role' && instance !== undefined ? plans.get(instance) : undefined;
+}
+
+export function resourcesOf(
+  cluster: Cluster,
+  plans: Plans,
+  plan: Plan,
+): { resources: DraftResource[]; findings: Finding[] } {
+  const ids = new Names();
+  const findings: Finding[] = [];
+  const resources = plan.parts.flatMap((part): DraftResource[] => {
+    const { primitive, around } = part;
+    const translation = cluster.translations.get(part);
+    const instances = instancesOf(cluster, plans, part);
+    if (translation?.is === 'impossible') plan.leftOut ??= `it lacks ${translation.why}`;
+    // the lines of a promotable clone are judged with its instances
+    if (instances === undefined) findings.push(...ofStatement(cluster, part, plan));
+    if (translation?.is !== 'carried') return [];
+    const isPromotable = around?.kind === 'clone' && around.promotable;
+    const own = part.runs === 'role' ? (around ?? primitive) : primitive;
+    const id = ids.take(own.id);
+    if (instances !== undefined) return [{ written: { promote: instances.name, id }, old: [own.id], at: own.at }];
+    const { written, comment } = translation;
+    const operations = new Operations(part, written, cluster.parts, cluster.configuration);
+    findings.push(...operations.findings);
+    const others =
+      part.runs === 'role' ? [primitive] : isPromotable && written.ocf?.promotable !== 'all' ? [] : [around];
+    const old = new Set([own, ...others].flatMap((one) => one?.id ?? []));
+    const whole = { ...written, ...(written.service === id ? {} : { id }), ...operations.keys };
+    return [{ written: whole, old: [...old], at: primitive.at, ...(comment === undefined ? {} : { comment }) }];
+  });
+  return { resources, findings };
+}
+
+/** The verdicts on a primitive and on what stands around it, but for its operations. */
+export function ofStatement(cluster: Cluster, part: Part, plan: Plan | undefined): Finding[] {
+  const { primitive, group, around } = part;
+  const translation = cluster.translations.get(part);
+  const findings = [...(translation?.findings ?? [])];
+  const { at, id } = primitive;
+  if (translation?.is === 'impossible' && !findings.some((one) => one.at === at))
+    findings.push({
+      at,
+      old: `primitive ${id}`,
+      verdict: 'not possible',
+      what: 'one of its parameters cannot be carried over',
+    });
+  if (around?.kind === 'clone' && part === cluster.parts.named(around.id)[0])
+    findings.push(...ofClone(cluster, around, part, plan));
+  if (group !== undefined && primitive === group.members[0]) findings.push(ofGroup(group, plan));
+  if (translation?.is !== 'carried') return findings;
+  // what a group or clone says is judged with its first member
+  const owners = ownersOf(part).filter(
+    (owner) => owner === primitive || primitive === (group?.members[0] ?? primitive),
+  );
+  for (const { meta, params } of owners)
+    findings.push(...ofMeta([...meta, ...params.filter(({ name }) => META_AMONG_PARAMS.test(name))]));
+  findings.push(...ofUtilization(primitive.utilization, cluster.configuration));
+  const migrate = cluster.parts.meta(part, 'allow-migrate');
+  if (migrate !== undefined && isTrue(migrate.value) && MIGRATES.test(primitive.type))
+    findings.push(judged(migrate, 'differently', 'a planned move stops the guest and starts it on the other node'));
+  return findings;
+}
+
+function ofGroup({ id, at, meta }: Group, plan: Plan | undefined): Finding {
+  const old = `group ${id}`;
+  if (plan === undefined) return { at, old, verdict: 'not needed', what: 'its members are no resources in Holdfast' };
+  if (isFalse(valueIn(meta, 'collocated'))) return { at, old, verdict: 'differently', what: 'a group for each member' };
+  return isFalse(valueIn(meta, 'ordered'))
+    ? { at, old, verdict: 'differently', what: `the group ${plan.name}, whose resources start one after the other` }
+    : { at, old, verdict: 'over', what: `the group ${plan.name}` };
+}
+
+function ofClone(cluster: Cluster, clone: Clone, part: Part, plan: Plan | undefined): Finding[] {
+  const finding = (verdict: Finding['verdict'], what: string): Finding[] => [
+    { at: clone.at, old: `clone ${clone.id}`, verdict, what },
+  ];
+  if (plan === undefined) return finding('not needed', 'what it clones is no resource in Holdfast');
+  if (cluster.translations.get(part)?.is === 'impossible') return finding('not possible', `see ${part.primitive.id}`);
+  if (part.runs === 'role')
+    return finding('differently', `\`drbd\` in ${plan.name}: Primary where the group runs, Secondary on the others`);
+  if (part.runs === 'once') return finding('over', `it had one instance, and is part of ${plan.name}`);
+  const most = cloneNumber(clone, 'clone-max') ?? plan.on.length;
+  if (most < plan.on.length)
+    return finding(
+      'not possible',
+      `${plan.name} runs on all ${plan.on.length} nodes of \`on\`, not on any ${most} of them: name ${most} there`,
+    );
+  const notes = [
+    ...(isTrue(valueIn(clone.meta, 'ordered')) ? ['its instances start at the same time'] : []),
+    ...(isTrue(valueIn(clone.meta, 'globally-unique')) ? ['its instances have no numbers'] : []),
+    ...(!clone.promotable && isTrue(valueIn(clone.meta, 'notify')) ? ['its agent gets no notifications'] : []),
+  ];
+  return finding(
+    notes.length === 0 ? 'over' : 'differently',
+    [`the group ${plan.name}, with everywhere: true`, ...notes].join('; '),
+  );
+}

@@ -1,0 +1,46 @@
+/** `ping`, `pingd` and `ethmonitor` only measure, and write a node attribute that rules ask for. Here the group asks by its `needs`. */
+import ipaddr from 'ipaddr.js';
+import type { DraftScript, WrittenRules } from '../../draft.ts';
+import { plainName } from '../../names.ts';
+import type { Primitive } from '../model.ts';
+import { valueIn } from './values.ts';
+
+export type WrittenNeed = NonNullable<WrittenRules['needs']>[number];
+
+export interface Sensor {
+  readonly id: string;
+  readonly attribute: string;
+  /** The attribute is this times the number of targets that are well. */
+  readonly multiplier: number;
+  readonly kind: 'ping' | 'interface';
+  readonly targets: readonly string[];
+}
+
+/** Such a name can stand in a shell command as it is. */
+const HOST = /^[A-Za-z0-9:][A-Za-z0-9.:_-]{0,252}$/;
+const MAX_TARGETS = 16;
+
+export const isSensor = ({ standard, type }: Primitive) =>
+  standard === 'ocf' && ['ping', 'pingd', 'ethmonitor'].includes(type);
+
+/** @returns undefined: it does not say what it measures. */
+export function sensorOf({ id, type, params }: Primitive): Sensor | undefined {
+  const kind = type === 'ethmonitor' ? 'interface' : 'ping';
+  const targets = (valueIn(params, kind === 'ping' ? 'host_list' : 'interface') ?? '').split(/\s+/).filter(Boolean);
+  if (targets.length === 0 || targets.length > MAX_TARGETS || !targets.every((target) => HOST.test(target)))
+    return undefined;
+  const attribute = valueIn(params, 'name') ?? (kind === 'ping' ? 'pingd' : `ethmonitor-${targets[0]}`);
+  return { id, attribute, multiplier: Number(valueIn(params, 'multiplier')) || 1, kind, targets };
+}
+
+/** The needs that a node meets while at least `least` targets are well. */
+export function needsOf({ id, kind, targets }: Sensor, least: number): { needs: WrittenNeed[]; script?: DraftScript } {
+  if (kind === 'interface') return { needs: targets.map((name) => ({ interface: name })) };
+  const isAddress = (host: string) =>
+    ipaddr.IPv4.isValidFourPartDecimal(host) || (host.includes(':') && ipaddr.IPv6.isValid(host));
+  if (least === targets.length && targets.every(isAddress)) return { needs: targets.map((ping) => ({ ping })) };
+  const name = plainName(`${id}-${least}-of-${targets.length}`);
+  const command = `answers=0; for host in ${targets.join(' ')}; do ping -n -q -c 1 -W 1 $host >/dev/null && answers=$((answers + 1)); done; [ $answers -ge ${least} ]`;
+  const seconds = targets.length + 1;
+  return { needs: [{ script: name, every: `${seconds + 1}s`, timeout: `${seconds}s` }], script: { name, command } };
+}

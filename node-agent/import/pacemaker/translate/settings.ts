@@ -1,0 +1,145 @@
+/** Verdicts on cluster properties, defaults and meta attributes. What they change in the document is read where it is needed. */
+import type { Finding, Verdict } from '../../draft.ts';
+import { isFalse, isTrue } from '../../resources/index.ts';
+import type { Configuration, Other, Pair, Pairs } from '../model.ts';
+import { choosesResources, hasDate } from './rule.ts';
+import { judged, valueIn } from './values.ts';
+
+type Judgement = readonly [Verdict, string];
+type Table = readonly (readonly [RegExp, Judgement | ((value: string) => Judgement)])[];
+
+const LEASES: Judgement = ['not needed', 'a lease ends by itself; what shares a disk has `fence: watchdog`'];
+const QUORUM: Judgement = ['not needed', 'the coordinator decides who runs a group'];
+const USUAL: Judgement = ['not needed', 'that is how a group begins'];
+const PAUSED: Judgement = ['differently', 'state, not configuration: `holdfast group pause`'];
+const STOPPED: Judgement = ['differently', 'state, not configuration: `holdfast group stop`'];
+const STICKINESS: Judgement = ['over', 'a group stays where it is, and has `failback` where a preference was stronger'];
+const TOKENS: Judgement = ['differently', 'tokens have roles: `holdfast token create`'];
+const WEBHOOK: Judgement = ['differently', 'a webhook tells of every event: `holdfast webhook add`'];
+
+const PROPERTIES: Table = [
+  [/^cluster-name$/, ['over', 'cluster']],
+  [/stonith|fenc|watchdog/, LEASES],
+  [/quorum/, QUORUM],
+  [
+    /^symmetric-cluster$/,
+    (value) =>
+      isFalse(value)
+        ? ['over', '`on` has only the nodes that a location names']
+        : ['not needed', 'a group may run on every node unless `on` says otherwise'],
+  ],
+  [/^maintenance-mode$/, (value) => (isTrue(value) ? PAUSED : USUAL)],
+  [/^is-managed-default$/, (value) => (isFalse(value) ? PAUSED : USUAL)],
+  [/^stop-all-resources$/, (value) => (isTrue(value) ? STOPPED : USUAL)],
+  [/^default-resource-stickiness$/, STICKINESS],
+  [/^default-action-timeout$/, ['over', 'the time-out of each operation that has none']],
+  [/^enable-acl$/, (value) => (isTrue(value) ? TOKENS : ['not needed', 'it is off'])],
+  [/^notification-(?:agent|recipient)$/, WEBHOOK],
+  [/^start-failure-is-fatal$/, ['differently', 'a start that fails counts like any other failure']],
+  [
+    /^shutdown-lock$/,
+    (value) =>
+      isTrue(value)
+        ? ['differently', 'groups leave a node that shuts down, unless `holdfast node maintenance` came first']
+        : ['not needed', 'it is off'],
+  ],
+  [
+    /^node-health-strategy$/,
+    (value) =>
+      value === 'none'
+        ? ['not needed', 'it is off']
+        : ['not possible', 'Holdfast has no health scores: write `needs` with a script for each group'],
+  ],
+  [/^placement-strategy$/, ['not needed', 'it counts only with the utilization of resources']],
+  [/^(?:dc-version|cluster-infrastructure|last-lrm-refresh)$/, ['not needed', 'Pacemaker wrote it for itself']],
+  [/./, ['not needed', 'it tunes Pacemaker itself, or is a note of an agent']],
+];
+
+const META: Table = [
+  [/^resource[-_]stickiness$/, STICKINESS],
+  [/^target[-_]role$/, (value) => (/^(?:stopped|slave|unpromoted)$/i.test(value) ? STOPPED : USUAL)],
+  [/^is[-_]managed$/, (value) => (isFalse(value) ? PAUSED : USUAL)],
+  [/^maintenance$/, (value) => (isTrue(value) ? PAUSED : USUAL)],
+  [/^migration-threshold$/, ['not needed', 'it is written at each resource that it counts for']],
+  [
+    /^failure-timeout$/,
+    ['not needed', 'a node is tried again by itself; with a migration-threshold this is the `window` of `failures`'],
+  ],
+  [/^allow[-_]migrate$/, ['not needed', 'it counts only for agents that can migrate']],
+  [
+    /^critical$/,
+    (value) =>
+      isFalse(value)
+        ? ['differently', 'critical: false; the group also runs on behind it when it fails']
+        : ['not needed', 'that is the default'],
+  ],
+  [
+    /^remote-(?:node|addr|port|connect-timeout)$/,
+    ['not possible', 'Holdfast has no guest nodes: install the agent in the guest, and name it in `nodes`'],
+  ],
+  [
+    /^(?:clone|master|promoted)[-_]|^(?:promotable|notify|interleave|globally[-_]unique)$/,
+    ['not needed', 'the type of the resource, `everywhere` and `on` say how often it runs'],
+  ],
+  [/^(?:ordered|collocated)$/, ['not needed', 'it is part of the verdict on the group or clone']],
+  [/^priority$/, ['not needed', 'no group is stopped to make room for another']],
+  [/^multiple-active$/, ['not needed', 'Holdfast stops what runs without a lease']],
+  [/^(?:requires|provides)$/, LEASES],
+  [/^description$/, ['not needed', 'it changes nothing']],
+  [/./, ['not needed', 'it changes nothing about where and how the resource runs']],
+];
+
+const OPERATION_DEFAULTS: Table = [
+  [
+    /^timeout$/,
+    ['over', 'the time-out of each operation that has none; `pcs resource create` gives them the agent’s own'],
+  ],
+  [/^on-fail$/, ['differently', '`onFail` of each resource whose monitor has none']],
+  [/./, ['not needed', 'it tunes Pacemaker itself']],
+];
+
+const OTHERS: Readonly<Record<Other['kind'], Judgement>> = {
+  'fencing-level': LEASES,
+  sbd: LEASES,
+  quorum: QUORUM,
+  alert: WEBHOOK,
+  acl: TOKENS,
+};
+
+function byTable(table: Table, pair: Pair): Finding {
+  if (pair.rule !== undefined && !choosesResources(pair.rule))
+    return judged(
+      pair,
+      'not possible',
+      hasDate(pair.rule)
+        ? 'settings do not change with the time, so this one is left out: for a move at a set time use `holdfast move --at`'
+        : 'settings are the same on every node, so this one is left out: choose one value',
+    );
+  const entry = table.find(([names]) => names.test(pair.name))?.[1] ?? ['not needed', 'it has no name'];
+  return judged(pair, ...(typeof entry === 'function' ? entry(pair.value) : entry));
+}
+
+export const ofMeta = (pairs: Pairs) => pairs.map((pair) => byTable(META, pair));
+
+/** Capacities count only under a placement strategy. */
+export function ofUtilization(pairs: Pairs, { properties }: Configuration, counts = true): Finding[] {
+  const strategy = valueIn(properties, 'placement-strategy') ?? 'default';
+  return pairs.map((pair) =>
+    strategy === 'default' || !counts
+      ? judged(pair, 'not needed', 'Pacemaker placed nothing by it')
+      : judged(pair, 'not possible', 'Holdfast counts no capacities: keep groups from each other by `on` and `apart`'),
+  );
+}
+
+export function ofCluster(configuration: Configuration, usesCapacity: boolean): Finding[] {
+  const { properties, resourceDefaults, operationDefaults, others, nodes } = configuration;
+  return [
+    ...properties.map((pair) => byTable(PROPERTIES, pair)),
+    ...ofMeta(resourceDefaults),
+    ...operationDefaults.map((pair) => byTable(OPERATION_DEFAULTS, pair)),
+    ...others.map(
+      ({ kind, text, at }): Finding => ({ at, old: text, verdict: OTHERS[kind][0], what: OTHERS[kind][1] }),
+    ),
+    ...nodes.flatMap(({ utilization }) => ofUtilization(utilization, configuration, usesCapacity)),
+  ];
+}
