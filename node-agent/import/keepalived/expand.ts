@@ -1,0 +1,262 @@
+/** What keepalived does before it parses: comments, `include`, `@id`, `$NAME=`, `~SEQ` and `~LST`. Source: keepalived.conf(5). */
+import type { Finding } from '../draft.ts';
+import { type Given, ImportError, type Place, type Source } from '../source.ts';
+import { MAX_CHARACTERS, MAX_DEPTH, MAX_INCLUDES, MAX_LINE_LENGTH, MAX_LINES } from './limits.ts';
+
+export interface Line {
+  readonly text: string;
+  readonly at: Place;
+}
+
+export interface Expanded {
+  readonly lines: readonly Line[];
+  /** Of the lines that end here. */
+  readonly findings: readonly Finding[];
+  /** Lines whose `@id` is for another machine. */
+  readonly skipped: readonly Line[];
+  /** Every `@id` that occurs, in order. */
+  readonly ids: ReadonlySet<string>;
+  readonly included: readonly Source[];
+}
+
+const HOME = '/etc/keepalived';
+const TOO_MUCH = 'import the instances in parts, or look for a loop of `include`, `$NAME` or `~SEQ`';
+
+/** The work that one import may do. */
+export class Budget {
+  #lines = 0;
+  #characters = 0;
+  #includes = 0;
+
+  line(at: Place): void {
+    if (++this.#lines > MAX_LINES) throw new ImportError(`there are more than ${MAX_LINES} statements`, TOO_MUCH, at);
+  }
+
+  characters(count: number, at: Place): void {
+    this.#characters += count;
+    if (this.#characters > MAX_CHARACTERS)
+      throw new ImportError(`the files come to more than ${MAX_CHARACTERS} characters`, TOO_MUCH, at);
+  }
+
+  include(at: Place): void {
+    if (++this.#includes > MAX_INCLUDES)
+      throw new ImportError(`more than ${MAX_INCLUDES} files are included`, TOO_MUCH, at);
+  }
+}
+
+/** @param id what `@id` is compared with: the host's name, or `--config-id`. */
+export function expand(source: Source, id: string, find: Given['find'], budget: Budget): Expanded {
+  const expander = new Expander(id, find, budget);
+  expander.file(source, HOME, 0);
+  return expander;
+}
+
+/** `#` and `!` begin a comment anywhere outside quotes. */
+function withoutComment(text: string): string {
+  let quote = '';
+  for (let index = 0; index < text.length; index++) {
+    const char = text.charAt(index);
+    if (char === '\\' && quote !== '') index++;
+    else if (char === quote) quote = '';
+    else if (quote === '' && (char === '"' || char === "'")) quote = char;
+    else if (quote === '' && (char === '#' || char === '!')) return text.slice(0, index).trim();
+  }
+  return text.trim();
+}
+
+class Expander implements Expanded {
+  readonly lines: Line[] = [];
+  readonly findings: Finding[] = [];
+  readonly skipped: Line[] = [];
+  readonly ids = new Set<string>();
+  readonly included: Source[] = [];
+  readonly #values = new Map<string, string>();
+  readonly #id: string;
+  readonly #find: Given['find'];
+  readonly #budget: Budget;
+
+  constructor(id: string, find: Given['find'], budget: Budget) {
+    this.#id = id;
+    this.#find = find;
+    this.#budget = budget;
+    this.#values.set('_INSTANCE', id).set('_HASH', '#').set('_BANG', '!');
+  }
+
+  /** @param directory where the file lies on the node. */
+  file(source: Source, directory: string, depth: number): void {
+    const { name: file, text: all } = source;
+    this.#budget.characters(all.length, { file, line: 1, lastLine: 1 });
+    let continued: { parts: string[]; line: number } | undefined;
+    for (let start = 0, line = 1; start <= all.length; line++) {
+      const found = all.indexOf('\n', start);
+      const end = found === -1 ? all.length : found;
+      const text = end === start ? '' : withoutComment(all.slice(start, end));
+      start = end + 1;
+      if (text === '' && continued === undefined) continue;
+      const at = { file, line: continued?.line ?? line, lastLine: line };
+      checkLength(text, at);
+      const goesOn = text.endsWith('\\') && (continued !== undefined || /^(@\S+\s+)?\$\w+=/.test(text));
+      if (goesOn && found !== -1) {
+        this.#budget.line(at);
+        continued ??= { parts: [], line };
+        continued.parts.push(text.slice(0, -1).trim());
+        continue;
+      }
+      this.#values.set('_PWD', directory);
+      this.#line([...(continued?.parts ?? []), text].join('\n'), at, source, depth);
+      continued = undefined;
+    }
+  }
+
+  #line(text: string, at: Place, source: Source, depth: number): void {
+    if (text === '') return;
+    this.#budget.line(at);
+    this.#budget.characters(depth === 0 ? 0 : text.length, at);
+    if (depth > MAX_DEPTH)
+      throw new ImportError(`includes or parameters are nested more than ${MAX_DEPTH} deep`, TOO_MUCH, at);
+    const again = (rest: string) => this.#line(rest.trim(), at, source, depth + 1);
+    if (text.startsWith('@')) {
+      const [whole = '', not, id = ''] = /^@(\^?)(\S*)/.exec(text) ?? [];
+      this.ids.add(id);
+      if ((id === this.#id) === (not === '')) again(text.slice(whole.length));
+      else this.skipped.push({ text: whole, at });
+      return;
+    }
+    const [definition, name] = /^\$([A-Za-z_]\w*)=/.exec(text) ?? [];
+    if (definition !== undefined && name !== undefined) {
+      this.#values.set(name, text.slice(definition.length).trim());
+      this.findings.push({ at, old: `$${name}`, verdict: 'over', what: 'its value is filled in where it is used' });
+      return;
+    }
+    if (/^~(SEQx?|LST)\s*\(/.test(text)) {
+      this.#loop(text, at, again);
+      return;
+    }
+    const replaced = this.#substitute(text, at);
+    if (replaced !== text) {
+      if (depth === 0) this.findings.push({ at, old: 'a parameter', verdict: 'not needed', what: 'it is filled in' });
+      for (const part of replaced.split('\n')) again(part);
+      return;
+    }
+    checkLength(text, at);
+    const [, variant, pattern] = /^include([rmwba]?)\s+(\S.*)$/s.exec(text) ?? [];
+    if (pattern === undefined) this.lines.push({ text, at });
+    else this.#include(variant ?? '', pattern.replace(/^"(.*)"$/, '$1'), at, source, depth);
+  }
+
+  /** One round. A value of several lines is filled in as it is, because its lines may define parameters for each other. */
+  #substitute(text: string, at: Place): string {
+    if (!text.includes('$')) return text;
+    return text.replace(/\$\{(\w+)\}|\$(\w+)(?=\s|$)/g, (whole, braced?: string, bare?: string) => {
+      const value = this.#values.get(braced ?? bare ?? '') ?? whole;
+      this.#budget.characters(value.length, at);
+      return value;
+    });
+  }
+
+  #loop(text: string, at: Place, again: (rest: string) => void): void {
+    const [open, close] = [text.indexOf('('), text.indexOf(')')];
+    const kind = text.slice(1, open).trim();
+    const inside = this.#substitute(text.slice(open + 1, Math.max(close, open)), at);
+    checkLength(inside, at);
+    const rounds = kind === 'LST' ? listed(inside) : counted(inside, kind === 'SEQx' ? 16 : 10);
+    if (close === -1 || rounds === undefined)
+      throw new ImportError(
+        `~${kind} cannot be read`,
+        'write ~SEQ(NAME, FIRST, STEP, LAST) or ~LST(NAME, VALUE, …) before the rest of the line',
+        at,
+      );
+    this.findings.push({ at, old: `~${kind}`, verdict: 'not needed', what: 'the loop is written out' });
+    for (const round of rounds) {
+      this.#budget.line(at);
+      for (const [name, value] of round) this.#values.set(name, value);
+      again(text.slice(close + 1));
+    }
+  }
+
+  #include(variant: string, pattern: string, at: Place, from: Source, depth: number): void {
+    const directory = this.#values.get('_PWD') ?? HOME;
+    const old = `include${variant} ${pattern}`;
+    let count = 0;
+    for (const one of this.#alternatives(pattern, at)) {
+      const folder = one.slice(0, Math.max(0, one.lastIndexOf('/')));
+      const there = one.startsWith('/') ? folder : [directory, folder].filter((part) => part !== '').join('/');
+      for (const source of this.#find(one, from)) {
+        // a pattern that is looked for beside the sources may meet the file that has it
+        if (source.name === from.name) continue;
+        this.#budget.include(at);
+        this.included.push(source);
+        this.file(source, there, depth + 1);
+        count++;
+      }
+    }
+    this.#values.set('_PWD', directory);
+    const fetch = 'copy them beside this file and import again';
+    if (count > 0)
+      this.findings.push({ at, old, verdict: 'over', what: `read: ${count} ${count === 1 ? 'file' : 'files'}` });
+    else if (/[*?[]/.test(pattern) && (variant === '' || variant === 'r' || variant === 'b'))
+      this.findings.push({
+        ...{ at, old, verdict: 'differently' },
+        what: `no file here matches, which keepalived allows, so nothing was read; if the node has such files, ${fetch}`,
+      });
+    else
+      this.findings.push({
+        ...{ at, old, verdict: 'not possible' },
+        what: `it was not found, so what it says is missing; get the files from the node, ${fetch}`,
+      });
+  }
+
+  /** `a/{b,c}` is `a/b` and `a/c`. */
+  #alternatives(pattern: string, at: Place): string[] {
+    const done = new Set<string>();
+    const open = [pattern];
+    for (const one of open) {
+      this.#budget.include(at);
+      const close = one.indexOf('}');
+      const start = close === -1 ? -1 : one.lastIndexOf('{', close);
+      if (start === -1) done.add(one);
+      else
+        for (const part of one.slice(start + 1, close).split(','))
+          open.push(one.slice(0, start) + part + one.slice(close + 1));
+    }
+    return [...done];
+  }
+}
+
+function checkLength(text: string, at: Place): void {
+  if (text.length > MAX_LINE_LENGTH)
+    throw new ImportError(
+      `the line has more than ${MAX_LINE_LENGTH} characters`,
+      'see whether this is a keepalived.conf; put a long command into a script',
+      at,
+    );
+}
+
+type Round = readonly (readonly [name: string, value: string])[];
+
+const parts = (text: string) => text.split(',').map((part) => part.trim());
+
+/** `N, 1, 2, 9`; the step and the first value may be left out. */
+function counted(inside: string, base: number): Iterable<Round> | undefined {
+  const [name = '', ...written] = parts(inside);
+  const numbers = written.map((part) => (part === '' ? Number.NaN : Number(part)));
+  const last = numbers.at(-1);
+  if (last === undefined || numbers.length > 3 || !numbers.every(Number.isSafeInteger)) return undefined;
+  const first = numbers.length > 1 ? (numbers[0] ?? 0) : last < 0 ? -1 : 1;
+  const step = numbers.length > 2 ? (numbers[1] ?? 0) : last < first ? -1 : 1;
+  if (step === 0) return undefined;
+  return (function* () {
+    for (let value = first; step > 0 ? value <= last : value >= last; value += step)
+      yield [[name, value.toString(base)]] as const;
+  })();
+}
+
+/** `N, a, b`, or `{N, M}, {a, 1}, {b, 2}`. */
+function listed(inside: string): Round[] | undefined {
+  const tuples = inside.trimStart().startsWith('{')
+    ? [...inside.matchAll(/\{([^{}]*)\}/g)].map(([, tuple = '']) => parts(tuple))
+    : parts(inside).map((one) => [one]);
+  const [names = [], ...values] = tuples;
+  if (values.length === 0 || names.length > MAX_DEPTH) return undefined;
+  return values.map((tuple) => names.map((name, index) => [name, tuple[index] ?? '']));
+}

@@ -1,0 +1,96 @@
+/** One bundle as a group. */
+import { MAX_RESOURCES_PER_GROUP } from '../../../schemas/limits.ts';
+import type { DraftGroup, DraftResource } from '../draft.ts';
+import { type Address, readAddresses } from './addresses.ts';
+import type { Balancer } from './balancer.ts';
+import { nameOf } from './bundles.ts';
+import { type Context, oneOrEach } from './context.ts';
+import { type Definitions, readNeeds } from './needs.ts';
+import { readNotify } from './notify.ts';
+import { placementOf } from './placement.ts';
+import { lastOf } from './syntax.ts';
+import { readWays, type Ways } from './ways.ts';
+
+/** What the groups of one document share. */
+export interface Shared {
+  readonly definitions: Definitions;
+  readonly balancer: Balancer | undefined;
+  /** The group of each address. */
+  readonly addresses: Map<string, string>;
+  /** How many groups have each route. */
+  readonly routes: Map<string, number>;
+}
+
+/** A unit for routes and the scripts count as resources too. */
+const MAX_ADDRESSES = MAX_RESOURCES_PER_GROUP - 2;
+
+export function addGroup(context: Context, shared: Shared): void {
+  const { bundle, group: name, on, sheet, say } = context;
+  const { failback, why = '' } = placementOf(context);
+  const addresses = readAddresses(context, shared.addresses);
+  const ways = readWays(context, addresses.slice(0, MAX_ADDRESSES), shared.routes);
+  const needs = readNeeds(context, addresses, shared.definitions);
+  const scripts = readNotify(context, addresses.length > 0);
+  const vips = addresses.map((address) => vipOf(address, ways));
+  const resources = [...vips.slice(0, MAX_ADDRESSES), ...(ways.unit === undefined ? [] : [ways.unit])];
+  const isEmpty = resources.length === 0 && scripts.onStart === undefined;
+  const absent = sheet.nodes.filter((node) => !on.has(node.name)).map((node) => node.name);
+  for (const { instances, syncGroups } of bundle.parts)
+    for (const statement of [...syncGroups, ...instances]) {
+      const where = absent.length === 0 ? '' : `; the file of ${absent.join(', ')} lacks it, so it does not run there`;
+      const what = `${syncGroups.length > 0 && statement.word === 'vrrp_instance' ? 'part of ' : ''}the group ${name}`;
+      if (isEmpty) say(statement, 'not needed', 'it has no address, route or script that a group could carry');
+      else say(statement, 'over', what + where);
+    }
+  if (isEmpty) return;
+  const { balancer } = shared;
+  const balanced =
+    balancer !== undefined &&
+    addresses.some(({ ip }) => balancer.serves(ip)) &&
+    [...on.keys()].every((node) => balancer.group.rules.on?.includes(node) ?? true);
+  const namespace = bundle.parts.map(({ machine }) => lastOf(machine.top, 'net_namespace')).find(Boolean);
+  const common: Pick<DraftGroup, 'at' | 'leftOut'> = {
+    at: bundle.head.at,
+    ...(namespace && { leftOut: `its addresses belong into the network namespace ${nameOf(namespace)}` }),
+  };
+  sheet.group({
+    ...{ name, comment: `${bundle.head.word} ${bundle.old}`, resources, ...common },
+    rules: {
+      on: [...on.keys()],
+      ...(failback === undefined ? {} : { failback }),
+      ...(balanced ? { with: balancer.group.name } : {}),
+      ...(needs.length === 0 ? {} : { needs }),
+      ...scripts,
+    },
+    comments: {
+      on: 'by priority',
+      ...(failback === undefined ? {} : { failback: why }),
+      ...(balanced ? { with: 'where the virtual servers work' } : {}),
+      ...(scripts.onStop === undefined ? {} : { onStop: 'it does not run on a node that loses its lease' }),
+    },
+  });
+  for (let start = MAX_ADDRESSES; start < vips.length; start += MAX_RESOURCES_PER_GROUP) {
+    const more = sheet.groupNames.take(name);
+    const what = `a group has at most ${MAX_RESOURCES_PER_GROUP} resources, so ${more} has further addresses and follows ${name}`;
+    say(bundle.head, 'differently', what);
+    sheet.group({
+      ...{ name: more, comment: `further addresses of ${name}`, comments: {}, ...common },
+      rules: { on: [...on.keys()], with: name },
+      resources: vips.slice(start, start + MAX_RESOURCES_PER_GROUP),
+    });
+  }
+}
+
+function vipOf(one: Address, { ofAddress }: Ways): DraftResource {
+  const { ip, prefix, interfaces, isUntracked, old, at } = one;
+  const { route = [], rule = [] } = ofAddress.get(one) ?? {};
+  const oneOrList = (texts: readonly string[]) => (texts.length === 1 ? (texts[0] ?? '') : [...texts]);
+  const address = `${ip}/${prefix}`;
+  const more = {
+    ...(interfaces === undefined ? {} : { interface: oneOrEach(interfaces) }),
+    ...(isUntracked ? { patience: '1d' } : {}),
+    ...(route.length === 0 ? {} : { route: oneOrList(route) }),
+    ...(rule.length === 0 ? {} : { rule: oneOrList(rule) }),
+  };
+  return { written: { vip: Object.keys(more).length === 0 ? address : { address, ...more } }, old: [old], at };
+}

@@ -1,0 +1,47 @@
+/** keepalived.conf, one for each node, as a draft. */
+import type { Draft } from '../draft.ts';
+import { type Given, ImportError, type Source } from '../source.ts';
+import { readBalancer } from './balancer.ts';
+import { bundlesOf } from './bundles.ts';
+import type { Context } from './context.ts';
+import { addGroup, type Shared } from './groups.ts';
+import { readHosts } from './host.ts';
+import { readMachines } from './machines.ts';
+import { Definitions } from './needs.ts';
+import { ranking } from './placement.ts';
+import { tellOfRest } from './rest.ts';
+
+const FIRST_WORDS =
+  /^[ \t]{0,80}(?:@\S{1,80}[ \t]{1,80})?(?:(?:global_defs|vrrp_(?:instance|script|sync_group|track_process)|virtual_server(?:_group)?|static_(?:ipaddress|routes|rules))(?![^\s{])|include[rmwba]?[ \t]{1,80}\S{1,200}(?:\.conf|\*)"?[ \t\r]{0,80}$)/m;
+
+export function isKeepalived(text: string): boolean {
+  return FIRST_WORDS.test(text);
+}
+
+/** @throws {ImportError} when a file cannot be read, is beyond a limit, or has nothing to import. */
+export function importKeepalived(sources: readonly Source[], given: Given): Draft {
+  const read = readMachines(sources, given);
+  const { sheet, machines } = read;
+  const bundles = bundlesOf(machines);
+  const rank = ranking(read);
+  const balancer = readBalancer(read);
+  if (bundles.length === 0 && balancer === undefined)
+    throw new ImportError(
+      `${sources[0]?.name} has no vrrp_instance and no virtual_server`,
+      'name the keepalived.conf of each node, and copy the files that it includes beside it',
+    );
+  if (balancer !== undefined) sheet.group(balancer.group);
+  const shared: Shared = { definitions: new Definitions(machines), balancer, addresses: new Map(), routes: new Map() };
+  for (const bundle of bundles) {
+    const group = sheet.groupNames.take(bundle.old);
+    const say: Context['say'] = ({ at, text }, verdict, what, old = text) => sheet.say(at, old, verdict, what, group);
+    addGroup({ sheet, bundle, group, on: rank(bundle), say }, shared);
+  }
+  readHosts(read);
+  const told = new Set([...shared.definitions.told, ...(balancer?.told ?? [])]);
+  for (const machine of machines) tellOfRest(machine, bundles, told, sheet);
+  sheet.step(
+    'keepalived must not move the addresses any more; docs/keepalived.md shows how to end it without an outage',
+  );
+  return sheet.draft(given.cluster);
+}

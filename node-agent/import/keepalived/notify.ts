@@ -1,0 +1,98 @@
+/** `notify` and its relatives as `onStart` and `onStop`. */
+import { splitWords } from '../commands.ts';
+import type { WrittenRules } from '../draft.ts';
+import { nameOf, type Part } from './bundles.ts';
+import { byNode, type Context, statementsOf } from './context.ts';
+import { priorityOf } from './machines.ts';
+import { commandOf, runnerOf } from './scripts.ts';
+import { lastOf, type Statement } from './syntax.ts';
+
+export const NOTIFY_WORDS = ['notify', 'notify_master', 'notify_backup', 'notify_fault', 'notify_stop'];
+
+type State = 'MASTER' | 'BACKUP' | 'FAULT' | 'STOP';
+
+const hasCommand = (statement: Statement | undefined): statement is Statement =>
+  splitWords(statement?.values[0] ?? '').length > 0;
+
+/** The script of this state, then `notify` with keepalived's four arguments; those of the instances before those of their sync group. */
+function commandsOf(part: Part, state: State, scriptOf: State = state): string[] {
+  return [...part.instances, ...part.syncGroups].flatMap((owner) => {
+    const isInstance = owner.word === 'vrrp_instance';
+    const more = [isInstance ? 'INSTANCE' : 'GROUP', nameOf(owner), state, `${isInstance ? priorityOf(owner) : 0}`];
+    const run = (statement: Statement | undefined, words: readonly string[]) => {
+      if (!hasCommand(statement)) return [];
+      const [command = '', ...user] = statement.values;
+      return [commandOf(command, runnerOf(user, part.machine), words)];
+    };
+    return [
+      ...run(lastOf(owner.block, `notify_${scriptOf.toLowerCase()}`), []),
+      ...run(lastOf(owner.block, 'notify'), more),
+    ];
+  });
+}
+
+const has = (part: Part, word: string) => statementsOf(part, word).some(hasCommand);
+
+/** The script that undoes `notify_master`. People who have none for BACKUP use another. */
+function undoing(part: Part): State {
+  return (['BACKUP', 'FAULT', 'STOP'] as const).find((state) => has(part, `notify_${state.toLowerCase()}`)) ?? 'BACKUP';
+}
+
+function stopCommand(part: Part): string {
+  const usual = commandsOf(part, 'BACKUP', undoing(part)).join('; ');
+  if (undoing(part) !== 'BACKUP' || !has(part, 'notify_fault')) return usual;
+  return `if [ "$HOLDFAST_REASON" = failure ]; then ${commandsOf(part, 'FAULT').join('; ')}; else ${usual}; fi`;
+}
+
+/** @param hasAddress without one the script is what moves the service, as at a cloud provider. */
+export function readNotify(context: Context, hasAddress: boolean): Pick<WrittenRules, 'onStart' | 'onStop'> {
+  const { bundle, group, sheet } = context;
+  const starts = byNode(context, (part) => {
+    const commands = commandsOf(part, 'MASTER');
+    // keepalived never looked at the exit code, so many scripts end with any; that must not take an address down
+    return hasAddress && commands.length > 0 ? `${commands.join('; ')} || true` : commands.join('; ');
+  });
+  const stops = byNode(context, stopCommand);
+  const script = (state: string, commands: ReadonlyMap<string, string>) =>
+    sheet.script(`${group}-${state}`, new Map([...commands].map(([node, command]) => [node, command || 'true'])));
+  const isUsed = (commands: ReadonlyMap<string, string>) => [...commands.values()].some((command) => command !== '');
+  const onStart = isUsed(starts) || (!hasAddress && isUsed(stops)) ? script('master', starts) : undefined;
+  const onStop = isUsed(stops) ? script('backup', stops) : undefined;
+  for (const part of bundle.parts) tell(part, { onStart, onStop, hasAddress }, context);
+  return {
+    ...(onStart === undefined ? {} : { onStart }),
+    ...(onStop === undefined ? {} : { onStop: hasAddress ? { script: onStop, acceptRisk: 'may-run-twice' } : onStop }),
+  };
+}
+
+interface Made {
+  readonly onStart: string | undefined;
+  readonly onStop: string | undefined;
+  readonly hasAddress: boolean;
+}
+
+function tell(part: Part, { onStart, onStop, hasAddress }: Made, { say }: Context): void {
+  const start = hasAddress
+    ? `onStart: ${onStart}; it may take 20s, what it leaves running ends with the group, and its exit code is ignored as before`
+    : `onStart: ${onStart}; it may take 20s, and if it fails it is repeated, then on another node; the guard cannot take back what it does, so an address at a provider stays with a silent node until the next one claims it`;
+  const risk = hasAddress
+    ? '`acceptRisk: may-run-twice` accepts that; if it stops something that must never run twice, make that a resource of the group'
+    : 'so what it takes back may run twice, and `plan` warns until the group has `fence: watchdog` or `acceptRisk: may-run-twice`';
+  const stop = `onStop: ${onStop}; it runs when the group stops, not when a node starts as backup, nor on a node that loses its lease: ${risk}`;
+  const undoes = `notify_${undoing(part).toLowerCase()}`;
+  const whats: Readonly<Record<string, string>> = {
+    notify_fault: `onStop: ${onStop} runs it when the group has failed on the node; after a need that is not met it runs the script for BACKUP`,
+    notify_stop: `a node that shuts down stops the group and runs onStop: ${onStop}, which has ${undoes} in its place; add this command there if it does more`,
+    notify: `with keepalived's arguments for MASTER and BACKUP: ${start}; ${stop}`,
+    notify_master: start,
+    [undoes]: stop,
+  };
+  for (const statement of statementsOf(part, ...NOTIFY_WORDS)) {
+    const { word, values } = statement;
+    const { who } = runnerOf(values.slice(1), part.machine);
+    const quotes =
+      values.length > 1 ? '; if that word was meant as an argument, quote the command and import again' : '';
+    if (hasCommand(statement)) say(statement, 'differently', `${whats[word]}; it runs ${who}${quotes}`, word);
+    else say(statement, 'not needed', 'it names no script', word);
+  }
+}

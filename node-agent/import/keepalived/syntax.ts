@@ -1,0 +1,119 @@
+/** keepalived's lines as a tree. A statement ends with its line or at a brace; a block belongs to the statement before it. */
+import { ImportError, type Place } from '../source.ts';
+import type { Budget, Line } from './expand.ts';
+import { MAX_DEPTH } from './limits.ts';
+
+export interface Statement {
+  readonly word: string;
+  /** What follows the word, without the quotes around each. */
+  readonly values: readonly string[];
+  /** As it was written, without its block. */
+  readonly text: string;
+  /** With its block. */
+  readonly at: Place;
+  readonly block?: readonly Statement[];
+}
+
+interface Open extends Statement {
+  at: Place;
+  block?: Statement[];
+}
+
+/** A brace, or a word whose parts may be quoted. A quote that is not closed ends with the line. `${NAME}` stays in its word. */
+const TOKEN = /[{}]|(?:\$\{\w+\}|[^\s{}"']|"(?:[^"\\]|\\.?)*"?|'[^']*'?)+/gs;
+
+/** Only the outer quotes go: those inside a command group its arguments. */
+function unquoted(token: string): string {
+  const [quote] = token;
+  if (quote !== '"' && quote !== "'") return token;
+  const inside = token.slice(1, token.length > 1 && token.endsWith(quote) ? -1 : undefined);
+  return quote === '"' ? inside.replace(/\\(["\\])/g, '$1') : inside;
+}
+
+/**
+ * @returns the statements at the top. A `}` that closes nothing is a statement with that word, and so is one that closes a block of another file.
+ * @throws {ImportError} when a block is not closed.
+ */
+export function parse(lines: readonly Line[], budget: Budget): Statement[] {
+  const top: Open[] = [];
+  const open: Open[] = [];
+  let last: Open | undefined;
+  const add = (tokens: readonly string[], at: Place): Open => {
+    const [word = '', ...values] = tokens.map(unquoted);
+    const statement = { word, values, text: tokens.join(' '), at };
+    (open.at(-1)?.block ?? top).push(statement);
+    return statement;
+  };
+  for (const { text, at } of lines) {
+    if (text.includes('{{') || text.startsWith('{%') || text.includes('<%')) refuseTemplate(text, at);
+    let tokens: string[] = [];
+    for (const token of text.match(TOKEN) ?? []) {
+      if (token !== '{' && token !== '}') {
+        tokens.push(token);
+        continue;
+      }
+      budget.line(at);
+      if (tokens.length > 0) last = add(tokens, at);
+      tokens = [];
+      if (token === '{') {
+        const owner = last ?? add(['{'], at);
+        owner.block = [];
+        if (open.push(owner) > MAX_DEPTH)
+          throw new ImportError(`blocks are nested more than ${MAX_DEPTH} deep`, 'close each block with }', at);
+      } else {
+        const owner = open.pop();
+        if (owner?.at.file === at.file) owner.at = { ...owner.at, lastLine: Math.max(owner.at.line, at.lastLine) };
+        else add(['}'], at);
+      }
+      last = undefined;
+    }
+    if (tokens.length > 0) last = add(tokens, at);
+  }
+  const [unclosed] = open;
+  if (unclosed !== undefined)
+    throw new ImportError(
+      `the block of ${unclosed.word.slice(0, 40)} is not closed`,
+      'add the missing }, or copy the file again if it was cut off; `keepalived -t -f FILE` checks it',
+      unclosed.at,
+    );
+  return top;
+}
+
+function refuseTemplate(text: string, at: Place): void {
+  if (!/\{\{|^\{%|<%/.test(text.replace(/"[^"]*"|'[^']*'/g, ''))) return;
+  throw new ImportError('this is a template with places to fill in', 'import the file as it stands on the node', at);
+}
+
+/** The last one counts. */
+export function lastOf(block: readonly Statement[] | undefined, word: string): Statement | undefined {
+  return block?.findLast((statement) => statement.word === word);
+}
+
+export const settingOf = (block: readonly Statement[] | undefined, word: string): string | undefined =>
+  lastOf(block, word)?.values[0];
+
+export function numberOf(block: readonly Statement[] | undefined, word: string): number | undefined {
+  const number = Number(settingOf(block, word) || Number.NaN);
+  return Number.isFinite(number) ? number : undefined;
+}
+
+/** The entries of a list such as `track_script { … }`. One that people wrote without braces has what stands on its line. */
+export function entriesOf(list: Statement): readonly Statement[] {
+  if (list.block !== undefined) return list.block;
+  const [word, ...values] = list.values;
+  return word === undefined ? [] : [{ word, values, text: list.values.join(' '), at: list.at }];
+}
+
+/** The value behind a word of an entry: `eth0` of `192.0.2.1 dev eth0`. */
+export function after(words: readonly string[], word: string): string | undefined {
+  const index = words.indexOf(word);
+  return index === -1 ? undefined : words[index + 1];
+}
+
+/** Writes statements as keepalived reads them. */
+export function written(statements: readonly Statement[], indent = ''): string[] {
+  return statements.flatMap(({ word, text, block }) => {
+    if (block === undefined) return word === '}' ? [] : [indent + text];
+    return [`${indent}${text} {`, ...written(block, `${indent}    `), `${indent}}`];
+  });
+}
