@@ -15,8 +15,12 @@ export function valueDanger(value: string): string | undefined {
   return undefined;
 }
 
-/** `*` stands for anything within one segment of a path. A pattern with `*` is never a literal. */
+/** The entry that allows exactly this value. */
+export const literalEntry = (value: string) => value.replaceAll('*', '\\*');
+
+/** `*` stands for anything within one segment of a path. An entry with `\*` is a literal, in which that is an asterisk. */
 export function matches(pattern: string, value: string): boolean {
+  if (pattern.includes('\\*')) return pattern === literalEntry(value);
   if (!pattern.includes('*')) return pattern === value;
   if (valueDanger(value) !== undefined) return false;
   // a `*` does not allow options of a command line
@@ -29,7 +33,8 @@ export function matches(pattern: string, value: string): boolean {
 export function patternProblem(pattern: string): string | undefined {
   if (pattern.includes('**')) return '** is not known; * stands for one segment of a path, so list each level';
   if (/[\0\n\r]/.test(pattern)) return 'a line end or a NUL cannot be in a value';
-  if (pattern.includes('*') && pattern.split('/').includes('..')) return '.. cannot be in a path with *';
+  if (pattern.includes('*') && !pattern.includes('\\*') && pattern.split('/').includes('..'))
+    return '.. cannot be in a path with *';
   return undefined;
 }
 

@@ -3,7 +3,7 @@ import { isParameterName, parseAgentName } from '../resources/index.ts';
 import { ASKED_BY_DEFAULT } from './asked.ts';
 import { PolicyError, type PolicyRules, parsePolicy } from './file.ts';
 import { parameterWord, readAllowed } from './option.ts';
-import { patternProblem } from './rules.ts';
+import { literalEntry, patternProblem } from './rules.ts';
 import { LIST_TYPES, LISTS, type Listed, type ListName, type ListType } from './types.ts';
 import { WAYS_BY_DEFAULT, waysOf } from './ways.ts';
 
@@ -67,10 +67,10 @@ export class PolicyText {
     const agent = `${name.provider}:${name.type}`;
     this.addAgent(agent);
     for (const [parameter, value] of Object.entries(params)) {
-      const problem = value.includes('*') ? 'has a * in it' : patternProblem(value);
+      const problem = patternProblem(literalEntry(value));
       if (!isParameterName(parameter)) return `ocf: ${JSON.stringify(parameter)} cannot be the name of a parameter`;
       if (problem !== undefined) return `ocf: ${parameter}=${JSON.stringify(value)}: ${problem}`;
-      this.addParameter(agent, parameter, [value]);
+      this.addParameter(agent, parameter, [literalEntry(value)]);
     }
     return undefined;
   }
