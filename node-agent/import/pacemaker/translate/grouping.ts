@@ -7,7 +7,7 @@ import { Names } from '../../names.ts';
 import { ImportError } from '../../source.ts';
 import { type Cluster, Plan, type Plans, writtenOf } from './cluster.ts';
 import type { Link, PlaceLink } from './links.ts';
-import type { Part } from './parts.ts';
+import { isPromotableInstance, type Part } from './parts.ts';
 import { sequenceOf } from './sequence.ts';
 import { added, scoreOf } from './values.ts';
 
@@ -108,6 +108,8 @@ function divided(cluster: Cluster, sequence: readonly Part[], stopped: ReadonlyS
 function nameOf(cluster: Cluster, parts: readonly Part[], isHead: boolean): string {
   const kept = parts.filter((part) => !isDropped(cluster, part));
   const [first] = kept;
+  if (first?.group !== undefined && first.group.members.length > 1 && isPromotableInstance(first))
+    return first.primitive.id;
   const plain = kept.filter(({ runs }) => runs !== 'role');
   const around = first?.runs === 'everywhere' ? first.around : plain.find(({ group }) => group !== undefined)?.group;
   if (isHead && around !== undefined) return around.id;

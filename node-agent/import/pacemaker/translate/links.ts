@@ -2,7 +2,7 @@
 import type { Finding } from '../../draft.ts';
 import { isFalse } from '../../resources/index.ts';
 import type { Action, Colocation, Configuration, Constraint, Order, Role, Score } from '../model.ts';
-import type { Part, Parts } from './parts.ts';
+import { isPromotableInstance, type Part, type Parts } from './parts.ts';
 import { valueIn } from './values.ts';
 
 interface Between {
@@ -51,10 +51,12 @@ export function linksOf(configuration: Configuration, parts: Parts, isDropped: (
 
 function linksOfGroups(parts: Parts): Link[] {
   return parts.all.flatMap((dependent, index): Link[] => {
-    const on = parts.all[index - 1];
-    const { group } = dependent;
-    if (group === undefined || on?.group !== group || on.runs !== dependent.runs) return [];
-    const together = !isFalse(valueIn(group.meta, 'collocated'));
+    const { group, runs } = dependent;
+    // a member of a promotable group has two parts
+    const on = [parts.all[index - 1], parts.all[index - 2]].find((part) => part?.runs === runs);
+    if (group === undefined || on?.group !== group) return [];
+    // a group has one promotable agent
+    const together = !isFalse(valueIn(group.meta, 'collocated')) && !isPromotableInstance(dependent);
     const ordered = !isFalse(valueIn(group.meta, 'ordered'));
     return [
       ...(together ? [{ kind: 'place' as const, dependent, on, score: Infinity }] : []),

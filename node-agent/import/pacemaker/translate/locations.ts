@@ -1,6 +1,6 @@
 /** Location constraints as scores of nodes, and as `needs` where a rule asks for what `ping` or `ethmonitor` measure. */
 import type { Verdict } from '../../draft.ts';
-import type { Location, Score } from '../model.ts';
+import type { Location, Score, Ticket } from '../model.ts';
 import type { Cluster, Plan, Plans } from './cluster.ts';
 import { statementOf } from './links.ts';
 import { attributeOf, type ClusterNode } from './nodes.ts';
@@ -18,20 +18,24 @@ export function locate(cluster: Cluster, plans: Plans): void {
   for (const constraint of configuration.constraints) {
     if (constraint.kind !== 'location' && constraint.kind !== 'ticket') continue;
     const named = parts.named(constraint.resource, constraint.kind === 'location' ? constraint.role : undefined);
-    const plan = named.map((part) => plans.get(part)).find((one) => one !== undefined);
-    let judgement: Judgement;
+    const heads = new Map(
+      named
+        .flatMap((part) => plans.get(part) ?? [])
+        .toReversed()
+        .map((plan) => [plan.head, plan]),
+    );
+    const say = ([verdict, what]: Judgement, plan?: Plan) =>
+      findings.push({ ...statementOf(constraint), verdict, what, ...(plan === undefined ? {} : { group: plan.name }) });
     if (named.length === 0)
-      judgement = ['not needed', 'it names a resource that the configuration does not have, so Pacemaker ignores it'];
-    else if (plan === undefined) judgement = ['not needed', `${constraint.resource} is no resource in Holdfast`];
-    else if (constraint.kind === 'ticket') {
-      plan.leftOut ??= `only the site with the ticket ${constraint.ticket} may run it`;
-      judgement = [
-        'not possible',
-        'Holdfast has no tickets: make the sites one cluster, with `lease: wan`, whose lease does the same',
-      ];
-    } else judgement = residue(constraint) ?? ofLocation(cluster, constraint, plan, sensors, asked);
-    const [verdict, what] = judgement;
-    findings.push({ ...statementOf(constraint), verdict, what, ...(plan === undefined ? {} : { group: plan.name }) });
+      say(['not needed', 'it names a resource that the configuration does not have, so Pacemaker ignores it']);
+    else if (heads.size === 0) say(['not needed', `${constraint.resource} is no resource in Holdfast`]);
+    for (const plan of heads.values())
+      say(
+        constraint.kind === 'ticket'
+          ? ofTicket(constraint, plan)
+          : (residue(constraint) ?? ofLocation(cluster, constraint, plan, sensors, asked)),
+        plan,
+      );
   }
   for (const { id, at } of measuring)
     findings.push(
@@ -49,6 +53,14 @@ export function locate(cluster: Cluster, plans: Plans): void {
             what: 'it only measures; the rules that ask for it have their own verdict',
           },
     );
+}
+
+function ofTicket({ ticket }: Ticket, plan: Plan): Judgement {
+  plan.leftOut ??= `only the site with the ticket ${ticket} may run it`;
+  return [
+    'not possible',
+    'Holdfast has no tickets: make the sites one cluster, with `lease: wan`, whose lease does the same',
+  ];
 }
 
 /** What tools leave behind is no part of the design. */

@@ -40,6 +40,7 @@ export function resourcesOf(
     const { written, comment } = translation;
     const operations = new Operations(part, written, cluster.parts, cluster.configuration);
     findings.push(...operations.findings);
+    if (operations.script !== undefined) cluster.scripts.set(operations.script.name, operations.script);
     const others =
       part.runs === 'role' ? [primitive] : isPromotable && written.ocf?.promotable !== 'all' ? [] : [around];
     const old = new Set([own, ...others].flatMap((one) => one?.id ?? []));

@@ -8,15 +8,16 @@ import {
   MIN_INTERVAL_MS,
   OPERATION_TIMES,
 } from '../../../../schemas/limits.ts';
-import type { Finding, Verdict, WrittenResource } from '../../draft.ts';
+import type { DraftScript, Finding, Verdict, WrittenResource } from '../../draft.ts';
 import { isFalse } from '../../resources/index.ts';
 import type { Configuration, Operation, Pair } from '../model.ts';
+import { deepMonitorOf } from './deep-monitor.ts';
 import type { Part, Parts } from './parts.ts';
 import { choosesResources, holds } from './rule.ts';
 import { durationOf, judged, pairIn, scoreOf, valueIn } from './values.ts';
 
 type Action = keyof NonNullable<WrittenResource['timeouts']>;
-type Keys = Pick<WrittenResource, 'timeouts' | 'interval' | 'onFail' | 'failures' | 'critical'>;
+type Keys = Pick<WrittenResource, 'timeouts' | 'interval' | 'check' | 'onFail' | 'failures' | 'critical'>;
 
 const ON_FAIL: ReadonlyMap<string, Keys['onFail']> = new Map([
   ['block', 'hold'],
@@ -31,18 +32,23 @@ export const MOVES_BY_DEFAULT = `Holdfast moves the group at the ${FAILURE_COUNT
 
 const within = (ms: number, least: number) => formatDuration(Math.min(Math.max(ms, least), MAX_OPERATION_MS));
 const intervalOf = ({ values }: Operation) => durationOf(valueIn(values, 'interval')) ?? 0;
-const levelOf = ({ values }: Operation) => Number(valueIn(values, 'OCF_CHECK_LEVEL') ?? 0);
+const levelOf = ({ values }: Operation) =>
+  Math.min(Number.parseInt(valueIn(values, 'OCF_CHECK_LEVEL') ?? '', 10) || 0, 999);
 
 /** Reads the operations of one part. @param written what the part has become. */
 export class Operations {
   readonly findings: Finding[] = [];
   readonly keys: Keys;
+  /** Of `keys.check`. */
+  readonly script: DraftScript | undefined;
   readonly #part: Part;
   readonly #written: WrittenResource;
   readonly #configuration: Configuration;
   readonly #enabled: readonly Operation[];
   /** The most frequent of those that Holdfast can run. */
   readonly #monitor: Operation | undefined;
+  /** The one with the highest level, if that is above 0. */
+  readonly #deep: Operation | undefined;
 
   constructor(part: Part, written: WrittenResource, parts: Parts, configuration: Configuration) {
     this.#part = part;
@@ -52,7 +58,14 @@ export class Operations {
     [this.#monitor] = this.#enabled
       .filter((one) => one.name === 'monitor' && intervalOf(one) > 0)
       .toSorted((a, b) => Math.sign(levelOf(a)) - Math.sign(levelOf(b)) || intervalOf(a) - intervalOf(b));
-    this.keys = { ...this.#times(), ...this.#failures(parts) };
+    const [deep] = this.#enabled
+      .filter((one) => one.name === 'monitor' && intervalOf(one) > 0 && levelOf(one) > 0)
+      .toSorted((a, b) => levelOf(b) - levelOf(a));
+    // the monitor of a promoted instance does not end with 0
+    const isPlain = written.drbd === undefined && written.ocf?.promotable === undefined;
+    this.script = deep && isPlain ? deepMonitorOf(part.primitive, levelOf(deep), intervalOf(deep)) : undefined;
+    this.#deep = this.script && deep;
+    this.keys = { ...this.#times(), ...this.#check(), ...this.#failures(parts) };
     for (const operation of part.primitive.operations) this.#judge(operation);
     if (this.#monitor === undefined && part.primitive.advisedOperations !== true && written.drbd === undefined) {
       const what = 'Pacemaker did not watch it; Holdfast does, and restarts it when it fails';
@@ -99,6 +112,19 @@ export class Operations {
     return {
       ...(timeouts.length === 0 ? {} : { timeouts: Object.fromEntries(timeouts) }),
       ...(monitor === undefined ? {} : { interval: within(intervalOf(monitor), MIN_INTERVAL_MS) }),
+    };
+  }
+
+  #check(): Pick<Keys, 'check'> {
+    if (this.#deep === undefined || this.script === undefined) return {};
+    const timeout = durationOf(valueIn(this.#deep.values, 'timeout')) || OPERATION_TIMES.ocf.monitorMs;
+    return {
+      check: {
+        script: this.script.name,
+        every: within(intervalOf(this.#deep), MIN_INTERVAL_MS),
+        timeout: within(timeout, MIN_INTERVAL_MS),
+        fall: 1,
+      },
     };
   }
 
@@ -156,6 +182,11 @@ export class Operations {
     const { name } = operation;
     const { drbd, vip, mount } = this.#written;
     if (!this.#enabled.includes(operation)) return ['not needed', 'it is disabled'];
+    if (operation === this.#deep)
+      return [
+        'differently',
+        `a \`check\`: the script ${this.script?.name} of the policy calls the agent at this level`,
+      ];
     if (name === 'migrate_to' || name === 'migrate_from')
       return ['not needed', 'a move stops the resource and starts it'];
     if (drbd !== undefined || vip !== undefined)
@@ -178,8 +209,12 @@ export class Operations {
     if (pair.rule !== undefined) return judged(pair, 'not possible', 'operations follow no rules: choose one value');
     if ((name === 'timeout' || name === 'interval') && durationOf(value) === undefined)
       return judged(pair, 'differently', 'this is no time, so the default holds');
-    if (name === 'OCF_CHECK_LEVEL' && Number(value) > 0)
-      return judged(pair, 'not possible', 'monitors run at level 0: make the deeper test a `check` of the resource');
+    if (name === 'OCF_CHECK_LEVEL' && Number(value) > 0 && operation.name === 'monitor' && this.#deep === undefined)
+      return judged(
+        pair,
+        'not possible',
+        'this monitor runs at level 0: write the deeper test as a `check` of the resource',
+      );
     if (name === 'start-delay' && operation.name === 'start' && (durationOf(value) ?? 0) > 0)
       return judged(
         pair,

@@ -105,6 +105,9 @@ export function ownersOf({ primitive, group, around }: Part): Resource[] {
   return [primitive, group, around].filter((owner) => owner !== undefined);
 }
 
+export const isPromotableInstance = ({ runs, around }: Part) =>
+  runs === 'everywhere' && around?.kind === 'clone' && around.promotable;
+
 /** A number among the settings of a clone. */
 export function cloneNumber({ meta, params }: Clone, name: string): number | undefined {
   const names = [name, name.replace('promoted', 'master')];

@@ -58,7 +58,8 @@ export function choosePlaces(
 }
 
 const compare = (one: number, other: number) => Number(one > other) - Number(one < other);
-const isRole = ({ parts }: Plan) => parts.some(({ runs }) => runs === 'role');
+/** The instances of a promotable clone count the same on every node. */
+const weightOf = ({ parts }: Plan) => parts.filter(({ runs }) => runs !== 'role').length;
 
 /** Pacemaker places by priority, then as they are written; what another one avoids comes before that one. */
 function inOrderOfChoice(cluster: Cluster, plans: readonly Plan[]): Plan[] {
@@ -80,9 +81,8 @@ function choose(plan: Plan, places: Places, lost: ClusterNode | undefined): Clus
   const shares = (other: Plan, node: ClusterNode) => places.get(other) === node;
   const wish = (node: ClusterNode) =>
     [...plan.near].reduce((sum, [other, score]) => sum + (shares(other, node) ? score : 0), scoreOn(plan, node));
-  // a promotion goes to the first node, however much that has
   const load = (node: ClusterNode) =>
-    isRole(plan) ? 0 : [...places].reduce((sum, [other, on]) => sum + (on === node ? other.parts.length : 0), 0);
+    [...places].reduce((sum, [other, on]) => sum + (on === node ? weightOf(other) : 0), 0);
   const [node] = plan.on
     .filter((one) => one !== lost && one.state !== 'standby' && ![...plan.apart].some((other) => shares(other, one)))
     .toSorted((a, b) => compare(wish(b), wish(a)) || load(a) - load(b));

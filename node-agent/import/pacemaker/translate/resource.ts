@@ -94,7 +94,7 @@ function parametersOf(part: Part): { params: Pair[]; findings: Finding[] } {
   return { params: [...params.values()], findings };
 }
 
-function obstacleOfClone({ primitive, group }: Part, clone: Clone, { nodes }: Surroundings): string | undefined {
+function obstacleOfClone({ primitive }: Part, clone: Clone, { nodes }: Surroundings): string | undefined {
   if (isDrbdAgent(primitive)) {
     if (promotesSeveral(clone))
       return 'Holdfast makes one node Primary, never two: keep Pacemaker for it, or use one Primary';
@@ -106,8 +106,6 @@ function obstacleOfClone({ primitive, group }: Part, clone: Clone, { nodes }: Su
     return 'a group runs at most once on a node: write a group for each instance';
   if (!clone.promotable) return undefined;
   if (primitive.standard !== 'ocf') return 'only an OCF agent can be promoted';
-  if ((group?.members.length ?? 1) > 1)
-    return 'a group has one promotable agent: make a promotable clone of each member';
   if (primitive.type.startsWith('SAPHana'))
     return 'HANA’s replication hook writes into Pacemaker’s CIB, and the agent decides by that: keep Pacemaker for it';
   const instances = Math.min(cloneNumber(clone, 'clone-max') ?? nodes, nodes);
