@@ -17,6 +17,7 @@ import { parseArgs } from 'node:util';
 import { build as bundle } from 'esbuild';
 import { modulesIn, writeBundled } from './packaging/bundled.ts';
 import { BuildError } from './packaging/command.ts';
+import { asImporter, IMPORTER_ASSET, IMPORTER_ENTRY, withoutImporter } from './packaging/importer.ts';
 import { type Platform, pinnedProgram, platformNamed } from './packaging/platforms.ts';
 
 const root = resolve(import.meta.dirname, '..');
@@ -107,28 +108,37 @@ async function files(...patterns: string[]): Promise<string[]> {
 }
 
 const bundlePath = join(working, 'holdfast.cjs');
+const importerPath = join(working, IMPORTER_ASSET);
 const node = join(root, 'node_modules/node/bin/node');
 
-/** Bundles the agent and command line into one CommonJS file, which a single-executable Node needs. Always, because that is faster than a check. */
+/** Bundles the agent and command line into one CommonJS file, which a single-executable Node needs, and the importer into another. Always, because that is faster than a check. */
 async function bundled(): Promise<readonly string[]> {
   await mkdir(working, { recursive: true });
-  const { metafile } = await bundle({
-    metafile: true,
-    entryPoints: [join(root, 'node-agent/main.ts')],
-    outfile: bundlePath,
-    bundle: true,
-    platform: 'node',
-    target: 'node24',
-    format: 'cjs',
-    minifySyntax: true,
-    minifyWhitespace: true,
-    define: { 'import.meta.dirname': '__dirname', 'import.meta.main': 'false' },
-    legalComments: 'none',
-    logLevel: 'warning',
-    absWorkingDir: root,
-  });
-  await writeBundled(dist, 'holdfast', modulesIn(metafile));
-  return [bundlePath, join(root, 'sea-config.json'), join(root, 'node_modules/node/package.json')];
+  const modules: string[] = [];
+  for (const [entry, outfile, plugin] of [
+    ['node-agent/main.ts', bundlePath, withoutImporter],
+    [IMPORTER_ENTRY, importerPath, asImporter],
+  ] as const) {
+    const { metafile } = await bundle({
+      metafile: true,
+      entryPoints: [join(root, entry)],
+      outfile,
+      bundle: true,
+      platform: 'node',
+      target: 'node24',
+      format: 'cjs',
+      minifySyntax: true,
+      minifyWhitespace: true,
+      define: { 'import.meta.dirname': '__dirname', 'import.meta.main': 'false' },
+      legalComments: 'none',
+      logLevel: 'warning',
+      absWorkingDir: root,
+      plugins: [plugin],
+    });
+    modules.push(...modulesIn(metafile));
+  }
+  await writeBundled(dist, 'holdfast', modules);
+  return [bundlePath, importerPath, join(root, 'sea-config.json'), join(root, 'node_modules/node/package.json')];
 }
 
 /**
@@ -140,7 +150,8 @@ async function executable(output: string): Promise<void> {
   const config: { execArgv: string[] } = JSON.parse(await readFile(join(root, 'sea-config.json'), 'utf8'));
   // A code cache is valid only on the architecture that made it. The paths are relative because the executable keeps them.
   const useCodeCache = target === undefined || target.cpu === process.arch;
-  const own = { ...config, main: 'holdfast.cjs', output: 'holdfast.blob', useCodeCache };
+  const assets = { [IMPORTER_ASSET]: IMPORTER_ASSET };
+  const own = { ...config, main: 'holdfast.cjs', output: 'holdfast.blob', useCodeCache, assets };
   await writeFile(join(working, 'sea-config.json'), JSON.stringify(own));
   // The seed makes the code cache reproducible. It applies to this process alone, and V8 does not count it among the flags.
   await run(node, [...config.execArgv, '--random-seed=1', '--experimental-sea-config', 'sea-config.json'], working);

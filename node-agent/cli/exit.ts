@@ -4,7 +4,7 @@ export const EXIT = {
   ok: 0,
   /** Refused or failed; nothing was changed. */
   refused: 1,
-  /** Only with `plan --detailed-exitcode`. */
+  /** Only with `--detailed-exitcode` of `plan` and `import`. */
   planChanges: 2,
   /** Only of `simulate` and `drill`: a group would not be served. */
   wouldBeDown: 3,

@@ -55,7 +55,7 @@ describe('what is not understood is refused with exit code 64', () => {
   }
 });
 
-for (const line of ['import cib FILE']) {
+for (const line of ['local status']) {
   it(`${line} is honestly not in this version`, async () => {
     const { exit, err } = await ran(line.split(' '));
     assert.match(err, /is not in this version/);
@@ -69,7 +69,7 @@ describe('help', () => {
     assert.equal(exit, 0);
     assert.equal(err, '');
     assert.match(out, /Look:\n {2}status/);
-    assert.doesNotMatch(out, /import/);
+    assert.doesNotMatch(out, /^ {2}local/m);
   });
 
   for (const line of [

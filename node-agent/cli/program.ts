@@ -14,6 +14,7 @@ import { registerDrbd } from './commands/drbd.ts';
 import { registerDrill } from './commands/drill.ts';
 import { registerEvents } from './commands/events.ts';
 import { registerGroup, registerMove } from './commands/group.ts';
+import { registerImport } from './commands/import.ts';
 import { registerIncident } from './commands/incident.ts';
 import { registerJoin } from './commands/join.ts';
 import { registerConfirmDead, registerNode } from './commands/node.ts';
@@ -46,7 +47,7 @@ const FAMILIES: readonly (readonly [heading: string, registers: readonly Registe
     ],
   ],
   ['Act:', [registerMove, registerGroup, registerConfirmDead, registerOperation]],
-  ['Configure:', [registerPlan, registerApply, registerConfig, registerWebhook]],
+  ['Configure:', [registerPlan, registerApply, registerConfig, registerImport, registerWebhook]],
   [
     'Machines:',
     [registerNode, registerJoin, registerPolicy, registerRekey, registerAgent, registerUnits, registerDrbd],

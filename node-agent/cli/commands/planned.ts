@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import { CliError, EXIT } from '../exit.ts';
 
-const PLANNED = ['import', 'local'];
+const PLANNED = ['local'];
 
 export function registerPlanned(program: Command): void {
   for (const name of PLANNED) {

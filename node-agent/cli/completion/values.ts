@@ -79,6 +79,8 @@ const BY_PLACE: Readonly<Record<string, Source>> = {
   'holdfast --cluster': names('clusters'),
   'holdfast cluster create <name>': free,
   'holdfast cluster create --nodes': free,
+  'holdfast import --nodes': free,
+  'holdfast import --node': free,
   'holdfast node token create --node': names('nodes'),
   'holdfast webhook create --events': fixed(
     ['*', 'everything'],

@@ -84,7 +84,7 @@ function fileText({ name, passages }: JudgedFile): string {
   const width = 2 * `${passages.at(-1)?.lines.at(-1) ?? 0}`.length + 3;
   const blank = ' '.repeat(width + 2);
   const rows = [oneLine(name)];
-  for (const { lines, verdict, findings } of passages) {
+  for (const { lines, verdict, findings } of joined(passages)) {
     const first = lines[0] ?? 0;
     const isEarlier = (one: Finding) => one !== NOT_UNDERSTOOD && (one.at?.line ?? first) < first;
     const start = `  ${rangeText(first, lines.at(-1)).padEnd(width)}`;
@@ -102,6 +102,28 @@ function fileText({ name, passages }: JudgedFile): string {
     for (const [index, one] of worstFirst.entries()) rows.push(row(index === 0 ? start : blank, one, one.text));
   }
   return rows.join('\n');
+}
+
+/** Neighbours that are not needed for the same reason share a row. Its `lines` are only the first and the last. */
+function joined(passages: readonly Passage[]): Passage[] {
+  const needless = (index: number) => {
+    const { verdict, findings } = passages[index] ?? {};
+    return verdict === 'not needed' && findings?.length === 1 ? findings[0] : undefined;
+  };
+  const rows: Passage[] = [];
+  for (let index = 0; index < passages.length; index++) {
+    const [passage, first] = [passages[index], needless(index)];
+    if (passage === undefined) continue;
+    if (first === undefined || needless(index + 1)?.what !== first.what) {
+      rows.push(passage);
+      continue;
+    }
+    const olds = new Set([first.old]);
+    while (needless(index + 1)?.what === first.what) olds.add(needless(++index)?.old ?? '');
+    const finding = { verdict: first.verdict, old: someOf([...olds], ', '), what: first.what };
+    rows.push({ ...passage, lines: [passage.lines[0] ?? 0, passages[index]?.lines.at(-1) ?? 0], findings: [finding] });
+  }
+  return rows;
 }
 
 function stepLines(number: number, { nodes, why, commands }: Instruction, all: readonly string[]): string[] {

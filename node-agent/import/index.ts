@@ -1,0 +1,39 @@
+/** Turns the configuration of another cluster manager into a document, policies and a report. */
+import type { Draft } from './draft.ts';
+import { importKeepalived } from './keepalived/index.ts';
+import { type Output, outputOf } from './output/index.ts';
+import { importPacemaker } from './pacemaker/index.ts';
+import { type Kind, recognise } from './recognise.ts';
+import type { Given, Source } from './source.ts';
+
+export { type Cell, type Comparison, compare } from './compare/index.ts';
+export { MAX_IMPORT_BYTES, MAX_IMPORT_FILES, MAX_IMPORT_LINES } from './limits.ts';
+export { filesOf, jsonOf, type OutputFile, reportText, summaryText } from './output/index.ts';
+export type { Kind } from './recognise.ts';
+export { type Given, ImportError, type Source } from './source.ts';
+export { decode } from './text.ts';
+
+export interface Imported extends Output {
+  readonly kind: Kind;
+}
+
+const TRANSLATORS: Readonly<Record<Kind, (sources: readonly Source[], given: Given) => Draft>> = {
+  pacemaker: importPacemaker,
+  keepalived: importKeepalived,
+};
+
+/**
+ * @param kind left out: it is recognised.
+ * @throws {ImportError} if no document can be made of the files.
+ */
+export function importFiles(sources: readonly Source[], given: Given, kind: Kind = recognise(sources)): Imported {
+  const consulted: Source[] = [];
+  const find: Given['find'] = (pattern, from) => {
+    const found = given.find(pattern, from);
+    consulted.push(...found);
+    return found;
+  };
+  const draft = TRANSLATORS[kind](sources, { ...given, find });
+  const named = given.cluster === undefined ? draft : { ...draft, cluster: given.cluster };
+  return { kind, ...outputOf(named, sources, consulted) };
+}

@@ -1,0 +1,53 @@
+/** Which program a set of files configures. */
+import { isKeepalived } from './keepalived/index.ts';
+import { pacemakerKind } from './pacemaker/index.ts';
+import { ImportError, type Source } from './source.ts';
+
+export type Kind = 'pacemaker' | 'keepalived';
+
+const NAMES: Readonly<Record<Kind, string>> = {
+  pacemaker: 'Pacemaker',
+  keepalived: 'keepalived',
+};
+
+const EXPORT = 'export the configuration: cibadmin --query > cib.xml';
+const BESIDE = 'name the cluster manager’s file; the import looks for this one beside it';
+
+/** Files that people take for a configuration. Each has all its patterns near its beginning. */
+const OTHERS: readonly (readonly [patterns: readonly RegExp[], is: string, next: string])[] = [
+  [[/^totem[ \t]*\{/m], 'a corosync.conf, which has no resources', EXPORT],
+  [[/^cluster:[ \t]/m, /^nodes:/m], 'a Holdfast document already', 'holdfast plan FILE'],
+  [[/^[ \t*]{0,8}Current DC:/m], 'the status of a cluster, not its configuration', EXPORT],
+  [[/^\s{0,80}<(?:!doctype html|html)\b/i], 'a web page', 'save the configuration itself, as plain text'],
+  [[/^[ \t]{0,16}resource[ \t]+\S{1,80}[ \t]*\{/m], 'a DRBD configuration', BESIDE],
+  [[/^\[(?:Unit|Mount|Service)\]$/m], 'a systemd unit', BESIDE],
+];
+const BEGINNING = 64 * 1024;
+
+/** @throws {ImportError} if a file is of no known kind, or two are of different kinds. */
+export function recognise([first, ...others]: readonly Source[]): Kind {
+  if (first === undefined) throw new ImportError('there is no file to import', 'holdfast import FILE');
+  const kind = kindOf(first);
+  for (const source of others) {
+    const other = kindOf(source);
+    if (other !== kind)
+      throw new ImportError(
+        `${first.name} configures ${NAMES[kind]}, and ${source.name} configures ${NAMES[other]}`,
+        'import each by itself, and put their groups into one document',
+      );
+  }
+  return kind;
+}
+
+function kindOf({ name, text }: Source): Kind {
+  if (!/\S/.test(text)) throw new ImportError(`${name} is empty`, 'see that the command which wrote it has succeeded');
+  const beginning = text.slice(0, BEGINNING);
+  const [, is, next] = OTHERS.find(([patterns]) => patterns.every((one) => one.test(beginning))) ?? [];
+  if (is !== undefined && next !== undefined) throw new ImportError(`${name} is ${is}`, next);
+  if (pacemakerKind(text) !== undefined) return 'pacemaker';
+  if (isKeepalived(text)) return 'keepalived';
+  throw new ImportError(
+    `${name} is none of: CIB XML, crm configure show, pcs config, pcs commands, keepalived.conf, haresources, ha.cf, a promoter file of drbd-reactor`,
+    'if it is one of them, say which with --kind',
+  );
+}
