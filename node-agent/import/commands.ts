@@ -1,9 +1,5 @@
 /** Command lines for the policy's scripts and for generated units. */
-
-/** One word for /bin/sh. */
-export function shellWord(word: string): string {
-  return /^[\w@%+:,./-][\w@%+=:,./-]*$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
-}
+import { shellWord } from '../system/index.ts';
 
 export const shellLine = (words: readonly string[]): string => words.map(shellWord).join(' ');
 

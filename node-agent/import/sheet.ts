@@ -42,6 +42,10 @@ export class Sheet {
     });
   }
 
+  add(findings: readonly Finding[], group?: string): void {
+    for (const { at, old, verdict, what } of findings) this.say(at, old, verdict, what, group);
+  }
+
   /** @throws {ImportError} when there are too many. */
   group(group: DraftGroup): void {
     if (this.#groups.length === MAX_GROUPS)

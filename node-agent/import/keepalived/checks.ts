@@ -2,7 +2,8 @@
 import { formatDuration } from '../../../schemas/duration.ts';
 import { MAX_MONITORS_IN_A_ROW, MAX_OPERATION_MS, NEED_PACE } from '../../../schemas/limits.ts';
 import { needSchema, readNeed } from '../../../schemas/resources/conditions.ts';
-import { shellLine, shellWord } from '../commands.ts';
+import { shellWord } from '../../system/index.ts';
+import { shellLine } from '../commands.ts';
 import type { Verdict } from '../draft.ts';
 import type { Machine } from './machines.ts';
 import { commandOf, needsShell, runnerOf, type Target, targetOf, unitOfProcess } from './scripts.ts';

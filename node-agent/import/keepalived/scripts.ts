@@ -1,5 +1,6 @@
 /** The commands of keepalived's scripts: what they mean, and how the policy runs them. */
-import { shellLine, shellWord, splitWords } from '../commands.ts';
+import { shellWord } from '../../system/index.ts';
+import { shellLine, splitWords } from '../commands.ts';
 import type { Machine } from './machines.ts';
 import { lastOf } from './syntax.ts';
 

@@ -1,0 +1,85 @@
+/** Heartbeat's files as lines of words, and which file is which. */
+import { ImportError, type Place, type Source } from '../source.ts';
+
+/** Of one file. */
+export const MAX_WORDS = 20_000;
+export const MAX_WORD_LENGTH = 1_024;
+
+export interface Word {
+  readonly text: string;
+  readonly at: Place;
+}
+
+/** With the lines that `\` joins to it. */
+export interface Line {
+  readonly first: Word;
+  readonly rest: readonly Word[];
+  readonly at: Place;
+}
+
+/** The directives of ha.cf that only concern how Heartbeat's daemons talk, log and time each other. Source: ha.cf(5). */
+export const OF_THE_DAEMON = new Set(
+  `apiauth autojoin baud bcast compression compression_threshold conn_logd_time coredumps crm_daemon_dir
+   crmd_spawns_pengine debug debugfile hbgenmethod hopfudge initdead logfacility logfile log_badpack max_rexmit_delay
+   mcast mcast6 memreserve msgfmt normalpoll quorum_server rds realtime rtprio serial syslogmsgfmt
+   traditional_compression ucast ucast6 udp udpport use_apphbd use_logd uuidfrom env`.split(/\s+/),
+);
+const OTHER_DIRECTIVES =
+  /^(node|cluster|crm|pacemaker|auto_failback|nice_failback|keepalive|deadtime|warntime|deadping|ping6?|ping_group|hbaping|respawn|failfast|stonith|stonith_host|watchdog|include)$/;
+const isDirective = (word: string) => OF_THE_DAEMON.has(word) || OTHER_DIRECTIVES.test(word);
+
+/** A word, the end of a line, a `\` that continues it, or a comment. */
+const TOKEN = /\\[ \t\r]*\n|#[^\n]*|\n|(?:[^\s#\\]|\\(?![ \t\r]*\n)){1,1025}/g;
+
+function* linesIn({ name: file, text }: Source): Generator<Line> {
+  let words: Word[] = [];
+  let [line, count] = [1, 0];
+  for (const [token] of `${text}\n\n`.matchAll(TOKEN)) {
+    if (token.startsWith('#')) continue;
+    if (token === '\n') {
+      const [first, ...rest] = words;
+      if (first !== undefined) yield { first, rest, at: { ...first.at, lastLine: (rest.at(-1) ?? first).at.line } };
+      if (first !== undefined) words = [];
+    }
+    if (token.endsWith('\n')) {
+      line++;
+      continue;
+    }
+    const at = { file, line, lastLine: line };
+    if (++count > MAX_WORDS || token.length > MAX_WORD_LENGTH)
+      throw new ImportError(
+        `there are more than ${MAX_WORDS} words, or one has more than ${MAX_WORD_LENGTH} characters`,
+        'see whether this is haresources or ha.cf',
+        at,
+      );
+    words.push({ text: token, at });
+  }
+}
+
+/** @throws {ImportError} beyond the limits. */
+export const linesOf = (source: Source): Line[] => [...linesIn(source)];
+
+export type FileKind = 'ha.cf' | 'haresources' | 'authkeys';
+
+/** The stock files begin with 10 kB of comments. */
+const BEGINNING = 256 * 1024;
+const LINES_TO_TELL = 50;
+
+/** @returns undefined for a file that is none of them for sure, such as a haresources with nothing but names of services. */
+export function kindOf(text: string): FileKind | undefined {
+  const lines = text
+    .slice(0, BEGINNING)
+    .split('\n')
+    .map((line) => (line.split('#', 1)[0] ?? '').slice(0, MAX_WORD_LENGTH).trim())
+    .filter((line) => line !== '')
+    .slice(0, LINES_TO_TELL)
+    .map((line) => line.split(/\s+/));
+  if (lines.some(([word, key = '']) => word === 'auth' && /^\d+$/.test(key))) return 'authkeys';
+  if (lines.some(([word = '', method = '']) => /^\d+$/.test(word) && /^(sha1|md5|crc)$/.test(method)))
+    return 'authkeys';
+  if (lines.filter(([word = '']) => isDirective(word.toLowerCase())).length * 2 > lines.length) return 'ha.cf';
+  const isResource = (word: string) => /^(\d+\.){3}\d+(\/|\\?$)|^[A-Za-z][\w.-]*::/.test(word);
+  const [[node = '', ...resources] = []] = lines;
+  const isPlain = /^\w[\w.-]*$/.test(node) && resources.length > 0 && !resources.some((word) => /^[{}=]/.test(word));
+  return isPlain && lines.flat().slice(1).some(isResource) ? 'haresources' : undefined;
+}

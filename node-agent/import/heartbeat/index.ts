@@ -1,0 +1,97 @@
+/** Heartbeat's haresources, with its ha.cf, as a draft. */
+import type { Draft } from '../draft.ts';
+import { Names } from '../names.ts';
+import { Sheet } from '../sheet.ts';
+import { type Given, ImportError, type Source } from '../source.ts';
+import { type FileKind, kindOf, type Line, linesOf } from './files.ts';
+import { addGroup } from './groups.ts';
+import { readSettings, refusePacemaker, valuesIn } from './settings.ts';
+
+/** Also of authkeys, so that `importHeartbeat` can say why it does not want that file. */
+export function isHeartbeat(text: string): boolean {
+  return kindOf(text) !== undefined;
+}
+
+/** @throws {ImportError} without haresources, with authkeys, if Pacemaker runs the resources, and beyond a limit. */
+export function importHeartbeat(sources: readonly Source[], given: Given): Draft {
+  const kinds = new Map(sources.map((source) => [source, kindOf(source.text) ?? 'haresources']));
+  const named = (kind: FileKind) => sources.filter((source) => kinds.get(source) === kind);
+  const [keys] = named('authkeys');
+  if (keys !== undefined)
+    throw new ImportError(
+      `${keys.name} holds Heartbeat’s secret keys, which Holdfast does not need: each node has a key of its own`,
+      'leave it out, and name only haresources and ha.cf',
+    );
+  const filesOf = (kind: FileKind) => {
+    const [first] = sources;
+    if (named(kind).length > 0 || first === undefined) return named(kind);
+    return given.find(kind, first).filter(({ text }) => (kindOf(text) ?? 'haresources') === kind);
+  };
+  const directives = filesOf('ha.cf').flatMap(linesOf);
+  refusePacemaker(directives);
+  const [haresources, ...copies] = filesOf('haresources');
+  const lines = haresources === undefined ? [] : linesOf(haresources);
+  if (haresources === undefined || lines.length === 0)
+    throw new ImportError('there are no resources to import', 'name both files: holdfast import haresources ha.cf');
+
+  const sheet = sheetOf(directives, lines, given);
+  for (const copy of copies) compare(copy, haresources, lines, sheet);
+  const settings = readSettings(directives, sheet);
+  const found = new Map<string, boolean>();
+  const exists = (path: string) => {
+    // beside the sources, any file may have that name
+    const isThere = () => given.find(path, haresources).some(({ text }) => /^#!|^\[Service\]/m.test(text));
+    return found.get(path) ?? found.set(path, isThere()).get(path) === true;
+  };
+  const surroundings = { sheet, units: new Names(), exists };
+  for (const line of lines) {
+    const first = sheet.nodes.find(({ old }) => isSameHost(old, line.first.text));
+    addGroup(line, first?.name ?? '', settings, surroundings);
+  }
+  const watched = 'Heartbeat only started and stopped resources; Holdfast also restarts one that fails, then moves it';
+  sheet.say(undefined, 'no monitoring', 'differently', watched);
+  sheet.step(
+    'Heartbeat must not run the resources any more. Stopping it stops them: do that on the standby node first, right before `apply`',
+    'systemctl disable --now heartbeat',
+  );
+  return sheet.draft(given.cluster ?? valuesIn(directives, 'cluster')[0]);
+}
+
+const isSameHost = (one: string, other: string) => one.toLowerCase() === other.toLowerCase();
+
+function sheetOf(directives: readonly Line[], lines: readonly Line[], given: Given): Sheet {
+  const stated = valuesIn(directives, 'node');
+  const known = stated.length > 0 ? stated : (given.nodes ?? []);
+  const all = [...known, ...lines.map(({ first }) => first.text)];
+  const nodes = [...new Map(all.map((node) => [node.toLowerCase(), node])).values()];
+  const strangers = known.length === 0 ? [] : nodes.filter((node) => !known.some((one) => isSameHost(one, node)));
+  const peer = known.length === 0 && nodes.length === 1 ? [isSameHost(all[0] ?? '', 'peer') ? 'peer2' : 'peer'] : [];
+  const sheet = new Sheet([...nodes, ...peer]);
+  if (known.length === 0)
+    sheet.say(
+      undefined,
+      'names of the nodes',
+      'differently',
+      `they stand in ha.cf${peer.length === 0 ? ', so those of haresources are taken' : `, so ${peer} stands in for the second node`}; name ha.cf too, or say --nodes`,
+    );
+  for (const node of strangers) {
+    const what = `${stated.length > 0 ? 'ha.cf' : '--nodes'} does not name it, so it is added to \`nodes\`; if it is one of the others, correct the name`;
+    sheet.say(lines.find(({ first }) => first.text === node)?.at, node, 'differently', what);
+  }
+  return sheet;
+}
+
+/** Heartbeat demands the same haresources on every node. */
+function compare(copy: Source, original: Source, lines: readonly Line[], sheet: Sheet): void {
+  const textOf = (line: Line | undefined) => line && [line.first, ...line.rest].map(({ text }) => text).join(' ');
+  const copied = linesOf(copy);
+  const differs = [copied, lines].map((own) => own.find((_, index) => textOf(copied[index]) !== textOf(lines[index])));
+  const at = (differs[0] ?? differs[1])?.at;
+  if (at !== undefined)
+    throw new ImportError(
+      `${copy.name} and ${original.name} differ, and Heartbeat needs the same haresources on every node`,
+      'name only the one that is right',
+      at,
+    );
+  for (const line of copied) sheet.say(line.at, line.first.text, 'not needed', `it is the same as in ${original.name}`);
+}

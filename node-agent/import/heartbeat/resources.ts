@@ -1,0 +1,118 @@
+/** One word of haresources as a resource. Heartbeat ran /etc/ha.d/resource.d/NAME, or else /etc/init.d/NAME, with what `::` separates as arguments. */
+import { oneshotUnit, unitLine, unitPath } from '../commands.ts';
+import type { Names } from '../names.ts';
+import { type AgentCall, fromAgent, fromUnit, impossible, type Translation } from '../resources/index.ts';
+import type { Sheet } from '../sheet.ts';
+import type { Word } from './files.ts';
+
+export interface Surroundings {
+  readonly sheet: Sheet;
+  readonly units: Names;
+  /** Is there a script or a unit at this path, beside the files or on this machine? */
+  readonly exists: (path: string) => boolean;
+}
+
+/** `script`: the name of one of the administrator's own, which a generated unit runs. */
+export type Resource = Translation & { readonly script?: string };
+
+const OWN = '/etc/ha.d/resource.d';
+
+/** Heartbeat's stock scripts only call the OCF agent of their name. These are the parameters that their arguments fill. */
+const WRAPPERS = new Map<string, readonly string[]>([
+  ['Filesystem', ['device', 'directory', 'fstype', 'options']],
+  ['LVM', ['volgrpname']],
+  ['MailTo', ['email', 'subject']],
+  ['Raid1', ['raidconf', 'raiddev']],
+  ['IPsrcaddr', ['ipaddress']],
+  ['Delay', ['startdelay', 'stopdelay']],
+  ['portblock', ['protocol', 'portno', 'action']],
+  ['apache', ['configfile']],
+  ['db2', ['instance']],
+  ['ids', ['informixdir', 'informixserver', 'onconfig']],
+  ['Xinetd', ['service']],
+  ['WAS', ['config', 'port']],
+  ['ICP', ['driveid', 'device']],
+  ['ServeRAID', ['serveraid', 'mergegroup']],
+  ['LinuxSCSI', ['scsi']],
+  ['WinPopup', ['hostfile']],
+  ['ldirectord', ['configfile']],
+]);
+
+/** Init scripts of common packages. The import often runs on a machine that does not have them. */
+const PACKAGED =
+  /^(apache2|httpd|nginx|lighttpd|haproxy|pound|varnish|squid3?|tomcat\d*|jboss|php[\d.]*-fpm|mysqld?(-ndb(-mgm)?)?|mariadb|postgresql(-[\d.]+)?|mongod(b)?|redis(-server)?|memcached|rabbitmq-server|nfs(d|lock|server|-kernel-server|-common|-server)?|portmap|rpcbind|smbd?|nmbd?|samba|winbind|(vs|pro|pure-)ftpd|postfix|sendmail|exim4?|dovecot|cyrus-imapd|named|bind9|dnsmasq|dhcpd|isc-dhcp-server|slapd|ldap|(free)?radiusd?|asterisk|kamailio|opensips|freeswitch|openvpn|ipsec|racoon|strongswan|iscsitarget|iscsi-target|tgtd?|crond?|cups|nagios\d?|icinga2?|zabbix-server|ipvsadm|shorewall|stunnel4?|xinetd|docker|mon|monit|rsyslog|syslog-ng)$/;
+
+export function fromWord({ text, at }: Word, surroundings: Surroundings): Resource {
+  const whole = /^(\d+\.){3}\d+(\/|$)/.test(text) ? `IPaddr::${text}` : text;
+  const [name = ''] = whole.split('::');
+  // an IPv6 address has `::` of its own
+  const argument = whole.slice(name.length + 2);
+  const values = argument.split('::').filter((value) => value !== '');
+  const call = (provider: string, type: string, params: Record<string, string | undefined>, old = text): AgentCall => ({
+    ...{ provider, type, old, at },
+    params: Object.entries(params).flatMap(([key, value]) => (value === undefined ? [] : [{ name: key, value, at }])),
+  });
+  if (/^IP(addr2?|v6addr)$/i.test(name)) return fromAgent(call('heartbeat', 'IPaddr2', addressOf(argument)));
+  if (name === 'drbdupper')
+    return impossible(
+      { old: text, at },
+      'Holdfast runs no stacked DRBD resource; with DRBD 9 make it one resource with three nodes, and write `drbd:` for that',
+    );
+  if (name === 'drbddisk' && (values[0] ?? 'all') === 'all')
+    return impossible({ old: text, at }, 'it means all DRBD resources: write drbddisk::NAME for each and import again');
+  if (name === 'drbddisk') return fromAgent(call('linbit', 'drbd', { drbd_resource: values[0] }));
+  if (name === 'IProute' && values.length === 1)
+    return fromAgent(call('heartbeat', 'Route', { destination: 'default', gateway: values[0] }));
+  if (name === 'SendArp') {
+    const [ip, nic] = argument.split('/');
+    return fromAgent(call('heartbeat', name, { ip, nic }));
+  }
+  const keys = WRAPPERS.get(name);
+  if (keys === undefined || (name === 'ldirectord' && values.length === 0))
+    return fromScript(name, values, { text, at }, surroundings);
+  const params = Object.fromEntries(keys.map((key, index) => [key, values[index]]));
+  if (name === 'ldirectord' && !argument.startsWith('/')) params.configfile = `/etc/ha.d/${values[0]}`;
+  // the options of a network file system may hold a password
+  const old = name === 'Filesystem' ? [name, ...values.slice(0, 3)].join('::') : text;
+  return fromAgent(call('heartbeat', name, params, old));
+}
+
+/** `ADDRESS[/MASK[/INTERFACE[:LABEL]][/BROADCAST]]`. Heartbeat skips empty parts. */
+function addressOf(argument: string): Record<string, string | undefined> {
+  const [ip, ...parts] = argument.split('/').filter((part) => part !== '');
+  const isNumber = (part: string | undefined) => /^[\d.]+$/.test(part ?? '');
+  const mask = isNumber(parts[0]) ? parts.shift() : undefined;
+  const nic = isNumber(parts[0]) ? undefined : parts.shift();
+  return { ip, cidr_netmask: mask, nic, broadcast: parts[0] };
+}
+
+function fromScript(
+  name: string,
+  values: readonly string[],
+  { at }: Word,
+  { sheet, units, exists }: Surroundings,
+): Resource {
+  // arguments may be passwords
+  const statement = { old: values.length === 0 ? name : `${name}::…`, at };
+  if (!/^\w[\w.+@-]*$/.test(name))
+    return impossible(statement, 'it is neither an address nor the name of a script; correct it and import again');
+  const isOwn = exists(`${OWN}/${name}`);
+  const places = [`/etc/init.d/${name}`, `/etc/systemd/system/${name}.service`, `/lib/systemd/system/${name}.service`];
+  if (!isOwn && values.length === 0 && (PACKAGED.test(name) || places.some(exists)))
+    return fromUnit(name, 'script', statement);
+  const unit = `heartbeat-${units.take(name)}`;
+  const program = isOwn
+    ? [`${OWN}/${name}`]
+    : ['sh', '-c', `script=${OWN}/${name}; [ -x $script ] || script=/etc/init.d/${name}; exec $script "$@"`, name];
+  const line = (action: string) => [unitLine([...program, ...values, action])];
+  const text = oneshotUnit({ description: `${name} of haresources`, start: line('start'), stop: line('stop') });
+  sheet.file(unitPath(unit), sheet.onEveryNode(text));
+  sheet.step(`Keep ${OWN}, and the files of Heartbeat that its scripts read, such as /etc/ha.d/shellfuncs`);
+  const better =
+    isOwn || values.length > 0 ? '' : `; if systemd has a unit of this name, \`service: ${name}\` is better`;
+  const what = `the generated unit ${unit} runs the script with start and stop; what the script sets up besides processes stays on a node that falls silent, unless the group has fence: watchdog${better}`;
+  return {
+    ...{ is: 'carried', written: { service: unit }, comment: `generated: runs ${name}`, script: name },
+    findings: [{ ...statement, verdict: 'differently', what }],
+  };
+}

@@ -1,0 +1,92 @@
+/** One entry of a promoter's `start` as a resource. */
+import { oneshotUnit, shellLine, splitWords, unitLine, unitPath } from '../commands.ts';
+import { type Names, plainName } from '../names.ts';
+import { fromAgent, fromUnit, impossible, type Translation } from '../resources/index.ts';
+import type { Sheet } from '../sheet.ts';
+import type { Place, Source } from '../source.ts';
+import type { Companions, MountUnit } from './companions.ts';
+
+export interface Surroundings {
+  readonly sheet: Sheet;
+  readonly companions: Companions;
+  readonly units: Names;
+  readonly from: Source;
+}
+
+export type Started = Translation & {
+  /** The name of the agent's instance, or of the unit. */
+  readonly old: string;
+  readonly isAgent?: true;
+  /** A generated unit starts it, and the guard does not know what it consists of. */
+  readonly isWrapped?: true;
+};
+
+const OTHER_UNIT = /^\w[\w:.@\\-]{0,240}\.(mount|automount|target|socket|timer|path|swap)$/;
+
+export function fromEntry(entry: string, at: Place, surroundings: Surroundings): Started {
+  const text = entry.trim();
+  if (text.startsWith('ocf:')) return fromOcf(text, at);
+  // whatever follows a blank is no part of a unit's name, and may be a password
+  const old = text.split(/\s/, 1)[0] ?? '';
+  if (old !== text)
+    return { old, ...impossible({ old, at }, 'it is a command, not a unit; write a service unit that runs it') };
+  if (text.startsWith('drbd-reconfigure-suspend-or-error@'))
+    return { old, is: 'dropped', findings: [{ at, old, verdict: 'not needed', what: 'it served DRBD’s quorum' }] };
+  if (!OTHER_UNIT.test(text)) return { old, ...fromUnit(text, 'unit', { old, at }) };
+  const mount = text.endsWith('.mount') ? surroundings.companions.mountOf(text, surroundings.from) : undefined;
+  return mount === undefined ? wrapped(text, at, surroundings) : { old, ...fromMountUnit(text, mount, at) };
+}
+
+/** `ocf:PROVIDER:AGENT INSTANCE NAME=VALUE …`, split as a shell does. */
+function fromOcf(text: string, at: Place): Started {
+  const [agent = '', id = '', ...pairs] = splitWords(text);
+  const [, provider, type] = /^ocf:([\w.-]+):([\w.-]+)$/.exec(agent) ?? [];
+  if (provider === undefined || type === undefined || id === '' || id.includes('=')) {
+    const what = 'drbd-reactor wants ocf:PROVIDER:AGENT INSTANCE NAME=VALUE …; correct it and import again';
+    return { old: agent, ...impossible({ old: agent, at }, what) };
+  }
+  const values = new Map(
+    pairs.map((pair) => {
+      const [name = ''] = pair.split('=', 1);
+      return [name, pair.slice(name.length + 1)] as const;
+    }),
+  );
+  const params = [...values].map(([name, value]) => ({ name, value, at }));
+  return { old: id, isAgent: true, ...fromAgent({ provider, type, params, old: `${agent} ${id}`, at }) };
+}
+
+const OF_THE_MOUNT = { What: 'device', Where: 'directory', Type: 'fstype', Options: 'options' };
+/** They tell systemd and mount(8) when to mount. */
+const WHEN = /^(x-systemd\..*|noauto|auto|nofail|_netdev)$/;
+
+function fromMountUnit(old: string, { settings, dependencies }: MountUnit, at: Place): Translation {
+  const params = Object.entries(OF_THE_MOUNT).flatMap(([key, name]) => {
+    const written = settings.get(key);
+    const options = () => written?.split(',').filter((option) => !WHEN.test(option));
+    const value = key === 'Options' ? options()?.join(',') : written;
+    return value === undefined || value === '' ? [] : [{ name, value, at }];
+  });
+  const made = fromAgent({ provider: 'heartbeat', type: 'Filesystem', params, old, at });
+  const dropped = [...dependencies, ...[...settings.keys()].filter((key) => !Object.hasOwn(OF_THE_MOUNT, key))];
+  if (made.is !== 'carried' || dropped.length === 0) return made;
+  const what = `Holdfast mounts it without the unit, so ${dropped.slice(0, 10).join(', ')} of the unit no longer count`;
+  return { ...made, findings: [...made.findings, { at, old, verdict: 'differently', what }] };
+}
+
+/** Holdfast runs service units only, so a generated one starts and stops a unit of another type. */
+function wrapped(old: string, at: Place, { sheet, units }: Surroundings): Started {
+  const unit = `reactor-${units.take(old.replace(/\.(\w+)$/, '-$1'))}`;
+  const line = (verb: string) => [unitLine(['systemctl', verb, old])];
+  const text = oneshotUnit({ description: `Starts and stops ${old}`, start: line('start'), stop: line('stop') });
+  sheet.file(unitPath(unit), sheet.onEveryNode(text));
+  const script = sheet.script(plainName(old), sheet.onEveryNode(shellLine(['systemctl', 'is-active', old])));
+  const better = old.endsWith('.mount')
+    ? `. Its file was not found: copy /etc/systemd/system/${old} from a node and name it beside this file, and it becomes a \`mount\`, which needs no watchdog`
+    : '';
+  const what = `the generated unit ${unit} starts and stops it, and a check watches it; the guard cannot take it away, so the group has fence: watchdog${better}`;
+  return {
+    ...{ old, isWrapped: true, is: 'carried', comment: `generated: starts and stops ${old}` },
+    written: { service: unit, check: { script } },
+    findings: [{ at, old, verdict: 'differently', what }],
+  };
+}

@@ -1,0 +1,157 @@
+/** A TOML file with the lines of its keys. The library reads the values, but does not tell where they stand. */
+import { parse, TomlError } from 'smol-toml';
+import { splitWords } from '../commands.ts';
+import { ImportError, type Place, type Source } from '../source.ts';
+
+/** Strings, brackets and other words of one file. */
+export const MAX_TOKENS = 50_000;
+/** Of a string, a key or another word. */
+export const MAX_TOKEN_LENGTH = 16_384;
+/** Parts of a dotted key. */
+const MAX_KEY_DEPTH = 32;
+
+export type Table = Readonly<Record<string, unknown>>;
+/** Keys, and indexes of arrays. */
+export type Path = readonly (string | number)[];
+
+export interface Statement {
+  readonly path: Path;
+  readonly at: Place;
+}
+
+export interface Toml {
+  readonly source: Source;
+  readonly table: Table;
+  /** Each `[header]` and each `key = value`. */
+  readonly statements: readonly Statement[];
+  /** Where the key or the string of an array stands; or else the nearest thing around it. */
+  readonly placeOf: (path: Path) => Place;
+}
+
+export const isTable = (value: unknown): value is Table =>
+  typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Date);
+
+/** @throws {ImportError} if it is no TOML, or beyond a limit. */
+export function readToml(source: Source): Toml {
+  const { statements, places } = locate(source);
+  const placeOf = (path: Path): Place =>
+    places.get(JSON.stringify(path)) ??
+    (path.length === 0 ? { file: source.name, line: 1, lastLine: 1 } : placeOf(path.slice(0, -1)));
+  try {
+    return { source, table: parse(source.text), statements, placeOf };
+  } catch (error) {
+    if (!(error instanceof TomlError)) throw error;
+    // the further lines of the message quote the file, which may hold a password
+    const reason = error.message.split('\n', 1)[0] ?? '';
+    throw new ImportError(reason, 'correct it: drbd-reactor cannot read it either', {
+      file: source.name,
+      line: error.line,
+    });
+  }
+}
+
+interface Token {
+  readonly text: string;
+  readonly line: number;
+  readonly lastLine: number;
+}
+
+const WORD = /[^\s#"'[\]{}=,]+/y;
+
+/** @returns the index behind the token that begins at `start`. */
+function endOf(text: string, start: number): number {
+  const char = text.charAt(start);
+  if (char !== '"' && char !== "'") {
+    WORD.lastIndex = start;
+    return WORD.test(text) ? WORD.lastIndex : start + 1;
+  }
+  const quote = text.startsWith(char.repeat(3), start) ? char.repeat(3) : char;
+  let index = start + quote.length;
+  while (index < text.length && !text.startsWith(quote, index)) {
+    if (quote === char && text[index] === '\n') return index;
+    index += char === '"' && text[index] === '\\' ? 2 : 1;
+  }
+  // a long string may end with quotes of its own
+  while (quote !== char && text[index + quote.length] === char) index++;
+  return index + quote.length;
+}
+
+function* tokensOf({ name: file, text }: Source): Generator<Token> {
+  for (let index = 0, line = 1, count = 0; index < text.length; ) {
+    const char = text.charAt(index);
+    if (char === '#') index = text.includes('\n', index) ? text.indexOf('\n', index) : text.length;
+    else if (char <= ' ') {
+      if (char === '\n') line++;
+      index++;
+    } else {
+      const token = text.slice(index, endOf(text, index));
+      if (++count > MAX_TOKENS || token.length > MAX_TOKEN_LENGTH)
+        throw new ImportError(
+          `there are more than ${MAX_TOKENS} words, or one has more than ${MAX_TOKEN_LENGTH} characters`,
+          'see whether this is a file of drbd-reactor, and whether its quotes are closed',
+          { file, line },
+        );
+      const lastLine = line + token.split('\n').length - 1;
+      yield { text: token, line, lastLine };
+      index += token.length;
+      line = lastLine;
+    }
+  }
+}
+
+/** A statement ends with its line unless a bracket is open. */
+function* statementsIn(source: Source): Generator<Token[]> {
+  let tokens: Token[] = [];
+  let depth = 0;
+  for (const token of tokensOf(source)) {
+    if (depth <= 0 && token.line > (tokens.at(-1)?.lastLine ?? token.line)) {
+      yield tokens;
+      tokens = [];
+    }
+    tokens.push(token);
+    depth += nesting(token);
+  }
+  if (tokens.length > 0) yield tokens;
+}
+
+const nesting = ({ text }: Token) => (text === '[' || text === '{' ? 1 : text === ']' || text === '}' ? -1 : 0);
+
+const keysOf = (tokens: readonly Token[]): string[] =>
+  tokens.flatMap(({ text }) => (/^["']/.test(text) ? splitWords(text) : text.split('.').filter((key) => key !== '')));
+
+function locate(source: Source): { statements: Statement[]; places: Map<string, Place> } {
+  const statements: Statement[] = [];
+  const places = new Map<string, Place>();
+  /** The index of the latest `[[table]]` of each name at the top. */
+  const latest = new Map<string, number>();
+  const placeOf = (first: Token, last = first) => ({ file: source.name, line: first.line, lastLine: last.lastLine });
+  let header: Path = [];
+  for (const tokens of statementsIn(source)) {
+    const [first] = tokens;
+    if (first === undefined) continue;
+    const at = placeOf(first, tokens.at(-1));
+    const equals = tokens.findIndex(({ text }) => text === '=');
+    const isHeader = first.text === '[';
+    const keys = keysOf(
+      isHeader ? tokens.filter((token) => nesting(token) === 0) : tokens.slice(0, Math.max(equals, 0)),
+    );
+    if (keys.length > MAX_KEY_DEPTH)
+      throw new ImportError(`a key has more than ${MAX_KEY_DEPTH} parts`, 'see whether the file is damaged', at);
+    if (isHeader) {
+      const [name = '', ...inner] = keys;
+      if (tokens[1]?.text === '[' && inner.length === 0) latest.set(name, (latest.get(name) ?? -1) + 1);
+      const index = latest.get(name);
+      header = [name, ...(index === undefined ? [] : [index]), ...inner].map((key) =>
+        typeof key === 'string' ? key.slice(0, 256) : key,
+      );
+    }
+    const path = isHeader ? header : [...header, ...keys];
+    statements.push({ path, at });
+    if (path[0] !== 'promoter' && path.length > 1) continue;
+    places.set(JSON.stringify(path), at);
+    if (path.at(-1) !== 'start' || tokens[equals + 1]?.text !== '[') continue;
+    const strings = tokens.slice(equals).filter(({ text }) => /^["']/.test(text));
+    for (const [index, token] of strings.entries()) places.set(JSON.stringify([...path, index]), placeOf(token));
+  }
+  return { statements, places };
+}
