@@ -251,7 +251,7 @@ describe('the packages', {
   test('the copyright files name what is built into the programs', () => {
     const own = read('usr/share/doc/holdfast/copyright');
     const ofPage = ['preact', '@preact/signals', '@preact/signals-core'];
-    for (const name of ['Node.js', 'commander', 'zod', ...ofPage])
+    for (const name of ['Node.js', 'commander', 'zod', 'sax', 'smol-toml', ...ofPage])
       match(own, new RegExp(`^Comment: ${name} is part`, 'm'));
     match(read('usr/share/doc/holdfast-coordinator/copyright'), /^Comment: workerd is part/m);
   });

@@ -1,8 +1,10 @@
 /** Turns the configuration of another cluster manager into a document, policies and a report. */
 import type { Draft } from './draft.ts';
+import { importHeartbeat } from './heartbeat/index.ts';
 import { importKeepalived } from './keepalived/index.ts';
 import { type Output, outputOf } from './output/index.ts';
 import { importPacemaker } from './pacemaker/index.ts';
+import { importReactor } from './reactor/index.ts';
 import { type Kind, recognise } from './recognise.ts';
 import type { Given, Source } from './source.ts';
 
@@ -20,6 +22,8 @@ export interface Imported extends Output {
 const TRANSLATORS: Readonly<Record<Kind, (sources: readonly Source[], given: Given) => Draft>> = {
   pacemaker: importPacemaker,
   keepalived: importKeepalived,
+  heartbeat: importHeartbeat,
+  'drbd-reactor': importReactor,
 };
 
 /**

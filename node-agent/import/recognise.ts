@@ -1,13 +1,17 @@
 /** Which program a set of files configures. */
+import { isHeartbeat } from './heartbeat/index.ts';
 import { isKeepalived } from './keepalived/index.ts';
 import { pacemakerKind } from './pacemaker/index.ts';
+import { isReactor } from './reactor/index.ts';
 import { ImportError, type Source } from './source.ts';
 
-export type Kind = 'pacemaker' | 'keepalived';
+export type Kind = 'pacemaker' | 'keepalived' | 'heartbeat' | 'drbd-reactor';
 
 const NAMES: Readonly<Record<Kind, string>> = {
   pacemaker: 'Pacemaker',
   keepalived: 'keepalived',
+  heartbeat: 'Heartbeat',
+  'drbd-reactor': 'drbd-reactor',
 };
 
 const EXPORT = 'export the configuration: cibadmin --query > cib.xml';
@@ -46,6 +50,8 @@ function kindOf({ name, text }: Source): Kind {
   if (is !== undefined && next !== undefined) throw new ImportError(`${name} is ${is}`, next);
   if (pacemakerKind(text) !== undefined) return 'pacemaker';
   if (isKeepalived(text)) return 'keepalived';
+  if (isReactor(text)) return 'drbd-reactor';
+  if (isHeartbeat(text)) return 'heartbeat';
   throw new ImportError(
     `${name} is none of: CIB XML, crm configure show, pcs config, pcs commands, keepalived.conf, haresources, ha.cf, a promoter file of drbd-reactor`,
     'if it is one of them, say which with --kind',

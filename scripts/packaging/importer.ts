@@ -13,13 +13,16 @@ const root = resolve(import.meta.dirname, '../..');
 const SHARED = join(root, 'node-agent/cli/exit.ts');
 const SHARED_NAME = 'holdfast:exit';
 
-/** The executable runs without V8's compilers, to keep the agent small. An import of megabytes needs them. */
+/**
+ * To keep the agent small, the executable runs without V8's compilers and with a young generation of 1 MiB. An import of megabytes needs the compilers,
+ * and collects so often that waking other threads for it costs more than they save.
+ */
 const LOADER = `
 import { getAsset } from 'node:sea';
 import { setFlagsFromString } from 'node:v8';
 import { compileFunction } from 'node:vm';
 import * as shared from ${JSON.stringify(SHARED)};
-for (const flag of ['--sparkplug', '--maglev', '--turbofan']) setFlagsFromString(flag);
+for (const flag of ['--sparkplug', '--maglev', '--turbofan', '--no-parallel-scavenge']) setFlagsFromString(flag);
 const filename = ${JSON.stringify(IMPORTER_ASSET)};
 const load = (name) => (name === ${JSON.stringify(SHARED_NAME)} ? shared : process.getBuiltinModule(name));
 const loaded = { exports: {} };

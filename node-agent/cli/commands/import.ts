@@ -5,7 +5,7 @@ import type { Kind } from '../../import/index.ts';
 import type { ImportOptions } from '../import/index.ts';
 import type { Register, Setting } from '../setting.ts';
 
-const KINDS = ['pacemaker', 'keepalived'] as const satisfies readonly Kind[];
+const KINDS = ['pacemaker', 'keepalived', 'heartbeat', 'drbd-reactor'] as const satisfies readonly Kind[];
 
 /** Words that may stand before the files in place of `--kind`. */
 const KIND_OF_WORD = new Map<string, Kind>([

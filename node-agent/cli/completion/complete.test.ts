@@ -62,7 +62,8 @@ describe('what is offered', () => {
     ['webhook ro', 'words rotate-secret'],
     ['incident s', 'words show'],
     ['token rev', 'words revoke'],
-    ['impor', 'words'],
+    ['impor', 'words import'],
+    ['loca', 'words'],
   ];
   for (const [line, what] of cases) it(`holdfast ${line}`, async () => assert.equal(await offered(line), what));
 

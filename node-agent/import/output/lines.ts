@@ -82,16 +82,24 @@ function withoutXmlComments(text: string): string {
 
 /** @returns the narrowest first. */
 function statementsOf(findings: readonly Finding[], lines: number): Statement[] {
-  const statements = new Map<number, Statement>();
+  const [single, longer]: [Statement[], Statement[]] = [[], []];
+  const byLine = new Array<Statement | undefined>(lines + 1);
+  const byRange = new Map<number, Statement>();
   for (const finding of findings) {
     const line = Math.min(lines, Math.max(1, finding.at?.line ?? 1));
     const lastLine = Math.min(lines, Math.max(line, finding.at?.lastLine ?? line));
-    const key = (lastLine - line) * (lines + 1) + line;
-    const known = statements.get(key);
-    if (known === undefined) statements.set(key, { line, lastLine, findings: [finding] });
-    else known.findings.push(finding);
+    const range = line * (lines + 1) + lastLine;
+    const known = line === lastLine ? byLine[line] : byRange.get(range);
+    if (known !== undefined) {
+      known.findings.push(finding);
+      continue;
+    }
+    const statement = { line, lastLine, findings: [finding] };
+    if (line === lastLine) byLine[line] = statement;
+    else byRange.set(range, statement);
+    (line === lastLine ? single : longer).push(statement);
   }
-  return [...Float64Array.from(statements.keys()).sort()].flatMap((key) => statements.get(key) ?? []);
+  return single.concat(longer.sort((a, b) => a.lastLine - a.line - (b.lastLine - b.line)));
 }
 
 /** By line. Marks in `says` each line at which a finding begins: behind a prompt, a command looks like a comment. */

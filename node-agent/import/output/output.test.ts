@@ -63,7 +63,7 @@ test('no value is misread by YAML 1.1 or 1.2, and no text leaves its comment', (
       const output = written({ groups });
       doesNotMatch(output.document, /[\p{Zl}\p{Zp}]|(?!\n)\p{Cc}/u);
       const isKept = output.groups[0]?.leftOut === undefined;
-      ok(isKept || /^\s*$|[\p{Cc}*]/u.test(value), output.groups[0]?.leftOut);
+      ok(isKept || /^\s*$|\p{Cc}/u.test(value), output.groups[0]?.leftOut);
       for (const version of ['1.1', '1.2'] as const)
         deepEqual(
           parse(output.document, { version }).groups,

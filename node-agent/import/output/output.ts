@@ -6,7 +6,7 @@ import type { Draft, DraftFile, DraftGroup, DraftNode, Finding, Verdict } from '
 import type { Source } from '../source.ts';
 import { accepted } from './accepted.ts';
 import { type JudgedFile, judged } from './lines.ts';
-import { policyText } from './policy.ts';
+import { policiesOf } from './policy.ts';
 import { type Instructions, instructionsOf } from './steps.ts';
 
 /** Of a cluster whose files name none. */
@@ -64,7 +64,7 @@ export function outputOf(draft: Draft, sources: readonly Source[], consulted: re
     config,
     nodes,
     groups,
-    policies: new Map(config.nodes.map((node) => [node, policyText(config, node, scripts)])),
+    policies: policiesOf(config, scripts),
     files,
     findings,
     sources: [...judgedFiles.values()],

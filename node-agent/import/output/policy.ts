@@ -71,32 +71,45 @@ export function refusalBy(policy: Policy, { resources, needs = [] }: GroupConfig
 /** An address without an interface runs only in a subnet of the node, and the defaults allow those. */
 const mayBeForeign = (one: ResourceDeclaration) => one.type === 'vip' && one.interface !== undefined;
 
-/** @param config has only groups without a `policyRefusal`. */
-export function policyText(config: Config, node: string, scripts: Scripts): string {
-  const groups = Object.values(config.groups).filter(({ on }) => on.includes(node));
+/** @param config has only groups without a `policyRefusal`. @returns the texts by node. */
+export function policiesOf({ nodes, groups: all }: Config, scripts: Scripts): Map<string, string> {
+  // most nodes may run the same groups
+  const known = new Map<string, string[]>();
+  const policyOf = (node: string) => {
+    const groups = Object.values(all).filter(({ on }) => on.includes(node));
+    const key = groups.map(({ name }) => name).join();
+    const allowed = known.get(key) ?? allowedLines(groups);
+    known.set(key, allowed);
+    const commands = new PolicyText();
+    for (const name of groups.flatMap(scriptsOf)) commands.addScript(name, commandOf(scripts, name, node) ?? '');
+    return [
+      `# What Holdfast may run on ${node}, as /var/lib/holdfast/policy.yaml there. Only root may write this file.`,
+      '# Left out and so allowed: the DRBD resources of the node and, without `vip`, addresses in its subnets.',
+      ...(allowed.length === 0 ? ['allow: {}'] : ['allow:', ...allowed]),
+      ...commands.scriptLines(),
+      '',
+    ].join('\n');
+  };
+  return new Map(nodes.map((node) => [node, policyOf(node)]));
+}
+
+/** The lines below `allow:`, without the lists whose defaults are enough. */
+function allowedLines(groups: readonly GroupConfig[]): string[] {
   const text = new PolicyText();
-  for (const group of groups) {
-    for (const one of group.resources) text.addDeclaration(one);
-    for (const condition of conditionsOf(group)) text.addCondition(condition);
-  }
-  for (const name of groups.flatMap(scriptsOf)) text.addScript(name, commandOf(scripts, name, node) ?? '');
   const resources = groups.flatMap((group) => group.resources);
+  for (const one of resources) text.addDeclaration(one);
+  for (const condition of groups.flatMap(conditionsOf)) text.addCondition(condition);
   const defaults = new Policy(new PolicyText().rules(), { vip: ['0.0.0.0/0', '::/0'] });
+  const mayRoute = (one: ResourceDeclaration) =>
+    one.type !== 'vip' || (one.routes ?? one.rules) === undefined || defaults.check(one).allowed;
   const mayAsk = (group: GroupConfig) =>
     conditionsOf(group).every((one) => one.kind === 'script' || defaults.checkCondition(one, group.resources).allowed);
-  const allowed = [
+  return [
     ...(resources.some(mayBeForeign) ? text.linesOf('vip') : []),
-    ...(resources.every((one) => one.type !== 'vip' || defaults.check(one).allowed) ? [] : text.linesOf('route')),
+    ...(resources.every(mayRoute) ? [] : text.linesOf('route')),
     ...text.linesOf('mount'),
     ...text.linesOf('service'),
     ...(groups.every(mayAsk) ? [] : text.linesOf('check')),
     ...text.linesOf('ocf'),
   ];
-  return [
-    `# What Holdfast may run on ${node}, as /var/lib/holdfast/policy.yaml there. Only root may write this file.`,
-    '# Left out and so allowed: the DRBD resources of the node and, without `vip`, addresses in its subnets.',
-    ...(allowed.length === 0 ? ['allow: {}'] : ['allow:', ...allowed]),
-    ...text.scriptLines(),
-    '',
-  ].join('\n');
 }
