@@ -2,7 +2,7 @@
 import { isHeartbeat } from './heartbeat/index.ts';
 import { isKeepalived } from './keepalived/index.ts';
 import { pacemakerKind } from './pacemaker/index.ts';
-import { isReactor } from './reactor/index.ts';
+import { isReactor, isReactorCompanion } from './reactor/index.ts';
 import { ImportError, type Source } from './source.ts';
 
 export type Kind = 'pacemaker' | 'keepalived' | 'heartbeat' | 'drbd-reactor';
@@ -15,7 +15,7 @@ const NAMES: Readonly<Record<Kind, string>> = {
 };
 
 const EXPORT = 'export the configuration: cibadmin --query > cib.xml';
-const BESIDE = 'name the cluster manager’s file; the import looks for this one beside it';
+const BESIDE = 'name the cluster manager’s file; this one is read only beside promoter files of drbd-reactor';
 
 /** Files that people take for a configuration. Each has all its patterns near its beginning. */
 const OTHERS: readonly (readonly [patterns: readonly RegExp[], is: string, next: string])[] = [
@@ -26,10 +26,14 @@ const OTHERS: readonly (readonly [patterns: readonly RegExp[], is: string, next:
   [[/^[ \t]{0,16}resource[ \t]+\S{1,80}[ \t]*\{/m], 'a DRBD configuration', BESIDE],
   [[/^\[(?:Unit|Mount|Service)\]$/m], 'a systemd unit', BESIDE],
 ];
+/** A script or a terminal's log may have such a file in it, beside a configuration. */
+const HAS_RESOURCES = /^[^\n<]{0,200}\bresource create |^[ \t]{0,16}(?:primitive |Resource: |<primitive )/m;
 const BEGINNING = 64 * 1024;
 
 /** @throws {ImportError} if a file is of no known kind, or two are of different kinds. */
-export function recognise([first, ...others]: readonly Source[]): Kind {
+export function recognise(sources: readonly Source[]): Kind {
+  const hasPromoter = sources.some(({ text }) => isReactor(text));
+  const [first, ...others] = sources.filter(({ text }) => !(hasPromoter && isReactorCompanion(text)));
   if (first === undefined) throw new ImportError('there is no file to import', 'holdfast import FILE');
   const kind = kindOf(first);
   for (const source of others) {
@@ -47,7 +51,8 @@ function kindOf({ name, text }: Source): Kind {
   if (!/\S/.test(text)) throw new ImportError(`${name} is empty`, 'see that the command which wrote it has succeeded');
   const beginning = text.slice(0, BEGINNING);
   const [, is, next] = OTHERS.find(([patterns]) => patterns.every((one) => one.test(beginning))) ?? [];
-  if (is !== undefined && next !== undefined) throw new ImportError(`${name} is ${is}`, next);
+  const isMore = is !== undefined && HAS_RESOURCES.test(text);
+  if (is !== undefined && next !== undefined && !isMore) throw new ImportError(`${name} is ${is}`, next);
   if (pacemakerKind(text) !== undefined) return 'pacemaker';
   if (isKeepalived(text)) return 'keepalived';
   if (isReactor(text)) return 'drbd-reactor';

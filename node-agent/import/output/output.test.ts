@@ -205,14 +205,13 @@ test('the steps install files, disable the units of groups with a lease, and nam
     files: [{ path: '/etc/systemd/system/own.service', text: '[Service]\n' }],
     steps: [{ why: 'Stop it', command: 'stop-it' }],
   }).steps;
-  deepEqual(before.flatMap(({ commands }) => commands).slice(2), [
+  deepEqual(before.flatMap(({ commands }) => commands).slice(3), [
     'install -D -b -m 644 files/etc/systemd/system/own.service /etc/systemd/system/own.service',
     'systemctl daemon-reload',
     'systemctl disable mariadb.service',
     'stop-it',
     'drbdadm adjust r0',
     'holdfast doctor',
-    'holdfast doctor',
   ]);
-  match(before.at(-1)?.why ?? '', /watchdog: db starts only/);
+  match(before[0]?.why ?? '', /watchdog: db starts only/);
 });

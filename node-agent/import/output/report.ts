@@ -19,7 +19,10 @@ export function reportText(output: Output): string {
     parts.push(['Without a line', ...general.map((one) => row('  ', one, sentence(one)))].join('\n'));
   let number = 0;
   for (const [heading, instructions] of [
-    ['Before apply (paths are those of --out; when the old cluster manager stops: docs/import.md)', steps.before],
+    [
+      'Before apply (in the directory of --out; docs/import.md says when to stop the old cluster manager)',
+      steps.before,
+    ],
     ['Apply', [steps.apply]],
     ['After apply', steps.after],
   ] as const)
@@ -32,7 +35,7 @@ export function summaryText({ whole, config, groups, lines, sources }: Output): 
   const made = `${count(groups.length - leftOut.length, 'group')} on ${count(config.nodes.length, 'node')}`;
   const counts = Object.entries(lines).map(([verdict, number]) => `${number} ${verdict}`);
   const text = [
-    `The cluster ${config.cluster}, ${made}, is carried over ${whole ? 'whole' : 'in part'}.`,
+    `Carried over ${whole ? 'whole' : 'in part'}: ${made} (cluster: ${config.cluster}).`,
     `Lines: ${counts.join(', ')}.`,
     ...sources.flatMap(({ name, passages }) => {
       const ranges = rangesThatAreNotPossible(passages);

@@ -28,9 +28,11 @@ const LONGEST_PAUSE = '--for 30d';
 
 export function instructionsOf(draft: Draft, groups: readonly DraftGroup[], config: Config): Instructions {
   const { before, after } = ordersOf(draft, groups);
-  const join = `Join each node to the cluster ${config.cluster} under its name in the document (docs/install.md), and give it its policy`;
+  const { drbd, watchdog } = demands(config);
+  const join = 'Join the cluster under this name (docs/install.md), then install the policy';
   return {
     before: [
+      ...watchdog,
       ...config.nodes.map((node, index) => ({
         nodes: [node],
         why: index === 0 ? join : 'The same',
@@ -43,7 +45,7 @@ export function instructionsOf(draft: Draft, groups: readonly DraftGroup[], conf
         why,
         commands: command === undefined ? [] : [command],
       })),
-      ...demands(config),
+      ...drbd,
       ...before,
     ],
     apply: {
@@ -85,7 +87,7 @@ function units(files: readonly DraftFile[], { nodes, groups }: Config): Instruct
 }
 
 /** What DRBD and `fence` demand of the nodes. */
-function demands({ nodes, groups }: Config): Instruction[] {
+function demands({ nodes, groups }: Config): Record<'drbd' | 'watchdog', Instruction[]> {
   const nodesOf = (some: readonly GroupConfig[]) => nodes.filter((node) => some.some(({ on }) => on.includes(node)));
   const drbdOf = ({ resources }: GroupConfig) =>
     resources.flatMap((one) => (one.type === 'drbd' ? [one.resource] : []));
@@ -101,7 +103,7 @@ function demands({ nodes, groups }: Config): Instruction[] {
     why: `Give the node a watchdog: ${namesText(fenced.map(({ name }) => name))} start${fenced.length === 1 ? 's' : ''} only where one resets a node that cannot let go. Join with --reset=watchdog (docs/operations.md, Watchdog); sbd must not hold the device. \`doctor\` lists the devices`,
     commands: ['holdfast doctor'],
   };
-  return [drbd, watchdog].filter((one) => one.nodes.length > 0);
+  return { drbd: replicated.length === 0 ? [] : [drbd], watchdog: fenced.length === 0 ? [] : [watchdog] };
 }
 
 /**
