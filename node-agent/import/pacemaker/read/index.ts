@@ -4,7 +4,9 @@ import type { Configuration } from '../model.ts';
 import { readCib } from './cib/index.ts';
 import { cibStart, pacemakerKind, withoutColours } from './kind.ts';
 import { MAX_CHARACTERS, MAX_LINES } from './limits.ts';
+import { readPcsConfig } from './pcs-config/index.ts';
 import { resolve } from './resolve/index.ts';
+import { readScript } from './script/index.ts';
 import { Statements } from './statements.ts';
 
 export { type PacemakerKind, pacemakerKind } from './kind.ts';
@@ -42,6 +44,14 @@ export function readPacemaker(sources: readonly Source[]): Configuration {
     const text = withoutColours(source.text);
     const kind = pacemakerKind(text);
     if (kind === 'cib') readXmlFile(statements, source.name, text);
+    else if (kind === 'pcs-config') readPcsConfig(statements, source.name, text);
+    else if (kind !== undefined)
+      readScript(
+        statements,
+        source.name,
+        text,
+        sources.map(({ name }) => name),
+      );
     else
       throw new ImportError(
         `${source.name} is not a configuration of Pacemaker`,

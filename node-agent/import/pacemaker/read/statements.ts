@@ -40,6 +40,7 @@ export class Statements {
   };
 
   readonly #parents = new Map<string, WrittenResource>();
+  readonly #idCounts = new Map<string, number>();
   #steps = 0;
 
   /** @throws ImportError once the work exceeds `MAX_STEPS`. */
@@ -85,6 +86,23 @@ export class Statements {
     if (declared && node.declared) this.note(at, `node ${name}`, 'not needed', 'the node is declared already');
     else if (declared) Object.assign(node, { declared, at });
     return node;
+  }
+
+  removeNode(name: string, by: Place): void {
+    const node = this.nodes.get(name);
+    if (node === undefined) return;
+    this.nodes.delete(name);
+    for (const { at } of [node, ...[...node.attributes, ...node.utilization].flatMap((set) => set.pairs)])
+      this.undone(at, `node ${name}`, by);
+  }
+
+  /** The id itself if no constraint has it, else with a number as `pcs` adds one. */
+  freeId(id: string): string {
+    let free = id;
+    let count = this.#idCounts.get(id) ?? 0;
+    while (this.constraints.has(free)) free = `${id}-${++count}`;
+    if (count > 0) this.#idCounts.set(id, count);
+    return free;
   }
 
   tag(id: string, members: string[], at: Place): void {

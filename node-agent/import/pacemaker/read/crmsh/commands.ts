@@ -1,0 +1,261 @@
+/** The levels and commands of crmsh. What `crm configure show` prints are commands of the level `configure`. */
+import type { Place } from '../../../source.ts';
+import type { Other } from '../../model.ts';
+import { readCib } from '../cib/index.ts';
+import { type Statements, USE_THE_CIB } from '../statements.ts';
+import {
+  type Command,
+  carriedOut,
+  changed,
+  clearLocations,
+  type Handler,
+  leaveLocation,
+  noEffect,
+  notNeeded,
+  setMeta,
+  setNodeAttribute,
+  table,
+  texts,
+  type Word,
+  wordAt,
+} from '../words.ts';
+import { type PairSet, shown, Unreadable } from '../written.ts';
+import { readColocation, readLocation, readOrder, readTicket } from './constraints.ts';
+import { readBundle, readMonitor, readNode, readParent, readPrimitive } from './resources.ts';
+import { readSet } from './values.ts';
+
+function readOptions({ statements, words, at, old }: Command, sets: PairSet[]): void {
+  const set = readSet(statements, words, at);
+  statements.frame(at, old);
+  const isPlain = set.rule === undefined && set.ref === undefined && set.score === undefined;
+  const same = set.id === undefined ? sets : sets.filter(({ id }) => id === set.id);
+  statements.spend(sets.length, at);
+  if (isPlain && same.length > 0 && (same === sets || same[0]?.rule === undefined)) statements.assign(same, set.pairs);
+  else sets.push(set);
+}
+
+function other(kind: Other['kind']): Handler {
+  return ({ statements, words, old, at }) => {
+    statements.others.push({ kind, text: kind === 'acl' ? `${old} ${shown(words[0]?.text ?? '')}` : old, at });
+  };
+}
+
+function readAlert({ statements, words, at }: Command): void {
+  const all = texts(words);
+  const recipients = all.flatMap((word, index) =>
+    word === 'to' ? (all[index + (all[index + 1] === '{' ? 2 : 1)] ?? []) : [],
+  );
+  statements.alert(wordAt(words, 1, 'a path'), recipients, at);
+}
+
+function remove(command: Command): void {
+  const { statements, words, at } = command;
+  for (const id of texts(words)) {
+    if (!statements.removeConstraint(id, at)) statements.removeResource(id, at);
+    statements.tags.delete(id);
+    statements.removeNode(id, at);
+  }
+  carriedOut(command);
+}
+
+/** `modgroup GROUP add ID [after|before ID]`, `modgroup GROUP remove ID` */
+function modifyGroup(command: Command): void {
+  const { statements, words, at } = command;
+  const group = statements.resource(wordAt(words, 0, 'a group'));
+  const id = wordAt(words, 2, 'a resource');
+  const [, verb, , side, beside] = texts(words);
+  if (verb === 'add')
+    statements.adopt(group, id, at, beside === undefined ? undefined : { id: beside, after: side === 'after' });
+  else if (verb === 'remove') statements.release(id, at, group);
+  else throw new Unreadable('it lacks `add` or `remove`');
+  changed(group, command);
+}
+
+/** `… OWNER set NAME VALUE`, `… OWNER delete NAME`, `… OWNER show NAME` */
+function attribute(setsOf: (command: Command, owner: string) => PairSet[]): Handler {
+  return (command) => {
+    const { statements, words, at } = command;
+    const verb = wordAt(words, 1, '`set`, `delete` or `show`');
+    if (verb !== 'set' && verb !== 'delete') return noEffect(command);
+    const pair = { name: wordAt(words, 2, 'a name'), value: verb === 'set' ? (words[3]?.text ?? '') : '', at };
+    statements.assign(setsOf(command, wordAt(words, 0, 'a name')), [pair]);
+  };
+}
+
+function nodeState(name: string, value: string): Handler {
+  return (command) => {
+    const nodes = texts(command.words).filter((word) => word !== 'forever');
+    if (nodes.includes('reboot')) notNeeded(command, 'it lasts until the node restarts, and is no configuration');
+    else if (nodes.length === 0) notNeeded(command, 'it is about the node on which it ran, and does not name it');
+    else setNodeAttribute(command, nodes, name, value);
+  };
+}
+
+function relocate(verb: 'move' | 'ban'): Handler {
+  return (command) => {
+    const node = texts(command.words.slice(1)).find((word) => word !== 'force' && !/^P(?:T?\d)/.test(word));
+    leaveLocation(command, verb, wordAt(command.words, 0, 'a resource'), node);
+  };
+}
+
+const DECLARATIONS = table({
+  primitive: (command) => readPrimitive(command, 'primitive'),
+  rsc_template: (command) => readPrimitive(command, 'template'),
+  group: (command) => readParent(command, 'group'),
+  clone: (command) => readParent(command, 'clone'),
+  'ms master': (command) => readParent(command, 'master'),
+  bundle: readBundle,
+  monitor: readMonitor,
+  node: readNode,
+  location: readLocation,
+  'colocation collocation': readColocation,
+  order: readOrder,
+  rsc_ticket: readTicket,
+  property: (command) => readOptions(command, command.statements.properties),
+  rsc_defaults: (command) => readOptions(command, command.statements.resourceDefaults),
+  op_defaults: (command) => readOptions(command, command.statements.operationDefaults),
+  tag: ({ statements, words, at }) =>
+    statements.tag(wordAt(words, 0, 'a name').replace(/:$/, ''), texts(words.slice(1)), at),
+  fencing_topology: other('fencing-level'),
+  'role user acl_target acl_group': other('acl'),
+  alert: readAlert,
+  xml: ({ statements, words, at }) => readCib(statements, texts(words).join(' '), at),
+  'delete del rm': remove,
+  modgroup: modifyGroup,
+});
+
+const LEVELS = new Map<string, ReadonlyMap<string, Handler>>([
+  ['configure', DECLARATIONS],
+  [
+    'resource',
+    table({
+      start: (command) => setMeta(command, 'target-role', 'Started'),
+      stop: (command) => setMeta(command, 'target-role', 'Stopped'),
+      promote: (command) => setMeta(command, 'target-role', 'Promoted'),
+      demote: (command) => setMeta(command, 'target-role', 'Unpromoted'),
+      manage: (command) => setMeta(command, 'is-managed', 'true'),
+      unmanage: (command) => setMeta(command, 'is-managed', 'false'),
+      maintenance: (command) => {
+        const value = /^(?:off|false)$/.test(command.words[1]?.text ?? '') ? 'false' : 'true';
+        setMeta({ ...command, words: command.words.slice(0, 1) }, 'maintenance', value);
+      },
+      'move migrate': relocate('move'),
+      ban: relocate('ban'),
+      'clear unmove unmigrate unban': clearLocations,
+      param: attribute(({ statements }, id) => statements.resource(id).params),
+      meta: attribute(({ statements }, id) => statements.resource(id).meta),
+      utilization: attribute(({ statements }, id) => statements.resource(id).utilization),
+      'cleanup restart reprobe failcount locate constraints operations scores trace untrace': noEffect,
+    }),
+  ],
+  [
+    'node',
+    table({
+      standby: nodeState('standby', 'on'),
+      online: nodeState('standby', ''),
+      maintenance: nodeState('maintenance', 'on'),
+      ready: nodeState('maintenance', ''),
+      attribute: attribute(({ statements, at }, name) => statements.node(name, at, false).attributes),
+      utilization: attribute(({ statements, at }, name) => statements.node(name, at, false).utilization),
+      delete: remove,
+      'fence clearstate status-attr server': noEffect,
+    }),
+  ],
+]);
+
+/** No command in these levels changes the configuration; a shadow CIB counts as committed. */
+const QUIET_LEVELS = new Set('cib ra status history options corosync cluster report cibstatus'.split(' '));
+const QUIET = new Set(
+  'commit verify show status list help refresh save ptest simulate graph upgrade schema'.split(' '),
+);
+const LEAVING = new Set(['end', 'up', 'back', 'cd', 'quit', 'exit', 'bye']);
+
+/** Whether a line that begins with this word is for crmsh and not for a shell. */
+export function isCrmshWord(word: string): boolean {
+  if (['rm', 'cd', 'exit'].includes(word)) return false;
+  return DECLARATIONS.has(word) || LEVELS.has(word) || QUIET.has(word) || LEAVING.has(word) || word === 'cib';
+}
+
+/** People drop the backslashes when they quote a listing. */
+export function continuesStatement(line: string): boolean {
+  return /^\s*(?:(?:params|op|op_params|operations|rule|attributes)\s|(?:meta|utilization)\s+\S+=)|^\s+[$\w-]+=/.test(
+    line.slice(0, 200),
+  );
+}
+
+/** crmsh takes any beginning of a level's name that is unique. */
+function levelNamed(word: string): string | undefined {
+  return word.length < 3 ? undefined : [...LEVELS.keys()].find((level) => level.startsWith(word));
+}
+
+export class Crmsh {
+  readonly #statements: Statements;
+  readonly #hasFile: (name: string) => boolean;
+  /** A listing has no `configure` before it. Empty: the top. */
+  #level = 'configure';
+
+  constructor(statements: Statements, hasFile: (name: string) => boolean) {
+    this.#statements = statements;
+    this.#hasFile = hasFile;
+  }
+
+  /**
+   * The arguments of `crm` in a shell. Lines for its standard input go to `run`, and `finish` ends the call.
+   * @returns whether the values of its words matter.
+   */
+  start(all: readonly Word[], at: Place, hasInput: boolean): boolean {
+    let index = 0;
+    for (let flag = all[0]?.text; flag?.startsWith('-'); flag = all[++index]?.text) {
+      if (flag === '-f' || flag === '--file') this.#load(all[index + 1]?.text ?? '', at, hasInput);
+      if (/^(?:-[fcDH]|--file|--cib|--display)$/.test(flag)) index++;
+    }
+    const words = all.slice(index);
+    this.#level = '';
+    if (hasInput && texts(words).includes('load')) {
+      this.#statements.frame(at, 'crm configure load');
+      this.#level = 'configure';
+    } else this.run(words, at);
+    return !texts(words).some((word) => QUIET.has(word) || word === 'load' || word.startsWith('stonith:'));
+  }
+
+  finish(): void {
+    this.#level = 'configure';
+  }
+
+  /** @param prompt the level that the line's prompt shows. */
+  run(all: readonly Word[], at: Place, prompt?: string): void {
+    const statements = this.#statements;
+    let level = prompt ?? this.#level;
+    let words = all;
+    const first = all[0]?.text ?? '';
+    // In `configure`, `node NAME` declares a node.
+    const isDeclaration =
+      level === 'configure' && first === 'node' && all.length > 1 && !LEVELS.get('node')?.has(all[1]?.text ?? '');
+    const entered = isDeclaration ? undefined : levelNamed(first);
+    if (entered !== undefined) [level, words] = [entered, all.slice(1)];
+    const name = words[0]?.text;
+    const old = shown(name ?? `crm ${first}`.trim());
+    const command: Command = { statements, old, words: words.slice(1), at };
+    const handler = LEVELS.get(level)?.get(name ?? '') ?? (level === '' ? DECLARATIONS.get(name ?? '') : undefined);
+    if (name === undefined || LEAVING.has(name)) {
+      this.#level = name === undefined ? level : (levelNamed(words[1]?.text ?? '') ?? '');
+      statements.frame(at, old);
+    } else if (handler !== undefined)
+      statements.attempt(at, `${old} ${shown(words[1]?.text ?? '')}`.trim(), () => handler(command));
+    else if (name === 'load') this.#load(words.at(-1)?.text ?? '', at, false);
+    else if (name === 'erase' && statements.resources.size === 0) noEffect(command);
+    else if (QUIET.has(name) || QUIET_LEVELS.has(name) || QUIET_LEVELS.has(level)) noEffect(command);
+    else statements.note(at, old, 'not possible', `the import does not carry out this command: ${USE_THE_CIB}`);
+  }
+
+  #load(file: string, at: Place, hasInput: boolean): void {
+    if (hasInput || this.#hasFile(file)) this.#statements.note(at, 'load', 'not needed', 'the import has those lines');
+    else
+      this.#statements.note(
+        at,
+        'load',
+        'not possible',
+        `it loads \`${shown(file)}\`: give that file to the import too`,
+      );
+  }
+}

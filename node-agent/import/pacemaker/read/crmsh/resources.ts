@@ -1,0 +1,100 @@
+/** The statements of crmsh that declare resources and nodes. */
+import { agentOf } from '../spellings.ts';
+import { type Command, changed, isPair, pairOf, reach, sections, texts, type Word, wordAt } from '../words.ts';
+import { newResource, Unreadable, type WrittenOperation, type WrittenResource } from '../written.ts';
+import { readSet } from './values.ts';
+
+const PARTS = ['params', 'meta', 'utilization', 'operations', 'op', 'op_params', 'op_meta'];
+
+function readOperation({ statements }: Command, words: readonly Word[], start: Word['at']): WrittenOperation {
+  const at = reach(start, words);
+  const set = readSet(statements, words.slice(1), at);
+  return { name: wordAt(words, 0, 'the name of an operation'), id: set.id, values: [set], at };
+}
+
+function readParts(command: Command, resource: WrittenResource, all: readonly Word[]): void {
+  const { statements } = command;
+  const [first] = all;
+  const described = first?.text.startsWith('description=') === true;
+  if (described) resource.meta.push({ pairs: [pairOf(first)], at: first.at });
+  for (const { keyword, words, at: start } of sections(described ? all.slice(1) : all, PARTS)) {
+    if (start === undefined || (keyword === '' && words.length === 0)) continue;
+    const at = reach(start, words);
+    if (keyword === 'op') {
+      resource.operations.push(readOperation(command, words, start));
+      continue;
+    }
+    const set = readSet(statements, words, at);
+    if (keyword === 'operations') {
+      resource.operationsRef = set.ref;
+      if (set.id !== undefined) statements.named.operations.set(set.id, resource);
+    } else if (keyword === 'op_params' || keyword === 'op_meta') {
+      const operation = resource.operations.pop();
+      if (operation === undefined) throw new Unreadable(`\`${keyword}\` follows no \`op\``);
+      operation.values.push(set);
+      resource.operations.push({ ...operation, at: reach(operation.at, words) });
+    } else resource[keyword === 'meta' || keyword === 'utilization' ? keyword : 'params'].push(set);
+  }
+}
+
+export function readPrimitive(command: Command, kind: 'primitive' | 'template'): void {
+  const { words } = command;
+  const resource = newResource(kind, wordAt(words, 0, 'a name'), command.at);
+  const agent = wordAt(words, 1, 'a resource agent');
+  if (PARTS.includes(agent)) throw new Unreadable('it lacks a resource agent');
+  if (agent.startsWith('@')) resource.template = agent.slice(1);
+  else resource.agent = agentOf(agent);
+  readParts(command, resource, words.slice(2));
+  command.statements.declare(resource);
+}
+
+export function readParent(command: Command, kind: 'group' | 'clone' | 'master'): void {
+  const { words } = command;
+  const resource = newResource(kind, wordAt(words, 0, 'a name'), command.at);
+  const found = words.findIndex((word, index) => index > 0 && (isPair(word) || PARTS.includes(word.text)));
+  const end = found < 0 ? words.length : found;
+  resource.members = texts(words.slice(1, end));
+  if (resource.members.length === 0) throw new Unreadable('it lacks a resource');
+  if (kind !== 'group' && resource.members.length > 1) throw new Unreadable('a clone has one resource');
+  readParts(command, resource, words.slice(end));
+  command.statements.declare(resource);
+}
+
+export function readBundle(command: Command): void {
+  const resource = newResource('bundle', wordAt(command.words, 0, 'a name'), command.at);
+  for (const { keyword, words } of sections(command.words, ['meta', 'primitive', 'network', 'storage']))
+    if (keyword === 'primitive') resource.members = [wordAt(words, 0, 'a resource')];
+    else if (keyword === 'meta') resource.meta.push(readSet(command.statements, words, command.at));
+  command.statements.declare(resource);
+}
+
+/** `monitor RESOURCE[:ROLE] INTERVAL[:TIMEOUT]` */
+export function readMonitor(command: Command): void {
+  const { statements, words, at } = command;
+  const [id = '', role] = wordAt(words, 0, 'a resource').split(':');
+  const [interval, timeout] = wordAt(words, 1, 'an interval').split(':');
+  const pairs = Object.entries({ role, interval, timeout }).flatMap(([name, value]) =>
+    value ? { name, value, at } : [],
+  );
+  const resource = statements.resource(id);
+  resource.operations.push({ name: 'monitor', values: [{ pairs, at }], at });
+  changed(resource, command);
+}
+
+/** `node [ID: | $id=ID] NAME[:TYPE] [attributes …] [utilization …]` */
+export function readNode({ statements, words: all, at }: Command): void {
+  const rest = /^\$id=|:$/.test(all[0]?.text ?? '') ? all.slice(1) : all;
+  const [name = '', type] = wordAt(rest, 0, 'a name').split(':');
+  if (type === 'ping') {
+    statements.note(at, `node ${name}`, 'not needed', 'it is an address to ping, and runs no resources');
+    return;
+  }
+  const parts = rest.slice(rest[1]?.text.startsWith('description=') ? 2 : 1);
+  const sets = sections(parts, ['attributes', 'utilization']).map(({ keyword, words }) => ({
+    part: keyword === 'utilization' ? ('utilization' as const) : ('attributes' as const),
+    set: readSet(statements, words, at),
+  }));
+  const node = statements.node(name, at, true);
+  if (type === 'remote') node.type = 'remote';
+  for (const { part, set } of sets) node[part].push(set);
+}

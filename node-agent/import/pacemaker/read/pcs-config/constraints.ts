@@ -1,0 +1,132 @@
+/** The constraints in `pcs config`. Up to pcs 0.11.5 their options stand in brackets; later versions put them on the next lines. */
+import { readColocation, readOrder, readSets, setId } from '../pcs/constraints.ts';
+import { isScore } from '../spellings.ts';
+import type { Statements } from '../statements.ts';
+import { type Options, type ResourceSet, Unreadable, type WrittenConstraint } from '../written.ts';
+import { annotated, type Entry, optionsOf } from './outline.ts';
+import { isRule, readRule } from './values.ts';
+
+type Kind = WrittenConstraint['kind'];
+type Parts = Pick<WrittenConstraint, 'options' | 'sets' | 'rules'>;
+
+function readResourceSet(statements: Statements, entry: Entry, kind: Kind): ResourceSet {
+  const set: ResourceSet = { options: new Map(), members: [] };
+  for (const { label, text, line } of entry.children)
+    if (label === 'Resources') set.members = text.split(',').map((name) => name.trim().replaceAll("'", ''));
+    else for (const option of optionsOf(text, line)) set.options.set(...option);
+  const sorted =
+    set.members.length > 1 && set.members.every((id, index) => index === 0 || (set.members[index - 1] ?? '') < id);
+  if (
+    sorted &&
+    (kind === 'order' || kind === 'colocation') &&
+    !/^(?:0|false)$/.test(set.options.get('sequential') ?? '')
+  )
+    statements.note(
+      entry.at,
+      'Resource Set',
+      'differently',
+      'some versions of pcs list a set by alphabet, not in its order: compare it with `cibadmin --query`',
+    );
+  return set;
+}
+
+/** What stands below a constraint. */
+function partsOf(statements: Statements, entry: Entry, kind: Kind, options: Options): Parts {
+  const parts: Parts = { options, sets: [], rules: [] };
+  for (const child of entry.children)
+    if (child.label === 'Resource Set') parts.sets.push(readResourceSet(statements, child, kind));
+    else if (child.label === 'Lifetime') options.set('lifetime', '');
+    else if (child.label === 'Rules' || isRule(child))
+      for (const rule of isRule(child) ? [child] : child.children) parts.rules.push(readRule(rule));
+    else for (const option of optionsOf(child.text, child.line)) options.set(...option);
+  return parts;
+}
+
+function add(statements: Statements, { at }: Entry, kind: Kind, madeId: string, parts: Parts): void {
+  statements.constrain({ kind, id: parts.options.get('id') || statements.freeId(madeId), ...parts, at });
+}
+
+/** `set A B (id:…) set C setoptions score=1 (id:…)` */
+function readSetLine(statements: Statements, entry: Entry, kind: Kind): void {
+  const { text, notes } = annotated(entry.text);
+  const words = text
+    .split(' ')
+    .flatMap((word) => (word === '' || word.startsWith('(id:') ? [] : { text: word, at: entry.line }));
+  const { sets, options } = readSets(words);
+  const id = notes.get('id');
+  if (id !== undefined) options.set('id', id);
+  add(statements, entry, kind, setId(kind, sets), { options, sets, rules: [] });
+}
+
+/** `Resource: ID` or `Resource pattern: PATTERN`, with its locations below it. */
+function readLocationsOf(statements: Statements, entry: Entry): void {
+  const subject: [string, string] = [entry.label === 'Resource' ? 'rsc' : 'rsc-pattern', entry.text];
+  statements.frame(entry.line, entry.label);
+  for (const child of entry.children) {
+    const { text, notes } = annotated(child.text);
+    if (child.label.startsWith('Constraint')) {
+      const options = notes.set(...subject).set('id', text);
+      add(statements, child, 'location', `location-${entry.text}`, partsOf(statements, child, 'location', options));
+      continue;
+    }
+    if (child.label !== 'Enabled on' && child.label !== 'Disabled on')
+      throw new Unreadable(`line ${child.line.line} is no location`);
+    if (text === '') statements.frame(child.line, child.label);
+    for (const one of text === '' ? child.children : [child]) {
+      const { text: node, notes: options } = annotated(one.text);
+      const score = options.get('score') ?? (child.label === 'Enabled on' ? 'INFINITY' : '-INFINITY');
+      options
+        .set(...subject)
+        .set('node', node)
+        .set('score', score);
+      add(statements, one, 'location', `location-${entry.text}-${node}-${score}`, { options, sets: [], rules: [] });
+    }
+  }
+}
+
+/** `[ROLE] resource [pattern] 'ID' [prefers|avoids node 'NODE' with score N]` */
+function readLocation(text: string, options: Options): string {
+  const match = /^(?:(\w+) )?resource (pattern )?'([^']*)'(?: (prefers|avoids) node '([^']*)' with score (\S+))?$/.exec(
+    text,
+  );
+  if (match === null) throw new Unreadable('it is not a location');
+  const [, role, pattern, subject = '', verb, node, score] = match;
+  options.set(pattern === undefined ? 'rsc' : 'rsc-pattern', subject);
+  if (role !== undefined) options.set('role', role);
+  if (node === undefined) return `location-${subject}`;
+  options.set('node', node).set('score', `${verb === 'avoids' ? '-' : ''}${score}`);
+  return `location-${subject}-${node}-${options.get('score')}`;
+}
+
+/** `[ROLE] ID ticket=TICKET …`, or `[ROLE] resource 'ID' depends on ticket 'TICKET'` */
+function readTicket(words: readonly string[], options: Options): string {
+  const end = words.findIndex((word) => word === 'depends' || word.includes('='));
+  const ticket = words.find((word) => word.startsWith('ticket='))?.slice(7) ?? words.at(-1);
+  const resource = words[end - 1];
+  if (resource === undefined || ticket === undefined) throw new Unreadable('it is not a ticket constraint');
+  options.set('rsc', resource).set('ticket', ticket);
+  return `ticket-${ticket}-${resource}`;
+}
+
+/** One entry below a heading of constraints. @throws Unreadable */
+export function readConstraint(statements: Statements, entry: Entry, kind: Kind): void {
+  if (entry.label === 'Resource Sets') {
+    statements.frame(entry.line, entry.label);
+    for (const child of entry.children) statements.attempt(child.at, 'set', () => readSetLine(statements, child, kind));
+  } else if (entry.label === 'Set Constraint') {
+    const parts = partsOf(statements, entry, kind, new Map([['id', entry.text]]));
+    add(statements, entry, kind, setId(kind, parts.sets), parts);
+  } else if (kind === 'location' && entry.label.startsWith('Resource')) readLocationsOf(statements, entry);
+  else {
+    const { text, notes: options } = annotated(entry.text);
+    const parts = partsOf(statements, entry, kind, options);
+    if (options.has('non-symmetrical')) options.set('symmetrical', 'false');
+    // Early versions wrote the score or the kind without its name.
+    for (const [note, value] of [...options])
+      if (value === '' && isScore(note)) options.set('score', note);
+      else if (value === '' && /^(?:Mandatory|Optional|Serialize)$/.test(note)) options.set('kind', note);
+    const words = text.replaceAll("resource '", '').replaceAll("'", '').split(/\s+/);
+    const read = { colocation: readColocation, order: readOrder, ticket: readTicket };
+    add(statements, entry, kind, kind === 'location' ? readLocation(text, options) : read[kind](words, options), parts);
+  }
+}

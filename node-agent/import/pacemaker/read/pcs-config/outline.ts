@@ -1,0 +1,122 @@
+/** The output of `pcs config` as a tree, by its indentation. */
+import type { Place } from '../../../source.ts';
+import type { Pair } from '../../model.ts';
+import { MAX_DEPTH, OBJECT_STEPS } from '../limits.ts';
+import { promptLength } from '../script/steps.ts';
+import type { Statements } from '../statements.ts';
+import { type Options, Unreadable } from '../written.ts';
+
+export interface Entry {
+  /** `Resource` of `Resource: web (…)`; empty if the line has none. */
+  readonly label: string;
+  /** What follows the label. */
+  readonly text: string;
+  readonly children: Entry[];
+  /** Its own line. */
+  readonly line: Place;
+  /** With its children. */
+  readonly at: { readonly file: string; readonly line: number; lastLine: number };
+}
+
+const HEADING =
+  /^(?:Cluster (?:Name|UUID|Properties)|(?:Corosync|Pacemaker)(?: Remote)? Nodes|Stonith Devices|Fencing Levels|(?:Location|Ordering|Order|Colocation|Ticket)(?: Set)? Constraints|(?:Resources|Operations) Defaults|Node (?:Attributes|Utilization)|Alerts|Tags|Quorum)$/;
+
+/** The headings with the lines below each. Lines before the first heading, and after a prompt, stand under an empty one. */
+export function outline(statements: Statements, file: string, content: string): Entry[] {
+  const headings: Entry[] = [];
+  let open: { entry: Entry; indent: number }[] = [];
+  for (const [index, whole] of content.split('\n').entries()) {
+    const trimmed = whole.trim();
+    if (trimmed === '') continue;
+    const line = { file, line: index + 1, lastLine: index + 1 };
+    statements.spend(2 * OBJECT_STEPS + (trimmed.length >> 1), line);
+    if (trimmed.startsWith('#') || promptLength(whole) !== undefined || /^(?:sudo )?pcs /.test(trimmed)) {
+      if (!trimmed.startsWith('#'))
+        statements.note(line, 'pcs', 'not needed', 'it is the command that prints the listing');
+      if (trimmed.includes('pcs ')) open = [];
+      continue;
+    }
+    const [labelled = '', label = ''] = /^([A-Z][A-Za-z ]{0,40}(?:\(expired\))?):(?: +|$)/.exec(trimmed) ?? [];
+    const entry: Entry = { label, text: trimmed.slice(labelled.length), children: [], line, at: { ...line } };
+    if (HEADING.test(label) || trimmed === 'Resources:') {
+      headings.push(entry);
+      open = [{ entry, indent: -1 }];
+      continue;
+    }
+    if (open.length === 0) {
+      const heading: Entry = { label: '', text: '', children: [], line, at: { ...line } };
+      headings.push(heading);
+      open.push({ entry: heading, indent: -1 });
+    }
+    const indent = whole.length - whole.trimStart().length;
+    while (open.length > MAX_DEPTH || (open.at(-1)?.indent ?? -1) >= indent) open.pop();
+    open.at(-1)?.entry.children.push(entry);
+    for (const outer of open) outer.entry.at.lastLine = line.line;
+    open.push({ entry, indent });
+  }
+  return headings;
+}
+
+export function* descendants({ children }: Entry): Generator<Entry> {
+  for (const child of children) {
+    yield child;
+    if (child.children.length > 0) yield* descendants(child);
+  }
+}
+
+/** Takes the notes in brackets off the end of a line: `(score:50) (id: x) (non-symmetrical) (Options: a=b)`. */
+export function annotated(whole: string): { text: string; notes: Options } {
+  const notes: Options = new Map();
+  let text = whole;
+  while (text.endsWith(')')) {
+    const start = text.lastIndexOf('(');
+    if (start < 0 || (start > 0 && text[start - 1] !== ' ' && text[start - 1] !== ')')) break;
+    const note = text.slice(start + 1, -1).replace(/^Options: /, '');
+    for (const part of note.replaceAll(': ', ':').split(' ')) {
+      const divider = part.search(/[:=]/);
+      notes.set(divider < 0 ? part : part.slice(0, divider), divider < 0 ? '' : part.slice(divider + 1));
+    }
+    text = text.slice(0, start).trimEnd();
+  }
+  return { text, notes };
+}
+
+/**
+ * `a=1 b="x y"`. Old versions put no quotes around a value with spaces, so a word without `=` continues the value before it.
+ * @throws Unreadable
+ */
+export function pairsIn(text: string, at: Place): Pair[] {
+  const pairs: { name: string; value: string; at: Place }[] = [];
+  const unclosed = new Set<string>();
+  for (let index = 0; index < text.length; ) {
+    const space = text.indexOf(' ', index);
+    let end = space < 0 ? text.length : space;
+    const word = text.slice(index, end);
+    const equals = word.indexOf('=');
+    const last = pairs.at(-1);
+    if (equals > 0 && !word.startsWith('-')) {
+      const quote = word[equals + 1] ?? '';
+      const from = index + equals + 2;
+      const quoted = (quote === '"' || quote === "'") && !unclosed.has(quote);
+      const closing = quoted ? closingQuote(text, quote, from) : -1;
+      if (quoted && closing < 0) unclosed.add(quote);
+      if (closing >= 0) end = closing + 1;
+      const value = closing < 0 ? word.slice(equals + 1) : text.slice(from, closing).replaceAll(`\\${quote}`, quote);
+      pairs.push({ name: word.slice(0, equals), value, at });
+    } else if (last !== undefined) last.value += ` ${word}`;
+    else if (word !== '') throw new Unreadable(`line ${at.line} has no NAME=VALUE`);
+    index = end + 1;
+  }
+  return pairs;
+}
+
+/** The quote that a space or the end of the line follows. */
+function closingQuote(text: string, quote: string, from: number): number {
+  for (let index = text.indexOf(quote, from); index >= 0; index = text.indexOf(quote, index + 1))
+    if (index + 1 === text.length || (text[index + 1] === ' ' && text[index - 1] !== '\\')) return index;
+  return -1;
+}
+
+export function optionsOf(text: string, at: Place): Options {
+  return new Map(pairsIn(text, at).map(({ name, value }) => [name, value]));
+}

@@ -1,0 +1,66 @@
+/** What the commands of `pcs` share: flags, and rules. */
+import type { Place } from '../../../source.ts';
+import type { Rule } from '../../model.ts';
+import { parseRule } from '../rules.ts';
+import { isScore } from '../spellings.ts';
+import { type Command, isPair, pairOf, type Word } from '../words.ts';
+import { type Options, shown, Unreadable, type WrittenRule } from '../written.ts';
+
+export interface PcsCommand extends Command {
+  /** `--group web` is `group` with `web`; a flag without a value has an empty one. */
+  readonly flags: Options;
+}
+
+const WITH_VALUE =
+  /^(?:-[fpu]|--(?:name|group|node|from|to|after|before|request-timeout|corosync_conf|output-format|token|token_coefficient|transport|rrpmode|(?:addr|mcast|mcastport|ttl)[01]|join|consensus|miss_count_const|fail_recv_const|encryption|watchdog|device|cloneopt))$/;
+
+/** In `resource create` of pcs 0.9 these two begin the options of the clone, so they keep their place among the words. */
+const POSITIONAL = ['--clone', '--master'];
+
+export function splitFlags<Given extends Word>(all: readonly Given[]): { words: Given[]; flags: Options } {
+  const words: Given[] = [];
+  const flags: Options = new Map();
+  let ended = false;
+  for (let index = 0, word = all[0]; word !== undefined; word = all[++index]) {
+    const { text } = word;
+    if (ended || !text.startsWith('-') || isScore(text)) words.push(word);
+    else if (text === '--') ended = true;
+    else {
+      const [name = '', ...value] = text.replace(/^--?/, '').split('=');
+      flags.set(name, WITH_VALUE.test(text) ? (all[++index]?.text ?? '') : value.join('='));
+      if (POSITIONAL.includes(text) && words[1]?.text === 'create') words.push(word);
+    }
+  }
+  return { words, flags };
+}
+
+/** A rule as one text. Brackets need no spaces, and quotes keep a value together. */
+export function ruleWords(text: string): string[] {
+  return Array.from(text.matchAll(/"([^"]*)"|[()]|[^\s()]+/g), ([whole, quoted]) => quoted ?? whole);
+}
+
+/** @throws Unreadable unless the words are one whole rule. */
+export function wholeRule(words: readonly string[]): Rule {
+  const { rule, end } = parseRule(words, 0);
+  if (end < words.length) throw new Unreadable(`\`${shown(words[end] ?? '')}\` is no part of the rule`);
+  return rule;
+}
+
+/** `[name=value …] EXPRESSION`. Since pcs 0.12 the expression is one word. */
+export function readRule(words: readonly Word[], at: Place): WrittenRule {
+  const isOption = (word: Word) =>
+    isPair(word) && /^(?:id|role|score|score-attribute|constraint-id|resource-discovery)=/.test(word.text);
+  const options: Options = new Map(
+    words
+      .filter(isOption)
+      .map(pairOf)
+      .map(({ name, value }) => [name, value]),
+  );
+  // Old versions took a score that is no number for the name of an attribute.
+  const score = options.get('score');
+  if (score !== undefined && !isScore(score)) options.set('score-attribute', score).delete('score');
+  else if (!options.has('score-attribute')) options.set('score', score ?? 'INFINITY');
+  const rest = words.filter((word) => !isOption(word));
+  const parts = rest.flatMap(({ text }) => (rest.length === 1 || !/\s/.test(text) ? ruleWords(text) : text));
+  return { options, rule: wholeRule(parts), at };
+}

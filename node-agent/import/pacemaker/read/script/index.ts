@@ -1,0 +1,192 @@
+/**
+ * Runs a script against the statements: `pcs` and `crm` commands, and what crmsh lists. Of the shell it knows variables and `for` loops over words.
+ * It evaluates no condition and calls no function: it reads each command once, where it stands.
+ */
+import { ImportError, type Place } from '../../../source.ts';
+import { readCib } from '../cib/index.ts';
+import { Crmsh } from '../crmsh/commands.ts';
+import { cibStart } from '../kind.ts';
+import { MAX_DEPTH, OBJECT_STEPS } from '../limits.ts';
+import { runPcs } from '../pcs/index.ts';
+import { type Statements, USE_THE_CIB } from '../statements.ts';
+import { texts, type Word } from '../words.ts';
+import { shown } from '../written.ts';
+import { type Lines, placeOf } from './lexer.ts';
+import { verdictOn } from './other-commands.ts';
+import { crmshSteps, type Step, stepsOf } from './steps.ts';
+import { type Expanded, Variables } from './variables.ts';
+
+type ShellStep = Extract<Step, { kind: 'shell' }>;
+
+const ASSIGNMENT = /^[A-Za-z_]\w*=/;
+const LEADING = new Set(['if', 'then', 'else', 'elif', 'do', 'while', 'until', '!', '{']);
+const DECLARING = new Set(['export', 'local', 'readonly', 'declare']);
+/** Each of these runs the command among its arguments. */
+const WRAPPERS = new Set('sudo env time timeout nohup command exec ssh docker podman lxc'.split(' '));
+
+function program({ text }: Word): string {
+  return text.slice(text.lastIndexOf('/') + 1);
+}
+
+/** Without the keywords of the shell before the command. */
+function bare(words: readonly Word[]): readonly Word[] {
+  const index = words.findIndex(({ text }) => !LEADING.has(text));
+  return index === 0 ? words : index < 0 ? [] : words.slice(index);
+}
+
+/** How a step changes the depth of loops. */
+function nesting(step: Step): number {
+  if (step.kind !== 'shell') return 0;
+  if (step.words[0]?.text === 'done') return -1;
+  const index = step.words.findIndex(({ text }) => text === 'while' || text === 'until' || !LEADING.has(text));
+  return ['for', 'while', 'until'].includes(step.words[index]?.text ?? '') ? 1 : 0;
+}
+
+class Script {
+  readonly #statements: Statements;
+  readonly #variables: Variables;
+  readonly #crmsh: Crmsh;
+  /** The names of files whose content the import has. */
+  readonly #files: Set<string>;
+
+  constructor(statements: Statements, files: readonly string[]) {
+    this.#statements = statements;
+    this.#variables = new Variables(statements);
+    this.#files = new Set(files.map((name) => name.slice(name.lastIndexOf('/') + 1)));
+    this.#crmsh = new Crmsh(statements, (name) => this.#files.has(name.slice(name.lastIndexOf('/') + 1)));
+  }
+
+  run(steps: Iterator<Step>, depth = 0): void {
+    for (let next = steps.next(); next.done !== true; next = steps.next()) {
+      const step = next.value;
+      if (step.kind === 'xml') readCib(this.#statements, step.text, step.at);
+      else if (step.kind === 'crmsh') this.#crmsh.run(step.words, step.at, step.level);
+      else if (bare(step.words)[0]?.text === 'for') this.#loop(step, steps, depth);
+      else this.#command(step);
+    }
+  }
+
+  #loop(head: ShellStep, steps: Iterator<Step>, depth: number): void {
+    const { at } = head;
+    if (depth >= MAX_DEPTH)
+      throw new ImportError(`the loops are nested more than ${MAX_DEPTH} deep`, `Please ${USE_THE_CIB}.`, at);
+    const body: Step[] = [];
+    for (let open = 1; open > 0; ) {
+      const next = steps.next();
+      if (next.done === true) break;
+      open += nesting(next.value);
+      body.push(next.value);
+    }
+    const [, name, keyword, ...list] = this.#variables.expand(bare(head.words));
+    const known = keyword?.text === 'in' && list.length > 0 && list.every(({ unknown }) => unknown === undefined);
+    this.#statements.note(at, 'for', 'not needed', 'the import reads the commands in the loop');
+    // Without its values the loop is read once, and each command that uses the variable says so.
+    for (const value of known ? this.#values(list) : [undefined]) {
+      for (const step of body)
+        this.#statements.spend(OBJECT_STEPS * (5 + (step.kind === 'xml' ? step.text.length : step.words.length)), at);
+      this.#statements.spend(OBJECT_STEPS, at);
+      this.#variables.set(name?.text ?? '', value);
+      this.run(body.values(), depth + 1);
+    }
+  }
+
+  *#values(list: readonly Word[]): Generator<string> {
+    for (const { text } of list) {
+      const range = /^([\w.-]*)\{(\d{1,4})\.\.(\d{1,4})\}$/.exec(text);
+      if (range === null) yield text;
+      else for (let count = Number(range[2]); count <= Number(range[3]); count++) yield `${range[1]}${count}`;
+    }
+  }
+
+  #assign(words: readonly Word[], at: Place): void {
+    for (const word of words) {
+      const [{ text, unknown } = { text: '' }] = this.#variables.expand([word], false);
+      const equals = text.indexOf('=');
+      if (equals > 0) this.#variables.set(text.slice(0, equals), unknown ? undefined : text.slice(equals + 1));
+    }
+    this.#statements.note(at, shown(words[0]?.text ?? ''), 'not needed', 'it sets a variable of the script');
+  }
+
+  #command(step: ShellStep): void {
+    const statements = this.#statements;
+    const { at } = step;
+    const written = bare(step.words);
+    const opener = step.words[0]?.text ?? '';
+    if (opener === 'else' || opener === 'elif' || opener === 'case')
+      statements.note(at, opener, 'differently', 'the import reads the commands of every branch: check the result');
+    const start = written.findIndex(({ text }) => !ASSIGNMENT.test(text));
+    if (written.length === 0 || opener === 'case' || opener === 'function') statements.frame(at, opener);
+    else if (start < 0) this.#assign(written, at);
+    else if (DECLARING.has(written[0]?.text ?? '')) this.#assign(written.slice(1), at);
+    else this.#program(step, this.#variables.expand(start === 0 ? written : written.slice(start)));
+  }
+
+  #program(step: ShellStep, all: readonly Expanded[]): void {
+    const statements = this.#statements;
+    const { at } = step;
+    const wrapped = all[0] !== undefined && WRAPPERS.has(program(all[0]));
+    const index = wrapped ? all.findIndex((word) => program(word) === 'pcs' || program(word) === 'crm') : 0;
+    const [first, ...words] = all.slice(index >= 0 ? index : Number(all[0]?.text === 'sudo'));
+    const name = first === undefined ? ':' : program(first);
+    const here = step.here && this.#hereDocument(step.here, name === 'crm');
+    if (name === 'pcs') this.#checkKnown(runPcs(statements, words, at), at);
+    else if (name === 'crm') {
+      const changing = this.#crmsh.start(words, at, here !== undefined);
+      this.#checkKnown(changing ? words : [], at);
+      if (here !== undefined) this.run(crmshSteps(here));
+      this.#crmsh.finish();
+    } else if (!this.#readWritten(step, name, words, here)) {
+      const { verdict, what } = verdictOn(name);
+      statements.note(at, shown(name), verdict, what);
+    }
+  }
+
+  /** A here-document with statements of crmsh or with a part of a CIB, for a file or for `cibadmin`. */
+  #readWritten({ at, output }: ShellStep, name: string, words: readonly Word[], here: Lines | undefined): boolean {
+    if (here === undefined) return false;
+    const text = here.lines.join('\n');
+    const adds = name === 'cibadmin' && texts(words).some((word) => /^(?:-C|--create)$/.test(word));
+    if (adds && cibStart(text) !== undefined) readCib(this.#statements, text, placeOf(here, 0));
+    else if (
+      (name === 'cat' || name === 'tee') &&
+      here.lines.some((line) => /^\s*(?:primitive|colocation|rsc_defaults) /.test(line))
+    ) {
+      const [file] = this.#variables.expand([{ text: output ?? words.at(-1)?.text ?? '', at }], false);
+      if (file !== undefined) this.#files.add(program(file));
+      this.run(crmshSteps(here));
+    } else return false;
+    this.#statements.note(at, name, 'not needed', 'the import reads the lines that follow');
+    return true;
+  }
+
+  #hereDocument(here: NonNullable<ShellStep['here']>, forCluster: boolean): Lines {
+    const lines = here.lines.map((line, index) => {
+      const at = placeOf(here, index);
+      this.#statements.spend(OBJECT_STEPS + line.length, at);
+      if (!here.expands) return line;
+      const expanded = this.#variables.expandLine(line, at);
+      // `$id=` and `$role=` are words of crmsh that many scripts forget to escape.
+      if (forCluster && !/^\$(?:id|role)$/.test(expanded.unknown ?? '')) this.#checkKnown([expanded], at);
+      return expanded.text.replaceAll('\n', ' ');
+    });
+    return { ...here, lines };
+  }
+
+  #checkKnown(words: readonly Expanded[], at: Place): void {
+    const unknown = words.find((word) => word.unknown !== undefined)?.unknown;
+    if (unknown !== undefined)
+      this.#statements.note(
+        at,
+        unknown,
+        'not possible',
+        `the script does not give its value: write it in, or ${USE_THE_CIB}`,
+      );
+  }
+}
+
+/** @param files the names of all files of the import, which the script may load. */
+export function readScript(statements: Statements, file: string, text: string, files: readonly string[]): void {
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: the lexer marks variables with these
+  const lines = text.replace(/[\x01-\x03]/g, '\uFFFD').split('\n');
+  new Script(statements, files).run(stepsOf({ statements, file, lines, first: 1 }));
+}

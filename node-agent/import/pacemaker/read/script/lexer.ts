@@ -1,0 +1,158 @@
+/** Splits lines into words: as a shell does, or as crmsh does, which knows only quotes and backslashes. */
+import type { Place } from '../../../source.ts';
+import { OBJECT_STEPS } from '../limits.ts';
+import type { Statements } from '../statements.ts';
+import type { Word } from '../words.ts';
+
+/** In a word of the shell, a variable's name stands between two of these, until the command runs. */
+export const QUOTED = '\u0001';
+export const UNQUOTED = '\u0002';
+
+/** A quote that is still open after this many lines is taken for a mistake. */
+const MAX_QUOTED_LINES = 20;
+
+/** Some lines of a file. */
+export interface Lines {
+  readonly statements: Statements;
+  readonly file: string;
+  readonly lines: readonly string[];
+  /** The number of `lines[0]`. */
+  readonly first: number;
+}
+
+export function placeOf({ file, first }: Lines, index: number, last = index): Place {
+  return { file, line: first + index, lastLine: first + last };
+}
+
+export interface Simple {
+  readonly words: Word[];
+  /** `<<END` */
+  here?: { readonly end: string; readonly expands: boolean };
+  /** `> FILE` */
+  output?: string;
+}
+
+export interface Lexed {
+  /** Undefined: a quote is not closed. */
+  readonly commands: readonly Simple[] | undefined;
+  /** The index of its last line. */
+  readonly last: number;
+}
+
+const PLAIN = { shell: /[^\s\\'"“”$`;&|<>()]+/y, crmsh: /[^\s\\'"“”]+/y };
+const IN_QUOTES = { shell: /[^\\"”$`]+/y, crmsh: /[^\\"”]+/y };
+const VARIABLE =
+  /\$(?:([A-Za-z_]\w*|[\d@*#?$!])|\{([^{}]{1,200})\}|(\((?:[^()]|\([^()]{0,200}\)){0,200}\)))|(`[^`]{0,400}`)/y;
+const REDIRECTION = /<<<|<<-?|&?>>?&?|<&?/y;
+
+/** Of the commands in a listing, a shell takes these for comments too. Their authors meant the node's attribute. */
+const NODE_ATTRIBUTE = /#(?:uname|kind|id|site-name|cluster-name)\s/y;
+
+function matchAt(pattern: RegExp, line: string, column: number): RegExpExecArray | null {
+  pattern.lastIndex = column;
+  return pattern.exec(line);
+}
+
+/**
+ * Reads the line `index` from `column` on, with the lines that continue it.
+ * @param prompted a continuation line may begin with the prompt `> `.
+ */
+export function lex(source: Lines, index: number, from: number, dialect: 'shell' | 'crmsh', prompted = false): Lexed {
+  const { lines, statements } = source;
+  let row = index;
+  let line = lines[row] ?? '';
+  let column = from;
+  let at = placeOf(source, row);
+  let command: Simple = { words: [] };
+  const commands = [command];
+  let text: string | undefined;
+  let start = at;
+  let quote: '"' | "'" | undefined;
+  let quotedLines = 0;
+  let wasQuoted = false;
+  let redirection: string | undefined;
+
+  const add = (part: string, length = part.length) => {
+    if (text === undefined) start = at;
+    text = (text ?? '') + part;
+    column += length;
+  };
+  const endWord = () => {
+    if (text === undefined) return;
+    statements.spend(OBJECT_STEPS / 2, at);
+    if (redirection === undefined)
+      command.words.push({ text, at: start === at ? at : { ...start, lastLine: at.line } });
+    else if (redirection === '<<' || redirection === '<<-') command.here = { end: text, expands: !wasQuoted };
+    else if (redirection === '>' || redirection === '>>') command.output = text;
+    text = redirection = undefined;
+    wasQuoted = false;
+  };
+  const nextLine = () => {
+    line = lines[++row] ?? '';
+    at = placeOf(source, row);
+    column = prompted ? (/^\s{0,40}[>#] /.exec(line)?.[0].length ?? 0) : 0;
+    statements.spend(line.length >> 2, at);
+  };
+
+  for (;;) {
+    statements.spend(1, at);
+    const character = line[column];
+    if (character === undefined) {
+      if (quote === undefined) break;
+      const next = lines[row + 1];
+      if (next === undefined || ++quotedLines > MAX_QUOTED_LINES || /^\s*(?:sudo )?(?:pcs|crm|primitive) /.test(next))
+        return { commands: undefined, last: index };
+      add('\n');
+      nextLine();
+    } else if (character === '\\' && (quote !== "'" || dialect === 'crmsh') && matchAt(/\\\s*$/y, line, column)) {
+      if (column + 1 < line.length && quote === undefined) endWord();
+      if (row + 1 >= lines.length) column = line.length;
+      else nextLine();
+    } else if (quote === "'") {
+      const end = line.indexOf("'", column);
+      const continued = end < 0 && dialect === 'crmsh' && line.endsWith('\\');
+      add(line.slice(column, end >= 0 ? end : continued ? -1 : undefined));
+      if (end >= 0) [quote, column] = [undefined, end + 1];
+    } else if (character === '\\') {
+      const next = line[column + 1] ?? '';
+      const escapes = quote === undefined || (dialect === 'shell' ? '"\\$`' : '"\\').includes(next);
+      wasQuoted = true;
+      add(escapes ? next : `\\${next}`, 2);
+    } else if (character === '"' || character === '”' || (character === '“' && quote === undefined)) {
+      quote = quote === undefined ? '"' : undefined;
+      wasQuoted = true;
+      add('', 1);
+    } else if (dialect === 'shell' && (character === '$' || character === '`')) {
+      statements.spend(OBJECT_STEPS, at);
+      const variable = matchAt(VARIABLE, line, column);
+      const mark = quote === undefined ? UNQUOTED : QUOTED;
+      if (variable === null) add(character);
+      else add(mark + (variable[1] ?? variable[2] ?? '(…)') + mark, variable[0].length);
+    } else if (quote === '"') add(matchAt(IN_QUOTES[dialect], line, column)?.[0] ?? character);
+    else if (character === "'") {
+      quote = "'";
+      wasQuoted = true;
+      add('', 1);
+    } else if (character === '#' && dialect === 'shell' && text === undefined && !matchAt(NODE_ATTRIBUTE, line, column))
+      break;
+    else {
+      const plain = character === ' ' ? null : matchAt(PLAIN[dialect], line, column);
+      if (plain !== null) {
+        add(plain[0]);
+        continue;
+      }
+      const redirect = '<>&'.includes(character) ? matchAt(REDIRECTION, line, column) : null;
+      // The number before `>` is a file descriptor.
+      if (redirect !== null && (text === '1' || text === '2')) text = undefined;
+      endWord();
+      column += redirect?.[0].length ?? 1;
+      if (redirect !== null) redirection = redirect[0];
+      else if (';&|()'.includes(character) && command.words.length > 0) {
+        command = { words: [] };
+        commands.push(command);
+      }
+    }
+  }
+  endWord();
+  return { commands: commands.filter(({ words }) => words.length > 0), last: row };
+}

@@ -1,0 +1,70 @@
+/** The variables of a shell script, as far as the script itself gives them a value. */
+import type { Place } from '../../../source.ts';
+import { OBJECT_STEPS } from '../limits.ts';
+import type { Statements } from '../statements.ts';
+import type { Word } from '../words.ts';
+import { QUOTED, UNQUOTED } from './lexer.ts';
+
+const MARKED = new RegExp(`([${QUOTED}${UNQUOTED}])([^${QUOTED}${UNQUOTED}]*)\\1`, 'g');
+
+/** Where the value of a variable without quotes divides a word. */
+const DIVIDER = '\u0003';
+
+export interface Expanded extends Word {
+  /** A variable or a `$(…)` in it has no known value, and stays as it was written. */
+  readonly unknown?: string;
+}
+
+export class Variables {
+  readonly #values = new Map<string, string>();
+  readonly #statements: Statements;
+
+  constructor(statements: Statements) {
+    this.#statements = statements;
+  }
+
+  set(name: string, value: string | undefined): void {
+    if (value === undefined) this.#values.delete(name);
+    else this.#values.set(name, value);
+  }
+
+  /** @param divide false: as on the right side of an assignment, each word stays one word. */
+  expand(words: readonly Word[], divide = true): Expanded[] {
+    const expanded: Expanded[] = [];
+    for (const word of words) {
+      if (!word.text.includes(QUOTED) && !word.text.includes(UNQUOTED)) {
+        expanded.push(word);
+        continue;
+      }
+      let unknown: string | undefined;
+      const text = word.text.replace(MARKED, (_, mark: string, name: string) => {
+        const value = this.#valueOf(name, word.at);
+        if (value === undefined) unknown = `$${/^\w{1,60}/.exec(name)?.[0] ?? '(…)'}`;
+        return value === undefined ? `$${name}` : divide && mark === UNQUOTED ? value.replace(/\s+/g, DIVIDER) : value;
+      });
+      for (const part of text.split(DIVIDER)) {
+        this.#statements.spend(OBJECT_STEPS, word.at);
+        if (part !== '' || word.text.includes(QUOTED))
+          expanded.push({ text: part, at: word.at, ...(unknown !== undefined && { unknown }) });
+      }
+    }
+    return expanded;
+  }
+
+  /** A line of a here-document. */
+  expandLine(text: string, at: Place): Expanded {
+    const marked = text.replace(
+      /\\([$`\\])|\$([A-Za-z_]\w*|\d)|\$\{([^{}]{1,200})\}|\$\(|`/g,
+      (_, escaped?: string, bare?: string, braced?: string) => escaped ?? QUOTED + (bare ?? braced ?? '(') + QUOTED,
+    );
+    return this.expand([{ text: marked, at }], false)[0] ?? { text: '', at };
+  }
+
+  /** Of `NAME`, or of `NAME:-DEFAULT`. */
+  #valueOf(name: string, at: Place): string | undefined {
+    const [, plain = name, fallback] = /^([A-Za-z_]\w*):?[-=]"?([^$`"]*)"?$/.exec(name) ?? [];
+    const value = this.#values.get(plain) ?? fallback;
+    this.#statements.spend(OBJECT_STEPS + 2 * (value?.length ?? 0), at);
+    return value;
+  }
+}

@@ -1,0 +1,149 @@
+/** A command as words that know their lines, and the changes that crmsh and `pcs` both make. */
+import type { Place } from '../../source.ts';
+import type { Pair } from '../model.ts';
+import type { Statements } from './statements.ts';
+import { type Options, shown, Unreadable, type WrittenConstraint, type WrittenResource } from './written.ts';
+
+export interface Word {
+  readonly text: string;
+  readonly at: Place;
+}
+
+export interface Command {
+  readonly statements: Statements;
+  /** What it is, for findings: `pcs resource create`. */
+  readonly old: string;
+  /** The words after those of `old`. */
+  readonly words: readonly Word[];
+  readonly at: Place;
+}
+
+export type Handler<Given = Command> = (command: Given) => void;
+
+/** Each key may list several names of one command. */
+export function table<Given = Command>(handlers: Record<string, Handler<Given>>): ReadonlyMap<string, Handler<Given>> {
+  return new Map(
+    Object.entries(handlers).flatMap(([names, run]) => names.split(' ').map((name) => [name, run] as const)),
+  );
+}
+
+export function texts(words: readonly Word[]): string[] {
+  return words.map(({ text }) => text);
+}
+
+export function isPair({ text }: Word): boolean {
+  return text.indexOf('=') > 0;
+}
+
+/** @throws Unreadable unless the word is `name=value`. The message does not show the word, which may be the rest of a password. */
+export function pairOf({ text, at }: Word): Pair {
+  const equals = text.indexOf('=');
+  if (equals < 1) throw new Unreadable(`a word in line ${at.line} is not NAME=VALUE`);
+  return { name: text.slice(0, equals), value: text.slice(equals + 1), at };
+}
+
+export function optionsIn(words: readonly Word[]): Options {
+  return new Map(words.map(pairOf).map(({ name, value }) => [name, value]));
+}
+
+/** @throws Unreadable if the command has too few words. */
+export function wordAt(words: readonly Word[], index: number, what: string): string {
+  const word = words[index];
+  if (word === undefined || word.text === '') throw new Unreadable(`it lacks ${what}`);
+  if (isPair(word)) throw new Unreadable(`it has \`${shown(word.text)}\` in place of ${what}`);
+  return word.text;
+}
+
+export interface Section {
+  /** Empty for the words before the first keyword. */
+  readonly keyword: string;
+  readonly words: Word[];
+  readonly at: Place | undefined;
+}
+
+/** Divides the words at each keyword. */
+export function sections(words: readonly Word[], keywords: readonly string[]): Section[] {
+  let section: Section = { keyword: '', words: [], at: words[0]?.at };
+  const all = [section];
+  for (const word of words)
+    if (keywords.includes(word.text)) {
+      section = { keyword: word.text, words: [], at: word.at };
+      all.push(section);
+    } else section.words.push(word);
+  return all;
+}
+
+/** The lines from `start` to the last of the words. */
+export function reach(start: Place, words: readonly Word[]): Place {
+  const lastLine = words.at(-1)?.at.lastLine ?? start.lastLine;
+  return lastLine === start.lastLine ? start : { ...start, lastLine };
+}
+
+export function notNeeded({ statements, at, old }: Command, why: string): void {
+  statements.note(at, old, 'not needed', why);
+}
+
+/** For a command whose effect has verdicts of its own, on this line or on others. */
+export function carriedOut(command: Command): void {
+  notNeeded(command, 'the import has the result of the command');
+}
+
+export function noEffect(command: Command): void {
+  notNeeded(command, 'it changes nothing in the configuration');
+}
+
+/** Sets one meta attribute of each resource that the words name; an empty value removes it. */
+export function setMeta(command: Command, name: string, value: string): void {
+  const { statements, words, at } = command;
+  const resources = texts(words)
+    .flatMap((id) => statements.tags.get(id) ?? id)
+    .map((id) => statements.resource(id));
+  if (resources.length === 0) throw new Unreadable('it lacks a resource');
+  for (const resource of resources) {
+    statements.spend(100, at);
+    statements.assign(resource.meta, [{ name, value, at }]);
+  }
+}
+
+export function setNodeAttribute({ statements, at }: Command, nodes: readonly string[], name: string, value: string) {
+  for (const node of nodes) {
+    statements.spend(100, at);
+    statements.assign(statements.node(node, at, false).attributes, [{ name, value, at }]);
+  }
+}
+
+/** The location that `move` or `ban` leaves, under the id that Pacemaker gives it. */
+export function leaveLocation(command: Command, verb: 'move' | 'ban', resource: string, node?: string, role?: string) {
+  if (node === undefined) {
+    notNeeded(command, 'it moves the resource once, away from where it then runs');
+    return;
+  }
+  const options: Options = new Map(
+    Object.entries({ rsc: resource, node, score: verb === 'move' ? 'INFINITY' : '-INFINITY' }),
+  );
+  if (role !== undefined) options.set('role', role);
+  const id = verb === 'move' ? `cli-prefer-${resource}` : `cli-ban-${resource}-on-${node}`;
+  command.statements.constrain({ kind: 'location', id, options, sets: [], rules: [], at: command.at });
+}
+
+export function removeConstraints(command: Command, matches: (constraint: WrittenConstraint) => boolean): void {
+  const { statements, at } = command;
+  for (const constraint of statements.searchConstraints(at))
+    if (matches(constraint)) statements.removeConstraint(constraint.id, at);
+  carriedOut(command);
+}
+
+/** Undoes `move` and `ban`. */
+export function clearLocations(command: Command): void {
+  const resource = wordAt(command.words, 0, 'a resource');
+  const node = command.words[1]?.text;
+  removeConstraints(
+    command,
+    ({ id, options }) =>
+      id.startsWith('cli-') && options.get('rsc') === resource && (node === undefined || options.get('node') === node),
+  );
+}
+
+export function changed(resource: WrittenResource, { old, at }: Command): void {
+  if (resource.at !== at) resource.changes.push({ old, at });
+}
