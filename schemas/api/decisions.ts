@@ -55,7 +55,8 @@ export const reasonSchema = z.discriminatedUnion('rule', [
   z.object({ rule: z.literal('no-watchdog'), has: z.enum(['guard', 'sysrq']).nullable() }),
   z.object({ rule: z.literal('fuse-unfit'), detail: z.string() }),
   z.object({ rule: z.literal('not-with'), group: nameSchema, owner: nameSchema.nullable() }),
-  z.object({ rule: z.literal('not-apart'), group: nameSchema }),
+  /** `givesWay`: this group gives way to that one, which `runs` on the node, or `comes` there. */
+  z.object({ rule: z.literal('not-apart'), group: nameSchema, givesWay: z.enum(['runs', 'comes']).optional() }),
   z.object({ rule: z.literal('manual-failover') }),
   /** The owner may keep running by the promises of these, so only these may take over. */
   z.object({ rule: z.literal('not-voter'), voters: z.array(nameSchema) }),
@@ -91,7 +92,14 @@ export const reasonSchema = z.discriminatedUnion('rule', [
     weight: z.int().optional(),
     unmetBy: nameSchema.optional(),
   }),
-  z.object({ rule: z.literal('prefer'), entry: z.string(), weight: z.int() }),
+  /** `near`: the entry is that of `near` which names this group. `displaces`: these groups would give way on the node. */
+  z.object({
+    rule: z.literal('prefer'),
+    entry: z.string(),
+    weight: z.int(),
+    near: nameSchema.optional(),
+    displaces: z.array(nameSchema).optional(),
+  }),
   z.object({ rule: z.literal('preference'), position: z.int(), weight: z.int().optional() }),
   // about the group as a whole
   z.object({ rule: z.literal('group-stopped') }),

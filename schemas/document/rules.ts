@@ -179,12 +179,17 @@ function checkCycles(context: Context): boolean {
 /** Of groups that give way to each other in a circle, each would drive out the next. */
 function checkGivingWay(context: Context): void {
   const { groups, report } = context;
-  const steps = (name: string) => (groups.get(name)?.givesWayTo ?? []).map((to) => ({ to }));
+  const steps = (name: string) => [
+    ...(groups.get(name)?.givesWayTo ?? []).map((to) => ({ to, how: 'gives way to' })),
+    ...(groups.get(name)?.with ?? []).map((to) => ({ to, how: 'runs with' })),
+  ];
   for (const circle of findCircles(groups.keys(), steps)) {
-    const [{ from, to }] = circle;
-    const chain = circle.map((step) => `${step.from} to ${step.to}`).join(', ');
+    const [first, ...more] = circle.filter(({ how }) => how === 'gives way to');
+    // with one step alone the two can never be apart, which is told already
+    if (first === undefined || more.length === 0) continue;
+    const chain = circle.map(({ from, how, to }) => `${from} ${how} ${to}`).join(', ');
     report.atValue(
-      placeOfName(from, 'apart', to, context),
+      placeOfName(first.from, 'apart', first.to, context),
       `these give way to each other (${chain}); leave \`givesWay\` out at the one that is to keep its node`,
     );
   }

@@ -41,7 +41,7 @@ export function commandAgainst(reason: Reason, { group = 'GROUP', node = 'NODE' 
     case 'not-with':
       return reason.owner === null ? undefined : `holdfast move ${reason.group} --to ${node}`;
     case 'not-apart':
-      return `holdfast move ${reason.group}`;
+      return reason.givesWay === 'comes' ? undefined : `holdfast move ${reason.group}`;
     case 'copy-behind':
       return `holdfast move ${group} --to ${node} --accept-risk=lose-newer-writes`;
     case 'split-brain':
@@ -109,7 +109,8 @@ export function reasonText(reason: Reason, about: About = {}): string {
         ? `has to wait for ${reason.group}, with which it runs and which runs nowhere`
         : `is not where ${reason.group} runs (${reason.owner})`;
     case 'not-apart':
-      return `runs ${reason.group}, from which it is kept apart`;
+      if (reason.givesWay === undefined) return `runs ${reason.group}, from which it is kept apart`;
+      return `${reason.givesWay === 'runs' ? 'runs' : 'is about to run'} ${reason.group}, to which it gives way`;
     case 'manual-failover':
       return `takes it only by ${command} (failover: manual)`;
     case 'not-voter':
@@ -131,7 +132,7 @@ export function reasonText(reason: Reason, about: About = {}): string {
     case 'copy':
       return `${reason.resource} is ${reason.disk} here, ${reason.replicas} of its peers connected and UpToDate`;
     case 'prefer':
-      return `preferred (${reason.entry})`;
+      return reason.displaces === undefined ? `preferred (${reason.entry})` : `${reason.entry} to it there`;
     case 'owner':
       return reason.runs === undefined
         ? 'has it, or had it last (stay put)'
@@ -180,7 +181,9 @@ export function reasonText(reason: Reason, about: About = {}): string {
 export function reasonsText(reasons: readonly Reason[], about: About): string {
   const words = reasons.map((reason) => {
     const weight = 'weight' in reason ? reason.weight : undefined;
-    return weight === undefined ? reasonText(reason, about) : `${reasonText(reason, about)} +${weight}`;
+    return weight === undefined || (weight === 0 && reason.rule === 'prefer')
+      ? reasonText(reason, about)
+      : `${reasonText(reason, about)} +${weight}`;
   });
   return words.join('; ');
 }

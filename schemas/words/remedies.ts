@@ -20,12 +20,20 @@ export function whatWouldChange(why: Why, node: string): Note[] {
   return best === undefined || !mine.eligible ? [] : [outranked(mine, best, why)];
 }
 
+const isFor = ({ reasons }: Candidate, near: string) =>
+  reasons.some((one) => one.rule === 'prefer' && one.near === near);
+
 function outranked(mine: Candidate, best: Candidate, why: Why): Note {
   const scores =
     mine.score === undefined || best.score === undefined
       ? `${best.node} ranks higher`
       : `${best.node} ranks higher, ${best.score} to ${mine.score}`;
   const about = { kind: 'better-candidate', subject: mine.node };
+  const near = best.reasons.flatMap((reason) =>
+    reason.rule === 'prefer' && reason.near !== undefined && !isFor(mine, reason.near) ? [reason.entry] : [],
+  );
+  if (why.owner === null && near.length > 0)
+    return { ...about, text: `${scores}: it is ${near.join(' and ')} (\`near\`)` };
   if (why.owner === null) return { ...about, text: `${scores}; an earlier place in \`on\` or \`prefer\` changes that` };
   const command = `holdfast move ${why.group} --to ${mine.node}`;
   return { ...about, text: `${scores}; \`${command}\` moves it here`, command };
@@ -77,6 +85,7 @@ function remedy(reason: Reason, group: string, node: string): string | undefined
         ? `${reason.group} has to run here`
         : `${reason.group} has to come here, this group follows: ${command}`;
     case 'not-apart':
+      if (reason.givesWay === 'comes') return `${reason.group} has to go to another node: it chooses first`;
       return `${reason.group} has to leave: ${command}`;
     case 'not-voter':
       return 'its owner has to report again, or an operator to say that it is off: `holdfast confirm-dead OWNER`';

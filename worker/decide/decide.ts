@@ -26,6 +26,7 @@ import { beginScheduled, dropScheduled, scheduleTimes } from './operations/sched
 import { shiftOperations } from './operations/shift.ts';
 import { followTrial, trialTimes } from './operations/trial.ts';
 import { event } from './outcome.ts';
+import { withWayTold } from './placement/displacement.ts';
 import { failBack, failBackTimes } from './placement/failback.ts';
 import { failureInForce, failureTimes, forgetFailures } from './placement/failure.ts';
 import { giveWay, giveWayTimes } from './placement/giving-way.ts';
@@ -128,7 +129,8 @@ function handle(state: ClusterState, happened: CoordinatorEvent, now: number): O
 }
 
 function reported(state: ClusterState, report: Report, now: number): Outcome {
-  const outcome = onReport(state, asPeopleSay(state.durable, report), now);
+  const heard = onReport(state, asPeopleSay(state.durable, report), now);
+  const outcome = { ...heard, effects: heard.effects.map((effect) => withWayTold(state, effect, now)) };
   const { verdicts } = outcome;
   return verdicts === undefined ? outcome : { ...outcome, verdicts: verdictsForNodes(outcome.state.durable, verdicts) };
 }

@@ -1,4 +1,6 @@
 /** Whether a change matters to other nodes than the one that reported it. */
+import { ordersOf } from '../../schemas/document/relations.ts';
+import { isStoppingAnywhere } from './everywhere/after.ts';
 import { runsEverywhere, servingNodes } from './everywhere/instances.ts';
 import { isFoundNews } from './placement/already-running.ts';
 import { isUp, relationsOf } from './placement/relations.ts';
@@ -80,6 +82,7 @@ function someoneLeaves(before: ClusterState, after: ClusterState): boolean {
 function freesDependants(before: ClusterState, after: ClusterState, now: number): boolean {
   return Object.values(after.durable.groups).some((group) => {
     const old = before.durable.groups[group.name];
+    if (old !== undefined && hasStoppedFirst(before, after, old, now)) return true;
     if (relationsOf(after, group.name).dependants.length === 0) return false;
     if (runsEverywhere(after, group.name))
       return servingNodes(before, group.name, now).join() !== servingNodes(after, group.name, now).join();
@@ -87,4 +90,11 @@ function freesDependants(before: ClusterState, after: ClusterState, now: number)
     if (old?.lease?.epoch !== group.lease?.epoch) return true;
     return old?.run !== group.run && isUp(after, group.name, now) && !isUp(before, group.name, now);
   });
+}
+
+/** Is a group that runs everywhere down by now, so that those that it is `after` may stop? */
+function hasStoppedFirst(before: ClusterState, after: ClusterState, group: GroupRecord, now: number): boolean {
+  const config = after.durable.config?.groups[group.name];
+  if (config?.everywhere !== true || ordersOf(config).length === 0) return false;
+  return isStoppingAnywhere(before, group, now) && !isStoppingAnywhere(after, group, now);
 }

@@ -1,6 +1,8 @@
 /** What a new document does to a group that runs everywhere, before it or after. */
+
 import type { Plan } from '../../../schemas/api/api.ts';
 import type { GroupConfig } from '../../../schemas/document/config.ts';
+import { holdsFor, ordersOf } from '../../../schemas/document/relations.ts';
 import { namesText } from '../../../schemas/words/phrases.ts';
 import { canRunEverywhere, nodesWith } from '../everywhere/instances.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
@@ -32,7 +34,7 @@ export function effectEverywhere(
   const able = after.on.filter((node) => canRunEverywhere(state, node));
   const unable = after.on.filter((node) => !able.includes(node) && state.durable.nodes[node]?.removed === false);
   const without = unable.length === 0 ? '' : `; not on ${namesText(unable)}, whose agent is too old`;
-  if (before === undefined) return { effect: 'created', detail: `${startsOn(able)}${without}` };
+  if (before === undefined) return { effect: 'created', detail: `${startsOn(able)}${afterText(after)}${without}` };
   if (before.everywhere !== true) {
     if (owner === undefined) return { effect: 'settings', detail: `${startsOn(able)}, without a lease${without}` };
     const others = able.filter((node) => node !== owner);
@@ -100,3 +102,13 @@ function changeEverywhere(
 
 const startsOn = (nodes: readonly string[]) => `starts on ${nodes.length === 0 ? 'no node yet' : namesText(nodes)}`;
 const verb = (nodes: readonly string[], word: string) => (nodes.length === 1 ? `${word}s` : word);
+
+/** What the first start of a group waits for, to stand behind its place; '' for nothing. */
+export function afterText(group: GroupConfig): string {
+  const orders = ordersOf(group).filter((order) => holdsFor(order, 'start'));
+  const [firm = [], optional = []] = [undefined, true].map((kind) =>
+    orders.filter((order) => order.optional === kind).map((order) => order.group),
+  );
+  const once = firm.length === 0 ? '' : `, once ${firm.join(' and ')} ${firm.length === 1 ? 'is' : 'are'} up`;
+  return optional.length === 0 ? once : `${once}, after ${optional.join(' and ')} if starting too`;
+}

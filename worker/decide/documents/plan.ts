@@ -1,4 +1,5 @@
 /** `plan`: what a new document would do to each group. */
+
 import type { Plan } from '../../../schemas/api/api.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
@@ -19,7 +20,7 @@ import { objectionText } from '../status/group-state.ts';
 import { uncheckedNodes } from '../status/unchecked.ts';
 import type { Foretold } from './examine.ts';
 import { areEqual, changedMembers, changeText, isSame, memberChange } from './members.ts';
-import { effectEverywhere } from './plan-everywhere.ts';
+import { afterText, effectEverywhere } from './plan-everywhere.ts';
 import { riskOfNext } from './risks.ts';
 import { formerNames, succeed } from './successors.ts';
 
@@ -245,9 +246,10 @@ function unownedText(record: GroupRecord | undefined, changed: ReadonlySet<strin
 
 /** Where and when a new group would start. */
 function firstPlace(group: GroupConfig, next: Next): string {
-  const first =
-    group.after.length === 0 ? '' : `, once ${listed(group.after)} ${group.after.length === 1 ? 'is' : 'are'} up`;
-  const never = group.apart.length === 0 ? '' : `, never beside ${group.apart.join(' or ')}`;
+  const first = afterText(group);
+  const { apart, givesWayTo = [] } = group;
+  const way = givesWayTo.length === 0 ? '' : `, giving way to ${listed(givesWayTo)}`;
+  const never = apart.length === 0 ? '' : `, never beside ${apart.join(' or ')}${way}`;
   if (group.with.length > 0) return `starts where ${listed(group.with)} runs${never}${first}`;
   const { best, against } = placesOf(newGroup(group.name, next.after.volatile.lastEventAt), next);
   if (best === undefined) return `cannot start yet: ${against}`;

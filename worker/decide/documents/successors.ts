@@ -115,12 +115,16 @@ export function calledAnew(state: ClusterState, next: Config | null): ClusterSta
     const epoch = state.durable.highestEpochs[leaseName(group)];
     return epoch === undefined ? [] : [[nameOf(group.name), epoch] as const];
   });
+  const withName = <T extends { readonly group: string }>(entry: T) => ({ ...entry, group: nameOf(entry.group) });
   const configured = Object.values(config?.groups ?? {}).map((group) => ({
     ...group,
     name: nameOf(group.name),
     after: group.after.map(nameOf),
     with: group.with.map(nameOf),
     apart: group.apart.map(nameOf),
+    ...(group.givesWayTo && { givesWayTo: group.givesWayTo.map(nameOf) }),
+    ...(group.looselyAfter && { looselyAfter: group.looselyAfter.map(withName) }),
+    ...(group.near && { near: group.near.map(withName) }),
   }));
   const byName = <T extends { readonly name: string }>(list: readonly T[]) =>
     Object.fromEntries(list.map((item) => [item.name, item]));

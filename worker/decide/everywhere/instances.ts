@@ -5,6 +5,7 @@
  * A node is on record before it is told of the group, and until it has said that nothing of it is left, or is dead. So when the group gets a lease, or one
  * of its things goes to another group, it is known who may still run it.
  */
+
 import { isNeeded } from '../../../schemas/resources/index.ts';
 import { RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
 import type { Report, ResourceReport } from '../../../schemas/wire/report.ts';
@@ -18,6 +19,7 @@ import { revisionFor } from '../leases/things.ts';
 import { memoized } from '../memo.ts';
 import { withGroup, withLive, withoutKeys } from '../records.ts';
 import type { ClusterState, GroupRecord, Instance, InstanceReport } from '../state.ts';
+import { stateOnRecord } from './after.ts';
 
 /** Does the document say so? */
 export function runsEverywhere({ durable }: ClusterState, group: string): boolean {
@@ -123,7 +125,8 @@ export function onInstances(state: ClusterState, report: Report, now: number): C
   if (told.length === 0 || live === undefined) return state;
   // C7: after a restore the numbers of revisions repeat
   const isByThisData = report.epochs === undefined && live.hasTold;
-  const said = told.map(({ group, epoch: _none, forMs, revision, ...rest }) => {
+  const said = told.map(({ group, epoch: _none, forMs, revision, ...reported }) => {
+    const rest = { ...reported, state: stateOnRecord(state, group, reported) };
     const known = live.instances?.[group];
     const by = isByThisData && revision !== undefined ? { revision } : {};
     // a change may have taken it down and up again since the last report

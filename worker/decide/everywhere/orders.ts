@@ -1,4 +1,5 @@
 /** What a node is told to do with groups that run everywhere, with each reply. */
+
 import { RESTARTS } from '../../../schemas/wire/abilities.ts';
 import type { EverywhereOrder } from '../../../schemas/wire/reply.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
@@ -11,6 +12,7 @@ import { revisionFor } from '../leases/things.ts';
 import { inForce, maintenance } from '../operations/pause.ts';
 import { relationsOf } from '../placement/relations.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
+import { awaitedOn, stopsLater } from './after.ts';
 import { canRunEverywhere, instanceOn, isWellOn, runsEverywhere } from './instances.ts';
 
 /** @returns undefined: it is told nothing, and goes on by its last orders. */
@@ -62,8 +64,11 @@ export function orderFor(state: ClusterState, group: GroupRecord, node: string, 
   if (liveNode(state, node)?.leaving === true) return stopAfterOthers(state, group, node, now);
   if (inForce(group.pause, now) !== null || maintenance(state, node, now) !== null) return 'pause';
   const { on = [] } = state.durable.config?.groups[group.name] ?? {};
-  if (!runsEverywhere(state, group.name) || !on.includes(node) || group.desired === 'stopped') return 'stop';
-  return state.durable.nodes[node]?.mode === 'standby' ? stopAfterOthers(state, group, node, now) : 'run';
+  if (!runsEverywhere(state, group.name) || !on.includes(node)) return 'stop';
+  if (stopsLater(state, group, node, now)) return 'run';
+  if (group.desired === 'stopped') return 'stop';
+  if (state.durable.nodes[node]?.mode === 'standby') return stopAfterOthers(state, group, node, now);
+  return awaitedOn(state, group, node, now).length > 0 ? 'pause' : 'run';
 }
 
 function stopAfterOthers(state: ClusterState, group: GroupRecord, node: string, now: number): 'run' | 'stop' {

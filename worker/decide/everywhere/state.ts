@@ -1,14 +1,17 @@
 /** The state of a group that runs everywhere, as `status` and `why` show it, and what is the matter with each node. */
+
 import type { GroupState, Status } from '../../../schemas/api/api.ts';
 import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
 import { because, namesText } from '../../../schemas/words/phrases.ts';
 import { reasonText } from '../../../schemas/words/reasons.ts';
+import { isServed } from '../../../schemas/words/takeover.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { isGone, unheardYet } from '../leases/liveness.ts';
 import { inForce } from '../operations/pause.ts';
 import { objectionsOfNode } from '../placement/rules.ts';
 import { iso } from '../records.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
+import { awaitedOn } from './after.ts';
 import {
   canRunEverywhere,
   instanceOn,
@@ -47,6 +50,16 @@ function against(state: ClusterState, group: GroupRecord, node: string, now: num
   return found;
 }
 
+/** The groups of `after` that hold up the start on the node. */
+function waitsOn(state: ClusterState, group: GroupRecord, node: string, now: number): Reason[] {
+  if (group.desired === 'stopped') return [];
+  return awaitedOn(state, group, node, now).map((name) => {
+    const { shown = 'stopped' } = state.durable.groups[name] ?? {};
+    const isElsewhere = isServed(shown) && runsEverywhere(state, name);
+    return { rule: 'waits-for', group: name, state: shown, ...(isElsewhere ? { detail: `not on ${node}` } : {}) };
+  });
+}
+
 /** Why the node does not serve it: `short` for a table that names the node; undefined: it does. */
 function troubleOn(
   state: ClusterState,
@@ -57,6 +70,11 @@ function troubleOn(
   if (isServedOn(state, group, node, now)) return undefined;
   const [first] = against(state, group, node, now);
   const told = instanceOn(state, group.name, node, now);
+  const awaited = first === undefined && told?.state !== 'failed' ? waitsOn(state, group, node, now) : [];
+  if (awaited.length > 0) {
+    const short = awaited.map((reason) => reasonText(reason)).join(' and ');
+    return { short, sentence: `${node} ${short}` };
+  }
   if (first === undefined && told !== undefined)
     return { short: instanceText(told), sentence: instanceSentence(node, told) };
   const short = first === undefined ? 'has yet to start it' : reasonText(first, { group: group.name, node });
@@ -115,18 +133,21 @@ export function everywhereState(state: ClusterState, group: GroupRecord, now: nu
   const changes = (node: string) => node === turn?.node && isOnItsWay(state, name, node, now);
   const unexpected = troubles.filter(({ node }) => !isAside(node) && !changes(node));
   const reason = troubles.map(({ text }) => text).join('; ');
+  const starts = (node: string) =>
+    isOnItsWay(state, name, node, now) && waitsOn(state, group, node, now).every(isBrief);
   if (serving.length === 0) {
-    if (missing.some((node) => isOnItsWay(state, name, node, now))) return { state: 'starting', reason };
+    if (missing.some(starts)) return { state: 'starting', reason };
     const failed = missing.some((node) => ['failed', 'held'].includes(instanceOn(state, name, node, now)?.state ?? ''));
     return { state: failed ? 'failed' : 'waiting', reason };
   }
   if (unexpected.length === 0) return { state: 'running' };
   const isBeginning = group.shown === 'starting' || group.shown === 'waiting';
-  if (isBeginning && unexpected.every(({ node }) => isOnItsWay(state, name, node, now)))
-    return { state: 'starting', reason };
+  if (isBeginning && unexpected.every(({ node }) => starts(node))) return { state: 'starting', reason };
   const others = unexpected.some(({ node }) => node === turn?.node) && holdUp(state, group, now) !== undefined;
   return { state: 'degraded', reason: `${reason}${others ? '; a change waits for that' : ''}` };
 }
+
+const isBrief = (reason: Reason) => reason.rule === 'waits-for' && ['starting', 'moving'].includes(reason.state);
 
 function isUnknown(state: ClusterState, group: string, node: string, now: number): boolean {
   if (unheardYet(state, node, now)) return true;
@@ -137,7 +158,7 @@ function isUnknown(state: ClusterState, group: string, node: string, now: number
 }
 
 /** Is it being started, stopped, or about to be? */
-function isOnItsWay(state: ClusterState, group: string, node: string, now: number): boolean {
+export function isOnItsWay(state: ClusterState, group: string, node: string, now: number): boolean {
   const record = state.durable.groups[group];
   if (record === undefined || against(state, record, node, now).length > 0) return false;
   const told = instanceOn(state, group, node, now);

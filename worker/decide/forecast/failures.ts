@@ -133,8 +133,8 @@ function areEntangled({ durable, volatile }: ClusterState, now: number): boolean
 /** By group: those in a rule with it, whichever has the rule. */
 const relatedIn = computedOnce((config: Config): ReadonlyMap<string, ReadonlySet<string>> => {
   const related = new Map(Object.keys(config.groups).map((name) => [name, new Set<string>()]));
-  for (const { name, after, with: leaders, apart } of Object.values(config.groups))
-    for (const other of [...after, ...leaders, ...apart]) {
+  for (const { name, after, looselyAfter = [], with: leaders, apart, near = [] } of Object.values(config.groups))
+    for (const other of [...after, ...leaders, ...apart, ...[...looselyAfter, ...near].map(({ group }) => group)]) {
       related.get(name)?.add(other);
       related.get(other)?.add(name);
     }

@@ -9,7 +9,8 @@ import type { Claim, Report } from '../../../schemas/wire/report.ts';
 import { runsEverywhere } from '../everywhere/instances.ts';
 import { memoized } from '../memo.ts';
 import { startBlocker } from '../operations/pause.ts';
-import { firstOwnerBlocker, yetToLook } from '../placement/first-owner.ts';
+import { apartOn } from '../placement/displacement.ts';
+import { firstOwnerBlocker, othersYetToChoose, yetToLook } from '../placement/first-owner.ts';
 import { chosen, rank } from '../placement/ranking.ts';
 import { objectionsByGroups } from '../placement/rules.ts';
 import type { ClusterState, GroupRecord, Lease } from '../state.ts';
@@ -54,6 +55,7 @@ const CONDITIONS: readonly (readonly [Told, Condition])[] = [
   ['claim', runsOnPromises],
   ['claim', isNoVoter],
   ['never', isNotBest],
+  ['never', isNotApart],
   ['claim', mayRunUnleased],
 ];
 
@@ -119,9 +121,9 @@ export function isRepeated(
 ): group is GroupRecord & { readonly lease: Lease } {
   if (!isOwnLease(state, group, report) || startBlocker(state, group, now) !== undefined) return false;
   if (state.durable.restored !== null || unheardInDoubt(state, now, { repeated: true }).length > 0) return false;
-  return (
-    currentOwner(state, group, now) !== undefined || objectionsByGroups(state, group, report.node, now).length === 0
-  );
+  if (currentOwner(state, group, now) !== undefined) return true;
+  const { node } = report;
+  return objectionsByGroups(state, group, node, now).length + apartOn(state, group.name, node, now).length === 0;
 }
 
 function needsNoLease({ state, group }: Claimant): Reason[] {
@@ -189,9 +191,14 @@ function isNotBest({ node, candidates }: Claimant): readonly Reason[] {
   return own.eligible && best !== undefined ? [{ rule: 'better-candidate', node: best }] : own.reasons;
 }
 
-/** It never had an owner, and may run somewhere all the same. */
+/** The best node may be one that another group has yet to leave for this one. */
+function isNotApart({ state, group, node, now }: Claimant): Reason[] {
+  return apartOn(state, group.name, node, now).map((other) => ({ rule: 'not-apart', group: other }));
+}
+
+/** It never had an owner, and may run somewhere all the same; so may a group that it goes by. */
 function mayRunUnleased({ state, group, now }: Claimant): Reason[] {
-  return listed(yetToLook(state, group, now));
+  return listed(yetToLook(state, group, now) ?? othersYetToChoose(state, group, now));
 }
 
 const listed = (reason: Reason | undefined): Reason[] => (reason === undefined ? [] : [reason]);

@@ -1,7 +1,10 @@
 /** When the owner of a group must give it back, and in which order groups leave: a group leaves before those that it is `after` or `with`. */
+
 import type { Candidate } from '../../../schemas/api/decisions.ts';
+import { isStoppingAnywhere } from '../everywhere/after.ts';
 import { memoized } from '../memo.ts';
 import { staysAsItIs } from '../operations/pause.ts';
+import { displacedBy } from '../placement/displacement.ts';
 import { chosen, ownReasonToLeave, rank } from '../placement/ranking.ts';
 import { isAway, leadersOf, notReady, relationsOf } from '../placement/relations.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
@@ -16,8 +19,9 @@ export function releaseOrder(state: ClusterState, group: GroupRecord, now: numbe
 
 /** @returns the groups that have to leave before this one. */
 export function leavingFirst(state: ClusterState, name: string, now: number): string[] {
-  return relationsOf(state, name).dependants.filter((dependant) => {
+  return relationsOf(state, name).stopFirst.filter((dependant) => {
     const group = state.durable.groups[dependant];
+    if (group !== undefined && isStoppingAnywhere(state, group, now)) return true;
     if (group === undefined || currentOwner(state, group, now) === undefined || staysAsItIs(state, group, now))
       return false;
     return reasonToLeave(state, dependant, now) !== undefined;
@@ -28,8 +32,19 @@ export function leavingFirst(state: ClusterState, name: string, now: number): st
 export const reasonToLeave = memoized((state, name, now): string | undefined => {
   const group = state.durable.groups[name];
   if (group === undefined || group.lease === null || staysAsItIs(state, group, now)) return undefined;
-  return ownReasonToLeave(state, group, now) ?? followed(state, group, now) ?? separated(state, name, now);
+  return (
+    ownReasonToLeave(state, group, now) ??
+    followed(state, group, now) ??
+    displaced(state, group, now) ??
+    separated(state, name, now)
+  );
 });
+
+/** `givesWay`. */
+function displaced(state: ClusterState, { name, lease }: GroupRecord, now: number): string | undefined {
+  const claimant = displacedBy(state, name, now);
+  return claimant === undefined ? undefined : `it gives way to ${claimant}, which needs ${lease?.owner}`;
+}
 
 /** `with`: the group follows the other one. */
 function followed(state: ClusterState, group: GroupRecord, now: number): string | undefined {
@@ -61,7 +76,7 @@ const separated = memoized((state, name, now): string | undefined => {
   const here = apart.filter((other) => {
     const record = state.durable.groups[other];
     if (owner === undefined || record === undefined || currentOwner(state, record, now) !== owner) return false;
-    return ownReasonToLeave(state, record, now) === undefined;
+    return ownReasonToLeave(state, record, now) === undefined && displacedBy(state, other, now) === undefined;
   });
   const place = here.length === 0 ? undefined : elsewhere(state, name, now);
   if (place === undefined || isTaken(state, group, place, now)) return undefined;

@@ -1,9 +1,12 @@
 /** Finds the groups that a move or a drain would leave without a node. An operator who types the command sees that happen; a schedule has to ask first. */
-import { reasonText } from '../../../schemas/words/reasons.ts';
+
+import type { Reason } from '../../../schemas/api/decisions.ts';
+import { isObjection, reasonText } from '../../../schemas/words/reasons.ts';
 import { isServed } from '../../../schemas/words/takeover.ts';
 import { runsEverywhere, servingNodes } from '../everywhere/instances.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { isSilent, lostSince } from '../leases/liveness.ts';
+import { inTheWayOn } from '../placement/displacement.ts';
 import { rank } from '../placement/ranking.ts';
 import { leadersOf, relationsOf } from '../placement/relations.ts';
 import { objectionsOfNode } from '../placement/rules.ts';
@@ -13,7 +16,7 @@ import { objectionText, waitReasons } from '../status/group-state.ts';
 const nodesOf = ({ durable }: ClusterState, group: string) => durable.config?.groups[group]?.on ?? [];
 
 /**
- * Why a group that runs `with` this one could not follow it to the node; undefined: all could.
+ * Why a group that runs `with` this one could not follow it to the node, or one that gives way to it there would have no other; undefined: neither.
  * @param drained a group that may run on this node alone is meant to stop.
  */
 export function strandedByMove(
@@ -36,7 +39,26 @@ export function strandedByMove(
         : `${name} runs with ${leader} and could not follow it: ${to} ${why}`;
     if (stranded !== undefined) return stranded;
   }
-  return undefined;
+  const homeless = inTheWayOn(state, leader, to, now).find(
+    (name) => !hasRefuge(state, name, leader, [to, drained], now),
+  );
+  return homeless === undefined ? undefined : `${homeless} would give way to ${leader} on ${to}, and has no other node`;
+}
+
+/** Could the group start on another node than these, once the claimant has left its own? */
+function hasRefuge(
+  state: ClusterState,
+  name: string,
+  claimant: string,
+  taken: readonly (string | undefined)[],
+  now: number,
+): boolean {
+  const group = state.durable.groups[name];
+  if (group === undefined || !isServed(group.shown)) return true;
+  const passes = (reason: Reason) => !isObjection(reason) || (reason.rule === 'not-apart' && reason.group === claimant);
+  return rank(state, group, now, { asked: true }).some(
+    ({ node, reasons }) => !taken.includes(node) && isSteady(state, node, now) && reasons.every(passes),
+  );
 }
 
 /** Why a group needs this node; undefined: none does. A group that may run there alone does not count: whoever drains the node knows that it stops. */

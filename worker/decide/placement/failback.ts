@@ -1,4 +1,6 @@
 /** `failback`: a group moves to the node that it prefers when that node could have run it for long enough. */
+
+import type { Candidate } from '../../../schemas/api/decisions.ts';
 import { formatDuration } from '../../../schemas/duration.ts';
 import { isAtWork } from '../../../schemas/words/operations.ts';
 import type { Effect, Outcome } from '../events.ts';
@@ -9,6 +11,7 @@ import { event } from '../outcome.ts';
 import { haveSameEntries, withGroup, withOperation, withVolatile } from '../records.ts';
 import type { ClusterState, GroupRecord, Volatile } from '../state.ts';
 import { movesLately, steadyMs } from './giving-way.ts';
+import { awaitsNeighbour, onlyHolds } from './near.ts';
 import { preferenceScore, rank } from './ranking.ts';
 import { isUp, notReady } from './relations.ts';
 
@@ -20,7 +23,8 @@ export function failBack(before: ClusterState, now: number): Outcome {
   for (const config of Object.values(before.durable.config?.groups ?? {})) {
     const group = before.durable.groups[config.name];
     if (config.failbackMs === null || group === undefined) continue;
-    const node = betterNode(before, group, now);
+    // with the moves that have just begun: two groups that seek each other must not change places
+    const node = betterNode(state, group, now);
     if (node === undefined) continue;
     const known = before.volatile.better[config.name];
     const since = known?.node === node ? Math.min(known.since, now) : now;
@@ -53,7 +57,7 @@ function waitMs(state: ClusterState, name: string, failbackMs: number, now: numb
 export function betterNode(state: ClusterState, group: GroupRecord, now: number): string | undefined {
   const owner = currentOwner(state, group, now);
   if (owner === undefined || group.target !== null || handsOff(state, group, now) !== undefined) return undefined;
-  if (isDrilled(state, group.name)) return undefined;
+  if (isDrilled(state, group.name) || awaitsNeighbour(state, group.name, now)) return undefined;
   if (state.durable.restored !== null || !isUp(state, group.name, now)) return undefined;
   if (notReady(state, group.name, now).length > 0 || reasonToLeave(state, group.name, now) !== undefined)
     return undefined;
@@ -62,10 +66,11 @@ export function betterNode(state: ClusterState, group: GroupRecord, now: number)
   const others = candidates.filter(
     ({ node, eligible }) => eligible && node !== owner && group.failures[node] === undefined,
   );
-  const [best] = others.toSorted((a, b) => preferenceScore(b) - preferenceScore(a));
-  return best !== undefined && mine !== undefined && preferenceScore(best) > preferenceScore(mine)
-    ? best.node
-    : undefined;
+  if (mine === undefined) return undefined;
+  const pull = ({ reasons }: Candidate) =>
+    preferenceScore({ reasons: reasons.filter((reason) => !onlyHolds(state, group.name, reason)) });
+  const better = others.filter((one) => preferenceScore(one) > preferenceScore(mine) && pull(one) > pull(mine));
+  return better.toSorted((a, b) => preferenceScore(b) - preferenceScore(a))[0]?.node;
 }
 
 /** A drill moves the group back itself. */

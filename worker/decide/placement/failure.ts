@@ -4,6 +4,7 @@
  */
 
 import type { GroupConfig } from '../../../schemas/document/config.ts';
+import { holdsFor } from '../../../schemas/document/relations.ts';
 import { FAILURE_WINDOW_MS, RETRY_FORGET_MS, retryMs } from '../../../schemas/limits.ts';
 import type { Release, Report } from '../../../schemas/wire/report.ts';
 import { isServed } from '../../../schemas/words/takeover.ts';
@@ -70,8 +71,9 @@ export function forgetFailures(before: ClusterState, now: number): Outcome {
 
 /** When the last group came up that this one depends on: earlier failures may be due to its absence, so they end then. */
 function neighbourUpSince({ durable }: ClusterState, name: string): number {
-  const { after = [], with: leaders = [] } = durable.config?.groups[name] ?? {};
-  const up = [...after, ...leaders].flatMap((other) => {
+  const { after = [], looselyAfter = [], with: leaders = [] } = durable.config?.groups[name] ?? {};
+  const loosely = looselyAfter.filter((order) => holdsFor(order, 'start')).map(({ group }) => group);
+  const up = [...after, ...loosely, ...leaders].flatMap((other) => {
     const record = durable.groups[other];
     return record !== undefined && isServed(record.shown) ? [record.since] : [];
   });

@@ -6,24 +6,34 @@
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import { FIRST_LOOK_MS } from '../../../schemas/limits.ts';
 import { reasonText } from '../../../schemas/words/reasons.ts';
+import { runsEverywhere } from '../everywhere/instances.ts';
 import { lostSince } from '../leases/liveness.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { alreadyRunning } from './already-running.ts';
 import { hasYetToTell } from './needs.ts';
+import { isUndecided } from './outlook.ts';
+import { precedenceOf } from './precedence.ts';
 import { rank } from './ranking.ts';
-import { objections } from './rules.ts';
+import { type Asked, objections } from './rules.ts';
 
 /** Rules between groups: a person cannot correct these on the node. */
 const BY_RULE: readonly Reason['rule'][] = ['not-with', 'not-apart', 'manual-failover'];
 
 /** @returns why nobody is granted the group for the first time: it runs on a node that may not take it. Undefined: it does not. */
-export function firstOwnerBlocker(state: ClusterState, group: GroupRecord, now: number): Reason | undefined {
+export function firstOwnerBlocker(
+  state: ClusterState,
+  group: GroupRecord,
+  now: number,
+  options: Asked = {},
+): Reason | undefined {
   // an operator who names a node has decided
   if (group.lease !== null || group.target !== null) return undefined;
-  const running = rank(state, group, now).filter(({ node }) => alreadyRunning(state, group, node, now).length > 0);
+  const running = rank(state, group, now, options).filter(
+    ({ node }) => alreadyRunning(state, group, node, now).length > 0,
+  );
   const [first] = running;
   if (first === undefined || running.some(({ eligible }) => eligible)) return undefined;
-  const [against] = objections(state, group, first.node, now);
+  const [against] = objections(state, group, first.node, now, options);
   if (against === undefined || BY_RULE.includes(against.rule)) return undefined;
   const detail = reasonText(against, { group: group.name, node: first.node });
   return {
@@ -49,4 +59,18 @@ export function yetToLook(state: ClusterState, group: GroupRecord, now: number):
     return isLooking && lostSince(state, node, now) === undefined;
   });
   return waitingFor.length === 0 ? undefined : { rule: 'instance-new', waitingFor, remainingMs, looking: true };
+}
+
+/** Why the first grant of a group with `near` or `givesWay` waits, for as long at most: it is not known yet where the groups go that choose before it. */
+export function othersYetToChoose(state: ClusterState, group: GroupRecord, now: number): Reason | undefined {
+  const { near, givesWayTo } = state.durable.config?.groups[group.name] ?? {};
+  const isEarly = group.since <= now && now - group.since < FIRST_LOOK_MS;
+  if ((near ?? givesWayTo) === undefined || group.lease !== null || group.target !== null || !isEarly) return undefined;
+  for (const name of precedenceOf(state).earlier.get(group.name) ?? []) {
+    const other = state.durable.groups[name];
+    if (other?.desired !== 'started' || runsEverywhere(state, name)) continue;
+    if (yetToLook(state, other, now) !== undefined || isUndecided(state, name, now))
+      return { rule: 'waits-for', group: name, state: other.shown, detail: 'it chooses its node first' };
+  }
+  return undefined;
 }

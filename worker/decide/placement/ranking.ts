@@ -42,7 +42,7 @@ export function rank(
       const hasIt = currentOwner(state, group, now) !== undefined;
       against.push({ rule: hasIt ? 'owner-has-it' : 'owner-let-lapse', owner: node });
     }
-    const inFavour = merits(state, group, node, index + 1, now);
+    const inFavour = merits(state, group, node, index + 1, now, options);
     // of the owner, the state of the group shows it
     const lacks = node === owner && lease?.released === false ? [] : lacksOf(state, group.name, node);
     return { node, score: sum(inFavour), against, inFavour, lacks };
@@ -69,8 +69,8 @@ function sum(reasons: readonly Reason[]): number {
   return total;
 }
 
-/** How well the node fits `prefer` and `on`, whoever has the group now. */
-export function preferenceScore({ reasons }: Candidate): number {
+/** How well the node fits `near`, `prefer` and `on`, whoever has the group now. */
+export function preferenceScore({ reasons }: Pick<Candidate, 'reasons'>): number {
   return sum(reasons.filter(({ rule }) => rule === 'prefer' || rule === 'preference'));
 }
 

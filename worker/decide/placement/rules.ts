@@ -11,7 +11,7 @@ import { knowsType, RESETS_ALWAYS, ROUTES } from '../../../schemas/wire/abilitie
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
 import { FENCE } from '../../../schemas/words/refusals.ts';
 import { objectionByAbstention } from '../leases/abstentions.ts';
-import { ownerNamed } from '../leases/lease.ts';
+import { currentOwner, ownerNamed } from '../leases/lease.ts';
 import { lostSince, unheardYet } from '../leases/liveness.ts';
 import { objectionByDisk } from '../leases/same-disk.ts';
 import { runningElsewhere } from '../leases/things.ts';
@@ -20,13 +20,15 @@ import { iso } from '../records.ts';
 import type { ClusterState, GroupRecord, NodeRecord } from '../state.ts';
 import { alreadyRunning } from './already-running.ts';
 import { inFavourByCopy, objectionsByCopy } from './copies.ts';
+import { inFavourByWay, inTheWayOn, objectionsByApart } from './displacement.ts';
 import { failureInForce } from './failure.ts';
+import { inFavourByNear, mostByNear } from './near.ts';
 import { objectionsByNeeds, wayGiven } from './needs.ts';
+import type { Outlook } from './outlook.ts';
 import { leadersOf, relationsOf } from './relations.ts';
 import { objectionByStray } from './strays.ts';
 
-/** Weights of what speaks for a node. Each is more than all below it together. */
-const TARGET = 2_000;
+/** Weights of what speaks for a node. Each is more than all below it together: the owner's grows by that of `near`, and a target has twice the owner's. */
 const OWNER = 1_000;
 /** For the last entry of `prefer`. Each entry before it adds the same again. */
 const PREFERENCE = 100;
@@ -34,6 +36,8 @@ const PREFERENCE = 100;
 export interface Asked {
   /** An operator asks for a move: `failover: manual` does not count then. */
   readonly asked?: boolean;
+  /** Where the groups are going that choose before this one, while that is worked out. Left out: by `outlookOf`. */
+  readonly outlook?: Outlook;
 }
 
 /** Everything that speaks against a node for this group; empty: it may run it. */
@@ -145,7 +149,7 @@ export function objectionsByGroups(
   group: GroupRecord,
   node: string,
   now: number,
-  { asked = false }: Asked = {},
+  { asked = false, outlook }: Asked = {},
 ): Reason[] {
   const config = state.durable.config?.groups[group.name];
   if (config === undefined) return [];
@@ -154,8 +158,7 @@ export function objectionsByGroups(
     const owner = ownerNamed(state, leader, now);
     if (owner !== node) against.push({ rule: 'not-with', group: leader, owner: owner ?? null });
   }
-  for (const other of relationsOf(state, group.name).apart)
-    if (ownerNamed(state, other, now) === node) against.push({ rule: 'not-apart', group: other });
+  against.push(...objectionsByApart(state, group, node, now, outlook));
   if (config.failover === 'manual' && !asked && group.target?.node !== node && !mayTakeUnasked(group, node))
     against.push({ rule: 'manual-failover' });
   return against;
@@ -171,17 +174,29 @@ function mayTakeUnasked({ lease }: GroupRecord, node: string): boolean {
  * What speaks for a node, each with its weight.
  * @param position of the node in the `on` list, from 1.
  */
-export function merits(state: ClusterState, group: GroupRecord, node: string, position: number, now: number): Reason[] {
-  const { lease, target } = group;
+export function merits(
+  state: ClusterState,
+  group: GroupRecord,
+  node: string,
+  position: number,
+  now: number,
+  { outlook }: Asked = {},
+): Reason[] {
+  const { name, lease, target } = group;
+  const ofOwner = OWNER + mostByNear(state, name);
+  const ofTarget = 2 * ofOwner;
   const found: Reason[] = [];
-  if (target?.node === node) found.push({ rule: 'target', operation: target.operation, weight: TARGET });
+  if (target?.node === node) found.push({ rule: 'target', operation: target.operation, weight: ofTarget });
   if (lease !== null && wayGiven(state, group)?.to === node)
-    found.push({ rule: 'target', operation: 'needs', weight: TARGET, unmetBy: lease.owner });
-  if (node === lease?.owner) found.push({ rule: 'owner', weight: OWNER });
+    found.push({ rule: 'target', operation: 'needs', weight: ofTarget, unmetBy: lease.owner });
+  // having had it last is no reason to drive out another group
+  const isBack = () => currentOwner(state, group, now) === node || inTheWayOn(state, name, node, now).length === 0;
+  if (node === lease?.owner && isBack()) found.push({ rule: 'owner', weight: ofOwner });
   const runs =
     lease === null ? [...alreadyRunning(state, group, node, now), ...runningElsewhere(state, group, node, now)] : [];
   // the group never had an owner, and this node counts like one
-  if (runs.length > 0) found.push({ rule: 'owner', weight: OWNER, runs });
+  if (runs.length > 0) found.push({ rule: 'owner', weight: ofOwner, runs });
+  found.push(...inFavourByNear(state, name, node, now, outlook), ...inFavourByWay(state, name, node, now));
   const config = state.durable.config?.groups[group.name];
   const preferred = config === undefined ? undefined : preference(state, config, node);
   if (preferred !== undefined) found.push(preferred);
@@ -206,6 +221,7 @@ export function adviceFor(reason: Reason, to: string | null): string | undefined
     case 'not-with':
       return `move ${reason.group} instead, what runs with it follows: \`holdfast move ${reason.group}${to === null ? '' : ` --to ${to}`}\``;
     case 'not-apart':
+      if (reason.givesWay === 'comes') return `wait until ${reason.group} has started`;
       return `move ${reason.group} away first: \`holdfast move ${reason.group}\``;
     default:
       return undefined;
