@@ -41,8 +41,8 @@ export interface Comparison {
   readonly withoutPacemaker?: string;
 }
 
-/** The search for ties ends after so many runs of `crm_simulate`: enough for every naming of four nodes. */
-const MAX_RUNS = 216;
+/** The search for ties ends after so many scenarios: enough for every naming of four nodes. */
+const MAX_SIMULATED = 216;
 
 /** The places in Holdfast alone. A group that is left out runs nowhere. */
 export function forecast({ config, groups, nodes }: Output): Comparison {
@@ -91,7 +91,7 @@ export async function compare(
     for (const order of namings(oldNames)) {
       outcomes.push(await simulate(program, cold, new Map(oldNames.map((old, index) => [old, order[index] ?? old]))));
       comparison = beside(ours, outcomes, newNames);
-      if (comparison.differences === 0 || (outcomes.length + 1) * ours.scenarios.length > MAX_RUNS) break;
+      if (comparison.differences === 0 || (outcomes.length + 1) * ours.scenarios.length > MAX_SIMULATED) break;
     }
   } catch (error) {
     if (!(error instanceof SimulationError)) throw error;

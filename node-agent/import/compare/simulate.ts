@@ -2,11 +2,14 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { run } from '../../system/index.ts';
 import { type PacemakerPlaces, placesIn, rename, setNode } from './cib.ts';
 import { type Element, parseXml, xmlText } from './xml.ts';
 
 const TIMEOUT_MS = 60_000;
+/** Without stickiness Pacemaker may never come to rest. */
+const MAX_TRANSITIONS = 5;
 
 export class SimulationError extends Error {}
 
@@ -27,7 +30,7 @@ export async function simulate(
     const cib = structuredClone(before);
     change(cib);
     rename(cib, names);
-    const after = await transition(program, cib, directory);
+    const after = await settled(program, cib, directory);
     rename(after, ownNames);
     return after;
   };
@@ -43,6 +46,17 @@ export async function simulate(
   } finally {
     await rm(directory, { recursive: true, force: true });
   }
+}
+
+/** Pacemaker may need several transitions: one starts a clone, and the next moves what depends on it. */
+async function settled(program: string, first: Element, directory: string): Promise<Element> {
+  let cib = first;
+  for (let count = 0; count < MAX_TRANSITIONS; count++) {
+    const before = placesIn(cib);
+    cib = await transition(program, cib, directory);
+    if (isDeepStrictEqual(placesIn(cib), before)) break;
+  }
+  return cib;
 }
 
 async function transition(program: string, cib: Element, directory: string): Promise<Element> {
