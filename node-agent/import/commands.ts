@@ -48,7 +48,7 @@ export function oneshotUnit({ description, start, stop, atBoot = false }: Onesho
   return [
     '[Unit]',
     `Description=${description.replace(/[^\w ,.:/@-]/g, '_')}`,
-    ...(atBoot ? ['After=network.target', 'Before=holdfast.service'] : []),
+    ...(atBoot ? ['After=network-online.target', 'Wants=network-online.target', 'Before=holdfast.service'] : []),
     '',
     '[Service]',
     'Type=oneshot',

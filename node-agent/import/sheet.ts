@@ -104,7 +104,7 @@ export class Sheet {
 function withoutRepeats(findings: readonly Finding[]): Finding[] {
   const seen = new Set<string>();
   return findings.filter(({ at, old, what, group }) => {
-    const key = `${at?.line}\n${at?.file}\n${old}\n${what}\n${group}`;
+    const key = `${at?.line} ${at?.lastLine}\n${at?.file}\n${old}\n${what}\n${group}`;
     return !seen.has(key) && seen.add(key);
   });
 }

@@ -31,16 +31,28 @@ const isDirective = (word: string) => OF_THE_DAEMON.has(word) || OTHER_DIRECTIVE
 /** A word, the end of a line, a `\` that continues it, or a comment. */
 const TOKEN = /\\[ \t\r]*\n|#[^\n]*|\n|(?:[^\s#\\]|\\(?![ \t\r]*\n)){1,1025}/g;
 
-function* linesIn({ name: file, text }: Source): Generator<Line> {
+export interface Lines {
+  readonly lines: readonly Line[];
+  /** Lines that have nothing but a `\`. */
+  readonly blank: readonly Place[];
+}
+
+/** @throws {ImportError} beyond the limits. */
+export function linesOf({ name: file, text }: Source): Lines {
+  const lines: Line[] = [];
+  const blank: Place[] = [];
   let words: Word[] = [];
   let [line, count] = [1, 0];
   for (const [token] of `${text}\n\n`.matchAll(TOKEN)) {
     if (token.startsWith('#')) continue;
-    if (token === '\n') {
+    if (token === '\n' && words.length > 0) {
       const [first, ...rest] = words;
-      if (first !== undefined) yield { first, rest, at: { ...first.at, lastLine: (rest.at(-1) ?? first).at.line } };
-      if (first !== undefined) words = [];
+      if (first !== undefined)
+        lines.push({ first, rest, at: { ...first.at, lastLine: (rest.at(-1) ?? first).at.line } });
+      words = [];
     }
+    if (token.startsWith('\\') && token.endsWith('\n') && words.at(-1)?.at.line !== line && ++count <= MAX_WORDS)
+      blank.push({ file, line, lastLine: line });
     if (token.endsWith('\n')) {
       line++;
       continue;
@@ -54,10 +66,8 @@ function* linesIn({ name: file, text }: Source): Generator<Line> {
       );
     words.push({ text: token, at });
   }
+  return { lines, blank };
 }
-
-/** @throws {ImportError} beyond the limits. */
-export const linesOf = (source: Source): Line[] => [...linesIn(source)];
 
 export type FileKind = 'ha.cf' | 'haresources' | 'authkeys';
 

@@ -2,7 +2,7 @@
 import type { Draft } from '../draft.ts';
 import { Names } from '../names.ts';
 import { Sheet } from '../sheet.ts';
-import { type Given, ImportError, type Source } from '../source.ts';
+import { type Given, ImportError, type Place, type Source } from '../source.ts';
 import { type FileKind, kindOf, type Line, linesOf } from './files.ts';
 import { addGroup } from './groups.ts';
 import { readSettings, refusePacemaker, valuesIn } from './settings.ts';
@@ -27,15 +27,22 @@ export function importHeartbeat(sources: readonly Source[], given: Given): Draft
     if (named(kind).length > 0 || first === undefined) return named(kind);
     return given.find(kind, first).filter(({ text }) => (kindOf(text) ?? 'haresources') === kind);
   };
-  const directives = filesOf('ha.cf').flatMap(linesOf);
+  const blank: Place[] = [];
+  const read = (source: Source) => {
+    const file = linesOf(source);
+    blank.push(...file.blank);
+    return file.lines;
+  };
+  const directives = filesOf('ha.cf').flatMap(read);
   refusePacemaker(directives);
   const [haresources, ...copies] = filesOf('haresources');
-  const lines = haresources === undefined ? [] : linesOf(haresources);
+  const lines = haresources === undefined ? [] : read(haresources);
   if (haresources === undefined || lines.length === 0)
     throw new ImportError('there are no resources to import', 'name both files: holdfast import haresources ha.cf');
 
   const sheet = sheetOf(directives, lines, given);
-  for (const copy of copies) compare(copy, haresources, lines, sheet);
+  for (const copy of copies) compare(read(copy), lines, sheet);
+  for (const at of blank) sheet.say(at, '\\', 'not needed', 'it only continues a line');
   const settings = readSettings(directives, sheet);
   const found = new Map<string, boolean>();
   const exists = (path: string) => {
@@ -82,16 +89,16 @@ function sheetOf(directives: readonly Line[], lines: readonly Line[], given: Giv
 }
 
 /** Heartbeat demands the same haresources on every node. */
-function compare(copy: Source, original: Source, lines: readonly Line[], sheet: Sheet): void {
+function compare(copied: readonly Line[], lines: readonly Line[], sheet: Sheet): void {
   const textOf = (line: Line | undefined) => line && [line.first, ...line.rest].map(({ text }) => text).join(' ');
-  const copied = linesOf(copy);
+  const original = lines[0]?.at.file;
   const differs = [copied, lines].map((own) => own.find((_, index) => textOf(copied[index]) !== textOf(lines[index])));
   const at = (differs[0] ?? differs[1])?.at;
   if (at !== undefined)
     throw new ImportError(
-      `${copy.name} and ${original.name} differ, and Heartbeat needs the same haresources on every node`,
+      `another haresources differs from ${original}, and Heartbeat needs the same haresources on every node`,
       'name only the one that is right',
       at,
     );
-  for (const line of copied) sheet.say(line.at, line.first.text, 'not needed', `it is the same as in ${original.name}`);
+  for (const line of copied) sheet.say(line.at, line.first.text, 'not needed', `it is the same as in ${original}`);
 }

@@ -80,8 +80,8 @@ function merged(ip: string, parts: ReadonlyMap<Part, Found>, context: Context): 
   if (first === undefined) return [];
   const { prefix, instance, entry } = first;
   const interfaces = byNode(context, (part) => {
-    const own = part.instances.map(({ block }) => settingOf(block, 'interface') ?? '').find(isInterfaceName);
-    return parts.get(part)?.device ?? own ?? first.device ?? '';
+    const own = settingOf(part.instances[0]?.block, 'interface') ?? '';
+    return parts.get(part)?.device ?? (isInterfaceName(own) ? own : first.device) ?? '';
   });
   const without = context.bundle.parts.filter((part) => !parts.has(part)).map(({ machine }) => machine.node);
   for (const one of parts.values()) {

@@ -42,7 +42,10 @@ export function membersOf(syncGroup: Statement): { readonly name: string; readon
 
 /** What tells that two instances are the same router, from the surest to the weakest. Names are local, so they only decide between equal ids. */
 const KEYS: readonly ((instance: Statement) => string[])[] = [
-  (instance) => ipsOf(instance).map((ip) => `${idOf(instance)} ${ip}`),
+  (instance) => {
+    const id = idOf(instance);
+    return ipsOf(instance).map((ip) => `${id} ${ip}`);
+  },
   ipsOf,
   (instance) => [`${idOf(instance)} ${settingOf(instance.block, 'interface')}`],
   (instance) => [`${idOf(instance)} ${nameOf(instance)}`],

@@ -20,6 +20,8 @@ export interface Expanded {
 }
 
 const HOME = '/etc/keepalived';
+/** A short value costs as much time as so many characters. */
+const LEAST_SUBSTITUTED = 32;
 const TOO_MUCH = 'import the instances in parts, or look for a loop of `include`, `$NAME` or `~SEQ`';
 
 /** The work that one import may do. */
@@ -128,6 +130,7 @@ class Expander implements Expanded {
       this.findings.push({ at, old: `$${name}`, verdict: 'over', what: 'its value is filled in where it is used' });
       return;
     }
+    checkLength(text, at);
     if (/^~(SEQx?|LST)\s*\(/.test(text)) {
       this.#loop(text, at, again);
       return;
@@ -138,7 +141,6 @@ class Expander implements Expanded {
       for (const part of replaced.split('\n')) again(part);
       return;
     }
-    checkLength(text, at);
     const [, variant, pattern] = /^include([rmwba]?)\s+(\S.*)$/s.exec(text) ?? [];
     if (pattern === undefined) this.lines.push({ text, at });
     else this.#include(variant ?? '', pattern.replace(/^"(.*)"$/, '$1'), at, source, depth);
@@ -149,7 +151,7 @@ class Expander implements Expanded {
     if (!text.includes('$')) return text;
     return text.replace(/\$\{(\w+)\}|\$(\w+)(?=\s|$)/g, (whole, braced?: string, bare?: string) => {
       const value = this.#values.get(braced ?? bare ?? '') ?? whole;
-      this.#budget.characters(value.length, at);
+      this.#budget.characters(Math.max(value.length, LEAST_SUBSTITUTED), at);
       return value;
     });
   }

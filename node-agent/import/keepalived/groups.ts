@@ -6,7 +6,7 @@ import type { Balancer } from './balancer.ts';
 import { nameOf } from './bundles.ts';
 import { type Context, oneOrEach } from './context.ts';
 import { type Definitions, readNeeds } from './needs.ts';
-import { readNotify } from './notify.ts';
+import { notifiedService, notifies, readNotify } from './notify.ts';
 import { placementOf } from './placement.ts';
 import { lastOf } from './syntax.ts';
 import { readWays, type Ways } from './ways.ts';
@@ -17,32 +17,36 @@ export interface Shared {
   readonly balancer: Balancer | undefined;
   /** The group of each address. */
   readonly addresses: Map<string, string>;
+  /** The units that groups run or need. */
+  readonly units: Set<string>;
   /** How many groups have each route. */
   readonly routes: Map<string, number>;
 }
 
-/** A unit for routes and the scripts count as resources too. */
+/** A unit for routes, and the scripts or their service, count as resources too. */
 const MAX_ADDRESSES = MAX_RESOURCES_PER_GROUP - 2;
 
-export function addGroup(context: Context, shared: Shared): void {
+/** @returns false if the bundle has nothing that a group could carry. */
+export function addGroup(context: Context, shared: Shared): boolean {
   const { bundle, group: name, on, sheet, say } = context;
-  const { failback, why = '' } = placementOf(context);
   const addresses = readAddresses(context, shared.addresses);
   const ways = readWays(context, addresses.slice(0, MAX_ADDRESSES), shared.routes);
+  if (addresses.length === 0 && ways.unit === undefined && !bundle.parts.some(notifies)) return false;
+  const { failback, why = '' } = placementOf(context);
   const needs = readNeeds(context, addresses, shared.definitions);
-  const scripts = readNotify(context, addresses.length > 0);
+  // a unit that is a need runs on every node, so the group cannot own it
+  for (const { service } of needs) if (service !== undefined) shared.units.add(service);
+  const service = notifiedService(context, shared.units);
+  const scripts = service === undefined ? readNotify(context, addresses.length > 0) : {};
   const vips = addresses.map((address) => vipOf(address, ways));
-  const resources = [...vips.slice(0, MAX_ADDRESSES), ...(ways.unit === undefined ? [] : [ways.unit])];
-  const isEmpty = resources.length === 0 && scripts.onStart === undefined;
+  const resources = [...vips.slice(0, MAX_ADDRESSES), ways.unit, service].filter((one) => one !== undefined);
   const absent = sheet.nodes.filter((node) => !on.has(node.name)).map((node) => node.name);
   for (const { instances, syncGroups } of bundle.parts)
     for (const statement of [...syncGroups, ...instances]) {
       const where = absent.length === 0 ? '' : `; the file of ${absent.join(', ')} lacks it, so it does not run there`;
       const what = `${syncGroups.length > 0 && statement.word === 'vrrp_instance' ? 'part of ' : ''}the group ${name}`;
-      if (isEmpty) say(statement, 'not needed', 'it has no address, route or script that a group could carry');
-      else say(statement, 'over', what + where);
+      say(statement, 'over', what + where);
     }
-  if (isEmpty) return;
   const { balancer } = shared;
   const balanced =
     balancer !== undefined &&
@@ -79,6 +83,7 @@ export function addGroup(context: Context, shared: Shared): void {
       resources: vips.slice(start, start + MAX_RESOURCES_PER_GROUP),
     });
   }
+  return true;
 }
 
 function vipOf(one: Address, { ofAddress }: Ways): DraftResource {

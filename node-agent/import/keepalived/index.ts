@@ -2,7 +2,7 @@
 import type { Draft } from '../draft.ts';
 import { type Given, ImportError, type Source } from '../source.ts';
 import { readBalancer } from './balancer.ts';
-import { bundlesOf } from './bundles.ts';
+import { type Bundle, bundlesOf } from './bundles.ts';
 import type { Context } from './context.ts';
 import { addGroup, type Shared } from './groups.ts';
 import { readHosts } from './host.ts';
@@ -31,15 +31,22 @@ export function importKeepalived(sources: readonly Source[], given: Given): Draf
       'name the keepalived.conf of each node, and copy the files that it includes beside it',
     );
   if (balancer !== undefined) sheet.group(balancer.group);
-  const shared: Shared = { definitions: new Definitions(machines), balancer, addresses: new Map(), routes: new Map() };
+  const shared: Shared = {
+    definitions: new Definitions(machines),
+    balancer,
+    addresses: new Map(),
+    units: new Set(),
+    routes: new Map(),
+  };
+  const carried: Bundle[] = [];
   for (const bundle of bundles) {
     const group = sheet.groupNames.take(bundle.old);
     const say: Context['say'] = ({ at, text }, verdict, what, old = text) => sheet.say(at, old, verdict, what, group);
-    addGroup({ sheet, bundle, group, on: rank(bundle), say }, shared);
+    if (addGroup({ sheet, bundle, group, on: rank(bundle), say }, shared)) carried.push(bundle);
   }
   readHosts(read);
   const told = new Set([...shared.definitions.told, ...(balancer?.told ?? [])]);
-  for (const machine of machines) tellOfRest(machine, bundles, told, sheet);
+  for (const machine of machines) tellOfRest(machine, carried, told, sheet);
   sheet.step(
     'keepalived must not move the addresses any more; docs/keepalived.md shows how to end it without an outage',
   );

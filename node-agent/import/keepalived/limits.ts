@@ -8,6 +8,10 @@ export const MAX_LINE_LENGTH = 4_096;
 /** Of blocks, and of includes, parameters and loops within each other. */
 export const MAX_DEPTH = 32;
 export const MAX_INCLUDES = 1_000;
+/** Statements outside `virtual_server`, with the entries of their lists. */
+export const MAX_VRRP_STATEMENTS = 20_000;
+/** Directly in one instance, sync group or definition, and in `global_defs`. */
+export const MAX_SETTINGS = 200;
 /** Of one node. */
 export const MAX_INSTANCES = 1_000;
 /** Entries in the `track_…` blocks of one group on one node. */

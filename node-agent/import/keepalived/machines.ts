@@ -3,7 +3,7 @@ import { MAX_NODES } from '../../../schemas/limits.ts';
 import { Sheet } from '../sheet.ts';
 import { type Given, ImportError, type Source } from '../source.ts';
 import { Budget, type Expanded, expand } from './expand.ts';
-import { MAX_INSTANCES } from './limits.ts';
+import { MAX_INSTANCES, MAX_SETTINGS, MAX_VRRP_STATEMENTS } from './limits.ts';
 import { entriesOf, lastOf, numberOf, parse, type Statement, settingOf } from './syntax.ts';
 
 /** What keepalived reads on one node. */
@@ -51,11 +51,7 @@ export function readMachines(sources: readonly Source[], given: Given): Machines
   const budget = new Budget();
   const readings = readAll(sources, given, budget);
   const tops = readings.map(({ expanded }) => parse(expanded.lines, budget));
-  for (const top of tops) {
-    const excess = instancesOf(top)[MAX_INSTANCES];
-    if (excess !== undefined)
-      throw new ImportError(`there are more than ${MAX_INSTANCES} instances`, 'import them in parts', excess.at);
-  }
+  checkSize(tops);
   const { own, all, isGuessed } =
     readings.length === 1 ? nameAlone(readings[0]?.name, tops[0] ?? [], given) : nameEach(readings, tops, given);
   const sheet = new Sheet(all);
@@ -80,6 +76,21 @@ export function readMachines(sources: readonly Source[], given: Given): Machines
     );
   tellOfLines(readings, sheet);
   return { sheet, machines, unseen };
+}
+
+function checkSize(tops: readonly (readonly Statement[])[]): void {
+  const refuse = (what: string, excess: Statement | undefined) => {
+    if (excess !== undefined) throw new ImportError(`there are more than ${what}`, 'import them in parts', excess.at);
+  };
+  const flat = (one: Statement): Statement[] => [one, ...(one.block ?? []).flatMap(flat)];
+  const vrrp = tops.flat().filter(({ word }) => !word.startsWith('virtual_server'));
+  refuse(`${MAX_VRRP_STATEMENTS} statements outside virtual_server`, vrrp.flatMap(flat)[MAX_VRRP_STATEMENTS]);
+  for (const { word, block = [] } of vrrp)
+    if (/^(vrrp_|track_file|bfd_)/.test(word)) refuse(`${MAX_SETTINGS} settings in one block`, block[MAX_SETTINGS]);
+  for (const top of tops) {
+    refuse(`${MAX_INSTANCES} instances`, instancesOf(top)[MAX_INSTANCES]);
+    refuse(`${MAX_SETTINGS} global settings`, globalsOf(top)[MAX_SETTINGS]);
+  }
 }
 
 function tellOfLines(readings: readonly Reading[], sheet: Sheet): void {

@@ -1,6 +1,7 @@
 /** `notify` and its relatives as `onStart` and `onStop`. */
+import { readUnitName } from '../../../schemas/resources/unit-name.ts';
 import { splitWords } from '../commands.ts';
-import type { WrittenRules } from '../draft.ts';
+import type { DraftResource, WrittenRules } from '../draft.ts';
 import { nameOf, type Part } from './bundles.ts';
 import { byNode, type Context, statementsOf } from './context.ts';
 import { priorityOf } from './machines.ts';
@@ -33,6 +34,8 @@ function commandsOf(part: Part, state: State, scriptOf: State = state): string[]
 
 const has = (part: Part, word: string) => statementsOf(part, word).some(hasCommand);
 
+export const notifies = (part: Part): boolean => NOTIFY_WORDS.some((word) => has(part, word));
+
 /** The script that undoes `notify_master`. People who have none for BACKUP use another. */
 function undoing(part: Part): State {
   return (['BACKUP', 'FAULT', 'STOP'] as const).find((state) => has(part, `notify_${state.toLowerCase()}`)) ?? 'BACKUP';
@@ -42,6 +45,34 @@ function stopCommand(part: Part): string {
   const usual = commandsOf(part, 'BACKUP', undoing(part)).join('; ');
   if (undoing(part) !== 'BACKUP' || !has(part, 'notify_fault')) return usual;
   return `if [ "$HOLDFAST_REASON" = failure ]; then ${commandsOf(part, 'FAULT').join('; ')}; else ${usual}; fi`;
+}
+
+const SERVICE_COMMAND =
+  /^(?:(?:\/usr)?\/s?bin\/)?(?:systemctl (?<verb>\w+) (?<unit>\w[\w@.-]*)|(?:service |\/etc\/init\.d\/)(?<name>\w[\w@.-]*) (?<action>\w+))$/;
+
+/** @returns the unit that the statement starts as MASTER, or stops in another state. */
+function unitOf({ word, values: [command = ''] }: Statement): string | undefined {
+  const found = SERVICE_COMMAND.exec(command.trim())?.groups ?? {};
+  const { action, name, verb = action, unit = name } = found;
+  const fits = word !== 'notify' && verb === (word === 'notify_master' ? 'start' : 'stop');
+  const read = fits && unit !== undefined ? readUnitName(unit) : undefined;
+  return read?.ok ? read.unit.slice(0, -'.service'.length) : undefined;
+}
+
+/**
+ * Scripts that do nothing but start and stop one unit are a resource, which the guard can take away.
+ * @param taken the units of other groups; this one is added.
+ */
+export function notifiedService({ bundle, say }: Context, taken: Set<string>): DraftResource | undefined {
+  const statements = bundle.parts.flatMap((part) => statementsOf(part, ...NOTIFY_WORDS));
+  const [unit, ...others] = new Set(statements.map(unitOf));
+  const [first] = statements;
+  const isPair = bundle.parts.every((part) => has(part, 'notify_master') && has(part, 'notify_backup'));
+  if (first === undefined || unit === undefined || others.length > 0 || !isPair || taken.has(unit)) return undefined;
+  taken.add(unit);
+  const what = `service: ${unit}; Holdfast starts and stops it with the group, and restarts it when it fails`;
+  for (const statement of statements) say(statement, 'differently', what, statement.word);
+  return { written: { service: unit }, comment: 'notify_master started it', old: [unit], at: first.at };
 }
 
 /** @param hasAddress without one the script is what moves the service, as at a cloud provider. */

@@ -67,8 +67,10 @@ function tellOfMembers(syncGroup: Statement, instances: ReadonlySet<string>, she
 
 function unusedAtTop(statement: Statement): Said {
   const { word } = statement;
-  if (DEFINITIONS.includes(word)) return ['not needed', 'no instance tracks it'];
-  if (word === 'vrrp_sync_group') return ['not needed', 'it names no instance of this file'];
+  if (DEFINITIONS.includes(word)) return ['not needed', 'no group tracks it'];
+  if (word === 'vrrp_sync_group') return ['not needed', 'it has no instance that becomes a group'];
+  if (word === 'vrrp_instance' && statement.block !== undefined)
+    return ['not needed', 'it has no address, route or script that a group could carry'];
   if (word === 'vrrp_instance') return ['not possible', 'it has no block; add the braces and import again'];
   if (word === 'virtual_server_group' || word === 'SSL') return NO_SERVER;
   if (word === 'net_namespace')

@@ -81,7 +81,7 @@ export function readWays(context: Context, addresses: readonly Address[], used: 
       say(
         entry,
         'differently',
-        `\`${kind}:\` of an address cannot say it, so the generated unit ${unit} adds and deletes it with \`ip\`; nothing puts it back when it is lost, and a node whose agent is gone keeps it`,
+        `\`${kind}:\` of an address cannot say it, so the generated unit ${unit} adds and deletes it with \`ip\`; a failure is only logged, nothing puts it back when it is lost, and a node whose agent is gone keeps it`,
       );
   }
   const [one] = bundle.parts.flatMap(rest);

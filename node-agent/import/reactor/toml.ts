@@ -7,8 +7,8 @@ import { ImportError, type Place, type Source } from '../source.ts';
 export const MAX_TOKENS = 50_000;
 /** Of a string, a key or another word. */
 export const MAX_TOKEN_LENGTH = 16_384;
-/** Parts of a dotted key. */
-const MAX_KEY_DEPTH = 32;
+/** Of a dotted key. */
+export const MAX_KEY_LENGTH = 256;
 
 export type Table = Readonly<Record<string, unknown>>;
 /** Keys, and indexes of arrays. */
@@ -135,20 +135,21 @@ function locate(source: Source): { statements: Statement[]; places: Map<string, 
     const keys = keysOf(
       isHeader ? tokens.filter((token) => nesting(token) === 0) : tokens.slice(0, Math.max(equals, 0)),
     );
-    if (keys.length > MAX_KEY_DEPTH)
-      throw new ImportError(`a key has more than ${MAX_KEY_DEPTH} parts`, 'see whether the file is damaged', at);
+    if (keys.join('.').length > MAX_KEY_LENGTH)
+      throw new ImportError(`a key has more than ${MAX_KEY_LENGTH} characters`, 'see whether the file is damaged', at);
     if (isHeader) {
       const [name = '', ...inner] = keys;
       if (tokens[1]?.text === '[' && inner.length === 0) latest.set(name, (latest.get(name) ?? -1) + 1);
       const index = latest.get(name);
-      header = [name, ...(index === undefined ? [] : [index]), ...inner].map((key) =>
-        typeof key === 'string' ? key.slice(0, 256) : key,
-      );
+      header = [name, ...(index === undefined ? [] : [index]), ...inner];
     }
     const path = isHeader ? header : [...header, ...keys];
     statements.push({ path, at });
     if (path[0] !== 'promoter' && path.length > 1) continue;
     places.set(JSON.stringify(path), at);
+    // a dotted key also makes the table that its first part names
+    const outer = JSON.stringify([...header, ...keys.slice(0, 1)]);
+    if (!isHeader && !places.has(outer)) places.set(outer, at);
     if (path.at(-1) !== 'start' || tokens[equals + 1]?.text !== '[') continue;
     const strings = tokens.slice(equals).filter(({ text }) => /^["']/.test(text));
     for (const [index, token] of strings.entries()) places.set(JSON.stringify([...path, index]), placeOf(token));
