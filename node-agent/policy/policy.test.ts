@@ -410,3 +410,15 @@ test('what no policy can allow needs no option', () => {
   assert.deepEqual(policy.optionsNeeded(never), []);
   assert.ok(never.every((one) => !policy.isAllowable(one) && !policy.check(one).allowed));
 });
+
+test('\\* allows an asterisk in a value, and no other value; * does not allow one', () => {
+  const literal = new Policy(
+    parsePolicy("allow: { ocf: { heartbeat:nginx: { name: ['\\*.example.org'] } } }", 'p'),
+    defaults,
+  );
+  const allowed = ['*.example.org', 'www.example.org', '\\*.example.org'].map(
+    (name) => literal.check(nginx({ name })).allowed,
+  );
+  assert.deepEqual(allowed, [true, false, false]);
+  assert.equal(policy.check(nginx({ name: '*' })).allowed, false);
+});

@@ -127,8 +127,13 @@ function differencesOf(cluster: Cluster, plan: Plan, all: readonly Plan[], retur
   if (plan.on.length === 0)
     notes.push('its constraints allow no node, so it stays stopped: choose its `on` before you start it');
   if (returns !== undefined) notes.push(`failback: ${FAILBACK}, for ${returns}; Pacemaker moved it at once`);
-  else if (isFree(plan) && all.filter(isFree).length > 1 && stickinessOf(cluster, plan.parts) === 0)
-    notes.push('it stays where it runs; without stickiness Pacemaker may move it to even out the nodes');
+  const hasTie = new Set(plan.on.map((node) => plan.scores.get(node) ?? 0)).size < plan.on.length;
+  if (isFree(plan) && all.filter(isFree).length > 1 && hasTie)
+    notes.push(
+      stickinessOf(cluster, plan.parts) === 0
+        ? 'it stays where it runs, and `on` decides among equal nodes; without stickiness Pacemaker moves it to even out the nodes'
+        : '`on` decides among equal nodes; Pacemaker takes the one that has the fewest resources at that moment',
+    );
   if (plan.head !== plan)
     notes.push(
       `a group of its own beside ${plan.head.name}, because ${plan.stopped ? 'it was stopped' : 'that is full'}; when it fails, ${plan.head.name} stays`,

@@ -14,8 +14,11 @@ import { added, scoreOf } from './values.ts';
 /** Sorting them takes the square of their number. */
 const MAX_TOGETHER = 512;
 
+/** That of a promotable clone keeps its instances on their nodes, and not the promoted role. */
 export function stickinessOf({ parts }: Cluster, of: readonly Part[]): number {
-  return of.reduce((sum, part) => added(sum, scoreOf(parts.meta(part, 'resource-stickiness')?.value)), 0);
+  return of
+    .filter(({ runs }) => runs !== 'role')
+    .reduce((sum, part) => added(sum, scoreOf(parts.meta(part, 'resource-stickiness')?.value)), 0);
 }
 
 /** Does the link put its two parts into one group? */

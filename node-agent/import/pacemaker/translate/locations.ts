@@ -4,20 +4,31 @@ import type { Location, Score, Ticket } from '../model.ts';
 import type { Cluster, Plan, Plans } from './cluster.ts';
 import { statementOf } from './links.ts';
 import { attributeOf, type ClusterNode } from './nodes.ts';
+import { isPromotableInstance } from './parts.ts';
 import { attributesOf, expressionsOf, hasDate, holds } from './rule.ts';
 import { isSensor, needsOf, type Sensor, sensorOf } from './sensors.ts';
 import { added, scoreOf } from './values.ts';
 
 type Judgement = readonly [Verdict, string];
 
+/** The sensors by their attributes, and the ids of those that became needs. */
+interface Measuring {
+  readonly sensors: ReadonlyMap<string, Sensor>;
+  readonly asked: Set<string>;
+}
+
 export function locate(cluster: Cluster, plans: Plans): void {
   const { configuration, parts, findings } = cluster;
-  const measuring = parts.all.map(({ primitive }) => primitive).filter(isSensor);
-  const sensors = new Map(measuring.flatMap((one) => sensorOf(one) ?? []).map((sensor) => [sensor.attribute, sensor]));
-  const asked = new Set<string>();
+  const primitives = parts.all.map(({ primitive }) => primitive).filter(isSensor);
+  const sensors = new Map(primitives.flatMap((one) => sensorOf(one) ?? []).map((sensor) => [sensor.attribute, sensor]));
+  const measuring: Measuring = { sensors, asked: new Set() };
+  const all = [...new Set(plans.values())];
   for (const constraint of configuration.constraints) {
     if (constraint.kind !== 'location' && constraint.kind !== 'ticket') continue;
-    const named = parts.named(constraint.resource, constraint.kind === 'location' ? constraint.role : undefined);
+    const { resource } = constraint;
+    // without a role it also counts for the promotion
+    const isOfRole = constraint.kind === 'location' && constraint.role === 'Promoted';
+    const named = [...parts.named(resource, 'Promoted'), ...(isOfRole ? [] : parts.named(resource))];
     const heads = new Map(
       named
         .flatMap((part) => plans.get(part) ?? [])
@@ -28,31 +39,23 @@ export function locate(cluster: Cluster, plans: Plans): void {
       findings.push({ ...statementOf(constraint), verdict, what, ...(plan === undefined ? {} : { group: plan.name }) });
     if (named.length === 0)
       say(['not needed', 'it names a resource that the configuration does not have, so Pacemaker ignores it']);
-    else if (heads.size === 0) say(['not needed', `${constraint.resource} is no resource in Holdfast`]);
+    else if (heads.size === 0) say(['not needed', `${resource} is no resource in Holdfast`]);
     for (const plan of heads.values())
-      say(
-        constraint.kind === 'ticket'
-          ? ofTicket(constraint, plan)
-          : (residue(constraint) ?? ofLocation(cluster, constraint, plan, sensors, asked)),
-        plan,
-      );
+      if (constraint.kind === 'ticket') say(ofTicket(constraint, plan), plan);
+      else
+        say(
+          residue(constraint) ??
+            obstacle(cluster, constraint, plan) ??
+            ofLocation(cluster, constraint, plan, all, measuring),
+          plan,
+        );
   }
-  for (const { id, at } of measuring)
-    findings.push(
-      asked.has(id)
-        ? {
-            at,
-            old: `primitive ${id}`,
-            verdict: 'differently',
-            what: 'the groups whose rules asked for it look themselves, by `needs`',
-          }
-        : {
-            at,
-            old: `primitive ${id}`,
-            verdict: 'not needed',
-            what: 'it only measures; the rules that ask for it have their own verdict',
-          },
-    );
+  for (const { id, at } of primitives) {
+    const [verdict, what]: Judgement = measuring.asked.has(id)
+      ? ['differently', 'the groups whose rules asked for it look themselves, by `needs`']
+      : ['not needed', 'it only measures; the rules that ask for it have their own verdict'];
+    findings.push({ at, old: `primitive ${id}`, verdict, what });
+  }
 }
 
 function ofTicket({ ticket }: Ticket, plan: Plan): Judgement {
@@ -74,15 +77,7 @@ function residue({ id }: Location): Judgement | undefined {
   return undefined;
 }
 
-function ofLocation(
-  cluster: Cluster,
-  location: Location,
-  plan: Plan,
-  sensors: ReadonlyMap<string, Sensor>,
-  asked: Set<string>,
-): Judgement {
-  const { rule, score, role } = location;
-  const { nodes, remote } = cluster;
+function obstacle({ remote }: Cluster, { rule, score, role }: Location, plan: Plan): Judgement | undefined {
   if (hasDate(rule))
     return ['not possible', 'places do not change with the time, so this rule is left out: use `holdfast move --at`'];
   if (role === 'Unpromoted')
@@ -91,73 +86,118 @@ function ofLocation(
     (one) =>
       one.kind === 'attribute' && one.attribute === '#uname' && one.operation === 'eq' && remote.has(one.value ?? ''),
   );
-  if (wantsRemote && typeof score === 'number' && score > 0) {
-    plan.leftOut ??= 'it ran on a remote node';
-    return [
-      'not possible',
-      'Holdfast has no remote nodes: install the agent on that machine, and name it in `nodes` and `on`',
-    ];
-  }
+  if (!wantsRemote || typeof score !== 'number' || score <= 0) return undefined;
+  plan.leftOut ??= 'it ran on a remote node';
+  return [
+    'not possible',
+    'Holdfast has no remote nodes: install the agent on that machine, and name it in `nodes` and `on`',
+  ];
+}
+
+/**
+ * @param well how many targets of a sensor are well.
+ * @returns undefined: the rule does not hold.
+ */
+function scoreOn(
+  { rule, score }: Location,
+  node: ClusterNode,
+  measured: readonly Sensor[],
+  well: (sensor: Sensor) => number,
+): Score | undefined {
+  const attribute = (name: string) => {
+    const sensor = measured.find((one) => one.attribute === name);
+    return sensor === undefined ? attributeOf(node, name) : `${sensor.multiplier * well(sensor)}`;
+  };
+  if (!holds(rule, { attribute })) return undefined;
+  return typeof score === 'object' ? scoreOf(attribute(score.attribute)) : score;
+}
+
+function ofLocation(
+  cluster: Cluster,
+  location: Location,
+  plan: Plan,
+  all: readonly Plan[],
+  measuring: Measuring,
+): Judgement {
+  const { rule, score } = location;
+  const { nodes } = cluster;
   const attributes = [...new Set([...attributesOf(rule), ...(typeof score === 'object' ? [score.attribute] : [])])];
   const unknown = attributes.find(
-    (name) => !sensors.has(name) && nodes.every((node) => attributeOf(node, name) === undefined),
+    (name) => !measuring.sensors.has(name) && nodes.every((node) => attributeOf(node, name) === undefined),
   );
-  if (unknown !== undefined)
-    return [
-      'not possible',
-      `the configuration does not say what ${unknown} is, so this rule is left out: write its condition as \`needs\``,
-    ];
-
-  const measured = attributes.flatMap((name) => sensors.get(name) ?? []);
-  /** @param well how many targets of one sensor are well; those of the others all are. */
-  const scoreOn = (node: ClusterNode, sensor?: Sensor, well = 0): Score | undefined => {
-    const attribute = (name: string) => {
-      const own = sensors.get(name);
-      return own === undefined
-        ? attributeOf(node, name)
-        : `${own.multiplier * (own === sensor ? well : own.targets.length)}`;
-    };
-    if (!holds(rule, { attribute })) return undefined;
-    return typeof score === 'object' ? scoreOf(attribute(score.attribute)) : score;
-  };
+  if (unknown !== undefined) return ofUnknownAttribute(location, unknown);
+  const measured = attributes.flatMap((name) => measuring.sensors.get(name) ?? []);
   // a ban of a part that was set aside does not bind the rest
   const scored = plan.stopped && typeof score === 'number' && score < 0 ? plan : plan.head;
   const scores = nodes.flatMap((node) => {
-    const found = scoreOn(node);
-    return found === undefined ? [] : [[node, found] as const];
+    const found = scoreOn(location, node, measured, ({ targets }) => targets.length);
+    if (found !== undefined) scored.scores.set(node, added(scored.scores.get(node) ?? 0, found));
+    return found ?? [];
   });
-  for (const [node, found] of scores) scored.scores.set(node, added(scored.scores.get(node) ?? 0, found));
-  if (measured.length === 0) {
-    if (scores.length === 0) return ['not needed', 'it holds for no node of the cluster'];
-    scored.scoredBy.add(location.id);
-    return ['over', `\`on\` of ${scored.name}`];
-  }
-  if (plan.everywhere)
-    return ['not possible', 'a group that runs everywhere has no `needs`: give them to the group of its address'];
-  const found = measured.map((sensor) => ({
-    sensor,
-    least: leastWell(
-      sensor,
-      (well) => nodes.map((node) => scoreOn(node, sensor, well) ?? 0),
-      typeof score === 'object',
-    ),
-  }));
+  if (measured.length > 0) return asNeeds(cluster, location, plan, all, measured, measuring.asked);
+  if (scores.length === 0) return ['not needed', 'it holds for no node of the cluster'];
+  scored.scoredBy.add(location.id);
+  const first = scored.parts.find(({ runs }) => runs !== 'role');
+  const bindsAll = cluster.parts
+    .named(location.resource, 'Promoted')
+    .some((part) => part === first || part.runs !== 'once');
+  return bindsAll || scores.every((found) => found >= 0)
+    ? ['over', `\`on\` of ${scored.name}`]
+    : ['differently', `\`on\` of all of ${scored.name}; with no other node left, Pacemaker ran the rest of it there`];
+}
+
+function ofUnknownAttribute({ rule, score }: Location, attribute: string): Judgement {
+  const asksWhetherItRuns = expressionsOf(rule).every(
+    (one) => one.kind === 'attribute' && one.attribute === 'pingd' && one.operation === 'not_defined',
+  );
+  return asksWhetherItRuns && typeof score === 'number'
+    ? ['not needed', 'it asks whether pingd runs, not what it reaches; for that write `needs: [{ ping: ADDRESS }]`']
+    : [
+        'not possible',
+        `the configuration does not say what ${attribute} is, so this rule is left out: write its condition as \`needs\``,
+      ];
+}
+
+function asNeeds(
+  cluster: Cluster,
+  location: Location,
+  plan: Plan,
+  all: readonly Plan[],
+  measured: readonly Sensor[],
+  asked: Set<string>,
+): Judgement {
+  const found = measured.map((sensor) => {
+    const scoresWith = (well: number) =>
+      cluster.nodes.map(
+        (node) => scoreOn(location, node, measured, (one) => (one === sensor ? well : one.targets.length)) ?? 0,
+      );
+    return { sensor, least: leastWell(sensor, scoresWith, typeof location.score === 'object') };
+  });
   if (found.some(({ least }) => least === undefined))
     return [
       'not possible',
       'the rule prefers a node that reaches less, which `needs` cannot say: write a script for it',
     ];
+  if (found.every(({ least }) => least === 0)) return ['not needed', 'its score is the same whatever is reached'];
+  // a group that runs everywhere has no needs, but those that serve the clients from it have
+  const needy = plan.everywhere ? all.filter((one) => !one.everywhere && one.with.has(plan)) : [plan];
+  if (needy.length === 0 && !plan.parts.some(isPromotableInstance))
+    return ['not possible', 'a group that runs everywhere has no `needs`: give them to the group of its address'];
   for (const { sensor, least = 0 } of found.filter((one) => one.least !== 0)) {
     const { needs, script } = needsOf(sensor, least);
-    for (const need of needs) plan.head.needs.set(JSON.stringify(need), need);
+    for (const { head } of needy) for (const need of needs) head.needs.set(JSON.stringify(need), need);
     if (script !== undefined) cluster.scripts.set(script.name, script);
     asked.add(sensor.id);
   }
-  if (found.every(({ least }) => least === 0)) return ['not needed', 'its score is the same whatever is reached'];
-  return [
-    'differently',
-    `\`needs\` of ${plan.head.name}; while no node meets them the group stays where it is, and does not start`,
-  ];
+  return plan.everywhere
+    ? [
+        'differently',
+        `${plan.name} runs whatever its node reaches; the groups that run with it or promote it have the \`needs\``,
+      ]
+    : [
+        'differently',
+        `\`needs\` of ${plan.head.name}; while no node meets them the group stays where it is, and does not start`,
+      ];
 }
 
 /**

@@ -84,7 +84,7 @@ export class Operations {
     const operation =
       action === 'monitor' && this.#monitor ? this.#monitor : this.#enabled.find((one) => one.name === action);
     const own = pairIn(operation?.values ?? [], name);
-    if (own !== undefined || (name === 'timeout' && operation === undefined && primitive.advisedOperations)) return own;
+    if (own !== undefined || (name === 'timeout' && primitive.advisedOperations)) return own;
     const { operationDefaults, properties } = this.#configuration;
     const byDefault = operationDefaults.find(
       ({ name: other, rule }) =>

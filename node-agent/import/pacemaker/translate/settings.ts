@@ -92,7 +92,7 @@ const META: Table = [
 const OPERATION_DEFAULTS: Table = [
   [
     /^timeout$/,
-    ['over', 'the time-out of each operation that has none; `pcs resource create` gives them the agent’s own'],
+    ['over', 'the time-out of operations that have none; what `pcs resource create` made keeps the agent’s own'],
   ],
   [/^on-fail$/, ['differently', '`onFail` of each resource whose monitor has none']],
   [/./, ['not needed', 'it tunes Pacemaker itself']],

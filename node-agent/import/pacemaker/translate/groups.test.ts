@@ -1,0 +1,144 @@
+/** Which resources become one group, in which order, and which rules stand between groups. */
+import { deepEqual, equal, match, ok } from 'node:assert/strict';
+import { test } from 'node:test';
+import { drbd, imported, units } from '../testing/imported.ts';
+
+const ADDRESS = 'primitive ip IPaddr2 params ip=192.0.2.10 cidr_netmask=24';
+const DISK = 'primitive fs Filesystem params device=/dev/drbd0 directory=/srv/db fstype=ext4';
+const POSTGRES =
+  'primitive pg ocf:heartbeat:pgsqlms params pgdata=/srv/pg op promote timeout=30\nclone pgs pg meta promotable=true';
+
+test('what colocations tie becomes one group: storage, address, service where no order says more', () => {
+  const { members, whole, said } = imported(`${units('db')}\n${ADDRESS}\n${DISK}\n${drbd('r0')}
+    colocation c1 inf: db ip
+    colocation c2 inf: db fs
+    colocation c3 inf: fs ms_r0:Master
+    order o1 Mandatory: fs db`);
+  deepEqual(members, { fs: ['ms_r0', 'fs', 'ip', 'db'] });
+  match(said('colocation c2'), /^over/);
+  match(said('colocation c1'), /^differently: .*also gives them an order/);
+  ok(whole);
+});
+
+test('an order wins over the usual sequence, also when it is written as one of stops', () => {
+  for (const order of ['db ip', 'ip:stop db:stop'])
+    deepEqual(imported(`${ADDRESS}\n${units('db')}\ncolocation c inf: db ip\norder o Mandatory: ${order}`).members, {
+      db: ['db', 'ip'],
+    });
+});
+
+test('orders that contradict each other in a group are reported', () => {
+  const { said, whole } = imported(`${units('a', 'b')}\ngroup g a b\norder o Mandatory: b a`);
+  match(said('order o'), /^not possible: other constraints start a before b/);
+  equal(whole, false);
+});
+
+test('a stopped member and what follows it become a stopped group beside the rest', () => {
+  const { members, written, groups } = imported(`${ADDRESS}\n${units('db', 'mail')}
+    primitive web systemd:web meta target-role=Stopped
+    group shop ip db web mail`);
+  deepEqual(members, { shop: ['ip', 'db'], web: ['web', 'mail'] });
+  deepEqual([written.web?.with, written.web?.after], ['shop', 'shop']);
+  deepEqual(
+    groups.map(({ state }) => state),
+    [undefined, 'stopped'],
+  );
+});
+
+test('a stopped DRBD clone stops all that is on it, as one group', () => {
+  const { groups } = imported(`${DISK}\n${drbd('r0', 'target-role=Slave')}\ncolocation c inf: fs ms_r0:Master`);
+  deepEqual(
+    groups.map(({ name, state }) => [name, state]),
+    [['fs', 'stopped']],
+  );
+});
+
+test('more resources than a group takes continue in a second one', () => {
+  const names = Array.from({ length: 40 }, (_, index) => `s${index}`);
+  const { members, written, whole } = imported(`${units(...names)}\ngroup all ${names.join(' ')}`);
+  deepEqual(members, { all: names.slice(0, 32), s32: names.slice(32) });
+  deepEqual([written.s32?.with, written.s32?.after, whole], ['all', 'all', true]);
+});
+
+for (const [constraint, rules] of [
+  ['order o Mandatory: a b', { after: 'a' }],
+  ['order o Optional: a b', { after: { group: 'a', optional: true } }],
+  ['order o Mandatory: a b symmetrical=false', { after: { group: 'a', only: 'start' } }],
+  ['order o Mandatory: b:stop a:stop symmetrical=false', { after: { group: 'a', only: 'stop' } }],
+  ['order o Mandatory: a b symmetrical=false\norder p Mandatory: b:stop a:stop symmetrical=false', { after: 'a' }],
+  ['colocation c -inf: b a', { apart: { group: 'a', givesWay: true } }],
+  ['colocation c 50: b a', { near: 'a' }],
+  ['colocation c -50: b a', { near: { not: 'a' } }],
+  ['colocation c -5000: b a', { near: { not: 'a' }, failback: '1m' }],
+] as const)
+  test(`between groups: ${constraint.replace('\n', '; ')}`, () => {
+    const { written, whole } = imported(`${units('a', 'b')}\n${constraint}\nrsc_defaults resource-stickiness=100`);
+    const { resources, on, ...found } = written.b;
+    deepEqual([found, whole], [rules, true]);
+  });
+
+test('an order that would make groups wait for each other is not possible, and the groups stay', () => {
+  const { said, members } = imported(
+    `${units('a', 'b', 'c')}\ngroup g a c\norder o Mandatory: a b\norder p Mandatory: b c`,
+  );
+  match(said('order p'), /^not possible: .*wait for each other/);
+  deepEqual(Object.keys(members), ['g', 'b']);
+});
+
+test('a clone runs everywhere, and its address runs with it', () => {
+  const { written } = imported(
+    `${ADDRESS}\n${units('proxy')}\nclone proxies proxy\ncolocation c inf: ip proxies\norder o Optional: ip proxies`,
+  );
+  deepEqual([written.proxies.everywhere, written.proxies.after], [true, { group: 'ip', optional: true }]);
+  equal(written.ip.with, 'proxies');
+});
+
+test('a clone that is tied to a Primary ran once', () => {
+  const { members } = imported(`${ADDRESS}\nclone ips ip\n${drbd('r0')}\ncolocation c inf: ips ms_r0:Master`);
+  deepEqual(members, { ip: ['ms_r0', 'ip'] });
+});
+
+test('a promotable clone runs everywhere, and the group of its address promotes it', () => {
+  for (const score of ['inf', '2000']) {
+    const { written, whole } = imported(`${ADDRESS}\n${POSTGRES}\ncolocation c ${score}: ip pgs:Promoted`);
+    deepEqual(written.pgs.resources[0].ocf.promotable, true);
+    equal(written.pgs.resources[0].timeouts.promote, '30s');
+    deepEqual(written['pg-primary'].resources, [
+      { promote: 'pgs', id: 'pgs' },
+      { vip: '192.0.2.10/24', id: 'ip' },
+    ]);
+    ok(whole);
+  }
+});
+
+test('the address of a replica runs with an instance and gives way to the primary', () => {
+  const { written } = imported(`${ADDRESS}\n${POSTGRES}\ncolocation c inf: ip pgs:Unpromoted`);
+  deepEqual([written.ip.with, written.ip.apart], ['pgs', { group: 'pg-primary', givesWay: true }]);
+});
+
+test('a clone with every instance promoted needs no lease', () => {
+  const { written } = imported('primitive db galera\nclone dbs db meta promotable=true promoted-max=2');
+  deepEqual(written, {
+    dbs: { everywhere: true, resources: [{ ocf: { agent: 'heartbeat:galera', promotable: 'all' }, id: 'db' }] },
+  });
+});
+
+test('a mount of DRBD by auto-promote gets its resource; one that cannot be told leaves the group out', () => {
+  const named = imported(DISK.replace('/dev/drbd0', '/dev/drbd/by-res/data/0'));
+  deepEqual(named.members, { fs: ['drbd-data', 'fs'] });
+  const numbered = imported(DISK);
+  deepEqual([numbered.members, numbered.whole], [{}, false]);
+});
+
+test('a group that would lack its disk is left out, and so is what needs it', () => {
+  const { members, whole, said } = imported(`${units('web', 'cron', 'mail')}
+    primitive fs Filesystem params device=/dev/sdb directory=/srv fstype=gfs2
+    group g fs web
+    order o Mandatory: g cron`);
+  deepEqual([Object.keys(members), whole], [['mail'], false]);
+  match(said('primitive fs'), /^not possible: gfs2/);
+});
+
+test('names that differ only in case stay apart', () => {
+  deepEqual(Object.keys(imported('primitive Web systemd:one\nprimitive web systemd:two').members), ['web', 'web-2']);
+});

@@ -1,0 +1,99 @@
+/** Where groups run: `nodes`, `on`, `failback` and `needs`. */
+import { deepEqual, equal, match, throws } from 'node:assert/strict';
+import { test } from 'node:test';
+import { importPacemaker } from '../index.ts';
+import { imported, units } from '../testing/imported.ts';
+
+const THREE = ['alice', 'bob', 'carol'];
+const GROUP = `${units('a', 'b', 'c')}\ngroup g a b c`;
+
+for (const [statements, on, failback] of [
+  ['location l g 50: bob', ['bob', 'alice', 'carol'], '1m'],
+  ['location l g inf: carol', ['carol', 'alice', 'bob'], '1m'],
+  ['location l b -10: alice', ['bob', 'carol'], undefined],
+  ['location l g rule -inf: #uname ne carol', ['carol'], undefined],
+  ['location l g inf: bob\nlocation m c -inf: bob', ['alice', 'carol'], undefined],
+  // stickiness counts for each member
+  ['location l g 150: bob\nrsc_defaults resource-stickiness=100', ['bob', 'alice', 'carol'], undefined],
+  ['location l g 350: bob\nrsc_defaults resource-stickiness=100', ['bob', 'alice', 'carol'], '1m'],
+  ['location l g inf: bob\nproperty default-resource-stickiness=INFINITY', ['bob', 'alice', 'carol'], undefined],
+  ['location l g 0: bob\nlocation m g 0: carol\nproperty symmetric-cluster=false', ['bob', 'carol'], undefined],
+  ['location cli-ban-g-on-alice g -inf: alice\nlocation cli-prefer-g g inf: bob', undefined, undefined],
+] as const)
+  test(statements.replaceAll('\n', '; '), () => {
+    const { written, whole } = imported(`${GROUP}\n${statements}`, THREE);
+    deepEqual([written.g.on, written.g.failback, whole], [on, failback, true]);
+  });
+
+test('a rule on a node attribute becomes names', () => {
+  const nodes = ['alice attributes room=a', 'bob attributes room=b', 'carol'];
+  deepEqual(imported(`${GROUP}\nlocation l g rule -inf: not_defined room or room eq a`, nodes).written.g.on, ['bob']);
+});
+
+test('groups without a preference are spread as Pacemaker spreads them', () => {
+  const { config } = imported(`${GROUP}\n${units('d', 'e')}\ngroup gd d\ngroup ge e`);
+  deepEqual(
+    Object.values(config.groups).map(({ on }) => on[0]),
+    ['alice', 'bob', 'bob'],
+  );
+});
+
+test('a group that may run nowhere stays stopped', () => {
+  equal(imported(`${GROUP}\nproperty symmetric-cluster=false`).groups[0].state, 'stopped');
+});
+
+const PING = (hosts: string) => `primitive p ocf:pacemaker:ping params host_list="${hosts}" multiplier=100\nclone ps p`;
+
+test('a rule on what ping measures becomes a need', () => {
+  const needs = (hosts: string, rule: string) => imported(`${GROUP}\n${PING(hosts)}\nlocation l g rule ${rule}`);
+  deepEqual(needs('192.0.2.1', '-inf: not_defined pingd or pingd lte 0').written.g.needs, [{ ping: '192.0.2.1' }]);
+  deepEqual(needs('192.0.2.1 192.0.2.2', '-inf: pingd lt 200').written.g.needs, [
+    { ping: '192.0.2.1' },
+    { ping: '192.0.2.2' },
+  ]);
+  const any = needs('192.0.2.1 gateway', '-inf: pingd lte 0');
+  equal(any.written.g.needs[0].script, 'p-1-of-2');
+  match(any.policies.get('alice'), /for host in 192\.0\.2\.1 gateway; .* -ge 1/);
+  deepEqual(Object.keys(any.written), ['g']);
+});
+
+test('a host list never brings shell syntax into a policy', () => {
+  const { policies, whole } = imported(`${GROUP}\n${PING('a;reboot b')}\nlocation l g rule -inf: pingd lte 0`);
+  deepEqual([policies.get('alice').includes('reboot'), whole], [false, false]);
+});
+
+test('rules on a date or on an unknown attribute are not possible, and ban no node', () => {
+  for (const rule of ['date gt 2030-01-01', 'not_defined runs_ers']) {
+    const { written, said } = imported(`${GROUP}\nlocation l g rule -inf: ${rule}`);
+    equal(written.g.on, undefined);
+    match(said('location l'), /^not possible/);
+  }
+});
+
+test('nodes come from the text, from its constraints, or from the person', () => {
+  deepEqual(imported(GROUP, ['Web-10', 'Web-2 attributes standby=on']).nodes, [
+    { name: 'web-2', old: 'Web-2', state: 'standby' },
+    { name: 'web-10', old: 'Web-10' },
+  ]);
+  deepEqual(imported(`${GROUP}\nlocation l g 1: x\nlocation m g 2: y`, null).config.nodes, ['x', 'y']);
+  match(imported(GROUP, null).said('nodes'), /--nodes/);
+  const given = (text: string) => importPacemaker([{ name: 'c', text }], { nodes: ['x', 'y'], find: () => [] });
+  deepEqual(
+    given(`${GROUP}\n`).nodes.map(({ name }) => name),
+    ['x', 'y'],
+  );
+  throws(() => given(`node z\n${GROUP}\n`), /has the node z, and --nodes does not/);
+});
+
+test('the address of a clone has the needs that the clone had', () => {
+  const { written, whole } = imported(`${units('proxy', 'entry')}\nclone proxies proxy\ncolocation c inf: entry proxies
+    ${PING('192.0.2.1')}\nlocation l proxies rule -inf: pingd lte 0`);
+  deepEqual([written.entry.needs, whole], [[{ ping: '192.0.2.1' }], true]);
+});
+
+test('a preference of a promotable clone counts for its primary, whatever the stickiness of its instances', () => {
+  const { written } = imported(
+    'primitive db redis\nms dbs db\nlocation l dbs 50: bob\nrsc_defaults resource-stickiness=100',
+  );
+  deepEqual([written['db-primary'].on, written['db-primary'].failback], [['bob', 'alice'], '1m']);
+});

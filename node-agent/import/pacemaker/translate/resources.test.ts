@@ -1,0 +1,127 @@
+/** What a primitive becomes, with its operations, and what protects it. */
+import { deepEqual, equal, match, ok } from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import { parse } from 'yaml';
+import { drbd, imported, units } from '../testing/imported.ts';
+import { durationOf } from './values.ts';
+
+function resource(primitive: string, more = '') {
+  const { id, ...written } = Object.values(imported(`primitive r ${primitive}\n${more}`).written)[0].resources[0];
+  return written;
+}
+
+const SHARED = { device: '/dev/disk/by-uuid/12ab', directory: '/srv', fstype: 'xfs', disk: 'shared' };
+
+for (const [primitive, written] of [
+  ['IPaddr2 params ip=192.0.2.10', { vip: '192.0.2.10/32' }],
+  [
+    'IPaddr params ip=192.0.2.10 netmask=255.255.255.0 nic=eth0:1',
+    { vip: { address: '192.0.2.10/24', interface: 'eth0' } },
+  ],
+  ['IPv6addr params ipv6addr=2001:DB8::10 cidr_netmask=64', { vip: '2001:db8::10/64' }],
+  ['Filesystem params device="-U 12ab" directory=/srv/ fstype=xfs options=defaults', { mount: SHARED }],
+  [
+    'lsb:postfix op monitor interval=1min timeout=PT30S',
+    { service: 'postfix', timeouts: { monitor: '30s' }, interval: '1m' },
+  ],
+  ['systemd:app@1 op monitor interval=20 op monitor interval=5 enabled=false', { service: 'app@1', interval: '20s' }],
+  ['systemd:a op monitor interval=10 on-fail=block', { service: 'a', interval: '10s', onFail: 'hold' }],
+  ['systemd:a meta migration-threshold=1', { service: 'a', onFail: 'move' }],
+  ['systemd:a meta migration-threshold=4 failure-timeout=120', { service: 'a', failures: { count: 4, window: '2m' } }],
+  ['systemd:a meta migration-threshold=INFINITY', { service: 'a' }],
+  ['nginx params port=0080 target-role=Started', { ocf: { agent: 'heartbeat:nginx', params: { port: '0080' } } }],
+] as const)
+  test(primitive, () => deepEqual(resource(primitive), written));
+
+test('op_defaults reach operations without a time-out of their own', () => {
+  deepEqual(resource('nginx op stop timeout=10', 'op_defaults timeout=120').timeouts, {
+    start: '2m',
+    stop: '10s',
+    monitor: '2m',
+  });
+});
+
+test('times are read as Pacemaker reads them', () => {
+  const times = ['30', '500ms', '2min', '1h', 'P1DT1M', '10 s', 'soon', ''].map(durationOf);
+  deepEqual(times, [30_000, 500, 120_000, 3_600_000, 86_460_000, 10_000, undefined, undefined]);
+});
+
+test('a deep monitor is a check whose script gives the agent its parameters', () => {
+  const { written, policies } = imported(
+    `primitive db mysql params test_table="it's here" op monitor interval=60 OCF_CHECK_LEVEL=10`,
+  );
+  deepEqual(written.db.resources[0].check, { script: 'db-level-10', every: '1m', timeout: '20s', fall: 1 });
+  const command = parse(policies.get('alice')).scripts['db-level-10'];
+  const shown = execFileSync('sh', ['-c', command.replace(/\S+ monitor$/, 'env')], { encoding: 'utf8' });
+  match(shown, /^OCF_CHECK_LEVEL=10$/m);
+  match(shown, /^OCF_RESKEY_test_table=it's here$/m);
+});
+
+test('an export to everybody is allowed by the policy, and nothing else by it', () => {
+  const { policies, whole } = imported('primitive e exportfs params clientspec=* directory=/srv fsid=1');
+  deepEqual([parse(policies.get('bob')).allow.ocf['heartbeat:exportfs'].clientspec, whole], [['\\*'], true]);
+});
+
+for (const [what, primitive] of [
+  ['a shared disk', 'Filesystem params device=/dev/mapper/mpatha directory=/srv fstype=ext4'],
+  ['a file system that only the agent mounts', 'Filesystem params device=/dev/sdb directory=/srv fstype=btrfs'],
+  ['a mount below /usr', 'Filesystem params device=/dev/sdb directory=/usr/sap/X fstype=xfs'],
+  ['a volume group', 'LVM-activate params vgname=vg vg_access_mode=system_id'],
+  ['a pool', 'ZFS params pool=tank'],
+  ['a guest', 'VirtualDomain params config=/etc/libvirt/a.xml'],
+  ['a storage agent of another provider', 'ocf:acme:iSCSITarget params iqn=x'],
+])
+  test(`${what} demands a watchdog, also beside DRBD`, () => {
+    const own = `primitive r ${primitive}\nprimitive s stonith:fence_ipmilan params passwd=hush`;
+    for (const text of [own, `${own}\n${drbd('r0')}\ncolocation c inf: r ms_r0:Master`]) {
+      const { config, findings } = imported(text);
+      equal(config.groups.r.fence, 'watchdog');
+      ok(!JSON.stringify(findings).includes('hush'));
+    }
+  });
+
+test('a volume on DRBD, NFS and a disk of one node demand none', () => {
+  const fs = (device: string, type: string) =>
+    `primitive r Filesystem params device=${device} directory=/srv fstype=${type}`;
+  for (const text of [
+    `${fs('/dev/vg/data', 'ext4')}\n${drbd('r0')}\ncolocation c inf: r ms_r0:Master`,
+    fs('nas:/data', 'nfs'),
+    `${fs('/dev/sdb', 'ext4')}\nlocation l r -inf: bob`,
+  ])
+    equal(imported(text).config.groups.r.fence, 'guard');
+});
+
+test('whatever the constraints, apply accepts every group and each line has a verdict', () => {
+  const names = ['a', 'b', 'c', 'g', 'e', 'cl', 'ms_r0', 'pgs', 'fs'];
+  const name = fc.constantFrom(...names);
+  const score = fc.constantFrom('inf', 'inf', '-inf', '100', '-100', '0');
+  const role = fc.constantFrom('', '', ':Promoted', ':Unpromoted');
+  const action = fc.constantFrom(':start', ':start', ':stop', ':promote', ':demote');
+  const statement = fc.oneof(
+    fc.tuple(score, name, role, name, role).map(([s, a, r, b, q]) => `colocation ID ${s}: ${a}${r} ${b}${q}`),
+    fc
+      .tuple(fc.constantFrom('Mandatory', 'Optional'), name, action, name, action, fc.boolean())
+      .map(([kind, a, x, b, y, both]) => `order ID ${kind}: ${a}${x} ${b}${y} symmetrical=${both}`),
+    fc
+      .tuple(name, score, fc.constantFrom('alice', 'bob', 'carol'))
+      .map(([a, s, node]) => `location ID ${a} ${s}: ${node}`),
+  );
+  const resources = `${units('a', 'b', 'd', 'e', 'f')}\nprimitive c systemd:c meta target-role=Stopped\ngroup g d e\nclone cl f\n${drbd('r0')}
+    primitive pg pgsql\nms pgs pg\nprimitive fs Filesystem params device=/dev/sdb directory=/srv fstype=ext4`;
+  fc.assert(
+    fc.property(fc.array(statement, { maxLength: 8, size: 'max' }), (statements) => {
+      const text = statements.map((one, index) => one.replace('ID', `c${index}`)).join('\n');
+      const { groups, config, sources } = imported(`${resources}\n${text}`, ['alice', 'bob', 'carol']);
+      deepEqual(
+        groups.flatMap(({ leftOut }) => leftOut ?? []),
+        [],
+      );
+      ok(!JSON.stringify(sources).includes('not understood'));
+      const shared = Object.values(config.groups).find((group) => group.resources.some(({ id }) => id === 'fs'));
+      ok(shared.on.length < 2 || shared.fence === 'watchdog');
+    }),
+    { seed: 21, numRuns: Number(process.env.RUNS ?? 60) },
+  );
+});
