@@ -2,6 +2,7 @@
 import type { Draft } from './draft.ts';
 import { importHeartbeat } from './heartbeat/index.ts';
 import { importKeepalived } from './keepalived/index.ts';
+import { checkStatements } from './limits.ts';
 import { type Output, outputOf } from './output/index.ts';
 import { importPacemaker } from './pacemaker/index.ts';
 import { importReactor } from './reactor/index.ts';
@@ -27,10 +28,12 @@ const TRANSLATORS: Readonly<Record<Kind, (sources: readonly Source[], given: Giv
 };
 
 /**
- * @param kind left out: it is recognised.
+ * @param forced left out: the kind is recognised.
  * @throws {ImportError} if no document can be made of the files.
  */
-export function importFiles(sources: readonly Source[], given: Given, kind: Kind = recognise(sources)): Imported {
+export function importFiles(sources: readonly Source[], given: Given, forced?: Kind): Imported {
+  checkStatements(sources);
+  const kind = forced ?? recognise(sources);
   const consulted: Source[] = [];
   const find: Given['find'] = (pattern, from) => {
     const found = given.find(pattern, from);

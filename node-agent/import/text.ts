@@ -59,3 +59,9 @@ function withPlainMarks(line: string): string {
   };
   return line.replace(QUOTED, plainly).replace(LONG_OPTION, '--').replace(HYPHEN, '-');
 }
+
+/** Keeps the line breaks, and leaves other text than XML as it is. A prompt may stand before the XML. */
+export function withoutXmlComments(text: string): string {
+  if (!/^(?:[^\n]*\n\s*)?<[?!a-z]/.test(text.slice(0, 4_096).trimStart())) return text;
+  return text.replace(/<!--[\s\S]*?(?:-->|$)/g, (comment) => comment.replace(/[^\n]+/g, ''));
+}

@@ -136,6 +136,18 @@ test('--compare prints a table of resources by scenario', async () => {
   match(out, /cibadmin --query/);
 });
 
+test('comments and the status of a CIB do not count as statements', async () => {
+  const padding = `${'x'.repeat(1_000)}`;
+  const nodes = '<nodes><node id="1" uname="alice"/></nodes>';
+  const resources = '<resources><primitive id="web" class="systemd" type="nginx"/></resources>';
+  const status = `<status>\n${`<node_state id="${padding}"/>\n`.repeat(2_200)}</status>`;
+  for (const stdin of [
+    CRM + `# ${padding}\n`.repeat(2_200),
+    `<cib><configuration>${nodes}${resources}</configuration>${status}</cib>`,
+  ])
+    match((await ran(['import', '-'], { stdin })).out, /service: nginx/);
+});
+
 const large = file('large.xml', '');
 truncateSync(large, MAX_IMPORT_BYTES + 1);
 
@@ -151,6 +163,12 @@ for (const [what, args, exit, message] of [
   ['too many bytes', [large], 65, /too large: an import reads at most 10 MiB/],
   ['a file without an end', ['/dev/zero'], 65, /at most 10 MiB/],
   ['too many lines', [file('long', '\n'.repeat(MAX_IMPORT_LINES + 1))], 65, /at most \d+ lines/],
+  [
+    'too many statements',
+    [file('dense', `${'primitive a Dummy '.repeat(1_000)}\n`.repeat(120))],
+    65,
+    /2 MiB of statements/,
+  ],
   ['too many files', Array.from({ length: MAX_IMPORT_FILES + 1 }, (_, index) => `${index}`), 65, /at most \d+ files/],
   ['--node without a file', ['--node', 'alice'], 64, /NAME=FILE/],
   ['a node twice', [crm, '--nodes', 'alice,Alice'], 64, /names alice twice/],

@@ -1,6 +1,7 @@
 /** Gives each line of a file its findings and its verdict, by the rule of `Finding`. */
 import { type Finding, VERDICTS, type Verdict } from '../draft.ts';
 import type { Source } from '../source.ts';
+import { withoutXmlComments } from '../text.ts';
 
 /** Lines that have the same findings, with only blank lines and comments between them. */
 export interface Passage {
@@ -66,18 +67,11 @@ function areSame(one: readonly Finding[], other: readonly Finding[]): boolean {
 
 /** By line, counted from 1: 1 if it is neither blank nor a comment. */
 function linesThatSaySomething(text: string): Uint8Array {
-  // a prompt may stand before it
-  const isXml = /^\s*(?:[^\n]*\n\s*)?<[?!a-z]/.test(text.slice(0, 4_096));
-  const lines = (isXml ? withoutXmlComments(text) : text).split('\n');
-  const saysSomething = isXml ? /\S/ : /^\s*[^\s#!]/;
+  const lines = withoutXmlComments(text).split('\n');
+  const saysSomething = /^\s*[^\s#!]/;
   const says = new Uint8Array(lines.length + 1);
   for (let index = 0; index < lines.length; index++) if (saysSomething.test(lines[index] ?? '')) says[index + 1] = 1;
   return says;
-}
-
-/** Keeps the line breaks. */
-function withoutXmlComments(text: string): string {
-  return text.replace(/<!--[\s\S]*?(?:-->|$)/g, (comment) => comment.replace(/[^\n]+/g, ''));
 }
 
 /** @returns the narrowest first. */
