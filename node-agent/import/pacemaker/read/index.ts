@@ -1,9 +1,9 @@
 /** Reads a Pacemaker configuration in any of its four notations. Several files make one configuration, in the order given. */
+import { MAX_IMPORT_BYTES, MAX_IMPORT_LINES } from '../../limits.ts';
 import { ImportError, type Source } from '../../source.ts';
 import type { Configuration } from '../model.ts';
 import { readCib } from './cib/index.ts';
 import { cibStart, pacemakerKind, withoutColours } from './kind.ts';
-import { MAX_CHARACTERS, MAX_LINES } from './limits.ts';
 import { readPcsConfig } from './pcs-config/index.ts';
 import { resolve } from './resolve/index.ts';
 import { readScript } from './script/index.ts';
@@ -12,11 +12,11 @@ import { Statements } from './statements.ts';
 export { type PacemakerKind, pacemakerKind } from './kind.ts';
 
 function checkSize({ name, text }: Source): void {
-  const next = 'Leave out what is not configuration: `cibadmin --query --scope configuration` does.';
-  if (text.length > MAX_CHARACTERS) throw new ImportError(`${name} is larger than 10 MB`, next);
+  const next = 'leave out what is not configuration: cibadmin --query --scope configuration';
+  if (text.length > MAX_IMPORT_BYTES) throw new ImportError(`${name} is larger than 10 MB`, next);
   let lines = 0;
   for (let index = text.indexOf('\n'); index >= 0; index = text.indexOf('\n', index + 1))
-    if (++lines > MAX_LINES) throw new ImportError(`${name} has more than ${MAX_LINES} lines`, next);
+    if (++lines > MAX_IMPORT_LINES) throw new ImportError(`${name} has more than ${MAX_IMPORT_LINES} lines`, next);
 }
 
 function readXmlFile(statements: Statements, file: string, text: string): void {
@@ -36,27 +36,18 @@ function readXmlFile(statements: Statements, file: string, text: string): void {
   if (after.some((line) => line.trim() !== '')) outside(after, text.slice(0, end).split('\n').length);
 }
 
-/** @throws ImportError if a file is none of Pacemaker's, is XML that is not well-formed, or exceeds one of `limits.ts`. */
+/** @throws ImportError if a file is XML that is not well-formed, or exceeds a limit. */
 export function readPacemaker(sources: readonly Source[]): Configuration {
   const statements = new Statements();
+  const names = sources.map(({ name }) => name);
   for (const source of sources) {
     checkSize(source);
     const text = withoutColours(source.text);
     const kind = pacemakerKind(text);
-    if (kind === 'cib') readXmlFile(statements, source.name, text);
+    // Where the person has said that a file is Pacemaker's, it need not look so. Each of its lines still gets a verdict.
+    if (kind === 'cib' || (kind === undefined && /^\s*</.test(text))) readXmlFile(statements, source.name, text);
     else if (kind === 'pcs-config') readPcsConfig(statements, source.name, text);
-    else if (kind !== undefined)
-      readScript(
-        statements,
-        source.name,
-        text,
-        sources.map(({ name }) => name),
-      );
-    else
-      throw new ImportError(
-        `${source.name} is not a configuration of Pacemaker`,
-        'Give the output of `cibadmin --query`, `crm configure show` or `pcs config`, or a list of `pcs` commands.',
-      );
+    else readScript(statements, source.name, text, names);
   }
   return resolve(statements);
 }

@@ -5,6 +5,7 @@ export type PacemakerKind = 'cib' | 'crmsh' | 'pcs-config' | 'pcs-commands';
 
 /** XML may follow a few other lines, such as the command that printed it. */
 const LINES_BEFORE_XML = 5;
+const MAX_PREFACE_LENGTH = 2_000;
 
 /** `crm configure show` colours its output on a terminal. */
 export function withoutColours(text: string): string {
@@ -16,6 +17,7 @@ export function withoutColours(text: string): string {
 export function cibStart(text: string): number | undefined {
   const start = text.indexOf('<');
   if (start < 0) return undefined;
+  if (start > MAX_PREFACE_LENGTH) return undefined;
   const before = text.slice(0, start).split('\n');
   const isPreface = (line: string) => /^\s*(?:#|$)/.test(line) || /\b(?:cibadmin|cib|xml)\b/.test(line);
   const said = before.filter((line) => line.trim() !== '');
@@ -41,12 +43,14 @@ const CRM_STATEMENT =
 
 /** Longer lines say what they are at their beginning. */
 const TELLING_LENGTH = 500;
+/** And longer files. */
+const TELLING_CHARACTERS = 512 * 1024;
 
 /** Lines that only the files of other programs have. A comment in those may well name `pcs` or `crm`. */
 const FOREIGN = /^(?:vrrp_\w+|global_defs|virtual_server|\[\[promoter\]\]|groups:|deadtime|auto_failback)(?:\s|$)/;
 
 export function pacemakerKind(raw: string): PacemakerKind | undefined {
-  const text = withoutColours(raw);
+  const text = withoutColours(raw.slice(0, TELLING_CHARACTERS));
   if (cibStart(text) !== undefined) return 'cib';
   // A listing often begins with the command that printed it, so a command decides at once only if it changes something.
   let commands: PacemakerKind | undefined;

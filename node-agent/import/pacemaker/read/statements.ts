@@ -2,7 +2,7 @@
 import type { Finding, Verdict } from '../../draft.ts';
 import { ImportError, type Place } from '../../source.ts';
 import type { Other, Pair } from '../model.ts';
-import { MAX_STEPS } from './limits.ts';
+import { MAX_CONSTRAINTS, MAX_RESOURCES, MAX_STEPS, OBJECT_STEPS } from './limits.ts';
 import {
   encloses,
   type PairSet,
@@ -18,6 +18,10 @@ export const USE_THE_CIB = 'import the output of `cibadmin --query` instead';
 
 /** The options of a constraint that name a resource. */
 export const RESOURCE_OPTIONS = ['rsc', 'with-rsc', 'first', 'then'] as const;
+
+export function tooMany(what: string, at: Place): ImportError {
+  return new ImportError(`the configuration has more than ${what}`, 'import it in parts', at);
+}
 
 export class Statements {
   name: string | undefined;
@@ -49,12 +53,13 @@ export class Statements {
     if (this.#steps > MAX_STEPS)
       throw new ImportError(
         'the configuration is too large once its commands, templates and references are written out',
-        'Import it in parts.',
+        'import it in parts',
         at,
       );
   }
 
   note(at: Place, old: string, verdict: Verdict, what: string): void {
+    this.spend(2 * OBJECT_STEPS, at);
     this.findings.push({ at, old, verdict, what });
   }
 
@@ -69,6 +74,7 @@ export class Statements {
       return read();
     } catch (thrown) {
       if (!(thrown instanceof Unreadable)) throw thrown;
+      this.spend(20 * OBJECT_STEPS, at);
       this.note(at, old, 'not possible', `${thrown.reason}: correct the line, or ${USE_THE_CIB}`);
       return undefined;
     }
@@ -82,6 +88,7 @@ export class Statements {
   /** The node of that name. A second declaration gets a finding. */
   node(name: string, at: Place, declared: boolean): WrittenNode {
     const node = this.nodes.get(name) ?? { name, type: 'member', declared: false, attributes: [], utilization: [], at };
+    this.spend(5 * OBJECT_STEPS, at);
     this.nodes.set(name, node);
     if (declared && node.declared) this.note(at, `node ${name}`, 'not needed', 'the node is declared already');
     else if (declared) Object.assign(node, { declared, at });
@@ -122,14 +129,18 @@ export class Statements {
   declare(resource: WrittenResource): void {
     const earlier = this.resources.get(resource.id);
     if (earlier !== undefined) this.#retire(earlier, resource.at);
+    this.spend(OBJECT_STEPS * (5 + resource.members.length + 4 * resource.operations.length), resource.at);
     this.resources.set(resource.id, resource);
+    if (this.resources.size > MAX_RESOURCES) throw tooMany(`${MAX_RESOURCES} resources`, resource.at);
     for (const member of resource.members) this.#parents.set(member, resource);
   }
 
   /** Replaces a constraint of the same id. */
   constrain(constraint: WrittenConstraint): void {
     this.removeConstraint(constraint.id, constraint.at);
+    this.spend(5 * OBJECT_STEPS, constraint.at);
     this.constraints.set(constraint.id, constraint);
+    if (this.constraints.size > MAX_CONSTRAINTS) throw tooMany(`${MAX_CONSTRAINTS} constraints`, constraint.at);
   }
 
   /** @throws Unreadable */

@@ -1,8 +1,11 @@
 /** XML as a tree of elements that know their lines. */
 import { SAXParser } from 'sax';
 import { ImportError, type Place } from '../../../source.ts';
-import { MAX_DEPTH } from '../limits.ts';
+import { MAX_ATTRIBUTES, MAX_DEPTH, OBJECT_STEPS } from '../limits.ts';
 import { type Statements, USE_THE_CIB } from '../statements.ts';
+
+/** For each tag the parser searches the rest of its chunk for the end of the line, and a whole CIB may be one line. */
+const CHUNK_LENGTH = 4_096;
 
 export interface Element {
   readonly tag: string;
@@ -35,34 +38,55 @@ export function parseXml(statements: Statements, text: string, start: Pick<Place
   const roots: Element[] = [];
   const open: Element[] = [];
   let skipped = 0;
+  let attributeCount = 0;
+  /** The line in which the latest tag or comment ended. */
+  let reached = start.line;
 
   parser.onerror = ({ message }) =>
-    refuse(
-      `this is not well-formed XML: ${message.split('\n', 1)[0]?.slice(0, 100)}`,
-      `Correct it, or ${USE_THE_CIB}.`,
-    );
+    refuse(`this is not well-formed XML: ${message.split('\n', 1)[0]?.slice(0, 100)}`, `correct it, or ${USE_THE_CIB}`);
   parser.ondoctype = parser.onsgmldeclaration = () =>
-    refuse('a CIB has no DOCTYPE and declares no entities', 'Remove the declaration.');
+    refuse('a CIB has no DOCTYPE and declares no entities', 'remove the declaration');
   parser.onprocessinginstruction = () => statements.frame(token(), '<?xml?>');
-  parser.oncomment = () => statements.note(token(), '<!-- -->', 'not needed', 'it is a comment');
+  parser.oncomment = () => {
+    statements.note(token(), '<!-- -->', 'not needed', 'it is a comment');
+    reached = line();
+  };
   parser.ontext = parser.oncdata = (content) => {
-    if (skipped === 0 && content.trim() !== '' && open.at(-1)?.tag !== 'status')
-      statements.note(token(), 'text', 'not needed', 'Pacemaker ignores text between elements');
+    const blank = content.length - content.trimStart().length;
+    if (skipped > 0 || blank === content.length || open.at(-1)?.tag === 'status') return;
+    const lineAt = (index: number) => Math.min(line(), reached + content.slice(0, index).split('\n').length - 1);
+    const at = { file, line: lineAt(blank), lastLine: lineAt(content.trimEnd().length) };
+    statements.note(
+      at,
+      'text',
+      'not possible',
+      `it stands between elements, perhaps as a broken tag: correct it, or ${USE_THE_CIB}`,
+    );
+  };
+  parser.onattribute = () => {
+    statements.spend(OBJECT_STEPS / 2, open.at(-1)?.at ?? token());
+    if (++attributeCount > MAX_ATTRIBUTES)
+      refuse(`an element has more than ${MAX_ATTRIBUTES} attributes`, 'check that this is a CIB');
   };
   parser.onopentag = ({ name, attributes, start: from }) => {
     if (open.length + skipped >= MAX_DEPTH)
-      refuse(`the elements are nested more than ${MAX_DEPTH} deep`, 'Check that this is a CIB.');
+      refuse(`the elements are nested more than ${MAX_DEPTH} deep`, 'check that this is a CIB');
+    attributeCount = 0;
+    reached = line();
     const parent = open.at(-1);
+    statements.spend(OBJECT_STEPS, parent?.at ?? token());
     if (parent?.tag === 'status') {
       skipped++;
       return;
     }
     const at = { file, line: start.line + (from?.line ?? parser.line), lastLine: line() };
+    statements.spend(3 * OBJECT_STEPS, at);
     const element: Element = { tag: name, attributes, children: [], at, opened: at.lastLine };
     (parent?.children ?? roots).push(element);
     open.push(element);
   };
   parser.onclosetag = () => {
+    reached = line();
     if (skipped > 0) {
       skipped--;
       return;
@@ -70,6 +94,7 @@ export function parseXml(statements: Statements, text: string, start: Pick<Place
     const element = open.pop();
     if (element !== undefined) element.at.lastLine = line();
   };
-  parser.write(text).close();
+  for (let index = 0; index < text.length; index += CHUNK_LENGTH) parser.write(text.slice(index, index + CHUNK_LENGTH));
+  parser.close();
   return roots;
 }

@@ -23,7 +23,7 @@ function readSets(words: readonly string[], qualifier: Qualifier): ResourceSet[]
       sets.push({ options: new Map(current ? [...options, [qualifier, current]] : options), members });
     members = [];
   };
-  for (const word of words.flatMap((text) => text.match(/[()[\]]|[^()[\]]+/g) ?? [])) {
+  for (const word of words.flatMap((text) => text.match(/[()[\]]|[^()[\]\s]+/g) ?? [])) {
     if (word === '(' || word === '[') {
       if (closing !== undefined) throw new Unreadable('a set stands inside a set');
       endSet();
@@ -46,6 +46,7 @@ function readSets(words: readonly string[], qualifier: Qualifier): ResourceSet[]
       const [id = '', qualified = ''] = word.split(':');
       if (qualified !== current) endSet();
       current = qualified;
+      if (id === '') throw new Unreadable('a colon follows no resource');
       members.push(id);
     }
   }
@@ -97,7 +98,13 @@ export function readOrder(command: Command): void {
   const constraint = begin(command, 'order');
   const score = scoreOption(command.words[1]?.text);
   if (score !== undefined) constraint.options.set(score[0] === 'score' ? 'score' : 'kind', score[1]);
-  finish(command, constraint, score === undefined ? 1 : 2, ['first', 'then'], 'action');
+  finish(
+    command,
+    constraint,
+    score === undefined && command.words[1]?.text !== ':' ? 1 : 2,
+    ['first', 'then'],
+    'action',
+  );
 }
 
 export function readTicket(command: Command): void {

@@ -1,5 +1,6 @@
 /** The statements of crmsh that declare resources and nodes. */
 import { agentOf } from '../spellings.ts';
+import { USE_THE_CIB } from '../statements.ts';
 import { type Command, changed, isPair, pairOf, reach, sections, texts, type Word, wordAt } from '../words.ts';
 import { newResource, Unreadable, type WrittenOperation, type WrittenResource } from '../written.ts';
 import { readSet } from './values.ts';
@@ -45,6 +46,11 @@ export function readPrimitive(command: Command, kind: 'primitive' | 'template'):
   if (agent.startsWith('@')) resource.template = agent.slice(1);
   else resource.agent = agentOf(agent);
   readParts(command, resource, words.slice(2));
+  // The translator drops a stonith device with its parameters.
+  if (resource.agent?.standard !== 'stonith')
+    for (const { name, value, at } of resource.params.flatMap((set) => set.pairs))
+      if (value === '******')
+        command.statements.note(at, name, 'not possible', `crmsh has hidden the value: write it in, or ${USE_THE_CIB}`);
   command.statements.declare(resource);
 }
 

@@ -1,5 +1,6 @@
 /** The rules and the lists of name-value pairs of crmsh. */
 import type { Place } from '../../../source.ts';
+import { OBJECT_STEPS } from '../limits.ts';
 import { eitherRule, parseRule } from '../rules.ts';
 import { isScore, scoreOf } from '../spellings.ts';
 import type { Statements } from '../statements.ts';
@@ -29,6 +30,7 @@ export function readRules(statements: Statements, words: readonly Word[], from: 
       const { name, value } = pairOf({ text: all[end] ?? '', at: word.at });
       options.set(name.replace('$', ''), value);
     }
+    statements.spend(5 * OBJECT_STEPS, word.at);
     let parsed: ReturnType<typeof parseRule> = { rule: { kind: 'rule', join: 'and', expressions: [] }, end };
     if (!options.has('id-ref')) {
       const score = scoreOption(all[end]);

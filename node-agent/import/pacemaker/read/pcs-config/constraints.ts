@@ -3,7 +3,7 @@ import { readColocation, readOrder, readSets, setId } from '../pcs/constraints.t
 import { isScore } from '../spellings.ts';
 import type { Statements } from '../statements.ts';
 import { type Options, type ResourceSet, Unreadable, type WrittenConstraint } from '../written.ts';
-import { annotated, type Entry, optionsOf } from './outline.ts';
+import { annotated, type Entry, leaf, optionsOf } from './outline.ts';
 import { isRule, readRule } from './values.ts';
 
 type Kind = WrittenConstraint['kind'];
@@ -38,7 +38,7 @@ function partsOf(statements: Statements, entry: Entry, kind: Kind, options: Opti
     else if (child.label === 'Lifetime') options.set('lifetime', '');
     else if (child.label === 'Rules' || isRule(child))
       for (const rule of isRule(child) ? [child] : child.children) parts.rules.push(readRule(rule));
-    else for (const option of optionsOf(child.text, child.line)) options.set(...option);
+    else for (const option of optionsOf(leaf(child).text, child.line)) options.set(...option);
   return parts;
 }
 
@@ -48,7 +48,7 @@ function add(statements: Statements, { at }: Entry, kind: Kind, madeId: string, 
 
 /** `set A B (id:…) set C setoptions score=1 (id:…)` */
 function readSetLine(statements: Statements, entry: Entry, kind: Kind): void {
-  const { text, notes } = annotated(entry.text);
+  const { text, notes } = annotated(leaf(entry).text);
   const words = text
     .split(' ')
     .flatMap((word) => (word === '' || word.startsWith('(id:') ? [] : { text: word, at: entry.line }));
@@ -71,9 +71,9 @@ function readLocationsOf(statements: Statements, entry: Entry): void {
     }
     if (child.label !== 'Enabled on' && child.label !== 'Disabled on')
       throw new Unreadable(`line ${child.line.line} is no location`);
-    if (text === '') statements.frame(child.line, child.label);
-    for (const one of text === '' ? child.children : [child]) {
-      const { text: node, notes: options } = annotated(one.text);
+    if (child.text === '') statements.frame(child.line, child.label);
+    for (const one of child.text === '' ? child.children : [child]) {
+      const { text: node, notes: options } = annotated(leaf(one).text);
       const score = options.get('score') ?? (child.label === 'Enabled on' ? 'INFINITY' : '-INFINITY');
       options
         .set(...subject)
@@ -121,6 +121,7 @@ export function readConstraint(statements: Statements, entry: Entry, kind: Kind)
     const { text, notes: options } = annotated(entry.text);
     const parts = partsOf(statements, entry, kind, options);
     if (options.has('non-symmetrical')) options.set('symmetrical', 'false');
+    if (options.get('score') === '') options.set('score', '0');
     // Early versions wrote the score or the kind without its name.
     for (const [note, value] of [...options])
       if (value === '' && isScore(note)) options.set('score', note);

@@ -2,7 +2,7 @@
 import type { Statements } from '../statements.ts';
 import { type PairSet, Unreadable } from '../written.ts';
 import { readConstraint } from './constraints.ts';
-import { annotated, descendants, type Entry, outline, pairsIn } from './outline.ts';
+import { annotated, descendants, type Entry, leaf, outline, pairsIn } from './outline.ts';
 import { isResource, readResource } from './resources.ts';
 import { readSet } from './values.ts';
 
@@ -25,9 +25,10 @@ function readOption(statements: Statements, entry: Entry, sets: PairSet[], plain
     statements.frame(entry.line, entry.label);
     return;
   }
-  const [start, name] = /^([^\s:=]+):(?: |$)/.exec(wholeText(entry)) ?? [];
+  const [start, name] = /^([^\s:=]+):(?: |$)/.exec(wholeText(leaf(entry))) ?? [];
   if (start !== undefined && name !== undefined)
     plain.pairs.push({ name, value: wholeText(entry).slice(start.length), at: entry.at });
+  else if (!entry.text.includes('=')) throw new Unreadable('it has no value');
   else for (const pair of pairsIn(entry.text, entry.at)) plain.pairs.push(pair);
 }
 
@@ -39,7 +40,7 @@ function readNodeValues(statements: Statements, entry: Entry, part: 'attributes'
     statements.frame(entry.at, 'Node');
     return;
   }
-  const [start, name] = /^(\S+): /.exec(wholeText(entry)) ?? [];
+  const [start, name] = /^(\S+): /.exec(wholeText(leaf(entry))) ?? [];
   if (start === undefined || name === undefined) throw new Unreadable('it names no node');
   const pairs = pairsIn(wholeText(entry).slice(start.length), entry.at);
   statements.node(name, entry.at, false)[part].push({ pairs, at: entry.at });
@@ -49,10 +50,10 @@ function readEntry(statements: Statements, { label }: Entry, entry: Entry, optio
   const { text, at } = entry;
   const constraint = CONSTRAINTS.find(([start]) => label.startsWith(start))?.[1];
   if (isResource(entry)) readResource(statements, entry);
-  else if (/^No \w+ (?:set|defined)$/.test(text)) statements.frame(at, text);
+  else if (/^No \w+ (?:set|defined)$/.test(text)) statements.frame(leaf(entry).at, text);
   else if (constraint !== undefined) readConstraint(statements, entry, constraint);
   else if (options !== undefined) readOption(statements, entry, ...options);
-  else if (label.endsWith(' Nodes')) readNodes(statements, entry, label);
+  else if (label.endsWith(' Nodes') && entry.label === '') readNodes(statements, leaf(entry), label);
   else if (label.startsWith('Node '))
     readNodeValues(statements, entry, label === 'Node Attributes' ? 'attributes' : 'utilization');
   else if (label === 'Tags')

@@ -57,6 +57,12 @@ export function outline(statements: Statements, file: string, content: string): 
   return headings;
 }
 
+/** @throws Unreadable if lines stand below it. */
+export function leaf(entry: Entry): Entry {
+  if (entry.children.length > 0) throw new Unreadable(`nothing belongs below line ${entry.line.line}`);
+  return entry;
+}
+
 export function* descendants({ children }: Entry): Generator<Entry> {
   for (const child of children) {
     yield child;

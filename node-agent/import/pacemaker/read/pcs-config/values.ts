@@ -4,7 +4,7 @@ import { ruleWords, wholeRule } from '../pcs/command.ts';
 import { eitherRule } from '../rules.ts';
 import { scoreOf } from '../spellings.ts';
 import { type PairSet, Unreadable, type WrittenRule } from '../written.ts';
-import { annotated, descendants, type Entry, optionsOf, pairsIn } from './outline.ts';
+import { annotated, type Entry, leaf, optionsOf, pairsIn } from './outline.ts';
 
 export function isRule({ label }: Entry): boolean {
   return label === 'Rule' || label.startsWith('Rule (');
@@ -13,8 +13,8 @@ export function isRule({ label }: Entry): boolean {
 function expressionOf(entry: Entry): Expression[] {
   if (isRule(entry)) return [readRule(entry).rule];
   if (entry.label !== 'Expression') throw new Unreadable(`line ${entry.line.line} is no part of a rule`);
-  const { text } = annotated(entry.text);
-  return text === '' || entry.children.length > 0 ? [{ kind: 'date' }] : [...wholeRule(ruleWords(text)).expressions];
+  if (/^(?:Date Spec|Duration)$/.test(entry.children[0]?.label ?? '')) return [{ kind: 'date' }];
+  return [...wholeRule(ruleWords(annotated(leaf(entry).text).text)).expressions];
 }
 
 export function readRule(entry: Entry): WrittenRule {
@@ -36,8 +36,10 @@ export function readSet(entry: Entry): PairSet {
   }
   set.rule = eitherRule(entry.children.filter(isRule).map(readRule));
   for (const child of entry.children)
-    if (!isRule(child))
-      for (const { text, line } of [child, ...descendants(child)])
-        for (const pair of pairsIn(text.replace(/ \(id: ?[^()\s]{1,200}\)$/, ''), line)) set.pairs.push(pair);
+    if (!isRule(child)) {
+      const { label, text, line } = leaf(child);
+      if (label !== '') throw new Unreadable(`line ${line.line} is no NAME=VALUE`);
+      for (const pair of pairsIn(text.replace(/ \(id: ?[^()\s]{1,200}\)$/, ''), line)) set.pairs.push(pair);
+    }
   return set;
 }

@@ -1,9 +1,8 @@
 /** Each constraint becomes statements about single resources: sets, tags, templates and patterns are written out. */
-import { ImportError } from '../../../source.ts';
 import type { Action, Colocation, Constraint, Location, Order, Role, Rule, Ticket } from '../../model.ts';
 import { MAX_CONSTRAINTS, OBJECT_STEPS } from '../limits.ts';
 import { actionOf, booleanOf, roleOf, scoreOf } from '../spellings.ts';
-import type { Statements } from '../statements.ts';
+import { type Statements, tooMany } from '../statements.ts';
 import { encloses, type Options, type ResourceSet, shown, Unreadable, type WrittenConstraint } from '../written.ts';
 import { followRule } from './pairs.ts';
 import { type Match, matching } from './pattern.ts';
@@ -234,12 +233,7 @@ export function resolveConstraints(statements: Statements, top: readonly string[
     const resolved = statements.attempt(at, old, () => {
       const some: Constraint[] = [];
       for (const constraint of RESOLVERS[kind](scope, written)) {
-        if (++made > MAX_CONSTRAINTS)
-          throw new ImportError(
-            `the constraints and their sets make more than ${MAX_CONSTRAINTS} pairs of resources`,
-            'Import the configuration in parts.',
-            at,
-          );
+        if (++made > MAX_CONSTRAINTS) throw tooMany(`${MAX_CONSTRAINTS} constraints once its sets are written out`, at);
         some.push(constraint);
       }
       return some;

@@ -28,6 +28,14 @@ function program({ text }: Word): string {
   return text.slice(text.lastIndexOf('/') + 1);
 }
 
+/** The number of words that `sudo` and its options take. */
+function sudoLength(words: readonly Word[]): number {
+  if (words[0]?.text !== 'sudo') return 0;
+  let length = 1;
+  while (words[length]?.text.startsWith('-')) length += words[length]?.text === '-u' ? 2 : 1;
+  return length;
+}
+
 /** Without the keywords of the shell before the command. */
 function bare(words: readonly Word[]): readonly Word[] {
   const index = words.findIndex(({ text }) => !LEADING.has(text));
@@ -48,6 +56,7 @@ class Script {
   readonly #crmsh: Crmsh;
   /** The names of files whose content the import has. */
   readonly #files: Set<string>;
+  readonly #functions = new Set<string | undefined>();
 
   constructor(statements: Statements, files: readonly string[]) {
     this.#statements = statements;
@@ -68,8 +77,7 @@ class Script {
 
   #loop(head: ShellStep, steps: Iterator<Step>, depth: number): void {
     const { at } = head;
-    if (depth >= MAX_DEPTH)
-      throw new ImportError(`the loops are nested more than ${MAX_DEPTH} deep`, `Please ${USE_THE_CIB}.`, at);
+    if (depth >= MAX_DEPTH) throw new ImportError(`the loops are nested more than ${MAX_DEPTH} deep`, USE_THE_CIB, at);
     const body: Step[] = [];
     for (let open = 1; open > 0; ) {
       const next = steps.next();
@@ -110,11 +118,13 @@ class Script {
   #command(step: ShellStep): void {
     const statements = this.#statements;
     const { at } = step;
+    statements.spend(5 * OBJECT_STEPS, at);
     const written = bare(step.words);
     const opener = step.words[0]?.text ?? '';
     if (opener === 'else' || opener === 'elif' || opener === 'case')
       statements.note(at, opener, 'differently', 'the import reads the commands of every branch: check the result');
     const start = written.findIndex(({ text }) => !ASSIGNMENT.test(text));
+    if (opener === 'function') this.#functions.add(step.words[1]?.text);
     if (written.length === 0 || opener === 'case' || opener === 'function') statements.frame(at, opener);
     else if (start < 0) this.#assign(written, at);
     else if (DECLARING.has(written[0]?.text ?? '')) this.#assign(written.slice(1), at);
@@ -126,7 +136,7 @@ class Script {
     const { at } = step;
     const wrapped = all[0] !== undefined && WRAPPERS.has(program(all[0]));
     const index = wrapped ? all.findIndex((word) => program(word) === 'pcs' || program(word) === 'crm') : 0;
-    const [first, ...words] = all.slice(index >= 0 ? index : Number(all[0]?.text === 'sudo'));
+    const [first, ...words] = all.slice(index >= 0 ? index : sudoLength(all));
     const name = first === undefined ? ':' : program(first);
     const here = step.here && this.#hereDocument(step.here, name === 'crm');
     if (name === 'pcs') this.#checkKnown(runPcs(statements, words, at), at);
@@ -135,6 +145,8 @@ class Script {
       this.#checkKnown(changing ? words : [], at);
       if (here !== undefined) this.run(crmshSteps(here));
       this.#crmsh.finish();
+    } else if (this.#functions.has(name)) {
+      statements.note(at, shown(name), 'not needed', 'the import reads the commands of the function where they stand');
     } else if (!this.#readWritten(step, name, words, here)) {
       const { verdict, what } = verdictOn(name);
       statements.note(at, shown(name), verdict, what);

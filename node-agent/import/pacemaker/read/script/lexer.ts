@@ -95,7 +95,7 @@ export function lex(source: Lines, index: number, from: number, dialect: 'shell'
   };
 
   for (;;) {
-    statements.spend(1, at);
+    statements.spend(3, at);
     const character = line[column];
     if (character === undefined) {
       if (quote === undefined) break;
@@ -146,6 +146,9 @@ export function lex(source: Lines, index: number, from: number, dialect: 'shell'
       if (redirect !== null && (text === '1' || text === '2')) text = undefined;
       endWord();
       column += redirect?.[0].length ?? 1;
+      // `name()` is `function name`.
+      if (command.words.length === 1 && line.startsWith('()', column - 1))
+        command.words.unshift({ text: 'function', at });
       if (redirect !== null) redirection = redirect[0];
       else if (';&|()'.includes(character) && command.words.length > 0) {
         command = { words: [] };

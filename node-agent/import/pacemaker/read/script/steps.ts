@@ -128,6 +128,8 @@ export function* stepsOf(source: Lines): Generator<Step> {
       if (step === undefined) continue;
       index = step.at.lastLine - source.first;
       yield step;
+    } else if (prompt === undefined && /^(?:WARNING|INFO):$/.test(word)) {
+      statements.note(at, word, 'not needed', 'it is a message of crmsh');
     } else if (prompt === undefined && LOOSE_END.test(content.slice(0, 200))) {
       statements.note(at, 'line', 'not possible', 'it seems to continue the line before it: end that with a backslash');
     } else if (prompt === undefined && transcript && !CLUSTER_COMMAND.test(content) && !/^[\w-]+=/.test(word)) {
