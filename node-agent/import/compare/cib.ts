@@ -98,7 +98,8 @@ export function rename(cib: Element, names: ReadonlyMap<string, string>): void {
     }
 }
 
-const CHANGES = ['start', 'stop', 'promote', 'demote'];
+/** `migrate_from` is the start of a resource that comes by live migration. */
+const CHANGES = ['start', 'migrate_from', 'stop', 'promote', 'demote'];
 
 /** By the last action of each resource on each node. Stonith devices are left out. */
 export function placesIn(cib: Element): PacemakerPlaces {

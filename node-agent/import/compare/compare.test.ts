@@ -3,7 +3,9 @@ import { existsSync } from 'node:fs';
 import { test } from 'node:test';
 import type { DraftGroup, WrittenResource } from '../draft.ts';
 import { at, group, written } from '../output/testing/drafts.ts';
+import { placesIn } from './cib.ts';
 import { type Comparison, compare } from './compare.ts';
+import { parseXml } from './xml.ts';
 
 const skip = existsSync('/usr/sbin/crm_simulate') ? false : 'crm_simulate is not installed';
 
@@ -54,4 +56,12 @@ test('without crm_simulate, or without a CIB, there are the places in Holdfast a
   match(alone.withoutPacemaker ?? '', /apt-get install pacemaker-cli-utils/);
   deepEqual(alone.rows[0]?.cells.slice(0, 2), [{ holdfast: ['alice'] }, { holdfast: ['bob'] }]);
   match((await compared('primitive web systemd:web\n', [web])).withoutPacemaker ?? '', /cibadmin --query/);
+});
+
+test('a resource that came by live migration runs on its new node', () => {
+  const history = (node: string, ...operations: string[]) =>
+    `<node_state uname="${node}"><lrm_resource id="vm">${operations.map((one, call) => `<op operation="${one}" call-id="${call}"/>`).join('')}</lrm_resource></node_state>`;
+  const status = history('Alice', 'start', 'migrate_to', 'stop') + history('Bob', 'migrate_from', 'monitor');
+  const root = parseXml(cib(primitive('vm')).replace('<status/>', `<status>${status}</status>`));
+  deepEqual(root && placesIn(root).get('vm'), { active: ['Bob'] });
 });
