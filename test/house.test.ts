@@ -58,7 +58,6 @@ const ALLOWED: Record<string, readonly string[]> = {
 const EXCEPTIONS = [
   // `import --compare` has no coordinator to ask, and runs its decisions itself
   'node-agent/import/compare/compare.ts -> worker/decide/forecast/places.ts',
-  'node-agent/import/output/policy.ts -> node-agent/policy/text.ts',
 ];
 const isNoException = (stray: string) => !EXCEPTIONS.includes(stray);
 

@@ -16,7 +16,7 @@ export const PURE: Tier = {
   files: [
     '{schemas,scripts,worker,node-agent,playground}/**/*.test.ts',
     'test/*.test.ts',
-    'test/{browser,sim,situations}/*.test.ts',
+    'test/{browser,import,sim,situations}/*.test.ts',
   ],
   except: ['node-agent/guard/*.test.ts'],
 };

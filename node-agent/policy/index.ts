@@ -5,3 +5,4 @@ export { PolicyKeeper } from './in-use.ts';
 export { type Notify, notifyPath, readNotify } from './notify-file.ts';
 export { type Allowed, allowCommand } from './option.ts';
 export { type Checked, Policy, type Script } from './policy.ts';
+export { PolicyText } from './text.ts';

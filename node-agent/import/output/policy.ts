@@ -1,8 +1,7 @@
 /** The policy of each node: the narrowest one that allows the groups which the node may run. */
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
 import { type Condition, type ResourceDeclaration, scriptNames } from '../../../schemas/resources/index.ts';
-import { Policy, PolicyError } from '../../policy/index.ts';
-import { PolicyText } from '../../policy/text.ts';
+import { Policy, PolicyError, PolicyText } from '../../policy/index.ts';
 import type { DraftScript } from '../draft.ts';
 
 /** Commands of scripts by name, each for one node or for all. */
