@@ -4,7 +4,7 @@ import type { DraftNode, Finding } from '../../draft.ts';
 import { Names } from '../../names.ts';
 import { isTrue } from '../../resources/index.ts';
 import { type Given, ImportError } from '../../source.ts';
-import type { Configuration, Node, Pair, Pairs } from '../model.ts';
+import type { Configuration, Node, Pair, Pairs, Resource } from '../model.ts';
 import { attributesOf, expressionsOf } from './rule.ts';
 import { judged, valueIn } from './values.ts';
 
@@ -65,12 +65,24 @@ function ofAttribute(pair: Pair, node: string, used: ReadonlySet<string>): Findi
     : judged(pair, 'not needed', 'no rule asks for it; an agent that keeps notes here writes them anew');
 }
 
-/** Names of nodes in location constraints. */
-function mentioned({ constraints }: Configuration, remote: ReadonlySet<string>): string[] {
+/** Parameters of stonith devices and of replicating agents that list nodes. */
+const LISTS_OF_NODES = new Set(['pcmk_host_list', 'pcmk_host_map', 'hostlist', 'node_list']);
+
+function listedNodes(resource: Resource): string[] {
+  if (resource.kind === 'group') return resource.members.flatMap(listedNodes);
+  if (resource.kind !== 'primitive') return resource.child === undefined ? [] : listedNodes(resource.child);
+  return resource.params
+    .filter(({ name }) => LISTS_OF_NODES.has(name))
+    .flatMap(({ name, value }) => value.split(name === 'pcmk_host_map' ? /[\s;]+/ : /[\s,;]+/))
+    .flatMap((entry) => /^[\w.-]+/.exec(entry) ?? []);
+}
+
+/** Names of nodes in location constraints and in parameters. */
+function mentioned({ constraints, resources }: Configuration, remote: ReadonlySet<string>): string[] {
   const names = constraints
     .flatMap((one) => (one.kind === 'location' ? expressionsOf(one.rule) : []))
     .flatMap((one) => (one.kind === 'attribute' && one.attribute === '#uname' && one.value ? [one.value] : []));
-  return [...new Set(names)].filter((name) => !remote.has(name));
+  return [...new Set([...names, ...resources.flatMap(listedNodes)])].filter((name) => !remote.has(name));
 }
 
 function namesOf(declared: readonly Node[], inRules: readonly string[], { nodes: given }: Given) {
@@ -95,7 +107,8 @@ function namesOf(declared: readonly Node[], inRules: readonly string[], { nodes:
   if (own.length > 0) return { olds: own.map(([, name]) => name), findings };
   const madeUp = ['node1', 'node2'].filter((name) => !inRules.includes(name)).slice(inRules.length === 1 ? -1 : 0);
   const olds = inRules.length >= 2 ? [...inRules] : [...inRules, ...madeUp];
-  const source = inRules.length >= 2 ? 'those of its location constraints' : `${olds.join(' and ')} stand in for them`;
+  const source =
+    inRules.length >= 2 ? 'these are the ones that it mentions' : `${olds.join(' and ')} stand in for them`;
   findings.push({
     old,
     verdict: 'differently',

@@ -76,6 +76,8 @@ test('nodes come from the text, from its constraints, or from the person', () =>
     { name: 'web-10', old: 'Web-10' },
   ]);
   deepEqual(imported(`${GROUP}\nlocation l g 1: x\nlocation m g 2: y`, null).config.nodes, ['x', 'y']);
+  const fenced = `${GROUP}\nprimitive s stonith:fence_apc params pcmk_host_map="x:1;y:2,3"`;
+  deepEqual(imported(fenced, null).config.nodes, ['x', 'y']);
   match(imported(GROUP, null).said('nodes'), /--nodes/);
   const given = (text: string) => importPacemaker([{ name: 'c', text }], { nodes: ['x', 'y'], find: () => [] });
   deepEqual(

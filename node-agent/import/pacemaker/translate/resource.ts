@@ -61,6 +61,8 @@ export function translationOf(part: Part, surroundings: Surroundings): Translati
   if (obstacle !== undefined) return impossible(statement, obstacle);
   if (standard === 'systemd' || standard === 'service') return fromUnit(type, 'unit', statement);
   if (standard === 'lsb' || standard === 'upstart') return fromUnit(type, 'script', statement);
+  if (standard === 'unknown')
+    return impossible(statement, 'the files do not declare it: import the whole configuration');
   if (standard !== 'ocf')
     return impossible(
       statement,
