@@ -5,6 +5,7 @@ export type Check =
   | 'notify'
   | 'packages'
   | 'units'
+  | 'other-managers'
   | 'drbd'
   | 'mounts'
   | 'addresses'

@@ -11,6 +11,7 @@ import { type Declared, wanted } from './declared.ts';
 import { drbdFindings } from './drbd.ts';
 import { type Check, type Finding, sayer } from './finding.ts';
 import { machineFindings } from './machine.ts';
+import { managerFindings, readManagers } from './managers.ts';
 import { type MountFacts, mountFindings } from './mounts.ts';
 import { networkSettingFindings } from './network-settings.ts';
 import { packageFindings } from './packages.ts';
@@ -59,6 +60,9 @@ export async function examineNode(options: NodeOptions): Promise<Finding[]> {
         ? nothingDeclared()
         : await examineDeclared(options, options.declared, systemd)),
       ...(options.joined === undefined ? [] : await examineAgent(options, options.joined, systemd, seen)),
+      ...(await guarded('other-managers', 'cluster managers', async () =>
+        managerFindings(await readManagers(seen, systemd), options.declared),
+      )),
       ...(await guarded('kernel', 'machine', async () => machineFindings(readMachine()))),
       ...(await guarded('watchdog', 'watchdog', async () =>
         watchdogFindings(readWatchdogs(options.stateDir, seen), options.declared),
