@@ -149,6 +149,13 @@ export class Addresses {
     return this.#address('change', marked);
   }
 
+  /** Adds an address, or changes the one that is there, so that it stays: without a lifetime and without the metric of a lease. */
+  keep(to: string, address: string, prefixLength: number): Promise<IpOutcome> {
+    const command = ['address', 'replace', `${address}/${prefixLength}`, 'dev', to];
+    const flags = ipaddr.IPv6.isValid(address) ? ['nodad'] : ['broadcast', '+'];
+    return this.#changes.run([...command, 'valid_lft', 'forever', 'preferred_lft', 'forever', ...flags], {});
+  }
+
   #address(verb: 'add' | 'change', given: AddedAddress, signal?: AbortSignal): Promise<IpOutcome> {
     const { address, prefixLength, interface: name, cgroup } = given;
     const six = ipaddr.IPv6.isValid(address);

@@ -19,6 +19,8 @@ import { type MountEntry, parseMountinfo } from './mounts.ts';
 
 const GROUPS = 'holdfast-groups';
 const KEEPERS = 'holdfast-keepers';
+/** Beside them: what goes on running after the node has left its cluster. */
+export const LEFT_RUNNING = 'left-running';
 /** As the guard calls them (guard/keeper.c). */
 const KEEPER_NAME = 'holdfast-keeper';
 /** How long to wait for killed processes; one in uninterruptible sleep may never end. */
@@ -53,6 +55,17 @@ export function ownCgroup(mountinfo: string, cgroup: string): string | undefined
 export function cgroupAt(controlGroup: string): Cgroup | undefined {
   const path = ownCgroup(readFileSync('/proc/self/mountinfo', 'utf8'), `0::${controlGroup}`);
   return path === undefined ? undefined : new Cgroup(path);
+}
+
+/** Moves all that the agent of this cgroup has started out of its groups, where a later agent would kill it as unknown. */
+export function leaveRunning(agent: Cgroup): void {
+  const groups = new Cgroup(join(agent.path, GROUPS));
+  if (groups.populated()) {
+    const left = new Cgroup(join(agent.path, LEFT_RUNNING));
+    left.create();
+    groups.moveTo(left);
+  }
+  groups.remove();
 }
 
 /** A name as one directory that is neither an interface file of the kernel (`cgroup.procs`, `cpu.stat`) nor `.ops` nor `..`. */
@@ -190,6 +203,11 @@ export class Cgroup {
         const procs = join(others[index] ?? other.path, 'cgroup.procs');
         for (const pid of processesBelow(place)) tolerating(['ESRCH'], () => writeFileSync(procs, `${pid}`), undefined);
       });
+  }
+
+  /** Moves a process here; one that has ended is no error. @throws when the kernel refuses. */
+  take(pid: number): void {
+    tolerating(['ESRCH'], () => writeFileSync(join(this.path, 'cgroup.procs'), `${pid}`), undefined);
   }
 
   /** Names of the processes in it, and of those that were started there and have left it, for messages. */

@@ -1,5 +1,6 @@
 /** The only room that starts processes, reads /proc and talks to the kernel. */
 
+export { LEASE_METRIC } from './address-monitor.ts';
 export {
   type AddedAddress,
   Addresses,
@@ -9,7 +10,7 @@ export {
   type NetworkInterface,
   subnetsOf,
 } from './addresses.ts';
-export { Cgroup, Cgroups, cgroupAt, type GroupCgroup } from './cgroup.ts';
+export { Cgroup, Cgroups, cgroupAt, type GroupCgroup, LEFT_RUNNING, leaveRunning } from './cgroup.ts';
 export { bootMs } from './clock.ts';
 export { DbusError } from './dbus.ts';
 export { diskIds } from './disk-identity.ts';
@@ -58,7 +59,7 @@ export {
   unescapeOctal,
 } from './mounts.ts';
 export { type RunResult, run } from './process.ts';
-export { processIdentity } from './processes.ts';
+export { type LivingProcess, livingProcesses, processIdentity } from './processes.ts';
 export { journalReads, tellServiceManager } from './service-manager.ts';
 export { SCRIPT_ENVIRONMENT, shellWord } from './shell.ts';
 export { controlGroupOf, type Supervision, Systemd } from './systemd.ts';

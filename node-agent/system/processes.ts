@@ -33,3 +33,31 @@ export function processIdentity(pid: number): string | undefined {
   const { fields = ['X'] } = statOf(pid) ?? {};
   return fields[0] === 'Z' || fields[0] === 'X' ? undefined : `${pid}:${fields[22 - 3]}`;
 }
+
+export interface LivingProcess {
+  readonly pid: number;
+  readonly parent: number;
+  readonly name: string;
+  /** Below the root of cgroup v2: `/system.slice/cron.service`. */
+  readonly cgroup: string;
+  /** As it was started with. A program that sets its title, such as nginx, overwrites it. */
+  environment(): ReadonlyMap<string, string>;
+}
+
+/** All processes that this one can see, without zombies. */
+export function livingProcesses(): LivingProcess[] {
+  return processes().flatMap((pid) => {
+    const read = (file: string) => tolerating(GONE, () => readFileSync(`/proc/${pid}/${file}`, 'utf8'), '');
+    const stat = statOf(pid);
+    const cgroup = /^0::(.*)$/m.exec(read('cgroup'))?.[1];
+    if (stat === undefined || cgroup === undefined || stat.fields[0] === 'Z') return [];
+    const environment = () =>
+      new Map(
+        read('environ')
+          .split('\0')
+          .filter((entry) => entry.includes('='))
+          .map((entry) => [entry.slice(0, entry.indexOf('=')), entry.slice(entry.indexOf('=') + 1)]),
+      );
+    return [{ pid, parent: Number(stat.fields[1]), name: stat.name, cgroup, environment }];
+  });
+}
