@@ -4,6 +4,7 @@ import {
   duplicateOf,
   holdersOf,
   isLeased,
+  markCommand,
   type NoPlace,
   type Place,
   parseVipAddress,
@@ -77,7 +78,7 @@ function placeFindings({ interfaces, macs }: NetworkFacts, facts: AddressFacts):
     return error(
       subject,
       `${address} is configured on ${own.interface} for good: it is this node's own address, or was added by hand or by a program such as keepalived`,
-      `if it is its own, name another address in the document; if not: ${removal}`,
+      `if it is its own, name another address in the document; if another cluster manager has left it for the group: ${markCommand(own.interface, address, own.entry.prefixLength)}; otherwise: ${removal}`,
     );
   }
   const place = choosePlace(interfaces, vip, resource.interface);

@@ -83,7 +83,7 @@ const table: readonly (readonly [string, NetworkFacts, Partial<AddressFacts>, Re
     network(link('eth0', own, address('192.0.2.10', 24))),
     {},
     /^error .*configured on eth0 for good/,
-    /^if it is its own, name another address in the document; if not: ip address delete 192\.0\.2\.10\/24 dev eth0$/,
+    /^if it is its own, name another address in the document; if another cluster manager has left it for the group: ip address change 192\.0\.2\.10\/24 dev eth0 metric 7480 .*; otherwise: ip address delete 192\.0\.2\.10\/24 dev eth0$/,
   ],
   [
     'the node’s own, from DHCP',

@@ -1,8 +1,10 @@
 /** On which interface an address is put, and with which route. */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
+import { declare } from '../../../schemas/resources/index.ts';
 import { until } from '../../system/testing/system.ts';
 import {
+  addresses,
   announcer,
   BY_DHCP,
   has,
@@ -16,11 +18,27 @@ import {
   signal,
   started,
   V4,
+  V6,
   vip,
 } from '../testing/vip.ts';
+import { leaveAddress } from './leave.ts';
 
 /** Run by vip.scenarios.ts. */
 export const placeScenarios: Readonly<Record<string, () => Promise<void>>> = {
+  'an address that is left to another manager stays for good, with its declared prefix length': async () => {
+    for (const address of [`${V4}/24`, `${V6}/64`]) {
+      const declared = declare({ type: 'vip', address });
+      assert.deepEqual(await leaveAddress(declared, addresses), [], 'where it is not, it is not added');
+      const resource = await started(await vip(address));
+      assert.deepEqual(await leaveAddress(declared, addresses), [`${address} on lan0`]);
+      const shown = ip('-o', 'address', 'show', 'to', address.replace(/\/.*/, '')).trim().split('\n');
+      assert.equal(shown.length, 1);
+      assert.match(shown.join(), new RegExp(` ${address} (?!.*(metric|deprecated)).*valid_lft forever`));
+      assert.deepEqual(await leaveAddress(declared, addresses), [], 'a second time changes nothing');
+      await resource.stop(signal());
+    }
+  },
+
   'an address on the loopback interface is nobody’s business': async () => {
     ip('address', 'add', `${V4}/32`, 'dev', 'lo');
     const resource = await vip();

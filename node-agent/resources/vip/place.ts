@@ -1,5 +1,11 @@
 import ipaddr from 'ipaddr.js';
-import { fullLength, type InterfaceAddress, linkNamed, type NetworkInterface } from '../../system/index.ts';
+import {
+  fullLength,
+  type InterfaceAddress,
+  LEASE_METRIC,
+  linkNamed,
+  type NetworkInterface,
+} from '../../system/index.ts';
 import type { Severity } from '../resource.ts';
 
 /** A virtual address as it was declared, checked and in the kernel's spelling. */
@@ -92,7 +98,12 @@ export const isLeased = ({ entry }: Pick<Holder, 'entry'>): boolean => entry.fin
 export function ownReason({ interface: name, entry: { address, prefixLength, finite } }: Holder): string {
   if (finite)
     return `${address} is on ${name} without a lease: it is this node's own address, from DHCP or a router; name another one in the document`;
-  return `${address} is configured on ${name} for good: it is this node's own address, or was added by hand or by a program such as keepalived; if it is its own, name another one in the document; if not, end that program, and take it out of the node's network configuration (ip address delete ${address}/${prefixLength} dev ${name})`;
+  return `${address} is configured on ${name} for good: it is this node's own address, or was added by hand or by a program such as keepalived; if it is its own, name another one in the document; if not, end that program, and give it to the group: ${markCommand(name, address, prefixLength)}`;
+}
+
+/** What makes an address the group's without taking it away. Its lifetime is the time that a person has to apply the document. */
+export function markCommand(name: string, address: string, prefixLength: number): string {
+  return `ip address change ${address}/${prefixLength} dev ${name} metric ${LEASE_METRIC} valid_lft 3600 preferred_lft 3600`;
 }
 
 export const linkDownReason = (name: string): string => `the link of ${name} is down`;

@@ -1,0 +1,74 @@
+/** `leave`: this machine stops being a node, and what runs here goes on. */
+import { existsSync } from 'node:fs';
+import { formatDuration } from '../../../schemas/duration.ts';
+import { DEFAULT_STATE_DIR, identityFiles } from '../../state/index.ts';
+import { textOf } from '../../system/index.ts';
+import { CliError, EXIT } from '../exit.ts';
+import { AGENT_UNIT, failureOf, systemdRuns } from '../machine/packaged.ts';
+import { print, type Register, type Setting } from '../setting.ts';
+
+const GUARD_UNIT = 'holdfast-guard.service';
+const HOUR_MS = 3_600_000;
+
+async function systemctl(...words: readonly string[]): Promise<void> {
+  const why = await failureOf(['/usr/bin/systemctl', '--quiet', ...words]);
+  if (why !== undefined) throw new Error(`systemctl ${words.join(' ')}: ${why}`);
+}
+
+function brokenOff(error: unknown): never {
+  throw new CliError(EXIT.refused, `this machine has not left completely: ${textOf(error)}`, {
+    next: 'mend that, and run holdfast leave again',
+    cause: error,
+  });
+}
+
+async function leaveCluster(setting: Setting): Promise<void> {
+  const { node } = identityFiles(DEFAULT_STATE_DIR);
+  if (process.getuid?.() !== 0) throw new CliError(EXIT.notAllowed, 'leave runs as root');
+  if (!existsSync(node) && !existsSync(`${node}.left`))
+    throw new CliError(EXIT.refused, `this machine is no node: there is no ${node}`);
+  if (!systemdRuns()) throw new CliError(EXIT.refused, `leave needs systemd, with the agent as ${AGENT_UNIT}`);
+  const { leave } = await import('../../agent/leave.ts');
+  const agent = { stop: () => systemctl('stop', AGENT_UNIT), start: () => systemctl('start', AGENT_UNIT) };
+  const left = await leave(DEFAULT_STATE_DIR, agent).catch(brokenOff);
+  if (left.outcome === 'not-paused')
+    throw new CliError(
+      EXIT.refused,
+      `this node runs ${left.groups.join(', ')} without a pause of more than a day: another node would start a second copy; nothing was changed`,
+      { next: 'holdfast group pause --all --for 30d' },
+    );
+  if (left.outcome === 'old-guard')
+    throw new CliError(EXIT.refused, 'the guard that runs here is too old to leave a group running', {
+      next: `systemctl reload ${GUARD_UNIT}, then holdfast leave again`,
+    });
+  await systemctl('disable', AGENT_UNIT).catch(brokenOff);
+  await systemctl('stop', GUARD_UNIT).catch(brokenOff);
+  const { groups, addresses } = left;
+  const lines = [
+    'left: agent and guard have ended, and do not start at boot',
+    ...groups.map(
+      ({ group, pauseLeftMs }) =>
+        `${group} goes on running; nodes that have not left may start a second copy when its pause ends, in ${formatDuration(Math.floor(pauseLeftMs / HOUR_MS) * HOUR_MS)}`,
+    ),
+    ...addresses.map((address) => `${address} is permanent now`),
+  ];
+  print(setting, { schema: 'holdfast/left/v1', groups, addresses }, lines.join('\n'));
+  if (!setting.json)
+    setting.io.note('next: holdfast leave on every other node, then holdfast cluster delete (docs/pacemaker.md)');
+}
+
+export const registerLeave: Register = (program, action) => {
+  program
+    .command('leave')
+    .description('Take this machine out of its cluster and leave what it runs, for another cluster manager')
+    .addHelpText(
+      'after',
+      `
+Run it on every node, as root, and then delete the cluster. Groups that run here must be paused for more than a day. Agent and guard end and
+are disabled; addresses become permanent, with the prefix length of the document; units get their own settings back. Nothing is stopped,
+and nothing watches it afterwards. To take one node out of a cluster that goes on: holdfast node drain, then holdfast node remove.
+
+Example: holdfast leave`,
+    )
+    .action(action(leaveCluster));
+};
