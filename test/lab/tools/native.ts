@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { access, mkdir, readFile, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { mustRun } from './command.ts';
-import { cacheDir } from './paths.ts';
+import { cacheDir, repoRoot } from './paths.ts';
 
 /** Compiles `native/NAME.c` once per content and returns the path of the program. */
 export async function nativeProgram(name: 'lab-host' | 'lab-observer' | 'lab-disk' | 'lab-capture'): Promise<string> {
@@ -14,8 +14,17 @@ export async function nativeLibrary(name: 'lab-slow-disk'): Promise<string> {
   return await compiled(name, ['-shared', '-fPIC']);
 }
 
-async function compiled(name: string, flags: readonly string[]): Promise<string> {
-  const source = join(import.meta.dirname, 'native', `${name}.c`);
+/** The library by which the guard's own tests give it a watchdog that only writes down what is done with it. */
+export async function fakeWatchdogLibrary(): Promise<string> {
+  const source = join(repoRoot, 'node-agent/guard/testing/fake-watchdog.c');
+  return await compiled('fake-watchdog', ['-shared', '-fPIC'], source);
+}
+
+async function compiled(
+  name: string,
+  flags: readonly string[],
+  source = join(import.meta.dirname, 'native', `${name}.c`),
+): Promise<string> {
   const key = createHash('sha256')
     .update(await readFile(source))
     .digest('hex')
