@@ -17,6 +17,7 @@ import { registerGroup, registerMove } from './commands/group.ts';
 import { registerImport } from './commands/import.ts';
 import { registerIncident } from './commands/incident.ts';
 import { registerJoin } from './commands/join.ts';
+import { registerLeave } from './commands/leave.ts';
 import { registerConfirmDead, registerNode } from './commands/node.ts';
 import { registerPlanned } from './commands/planned.ts';
 import { registerPolicy } from './commands/policy.ts';
@@ -50,7 +51,16 @@ const FAMILIES: readonly (readonly [heading: string, registers: readonly Registe
   ['Configure:', [registerPlan, registerApply, registerConfig, registerImport, registerWebhook]],
   [
     'Machines:',
-    [registerNode, registerJoin, registerPolicy, registerRekey, registerAgent, registerUnits, registerDrbd],
+    [
+      registerNode,
+      registerJoin,
+      registerLeave,
+      registerPolicy,
+      registerRekey,
+      registerAgent,
+      registerUnits,
+      registerDrbd,
+    ],
   ],
   ['Coordinator:', [registerServe, registerCoordinator, registerCluster, registerToken, registerAudit]],
   ['This command:', [registerContext, registerWhoami, registerCompletion]],

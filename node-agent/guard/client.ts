@@ -260,6 +260,11 @@ export class GuardClient {
     await this.#request(`disarm ${group} ${epoch}`);
   }
 
+  /** Forgets a paused group and leaves what it holds. @throws GuardError `held` if it is not paused; `syntax` from an older guard. */
+  async abandon(group: string, epoch: number): Promise<void> {
+    await this.#request(`abandon ${group} ${epoch}`);
+  }
+
   /**
    * How the group ends if it fires: the guard sweeps, or the machine is reset whatever the guard finds. `sweep` for each new epoch until this is called.
    * @throws GuardError `unknown`, `epoch`, `late`, `fired`.

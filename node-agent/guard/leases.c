@@ -293,3 +293,19 @@ const char *do_disarm(struct client *c, char **f)
   g->state = GROUP_FREE;
   return "ok";
 }
+
+/* The node leaves its cluster, and what the group holds stays. Only during a pause: otherwise another node would get the group. */
+const char *do_abandon(struct client *c, char **f)
+{
+  struct group *g;
+  const int64_t now = boot_ms();
+  const char *problem = leased(f, &g);
+  if (problem == NULL)
+    problem = too_late(g, now);
+  if (problem != NULL)
+    return problem;
+  if (g->pause.fire_at_ms <= now)
+    return "error held the group is not paused";
+  g->state = GROUP_FREE;
+  return "ok";
+}

@@ -77,6 +77,17 @@ describe('the guard and a paused group', { skip: missing(['cc'], false), timeout
     assert.equal(await agent.code('rest', lease(60_000)), 'epoch');
   });
 
+  it('abandons a group only while it is paused', async (t) => {
+    const { agent, group } = await paused(t, 60_000);
+    await agent.must('pet', lease(60_000));
+    await agent.must('rest', over);
+    assert.equal(await agent.code('abandon', 'db', 1), 'held');
+    await agent.must('rest', lease(60_000));
+    assert.equal(await agent.code('abandon', 'db', 2), 'epoch');
+    await agent.must('abandon', 'db', 1);
+    assert.equal(await group(), undefined);
+  });
+
   it('refuses a pause that ends in more than a month', async (t) => {
     const { agent } = await paused(t, 60_000);
     assert.equal(await agent.code('rest', lease(3_600_000 * 24 * 32)), 'range');

@@ -121,6 +121,7 @@ static const struct request {
     {"hold", 4, 5, true, do_hold},
     {"unhold", 4, 5, true, do_unhold},
     {"disarm", 3, 3, true, do_disarm},
+    {"abandon", 3, 3, true, do_abandon},
     {"rest", 5, 5, true, do_rest},
     {"end", 4, 4, true, do_end},
     {"fire", 3, 3, true, do_fire},

@@ -11,7 +11,7 @@ struct client;
 typedef const char *handler(struct client *c, char **f);
 
 /* In leases.c, and in report.c. */
-handler do_promise, do_arm, do_pet, do_rest, do_end, do_fire, do_hold, do_unhold, do_disarm;
+handler do_promise, do_arm, do_pet, do_rest, do_end, do_fire, do_hold, do_unhold, do_disarm, do_abandon;
 handler do_state, do_handover;
 /* Sends one line. */
 void report_answer(struct client *c, const char *text);

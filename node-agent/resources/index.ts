@@ -37,11 +37,13 @@ export type * from './resource.ts';
 export { AGENT_UNIT, leaveUnits } from './service/drop-in.ts';
 export { releaseUnits } from './service/service.ts';
 export { type Starters, serviceTrouble, startersOf } from './service/starters.ts';
+export { leaveAddress } from './vip/leave.ts';
 export {
   choosePlace,
   duplicateOf,
   holdersOf,
   isLeased,
+  markCommand,
   type NoPlace,
   type Place,
   parseVipAddress,

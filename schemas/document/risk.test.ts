@@ -60,7 +60,7 @@ describe('a group may run twice when the guard leaves something of it behind', (
     equal(said(other), undefined);
     match(
       said(other, ['thing']) ?? '',
-      /thing \(no process of its own runs it; if a unit of systemd does, write `service`\)/,
+      /thing \(no process of its own runs it; if a unit of systemd does, write `service`; .* restart it once\)/,
     );
     equal(said(group(resources('ocf: { agent: "heartbeat:Dummy" }')), ['dummy']), undefined);
     equal(said(group(resources('ocf: { agent: "heartbeat:Filesystem", params: { fstype: nfs } }'))), undefined);

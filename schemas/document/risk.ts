@@ -8,7 +8,7 @@ import type { GroupConfig } from './config.ts';
 
 /** Of a resource whose node tells that it runs without a process of its own. */
 const OUTSIDE = 'no process of its own runs it';
-const OUTSIDE_OCF = `${OUTSIDE}; if a unit of systemd does, write \`service\``;
+const OUTSIDE_OCF = `${OUTSIDE}; if a unit of systemd does, write \`service\`; if another cluster manager has started it, restart it once`;
 
 /** @param outside resources, by their ids, of which a node tells that they run without a process of their own. */
 export function riskOf(

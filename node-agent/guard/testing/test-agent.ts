@@ -19,6 +19,7 @@ const verbs = {
   hold: guard.hold.bind(guard),
   unhold: guard.unhold.bind(guard),
   disarm: guard.disarm.bind(guard),
+  abandon: guard.abandon.bind(guard),
   end: guard.end.bind(guard),
   fire: guard.fire.bind(guard),
   rest: guard.rest.bind(guard),

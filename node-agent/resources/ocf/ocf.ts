@@ -29,6 +29,7 @@ import {
   type OcfAgent,
 } from './agents.ts';
 import { type Ended, meaningOf, monitorAfterStop, monitorResult, startOutcome, stopOutcome } from './codes.ts';
+import { takeProcesses } from './found.ts';
 import { findAction, type OcfMetadata, valueProblem } from './metadata.ts';
 
 export interface OcfOptions {
@@ -98,6 +99,8 @@ export class OcfResource implements Resource {
   /** The last of them has ended, by itself. */
   #ended = false;
   #substance: Substance = 'unknown';
+  /** A first probe has found it running outside of its cgroup. */
+  #found = false;
   /** The agent's stop, while it runs. Another call waits for the same one. */
   #stopping: { readonly answer: Promise<Answer>; readonly end: AbortController } | undefined;
 
@@ -152,6 +155,9 @@ export class OcfResource implements Resource {
   /** The cgroup of its daemons. */
   async holdings(): Promise<readonly Holding[]> {
     this.#cgroup.create();
+    if (this.#found && takeProcesses({ ...this.#agent, id: this.id, params: this.#params }, this.#cgroup))
+      this.#consistsOf(true);
+    this.#found = false;
     return [{ kind: 'cgroup', path: this.#cgroup.path }];
   }
 
@@ -168,6 +174,7 @@ export class OcfResource implements Resource {
       'code' in ended ? monitorResult(ended, recurring) : { state: 'failed', severity: 'soft', ...ended };
     const populated = this.#cgroup.populated();
     if (populated) this.#ended = false;
+    if (!recurring) this.#found = result.state === 'running' && !populated;
     if (result.state === 'running') this.#hasProcesses ||= populated;
     if (result.state === 'running' || populated) this.#consistsOf(populated);
     if (result.state === 'failed' && !populated && (this.#hasProcesses || this.#ended))
