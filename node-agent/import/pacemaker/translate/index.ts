@@ -37,7 +37,15 @@ export function translate(configuration: Configuration, given: Given): Draft {
     groups,
     scripts: [...cluster.scripts.values()],
     files: [],
-    steps: [{ why: 'Pacemaker has to be in maintenance, and then stopped, before `apply` (docs/pacemaker.md)' }],
+    steps: [
+      {
+        why: 'Put Pacemaker into maintenance; retire it after `apply` (docs/pacemaker.md)',
+        command: 'crm_attribute --name maintenance-mode --update true',
+      },
+      ...(groups.some(({ resources }) => resources.some(({ written }) => written.vip !== undefined))
+        ? [{ why: 'Mark each address as its group’s, as step 4 of docs/pacemaker.md shows' }]
+        : []),
+    ],
     findings: distinct([
       ...configuration.findings,
       ...cluster.findings,

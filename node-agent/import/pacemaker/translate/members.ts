@@ -6,6 +6,7 @@ import type { Clone, Group } from '../model.ts';
 import type { Cluster, Plan, Plans } from './cluster.ts';
 import { Operations } from './operations.ts';
 import { cloneNumber, META_AMONG_PARAMS, ownersOf, type Part } from './parts.ts';
+import { renamed } from './renamed.ts';
 import { ofMeta, ofUtilization } from './settings.ts';
 import { judged, valueIn } from './values.ts';
 
@@ -37,9 +38,10 @@ export function resourcesOf(
     const own = part.runs === 'role' ? (around ?? primitive) : primitive;
     const id = ids.take(own.id);
     if (instances !== undefined) return [{ written: { promote: instances.name, id }, old: [own.id], at: own.at }];
-    const { written, comment } = translation;
+    const { comment } = translation;
+    const { written, findings: ofName } = renamed(primitive, translation.written, id);
     const operations = new Operations(part, written, cluster.parts, cluster.configuration);
-    findings.push(...operations.findings);
+    findings.push(...ofName, ...operations.findings);
     if (operations.script !== undefined) cluster.scripts.set(operations.script.name, operations.script);
     const others =
       part.runs === 'role' ? [primitive] : isPromotable && written.ocf?.promotable !== 'all' ? [] : [around];

@@ -125,3 +125,11 @@ test('whatever the constraints, apply accepts every group and each line has a ve
     { seed: 21, numRuns: Number(process.env.RUNS ?? 60) },
   );
 });
+
+test('a logical unit keeps its serial number under its new id, and the report says to stop it first', () => {
+  const { written, said } = imported('primitive LUN1 iSCSILogicalUnit params lun=1 path=/dev/sdb target_iqn=iqn.x');
+  const serial = execFileSync('md5sum', { input: 'LUN1', encoding: 'utf8' }).slice(0, 8);
+  const { scsi_id, scsi_sn } = written.lun1.resources[0].ocf.params;
+  deepEqual([scsi_id, scsi_sn], ['LUN1', serial]);
+  match(said('id LUN1'), /stop it in Pacemaker before/);
+});
