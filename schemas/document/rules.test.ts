@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { LEASE_PROFILES } from '../limits.ts';
 import { inside, testRefusals } from '../testing/document.ts';
+import { NO_RULES } from './config.ts';
 import { parseDocument } from './document.ts';
 
 const nodes = 'nodes:\n  alice: { labels: [disk=ssd, room=a] }\n  bob: { labels: [disk=hdd] }\n  carol:\n';
@@ -151,7 +152,79 @@ testRefusals(
   }),
 );
 
+testRefusals(
+  'rules between groups: entries that say more',
+  inside(withRules, {
+    'a mistyped group in a mapping': [
+      { db: '', web: 'after: { group: bd, optional: true }' },
+      '8 groups.web.after.group',
+      /no group `bd`/,
+      'db',
+    ],
+    'a mistyped key of an entry': [
+      { db: '', web: 'apart: [{ group: db, giveWay: true }]' },
+      '8',
+      /unknown key `giveWay`/,
+      'givesWay',
+    ],
+    'a mistyped direction': [
+      { db: '', web: 'after: { group: db, only: strat }' },
+      '8',
+      /one of start or stop/,
+      'start',
+    ],
+    'an entry without its group': [{ db: '', web: 'after: { optional: true }' }, '8', /has no `group`/],
+    'one direction twice': [
+      { db: '', web: 'after: [db, { group: db, only: stop }]' },
+      '8 groups.web.after[1].group',
+      /stands twice/,
+    ],
+    'a circle of optional entries': [
+      { db: 'after: { group: web, optional: true }', web: 'after: [{ group: db, optional: true }]' },
+      '8 groups.web.after[0]',
+      /for ever: web after db after web$/,
+    ],
+    'a circle of stops': [
+      { db: 'after: { group: web, only: stop }', web: 'with: db' },
+      '8',
+      /for ever when they stop: web with db after web$/,
+    ],
+    'two that give way to each other': [
+      { db: 'apart: { group: web, givesWay: true }', web: 'apart: { group: db, givesWay: true }' },
+      '8 groups.web.apart',
+      /give way to each other \(web gives way to db, db gives way to web\)/,
+    ],
+  }),
+);
+
 describe('rules between groups', () => {
+  it('keep plain names where stored configurations have them, and the other entries under keys of their own', () => {
+    const result = parseDocument(
+      withRules({
+        web: 'after: [{ group: db }, { group: cache, only: start, optional: true }], apart: [cache, { group: db, givesWay: true }]',
+        db: '',
+        cache: 'after: { group: web, only: stop }',
+      }),
+    );
+    assert.ok(result.ok, JSON.stringify(result));
+    const { web, db } = result.config.groups;
+    assert.deepEqual([web?.after, web?.looselyAfter], [['db'], [{ group: 'cache', optional: true, only: 'start' }]]);
+    assert.deepEqual([web?.apart, web?.givesWayTo], [['cache', 'db'], ['db']]);
+    assert.deepEqual(
+      Object.keys(db ?? {}).toSorted(),
+      ['name', 'on', 'resources', ...Object.keys(NO_RULES)].toSorted(),
+    );
+  });
+
+  it('a group that runs everywhere may be after one that runs with it, but only optionally', () => {
+    const proxy = (after: string) =>
+      `${withRules({ entry: 'with: proxy' })}  proxy: { everywhere: true, after: ${after}, resources: [{ service: haproxy }] }\n`;
+    assert.deepEqual(
+      [parseDocument(proxy('{ group: entry, optional: true }')).ok, parseDocument(proxy('entry')).ok],
+      [true, false],
+    );
+  });
+
   it('are taken with one name or a list, and in any order of the groups', () => {
     const result = parseDocument(
       withRules({

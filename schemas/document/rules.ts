@@ -86,7 +86,9 @@ function checkNames(part: PartsOfGroup, relation: Relation, { groups, source, re
     report.atValue(path, `${names.length} groups; \`${relation}\` takes at most ${MAX_RELATED_GROUPS}`);
   names.forEach((entry, index) => {
     const other = entry.group;
-    const at = placeOf(part, relation, index, source);
+    const place = placeOf(part, relation, index, source);
+    // at the name itself, which a suggestion replaces
+    const at = source.writtenAt(place) === undefined ? [...place, entry.not === true ? 'not' : 'group'] : place;
     const others = [...groups.keys()].filter((name) => name !== part.name);
     if (other === part.name)
       report.atValue(at, `\`${other}\` is this group itself; \`${relation}\` names other groups`);

@@ -18,7 +18,27 @@ const RULES: Readonly<Record<string, Rules>> = {
   'db apart from log, log after db': { db: { apart: ['log'], prefer: ['fast=yes'] }, log: { after: ['db'] } },
   failback: { db: { prefer: ['fast=yes', 'b'], failbackMs: 3_000 }, log: { failbackMs: 5_000, after: ['db'] } },
   'manual failover': { db: { failover: 'manual' }, log: { failover: 'manual', after: ['db'] } },
+  'log optionally after db': { db: {}, log: { looselyAfter: [{ group: 'db', optional: true }] } },
+  'log apart from db, giving way': { db: { prefer: ['b'] }, log: { apart: ['db'], givesWayTo: ['db'] } },
+  'db apart from log, giving way; log after db': {
+    db: { apart: ['log'], givesWayTo: ['log'], prefer: ['b'] },
+    log: { looselyAfter: [{ group: 'db', only: 'start' }], failbackMs: 5_000 },
+  },
+  'near each other': {
+    db: { near: [{ group: 'log' }], failbackMs: 3_000 },
+    log: { near: [{ group: 'db' }], failbackMs: 3_000 },
+  },
 };
+/** By how often they are drawn. The seeds of seeds.ts depend on these places. */
+const RULES_DRAWN: readonly string[] = [
+  ...['log after db', 'log optionally after db'],
+  ...['db with log', 'db with log'],
+  ...['db after and with log', 'db after and with log'],
+  ...['log apart from db', 'log apart from db, giving way'],
+  ...['db apart from log, log after db', 'db apart from log, giving way; log after db'],
+  ...['near each other', 'failback'],
+  ...['manual failover', 'manual failover'],
+];
 
 const { fast, lan, wan } = LEASE_PROFILES;
 const slow = customTiming(30_000, 6_000);
@@ -92,7 +112,7 @@ export class VariedKind implements ClusterKind {
       ['a', 'b', 'c'],
       ['a', 'b', 'c', 'd'],
     ]);
-    this.ruleName = this.hosts.length > 2 && random.chance(0.4) ? random.pick(Object.keys(RULES)) : '';
+    this.ruleName = this.hosts.length > 2 && random.chance(0.4) ? random.pick(RULES_DRAWN) : '';
     this.first = {
       timing: random.pick(TIMINGS),
       other: false,
@@ -179,5 +199,8 @@ export class VariedKind implements ClusterKind {
 
 function withoutNames(group: GroupConfig, name: string): GroupConfig {
   const others = (names: readonly string[]) => names.filter((other) => other !== name);
-  return { ...group, after: others(group.after), with: others(group.with), apart: others(group.apart) };
+  const { near = [], ...rest } = group;
+  const kept = near.filter((entry) => entry.group !== name);
+  const lists = { after: others(group.after), with: others(group.with), apart: others(group.apart) };
+  return { ...rest, ...lists, ...(kept.length === 0 ? {} : { near: kept }) };
 }
