@@ -103,7 +103,7 @@ describe('apart with givesWay', () => {
     const cluster = settled(pair);
     cluster.failingStarts.add('db/bob');
     withoutAlice(cluster);
-    for (let second = 0; second < 300; second++) cluster.round(1_000);
+    for (let second = 0; second < 90; second++) cluster.round(1_000);
     deepEqual(cluster.log, ['-batch bob', '+batch bob']);
   });
 

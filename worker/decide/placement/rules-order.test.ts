@@ -99,6 +99,11 @@ describe('`after` of a group that runs everywhere', () => {
       ['degraded', 'bob waits for db, which is stopped'],
     );
     cluster.restart();
+    equal(
+      orderFor(cluster.state, cluster.group('proxy'), 'alice', cluster.now),
+      'pause',
+      'it has not told what it runs',
+    );
     cluster.runFor(TAKEOVERS_MS);
     deepEqual(serving(cluster), ['alice', 'carol']);
     start(cluster, 'db');

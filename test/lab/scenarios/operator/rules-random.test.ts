@@ -1,16 +1,19 @@
-/** Documents with random rules, under random failures and orders. `RULES_SEEDS=5000` tries more of them. */
+/**
+ * Documents with random rules, under random failures and orders, in the pure core: too slow for `npm test`. `RULES_SEEDS=5000` tries more of them.
+ * Covers: worker/decide/placement worker/decide/leases/release worker/decide/everywhere/after
+ */
 
 import { deepEqual, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import type { Config } from '../../../schemas/document/config.ts';
-import { parseDocument } from '../../../schemas/document/document.ts';
-import { RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
-import { awaitedOn } from '../everywhere/after.ts';
-import { statusOf } from '../status/status.ts';
-import { ClusterWithAgents } from '../testing/cluster-with-agents.ts';
-import { choosesBefore } from './precedence.ts';
-import { notReady, relationsOf } from './relations.ts';
+import type { Config } from '../../../../schemas/document/config.ts';
+import { parseDocument } from '../../../../schemas/document/document.ts';
+import { RUNS_EVERYWHERE } from '../../../../schemas/wire/abilities.ts';
+import { awaitedOn } from '../../../../worker/decide/everywhere/after.ts';
+import { choosesBefore } from '../../../../worker/decide/placement/precedence.ts';
+import { notReady, relationsOf } from '../../../../worker/decide/placement/relations.ts';
+import { statusOf } from '../../../../worker/decide/status/status.ts';
+import { ClusterWithAgents } from '../../../../worker/decide/testing/cluster-with-agents.ts';
 
 const NODES = ['alice', 'bob', 'carol'];
 const GROUPS = ['a', 'b', 'c', 'd', 'e'];
@@ -121,7 +124,7 @@ function hasOneOrder(config: Config): boolean {
   );
 }
 
-const numRuns = Number(process.env.RULES_SEEDS ?? 12);
+const numRuns = Number(process.env.RULES_SEEDS ?? 200);
 
 test('under any rules groups that are kept apart never share a node, all come to rest, and none waits in vain', () => {
   const holds = fc.property(documents, happenings, (text, steps) => {
