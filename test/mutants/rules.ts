@@ -23,7 +23,7 @@ export const BETWEEN_GROUPS: readonly Mutant[] = [
     name: 'gives-way/due',
     rule: 'apart',
     guard: 'a group gives way only to one that can start at once',
-    file: DISPLACEMENT,
+    file: `${PLACEMENT}/yielding.ts`,
     find: '  return missingFor(state, name, node, now).every(leavesForIt);',
     replace: '  return true;',
     why: 'a service is stopped for a group that may never start',

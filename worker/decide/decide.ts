@@ -26,13 +26,14 @@ import { beginScheduled, dropScheduled, scheduleTimes } from './operations/sched
 import { shiftOperations } from './operations/shift.ts';
 import { followTrial, trialTimes } from './operations/trial.ts';
 import { event } from './outcome.ts';
-import { withWayTold } from './placement/displacement.ts';
 import { failBack, failBackTimes } from './placement/failback.ts';
 import { failureInForce, failureTimes, forgetFailures } from './placement/failure.ts';
 import { giveWay, giveWayTimes } from './placement/giving-way.ts';
 import { tellUnmet, unmetTimes } from './placement/needs-told.ts';
+import { outlookOf } from './placement/outlook.ts';
 import { passOver, passOverTimes } from './placement/pass-over.ts';
 import { objectionsByGroups } from './placement/rules.ts';
+import { withWayTold } from './placement/yielding.ts';
 import { iso, withDurable, withGroup, withLease, withoutKeys, withVolatile } from './records.ts';
 import { onReport } from './report.ts';
 import type { ClusterState, Durable } from './state.ts';
@@ -286,7 +287,7 @@ function endTargets(before: ClusterState, now: number): Outcome {
       liveNode(state, target.node)?.leaving === true ||
       isGone(state, target.node, now) ||
       !(state.durable.config?.groups[group.name]?.on.includes(target.node) ?? false) ||
-      objectionsByGroups(state, group, target.node, now, { asked: true }).length > 0;
+      objectionsByGroups(state, group, target.node, now, { asked: true, outlook: outlookOf(state, now) }).length > 0;
     if (arrived || elsewhere || impossible) state = withGroup(state, { ...group, target: null });
   }
   return { state, effects: [] };

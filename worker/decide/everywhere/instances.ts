@@ -6,9 +6,10 @@
  * of its things goes to another group, it is known who may still run it.
  */
 
+import { ordersOf } from '../../../schemas/document/relations.ts';
 import { isNeeded } from '../../../schemas/resources/index.ts';
 import { RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
-import type { Report, ResourceReport } from '../../../schemas/wire/report.ts';
+import type { GroupReport, Report, ResourceReport } from '../../../schemas/wire/report.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
 import { because } from '../../../schemas/words/phrases.ts';
 import { isServed } from '../../../schemas/words/takeover.ts';
@@ -19,7 +20,6 @@ import { revisionFor } from '../leases/things.ts';
 import { memoized } from '../memo.ts';
 import { withGroup, withLive, withoutKeys } from '../records.ts';
 import type { ClusterState, GroupRecord, Instance, InstanceReport } from '../state.ts';
-import { stateOnRecord } from './after.ts';
 
 /** Does the document say so? */
 export function runsEverywhere({ durable }: ClusterState, group: string): boolean {
@@ -115,6 +115,25 @@ export const servingNodes = memoized((state, name, now): readonly string[] => {
   const { on = [] } = state.durable.config?.groups[name] ?? {};
   return group === undefined ? [] : on.filter((node) => isServedOn(state, group, node, now));
 });
+
+type Told = Pick<GroupReport, 'state' | 'resources'>;
+
+const isAllDown = ({ resources }: Told) =>
+  resources.length > 0 && resources.every(({ state }) => state === 'stopped' || state === 'unknown');
+
+/** The state of an instance for the record. An agent calls one that is paused and down `degraded`, which would count as served. */
+function stateOnRecord(state: ClusterState, name: string, told: Told): Told['state'] {
+  const config = state.durable.config?.groups[name];
+  const mayWait = config !== undefined && ordersOf(config).length > 0;
+  return mayWait && told.state === 'degraded' && isAllDown(told) ? 'stopped' : told.state;
+}
+
+/** Does the node have something of the group that runs, starts or stops? */
+export function hasBegun(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
+  const told = instanceOn(state, group.name, node, now);
+  if (told === undefined) return currentOwner(state, group, now) === node;
+  return told.state !== 'stopped' && told.state !== 'failed' && !isAllDown(told);
+}
 
 /** Takes over what a node says of its groups without a lease. */
 export function onInstances(state: ClusterState, report: Report, now: number): ClusterState {

@@ -12,7 +12,7 @@ import { revisionFor } from '../leases/things.ts';
 import { inForce, maintenance } from '../operations/pause.ts';
 import { relationsOf } from '../placement/relations.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
-import { awaitedOn, stopsLater } from './after.ts';
+import { awaitedOn, isStopping } from './after.ts';
 import { canRunEverywhere, instanceOn, isWellOn, runsEverywhere } from './instances.ts';
 
 /** @returns undefined: it is told nothing, and goes on by its last orders. */
@@ -81,5 +81,19 @@ export function isLeftFirst(state: ClusterState, { name }: GroupRecord, node: st
     const group = state.durable.groups[dependant];
     if (group === undefined || state.durable.config?.groups[dependant]?.with.includes(name) !== true) return false;
     return currentOwner(state, group, now) === node && reasonToLeave(state, dependant, now) !== undefined;
+  });
+}
+
+/** Is the instance to stop, and has a group that is `after` it yet to stop on this node? */
+function stopsLater(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
+  const { stopFirst } = relationsOf(state, group.name);
+  if (stopFirst.length === 0 || !isStopping(state, group, node, now)) return false;
+  // `run` would start again what has begun to stop
+  if (instanceOn(state, group.name, node, now)?.state === 'stopping') return false;
+  return stopFirst.some((name) => {
+    const other = state.durable.groups[name];
+    if (other === undefined) return false;
+    if (runsEverywhere(state, name)) return isStopping(state, other, node, now);
+    return currentOwner(state, other, now) === node && reasonToLeave(state, name, now) !== undefined;
   });
 }

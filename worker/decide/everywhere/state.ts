@@ -5,15 +5,12 @@ import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
 import { because, namesText } from '../../../schemas/words/phrases.ts';
 import { reasonText } from '../../../schemas/words/reasons.ts';
 import { isServed } from '../../../schemas/words/takeover.ts';
-import { currentOwner } from '../leases/lease.ts';
 import { isGone, unheardYet } from '../leases/liveness.ts';
 import { inForce } from '../operations/pause.ts';
-import { objectionsOfNode } from '../placement/rules.ts';
 import { iso } from '../records.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { awaitedOn } from './after.ts';
 import {
-  canRunEverywhere,
   instanceOn,
   instanceSentence,
   instanceText,
@@ -23,31 +20,12 @@ import {
   runsEverywhere,
   servingNodes,
 } from './instances.ts';
+import { ASIDE, against, isOnItsWay } from './objections.ts';
 import { countedNodes } from './turns.ts';
 
 interface Shown {
   readonly state: GroupState;
   readonly reason?: string;
-}
-
-/** What is against a node that needs no lease: the rest of the rules is about grants. */
-const AGAINST: ReadonlySet<Reason['rule']> = new Set([
-  ...(['not-joined', 'removed', 'declared-dead', 'agent-ended', 'not-started', 'unheard', 'lost'] as const),
-  ...(['standby', 'leaving', 'refuses'] as const),
-]);
-/** An operator has taken the node out of service: it is not missing. */
-const ASIDE: ReadonlySet<Reason['rule']> = new Set(['standby', 'leaving']);
-
-function against(state: ClusterState, group: GroupRecord, node: string, now: number): Reason[] {
-  const found = objectionsOfNode(state, group, node, now).filter(({ rule }) => AGAINST.has(rule));
-  const isHere = found.length === 0 || found.every(({ rule }) => ASIDE.has(rule));
-  if (isHere && !canRunEverywhere(state, node) && currentOwner(state, group, now) !== node)
-    found.push({
-      rule: 'refuses',
-      resource: 'everywhere',
-      detail: 'its agent is too old to run it without a lease; upgrade it',
-    });
-  return found;
 }
 
 /** The groups of `after` that hold up the start on the node. */
@@ -155,14 +133,6 @@ function isUnknown(state: ClusterState, group: string, node: string, now: number
   const isYoung = now - startedAt <= (state.durable.config?.timing.leaseMs ?? 0);
   const wasHere = state.durable.groups[group]?.everywhere?.nodes[node] !== undefined;
   return isYoung && wasHere && nodes[node]?.ended === null && nodes[node].instances?.[group] === undefined;
-}
-
-/** Is it being started, stopped, or about to be? */
-export function isOnItsWay(state: ClusterState, group: string, node: string, now: number): boolean {
-  const record = state.durable.groups[group];
-  if (record === undefined || against(state, record, node, now).length > 0) return false;
-  const told = instanceOn(state, group, node, now);
-  return told === undefined || !['failed', 'held'].includes(told.state);
 }
 
 /** Of a node that is to stop it. */

@@ -11,6 +11,7 @@ import { memoized } from '../memo.ts';
 import { startBlocker } from '../operations/pause.ts';
 import { apartOn } from '../placement/displacement.ts';
 import { firstOwnerBlocker, othersYetToChoose, yetToLook } from '../placement/first-owner.ts';
+import { outlookOf } from '../placement/outlook.ts';
 import { chosen, rank } from '../placement/ranking.ts';
 import { objectionsByGroups } from '../placement/rules.ts';
 import type { ClusterState, GroupRecord, Lease } from '../state.ts';
@@ -123,7 +124,11 @@ export function isRepeated(
   if (state.durable.restored !== null || unheardInDoubt(state, now, { repeated: true }).length > 0) return false;
   if (currentOwner(state, group, now) !== undefined) return true;
   const { node } = report;
-  return objectionsByGroups(state, group, node, now).length + apartOn(state, group.name, node, now).length === 0;
+  return (
+    objectionsByGroups(state, group, node, now, { outlook: outlookOf(state, now) }).length +
+      apartOn(state, group.name, node, now).length ===
+    0
+  );
 }
 
 function needsNoLease({ state, group }: Claimant): Reason[] {

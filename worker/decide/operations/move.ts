@@ -1,4 +1,5 @@
 /** Begins the planned move of a group, or says why it cannot move. */
+
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import { namesOffered } from '../../../schemas/spelling.ts';
 import { reasonText } from '../../../schemas/words/reasons.ts';
@@ -6,6 +7,7 @@ import type { CoordinatorEvent, Outcome } from '../events.ts';
 import { runsEverywhere } from '../everywhere/instances.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { event, refuse } from '../outcome.ts';
+import { outlookOf } from '../placement/outlook.ts';
 import { rank } from '../placement/ranking.ts';
 import { adviceFor, objections } from '../placement/rules.ts';
 import { withGroup, withOperation } from '../records.ts';
@@ -87,7 +89,7 @@ export function onMove(
   if (target === owner) return refuse(state, 'not-possible', `${group.name} already runs on ${target}`);
   const loss = acceptsLoss === undefined ? {} : { acceptsLoss };
   const aimed = { ...group, target: { node: target, operation: id, aboveEpoch: group.lease?.epoch ?? 0, ...loss } };
-  const against = objections(state, aimed, target, now, { asked: true });
+  const against = objections(state, aimed, target, now, { asked: true, outlook: outlookOf(state, now) });
   if (against.length > 0) return cannotTake(state, group.name, target, against, to);
   // for instance, a database that recovers begins anew
   const { run, lease } = group;

@@ -7,6 +7,7 @@ import { runsEverywhere, servingNodes } from '../everywhere/instances.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { isSilent, lostSince } from '../leases/liveness.ts';
 import { inTheWayOn } from '../placement/displacement.ts';
+import { outlookOf } from '../placement/outlook.ts';
 import { rank } from '../placement/ranking.ts';
 import { leadersOf, relationsOf } from '../placement/relations.ts';
 import { objectionsOfNode } from '../placement/rules.ts';
@@ -39,7 +40,7 @@ export function strandedByMove(
         : `${name} runs with ${leader} and could not follow it: ${to} ${why}`;
     if (stranded !== undefined) return stranded;
   }
-  const homeless = inTheWayOn(state, leader, to, now).find(
+  const homeless = inTheWayOn(state, leader, to, now, outlookOf(state, now)).find(
     (name) => !hasRefuge(state, name, leader, [to, drained], now),
   );
   return homeless === undefined ? undefined : `${homeless} would give way to ${leader} on ${to}, and has no other node`;

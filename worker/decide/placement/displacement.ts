@@ -2,20 +2,17 @@
  * `apart` with `givesWay`. The named group, the claimant, ranks a node as if the other one were not there, and is granted it only after that one has
  * released it. The one that gives way leaves the node that the claimant is going to (outlook.ts), and does not start there.
  */
+
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import { namesText } from '../../../schemas/words/phrases.ts';
-import type { Effect } from '../events.ts';
-import { oldDataBlocker } from '../leases/history.ts';
 import { currentOwner, ownerNamed } from '../leases/lease.ts';
 import { ownerReports } from '../leases/liveness.ts';
 import { memoized } from '../memo.ts';
-import { startBlocker, staysAsItIs } from '../operations/pause.ts';
+import { staysAsItIs } from '../operations/pause.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { alreadyRunning } from './already-running.ts';
-import { goingTo, type Outlook, outlookOf } from './outlook.ts';
 import { choosesBefore } from './precedence.ts';
-import { isUpAnyway, leadersOf, relationsOf } from './relations.ts';
-import { objectionsOfNode } from './rules.ts';
+import { goingTo, isUpAnyway, leadersOf, type Outlook, relationsOf } from './related.ts';
 
 /** For a node on which nothing has to give way: more than the order of `on`, less than a copy or `prefer`. */
 const FREE = 25;
@@ -31,11 +28,10 @@ export function objectionsByApart(
   group: GroupRecord,
   node: string,
   now: number,
-  given?: Outlook,
+  outlook: Outlook,
 ): Reason[] {
   const { apart, givingWay } = relationsOf(state, group.name);
   if (apart.length === 0) return [];
-  const outlook = given ?? outlookOf(state, now);
   const { givesWayTo = [] } = state.durable.config?.groups[group.name] ?? {};
   // a start that has failed there may well fail again: nothing is stopped for another try, unless an operator asks
   const mayDisplace =
@@ -77,23 +73,14 @@ export const canGiveWay = memoized((state, name, now): boolean => {
 });
 
 /** The groups that give way to this one and are on the node. */
-export function inTheWayOn(state: ClusterState, name: string, node: string, now: number): string[] {
+export function inTheWayOn(state: ClusterState, name: string, node: string, now: number, outlook: Outlook): string[] {
   return relationsOf(state, name).givingWay.filter(
-    (other) => ownerNamed(state, other, now) === node || isAboutToBeTakenOver(state, other, node, now),
+    (other) => ownerNamed(state, other, now) === node || outlook.takenOver.get(other)?.includes(node) === true,
   );
 }
 
-/** Does the group run there without a lease, and does nothing keep the node from getting one? */
-function isAboutToBeTakenOver(state: ClusterState, name: string, node: string, now: number): boolean {
-  const group = state.durable.groups[name];
-  if (group === undefined || alreadyRunning(state, group, node, now).length === 0) return false;
-  if (group.desired === 'stopped' || startBlocker(state, group, now) !== undefined) return false;
-  const isFree = objectionsOfNode(state, group, node, now).length + apartOn(state, name, node, now).length === 0;
-  return isFree && missingFor(state, name, node, now).length === 0;
-}
-
 /** The groups of `after` that are not up, and those of `with` that do not have the node. */
-function missingFor(state: ClusterState, name: string, node: string, now: number): string[] {
+export function missingFor(state: ClusterState, name: string, node: string, now: number): string[] {
   const first = relationsOf(state, name).startsAfter.flatMap(({ group, optional }) => (optional ? [] : [group]));
   return [
     ...first.filter((other) => !isUpAnyway(state, other, now)),
@@ -105,9 +92,15 @@ function missingFor(state: ClusterState, name: string, node: string, now: number
  * What speaks for the node of a group to which others give way. A free node is better than an occupied one only where `on` ranks nothing: it names every
  * node in the order of `nodes`, as when it is left out, and no `failback` goes by it.
  */
-export function inFavourByWay(state: ClusterState, name: string, node: string, now: number): Reason[] {
+export function inFavourByWay(
+  state: ClusterState,
+  name: string,
+  node: string,
+  now: number,
+  outlook: Outlook,
+): Reason[] {
   if (relationsOf(state, name).givingWay.length === 0) return [];
-  const displaces = inTheWayOn(state, name, node, now);
+  const displaces = inTheWayOn(state, name, node, now, outlook);
   if (displaces.length > 0) {
     const entry = `${namesText(displaces)} ${displaces.length === 1 ? 'gives' : 'give'} way`;
     return displaces.every((other) => canGiveWay(state, other, now))
@@ -117,52 +110,4 @@ export function inFavourByWay(state: ClusterState, name: string, node: string, n
   const { nodes = [], groups = {} } = state.durable.config ?? {};
   const isUnranked = groups[name]?.failbackMs === null && groups[name].on.join() === nodes.join();
   return isUnranked ? [{ rule: 'prefer', entry: 'nothing has to give way there', weight: FREE }] : [];
-}
-
-/** @returns the groups that have to leave the next node of this one before it is granted that node. */
-export function yetToGiveWay(state: ClusterState, name: string, now: number): string[] {
-  const group = state.durable.groups[name];
-  if (group === undefined || relationsOf(state, name).givingWay.length === 0) return [];
-  const [node] = goingTo(outlookOf(state, now), name);
-  if (node === undefined || node === currentOwner(state, group, now) || awaitsLease(state, group, now)) return [];
-  return inTheWayOn(state, name, node, now);
-}
-
-/** Does a silent owner still have the lease? It may report again and keep the group. */
-function awaitsLease(state: ClusterState, group: GroupRecord, now: number): boolean {
-  return (
-    group.lease !== null && currentOwner(state, group, now) !== undefined && !ownerReports(state, group.lease, now)
-  );
-}
-
-/** @returns the group for which this one is to leave its node now; undefined: there is none. */
-export const displacedBy = memoized((state, name, now): string | undefined => {
-  const { givesWayTo = [] } = state.durable.config?.groups[name] ?? {};
-  const node = givesWayTo.length === 0 ? undefined : ownerNamed(state, name, now);
-  if (node === undefined || !canGiveWay(state, name, now)) return undefined;
-  const outlook = outlookOf(state, now);
-  return givesWayTo.find((other) => goingTo(outlook, other).includes(node) && isDue(state, other, node, outlook, now));
-});
-
-/** Is nothing left that keeps the claimant from the node, but the groups that leave it for the claimant? */
-function isDue(state: ClusterState, name: string, node: string, outlook: Outlook, now: number): boolean {
-  const group = state.durable.groups[name];
-  if (group === undefined || awaitsLease(state, group, now)) return false;
-  if (currentOwner(state, group, now) === node) return true;
-  if (oldDataBlocker(state, now) !== undefined || objectionsOfNode(state, group, node, now).length > 0) return false;
-  const leavesForIt = (other: string) =>
-    ownerNamed(state, other, now) === node && !goingTo(outlook, other).includes(node);
-  return missingFor(state, name, node, now).every(leavesForIt);
-}
-
-/** Adds to the event of a release for which group it was. @param before the state in which the report came. */
-export function withWayTold(before: ClusterState, effect: Effect, now: number): Effect {
-  if (effect.kind !== 'event' || effect.event.kind !== 'group.released') return effect;
-  const { group = '', node, detail } = effect.event;
-  const claimant = displacedBy(before, group, now);
-  if (claimant === undefined) return effect;
-  return {
-    ...effect,
-    event: { ...effect.event, detail: `${detail}: it gave way to ${claimant}, which needs ${node}` },
-  };
 }

@@ -4,6 +4,7 @@ import type { Candidate } from '../../../schemas/api/decisions.ts';
 import { formatDuration } from '../../../schemas/duration.ts';
 import { isAtWork } from '../../../schemas/words/operations.ts';
 import type { Effect, Outcome } from '../events.ts';
+import { runsEverywhere, servingNodes } from '../everywhere/instances.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { reasonToLeave } from '../leases/release.ts';
 import { handsOff } from '../operations/pause.ts';
@@ -11,8 +12,10 @@ import { event } from '../outcome.ts';
 import { haveSameEntries, withGroup, withOperation, withVolatile } from '../records.ts';
 import type { ClusterState, GroupRecord, Volatile } from '../state.ts';
 import { movesLately, steadyMs } from './giving-way.ts';
-import { awaitsNeighbour, onlyHolds } from './near.ts';
+import { onlyHolds } from './near.ts';
+import { outlookOf } from './outlook.ts';
 import { preferenceScore, rank } from './ranking.ts';
+import { goingTo } from './related.ts';
 import { isUp, notReady } from './relations.ts';
 
 /** Moves the groups whose time has come. The time counts anew after a restart of the coordinator. */
@@ -71,6 +74,15 @@ export function betterNode(state: ClusterState, group: GroupRecord, now: number)
     preferenceScore({ reasons: reasons.filter((reason) => !onlyHolds(state, group.name, reason)) });
   const better = others.filter((one) => preferenceScore(one) > preferenceScore(mine) && pull(one) > pull(mine));
   return better.toSorted((a, b) => preferenceScore(b) - preferenceScore(a))[0]?.node;
+}
+
+/** Is a group of `near` starting, or on its way to another node? Until it is up this one does not fail back: the start may need it where it is. */
+function awaitsNeighbour(state: ClusterState, name: string, now: number): boolean {
+  return (state.durable.config?.groups[name]?.near ?? []).some(({ group }) => {
+    const isUpOn = (node: string) =>
+      runsEverywhere(state, group) ? servingNodes(state, group, now).includes(node) : isUp(state, group, now);
+    return !goingTo(outlookOf(state, now), group).every(isUpOn);
+  });
 }
 
 /** A drill moves the group back itself. */

@@ -5,43 +5,17 @@
 
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import { FIRST_LOOK_MS } from '../../../schemas/limits.ts';
-import { reasonText } from '../../../schemas/words/reasons.ts';
 import { runsEverywhere } from '../everywhere/instances.ts';
 import { lostSince } from '../leases/liveness.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
-import { alreadyRunning } from './already-running.ts';
 import { hasYetToTell } from './needs.ts';
-import { isUndecided } from './outlook.ts';
+import { isUndecided, outlookOf } from './outlook.ts';
 import { precedenceOf } from './precedence.ts';
-import { rank } from './ranking.ts';
-import { type Asked, objections } from './rules.ts';
-
-/** Rules between groups: a person cannot correct these on the node. */
-const BY_RULE: readonly Reason['rule'][] = ['not-with', 'not-apart', 'manual-failover'];
+import { runsWhereItMayNot } from './scores.ts';
 
 /** @returns why nobody is granted the group for the first time: it runs on a node that may not take it. Undefined: it does not. */
-export function firstOwnerBlocker(
-  state: ClusterState,
-  group: GroupRecord,
-  now: number,
-  options: Asked = {},
-): Reason | undefined {
-  // an operator who names a node has decided
-  if (group.lease !== null || group.target !== null) return undefined;
-  const running = rank(state, group, now, options).filter(
-    ({ node }) => alreadyRunning(state, group, node, now).length > 0,
-  );
-  const [first] = running;
-  if (first === undefined || running.some(({ eligible }) => eligible)) return undefined;
-  const [against] = objections(state, group, first.node, now, options);
-  if (against === undefined || BY_RULE.includes(against.rule)) return undefined;
-  const detail = reasonText(against, { group: group.name, node: first.node });
-  return {
-    rule: 'better-candidate',
-    node: first.node,
-    runs: [...alreadyRunning(state, group, first.node, now)],
-    detail,
-  };
+export function firstOwnerBlocker(state: ClusterState, group: GroupRecord, now: number): Reason | undefined {
+  return runsWhereItMayNot(state, group, now, { outlook: outlookOf(state, now) });
 }
 
 /**

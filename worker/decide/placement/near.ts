@@ -1,10 +1,9 @@
 /** `near`: what speaks for a node because of the groups that run there, or are about to. It never speaks against one. */
+
 import type { Reason } from '../../../schemas/api/decisions.ts';
-import { runsEverywhere, servingNodes } from '../everywhere/instances.ts';
 import type { ClusterState } from '../state.ts';
-import { goingTo, type Outlook, outlookOf, steadyNode } from './outlook.ts';
 import { choosesBefore } from './precedence.ts';
-import { isUp } from './relations.ts';
+import { goingTo, type Outlook, steadyNode } from './related.ts';
 
 /** For the last entry: more than `prefer`, a copy and `on` together. Each entry before it adds the same again. */
 const NEAR = 1_000;
@@ -22,10 +21,10 @@ export function inFavourByNear(
   name: string,
   node: string,
   now: number,
-  outlook?: Outlook,
+  outlook: Outlook,
 ): Reason[] {
   return entriesOf(state, name).flatMap(({ group, not = false }, index, { length }): Reason[] => {
-    const nodes = nodesSeen(state, name, group, now, outlook ?? outlookOf(state, now));
+    const nodes = nodesSeen(state, name, group, now, outlook);
     if (nodes.length === 0 || nodes.includes(node) === not) return [];
     const entry = `${not ? 'away from' : 'near'} ${group}`;
     return [{ rule: 'prefer', entry, near: group, weight: NEAR * (length - index) }];
@@ -36,15 +35,6 @@ function nodesSeen(state: ClusterState, name: string, other: string, now: number
   if (choosesBefore(state, other, name)) return goingTo(outlook, other);
   const node = steadyNode(state, other, now);
   return node === undefined ? [] : [node];
-}
-
-/** Is a group of `near` starting, or on its way to another node? Until it is up this one does not fail back: the start may need it where it is. */
-export function awaitsNeighbour(state: ClusterState, name: string, now: number): boolean {
-  return entriesOf(state, name).some(({ group }) => {
-    const isUpOn = (node: string) =>
-      runsEverywhere(state, group) ? servingNodes(state, group, now).includes(node) : isUp(state, group, now);
-    return !goingTo(outlookOf(state, now), group).every(isUpOn);
-  });
 }
 
 /** Of an entry that closes a circle. It may keep its group from failing back, but never moves it: the groups would chase each other. */

@@ -4,31 +4,23 @@
  * The groups are ranked one after the other (precedence.ts), each with the nodes of those before it. Nothing here is stored, and nothing is granted by it:
  * the conditions of a grant look at the leases themselves.
  */
+
 import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
 import { FIRST_LOOK_MS } from '../../../schemas/limits.ts';
 import { isObjection } from '../../../schemas/words/reasons.ts';
-import { hasBegun } from '../everywhere/after.ts';
-import { isServedOn, runsEverywhere } from '../everywhere/instances.ts';
-import { isOnItsWay } from '../everywhere/state.ts';
+import { hasBegun, isServedOn, runsEverywhere } from '../everywhere/instances.ts';
+import { isOnItsWay } from '../everywhere/objections.ts';
 import { currentOwner } from '../leases/lease.ts';
-import { ownerReports, unheardYet } from '../leases/liveness.ts';
 import { coveredElsewhere } from '../leases/things.ts';
-import { promisingNodes } from '../leases/voters.ts';
 import { memoized } from '../memo.ts';
 import { handsOff, inForce, maintenance, startBlocker } from '../operations/pause.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
-import { canGiveWay, claimantOf } from './displacement.ts';
-import { firstOwnerBlocker } from './first-owner.ts';
+import { alreadyRunning } from './already-running.ts';
+import { apartOn, canGiveWay, claimantOf, missingFor } from './displacement.ts';
 import { precedenceOf } from './precedence.ts';
-import { rank } from './ranking.ts';
-import { isLeavingAnyway, leadersOf, relationsOf } from './relations.ts';
-
-export interface Outlook {
-  /** By group: the node on which it stays or is about to start, or the nodes of one that runs everywhere. Empty: it is not going to run. */
-  readonly places: ReadonlyMap<string, readonly string[]>;
-  /** Groups that cannot start because one that they are `after` is not going to run. */
-  readonly heldBack: ReadonlySet<string>;
-}
+import { areBesideEachOther, goingTo, holderOf, leadersOf, type Outlook, relationsOf, steadyNode } from './related.ts';
+import { objectionsOfNode } from './rules.ts';
+import { rankBy, runsWhereItMayNot } from './scores.ts';
 
 const outlookBy = memoized((state, _name, now) => foresee(state, now));
 
@@ -36,16 +28,18 @@ export function outlookOf(state: ClusterState, now: number): Outlook {
   return outlookBy(state, '', now);
 }
 
-export function goingTo({ places }: Outlook, name: string): readonly string[] {
-  return places.get(name) ?? [];
-}
-
 /** A group may be `after` one that chooses later. If that one gets no node, the choice is repeated without the first. */
 function foresee(state: ClusterState, now: number): Outlook {
   const { order } = precedenceOf(state);
   const hopeless = new Set<string>();
+  const takenOver = new Map(
+    order.map((name) => {
+      const { on = [], givesWayTo } = state.durable.config?.groups[name] ?? {};
+      return [name, givesWayTo === undefined ? [] : on.filter((node) => isAboutToBeTakenOver(state, name, node, now))];
+    }),
+  );
   for (;;) {
-    const outlook = { places: new Map<string, readonly string[]>(), heldBack: new Set(hopeless) };
+    const outlook = { places: new Map<string, readonly string[]>(), heldBack: new Set(hopeless), takenOver };
     const lacks = (name: string, node: string) => lacksPrerequisite(state, name, node, outlook, now);
     for (const name of order) {
       const wanted = nextNodes(state, name, outlook, now);
@@ -76,27 +70,6 @@ function lacksPrerequisite(state: ClusterState, name: string, node: string, outl
     if (optional === true || nodes === undefined) return false;
     return areBesideEachOther(state, name, other, node) ? !nodes.includes(node) : nodes.length === 0;
   });
-}
-
-/** Do both groups run everywhere, the other one on this node too? Then `after` is about its instance on this node. */
-export function areBesideEachOther(state: ClusterState, name: string, other: string, node: string): boolean {
-  const { everywhere, on = [] } = state.durable.config?.groups[other] ?? {};
-  return runsEverywhere(state, name) && everywhere === true && on.includes(node);
-}
-
-/** The owner, if it runs the group as far as is known: it reports, has had no time to, or lives on promises. */
-function holderOf(state: ClusterState, group: GroupRecord, now: number): string | undefined {
-  const { lease } = group;
-  if (lease === null) return undefined;
-  if (promisingNodes(state, group, now).length > 0) return lease.owner;
-  if (currentOwner(state, group, now) === undefined) return undefined;
-  return ownerReports(state, lease, now) || unheardYet(state, lease.owner, now) ? lease.owner : undefined;
-}
-
-/** The node that has the group and keeps it, unless another group needs that node. */
-export function steadyNode(state: ClusterState, name: string, now: number): string | undefined {
-  const group = state.durable.groups[name];
-  return group === undefined || isLeavingAnyway(state, name, now) ? undefined : holderOf(state, group, now);
 }
 
 function nextNodes(state: ClusterState, name: string, outlook: Outlook, now: number): readonly string[] {
@@ -134,9 +107,9 @@ function possibleOwners(state: ClusterState, group: GroupRecord, outlook: Outloo
   // the lease of a paused group outlasts its owner by the length of the pause
   const rests = !inOrder && group.lease?.rest !== undefined && currentOwner(state, group, now) !== undefined;
   const blocker =
-    handsOff(state, group, now) ?? startBlocker(state, group, now) ?? firstOwnerBlocker(state, group, now, { outlook });
+    handsOff(state, group, now) ?? startBlocker(state, group, now) ?? runsWhereItMayNot(state, group, now, { outlook });
   if (group.desired === 'stopped' || rests || blocker !== undefined) return [];
-  return rank(state, group, now, { outlook, asked: inOrder, exceptOwner: !inOrder }).filter(
+  return rankBy(state, group, now, { outlook, asked: inOrder, exceptOwner: !inOrder }).filter(
     ({ node, eligible, reasons }) =>
       isWithLeaders(state, group.name, node, outlook) &&
       (eligible || reasons.filter(isObjection).every((reason) => passes(state, group, reason, now))),
@@ -177,4 +150,13 @@ function passes(state: ClusterState, group: GroupRecord, reason: Reason, now: nu
     default:
       return false;
   }
+}
+
+/** Does the group run there without a lease, and does nothing keep the node from getting one? */
+function isAboutToBeTakenOver(state: ClusterState, name: string, node: string, now: number): boolean {
+  const group = state.durable.groups[name];
+  if (group === undefined || alreadyRunning(state, group, node, now).length === 0) return false;
+  if (group.desired === 'stopped' || startBlocker(state, group, now) !== undefined) return false;
+  const isFree = objectionsOfNode(state, group, node, now).length + apartOn(state, name, node, now).length === 0;
+  return isFree && missingFor(state, name, node, now).length === 0;
 }

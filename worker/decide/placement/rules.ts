@@ -1,5 +1,5 @@
 /**
- * The rules of placement: all that keeps a group from a node, and all that speaks for a node. `ranking.ts` ranks the nodes by them. What a group has to
+ * The rules of placement: all that keeps a group from a node, and all that speaks for a node. `scores.ts` ranks the nodes by them. What a group has to
  * wait for on whatever node is in `relations.ts`, when it leaves its node in `../leases/release.ts`.
  */
 
@@ -24,8 +24,7 @@ import { inFavourByWay, inTheWayOn, objectionsByApart } from './displacement.ts'
 import { failureInForce } from './failure.ts';
 import { inFavourByNear, mostByNear } from './near.ts';
 import { objectionsByNeeds, wayGiven } from './needs.ts';
-import type { Outlook } from './outlook.ts';
-import { leadersOf, relationsOf } from './relations.ts';
+import { leadersOf, type Outlook, relationsOf } from './related.ts';
 import { objectionByStray } from './strays.ts';
 
 /** Weights of what speaks for a node. Each is more than all below it together: the owner's grows by that of `near`, and a target has twice the owner's. */
@@ -36,8 +35,8 @@ const PREFERENCE = 100;
 export interface Asked {
   /** An operator asks for a move: `failover: manual` does not count then. */
   readonly asked?: boolean;
-  /** Where the groups are going that choose before this one, while that is worked out. Left out: by `outlookOf`. */
-  readonly outlook?: Outlook;
+  /** Where the groups are going that choose before this one (outlook.ts). */
+  readonly outlook: Outlook;
 }
 
 /** Everything that speaks against a node for this group; empty: it may run it. */
@@ -46,7 +45,7 @@ export function objections(
   group: GroupRecord,
   node: string,
   now: number,
-  options: Asked = {},
+  options: Asked,
 ): Reason[] {
   return [...objectionsOfNode(state, group, node, now), ...objectionsByGroups(state, group, node, now, options)];
 }
@@ -149,7 +148,7 @@ export function objectionsByGroups(
   group: GroupRecord,
   node: string,
   now: number,
-  { asked = false, outlook }: Asked = {},
+  { asked = false, outlook }: Asked,
 ): Reason[] {
   const config = state.durable.config?.groups[group.name];
   if (config === undefined) return [];
@@ -180,7 +179,7 @@ export function merits(
   node: string,
   position: number,
   now: number,
-  { outlook }: Asked = {},
+  { outlook }: Asked,
 ): Reason[] {
   const { name, lease, target } = group;
   const ofOwner = OWNER + mostByNear(state, name);
@@ -190,13 +189,14 @@ export function merits(
   if (lease !== null && wayGiven(state, group)?.to === node)
     found.push({ rule: 'target', operation: 'needs', weight: ofTarget, unmetBy: lease.owner });
   // having had it last is no reason to drive out another group
-  const isBack = () => currentOwner(state, group, now) === node || inTheWayOn(state, name, node, now).length === 0;
+  const isBack = () =>
+    currentOwner(state, group, now) === node || inTheWayOn(state, name, node, now, outlook).length === 0;
   if (node === lease?.owner && isBack()) found.push({ rule: 'owner', weight: ofOwner });
   const runs =
     lease === null ? [...alreadyRunning(state, group, node, now), ...runningElsewhere(state, group, node, now)] : [];
   // the group never had an owner, and this node counts like one
   if (runs.length > 0) found.push({ rule: 'owner', weight: ofOwner, runs });
-  found.push(...inFavourByNear(state, name, node, now, outlook), ...inFavourByWay(state, name, node, now));
+  found.push(...inFavourByNear(state, name, node, now, outlook), ...inFavourByWay(state, name, node, now, outlook));
   const config = state.durable.config?.groups[group.name];
   const preferred = config === undefined ? undefined : preference(state, config, node);
   if (preferred !== undefined) found.push(preferred);

@@ -1,0 +1,94 @@
+/** The ranking itself, for an outlook that is given. ranking.ts has it for the outlook in force. */
+
+import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
+import { reasonText } from '../../../schemas/words/reasons.ts';
+import { currentOwner } from '../leases/lease.ts';
+import { liveNode, lostSince } from '../leases/liveness.ts';
+import { eligibleVoters } from '../leases/voters.ts';
+import type { ClusterState, GroupRecord } from '../state.ts';
+import { alreadyRunning } from './already-running.ts';
+import { lacksOf } from './lacks.ts';
+import { gaveWay, isByNeeds } from './needs.ts';
+import { type Asked, hasRules, merits, objections, objectionsByGroups, objectionsOfNode } from './rules.ts';
+
+/**
+ * Ranks every node of the group's `on` list, best first; the first eligible one is chosen.
+ * @param options.exceptOwner leaves out the incarnation that has the lease: who would take over from it?
+ */
+export function rankBy(
+  state: ClusterState,
+  group: GroupRecord,
+  now: number,
+  options: Asked & { exceptOwner?: boolean },
+): Candidate[] {
+  const { lease } = group;
+  const owner = lease?.owner;
+  const ownerLives =
+    lease !== null && !lease.released && liveNode(state, lease.owner)?.incarnation === lease.incarnation;
+  const voters = eligibleVoters(lease);
+  const ruled = hasRules(state, group.name);
+  // an owner that is heard of gives the group back before another node takes it, and then anybody may
+  const orderly =
+    ownerLives && currentOwner(state, group, now) !== undefined && lostSince(state, lease.owner, now) === undefined;
+  const judged = (state.durable.config?.groups[group.name]?.on ?? []).map((node, index) => {
+    const against = objectionsOfNode(state, group, node, now);
+    if (ruled) against.push(...objectionsByGroups(state, group, node, now, options));
+    if (voters !== null && !orderly && !voters.includes(node)) against.push({ rule: 'not-voter', voters: [...voters] });
+    if (options.exceptOwner === true && ownerLives && node === owner && against.length === 0) {
+      const hasIt = currentOwner(state, group, now) !== undefined;
+      against.push({ rule: hasIt ? 'owner-has-it' : 'owner-let-lapse', owner: node });
+    }
+    const inFavour = merits(state, group, node, index + 1, now, options);
+    // of the owner, the state of the group shows it
+    const lacks = node === owner && lease?.released === false ? [] : lacksOf(state, group.name, node);
+    return { node, score: sum(inFavour), against, inFavour, lacks };
+  });
+  if (judged.every(({ against }) => against.length > 0)) {
+    const last = gaveWay(state, group);
+    const back = judged.find(({ node, against }) => node === last && against.every(isByNeeds));
+    if (back !== undefined) back.against.length = 0;
+  }
+  judged.sort((a, b) => Number(a.against.length > 0) - Number(b.against.length > 0) || b.score - a.score);
+  return judged.map(({ node, score, against, inFavour, lacks }, index) => ({
+    node,
+    eligible: against.length === 0,
+    chosen: index === 0 && against.length === 0,
+    score,
+    reasons: [...against, ...inFavour],
+    ...(lacks.length === 0 ? {} : { lacks: lacks.map(({ resource, reason }) => ({ resource, reason })) }),
+  }));
+}
+
+export function sum(reasons: readonly Reason[]): number {
+  let total = 0;
+  for (const reason of reasons) if ('weight' in reason) total += reason.weight ?? 0;
+  return total;
+}
+
+/** Rules between groups: a person cannot correct these on the node. */
+const BY_RULE: readonly Reason['rule'][] = ['not-with', 'not-apart', 'manual-failover'];
+
+/** @returns why nobody is granted the group for the first time: it runs on a node that may not take it. Undefined: it does not. */
+export function runsWhereItMayNot(
+  state: ClusterState,
+  group: GroupRecord,
+  now: number,
+  options: Asked,
+): Reason | undefined {
+  // an operator who names a node has decided
+  if (group.lease !== null || group.target !== null) return undefined;
+  const running = rankBy(state, group, now, options).filter(
+    ({ node }) => alreadyRunning(state, group, node, now).length > 0,
+  );
+  const [first] = running;
+  if (first === undefined || running.some(({ eligible }) => eligible)) return undefined;
+  const [against] = objections(state, group, first.node, now, options);
+  if (against === undefined || BY_RULE.includes(against.rule)) return undefined;
+  const detail = reasonText(against, { group: group.name, node: first.node });
+  return {
+    rule: 'better-candidate',
+    node: first.node,
+    runs: [...alreadyRunning(state, group, first.node, now)],
+    detail,
+  };
+}

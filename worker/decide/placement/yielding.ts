@@ -1,0 +1,60 @@
+/** `givesWay`: when a group leaves its node for another, and what that one waits for meanwhile. The ranking of both is in displacement.ts. */
+
+import type { Effect } from '../events.ts';
+import { oldDataBlocker } from '../leases/history.ts';
+import { currentOwner, ownerNamed } from '../leases/lease.ts';
+import { ownerReports } from '../leases/liveness.ts';
+import { memoized } from '../memo.ts';
+import type { ClusterState, GroupRecord } from '../state.ts';
+import { canGiveWay, inTheWayOn, missingFor } from './displacement.ts';
+import { outlookOf } from './outlook.ts';
+import { goingTo, type Outlook, relationsOf } from './related.ts';
+import { objectionsOfNode } from './rules.ts';
+
+/** @returns the groups that have to leave the next node of this one before it is granted that node. */
+export function yetToGiveWay(state: ClusterState, name: string, now: number): string[] {
+  const group = state.durable.groups[name];
+  if (group === undefined || relationsOf(state, name).givingWay.length === 0) return [];
+  const [node] = goingTo(outlookOf(state, now), name);
+  if (node === undefined || node === currentOwner(state, group, now) || awaitsLease(state, group, now)) return [];
+  return inTheWayOn(state, name, node, now, outlookOf(state, now));
+}
+
+/** Does a silent owner still have the lease? It may report again and keep the group. */
+function awaitsLease(state: ClusterState, group: GroupRecord, now: number): boolean {
+  return (
+    group.lease !== null && currentOwner(state, group, now) !== undefined && !ownerReports(state, group.lease, now)
+  );
+}
+
+/** @returns the group for which this one is to leave its node now; undefined: there is none. */
+export const displacedBy = memoized((state, name, now): string | undefined => {
+  const { givesWayTo = [] } = state.durable.config?.groups[name] ?? {};
+  const node = givesWayTo.length === 0 ? undefined : ownerNamed(state, name, now);
+  if (node === undefined || !canGiveWay(state, name, now)) return undefined;
+  const outlook = outlookOf(state, now);
+  return givesWayTo.find((other) => goingTo(outlook, other).includes(node) && isDue(state, other, node, outlook, now));
+});
+
+/** Is nothing left that keeps the claimant from the node, but the groups that leave it for the claimant? */
+function isDue(state: ClusterState, name: string, node: string, outlook: Outlook, now: number): boolean {
+  const group = state.durable.groups[name];
+  if (group === undefined || awaitsLease(state, group, now)) return false;
+  if (currentOwner(state, group, now) === node) return true;
+  if (oldDataBlocker(state, now) !== undefined || objectionsOfNode(state, group, node, now).length > 0) return false;
+  const leavesForIt = (other: string) =>
+    ownerNamed(state, other, now) === node && !goingTo(outlook, other).includes(node);
+  return missingFor(state, name, node, now).every(leavesForIt);
+}
+
+/** Adds to the event of a release for which group it was. @param before the state in which the report came. */
+export function withWayTold(before: ClusterState, effect: Effect, now: number): Effect {
+  if (effect.kind !== 'event' || effect.event.kind !== 'group.released') return effect;
+  const { group = '', node, detail } = effect.event;
+  const claimant = displacedBy(before, group, now);
+  if (claimant === undefined) return effect;
+  return {
+    ...effect,
+    event: { ...effect.event, detail: `${detail}: it gave way to ${claimant}, which needs ${node}` },
+  };
+}
