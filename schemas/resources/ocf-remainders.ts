@@ -76,6 +76,9 @@ export function remainderOf(
   params: Readonly<Record<string, string>>,
 ): Remainder | 'nothing' | 'unknown' {
   if (HARMLESS.has(agent)) return 'nothing';
-  if (agent === 'heartbeat:Filesystem' && SHARED_FILE_SYSTEMS.has(params.fstype ?? '')) return 'nothing';
+  // a server of Lustre mounts a disk, a client the server
+  const isLustreTarget = params.fstype === 'lustre' && !params.device?.includes(':/');
+  if (agent === 'heartbeat:Filesystem' && !isLustreTarget && SHARED_FILE_SYSTEMS.has(params.fstype ?? ''))
+    return 'nothing';
   return Object.hasOwn(OCF_REMAINDERS, agent) ? (OCF_REMAINDERS[agent] ?? 'unknown') : 'unknown';
 }

@@ -5,7 +5,9 @@ import type { DraftResource, Finding, WrittenResource } from '../draft.ts';
 
 /** Agents, of whatever provider, that hold a disk or run a guest, and that `remainderOf` does not know. */
 const HOLDS_STORAGE =
-  /lvm|zfs|zpool|raid|iscsi|scst|scsi|sfex|_?persist$|multipath|nvme|aoe|rbd|asm$|crypt|filesystem|mount|volume|disk|kvm|qemu|xen|virtualdomain|lxc|lxd|nspawn/i;
+  /lvm|zfs|zpool|raid|iscsi|scst|scsi|sfex|_?persist$|multipath|nvme|aoe|rbd|asm$|crypt|filesystem|mount|volume|disk|kvm|qemu|xen|virtualdomain|lxc|lxd|nspawn|lustre|vdo|pd-move/i;
+/** Units that hand a disk to the kernel or to a hypervisor. */
+const UNIT_HOLDS_STORAGE = /^(?:target|rtslib-fb-targetctl|scst|nvmet|libvirt-guests|xendomains|zfs-.*)$/;
 
 export interface Protection {
   /** The same, with `disk: shared` where several nodes reach the device. */
@@ -31,6 +33,7 @@ export function deviceOf({ mount, ocf }: WrittenResource): string | undefined {
 export function protection(resources: readonly DraftResource[], { nodes, withDrbd = false }: Surroundings): Protection {
   if (nodes < 2) return { resources, findings: [] };
   const hasDrbd = withDrbd || resources.some(({ written }) => written.drbd !== undefined);
+  const hasVolumesOnDrbd = hasDrbd && resources.some(({ written }) => /:LVM/.test(written.ocf?.agent ?? ''));
   const findings: Finding[] = [];
   let why: string | undefined;
   const protectedResources = resources.map((resource) => {
@@ -44,7 +47,7 @@ export function protection(resources: readonly DraftResource[], { nodes, withDrb
     }
     const fields = typeof written.mount === 'string' ? readMountLine(written.mount) : written.mount;
     if (fields === undefined || 'detail' in fields || fields.device.startsWith('/dev/drbd')) return resource;
-    if (hasDrbd && isLogicalVolume(fields.device)) {
+    if (hasVolumesOnDrbd && isLogicalVolume(fields.device)) {
       const what = `${fields.device} counts as a volume on the group’s DRBD resource; if several nodes reach its disk, write \`disk: shared\``;
       findings.push({ at, old, verdict: 'over', what });
       return resource;
@@ -69,11 +72,16 @@ function isLogicalVolume(device: string): boolean {
 }
 
 /** @returns what stays of the resource when the guard has killed its processes. */
-function leftBehind({ ocf }: WrittenResource): string | undefined {
+function leftBehind({ ocf, service }: WrittenResource): string | undefined {
+  if (typeof service === 'string' && UNIT_HOLDS_STORAGE.test(service)) return 'no process of its own holds the disk';
   if (ocf === undefined) return undefined;
   const params = Object.fromEntries(Object.entries(ocf.params ?? {}).map(([name, value]) => [name, String(value)]));
   const remainder = remainderOf(ocf.agent, params);
   if (remainder === 'nothing') return undefined;
   if (remainder !== 'unknown') return remainder.why;
-  return HOLDS_STORAGE.test(ocf.agent.split(':')[1] ?? '') ? 'by its name it holds a disk or a guest' : undefined;
+  if (HOLDS_STORAGE.test(ocf.agent.split(':')[1] ?? '')) return 'by its name it holds a disk or a guest';
+  const disk = Object.values(params).find((value) =>
+    /^\/dev\/(?:[shv]d|xvd|nvme|md|dm-|mapper\/|disk\/|mpath)/.test(value),
+  );
+  return disk === undefined ? undefined : `it is given the disk ${disk}`;
 }

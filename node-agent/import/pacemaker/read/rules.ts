@@ -47,6 +47,8 @@ export function parseRule(words: readonly string[], from: number): { readonly ru
     if (operation === 'lt' || operation === 'gt') {
       take();
       take();
+      // `2026-01-31 12:00:00 +01:00` without quotes
+      while (/^(?:[+-]?\d\d:\d\d\S*|z)$/.test(peek())) index++;
       return { kind: 'date' };
     }
     const part = /^(?:in_range|in|spec|date[_-]spec|to|duration|\d.*)$/;

@@ -31,6 +31,8 @@ export class Plan {
   /** It chooses the node: the plan itself, or the first of several that Pacemaker kept together. */
   readonly head: Plan;
   readonly with = new Set<Plan>();
+  /** The groups whose instances it promotes. */
+  readonly promotes = new Set<Plan>();
   readonly after = new Map<Plan, After>();
   /** It gives way to these. */
   readonly apart = new Set<Plan>();
@@ -38,6 +40,8 @@ export class Plan {
   readonly needs = new Map<string, WrittenNeed>();
   /** Of the nodes for which a location has one. */
   readonly scores = new Map<ClusterNode, Score>();
+  /** By resource, the nodes that its locations name. With `symmetric-cluster=false` it ran on no others. */
+  readonly named = new Map<string, Set<ClusterNode>>();
   /** The constraints that gave the scores. */
   readonly scoredBy = new Set<string>();
   /** Best first. */

@@ -124,7 +124,7 @@ function differencesOf(cluster: Cluster, plan: Plan, all: readonly Plan[], retur
   const at = placeOf(plan);
   const notes: string[] = [];
   const isFree = (one: Plan) => !one.everywhere && !one.stopped && one.leader === undefined;
-  if (plan.on.length === 0)
+  if (plan.on.length === 0 || plan.parts.some((part) => cluster.parts.hasNoPlace(part)))
     notes.push('its constraints allow no node, so it stays stopped: choose its `on` before you start it');
   if (returns !== undefined) notes.push(`failback: ${FAILBACK}, for ${returns}; Pacemaker moved it at once`);
   const hasTie = new Set(plan.on.map((node) => plan.scores.get(node) ?? 0)).size < plan.on.length;

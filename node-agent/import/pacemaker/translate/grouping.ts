@@ -84,7 +84,7 @@ function stoppedOf({ parts }: Cluster, sequence: readonly Part[], links: readonl
     link.kind === 'place' ? link.score > 0 : !link.optional && link.only !== 'stop' && link.mixed !== true,
   );
   const dependents = Map.groupBy(binding, ({ on }) => on);
-  const stopped = new Set(sequence.filter((part) => parts.isStopped(part)));
+  const stopped = new Set(sequence.filter((part) => parts.isStopped(part) || parts.hasNoPlace(part)));
   for (const part of stopped) for (const { dependent } of dependents.get(part) ?? []) stopped.add(dependent);
   return stopped;
 }

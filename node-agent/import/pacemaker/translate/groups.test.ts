@@ -142,3 +142,33 @@ test('a group that would lack its disk is left out, and so is what needs it', ()
 test('names that differ only in case stay apart', () => {
   deepEqual(Object.keys(imported('primitive Web systemd:one\nprimitive web systemd:two').members), ['web', 'web-2']);
 });
+
+test('what is tied and ordered by way of a resource that is dropped stays so', () => {
+  const chain = `${units('web', 'db')}\nprimitive mail MailTo params email=root\norder o Mandatory: db mail web`;
+  deepEqual(imported(`${chain}\ncolocation c inf: db mail web`).members, { db: ['db', 'web'] });
+  equal(imported(chain).written.web.after, 'db');
+});
+
+test('a clone that is ordered after the address which runs with it starts first', () => {
+  const { written, whole } = imported(
+    `${ADDRESS}\n${units('proxy')}\nclone cl proxy\ncolocation c inf: ip cl\norder o Mandatory: ip cl`,
+  );
+  deepEqual([written.ip.with, written.cl.after, whole], ['cl', { group: 'ip', optional: true }, true]);
+});
+
+test('nested mounts without an order start from the outside in', () => {
+  const mount = (id: string, directory: string) =>
+    `primitive ${id} Filesystem params device=/dev/${id} directory=${directory} fstype=xfs`;
+  deepEqual(imported(`${mount('sdc', '/srv/a/b')}\n${mount('sdb', '/srv/a')}\ncolocation c inf: sdb sdc`).members, {
+    sdb: ['sdb', 'sdc'],
+  });
+});
+
+test('a group does not start without a resource that could not be read', () => {
+  const disk = 'pcs resource create fs Filesystem device=/dev/sdb directory=/srv fstype=xfs';
+  const of = (...lines: string[]) => imported(lines.join('\n'), null).members;
+  const db = 'pcs resource create db systemd:db';
+  deepEqual(of(`${disk} oops --group g`, `${db} --group g`), {});
+  deepEqual(of(`${disk} oops`, db, 'pcs constraint colocation add db with fs'), {});
+  deepEqual(of(`${disk.replace('device', 'params device')} --group g`, `${db} --group g`), { g: ['fs', 'db'] });
+});

@@ -13,7 +13,7 @@ import { nodesOf } from './nodes.ts';
 import { MOVES_BY_DEFAULT } from './operations.ts';
 import { type Part, Parts } from './parts.ts';
 import { choosePlaces } from './places.ts';
-import { relate } from './relations.ts';
+import { isPreference, relate } from './relations.ts';
 import { translationOf } from './resource.ts';
 import { ofCluster } from './settings.ts';
 import { valueIn } from './values.ts';
@@ -21,15 +21,28 @@ import { valueIn } from './values.ts';
 export function translate(configuration: Configuration, given: Given): Draft {
   const cluster = clusterOf(configuration, given);
   const { parts, translations } = cluster;
-  const { links, findings } = linksOf(configuration, parts, (part) => translations.get(part)?.is === 'dropped');
+  const { links, findings, lacking } = linksOf(
+    configuration,
+    parts,
+    (part) => translations.get(part)?.is === 'dropped',
+  );
   const plans = groupsOf(cluster, links);
   const all = [...new Set(plans.values())];
-  relate(cluster, plans, links);
+  for (const [part, plan] of plans) {
+    const instances = instancesOf(cluster, plans, part);
+    if (instances !== undefined) plan.promotes.add(instances);
+    if (lacking.has(part)) plan.leftOut ??= `it lacks ${lacking.get(part)}`;
+  }
+  relate(
+    cluster,
+    plans,
+    links.filter((link) => !isPreference(link)),
+  );
   locate(cluster, plans);
-  const promotedBy = (plan: Plan) => plan.parts.flatMap((part) => instancesOf(cluster, plans, part) ?? []);
-  choosePlaces(cluster, all, promotedBy);
+  relate(cluster, plans, links.filter(isPreference));
+  choosePlaces(cluster, all);
   const takenDrbd = new Set(drbdNames(cluster, parts.all));
-  const groups = inReadingOrder(all, promotedBy).map((plan) => groupOf(cluster, plans, plan, takenDrbd));
+  const groups = inReadingOrder(all).map((plan) => groupOf(cluster, plans, plan, takenDrbd));
   const name = valueIn(configuration.properties, 'cluster-name') ?? configuration.name;
   return {
     ...(name === undefined ? {} : { cluster: plainName(name) }),
@@ -39,7 +52,7 @@ export function translate(configuration: Configuration, given: Given): Draft {
     files: [],
     steps: [
       {
-        why: 'Put Pacemaker into maintenance; retire it after `apply` (docs/pacemaker.md)',
+        why: 'Put Pacemaker into maintenance, with sbd before all other steps; retire it after `apply` (docs/pacemaker.md)',
         command: 'crm_attribute --name maintenance-mode --update true',
       },
       ...(groups.some(({ resources }) => resources.some(({ written }) => written.vip !== undefined))
@@ -86,14 +99,14 @@ function clusterOf(configuration: Configuration, given: Given): Cluster {
 }
 
 /** What a group waits for stands before it; otherwise they are sorted by name, which is the same for every way to write the cluster. */
-function inReadingOrder(plans: readonly Plan[], promotedBy: (plan: Plan) => Plan[]): Plan[] {
+function inReadingOrder(plans: readonly Plan[]): Plan[] {
   const seen = new Set<Plan>();
   const order: Plan[] = [];
   const visit = (plan: Plan) => {
     if (seen.has(plan)) return;
     seen.add(plan);
     const awaited = [...plan.after].filter(([, { optional }]) => !optional).map(([other]) => other);
-    for (const other of [...promotedBy(plan), ...plan.with, ...awaited]) visit(other);
+    for (const other of [...plan.promotes, ...plan.with, ...awaited]) visit(other);
     order.push(plan);
   };
   for (const plan of plans.toSorted((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))) visit(plan);

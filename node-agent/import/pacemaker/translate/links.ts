@@ -32,21 +32,51 @@ export type Link = PlaceLink | OrderLink;
 
 export const statementOf = ({ kind, id, at }: Constraint) => ({ at, old: `${kind} ${id}` });
 
+export interface Links {
+  readonly links: readonly Link[];
+  readonly findings: readonly Finding[];
+  /** Parts that depend on a resource which could not be read, each with its name. */
+  readonly lacking: ReadonlyMap<Part, string>;
+}
+
 /** @param isDropped Holdfast needs nothing for this part. */
-export function linksOf(configuration: Configuration, parts: Parts, isDropped: (part: Part) => boolean) {
+export function linksOf(configuration: Configuration, parts: Parts, isDropped: (part: Part) => boolean): Links {
   const links: Link[] = linksOfGroups(parts);
   const findings: Finding[] = [];
+  const lacking = new Map<Part, string>();
+  const isIncomplete = configuration.findings.some(({ verdict }) => verdict === 'not possible');
   for (const constraint of configuration.constraints) {
     if (constraint.kind !== 'colocation' && constraint.kind !== 'order') continue;
     const link = constraint.kind === 'colocation' ? placeLink(constraint, parts) : orderLink(constraint, parts);
-    const needless = (what: string) => findings.push({ ...statementOf(constraint), verdict: 'not needed', what });
-    const lone = link && [link.dependent, link.on].find((part) => isDropped(part) && part.group === undefined);
-    if (link === undefined)
-      needless('it names a resource that the configuration does not have, so Pacemaker ignores it');
-    else if (lone !== undefined) needless(`${lone.primitive.id} is no resource in Holdfast`);
-    else links.push(link);
+    if (link !== undefined) links.push(link);
+    else if (isIncomplete) {
+      const [dependent, on] =
+        constraint.kind === 'order' ? [constraint.next, constraint.first] : [constraint.resource, constraint.with];
+      const binds = constraint.kind === 'order' ? constraint.strength === 'mandatory' : constraint.score === Infinity;
+      if (binds) for (const part of parts.named(dependent)) lacking.set(part, on);
+      const what = 'it names a resource that the import has not read: correct the line that declares it';
+      findings.push({ ...statementOf(constraint), verdict: 'not possible', what });
+    } else {
+      const what = 'it names a resource that the configuration does not have, so Pacemaker ignores it';
+      findings.push({ ...statementOf(constraint), verdict: 'not needed', what });
+    }
   }
-  return { links, findings };
+  return { links: [...links, ...bridges(links, isDropped)], findings, lacking };
+}
+
+/** Orders that pass through dropped parts, as orders between what remains: `fs`, `MailTo`, `web` still starts `web` after `fs`. */
+function bridges(links: readonly Link[], isDropped: (part: Part) => boolean): OrderLink[] {
+  const orders = links.filter((link): link is OrderLink => link.kind === 'order' && link.mixed !== true);
+  const before = Map.groupBy(orders, ({ dependent }) => dependent);
+  return orders
+    .filter(({ dependent, on }) => isDropped(on) && !isDropped(dependent))
+    .flatMap((order) => {
+      const reached = new Map([[order.on, order.optional]]);
+      for (const [part, optional] of reached)
+        for (const next of (isDropped(part) && before.get(part)) || [])
+          if (!reached.has(next.on)) reached.set(next.on, optional || next.optional);
+      return [...reached].flatMap(([on, optional]) => (isDropped(on) ? [] : [{ ...order, on, optional }]));
+    });
 }
 
 function linksOfGroups(parts: Parts): Link[] {

@@ -1,13 +1,14 @@
 /** Location constraints as scores of nodes, and as `needs` where a rule asks for what `ping` or `ethmonitor` measure. */
 import type { Verdict } from '../../draft.ts';
+import { isTrue } from '../../resources/index.ts';
 import type { Location, Score, Ticket } from '../model.ts';
 import type { Cluster, Plan, Plans } from './cluster.ts';
 import { statementOf } from './links.ts';
 import { attributeOf, type ClusterNode } from './nodes.ts';
-import { isPromotableInstance } from './parts.ts';
+import type { Part } from './parts.ts';
 import { attributesOf, expressionsOf, hasDate, holds } from './rule.ts';
 import { isSensor, needsOf, type Sensor, sensorOf } from './sensors.ts';
-import { added, scoreOf } from './values.ts';
+import { added, scoreOf, valueIn } from './values.ts';
 
 type Judgement = readonly [Verdict, string];
 
@@ -125,13 +126,18 @@ function ofLocation(
   const unknown = attributes.find(
     (name) => !measuring.sensors.has(name) && nodes.every((node) => attributeOf(node, name) === undefined),
   );
-  if (unknown !== undefined) return ofUnknownAttribute(location, unknown);
+  if (unknown !== undefined)
+    return followsReplicator(location, unknown, plan, all) ?? ofUnknownAttribute(location, unknown);
   const measured = attributes.flatMap((name) => measuring.sensors.get(name) ?? []);
   // a ban of a part that was set aside does not bind the rest
   const scored = plan.stopped && typeof score === 'number' && score < 0 ? plan : plan.head;
+  const [part] = cluster.parts.named(location.resource);
+  const outermost = (part?.around ?? part?.group)?.id ?? location.resource;
   const scores = nodes.flatMap((node) => {
     const found = scoreOn(location, node, measured, ({ targets }) => targets.length);
     if (found !== undefined) scored.scores.set(node, added(scored.scores.get(node) ?? 0, found));
+    if (found !== undefined && location.role !== 'Promoted')
+      plan.named.set(outermost, (plan.named.get(outermost) ?? new Set()).add(node));
     return found ?? [];
   });
   if (measured.length > 0) return asNeeds(cluster, location, plan, all, measured, measuring.asked);
@@ -144,6 +150,23 @@ function ofLocation(
   return bindsAll || scores.every((found) => found >= 0)
     ? ['over', `\`on\` of ${scored.name}`]
     : ['differently', `\`on\` of all of ${scored.name}; with no other node left, Pacemaker ran the rest of it there`];
+}
+
+/** SAP's central services prefer the node whose replication server has set `runs_ers_SID`. */
+function followsReplicator(
+  { score }: Location,
+  attribute: string,
+  plan: Plan,
+  all: readonly Plan[],
+): Judgement | undefined {
+  const [, system] = /^runs_ers_(\w+)$/.exec(attribute) ?? [];
+  const isReplicator = ({ primitive: { params } }: Part) =>
+    isTrue(valueIn(params, 'IS_ERS')) && valueIn(params, 'InstanceName')?.startsWith(`${system}_`) === true;
+  const replicator = all.find(({ parts }) => parts.some(isReplicator))?.head;
+  if (replicator === undefined || replicator === plan.head || typeof score !== 'number' || score <= 0) return undefined;
+  // without a score it has no `failback`, by which it would chase the other one
+  plan.head.near.set(replicator, 0);
+  return ['differently', `${plan.head.name} has near: ${replicator.name}, which counts whenever it needs a node`];
 }
 
 function ofUnknownAttribute({ rule, score }: Location, attribute: string): Judgement {
@@ -180,8 +203,10 @@ function asNeeds(
     ];
   if (found.every(({ least }) => least === 0)) return ['not needed', 'its score is the same whatever is reached'];
   // a group that runs everywhere has no needs, but those that serve the clients from it have
-  const needy = plan.everywhere ? all.filter((one) => !one.everywhere && one.with.has(plan)) : [plan];
-  if (needy.length === 0 && !plan.parts.some(isPromotableInstance))
+  const needy = plan.everywhere
+    ? all.filter((one) => !one.everywhere && (one.with.has(plan) || one.promotes.has(plan)))
+    : [plan];
+  if (needy.length === 0)
     return ['not possible', 'a group that runs everywhere has no `needs`: give them to the group of its address'];
   for (const { sensor, least = 0 } of found.filter((one) => one.least !== 0)) {
     const { needs, script } = needsOf(sensor, least);

@@ -8,7 +8,7 @@ import { Operations } from './operations.ts';
 import { cloneNumber, META_AMONG_PARAMS, ownersOf, type Part } from './parts.ts';
 import { renamed } from './renamed.ts';
 import { ofMeta, ofUtilization } from './settings.ts';
-import { judged, valueIn } from './values.ts';
+import { judged, pairIn, valueIn } from './values.ts';
 
 /** Agents that move a guest while it runs. */
 const MIGRATES = /^(?:VirtualDomain|Xen|ManageVE)$/;
@@ -75,6 +75,9 @@ export function ofStatement(cluster: Cluster, part: Part, plan: Plan | undefined
   );
   for (const { meta, params } of owners)
     findings.push(...ofMeta([...meta, ...params.filter(({ name }) => META_AMONG_PARAMS.test(name))]));
+  const ordered = pairIn(group?.meta ?? [], 'target-role');
+  if (ordered?.value.toLowerCase() === 'stopped' && !cluster.parts.isStopped(part))
+    findings.push(judged(ordered, 'differently', `${id} has a target-role of its own, which wins: it runs`));
   findings.push(...ofUtilization(primitive.utilization, cluster.configuration));
   const migrate = cluster.parts.meta(part, 'allow-migrate');
   if (migrate !== undefined && isTrue(migrate.value) && MIGRATES.test(primitive.type))
@@ -97,10 +100,15 @@ function ofClone(cluster: Cluster, clone: Clone, part: Part, plan: Plan | undefi
   ];
   if (plan === undefined) return finding('not needed', 'what it clones is no resource in Holdfast');
   if (cluster.translations.get(part)?.is === 'impossible') return finding('not possible', `see ${part.primitive.id}`);
-  if (part.runs === 'role')
-    return finding('differently', `\`drbd\` in ${plan.name}: Primary where the group runs, Secondary on the others`);
-  if (part.runs === 'once') return finding('over', `it had one instance, and is part of ${plan.name}`);
   const most = cloneNumber(clone, 'clone-max') ?? plan.on.length;
+  const fewer =
+    most < plan.on.length ? `. It had ${most} instances: name their nodes in \`on\`; the others refuse the group` : '';
+  if (part.runs === 'role')
+    return finding(
+      'differently',
+      `\`drbd\` in ${plan.name}: Primary where the group runs, Secondary on the others${fewer}`,
+    );
+  if (part.runs === 'once') return finding('over', `it had one instance, and is part of ${plan.name}`);
   if (most < plan.on.length)
     return finding(
       'not possible',

@@ -3,7 +3,7 @@
  * everywhere, and its promoted role, which runs once. DRBD gives the role alone, because Holdfast keeps its Secondaries by itself.
  */
 import { MAX_GROUPS, MAX_RESOURCES_PER_GROUP } from '../../../../schemas/limits.ts';
-import { isDrbdAgent, isTrue } from '../../resources/index.ts';
+import { isDrbdAgent, isFalse, isTrue } from '../../resources/index.ts';
 import { ImportError } from '../../source.ts';
 import type { Bundle, Clone, Configuration, Group, Pair, Primitive, Resource, Role } from '../model.ts';
 import { choosesResources, holds } from './rule.ts';
@@ -33,11 +33,16 @@ const OLD_DEFAULTS: Readonly<Record<string, string>> = {
 
 export class Parts {
   readonly all: Part[] = [];
+  /** `symmetric-cluster=false`: a resource runs only where a location allows it. */
+  readonly optIn: boolean;
   readonly #configuration: Configuration;
+  readonly #located: ReadonlySet<string>;
   readonly #byId = new Map<string, Part[]>();
 
   constructor(configuration: Configuration) {
     this.#configuration = configuration;
+    this.optIn = isFalse(valueIn(configuration.properties, 'symmetric-cluster'));
+    this.#located = new Set(configuration.constraints.flatMap((one) => (one.kind === 'location' ? one.resource : [])));
     for (const resource of configuration.resources) this.#add(resource, {});
   }
 
@@ -86,6 +91,12 @@ export class Parts {
           own === name && (rule === undefined || (choosesResources(rule) && holds(rule, { primitive }))),
       ) ?? pairIn(properties, OLD_DEFAULTS[name] ?? '')
     );
+  }
+
+  /** In an opt-in cluster no location names it, so it never ran. */
+  hasNoPlace(part: Part): boolean {
+    const members = part.group?.members ?? [];
+    return this.optIn && ![...ownersOf(part), ...members].some(({ id }) => this.#located.has(id));
   }
 
   /** Did people order it to be stopped? For a role it is enough that they forbade the promotion. */

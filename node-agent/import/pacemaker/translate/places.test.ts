@@ -99,3 +99,35 @@ test('a preference of a promotable clone counts for its primary, whatever the st
   );
   deepEqual([written['db-primary'].on, written['db-primary'].failback], [['bob', 'alice'], '1m']);
 });
+
+test('in an opt-in cluster a group has the nodes that all its resources may use; one without any stays stopped', () => {
+  const { written, groups } = imported(
+    `${units('fs', 'db', 'new')}\ncolocation c inf: db fs\ncolocation d inf: new db\nproperty symmetric-cluster=false
+    location l1 fs 0: alice\nlocation l2 fs 0: bob\nlocation l3 db 0: bob\nlocation l4 db 500: carol`,
+    THREE,
+  );
+  deepEqual([written.fs.on, groups.map(({ state }) => state)], [['bob'], [undefined, 'stopped']]);
+});
+
+test('a colocation that the locations outweigh is no rule', () => {
+  equal(imported(`${units('a', 'b')}\ncolocation c 1: b a\nlocation l b 1000: bob`).written.b.near, undefined);
+});
+
+test('SAP’s central services go to their replication server, and that one leaves', () => {
+  const { written, whole } = imported(`primitive ascs SAPInstance params InstanceName=X1_ASCS00_a
+    primitive ers SAPInstance params InstanceName=X1_ERS10_b IS_ERS=true
+    colocation c -5000: ers ascs\nlocation l ascs rule 2000: runs_ers_X1 eq 1`);
+  deepEqual(
+    [written.ascs.near, written.ascs.failback, written.ers.near, written.ers.failback, whole],
+    ['ers', undefined, { not: 'ascs' }, '1m', true],
+  );
+});
+
+test('a ban with an end is residue also as pcs shows it', () => {
+  const { written, whole } = imported(
+    `pcs resource create a systemd:a
+    pcs constraint location a rule constraint-id=cli-ban-a-on-x score=-INFINITY date lt 2030-01-01 10:00:00Z`,
+    null,
+  );
+  deepEqual([written.a.on, whole], [undefined, true]);
+});

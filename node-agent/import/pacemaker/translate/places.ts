@@ -2,11 +2,10 @@
  * The order of `on`, and `failback`. Among nodes with equal scores Pacemaker takes the one with the fewest resources; Holdfast does not count,
  * so the import writes that choice into `on`: first the node for a cold start, then the one for the loss of that node.
  */
-import { isFalse } from '../../resources/index.ts';
 import type { Cluster, Plan } from './cluster.ts';
 import { stickinessOf } from './grouping.ts';
 import type { ClusterNode } from './nodes.ts';
-import { scoreOf, scoreText, valueIn } from './values.ts';
+import { scoreOf, scoreText } from './values.ts';
 
 type Places = Map<Plan, ClusterNode>;
 
@@ -14,21 +13,15 @@ export const FAILBACK = '1m';
 
 const scoreOn = (plan: Plan, node: ClusterNode) => plan.scores.get(node) ?? 0;
 
-/** @param instancesOf the groups whose instances a plan promotes. */
-export function choosePlaces(
-  cluster: Cluster,
-  plans: readonly Plan[],
-  instancesOf: (plan: Plan) => readonly Plan[],
-): void {
-  const optIn = isFalse(valueIn(cluster.configuration.properties, 'symmetric-cluster'));
-  const own = (plan: Plan) =>
-    cluster.nodes.filter(
-      (node) => scoreOn(plan, node) >= 0 && (!optIn || plan.head.scores.has(node) || instancesOf(plan).length > 0),
-    );
+export function choosePlaces(cluster: Cluster, plans: readonly Plan[]): void {
+  const own = (plan: Plan) => {
+    const lists = cluster.parts.optIn ? [...plan.named.values()] : [];
+    return cluster.nodes.filter((node) => scoreOn(plan, node) >= 0 && lists.every((list) => list.has(node)));
+  };
   for (const plan of plans) {
     // what is added while the set is gone through is visited as well
     const bound = new Set([plan]);
-    for (const one of bound) for (const other of [one.head, ...one.with, ...instancesOf(one)]) bound.add(other);
+    for (const one of bound) for (const other of [one.head, ...one.with, ...one.promotes]) bound.add(other);
     const lists = [...bound].map(own);
     plan.on = cluster.nodes
       .filter((node) => lists.every((list) => list.includes(node)))
@@ -90,6 +83,13 @@ function choose(plan: Plan, places: Places, lost: ClusterNode | undefined): Clus
   return node;
 }
 
+/** By how much its locations prefer its best node to the next. */
+export function leadOf(plan: Plan, nodes: readonly ClusterNode[]): number {
+  const scores = nodes.map((node) => scoreOn(plan, node)).filter((score) => score >= 0);
+  const [best = 0, next = best] = scores.toSorted((a, b) => compare(b, a));
+  return best === next ? 0 : best - next;
+}
+
 /** @returns why Pacemaker moved the group back to a node that returned; undefined: it stayed. */
 export function reasonToReturn(cluster: Cluster, plan: Plan, plans: readonly Plan[]): string | undefined {
   if (plan.everywhere || plan.leader !== undefined) return undefined;
@@ -97,8 +97,7 @@ export function reasonToReturn(cluster: Cluster, plan: Plan, plans: readonly Pla
     cluster,
     plans.filter(({ head }) => head === plan).flatMap(({ parts }) => parts),
   );
-  const [best = 0, next = best] = plan.on.map((node) => scoreOn(plan, node));
-  const wish = Math.max(best === next ? 0 : best - next, ...[...plan.near.values()].map(Math.abs));
+  const wish = Math.max(leadOf(plan, plan.on), ...[...plan.near.values()].map(Math.abs));
   if (wish <= stickiness) return undefined;
   return `a preference of ${scoreText(wish)} against ${stickiness === 0 ? 'no stickiness' : `a stickiness of ${scoreText(stickiness)}`}`;
 }

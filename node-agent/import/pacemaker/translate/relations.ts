@@ -3,6 +3,7 @@ import type { Verdict } from '../../draft.ts';
 import type { After, Cluster, Plan, Plans } from './cluster.ts';
 import { type Link, type OrderLink, type PlaceLink, statementOf } from './links.ts';
 import type { Part } from './parts.ts';
+import { leadOf } from './places.ts';
 import { scoreText } from './values.ts';
 
 type Judgement = readonly [Verdict, string];
@@ -12,6 +13,9 @@ interface Ends {
   readonly plan: Plan;
   readonly other: Plan;
 }
+
+/** It is weighed against the locations, or depends on what is. */
+export const isPreference = (link: Link) => (link.kind === 'place' ? Number.isFinite(link.score) : link.mixed === true);
 
 export function relate(cluster: Cluster, plans: Plans, links: readonly Link[]): void {
   const orders = links.filter((link) => link.kind === 'order');
@@ -58,11 +62,15 @@ export function relate(cluster: Cluster, plans: Plans, links: readonly Link[]): 
 
 const isBetweenClones = ({ dependent, on }: Link) => dependent.runs === 'everywhere' && on.runs === 'everywhere';
 
-/** Does `plan` wait for `other`, maybe by way of further groups? */
-function waitsFor(plan: Plan, other: Plan, phase: 'start' | 'stop'): boolean {
+/**
+ * Does `plan` wait for `other`, maybe by way of further groups?
+ * @param forInstances a group also waits for the instances that it runs with; an optional order of those gives way to that.
+ */
+function waitsFor(plan: Plan, other: Plan, phase: 'start' | 'stop', forInstances = true): boolean {
   const reached = new Set([plan]);
   for (const one of reached) {
-    for (const next of one.with) if (!next.everywhere) reached.add(next);
+    for (const next of one.everywhere ? [] : [...one.with, ...one.promotes])
+      if (forInstances || !next.everywhere) reached.add(next);
     for (const [next, { only = phase }] of one.after) if (only === phase) reached.add(next);
   }
   return reached.has(other);
@@ -77,7 +85,7 @@ function addOrder({ plan, other }: Ends, wanted: After): boolean {
       : { optional: known.optional && wanted.optional, only: known.only === wanted.only ? known.only : undefined };
   if (known?.optional === after.optional && known.only === after.only) return true;
   const phases = after.only === undefined ? (['start', 'stop'] as const) : [after.only];
-  if (phases.some((phase) => waitsFor(other, plan, phase))) return false;
+  if (phases.some((phase) => waitsFor(other, plan, phase, !(after.optional && plan.everywhere)))) return false;
   plan.after.set(other, after);
   return true;
 }
@@ -104,7 +112,13 @@ function ofOrder(link: OrderLink, ends: Ends, isOneOfSeveral: boolean): Judgemen
   if (on.runs === 'role' && (only === 'stop' ? constraint?.nextAction === 'stop' : constraint?.firstAction === 'start'))
     return ['differently', `Holdfast brings DRBD up by itself; ${plan.name} does not wait for it`];
   const optional = link.optional || isOneOfSeveral;
-  if (!addOrder(ends, { optional, only }))
+  const isAdded = addOrder(ends, { optional, only });
+  if (!isAdded && plan.everywhere && addOrder(ends, { optional: true, only }))
+    return [
+      'differently',
+      `${other.name} starts only where ${plan.name} runs, so ${plan.name} starts first, and also runs without it`,
+    ];
+  if (!isAdded)
     return optional
       ? ['differently', `${other.name} waits for ${plan.name}, so the two start in that order`]
       : ['not possible', `${other.name} and ${plan.name} would wait for each other: divide one of the two groups`];
@@ -166,12 +180,22 @@ function ofPlace(cluster: Cluster, plans: Plans, link: PlaceLink, ends: Ends, is
     plan.with.add(other);
     return ['over', `${plan.name} has with: ${other.name}`];
   }
+  const pointless = whyNotNear(cluster, plan.head, other.head, score);
+  if (pointless !== undefined) return ['not needed', pointless];
   plan.head.near.set(other.head, score);
   const rule = `${plan.head.name} has near: ${score < 0 ? 'not ' : ''}${other.head.name}`;
   return [
     'differently',
     `${rule}; it outranks the order of \`on\`, where Pacemaker added ${score} to the scores of the locations`,
   ];
+}
+
+function whyNotNear({ nodes }: Cluster, plan: Plan, other: Plan, score: number): string | undefined {
+  if (leadOf(plan, nodes) > Math.abs(score)) return `the locations of ${plan.name} outweigh it`;
+  const isBound = (one: Plan, two: Plan) => one.leader !== undefined && (one === plan || waitsFor(one, two, 'start'));
+  if (isBound(plan, other) || isBound(other, plan) || plan.apart.has(other) || other.apart.has(plan))
+    return 'mandatory constraints decide whether the two share a node';
+  return undefined;
 }
 
 function ofPlaceInside({ score }: PlaceLink, plan: Plan, isOrdered: boolean): Judgement {

@@ -53,7 +53,7 @@ export function translationOf(part: Part, surroundings: Surroundings): Translati
   if (around?.kind === 'bundle')
     return impossible(statement, 'it runs in a bundle: start the container by a systemd unit, and write `service`');
   if (isSensor(primitive)) return { is: 'dropped', findings: [] };
-  const pointless = standard === 'ocf' ? POINTLESS.get(type) : undefined;
+  const pointless = standard === 'ocf' ? POINTLESS.get(type.replace(/^azure-events-az$/, 'azure-events')) : undefined;
   if (pointless !== undefined) return dropped(pointless);
   if (type === 'Dummy' && part.group?.members.some((one) => one.type !== 'Dummy') === true && !surroundings.isNamed(id))
     return dropped('it does nothing, and no constraint names it');
@@ -61,8 +61,15 @@ export function translationOf(part: Part, surroundings: Surroundings): Translati
   if (obstacle !== undefined) return impossible(statement, obstacle);
   if (standard === 'systemd' || standard === 'service') return fromUnit(type, 'unit', statement);
   if (standard === 'lsb' || standard === 'upstart') return fromUnit(type, 'script', statement);
+  if (type === 'drbddisk') {
+    const params = primitive.params.slice(0, 1).map((pair) => ({ ...pair, name: 'drbd_resource' }));
+    return fromAgent({ ...statement, provider: 'linbit', type: 'drbd', params });
+  }
   if (standard === 'unknown')
-    return impossible(statement, 'the files do not declare it: import the whole configuration');
+    return impossible(
+      statement,
+      'the import has not read its declaration: correct that, or import the whole configuration',
+    );
   if (standard !== 'ocf')
     return impossible(
       statement,

@@ -69,6 +69,9 @@ for (const [what, primitive] of [
   ['a file system that only the agent mounts', 'Filesystem params device=/dev/sdb directory=/srv fstype=btrfs'],
   ['a mount below /usr', 'Filesystem params device=/dev/sdb directory=/usr/sap/X fstype=xfs'],
   ['a volume group', 'LVM-activate params vgname=vg vg_access_mode=system_id'],
+  ['a target of Lustre', 'Filesystem params device=/dev/sdb directory=/mnt/ost fstype=lustre'],
+  ['an unknown agent with a disk', 'ocf:acme:Store params target=/dev/mapper/mpatha'],
+  ['a volume that no resource activates', 'Filesystem params device=/dev/san/data directory=/srv fstype=xfs'],
   ['a pool', 'ZFS params pool=tank'],
   ['a guest', 'VirtualDomain params config=/etc/libvirt/a.xml'],
   ['a storage agent of another provider', 'ocf:acme:iSCSITarget params iqn=x'],
@@ -82,11 +85,11 @@ for (const [what, primitive] of [
     }
   });
 
-test('a volume on DRBD, NFS and a disk of one node demand none', () => {
+test('DRBD, NFS and a disk of one node demand none', () => {
   const fs = (device: string, type: string) =>
     `primitive r Filesystem params device=${device} directory=/srv fstype=${type}`;
   for (const text of [
-    `${fs('/dev/vg/data', 'ext4')}\n${drbd('r0')}\ncolocation c inf: r ms_r0:Master`,
+    `${fs('/dev/drbd0', 'ext4')}\n${drbd('r0')}\ncolocation c inf: r ms_r0:Master`,
     fs('nas:/data', 'nfs'),
     `${fs('/dev/sdb', 'ext4')}\nlocation l r -inf: bob`,
   ])
@@ -111,9 +114,11 @@ test('whatever the constraints, apply accepts every group and each line has a ve
   const resources = `${units('a', 'b', 'd', 'e', 'f')}\nprimitive c systemd:c meta target-role=Stopped\ngroup g d e\nclone cl f\n${drbd('r0')}
     primitive pg pgsql\nms pgs pg\nprimitive fs Filesystem params device=/dev/sdb directory=/srv fstype=ext4`;
   fc.assert(
-    fc.property(fc.array(statement, { maxLength: 8, size: 'max' }), (statements) => {
+    fc.property(fc.array(statement, { maxLength: 14, size: 'max' }), (statements) => {
       const text = statements.map((one, index) => one.replace('ID', `c${index}`)).join('\n');
       const { groups, config, sources } = imported(`${resources}\n${text}`, ['alice', 'bob', 'carol']);
+      // together and apart at once: Pacemaker ran that nowhere either
+      fc.pre(!groups.some(({ leftOut }) => leftOut?.includes('can never be apart')));
       deepEqual(
         groups.flatMap(({ leftOut }) => leftOut ?? []),
         [],
@@ -122,7 +127,7 @@ test('whatever the constraints, apply accepts every group and each line has a ve
       const shared = Object.values(config.groups).find((group) => group.resources.some(({ id }) => id === 'fs'));
       ok(shared.on.length < 2 || shared.fence === 'watchdog');
     }),
-    { seed: 21, numRuns: Number(process.env.RUNS ?? 60) },
+    { seed: 21, numRuns: 60 },
   );
 });
 

@@ -13,6 +13,12 @@ function layerOf(written: WrittenResource | undefined): number {
   return written?.vip === undefined ? 5 : 4;
 }
 
+/** A mount comes before those inside it. */
+function depthOf(written: WrittenResource | undefined): number {
+  const { mount } = written ?? {};
+  return (typeof mount === 'string' ? mount.split(' ')[1] : mount?.directory)?.split('/').length ?? 0;
+}
+
 /** Of two orders that contradict each other the earlier kind is kept. */
 function weakness({ optional, only }: OrderLink): number {
   return (only === 'stop' ? 2 : 0) + (optional ? 1 : 0);
@@ -38,6 +44,7 @@ export function sequenceOf(
     return [
       orders.reduce((most, order) => Math.max(most, 4 - weakness(order)), 0),
       layerOf(written(part)),
+      depthOf(written(part)),
       continuesGroup ? 0 : 1,
       open.length > 0 ? 1 : 0,
       part.group === undefined ? 1 : 0,

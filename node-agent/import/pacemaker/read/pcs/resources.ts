@@ -98,6 +98,22 @@ function wrap(command: PcsCommand, kind: 'clone' | 'master', id: string, child: 
 
 const CLONING = ['clone', 'promotable', 'master', '--clone', '--master'];
 
+/** A member that cannot be read stays in its group, without an agent: the group must not start without it. */
+function createOrHoldPlace(command: PcsCommand): void {
+  try {
+    create(command);
+  } catch (error) {
+    const { statements, words, flags, at } = command;
+    const id = words[0]?.text;
+    const group = flags.get('group') ?? words[texts(words).indexOf('group') + 1 || -1]?.text;
+    if (error instanceof Unreadable && id !== undefined && group !== undefined && !statements.resources.has(id)) {
+      statements.declare(newResource('primitive', id, at));
+      addToGroup(command, group, [id]);
+    }
+    throw error;
+  }
+}
+
 function create(command: PcsCommand, standard?: 'stonith'): void {
   const { statements, words, flags, at } = command;
   const resource = newResource('primitive', wordAt(words, 0, 'a name'), at);
@@ -127,7 +143,9 @@ function create(command: PcsCommand, standard?: 'stonith'): void {
       // With `--clone` and `--master`, pcs 0.9 gave all meta attributes to the clone.
       const forClone = clone !== undefined || flags.has('clone') || flags.has('master');
       const list = keyword === '' ? params : forClone ? cloneMeta : meta;
-      for (const word of cloning && named ? part.slice(1) : part) list.push(pairOf(word));
+      // many guides write crmsh's `params` here
+      const skipsWord = named && (cloning || (keyword === '' && part[0]?.text === 'params'));
+      for (const word of skipsWord ? part.slice(1) : part) list.push(pairOf(word));
     }
   }
   if (!isFree(command, resource.id)) return;
@@ -297,7 +315,7 @@ function unset(command: PcsCommand, name: string): void {
 }
 
 export const RESOURCE_COMMANDS = table<PcsCommand>({
-  create: (command) => create(command),
+  create: createOrHoldPlace,
   update,
   meta: (command) => assign(command, 'meta'),
   utilization: (command) => assign(command, 'utilization'),
