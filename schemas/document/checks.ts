@@ -16,7 +16,7 @@ import { addressAsked, readNeed } from '../resources/conditions.ts';
 import type { ResourceDeclaration } from '../resources/index.ts';
 import { nearest } from '../spelling.ts';
 import { fencingProblem } from '../wire/fencing.ts';
-import { type Config, type GroupConfig, NO_RULES } from './config.ts';
+import type { Config, GroupConfig } from './config.ts';
 import { everywhereOf } from './everywhere.ts';
 import { fenceOf } from './fence.ts';
 import { scriptsOf } from './group-scripts.ts';
@@ -24,6 +24,7 @@ import type { InParts } from './in-parts.ts';
 import { problem } from './issues.ts';
 import type { Parts, PartsOfGroup, Report, WrittenLease } from './parts.ts';
 import { withPromotion } from './promotion.ts';
+import { rulesOf } from './relations.ts';
 import { checkResources, type Taken } from './resources.ts';
 import { checkRules } from './rules.ts';
 import type { Source } from './source.ts';
@@ -77,24 +78,6 @@ export function* check(parts: Parts, source: Source): InParts<Checked> {
   yield;
   checkRules(parts, new Map(Object.entries(groups)), source, report);
   return { errors, config: { cluster: parts.cluster ?? '', nodes, labels: parts.labels, timing, groups } };
-}
-
-function rulesOf({
-  failback,
-  failover,
-  requires,
-  fence: _fence,
-  everywhere: _everywhere,
-  ...lists
-}: PartsOfGroup['rules']): Omit<GroupConfig, 'name' | 'on' | 'resources' | 'fence'> {
-  const given = Object.fromEntries(Object.entries(lists).filter(([, value]) => value !== undefined));
-  return {
-    ...NO_RULES,
-    ...given,
-    failbackMs: failback ?? NO_RULES.failbackMs,
-    failover: failover ?? NO_RULES.failover,
-    requires: requires ?? NO_RULES.requires,
-  };
 }
 
 function needsOf(

@@ -129,6 +129,7 @@ function partsOfGroup(name: string, group: unknown): PartsOfGroup {
       after: shape.after.safeParse(property(group, 'after')).data,
       with: shape.with.safeParse(property(group, 'with')).data,
       apart: shape.apart.safeParse(property(group, 'apart')).data,
+      near: shape.near.safeParse(property(group, 'near')).data,
       prefer: shape.prefer.safeParse(property(group, 'prefer')).data,
       failback: shape.failback.safeParse(property(group, 'failback')).data,
       failover: shape.failover.safeParse(property(group, 'failover')).data,

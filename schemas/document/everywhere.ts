@@ -2,7 +2,6 @@
 import { belongsToOne, type ResourceDeclaration } from '../resources/index.ts';
 import type { GroupConfig } from './config.ts';
 import type { PartsOfGroup, Report } from './parts.ts';
-import { rulesOf } from './relations.ts';
 
 /** Rules that choose a node, or say what has to end the group there. */
 const OF_ONE_NODE = ['with', 'apart', 'near', 'prefer', 'failback', 'failover', 'requires', 'fence'] as const;
@@ -15,9 +14,8 @@ export function everywhereOf(
   { name, rules, needs, resources }: PartsOfGroup,
   declared: readonly ResourceDeclaration[],
   report: Report,
-): Partial<GroupConfig> {
-  const { fence: _fence, ...related }: Partial<GroupConfig> = rulesOf(rules);
-  if (rules.everywhere !== true) return related;
+): Pick<GroupConfig, 'everywhere'> {
+  if (rules.everywhere !== true) return {};
   declared.forEach((resource, index) => {
     const what = belongsToOne(resource);
     if (what === undefined) return;
@@ -44,5 +42,5 @@ export function everywhereOf(
       ['groups', name, word],
       `the group runs on each node of \`on\` (\`everywhere\`), so \`${word}\` decides nothing here; leave it out`,
     );
-  return { ...related, everywhere: true };
+  return { everywhere: true };
 }

@@ -220,9 +220,10 @@ function neverNear(group: GroupConfig, { group: other, not }: Nearness, groups: 
   if (mine.length === 1) return nothing(`it can run on ${mine[0]} only`);
   if (mine.length > 0 && theirs.length > 0 && !mine.some((node) => theirs.includes(node)))
     return nothing(`\`${name}\` and \`${other}\` have no node in common`);
-  const back = groups.get(other)?.near?.find((entry) => entry.group === name);
-  return not === true && back !== undefined && back.not !== true
-    ? `it avoids \`${other}\`, which seeks it (\`near\` of ${other}); keep one of the two rules`
+  // without `failback` the other one comes only when it needs a node, as a primary goes to its replica
+  const { near = [], failbackMs = null } = groups.get(other) ?? {};
+  return not === true && failbackMs !== null && near.some((entry) => entry.group === name && entry.not !== true)
+    ? `it avoids \`${other}\`, which seeks it (\`near\` and \`failback\` of ${other}); leave one of these out`
     : undefined;
 }
 

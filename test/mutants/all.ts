@@ -1,4 +1,5 @@
 /** Every mutant, and the guards that have none. */
+
 import { GUARDS } from '../sim/model/guards.ts';
 import { ABSTENTIONS } from './abstentions.ts';
 import { AGENT } from './agent.ts';
@@ -20,6 +21,7 @@ import { PROMISES } from './promises.ts';
 import { QUESTIONS } from './questions.ts';
 import { RESET_BY_GUARD } from './reset.ts';
 import { RESTART } from './restart.ts';
+import { BETWEEN_GROUPS } from './rules.ts';
 import { SESSIONS } from './sessions.ts';
 import { UNLEASED } from './strays.ts';
 import { COVERED_THINGS } from './things.ts';
@@ -49,6 +51,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...HOSTS_OWN,
   ...TIMING,
   ...NEEDED,
+  ...BETWEEN_GROUPS,
 ];
 
 export interface Exempt {

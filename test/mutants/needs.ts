@@ -60,7 +60,7 @@ export const NEEDED: readonly Mutant[] = [
     name: 'needs/taken-back',
     rule: 'needs',
     guard: 'an owner that gave way takes the group back when nobody meets the needs any more',
-    file: 'worker/decide/placement/ranking.ts',
+    file: 'worker/decide/placement/scores.ts',
     find: '    if (back !== undefined) back.against.length = 0;\n',
     replace: '    back satisfies unknown;\n',
     why: 'a group that was up stays down',

@@ -66,7 +66,7 @@ export const UNLEASED: readonly Mutant[] = [
     rule: 'C2',
     guard: 'a group that never had an owner goes to a node where it runs',
     file: 'worker/decide/placement/rules.ts',
-    find: "  if (runs.length > 0) found.push({ rule: 'owner', weight: OWNER, runs });",
+    find: "  if (runs.length > 0) found.push({ rule: 'owner', weight: ofOwner, runs });",
     replace: "  if (runs.length > 0) found.push({ rule: 'owner', weight: 0, runs });",
     why: 'a service that people use is stopped on its node and started on another, without its data',
     check: [FIRST_TEST, 'goes to the node where the group runs already'],

@@ -67,6 +67,14 @@ describe('near', () => {
     deepEqual(cluster.places, { replica: 'carol', main: 'bob' });
   });
 
+  test('a primary goes to the node of its replica, which then leaves', () => {
+    const cluster = settled({ main: near('replica'), replica: { ...away('main'), failbackMs: 1_000 } });
+    deepEqual([cluster.place('main'), cluster.place('replica')], ['alice', 'bob']);
+    cluster.kill('alice');
+    cluster.runFor(TAKEOVERS_MS + 8_000);
+    deepEqual([cluster.place('main'), cluster.place('replica')], ['bob', 'carol']);
+  });
+
   test('groups whose rules form a circle come to rest', () => {
     const failbackMs = 1_000;
     const mutual = settled({ a: { prefer: ['alice'] }, b: { prefer: ['bob'] } });

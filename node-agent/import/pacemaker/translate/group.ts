@@ -105,6 +105,7 @@ function relationsOf(plan: Plan): Pick<WrittenRules, 'with' | 'after' | 'apart' 
       : name,
   );
   const near = [...plan.near]
+    .filter(([other]) => plan.on.length > 1 && plan.on.some((node) => other.on.includes(node)))
     .toSorted(([, one], [, other]) => Math.abs(other) - Math.abs(one))
     .map(([{ name }, score]) => (score < 0 ? { not: name } : name));
   return {

@@ -164,7 +164,6 @@ function followsReplicator(
     isTrue(valueIn(params, 'IS_ERS')) && valueIn(params, 'InstanceName')?.startsWith(`${system}_`) === true;
   const replicator = all.find(({ parts }) => parts.some(isReplicator))?.head;
   if (replicator === undefined || replicator === plan.head || typeof score !== 'number' || score <= 0) return undefined;
-  // without a score it has no `failback`, by which it would chase the other one
   plan.head.near.set(replicator, 0);
   return ['differently', `${plan.head.name} has near: ${replicator.name}, which counts whenever it needs a node`];
 }

@@ -92,7 +92,9 @@ export function leadOf(plan: Plan, nodes: readonly ClusterNode[]): number {
 
 /** @returns why Pacemaker moved the group back to a node that returned; undefined: it stayed. */
 export function reasonToReturn(cluster: Cluster, plan: Plan, plans: readonly Plan[]): string | undefined {
-  if (plan.everywhere || plan.leader !== undefined) return undefined;
+  // a group that seeks one which avoids it would chase that
+  const chases = [...plan.near].some(([other, score]) => score >= 0 && (other.near.get(plan) ?? 0) < 0);
+  if (plan.everywhere || plan.leader !== undefined || chases) return undefined;
   const stickiness = stickinessOf(
     cluster,
     plans.filter(({ head }) => head === plan).flatMap(({ parts }) => parts),

@@ -191,6 +191,9 @@ function ofPlace(cluster: Cluster, plans: Plans, link: PlaceLink, ends: Ends, is
 }
 
 function whyNotNear({ nodes }: Cluster, plan: Plan, other: Plan, score: number): string | undefined {
+  const allowed = (one: Plan) => nodes.filter((node) => (one.scores.get(node) ?? 0) >= 0);
+  if (allowed(plan).length < 2 || !allowed(plan).some((node) => allowed(other).includes(node)))
+    return 'the locations leave no choice';
   if (leadOf(plan, nodes) > Math.abs(score)) return `the locations of ${plan.name} outweigh it`;
   const isBound = (one: Plan, two: Plan) => one.leader !== undefined && (one === plan || waitsFor(one, two, 'start'));
   if (isBound(plan, other) || isBound(other, plan) || plan.apart.has(other) || other.apart.has(plan))
