@@ -56,7 +56,8 @@ function kindOf({ name, text }: Source): Kind {
   if (pacemakerKind(text) !== undefined) return 'pacemaker';
   if (isKeepalived(text)) return 'keepalived';
   if (isReactor(text)) return 'drbd-reactor';
-  if (isHeartbeat(text)) return 'heartbeat';
+  // a line with nothing but a node and services looks like any text
+  if (isHeartbeat(text) || /(^|\/)haresources$/.test(name)) return 'heartbeat';
   throw new ImportError(
     `${name} is none of: CIB XML, crm configure show, pcs config, pcs commands, keepalived.conf, haresources, ha.cf, a promoter file of drbd-reactor`,
     'if it is one of them, say which with --kind',

@@ -69,6 +69,9 @@ export function linesOf({ name: file, text }: Source): Lines {
   return { lines, blank };
 }
 
+/** An address, or a script with arguments. */
+export const isResource = (word: string): boolean => /^(\d+\.){3}\d+(\/|\\?$)|^[A-Za-z][\w.-]*::/.test(word);
+
 export type FileKind = 'ha.cf' | 'haresources' | 'authkeys';
 
 /** The stock files begin with 10 kB of comments. */
@@ -88,7 +91,6 @@ export function kindOf(text: string): FileKind | undefined {
   if (lines.some(([word = '', method = '']) => /^\d+$/.test(word) && /^(sha1|md5|crc)$/.test(method)))
     return 'authkeys';
   if (lines.filter(([word = '']) => isDirective(word.toLowerCase())).length * 2 > lines.length) return 'ha.cf';
-  const isResource = (word: string) => /^(\d+\.){3}\d+(\/|\\?$)|^[A-Za-z][\w.-]*::/.test(word);
   const [[node = '', ...resources] = []] = lines;
   const isPlain = /^\w[\w.-]*$/.test(node) && resources.length > 0 && !resources.some((word) => /^[{}=]/.test(word));
   return isPlain && lines.flat().slice(1).some(isResource) ? 'haresources' : undefined;

@@ -5,7 +5,8 @@ import type { DraftResource, Finding } from '../draft.ts';
 import { deviceOf, protection } from '../resources/index.ts';
 import { ImportError } from '../source.ts';
 import type { Line, Word } from './files.ts';
-import { fromWord, type Surroundings } from './resources.ts';
+import type { Running } from './repeated.ts';
+import { fromWord, isService, type Surroundings } from './resources.ts';
 import { FAILBACK, type Settings } from './settings.ts';
 
 /** Of one line. A group may have fewer; one with too many is shown as a comment. */
@@ -22,11 +23,27 @@ interface Members {
 }
 
 /** @param first the node that the line begins with. */
-export function addGroup(line: Line, first: string, settings: Settings, surroundings: Surroundings): void {
+export function addGroup(
+  line: Line,
+  first: string,
+  settings: Settings,
+  surroundings: Surroundings,
+  running: Running,
+): void {
   const { sheet } = surroundings;
   if (line.rest.length > MAX_WORDS_OF_LINE)
     throw new ImportError(`the line has more than ${MAX_WORDS_OF_LINE} resources`, 'divide it into several', line.at);
-  const members = membersOf(line.rest, surroundings);
+  const followed = new Set<string>();
+  const own = line.rest.filter(({ text, at }) => {
+    const runner = running.get(text);
+    if (runner === undefined || (runner.first ?? first) !== first) return true;
+    const where =
+      runner.first === undefined ? ' on every node, so it has to start without the addresses' : ' once for all lines';
+    sheet.say(at, text, 'differently', `the group ${runner.group} runs it${where}; this line is \`with\` that group`);
+    followed.add(runner.group);
+    return false;
+  });
+  const members = membersOf(own, surroundings);
   if (members.resources.length === 0 && members.lacks === undefined) {
     sheet.say(line.at, line.first.text, 'not needed', 'the line has nothing that a group would run');
     sheet.add(members.findings);
@@ -36,7 +53,10 @@ export function addGroup(line: Line, first: string, settings: Settings, surround
   const name = sheet.groupNames.take(nameOf(members));
   const safe = protection(members.resources, { nodes: on.length });
   const fence = safe.fence?.why ?? whyFenced(members, settings);
-  const failback = settings.movesBack && on.length > 1;
+  const isLed = [...running.values()].some((one) => one.first !== undefined && followed.has(one.group));
+  const failback = settings.movesBack && on.length > 1 && !isLed;
+  for (const { text } of own)
+    if (!running.has(text) && isService(text, surroundings)) running.set(text, { group: name, first });
   sheet.say(line.at, line.first.text, 'over', `the group ${name}, in this order; ${first} is first in \`on\``, name);
   sheet.add([...members.findings, ...safe.findings], name);
   if (fence !== undefined && safe.fence === undefined)
@@ -45,6 +65,7 @@ export function addGroup(line: Line, first: string, settings: Settings, surround
     ...{ name, resources: safe.resources, at: line.at },
     rules: {
       on,
+      ...(followed.size === 0 ? {} : { with: [...followed] }),
       ...(failback ? { failback: FAILBACK } : {}),
       ...(settings.needs.length === 0 ? {} : { needs: [...settings.needs] }),
       ...(fence === undefined ? {} : { fence: 'watchdog' }),

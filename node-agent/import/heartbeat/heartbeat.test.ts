@@ -1,5 +1,6 @@
 import { deepEqual, doesNotMatch, equal, match, ok, throws } from 'node:assert/strict';
 import { test } from 'node:test';
+import { recognise } from '../recognise.ts';
 import { imported, type Surroundings, survivesDamage } from '../testing/imported.ts';
 import { importHeartbeat, isHeartbeat } from './index.ts';
 
@@ -71,6 +72,32 @@ test('keys, a cluster of Pacemaker and files that disagree are refused', () => {
   throws(() => run([`${HA_CF}crm respawn\n`]), { message: /^file0:5: Pacemaker runs/, next: /cibadmin/ });
   throws(() => run([FILES, 'ben 192.0.2.6\n']), /file1:1: another haresources differs from file0/);
   throws(() => run([HA_CF]), /no resources/);
+});
+
+test('a service on several lines has one group, which the others are with', () => {
+  const both = run(['anna 192.0.2.5 nginx\nben 192.0.2.6 nginx\n', HA_CF]);
+  deepEqual(both.groups.nginx, { everywhere: true, resources: [{ service: 'nginx' }] });
+  deepEqual([both.groups['ip-192.0.2.6'].with, both.whole], ['nginx', true]);
+  const one = run(['ben 192.0.2.5 nginx\nben 192.0.2.6 nginx\n', HA_CF]);
+  deepEqual([one.groups.nginx.on, one.groups['ip-192.0.2.6'].with, one.whole], [['ben', 'anna'], 'nginx', true]);
+  ok(one.findings.some(({ what }) => what.startsWith('Heartbeat moved them together')));
+  equal(run(['anna drbddisk::a nginx\nben drbddisk::b nginx\n', HA_CF]).whole, false);
+});
+
+test('a respawned command goes through a shell, as it did', () => {
+  const { file } = run([FILES, `${HA_CF}respawn root /opt/watch 'a b' >/dev/null\n`]);
+  match(file('heartbeat-watch.service'), /^ExecStart=sh -c "\/opt\/watch 'a b' >\/dev\/null"$/m);
+});
+
+test('a line that lacks its backslash does not make a node of a resource', () => {
+  throws(
+    () => run(['ben drbddisk::a\nFilesystem::/dev/drbd0::/srv::xfs\n']),
+    /file0:2: the line begins with a resource/,
+  );
+});
+
+test('haresources with nothing but services is known by its name', () => {
+  equal(recognise([{ name: 'ha.d/haresources', text: 'ben nginx\n' }]), 'heartbeat');
 });
 
 test('no damage makes the reader throw anything but its own error, or lose a line', () => {

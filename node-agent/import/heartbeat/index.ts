@@ -3,8 +3,9 @@ import type { Draft } from '../draft.ts';
 import { Names } from '../names.ts';
 import { Sheet } from '../sheet.ts';
 import { type Given, ImportError, type Place, type Source } from '../source.ts';
-import { type FileKind, kindOf, type Line, linesOf } from './files.ts';
+import { type FileKind, isResource, kindOf, type Line, linesOf } from './files.ts';
 import { addGroup } from './groups.ts';
+import { runEverywhere } from './repeated.ts';
 import { readSettings, refusePacemaker, valuesIn } from './settings.ts';
 
 /** Also of authkeys, so that `importHeartbeat` can say why it does not want that file. */
@@ -40,6 +41,14 @@ export function importHeartbeat(sources: readonly Source[], given: Given): Draft
   if (haresources === undefined || lines.length === 0)
     throw new ImportError('there are no resources to import', 'name both files: holdfast import haresources ha.cf');
 
+  const stray = lines.find(({ first }) => isResource(first.text));
+  if (stray !== undefined)
+    throw new ImportError(
+      'the line begins with a resource, not with the name of a node',
+      'if it continues the line before, end that one with \\',
+      stray.at,
+    );
+
   const sheet = sheetOf(directives, lines, given);
   for (const copy of copies) compare(read(copy), lines, sheet);
   for (const at of blank) sheet.say(at, '\\', 'not needed', 'it only continues a line');
@@ -51,10 +60,18 @@ export function importHeartbeat(sources: readonly Source[], given: Given): Draft
     return found.get(path) ?? found.set(path, isThere()).get(path) === true;
   };
   const surroundings = { sheet, units: new Names(), exists };
+  const running = runEverywhere(lines, surroundings);
   for (const line of lines) {
     const first = sheet.nodes.find(({ old }) => isSameHost(old, line.first.text));
-    addGroup(line, first?.name ?? '', settings, surroundings);
+    addGroup(line, first?.name ?? '', settings, surroundings, running);
   }
+  if (new Set(lines.map(({ first }) => first.text.toLowerCase())).size < lines.length)
+    sheet.say(
+      undefined,
+      'several lines of one node',
+      'differently',
+      'Heartbeat moved them together; now each group starts and moves by itself. Where one needs another, write `with` and `after`',
+    );
   const watched = 'Heartbeat only started and stopped resources; Holdfast also restarts one that fails, then moves it';
   sheet.say(undefined, 'no monitoring', 'differently', watched);
   sheet.step(

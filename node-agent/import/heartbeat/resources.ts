@@ -16,6 +16,7 @@ export interface Surroundings {
 export type Resource = Translation & { readonly script?: string };
 
 const OWN = '/etc/ha.d/resource.d';
+const SCRIPT_NAME = /^\w[\w.+@-]*$/;
 
 /** Heartbeat's stock scripts only call the OCF agent of their name. These are the parameters that their arguments fill. */
 const WRAPPERS = new Map<string, readonly string[]>([
@@ -86,20 +87,21 @@ function addressOf(argument: string): Record<string, string | undefined> {
   return { ip, cidr_netmask: mask, nic, broadcast: parts[0] };
 }
 
-function fromScript(
-  name: string,
-  values: readonly string[],
-  { at }: Word,
-  { sheet, units, exists }: Surroundings,
-): Resource {
+/** Is the word the name of a unit or an init script? */
+export function isService(name: string, { exists }: Surroundings): boolean {
+  if (!SCRIPT_NAME.test(name) || exists(`${OWN}/${name}`)) return false;
+  const places = [`/etc/init.d/${name}`, `/etc/systemd/system/${name}.service`, `/lib/systemd/system/${name}.service`];
+  return PACKAGED.test(name) || places.some(exists);
+}
+
+function fromScript(name: string, values: readonly string[], { at }: Word, surroundings: Surroundings): Resource {
+  const { sheet, units, exists } = surroundings;
   // arguments may be passwords
   const statement = { old: values.length === 0 ? name : `${name}::…`, at };
-  if (!/^\w[\w.+@-]*$/.test(name))
+  if (!SCRIPT_NAME.test(name))
     return impossible(statement, 'it is neither an address nor the name of a script; correct it and import again');
   const isOwn = exists(`${OWN}/${name}`);
-  const places = [`/etc/init.d/${name}`, `/etc/systemd/system/${name}.service`, `/lib/systemd/system/${name}.service`];
-  if (!isOwn && values.length === 0 && (PACKAGED.test(name) || places.some(exists)))
-    return fromUnit(name, 'script', statement);
+  if (values.length === 0 && isService(name, surroundings)) return fromUnit(name, 'script', statement);
   const unit = `heartbeat-${units.take(name)}`;
   const program = isOwn
     ? [`${OWN}/${name}`]

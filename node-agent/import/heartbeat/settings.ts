@@ -140,7 +140,12 @@ function respawned(line: Line, programs: Set<string>, sheet: Sheet): [Verdict, s
   programs.add(command.join(' '));
   const name = sheet.groupNames.take(program);
   const unit = `heartbeat-${name}`;
-  const text = `[Unit]\nDescription=${name}, which Heartbeat respawned\n\n[Service]\nUser=${/^[\w.-]+$/.test(user) ? user : plainName(user)}\nExecStart=${unitLine(command)}\n`;
+  // Heartbeat gave the line to a shell
+  const words =
+    command.some((word) => /[^\w@%+=:,./-]/.test(word)) || !/^[\w/]/.test(command[0] ?? '')
+      ? ['sh', '-c', command.join(' ')]
+      : command;
+  const text = `[Unit]\nDescription=${name}, which Heartbeat respawned\n\n[Service]\nUser=${/^[\w.-]+$/.test(user) ? user : plainName(user)}\nExecStart=${unitLine(words)}\n`;
   sheet.file(unitPath(unit), sheet.onEveryNode(text));
   const resources = [{ written: { service: unit }, comment: 'generated', old: [program], at: line.at }];
   sheet.group({ name, comment: 'respawn', rules: { everywhere: true }, comments: {}, resources, at: line.at });

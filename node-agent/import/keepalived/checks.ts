@@ -6,7 +6,7 @@ import { shellWord } from '../../system/index.ts';
 import { shellLine } from '../commands.ts';
 import type { Verdict } from '../draft.ts';
 import type { Machine } from './machines.ts';
-import { commandOf, needsShell, runnerOf, type Target, targetOf, unitOfProcess } from './scripts.ts';
+import { commandOf, needsShell, runnerOf, seesItsShell, type Target, targetOf, unitOfProcess } from './scripts.ts';
 import { lastOf, numberOf, type Statement, settingOf } from './syntax.ts';
 
 export interface Pace {
@@ -48,7 +48,7 @@ export function checkOf(
   if (word.endsWith('track_file')) return fileCheck(block, weight, isReverse);
   const check =
     word === 'vrrp_script'
-      ? scriptCheck(block, machine)
+      ? scriptCheck(block, machine, isReverse)
       : word === 'bfd_instance'
         ? bfdCheck(block)
         : processCheck(block);
@@ -74,7 +74,7 @@ function paceOf(seconds: number, timeout: number, fall: number, rise: number): P
   };
 }
 
-function scriptCheck(block: readonly Statement[], machine: Machine): Check | undefined {
+function scriptCheck(block: readonly Statement[], machine: Machine, isReverse: boolean): Check | undefined {
   const [command = '', ...ignored] = lastOf(block, 'script')?.values ?? [];
   if (command.trim() === '') return undefined;
   const seconds = within(numberOf(block, 'interval') ?? 1, MAX_SECONDS);
@@ -85,7 +85,7 @@ function scriptCheck(block: readonly Statement[], machine: Machine): Check | und
   const target = targetOf(whole);
   return {
     target,
-    command: commandOf(whole, runner),
+    command: (seesItsShell(whole) && !isReverse ? 'exec ' : '') + commandOf(whole, runner),
     pace: paceOf(seconds, within(numberOf(block, 'timeout') || seconds, MAX_SECONDS), inARow('fall'), inARow('rise')),
     who: runner.who,
     differences: [

@@ -3,12 +3,12 @@ import { MAX_RESOURCES_PER_GROUP } from '../../../schemas/limits.ts';
 import type { DraftGroup, DraftResource } from '../draft.ts';
 import { type Address, readAddresses } from './addresses.ts';
 import type { Balancer } from './balancer.ts';
-import { nameOf } from './bundles.ts';
+import { addressesOf, nameOf } from './bundles.ts';
 import { type Context, oneOrEach } from './context.ts';
 import { type Definitions, readNeeds } from './needs.ts';
-import { notifiedService, notifies, readNotify } from './notify.ts';
+import { notifiedService, notifies, readNotify, stoppedUnits } from './notify.ts';
 import { placementOf } from './placement.ts';
-import { lastOf } from './syntax.ts';
+import { lastOf, type Statement } from './syntax.ts';
 import { readWays, type Ways } from './ways.ts';
 
 /** What the groups of one document share. */
@@ -33,13 +33,20 @@ export function addGroup(context: Context, shared: Shared): boolean {
   const ways = readWays(context, addresses.slice(0, MAX_ADDRESSES), shared.routes);
   if (addresses.length === 0 && ways.unit === undefined && !bundle.parts.some(notifies)) return false;
   const { failback, why = '' } = placementOf(context);
-  const needs = readNeeds(context, addresses, shared.definitions);
-  // a unit that is a need runs on every node, so the group cannot own it
-  for (const { service } of needs) if (service !== undefined) shared.units.add(service);
   const service = notifiedService(context, shared.units);
+  const own = { addresses, units: stoppedUnits(bundle), service: service?.old[0] };
+  const { needs, checks } = readNeeds(context, own, shared.definitions);
+  // a unit that is a need runs on every node, so no group can own it
+  for (const need of needs) if (need.service !== undefined) shared.units.add(need.service);
+  const checked = (resource: DraftResource, subject = ''): DraftResource => {
+    const check = checks.get(subject);
+    return check === undefined ? resource : { ...resource, written: { ...resource.written, check } };
+  };
   const scripts = service === undefined ? readNotify(context, addresses.length > 0) : {};
-  const vips = addresses.map((address) => vipOf(address, ways));
-  const resources = [...vips.slice(0, MAX_ADDRESSES), ways.unit, service].filter((one) => one !== undefined);
+  const vips = addresses.map((address) => checked(vipOf(address, ways), address.ip));
+  const resources = [...vips.slice(0, MAX_ADDRESSES), ways.unit, service && checked(service, own.service)].filter(
+    (one) => one !== undefined,
+  );
   const absent = sheet.nodes.filter((node) => !on.has(node.name)).map((node) => node.name);
   for (const { instances, syncGroups } of bundle.parts)
     for (const statement of [...syncGroups, ...instances]) {
@@ -53,8 +60,11 @@ export function addGroup(context: Context, shared: Shared): boolean {
     addresses.some(({ ip }) => balancer.serves(ip)) &&
     [...on.keys()].every((node) => balancer.group.rules.on?.includes(node) ?? true);
   const namespace = bundle.parts.map(({ machine }) => lastOf(machine.top, 'net_namespace')).find(Boolean);
+  const lacksAddress =
+    addresses.length === 0 && bundle.parts.some(({ instances }) => instances.flatMap(addressesOf).some(isMeant));
   const common: Pick<DraftGroup, 'at' | 'leftOut'> = {
     at: bundle.head.at,
+    ...(lacksAddress && { leftOut: 'none of its addresses can be carried over' }),
     ...(namespace && { leftOut: `its addresses belong into the network namespace ${nameOf(namespace)}` }),
   };
   sheet.group({
@@ -85,6 +95,9 @@ export function addGroup(context: Context, shared: Shared): boolean {
   }
   return true;
 }
+
+/** A loopback or link-local address may stand there only because keepalived wants one. */
+const isMeant = ({ word }: Statement) => !/^(127\.|169\.254\.|0\.0\.0\.0|fe80:)/i.test(word);
 
 function vipOf(one: Address, { ofAddress }: Ways): DraftResource {
   const { ip, prefix, interfaces, isUntracked, old, at } = one;

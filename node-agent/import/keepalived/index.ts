@@ -4,6 +4,7 @@ import { type Given, ImportError, type Source } from '../source.ts';
 import { readBalancer } from './balancer.ts';
 import { type Bundle, bundlesOf } from './bundles.ts';
 import type { Context } from './context.ts';
+import { tellHowToEnd } from './ending.ts';
 import { addGroup, type Shared } from './groups.ts';
 import { readHosts } from './host.ts';
 import { readMachines } from './machines.ts';
@@ -44,11 +45,9 @@ export function importKeepalived(sources: readonly Source[], given: Given): Draf
     const say: Context['say'] = ({ at, text }, verdict, what, old = text) => sheet.say(at, old, verdict, what, group);
     if (addGroup({ sheet, bundle, group, on: rank(bundle), say }, shared)) carried.push(bundle);
   }
+  tellHowToEnd(machines, shared.addresses.size > 0, sheet);
   readHosts(read);
   const told = new Set([...shared.definitions.told, ...(balancer?.told ?? [])]);
   for (const machine of machines) tellOfRest(machine, carried, told, sheet);
-  sheet.step(
-    'keepalived must not move the addresses any more; docs/keepalived.md shows how to end it without an outage',
-  );
   return sheet.draft(given.cluster);
 }

@@ -231,9 +231,51 @@ test('what Holdfast cannot do is not possible', () => {
 test('a file that is cut off, a template and an endless loop are refused with their line', () => {
   throws(() => run(['\nvrrp_instance A {\n']), /file0:2: the block of vrrp_instance is not closed/);
   throws(() => run([instance('priority {{ prio }}')]), /file0:6: this is a template/);
+  throws(() => run([instance('<<<<<<< HEAD; priority 1')]), /file0:6: .*merge conflict/);
   throws(() => run(['$A=$A $A\n$A\n']), /file0:2: /);
   throws(() => run(['~SEQ(N, 999999999)\n']), /more than 100000 statements/);
   throws(() => run(['include a\n'], { found: { a: 'include b\n', b: 'include a\n' } }), /nested more than 32/);
+});
+
+test('what a backup does not have is no need, or the group could never start there', () => {
+  const scripts = 'notify_master "/etc/init.d/haproxy restart"; notify_backup "/etc/init.d/haproxy stop"';
+  const file = (command: string, more: string) =>
+    script('up', `script "${command}"; weight 2; fall 2`) + instance(`track_script { up }; ${more}`);
+  const web = (command: string, more = scripts) => run([file(command, more)]).groups.web;
+  const check = { script: 'up', every: '1s', timeout: '1s', fall: 2, rise: 1 };
+  const plain = web('killall -0 haproxy');
+  deepEqual([plain.needs, plain.resources[1]], [undefined, { service: 'haproxy' }]);
+  deepEqual(web('/opt/check_haproxy.sh').resources[1], { service: 'haproxy', check });
+  const asked = web('curl -f http://192.0.2.10/', '');
+  deepEqual([asked.needs, asked.resources], [undefined, [{ ...vip('192.0.2.10/24'), check }]]);
+  const mixed = run([file('pidof haproxy', `${scripts}; notify /opt/tell`)]);
+  equal(mixed.groups.web.needs, undefined);
+  match(mixed.said('pidof'), /^not possible: .*service: haproxy/);
+});
+
+test('a check ends as it did without the shell of the policy', () => {
+  const commands = { shell: 'pgrep -f no-such-program', test: '[[ -d / ]]', exit: 'exit 0' };
+  const file = Object.entries(commands).map(([name, command]) => script(name, `script "${command}"`));
+  const { script: command } = run([file.join('') + instance('track_script {; shell; test; exit; }')]);
+  match(command('shell'), /^exec pgrep /);
+  deepEqual([exitOf(command('test')), exitOf(command('exit'))], [0, 0]);
+});
+
+test('a script that follows its word without a blank is not lost', () => {
+  equal(run([instance('notify_master"/opt/up now"')]).script('web-master'), '/opt/up now || true');
+});
+
+test('the steps end keepalived before the static routes are set, and in order where it would leave something', () => {
+  const { steps } = run([conf('static_routes { 198.51.100.0/24 via 192.0.2.1 }') + instance('use_vmac')]);
+  match(steps.at(-2) ?? '', /Do not kill it: .*use_vmac.*\nsystemctl disable --now keepalived$/);
+  match(steps.at(-1) ?? '', /enable --now keepalived-static$/);
+  match(run([instance('')]).steps.at(-1) ?? '', /without that outage/);
+});
+
+test('scripts do not run without the address that they were for, and the first step says so', () => {
+  const { groups, steps } = run([instance('notify_master /opt/up', 'WEB', 'x.x.x.x')]);
+  deepEqual(groups ?? {}, {});
+  match(steps[0] ?? '', /^First mend what is left out \(web\)/);
 });
 
 test('no damage makes the reader throw anything but its own error, or lose a line', () => {

@@ -1,18 +1,20 @@
 /** The `track_…` lists of a group as its `needs`. */
+import { formatDuration } from '../../../schemas/duration.ts';
 import { MAX_NEEDS, NEED_PACE } from '../../../schemas/limits.ts';
 import type { WrittenRules } from '../draft.ts';
 import { ImportError } from '../source.ts';
 import type { Address } from './addresses.ts';
 import { nameOf, type Part } from './bundles.ts';
-import { type Check, checkOf, DEFINED_BY, verdictInDefinition } from './checks.ts';
+import { type Check, checkOf, DEFINED_BY, type Pace, verdictInDefinition } from './checks.ts';
 import { byNode, type Context, isInterfaceName, oneOrEach, statementsOf } from './context.ts';
 import { MAX_TRACKED } from './limits.ts';
 import type { Machine } from './machines.ts';
 import { OWNER, preempts, priorityIn } from './placement.ts';
 import { after, entriesOf, lastOf, type Statement, settingOf } from './syntax.ts';
-import { unknownWord } from './words.ts';
+import { type Said, unknownWord } from './words.ts';
 
 type Need = NonNullable<WrittenRules['needs']>[number];
+export type ScriptCheck = Pace & { readonly script: string };
 
 /** What the `track_…` lists can name, by machine and by list and name. A definition that a group has used is told of. */
 export class Definitions {
@@ -42,14 +44,40 @@ interface Tracked {
 
 const TOO_MANY = `a group has at most ${MAX_NEEDS} needs; put several checks into one script`;
 
-export function readNeeds(context: Context, addresses: readonly Address[], definitions: Definitions): Need[] {
+/** What is there only on the node that has the group. No other node could meet a need that looks at it. */
+export interface Own {
+  readonly addresses: readonly Address[];
+  /** Stopped on a backup. */
+  readonly units: readonly string[];
+  /** The one of them that is a resource. */
+  readonly service: string | undefined;
+}
+
+export interface Needs {
+  readonly needs: readonly Need[];
+  /** What looks at the group itself, by the address or unit whose `check` it becomes. */
+  readonly checks: ReadonlyMap<string, ScriptCheck>;
+}
+
+export function readNeeds(context: Context, own: Own, definitions: Definitions): Needs {
+  const { addresses } = own;
   const needs = new Map<string, Need>();
+  const checks = new Map<string, ScriptCheck>();
   const add = (make: () => Need) => {
     const need = needs.size < MAX_NEEDS ? make() : undefined;
     if (need !== undefined) needs.set(JSON.stringify(need), need);
     return need;
   };
   for (const ofPart of matchTracked(context, definitions)) {
+    const subject = [...ofPart.values()].map((tracked) => subjectOf(tracked, own)).find(Boolean);
+    if (subject !== undefined) {
+      const [verdict, what] = checkOwn(subject, ofPart, own, checks, context);
+      for (const { entry, definition } of ofPart.values()) {
+        definitions.told.add(definition);
+        for (const statement of [entry, definition]) context.say(statement, verdict, what);
+      }
+      continue;
+    }
     const need = add(() => needOf(ofPart, context));
     for (const [part, tracked] of ofPart)
       if (need === undefined) context.say(tracked.entry, 'not possible', TOO_MANY);
@@ -64,7 +92,46 @@ export function readNeeds(context: Context, addresses: readonly Address[], defin
       }
   }
   linkNeeds(context, addresses, add);
-  return [...needs.values()];
+  if (needs.size > 0)
+    context.sheet.step(
+      'A group starts only on a node that meets all its `needs`. See that each node does now, also a backup; what a notify script stops there has to be a resource instead',
+    );
+  return { needs: [...needs.values()], checks };
+}
+
+/** @returns the group's own address or unit that the check looks at. */
+function subjectOf({ definition, weight, check }: Tracked, { addresses, units }: Own): string | undefined {
+  const words = new Set(`${nameOf(definition)} ${check.command}`.toLowerCase().split(/[^a-z\d]+/));
+  const unit = units.find((one) => one === check.target?.service || words.has(one.toLowerCase()));
+  // without a weight keepalived could not have started either, so such a script must do without the address
+  return unit ?? (weight === 0 ? undefined : addressIn(check.command, addresses)?.ip);
+}
+
+function addressIn(command: string, addresses: readonly Address[]): Address | undefined {
+  const named = new Set(command.match(/[\da-f.:]{7,}/g)?.flatMap((text) => [text, text.split(':')[0]]));
+  return addresses.find(({ ip }) => named.has(ip));
+}
+
+function checkOwn(
+  subject: string,
+  ofPart: ReadonlyMap<Part, Tracked>,
+  { units, service }: Own,
+  checks: Map<string, ScriptCheck>,
+  context: Context,
+): Said {
+  const why = `it looks at ${subject}, which a backup does not have, so it is no need`;
+  const then = 'when it fails, the resource is restarted, then the group moves';
+  const [first] = ofPart.values();
+  if (units.includes(subject) && subject !== service)
+    return ['not possible', `${why}; write \`service: ${subject}\` among the resources, in place of the scripts`];
+  if (first === undefined || first.check.target?.service === subject)
+    return ['differently', `${why}; Holdfast watches the resource: ${then}`];
+  if (checks.has(subject)) return ['not possible', `${why}; a resource has one \`check\`: put both into one script`];
+  const commands = byNode(context, (part) => ofPart.get(part)?.check.command ?? 'true');
+  const script = context.sheet.script(first.entry.word, commands);
+  const [every, timeout] = [formatDuration(NEED_PACE.everyMs), formatDuration(NEED_PACE.timeoutMs)];
+  checks.set(subject, { script, every, timeout, rise: NEED_PACE.rise, ...first.check.pace });
+  return ['differently', `${why}, but its \`check\`: ${then}`];
 }
 
 function entriesIn(part: Part, list: string): Statement[] {
@@ -136,8 +203,7 @@ function tellOfNeed(
 ): void {
   const [kind, value] = Object.entries(need)[0] ?? [];
   const without = bundle.parts.filter((part) => !ofPart.has(part)).map(({ machine }) => machine.node);
-  const named = new Set(check.command.match(/[\da-f.:]{7,}/g)?.flatMap((text) => [text, text.split(':')[0]]));
-  const own = addresses.find(({ ip }) => named.has(ip));
+  const own = addressIn(check.command, addresses);
   const [first] = ofPart.values();
   const differences = [
     ...check.differences,

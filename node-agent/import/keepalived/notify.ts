@@ -2,7 +2,7 @@
 import { readUnitName } from '../../../schemas/resources/unit-name.ts';
 import { splitWords } from '../commands.ts';
 import type { DraftResource, WrittenRules } from '../draft.ts';
-import { nameOf, type Part } from './bundles.ts';
+import { type Bundle, nameOf, type Part } from './bundles.ts';
 import { byNode, type Context, statementsOf } from './context.ts';
 import { priorityOf } from './machines.ts';
 import { commandOf, runnerOf } from './scripts.ts';
@@ -44,7 +44,8 @@ function undoing(part: Part): State {
 function stopCommand(part: Part): string {
   const usual = commandsOf(part, 'BACKUP', undoing(part)).join('; ');
   if (undoing(part) !== 'BACKUP' || !has(part, 'notify_fault')) return usual;
-  return `if [ "$HOLDFAST_REASON" = failure ]; then ${commandsOf(part, 'FAULT').join('; ')}; else ${usual}; fi`;
+  const fault = commandsOf(part, 'FAULT').join('; ');
+  return fault === usual ? usual : `if [ "$HOLDFAST_REASON" = failure ]; then ${fault}; else ${usual}; fi`;
 }
 
 const SERVICE_COMMAND =
@@ -54,9 +55,14 @@ const SERVICE_COMMAND =
 function unitOf({ word, values: [command = ''] }: Statement): string | undefined {
   const found = SERVICE_COMMAND.exec(command.trim())?.groups ?? {};
   const { action, name, verb = action, unit = name } = found;
-  const fits = word !== 'notify' && verb === (word === 'notify_master' ? 'start' : 'stop');
+  const fits = word !== 'notify' && (word === 'notify_master' ? /^(re)?start$/ : /^stop$/).test(verb ?? '');
   const read = fits && unit !== undefined ? readUnitName(unit) : undefined;
   return read?.ok ? read.unit.slice(0, -'.service'.length) : undefined;
+}
+
+/** The units that do not run on a backup. */
+export function stoppedUnits({ parts }: Bundle): string[] {
+  return [...new Set(parts.flatMap((part) => statementsOf(part, 'notify_backup')).flatMap((one) => unitOf(one) ?? []))];
 }
 
 /**

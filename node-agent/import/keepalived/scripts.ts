@@ -23,7 +23,12 @@ const UNITS = new Map([
 export const unitOfProcess = (name: string): string | undefined => UNITS.get(name);
 
 /** Does it have more than a program and its arguments? */
-export const needsShell = (command: string): boolean => /[|;&<>`$]|^!/.test(command.replace(/'[^']*'/g, ''));
+export const needsShell = (command: string): boolean =>
+  /[|;&<>`$]|^(!|\(|\[\[|exit\b|\w+=)/.test(command.replace(/'[^']*'/g, '').trimStart());
+
+/** `pgrep -f` would find its pattern in the command line of the shell that runs it, and always succeed. */
+export const seesItsShell = (command: string): boolean =>
+  !needsShell(command) && /^\S*p(grep|kill) (.* )?(-[a-z]*f[a-z]*|--full)( |$)/.test(command.trim().slice(0, 300));
 
 const LOCAL = '(127\\.0\\.0\\.1|localhost)';
 const UNIT = '(\\w[\\w@.-]*)';

@@ -22,6 +22,9 @@ interface Open extends Statement {
 /** A brace, or a word whose parts may be quoted. A quote that is not closed ends with the line. `${NAME}` stays in its word. */
 const TOKEN = /[{}]|(?:\$\{\w+\}|[^\s{}"']|"(?:[^"\\]|\\.?)*"?|'[^']*'?)+/gs;
 
+/** keepalived 1 needed no blank before a quote. */
+const GLUED = /^(?:script|notify(?:_\w+)?)(?=")/;
+
 /** Only the outer quotes go: those inside a command group its arguments. */
 function unquoted(token: string): string {
   const [quote] = token;
@@ -46,8 +49,10 @@ export function parse(lines: readonly Line[], budget: Budget): Statement[] {
   };
   for (const { text, at } of lines) {
     if (text.includes('{{') || text.startsWith('{%') || text.includes('<%')) refuseTemplate(text, at);
+    if (/^(<{7}|>{7}) /.test(text))
+      throw new ImportError('this is the mark of a merge conflict', 'import the file as it stands on the node', at);
     let tokens: string[] = [];
-    for (const token of text.match(TOKEN) ?? []) {
+    for (const token of text.replace(GLUED, '$& ').match(TOKEN) ?? []) {
       if (token !== '{' && token !== '}') {
         tokens.push(token);
         continue;

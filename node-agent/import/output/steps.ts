@@ -1,7 +1,7 @@
 /** What a person does before and after `apply`. The commands are run in the directory that `--out` has written. */
 import { posix } from 'node:path';
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
-import { namesText } from '../../../schemas/words/phrases.ts';
+import { namesText, someOf } from '../../../schemas/words/phrases.ts';
 import { shellWord } from '../../system/index.ts';
 import type { Draft, DraftFile, DraftGroup } from '../draft.ts';
 
@@ -32,6 +32,7 @@ export function instructionsOf(draft: Draft, groups: readonly DraftGroup[], conf
   const join = 'Join the cluster under this name (docs/install.md), then install the policy';
   return {
     before: [
+      ...leftOut(groups),
       ...watchdog,
       ...config.nodes.map((node, index) => ({
         nodes: [node],
@@ -43,7 +44,7 @@ export function instructionsOf(draft: Draft, groups: readonly DraftGroup[], conf
       ...draft.steps.map(({ why, command }) => ({
         nodes: config.nodes,
         why,
-        commands: command === undefined ? [] : [command],
+        commands: command?.split('\n') ?? [],
       })),
       ...drbd,
       ...before,
@@ -54,6 +55,12 @@ export function instructionsOf(draft: Draft, groups: readonly DraftGroup[], conf
     },
     after: [...after, { why: 'See that each group runs where you expect it', commands: ['holdfast status'] }],
   };
+}
+
+function leftOut(groups: readonly DraftGroup[]): Instruction[] {
+  const names = groups.filter((group) => group.leftOut !== undefined).map(({ name }) => name);
+  const why = `First mend what is left out (${someOf(names, ', ')}): nothing runs it once the old cluster manager has ended`;
+  return names.length === 0 ? [] : [{ why, commands: [] }];
 }
 
 function installations(files: readonly DraftFile[], { nodes }: Config): Instruction[] {

@@ -1,5 +1,6 @@
 /** The promoter files of drbd-reactor as a draft. */
 import { MAX_GROUPS } from '../../../schemas/limits.ts';
+import { shellLine } from '../commands.ts';
 import type { Draft } from '../draft.ts';
 import { Names } from '../names.ts';
 import { Sheet } from '../sheet.ts';
@@ -44,11 +45,21 @@ export function importReactor(sources: readonly Source[], given: Given): Draft {
     else sheet.say(wholeOf(source), source.name, 'over', 'it stays on the nodes; its hosts with a disk run the group');
   const both = 'take the promoters out of /etc/drbd-reactor.d before `apply`, or both promote';
   sheet.say(undefined, 'drbd-reactor’s file', 'differently', both);
+  const targets = promoters.map(({ resource }) => `drbd-services@${escaped(resource)}.target`);
   sheet.step(
-    'Take the promoters out of /etc/drbd-reactor.d and reload drbd-reactor, on the node that is Primary last; or both promote. Its drop-ins (/run/systemd/system/*.d/reactor*.conf) must be gone too. Other plugins may stay',
+    'Move the files of the promoters out of /etc/drbd-reactor.d, or both promote; other plugins may stay. Then end what they have started, on the node that is Primary last: its units would react to Holdfast’s stops. The services are away until `apply` has started the groups',
+    [
+      'systemctl reload drbd-reactor',
+      shellLine(['systemctl', 'stop', ...targets]),
+      'rm -f /run/systemd/system/*.d/reactor*.conf',
+      'systemctl daemon-reload',
+    ].join('\n'),
   );
   return sheet.draft(given.cluster);
 }
+
+/** As `systemd-escape` writes a name that DRBD accepts. */
+const escaped = (name: string) => name.replace(/[^\w.:]/g, (char) => `\\x${char.charCodeAt(0).toString(16)}`);
 
 /** The main file names the directory that has the others. */
 function withSnippets(files: readonly Toml[], given: Given): Toml[] {

@@ -76,6 +76,13 @@ test('a file that is no TOML, has no promoter or contradicts another is refused'
   throws(() => run([WIKI, promoter('start = []')]), /file1:2: wiki has other settings in file0/);
 });
 
+test('empty parameters are left to the agent, and the steps end what drbd-reactor has started', () => {
+  const start = 'start = ["ocf:heartbeat:iSCSITarget t iqn=iqn.2020-01.org.example:a allowed_initiators="]';
+  const { groups, whole, steps } = run([promoter(start, 'my-disk')]);
+  deepEqual([groups['my-disk'].resources[1].ocf.params, whole], [{ iqn: 'iqn.2020-01.org.example:a' }, true]);
+  match(steps.join('\n'), /^systemctl stop 'drbd-services@my\\x2ddisk.target'$/m);
+});
+
 test('no damage makes the reader throw anything but its own error, or lose a line', () => {
   survivesDamage(
     importReactor,

@@ -1,5 +1,6 @@
 /** One entry of a promoter's `start` as a resource. */
 import { oneshotUnit, shellLine, splitWords, unitLine, unitPath } from '../commands.ts';
+import type { Finding } from '../draft.ts';
 import { type Names, plainName } from '../names.ts';
 import { fromAgent, fromUnit, impossible, type Translation } from '../resources/index.ts';
 import type { Sheet } from '../sheet.ts';
@@ -51,8 +52,15 @@ function fromOcf(text: string, at: Place): Started {
       return [name, pair.slice(name.length + 1)] as const;
     }),
   );
-  const params = [...values].map(([name, value]) => ({ name, value, at }));
-  return { old: id, isAgent: true, ...fromAgent({ provider, type, params, old: `${agent} ${id}`, at }) };
+  const all = [...values].map(([name, value]) => ({ name, value, at }));
+  const params = all.filter(({ value }) => value !== '');
+  const made = fromAgent({ provider, type, params, old: `${agent} ${id}`, at });
+  // LINSTOR Gateway writes every parameter, also those that are not set
+  const unset = all.filter(({ value }) => value === '').length;
+  const what = 'a document has no empty values, so the agent takes its defaults for them';
+  const findings: Finding[] =
+    unset === 0 ? [] : [{ at, old: `empty parameters of ${id}`, verdict: 'differently', what }];
+  return { old: id, isAgent: true, ...made, findings: [...made.findings, ...findings] };
 }
 
 const OF_THE_MOUNT = { What: 'device', Where: 'directory', Type: 'fstype', Options: 'options' };
