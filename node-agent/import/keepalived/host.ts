@@ -24,9 +24,10 @@ export function readHosts({ sheet, machines, unseen }: Machines): void {
   }
   if (units.size === 0) return;
   sheet.file(unitPath(UNIT), units);
+  const ifThere = units.size === sheet.nodes.length ? '' : `[ ! -e ${unitPath(UNIT)} ] || `;
   sheet.step(
     `keepalived takes its static addresses, routes and rules along when it ends. On ${[...units.keys()].join(', ')}, right after that`,
-    `systemctl enable --now ${UNIT}`,
+    `${ifThere}systemctl enable --now ${UNIT}`,
   );
 }
 

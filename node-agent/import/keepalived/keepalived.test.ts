@@ -268,7 +268,7 @@ test('a script that follows its word without a blank is not lost', () => {
 test('the steps end keepalived before the static routes are set, and in order where it would leave something', () => {
   const { steps } = run([conf('static_routes { 198.51.100.0/24 via 192.0.2.1 }') + instance('use_vmac')]);
   match(steps.at(-2) ?? '', /Do not kill it: .*use_vmac.*\nsystemctl disable --now keepalived$/);
-  match(steps.at(-1) ?? '', /enable --now keepalived-static$/);
+  match(steps.at(-1) ?? '', /\n\[ ! -e \S+ \] \|\| systemctl enable --now keepalived-static$/);
   match(run([instance('')]).steps.at(-1) ?? '', /without that outage/);
 });
 

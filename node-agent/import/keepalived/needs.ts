@@ -54,7 +54,7 @@ export interface Own {
 }
 
 export interface Needs {
-  readonly needs: readonly Need[];
+  readonly needs: Need[];
   /** What looks at the group itself, by the address or unit whose `check` it becomes. */
   readonly checks: ReadonlyMap<string, ScriptCheck>;
 }
