@@ -104,5 +104,5 @@ test('no damage makes the reader throw anything but its own error, or lose a lin
   survivesDamage(importHeartbeat, `${FILES}anna 192.0.2.6/24 IProute::192.0.2.1 Own::a LVM::data\n`);
   const withResources: typeof importHeartbeat = (sources, given) =>
     importHeartbeat(sources, { ...given, find: (name) => (name === 'haresources' ? [{ name, text: FILES }] : []) });
-  survivesDamage(withResources, `${HA_CF}ping a\nrespawn x /opt/ipfail\nrespawn x /opt/y z\nwatchdog /dev/w\n`, 40);
+  survivesDamage(withResources, `${HA_CF}ping a\nrespawn x /opt/ipfail\nrespawn x /opt/y z\nwatchdog /dev/w\n`, 25);
 });

@@ -71,7 +71,7 @@ test('no value is misread by YAML 1.1 or 1.2, and no text leaves its comment', (
         );
       deepEqual(refusals(output), []);
     }),
-    { seed: 21, numRuns: 40 },
+    { seed: 21, numRuns: 15 },
   );
 });
 

@@ -13,6 +13,10 @@ export interface Refused {
   readonly resource?: number;
 }
 
+const ANY_ADDRESS = { vip: ['0.0.0.0/0', '::/0'] };
+
+const hasWays = (one: ResourceDeclaration) => one.type === 'vip' && (one.routes ?? one.rules) !== undefined;
+
 const conditionsOf = ({ resources, needs = [] }: GroupConfig): Condition[] => [
   ...resources.flatMap(({ check }) => check ?? []),
   ...needs,
@@ -38,8 +42,10 @@ export function policyRefusal(group: GroupConfig, scripts: Scripts): Refused | u
     if (without.length > 0) return { reason: `the script ${name} has no command for ${without.join(', ')}` };
   }
   const text = new PolicyText();
+  // a policy compares each address with every network that it lists, which is slow, so the defaults stand in for the list
+  const networks = group.resources.some(hasWays) ? text : new PolicyText();
   for (const [resource, one] of group.resources.entries()) {
-    const reason = text.addDeclaration(one);
+    const reason = (one.type === 'vip' ? networks : text).addDeclaration(one);
     if (reason !== undefined) return { reason, resource };
   }
   for (const condition of conditionsOf(group)) {
@@ -47,7 +53,7 @@ export function policyRefusal(group: GroupConfig, scripts: Scripts): Refused | u
     if (reason !== undefined) return { reason };
   }
   try {
-    return refusalBy(new Policy(text.rules(), {}), group);
+    return refusalBy(new Policy(text.rules(), ANY_ADDRESS), group);
   } catch (error) {
     if (error instanceof PolicyError) return { reason: error.message };
     throw error;
@@ -98,9 +104,8 @@ function allowedLines(groups: readonly GroupConfig[]): string[] {
   const resources = groups.flatMap((group) => group.resources);
   for (const one of resources) text.addDeclaration(one);
   for (const condition of groups.flatMap(conditionsOf)) text.addCondition(condition);
-  const defaults = new Policy(new PolicyText().rules(), { vip: ['0.0.0.0/0', '::/0'] });
-  const mayRoute = (one: ResourceDeclaration) =>
-    one.type !== 'vip' || (one.routes ?? one.rules) === undefined || defaults.check(one).allowed;
+  const defaults = new Policy(new PolicyText().rules(), ANY_ADDRESS);
+  const mayRoute = (one: ResourceDeclaration) => !hasWays(one) || defaults.check(one).allowed;
   const mayAsk = (group: GroupConfig) =>
     conditionsOf(group).every((one) => one.kind === 'script' || defaults.checkCondition(one, group.resources).allowed);
   return [

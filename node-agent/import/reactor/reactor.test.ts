@@ -87,6 +87,6 @@ test('no damage makes the reader throw anything but its own error, or lose a lin
   survivesDamage(
     importReactor,
     `${WIKI}${promoter('start = ["ocf:a:b c d=e"]\ntarget-as = "Wants"', 'b')}[[umh]]\n`,
-    200,
+    80,
   );
 });

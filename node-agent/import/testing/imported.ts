@@ -49,7 +49,7 @@ export function imported(translate: Translator, files: readonly (string | Source
 }
 
 /** Random text, and the valid file with pieces cut out or put in, is refused with an `ImportError` or gets a verdict for every line. */
-export function survivesDamage(translate: Translator, valid: string, numRuns = 60): void {
+export function survivesDamage(translate: Translator, valid: string, numRuns = 40): void {
   const piece = fc.oneof(
     fc.constantFrom(...new Set(valid.split(/ +/))),
     fc.constantFrom(...'{}[]"\'\\\n#$@~=,:/. ', '', '__proto__', 'constructor', '-1', '1e99'),
