@@ -47,10 +47,17 @@ export function asAgent(
   how = '',
 ): Extract<Translation, { is: 'carried' }> {
   const agent = `${call.provider}:${call.type}`;
-  const params = Object.fromEntries(call.params.map(({ name, value }) => [name, value]));
+  const given = call.params.filter(({ value }) => value.trim() !== '');
+  const params = Object.fromEntries(given.map(({ name, value }) => [name, value]));
+  const what = 'a document has no empty values, so the agent takes its default';
   return {
     is: 'carried',
-    written: { ocf: { agent, ...(call.params.length === 0 ? {} : { params }) } },
-    findings: [{ at: call.at, old: call.old, verdict, what: `ocf: ${agent}${how === '' ? '' : `; ${how}`}` }],
+    written: { ocf: { agent, ...(given.length === 0 ? {} : { params }) } },
+    findings: [
+      { at: call.at, old: call.old, verdict, what: `ocf: ${agent}${how === '' ? '' : `; ${how}`}` },
+      ...call.params.flatMap(({ name, value, at }): Finding[] =>
+        value.trim() === '' ? [{ at, old: name, verdict: 'differently', what }] : [],
+      ),
+    ],
   };
 }

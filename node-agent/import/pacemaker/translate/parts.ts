@@ -2,14 +2,14 @@
  * Takes Pacemaker's resources apart into what becomes one resource of ours each. A promotable clone gives two parts: its instances, which run
  * everywhere, and its promoted role, which runs once. DRBD gives the role alone, because Holdfast keeps its Secondaries by itself.
  */
-import { MAX_GROUPS, MAX_RESOURCES_PER_GROUP } from '../../../../schemas/limits.ts';
 import { isDrbdAgent, isFalse, isTrue } from '../../resources/index.ts';
 import { ImportError } from '../../source.ts';
 import type { Bundle, Clone, Configuration, Group, Pair, Primitive, Resource, Role } from '../model.ts';
 import { choosesResources, holds } from './rule.ts';
 import { pairIn, valueIn } from './values.ts';
 
-const MAX_PRIMITIVES = MAX_GROUPS * MAX_RESOURCES_PER_GROUP;
+/** About what the 128 KiB of an imported document hold. More would take seconds, and be left out. */
+const MAX_PRIMITIVES = 1_500;
 
 export interface Part {
   readonly primitive: Primitive;
@@ -59,7 +59,7 @@ export class Parts {
   #push(part: Part): void {
     if (this.all.push(part) > MAX_PRIMITIVES)
       throw new ImportError(
-        `the cluster has more than ${MAX_PRIMITIVES} resources, which is all that Holdfast runs`,
+        `the cluster has more than ${MAX_PRIMITIVES} resources, which is all that an import takes`,
         'divide it into several clusters',
         part.primitive.at,
       );

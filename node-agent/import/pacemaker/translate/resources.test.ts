@@ -31,7 +31,10 @@ for (const [primitive, written] of [
   ['systemd:a meta migration-threshold=1', { service: 'a', onFail: 'move' }],
   ['systemd:a meta migration-threshold=4 failure-timeout=120', { service: 'a', failures: { count: 4, window: '2m' } }],
   ['systemd:a meta migration-threshold=INFINITY', { service: 'a' }],
-  ['nginx params port=0080 target-role=Started', { ocf: { agent: 'heartbeat:nginx', params: { port: '0080' } } }],
+  [
+    'nginx params port=0080 options="" target-role=Started',
+    { ocf: { agent: 'heartbeat:nginx', params: { port: '0080' } } },
+  ],
 ] as const)
   test(primitive, () => deepEqual(resource(primitive), written));
 
