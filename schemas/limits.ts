@@ -234,6 +234,13 @@ export const MOUNT_RETRY_MS = 25;
 export const MAX_DISKS = 400;
 export const MAX_DISK_IDS = 6;
 
+/** Groups with a promotable OCF agent: the attributes of each go with every reply. */
+export const MAX_PROMOTABLE = 8;
+/** The attributes of one of them, as JSON; the length of a name or a value; the writes that a node keeps until the coordinator has stored them. */
+export const MAX_ATTRIBUTE_BYTES = 12 * 1024;
+export const MAX_ATTRIBUTE_LENGTH = 128;
+export const MAX_ATTRIBUTE_WRITES = 16;
+
 /** DRBD resources of a cluster, and peers of each: their states must fit into a report beside the leases. */
 export const MAX_COPIES = 32;
 export const MAX_COPY_PEERS = 16;

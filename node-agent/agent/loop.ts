@@ -381,6 +381,7 @@ export class AgentLoop {
     );
     const leftovers = groups.leftovers((group) => holds(this.#keep, group));
     const hindered = groups.refusals.brief;
+    const roles = this.#parts.instances.reports();
     const attempt = attemptOf(this.#keep, nowMs);
     const retiring = this.#ending !== undefined && this.#isQuiet();
     this.#retired ||= retiring;
@@ -400,6 +401,7 @@ export class AgentLoop {
         abilities: abilities,
         ...link.place(),
         ...(leftovers.length === 0 ? {} : { leftovers }),
+        ...(roles.length === 0 ? {} : { roles }),
         ...(hindered.length === 0 ? {} : { hindered }),
         ...(mended.told.length === 0 ? {} : { mended: mended.told }),
         peers: lan.version,
@@ -432,8 +434,10 @@ export class AgentLoop {
     const { coordinator } = this.#keep;
     this.#decide({ type: 'reply', reply });
     this.#drills.heard(reply, asked?.number, this.#keep, this.#clock.bootMs());
-    if (asked !== undefined && reply.everywhere !== undefined && reply.generation >= (coordinator?.generation ?? 0))
-      this.#parts.groups.everywhere.heard(reply.everywhere, asked);
+    if (asked !== undefined && reply.generation >= (coordinator?.generation ?? 0)) {
+      if (reply.everywhere !== undefined) this.#parts.groups.everywhere.heard(reply.everywhere, asked);
+      if (reply.roles !== undefined) this.#parts.instances.heard(reply.roles, asked.number);
+    }
     this.#parts.groups.heard();
     void this.#parts.letGo.heard(reply);
     if (reply.problem === undefined && !this.#parts.reporting.isFoundKnown(this.#parts.groups.found()))

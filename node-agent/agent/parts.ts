@@ -20,6 +20,7 @@ import {
 } from '../leases/index.ts';
 import { type Identity, Journal, MovableLink, nodeKeys, updateNodeFile } from '../link/index.ts';
 import { Lan } from '../peers/index.ts';
+import { Instances } from '../resources/index.ts';
 import type { Log } from '../system/index.ts';
 import { DrbdQuestions } from './drbd-questions.ts';
 import { Effects } from './effects.ts';
@@ -66,6 +67,7 @@ export interface Parts {
   readonly fencing: NodeFencing;
   readonly mended: MendedFiles;
   readonly needs: Needs;
+  readonly instances: Instances;
   readonly groups: Groups;
   readonly examinations: Examinations;
   readonly drbd: DrbdQuestions;
@@ -117,9 +119,10 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
   const mended = new MendedFiles({ log, clock, files: machine.fileChanges, onChange: news });
   const groupMachine = machine.groups(guard);
   const needs = new Needs({ around: { ...groupMachine.looks, clock, log }, onChange: news });
+  const instances = new Instances({ node, stateDir, log, onChange: news });
   const groups: Groups = new Groups({
     machine: groupMachine,
-    ...{ guard, needs, node },
+    ...{ guard, needs, node, instances },
     passesThings: hello.passes,
     log,
     epochOf: (group) => loop.keep().leases[group]?.epoch,
@@ -194,7 +197,21 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     onSettled: loop.onSettled,
   });
   return {
-    ...{ journal, reporting, guardedLeases, fencing, mended, needs, groups, drbd, link, lan, following, effects },
+    ...{
+      journal,
+      reporting,
+      guardedLeases,
+      fencing,
+      mended,
+      needs,
+      instances,
+      groups,
+      drbd,
+      link,
+      lan,
+      following,
+      effects,
+    },
     // a stray that is left alone may be what the lease has left running
     letGo: new LetGo({ keep: loop.keep, isDown: (group) => groups.get(group)?.isReady(undefined) !== false, seen }),
     spare: new SpareHere(files, log),

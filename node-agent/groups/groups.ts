@@ -77,6 +77,7 @@ export class Groups {
       config: () => this.#config,
       lifetimeSeconds: (group) => around.lifetimeSeconds(group),
       node: around.node,
+      instances: around.instances,
     });
     this.#obstacles = new Obstacles({
       idle: () => this.all().filter((group) => this.#mayHaveToStart(group)),

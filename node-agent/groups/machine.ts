@@ -8,6 +8,7 @@ import {
   alternativesTo,
   type Created,
   createResource,
+  type PromotionContext,
   type ResourceContext,
   releaseUnits,
 } from '../resources/index.ts';
@@ -29,8 +30,8 @@ const LOOKS = '.looks';
 
 /** What the resources of a group are told of it. */
 export type GroupContext = Pick<
-  ResourceContext,
-  'group' | 'everywhere' | 'isSource' | 'comesLate' | 'lifetimeSeconds' | 'looksOnly' | 'scripts'
+  PromotionContext,
+  'promotion' | 'group' | 'everywhere' | 'isSource' | 'comesLate' | 'lifetimeSeconds' | 'looksOnly' | 'scripts'
 >;
 
 export interface GroupMachine {

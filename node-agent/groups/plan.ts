@@ -120,6 +120,7 @@ export async function planGroup(
         ...(resource.patienceMs === undefined ? {} : { patienceMs: resource.patienceMs }),
         ...(harm === undefined ? {} : { secondHarms: harm }),
         ...(dependence === undefined ? {} : { dependence }),
+        ...(declared.type === 'promote' ? { keepsAddresses: true } : {}),
       },
     });
   }

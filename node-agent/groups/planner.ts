@@ -1,8 +1,10 @@
 /** Plans the groups of a configuration, and examines those of one that is not in force, by the policy of the node and what it has. */
+import { promotedBy } from '../../schemas/document/promotion.ts';
 import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
 import type { NodeConfig, NodeGroup, Question } from '../../schemas/wire/reply.ts';
 import type { Examined } from '../../schemas/wire/report.ts';
 import { follow as followCondition, lookOnce } from '../conditions/index.ts';
+import type { Instances } from '../resources/index.ts';
 import type { Log } from '../system/index.ts';
 import type { PlannedCheck } from './check-up.ts';
 import { type Examiner, examine } from './examine.ts';
@@ -24,6 +26,7 @@ export interface PlannerOptions {
   readonly lifetimeSeconds: (group: string) => number;
   /** Name of this node. */
   readonly node: string;
+  readonly instances: Instances | undefined;
 }
 
 export class Planner {
@@ -83,18 +86,25 @@ export class Planner {
   }
 
   #contextOf(group: string, everywhere = false): GroupContext {
-    const { lifetimeSeconds, policy, node } = this.#options;
+    const { lifetimeSeconds, policy, node, instances } = this.#options;
     const groups = () => this.#groups();
     const declared = () => groups().find(({ name }) => name === group);
+    const label = () => declared()?.label ?? group;
+    const promotion = instances && {
+      instances,
+      nameOf: (called: string) => groups().find((one) => (one.label ?? one.name) === called)?.name ?? called,
+      hasPromoter: () => groups().some((one) => promotedBy(one).includes(label())),
+    };
     return {
       ...{ group, everywhere },
+      ...(promotion === undefined ? {} : { promotion }),
       isSource: (address) => isSourceIn(declared(), address),
       comesLate: (id) => comesLate(groups(), group, id),
       lifetimeSeconds: () => lifetimeSeconds(group),
       scripts: {
         find: (name) => policy.script(name),
         node,
-        group: () => declared()?.label ?? group,
+        group: label,
       },
     };
   }

@@ -1,5 +1,6 @@
 import type { GuardClient } from '../guard/index.ts';
 import type { StrayTolerance } from '../leases/index.ts';
+import type { Instances } from '../resources/index.ts';
 import type { Log } from '../system/index.ts';
 import type { GroupMachine } from './machine.ts';
 import type { Needs } from './needs.ts';
@@ -10,6 +11,8 @@ export interface Surroundings {
   readonly machine: GroupMachine;
   /** Name of this node. */
   readonly node: string;
+  /** Of promotable agents. Left out: the node runs none. */
+  readonly instances?: Instances;
   readonly guard: Pick<GuardClient, 'hold' | 'unhold'>;
   /** Whether the guard that runs here can pass things from one group to another. */
   readonly passesThings: boolean;

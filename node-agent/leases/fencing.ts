@@ -13,6 +13,7 @@ import {
   KNOWS_PATIENCE,
   OLD_GUARD,
   PASSES_THINGS,
+  PROMOTES,
   RESETS_ALWAYS,
   RESTARTS,
   RESTARTS_FEWEST,
@@ -50,6 +51,7 @@ export function abilitiesWith(
     CHECKS,
     SHORT_LEASES,
     ABSTAINS,
+    PROMOTES,
     ...(isOld ? [OLD_GUARD] : []),
   ];
 }

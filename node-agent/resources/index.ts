@@ -10,7 +10,10 @@ import { agentNames, drbdNames, interfaceNames, unitNames } from './alternatives
 import { DrbdResource } from './drbd/drbd.ts';
 import { MountResource } from './mount/mount.ts';
 import { OcfResource } from './ocf/ocf.ts';
-import type { Alternatives, Created, ResourceContext, ResourceType } from './resource.ts';
+import type { PromotionContext } from './ocf/promotable/instances.ts';
+import { PromotableResource } from './ocf/promotable/promotable.ts';
+import { PromoteResource } from './ocf/promotable/promote.ts';
+import type { Alternatives, Created, ResourceType } from './resource.ts';
 import { ScriptResource } from './script/script.ts';
 import { ServiceResource } from './service/service.ts';
 import { createVip } from './vip/routed.ts';
@@ -33,6 +36,7 @@ export {
 } from './ocf/agents.ts';
 export { findAction } from './ocf/metadata.ts';
 export { parameterProblem } from './ocf/ocf.ts';
+export { Instances, type PromotionContext } from './ocf/promotable/instances.ts';
 export type * from './resource.ts';
 export { AGENT_UNIT, leaveUnits } from './service/drop-in.ts';
 export { releaseUnits } from './service/service.ts';
@@ -58,14 +62,15 @@ const TYPES: { readonly [Type in ResourceKind]: ResourceType<DeclarationOf<Type>
   mount: { create: MountResource.create, secondHarms: ({ disk }) => (disk === 'shared' ? 'data' : undefined) },
   service: { create: ServiceResource.create, secondHarms: () => undefined, alternatives: unitNames },
   ocf: {
-    create: OcfResource.create,
+    create: (declaration, context) =>
+      (declaration.promotable === undefined ? OcfResource : PromotableResource).create(declaration, context),
     secondHarms(declaration) {
       if (OCF_DISKS.test(declaration.agent)) return 'data';
       return dependenceOf(declaration) === 'independent' ? 'traffic' : undefined;
     },
     alternatives: agentNames,
   },
-  promote: { create: async () => ({ problem: 'this agent cannot promote' }), secondHarms: () => 'data' },
+  promote: { create: PromoteResource.create, secondHarms: () => 'data' },
   script: {
     create: (declaration, context) => ScriptResource.create(declaration, context),
     secondHarms: () => undefined,
@@ -74,7 +79,7 @@ const TYPES: { readonly [Type in ResourceKind]: ResourceType<DeclarationOf<Type>
 
 const typeOf = ({ type }: ResourceDeclaration): ResourceType<ResourceDeclaration> => TYPES[type];
 
-export function createResource(declaration: ResourceDeclaration, context: ResourceContext): Promise<Created> {
+export function createResource(declaration: ResourceDeclaration, context: PromotionContext): Promise<Created> {
   return typeOf(declaration).create(declaration, context);
 }
 

@@ -5,6 +5,7 @@ import { copySchema } from '../wire/copies.ts';
 import { fencingSchema } from '../wire/fencing.ts';
 import { peerEndpointSchema } from '../wire/peer.ts';
 import { resourceReportSchema, runStates } from '../wire/report.ts';
+import { ROLES } from '../wire/roles.ts';
 import { candidateSchema, decisionSchema, gathersSchema } from './decisions.ts';
 import { trialSchema, upcomingSchema } from './schedule.ts';
 import { usageSchema } from './usage.ts';
@@ -74,6 +75,10 @@ const everywhereSchema = z.object({
       state: z.enum(runStates).nullable(),
       /** Why it is not served there. */
       reason: z.string().optional(),
+      /** Of a group with a promotable agent, while the node reports. */
+      role: z.enum(ROLES).optional(),
+      /** The promotion score that the agent has set: a number, or `-INFINITY`. */
+      score: z.string().optional(),
       /** The revision by which the node runs it. */
       revision: z.int().optional(),
       /** It waits for its turn to take up a change. */

@@ -1,4 +1,5 @@
 /** `promotable` and `promote`: one group runs the instances on each of its nodes, and another one has the lease under which one of them is promoted. */
+import { MAX_PROMOTABLE } from '../limits.ts';
 import type { DeclarationOf } from '../resources/index.ts';
 import { nearest } from '../spelling.ts';
 import { namesText } from '../words/phrases.ts';
@@ -24,6 +25,8 @@ export function promotedBy(group: Pick<GroupConfig, 'resources'> | undefined): s
  */
 export function withPromotion(part: PartsOfGroup, group: GroupConfig, groups: Groups, report: Report): GroupConfig {
   checkPromotable(part, report);
+  if (Object.values(groups).filter((one) => promotableOf(one) !== undefined)[MAX_PROMOTABLE]?.name === part.name)
+    report.atKey(['groups', part.name], `at most ${MAX_PROMOTABLE} groups of a cluster have a promotable agent`);
   let result = group;
   part.resources.forEach((resource, index) => {
     if (resource?.promote === undefined) return;

@@ -24,5 +24,5 @@ export const promote: Kind<z.output<typeof promoteSchema>, Bare<typeof promoteDe
       stuck: 'reset the machine',
     },
   ],
-  remainder: () => 'nothing',
+  remainder: () => 'unknown',
 };

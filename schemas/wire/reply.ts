@@ -11,6 +11,7 @@ import {
   MAX_LEASE_MS,
   MAX_NEEDS,
   MAX_NODES,
+  MAX_PROMOTABLE,
   MAX_RESOURCES_PER_GROUP,
   MAX_RETRIES,
   timingProblem,
@@ -22,6 +23,7 @@ import { drillOrderSchema } from './drill.ts';
 import { FENCES } from './fencing.ts';
 import { peerSchema } from './peer.ts';
 import { durationMs, epoch, identifier, text, versionSchema, votersSchema } from './report.ts';
+import { roleViewSchema } from './roles.ts';
 import { memberSchema, successorSchema } from './session.ts';
 import { spareSchema } from './spare.ts';
 import { urlOrderSchema } from './url-order.ts';
@@ -246,6 +248,11 @@ export const replySchema = z.object({
   frees: z.boolean().optional(),
   /** Of each group that runs everywhere, this node included, or did. A group that is left out goes on by the last order. Only to a node that can run them (`RUNS_EVERYWHERE`). */
   everywhere: z.array(everywhereOrderSchema).max(MAX_GROUPS).optional(),
+  /** Only to a node whose report has `roles`. */
+  roles: z
+    .array(roleViewSchema)
+    .max(2 * MAX_PROMOTABLE)
+    .optional(),
   /** To a node that trusts the key before the cluster's present one. */
   successor: successorSchema.optional(),
   /** The peers of this node, whole, where it named another version. */

@@ -17,6 +17,7 @@ import {
   MAX_NEEDS,
   MAX_NODES,
   MAX_OUTPUT_BYTES,
+  MAX_PROMOTABLE,
   MAX_RESOURCES_PER_GROUP,
   MAX_SPAN_MS,
   MAX_TOLD_EPOCH,
@@ -28,6 +29,7 @@ import { copySchema } from './copies.ts';
 import { drillFindingsSchema } from './drill.ts';
 import { fencingSchema } from './fencing.ts';
 import { peerEndpointSchema } from './peer.ts';
+import { roleReportSchema } from './roles.ts';
 import { urlStandingSchema } from './url-order.ts';
 
 export const epoch = z.int().nonnegative().max(MAX_EPOCH);
@@ -291,6 +293,11 @@ export const reportSchema = z.object({
   mended: z.array(mendedSchema).max(MAX_GROUPS).optional(),
   /** Of every DRBD resource in groups that may run there. */
   copies: z.array(copySchema).max(MAX_COPIES).optional(),
+  /** In every report while there are any. Groups that leave the document may still be among them. */
+  roles: z
+    .array(roleReportSchema)
+    .max(2 * MAX_PROMOTABLE)
+    .optional(),
   /** Of every mount in groups that may run there. Sent when changed, until acknowledged; left out by older agents. */
   disks: z.array(diskSchema).max(MAX_DISKS).optional(),
   /**

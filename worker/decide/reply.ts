@@ -1,6 +1,7 @@
 /** The reply to a report: the answers to its leases and claims, and what the node needs to know of other groups, peers and the configuration. */
+import { promotableOf } from '../../schemas/document/promotion.ts';
 import { PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../schemas/limits.ts';
-import { ABSTAINS, asKnownBy, knowsType } from '../../schemas/wire/abilities.ts';
+import { ABSTAINS, asKnownBy, knowsType, PROMOTES } from '../../schemas/wire/abilities.ts';
 import {
   type NodeConfig,
   type NodeGroup,
@@ -24,6 +25,7 @@ import { isToldByLease, revisionFor, withheldFrom } from './leases/things.ts';
 import { drillFor } from './operations/drill.ts';
 import { handsOff, maintenance } from './operations/pause.ts';
 import { peersOf } from './peers.ts';
+import { rolesFor } from './roles/view.ts';
 import type { ClusterState, GroupRecord } from './state.ts';
 
 /** Every profile has at least so many renewals in the length of a lease. */
@@ -51,6 +53,7 @@ export function buildReply(state: ClusterState, report: Report, verdicts: Verdic
     Object.assign(reply, { frees: true }, abstentionsOver(state, report, now), leasesAwaited(state, report, now));
   const everywhere = ordersFor(state, report.node, now);
   if (everywhere !== undefined) reply.everywhere = everywhere;
+  Object.assign(reply, rolesFor(state, report, now));
   const { restored, revision } = state.durable;
   // C7: a node keeps a later configuration than the restored one, so it must report as often as that one asks
   if (restored !== null && documentRevision(report.revision) > revision)
@@ -118,6 +121,9 @@ function configFor(state: ClusterState, node: string): NodeConfig {
 function asToldTo(state: ClusterState, node: string): (group: NodeGroup) => NodeGroup[] {
   return (group) => {
     if (group.everywhere !== true) return [group];
+    const { abilities = [] } = state.durable.nodes[node] ?? {};
+    // without its promotable resource the group would pass for running
+    if (promotableOf(group) !== undefined && !abilities.includes(PROMOTES)) return [];
     const record = state.durable.groups[group.name];
     if (record?.everywhere?.nodes[node] !== undefined) return canRunEverywhere(state, node) ? [group] : [];
     const { everywhere: _not, ...plain } = group;

@@ -29,6 +29,7 @@ import { onLacks } from './placement/lacks.ts';
 import { wayGiven, wayText } from './placement/needs.ts';
 import { onStrays } from './placement/strays.ts';
 import { withDurable, withGroup, withLease, withLive, withNode, withRenewal, withVolatile } from './records.ts';
+import { onRoles } from './roles/store.ts';
 import type { ClusterState, GroupRecord, Halt, Lease, NodeRecord } from './state.ts';
 import { onLeaseLost } from './status/served.ts';
 import { startsOf, withPlannedStops } from './took.ts';
@@ -56,6 +57,7 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
   run(learnEpochs(state, report, now));
   if (!overtaken(before, report)) {
     run(onCopies(state, report, now));
+    run(onRoles(state, report));
     state = onAbstained(state, report, now);
     state = withDisks(state, report);
   }

@@ -22,6 +22,7 @@ import type {
   severities,
   Voters,
 } from '../../schemas/wire/report.ts';
+import type { Roles } from './roles/state.ts';
 
 export interface Failure {
   readonly resource: string;
@@ -171,6 +172,8 @@ export interface GroupRecord {
   readonly restarting?: { readonly epoch: number; readonly operation: string };
   /** Left out: it never ran everywhere. */
   readonly everywhere?: Everywhere;
+  /** Of a group with a promotable resource. Left out: no node has reported one. */
+  readonly roles?: Roles;
   /** By resource, how long its last planned stop took, on whatever node. Left out: none was told of. */
   readonly stopMs?: Readonly<Record<string, number>>;
   /** The state that `status` shows, and since when. */

@@ -53,3 +53,14 @@ test('an address behind a service is no neighbour of one before it', () => {
   deepEqual(track.started('v1'), ['start web']);
   deepEqual(track.started('web'), ['start v2']);
 });
+
+test('addresses behind a promoted instance stop after its demote, and what else stands behind it before', () => {
+  const track = new Track('disk', { id: 'promote', keepsAddresses: true }, address('v1'), 'web');
+  track.discover();
+  track.want('up');
+  track.start('disk', 'promote', 'v1', 'web');
+  deepEqual(track.want('down'), ['stop web']);
+  deepEqual(track.stopped('web'), ['stop promote']);
+  deepEqual(track.stopped('promote'), ['stop v1']);
+  deepEqual(track.stopped('v1'), ['stop disk']);
+});

@@ -66,17 +66,20 @@ export interface Declared {
   /** What a second copy on another node damages at once. Absent: nothing, so a stray is stopped gracefully. */
   readonly secondHarms?: 'data' | 'traffic';
   readonly dependence?: Dependence;
+  /** Addresses that start after it also stop after it: a primary sends its last writes to standbys that reach it by them. */
+  readonly keepsAddresses?: true;
   /** It still runs in another group of this node, and this group takes it over as it runs. Removed by its first probe here. */
   readonly inherited?: true;
 }
 
 /** The declaration in a resource, without its state. */
 export function declarationOf(declared: Declared): Declared {
-  const { key, id, times, policy, repairable, patienceMs, secondHarms, dependence } = declared;
+  const { key, id, times, policy, repairable, patienceMs, secondHarms, dependence, keepsAddresses } = declared;
   return {
     ...{ key, id, times, policy, repairable },
     ...(patienceMs === undefined ? {} : { patienceMs }),
     ...(secondHarms === undefined ? {} : { secondHarms }),
+    ...(keepsAddresses === undefined ? {} : { keepsAddresses }),
     ...(dependence === undefined ? {} : { dependence }),
   };
 }

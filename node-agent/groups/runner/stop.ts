@@ -32,7 +32,7 @@ export function stopFrom(
   let { state, effects }: RunOutcome = { state: before, effects: [] };
   /** Where something is not down yet. */
   let row: number | undefined;
-  for (const resource of before.resources.slice(position).reverse()) {
+  for (const resource of inStopOrder(before.resources.slice(position))) {
     if (isLeaving(before, resource) || !isMeant(resource) || isStopped(resource.state)) continue;
     if (row !== undefined && rows.get(resource.key) !== row) break;
     row = rows.get(resource.key);
@@ -41,6 +41,14 @@ export function stopFrom(
     effects = [...effects, ...step.effects];
   }
   return { state, effects };
+}
+
+function inStopOrder(resources: readonly RunResource[]): RunResource[] {
+  const reversed = resources.toReversed();
+  const end = reversed.findLastIndex(({ keepsAddresses }) => keepsAddresses === true) + 1;
+  const isAddress = ({ dependence }: RunResource) => dependence === 'independent';
+  const first = reversed.slice(0, end);
+  return [...first.filter((one) => !isAddress(one)), ...first.filter(isAddress), ...reversed.slice(end)];
 }
 
 function stopInTurn(state: RunState, resource: RunResource, nowMs: number): RunOutcome {

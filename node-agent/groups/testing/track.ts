@@ -35,15 +35,16 @@ export function declared(id: string, key = id): Declared {
 /** A resource as a test writes it: what differs from the default policy stands beside its name. */
 export type Described = { id: string; repairable?: boolean } & Pick<
   Declared,
-  'secondHarms' | 'dependence' | 'patienceMs'
+  'secondHarms' | 'dependence' | 'patienceMs' | 'keepsAddresses'
 > &
   Partial<FailurePolicy>;
 
 function described(one: string | Declared | Described): Declared {
   if (typeof one === 'string') return declared(one);
   if ('policy' in one) return one;
-  const { id, repairable = false, secondHarms, dependence, patienceMs, ...policy } = one;
+  const { id, repairable = false, secondHarms, dependence, patienceMs, keepsAddresses, ...policy } = one;
   const more = {
+    ...(keepsAddresses === undefined ? {} : { keepsAddresses }),
     ...(secondHarms === undefined ? {} : { secondHarms }),
     ...(dependence === undefined ? {} : { dependence }),
     ...(patienceMs === undefined ? {} : { patienceMs }),

@@ -1,8 +1,8 @@
-import { existsSync, mkdirSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { OPERATION_TIMES } from '../../../schemas/limits.ts';
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
 import { nearest } from '../../../schemas/spelling.ts';
-import { aborted, type Cgroup, type GroupCgroup, type RunResult, run, textOf, tolerating } from '../../system/index.ts';
+import { aborted, type Cgroup, type GroupCgroup, textOf } from '../../system/index.ts';
 import {
   couldNotLook,
   fail,
@@ -19,16 +19,9 @@ import {
   type ResourceContext,
   timesWith,
 } from '../resource.ts';
-import {
-  agentProblem,
-  BASE_ENVIRONMENT,
-  findAgent,
-  isParameterName,
-  MetadataCache,
-  OCF_ROOT,
-  type OcfAgent,
-} from './agents.ts';
-import { type Ended, meaningOf, monitorAfterStop, monitorResult, startOutcome, stopOutcome } from './codes.ts';
+import { type Action, type Answer, runAction, STATE_DIRECTORY } from './action.ts';
+import { agentProblem, findAgent, isParameterName, MetadataCache, OCF_ROOT, type OcfAgent } from './agents.ts';
+import { monitorAfterStop, monitorResult, startOutcome, stopOutcome } from './codes.ts';
 import { takeProcesses } from './found.ts';
 import { findAction, type OcfMetadata, valueProblem } from './metadata.ts';
 
@@ -37,10 +30,11 @@ export interface OcfOptions {
   /** Where agents keep their state between actions. */
   readonly stateDirectory?: string;
   readonly metadata?: MetadataCache;
+  /** More variables for each action. */
+  readonly environment?: () => Readonly<Record<string, string>>;
 }
 
 const DEFAULT_TIMES: OperationTimes = OPERATION_TIMES.ocf;
-const STATE_DIRECTORY = '/run/resource-agents';
 /** How long processes may still run after a successful stop; then they are killed. */
 const LEFTOVER_GRACE_MS = 2_000;
 /** How long to wait for the agent's stop if the resource was only processes and those were killed. */
@@ -49,9 +43,6 @@ const sharedMetadata = new MetadataCache();
 
 /** What the resource consists of here. `outside`: something without a process of its own (a container, a pool, an export). */
 type Substance = 'unknown' | 'nothing' | 'processes' | 'outside';
-
-/** The result of an action: its exit code and what that means, or why there is none. */
-type Answer = Ended | { readonly reason: string; readonly output?: string };
 
 /** Checks the parameters against the agent's meta-data. @returns what is wrong, with what would be right. */
 export function parameterProblem(params: Readonly<Record<string, string>>, metadata: OcfMetadata): string | undefined {
@@ -92,6 +83,7 @@ export class OcfResource implements Resource {
   readonly #context: ResourceContext;
   readonly #stateDirectory: string;
   readonly #metadata: MetadataCache;
+  readonly #environment: OcfOptions['environment'];
   readonly #group: GroupCgroup;
   readonly #cgroup: Cgroup;
   /** It was seen running with processes of its own, so the end of the last one is a change. */
@@ -119,6 +111,7 @@ export class OcfResource implements Resource {
     this.#context = context;
     this.#stateDirectory = options.stateDirectory ?? STATE_DIRECTORY;
     this.#metadata = options.metadata ?? sharedMetadata;
+    this.#environment = options.environment;
     this.#group = group;
     this.#cgroup = group.resource(this.id);
   }
@@ -335,49 +328,35 @@ export class OcfResource implements Resource {
 
   /** Undefined also when the agent cannot answer: a start that can succeed is not refused for it. */
   async #metadataProblem(): Promise<string | undefined> {
-    const answer = await this.#group.operate((cgroup) => this.#metadata.get(this.#agent, cgroup));
-    return answer.ok ? parameterProblem(this.#params, answer.metadata) : undefined;
+    const metadata = await this.metadata();
+    return metadata === undefined ? undefined : parameterProblem(this.#params, metadata);
   }
 
-  async #run(
+  /** @returns undefined when the agent cannot answer just now. */
+  async metadata(): Promise<OcfMetadata | undefined> {
+    const answer = await this.#group.operate((cgroup) => this.#metadata.get(this.#agent, cgroup));
+    return answer.ok ? answer.metadata : undefined;
+  }
+
+  #run(
     action: 'start' | 'stop' | 'monitor',
     cgroup: Cgroup,
     timeoutMs: number,
     signal: AbortSignal,
     intervalMs = 0,
   ): Promise<Answer> {
-    // without it an agent that needs it says so itself
-    const refused = ['EEXIST', 'ENOENT', 'EACCES', 'EROFS', 'ENOSPC'];
-    tolerating(refused, () => mkdirSync(this.#stateDirectory, { mode: 0o1755 }), undefined);
-    const result = await run([this.#agent.path, action], {
-      env: this.#environment(action, timeoutMs, intervalMs),
-      cgroup: cgroup.path,
-      keeper: this.#context.keeper,
-      timeoutMs,
-      signal,
-    });
-    return interpret(action, result, timeoutMs);
+    return this.act({ action, cgroup, timeoutMs, signal, intervalMs });
   }
 
-  /** Exactly this and nothing else: OCF Resource Agent API 1.1, section 5, and what the heartbeat agents' shell functions read besides. */
-  #environment(action: string, timeoutMs: number, intervalMs: number): Record<string, string> {
-    const { provider, type, root } = this.#agent;
-    const given = Object.entries(this.#params).map(([name, value]) => [`OCF_RESKEY_${name}`, value] as const);
-    return {
-      ...BASE_ENVIRONMENT,
-      ...Object.fromEntries(given),
-      OCF_ROOT: root,
-      OCF_RESOURCE_INSTANCE: this.id,
-      OCF_RESOURCE_TYPE: type,
-      OCF_RESOURCE_PROVIDER: provider,
-      OCF_CHECK_LEVEL: '0',
-      OCF_RESKEY_CRM_meta_name: action,
-      OCF_RESKEY_CRM_meta_timeout: String(timeoutMs),
-      OCF_RESKEY_CRM_meta_interval: String(intervalMs),
-      HA_LOGFACILITY: 'none',
-      HA_RSCTMP: this.#stateDirectory,
-      HA_debug: '0',
-    };
+  /** Runs one action of its agent, and concludes nothing from it. */
+  act(action: Action): Promise<Answer> {
+    const { id } = this;
+    const subject = { id, agent: this.#agent, params: this.#params, stateDirectory: this.#stateDirectory };
+    return runAction(
+      subject,
+      { ...action, environment: { ...this.#environment?.(), ...action.environment } },
+      this.#context.keeper,
+    );
   }
 }
 
@@ -393,18 +372,4 @@ function timesOf(metadata: OcfMetadata): OperationTimes {
     monitorMs: positive(monitor?.timeoutMs, DEFAULT_TIMES.monitorMs),
     monitorIntervalMs: positive(monitor?.intervalMs, DEFAULT_TIMES.monitorIntervalMs),
   };
-}
-
-/** An agent's last word is its reason (`ocf-exit-reason:` on standard error); without one, the meaning of the exit code. */
-function interpret(action: string, result: RunResult, timeoutMs: number): Answer {
-  const output = result.output.trim() === '' ? {} : { output: result.output };
-  const cleaned = result.unkillable ? ' and a process does not end after SIGKILL' : '; its processes were killed';
-  if (result.notStarted !== undefined) return { reason: `${action}: ${result.notStarted}` };
-  if (result.timedOut) return { reason: `${action} did not end within ${timeoutMs / 1_000} s${cleaned}`, ...output };
-  if (result.aborted) return { reason: `${action} was called off${cleaned}`, ...output };
-  if (result.code === null)
-    return { reason: `${action} was ended by ${result.signal ?? 'an unknown signal'}`, ...output };
-  const said = [...result.output.matchAll(/^ocf-exit-reason:(.*)$/gm)].at(-1)?.[1]?.trim();
-  const reason = `${action}: ${said || `${meaningOf(result.code)} (exit code ${result.code})`}`;
-  return { code: result.code, reason, ...output };
 }

@@ -24,6 +24,7 @@ import type { ClusterState, GroupRecord, Pause } from '../state.ts';
 import { resourcesOf } from '../took.ts';
 import { groupState, isDeclaredDead } from './group-state.ts';
 import { outageOf, ownerOf } from './outage.ts';
+import { withRoles } from './roles.ts';
 import { doubtsOf, unservedOf } from './served.ts';
 import { uncheckedNodes } from './unchecked.ts';
 
@@ -109,7 +110,7 @@ const partsOf = computedOnce(({ resources }: GroupConfig): Part[] =>
 /** A group that runs everywhere needs neither coordinator nor takeover. */
 function everywhereOf(state: ClusterState, group: GroupRecord, now: number): Pick<Shown, 'everywhere' | 'outage'> {
   return isEverywhere(state, group)
-    ? { everywhere: nodesShown(state, group, now) }
+    ? { everywhere: withRoles(state, group, nodesShown(state, group, now)) }
     : { outage: outageOf(state, group, now) };
 }
 

@@ -1,0 +1,75 @@
+/**
+ * The attributes as the agent of one instance sees them. What it writes about its own node counts here at once, and reaches the coordinator when it can.
+ * What it writes about another node or the cluster counts when the coordinator has stored it, and the call waits for that: a primary must not go on
+ * without a standby that could still be promoted.
+ */
+import { MAX_ATTRIBUTE_WRITES } from '../../../../schemas/limits.ts';
+import {
+  type Attribute,
+  type AttributeWrite,
+  fitAttributes,
+  isSameAttribute,
+  type RoleView,
+  withWrite,
+} from '../../../../schemas/wire/roles.ts';
+import type { Memory, Remembered } from './memory.ts';
+
+export type Key = Pick<Attribute, 'node' | 'name'>;
+export type Write = Omit<AttributeWrite, 'number'>;
+
+/** `unheard`: the signal fired first. `refused`: the coordinator did not take it. */
+export type Written = 'written' | 'unheard' | 'refused' | 'full';
+
+export class Attributes {
+  readonly #memory: Memory;
+  readonly #node: string;
+
+  constructor(memory: Memory, node: string) {
+    this.#memory = memory;
+    this.#node = node;
+  }
+
+  /** A view from the coordinator. One that answers the session before the last boot still has that session's attributes. */
+  heard(view: RoleView): void {
+    const { session, pending, view: before } = this.#memory.now;
+    if (view.session !== session) return;
+    const isNewLife = before !== null && before.life !== view.life;
+    this.#memory.change({
+      view,
+      pending: pending.filter(({ number }) => number > view.stored),
+      // versions begin anew
+      ...(isNewLife ? { notified: null, prepared: 0 } : {}),
+    });
+  }
+
+  /** The value by the last view and the node's own writes since. */
+  get(key: Key): string | undefined {
+    return this.#all().find((one) => isSameAttribute(one, key))?.value;
+  }
+
+  /**
+   * Waits while nobody here can know the value: a write about another node is under way, and may be stored already.
+   * @returns false when the signal fired first.
+   */
+  known(key: Key, signal: AbortSignal): Promise<boolean> {
+    const isKnown = ({ pending }: Remembered) => !pending.some((one) => isSameAttribute(one, key));
+    return key.node === this.#node ? Promise.resolve(true) : this.#memory.until(isKnown, signal);
+  }
+
+  async write(write: Write, signal: AbortSignal): Promise<Written> {
+    if (!(await this.known(write, signal))) return 'unheard';
+    const { pending, written } = this.#memory.now;
+    const others = pending.filter((one) => !isSameAttribute(one, write));
+    if (others.length >= MAX_ATTRIBUTE_WRITES || !fitAttributes(withWrite(this.#all(), write))) return 'full';
+    const number = written + 1;
+    this.#memory.change({ written: number, pending: [...others, { ...write, number }] });
+    if (write.node === this.#node) return 'written';
+    if (!(await this.known(write, signal))) return 'unheard';
+    return (this.#memory.now.view?.refused ?? 0) >= number ? 'refused' : 'written';
+  }
+
+  #all(): readonly Attribute[] {
+    const { view, pending } = this.#memory.now;
+    return pending.filter(({ node }) => node === this.#node).reduce(withWrite, view?.attributes ?? []);
+  }
+}

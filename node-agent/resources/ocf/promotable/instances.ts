@@ -1,0 +1,116 @@
+/** The instances of promotable agents on this node, by the groups that run them, and what they tell and hear of the coordinator. */
+import { mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import type { RoleReport, RoleView } from '../../../../schemas/wire/roles.ts';
+import { type Log, logAbout, textOf } from '../../../system/index.ts';
+import type { ResourceContext } from '../../resource.ts';
+import { STATE_DIRECTORY } from '../action.ts';
+import type { Agent } from './agent.ts';
+import { installTools } from './calls.ts';
+import { Instance } from './instance.ts';
+
+export interface InstancesOptions {
+  readonly node: string;
+  readonly stateDir: string;
+  /** What a boot empties. Left out: where the agents keep their own state. */
+  readonly runDir?: string;
+  readonly log: Log;
+  /** What `reports` says has changed. */
+  readonly onChange: () => void;
+}
+
+/** What promotable resources and `promote` are given beside their context. */
+export interface Promotion {
+  readonly instances: Instances;
+  /** What this node calls the group that has this name in the document. */
+  nameOf(group: string): string;
+  /** Whether a group that may run on this node promotes the instance of this one, by the present configuration. */
+  hasPromoter(): boolean;
+}
+
+export type PromotionContext = ResourceContext & { readonly promotion?: Promotion };
+
+interface Entry {
+  /** Oldest first: after a change of the document the old declaration stays until its instance is stopped. */
+  readonly agents: Agent[];
+  instance?: Instance;
+}
+
+export class Instances {
+  readonly #options: InstancesOptions;
+  readonly #entries = new Map<string, Entry>();
+  readonly #onNew = new Set<(group: string, instance: Instance) => void>();
+  /** The number of the newest request that was answered. */
+  #answered = 0;
+
+  constructor(options: InstancesOptions) {
+    this.#options = options;
+  }
+
+  /** The group runs an instance by this agent from now on. @returns a function that ends that. */
+  add(group: string, agent: Agent): () => void {
+    const entry = this.#entries.get(group) ?? { agents: [] };
+    this.#entries.set(group, entry);
+    entry.agents.push(agent);
+    return () => {
+      if (entry.agents.length > 1) {
+        entry.agents.splice(entry.agents.indexOf(agent), 1);
+        return;
+      }
+      entry.instance?.end();
+      this.#entries.delete(group);
+    };
+  }
+
+  /**
+   * @returns undefined: the group has none on this node.
+   * @throws when its files cannot be made; the next call tries again.
+   */
+  of(group: string): Instance | undefined {
+    const entry = this.#entries.get(group);
+    const [first] = entry?.agents ?? [];
+    if (entry === undefined || first === undefined || entry.instance !== undefined) return entry?.instance;
+    const { node, stateDir, runDir = STATE_DIRECTORY, log, onChange } = this.#options;
+    const [tools, directory] = [join(stateDir, 'tools'), join(runDir, 'holdfast', group)];
+    installTools(tools);
+    // agents read their own files there as other users
+    mkdirSync(runDir, { recursive: true, mode: 0o1755 });
+    mkdirSync(directory, { recursive: true, mode: 0o700 });
+    const agent = () => entry.agents[0] ?? first;
+    entry.instance = new Instance({ group, node, directory, tools, agent, onChange, log: logAbout(log, { group }) });
+    for (const tell of this.#onNew) tell(group, entry.instance);
+    queueMicrotask(onChange);
+    return entry.instance;
+  }
+
+  /** As `Instance.watch`, also of an instance that comes later. */
+  watch(group: string, changed: () => void): () => void {
+    let unwatch = this.#entries.get(group)?.instance?.watch(changed);
+    const onNew = (name: string, instance: Instance) => {
+      if (name !== group) return;
+      unwatch?.();
+      unwatch = instance.watch(changed);
+    };
+    this.#onNew.add(onNew);
+    return () => {
+      this.#onNew.delete(onNew);
+      unwatch?.();
+    };
+  }
+
+  reports(): RoleReport[] {
+    return [...this.#entries.values()].flatMap(({ instance }) => instance?.report() ?? []);
+  }
+
+  /** @param request the number of the one that is answered; an answer that was overtaken says nothing. */
+  heard(views: readonly RoleView[], request: number): void {
+    if (request < this.#answered) return;
+    this.#answered = request;
+    for (const view of views)
+      try {
+        this.#entries.get(view.group)?.instance?.heard(view);
+      } catch (error) {
+        this.#options.log.warn(`${view.group}: the attributes of its agent could not be saved: ${textOf(error)}`);
+      }
+  }
+}

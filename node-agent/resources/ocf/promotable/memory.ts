@@ -1,0 +1,80 @@
+/** What a node remembers of an instance across restarts of the agent. The file is below /run: a boot begins a new session. */
+import { randomUUID } from 'node:crypto';
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { isDeepStrictEqual } from 'node:util';
+import * as z from 'zod';
+import { attributeWriteSchema, instanceRoleSchema, ROLES, roleViewSchema } from '../../../../schemas/wire/roles.ts';
+import { parseJson, tolerating } from '../../../system/index.ts';
+
+const rememberedSchema = z.object({
+  session: z.string(),
+  /** The number of the last write. */
+  written: z.int(),
+  /** Writes that the coordinator has not stored yet, in order. */
+  pending: z.array(attributeWriteSchema),
+  view: roleViewSchema.nullable(),
+  role: z.enum(ROLES),
+  /** The cgroup of the lease, while the processes of the instance are in it. */
+  leased: z.string().nullable(),
+  /** It was seen running with processes, so it is over when there are none. */
+  hadProcesses: z.boolean(),
+  /** The instances as the agent was last notified of them. */
+  notified: z.array(instanceRoleSchema).nullable(),
+  /** As in `RoleReport`. */
+  prepared: z.int(),
+  monitored: z.string().nullable(),
+  /** The `life` of the attributes in which the agent was started or probed, and so has set its first ones. */
+  probed: z.string().nullable(),
+});
+export type Remembered = Readonly<z.infer<typeof rememberedSchema>>;
+
+export class Memory {
+  readonly #path: string;
+  readonly #listeners = new Set<(before: Remembered) => void>();
+  #now: Remembered;
+
+  constructor(path: string) {
+    this.#path = path;
+    const text = tolerating(['ENOENT'], () => readFileSync(path, 'utf8'), '');
+    this.#now = rememberedSchema.safeParse(parseJson(text)).data ?? {
+      ...{ session: randomUUID(), written: 0, pending: [], view: null, role: 'stopped', leased: null },
+      ...{ hadProcesses: false, notified: null, prepared: 0, monitored: null, probed: null },
+    };
+  }
+
+  get now(): Remembered {
+    return this.#now;
+  }
+
+  /** @throws when the file cannot be written; nothing has changed then. */
+  change(changes: Partial<Remembered>): void {
+    const before = this.#now;
+    const after = { ...before, ...changes };
+    if (isDeepStrictEqual(before, after)) return;
+    writeFileSync(`${this.#path}.new`, JSON.stringify(after), { mode: 0o600 });
+    renameSync(`${this.#path}.new`, this.#path);
+    this.#now = after;
+    for (const listener of [...this.#listeners]) listener(before);
+  }
+
+  /** @returns a function that ends the watch. */
+  watch(changed: (before: Remembered) => void): () => void {
+    this.#listeners.add(changed);
+    return () => this.#listeners.delete(changed);
+  }
+
+  /** @returns whether it came true before the signal fired. */
+  async until(isTrue: (now: Remembered) => boolean, signal: AbortSignal): Promise<boolean> {
+    if (isTrue(this.#now) || signal.aborted) return isTrue(this.#now);
+    const { promise, resolve } = Promise.withResolvers<boolean>();
+    const giveUp = () => resolve(false);
+    const unwatch = this.watch(() => isTrue(this.#now) && resolve(true));
+    signal.addEventListener('abort', giveUp);
+    try {
+      return await promise;
+    } finally {
+      unwatch();
+      signal.removeEventListener('abort', giveUp);
+    }
+  }
+}

@@ -1,0 +1,87 @@
+/** The monitor of an instance, and the role that follows from it. */
+import type { Role } from '../../../../schemas/wire/roles.ts';
+import { failedProbe, type Probe } from '../../resource.ts';
+import type { Answer } from '../action.ts';
+import { monitorResult } from '../codes.ts';
+import type { Actions } from './actions.ts';
+import type { Agent } from './agent.ts';
+import type { Memory } from './memory.ts';
+import type { Processes } from './processes.ts';
+
+/** How long a monitor waits for the first view of a session. */
+const FIRST_VIEW_MS = 2_000;
+
+const ROLE_BY_CODE: Readonly<Record<number, Role>> = {
+  0: 'unpromoted',
+  190: 'unpromoted',
+  8: 'promoted',
+  191: 'promoted',
+};
+
+interface Subject {
+  readonly agent: Agent;
+  readonly memory: Memory;
+  readonly actions: Actions;
+  readonly processes: Processes;
+}
+
+/**
+ * Runs it within the turn of the caller, and notes the role. A monitor that fails leaves the role as it was, unless no process is left.
+ * @param mayLinger processes of a server that was just stopped may still be ending.
+ */
+export async function monitor(subject: Subject, signal: AbortSignal, mayLinger: boolean): Promise<Probe> {
+  const { agent, memory, processes } = subject;
+  const patienceMs = Math.ceil(agent.ocf.times.monitorMs / 4);
+  await memory.until(({ view }) => view !== null, AbortSignal.timeout(Math.min(FIRST_VIEW_MS, patienceMs)));
+  const { role: was, view, probed } = memory.now;
+  const life = view?.life ?? null;
+  // in a probe agents set their first scores, which would take a good one from a standby
+  const isProbe = was === 'stopped' || probed !== life;
+  const { result, cut } = await run(subject, isProbe, patienceMs, signal);
+  // among instances with a lease only a promoted one writes about the others
+  const role = cut === undefined ? roleBy(result) : agent.all ? was : 'promoted';
+  const note = cut === 'unheard' ? { note: 'its agent waits for the coordinator' } : {};
+  const said: Probe = cut === undefined ? probeBy(result, !isProbe) : { state: 'running', ...note };
+  if (said.state === 'running' && agent.pidFile !== undefined && !processes.exist) processes.capture(agent.pidFile);
+  const found = withProcesses(said, processes, mayLinger);
+  if (found.state === 'running')
+    memory.change({
+      role: role ?? (was === 'stopped' ? 'unpromoted' : was),
+      hadProcesses: processes.exist,
+      ...(cut === undefined ? { probed: life } : {}),
+      ...(cut === undefined && role === 'promoted' ? { monitored: life } : {}),
+    });
+  else if (found.state === 'stopped' || found.ended === true) memory.change({ role: 'stopped' });
+  return found;
+}
+
+function run({ agent, memory, actions }: Subject, isProbe: boolean, patienceMs: number, signal: AbortSignal) {
+  const { ocf, group, all } = agent;
+  const { monitorMs: timeoutMs, monitorIntervalMs } = ocf.times;
+  const intervalMs = isProbe ? 0 : monitorIntervalMs;
+  const act = (killed: AbortSignal) =>
+    group.operate((cgroup) =>
+      ocf.act({ action: 'monitor', cgroup, timeoutMs, intervalMs, signal: AbortSignal.any([signal, killed]) }),
+    );
+  const isRoleUnknown = all && memory.now.role === 'stopped';
+  return actions.impatient(isRoleUnknown ? [] : ['unheard', 'refused'], !isProbe, act, patienceMs);
+}
+
+function withProcesses(said: Probe, processes: Processes, mayLinger: boolean): Probe {
+  if (said.state === 'stopped')
+    return processes.exist && !mayLinger
+      ? failedProbe(
+          `its monitor says that it does not run, but it has processes: ${processes.cgroup.processNames().join(', ')}`,
+        )
+      : said;
+  if (!processes.haveEnded) return said;
+  // they may have been killed while the monitor ran
+  return { ...(said.state === 'failed' ? said : failedProbe('its last process ended')), ended: true };
+}
+
+const roleBy = (answer: Answer) => ('code' in answer ? ROLE_BY_CODE[answer.code] : undefined);
+
+function probeBy(answer: Answer, recurring: boolean): Probe {
+  if (!('code' in answer)) return { state: 'failed', severity: 'soft', ...answer };
+  return answer.code === 8 ? { state: 'running' } : monitorResult(answer, recurring);
+}

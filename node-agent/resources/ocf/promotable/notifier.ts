@@ -1,0 +1,141 @@
+/**
+ * Runs the `notify` actions of an instance. It hears afterwards of every start, stop, promote and demote, by comparing views. Beforehand it hears of its
+ * own demote and stop, and of every promotion: that waits until all running instances were told, because agents compare their data then.
+ */
+import type { InstanceRole } from '../../../../schemas/wire/roles.ts';
+import { type Cgroup, type Log, textOf } from '../../../system/index.ts';
+import type { Actions } from './actions.ts';
+import type { Agent } from './agent.ts';
+import type { Memory, Remembered } from './memory.ts';
+import { beforePromotion, type Notice, noticesBetween, variablesOf } from './notices.ts';
+
+export interface NotifierOptions {
+  readonly node: string;
+  readonly memory: Memory;
+  readonly actions: Actions;
+  readonly log: Log;
+  readonly agent: () => Agent;
+}
+
+export class Notifier {
+  readonly #options: NotifierOptions;
+  /** Notifications that run or wait for their turn, and who was promoted or about to be when they began. */
+  #round: { readonly end: AbortController; readonly leaders: string } | undefined;
+  #hasEnded = false;
+
+  constructor(options: NotifierOptions) {
+    this.#options = options;
+  }
+
+  get isBusy(): boolean {
+    return this.#round !== undefined;
+  }
+
+  /** Tells the agent what it has not heard of yet, once no other action runs. */
+  follow(): void {
+    const { memory, actions, log } = this.#options;
+    const { view, role, notified } = memory.now;
+    if (view === null || role === 'stopped' || this.#hasEnded) return;
+    const leaders = leadersIn(view.instances);
+    if (this.#round !== undefined && this.#round.leaders !== leaders) this.callOff();
+    if (actions.isBusy || (notified !== null && this.#due().length === 0)) return;
+    const end = new AbortController();
+    this.#round = { end, leaders };
+    void actions
+      .inTurn(() => this.#tellAll(end.signal))
+      .then(
+        () => true,
+        (error: unknown) => log.warn(`its agent could not be notified: ${textOf(error)}`),
+      )
+      .then((isDone) => {
+        this.#round = undefined;
+        if (isDone === true) this.follow();
+      });
+  }
+
+  /** Ends the notifications that run; they are made up for later. */
+  callOff(): void {
+    this.#round?.end.abort();
+  }
+
+  end(): void {
+    this.#hasEnded = true;
+    this.callOff();
+  }
+
+  /** Waits until the other running instances were told that this one will be promoted. @returns why not all were. */
+  async announcePromotion(signal: AbortSignal): Promise<string | undefined> {
+    const { node, memory, agent } = this.#options;
+    if (agent().notifyMs === undefined) return undefined;
+    const before = memory.now.view;
+    const unprepared = ({ view }: Remembered) => {
+      const own = view?.instances.find((one) => one.node === node);
+      if (view === null || own?.role !== 'promoting' || view === before) return ['the coordinator'];
+      const others = view.instances.filter((one) => one !== own && one.role !== 'stopped');
+      return others.filter(({ prepared }) => prepared < own.since).map((one) => one.node);
+    };
+    memory.change({ role: 'promoting' });
+    if (await memory.until((now) => unprepared(now).length === 0, signal)) return undefined;
+    return `it was not promoted, because ${unprepared(memory.now).join(' and ')} did not confirm the notification`;
+  }
+
+  /**
+   * One notification, within the turn of the caller. As in Pacemaker, its failure stops nothing.
+   * @param cgroup for one that may start processes; left out: one of its own.
+   */
+  async tell(notice: Notice, signal: AbortSignal, cgroup?: Cgroup): Promise<void> {
+    const { agent, actions, log } = this.#options;
+    const { id, ocf, group, notifyMs: timeoutMs } = agent();
+    if (timeoutMs === undefined) return;
+    const environment = variablesOf(id, notice);
+    const { result, cut } = await actions.impatient(
+      cgroup === undefined ? ['unheard', 'refused'] : [],
+      false,
+      (killed) => {
+        const act = (place: Cgroup) =>
+          ocf.act({
+            action: 'notify',
+            cgroup: place,
+            timeoutMs,
+            environment,
+            signal: AbortSignal.any([signal, killed]),
+          });
+        return cgroup === undefined ? group.operate(act) : act(cgroup);
+      },
+    );
+    if (cut === undefined && !signal.aborted && !('code' in result && result.code === 0))
+      log.warn(`${id}: ${notice.type}-${notice.operation} ${result.reason}`);
+  }
+
+  #due(): Notice[] {
+    const { view, notified } = this.#options.memory.now;
+    if (view === null) return [];
+    const next = this.#promoting();
+    return [
+      ...noticesBetween(notified ?? view.instances, view.instances),
+      ...(next === undefined ? [] : [beforePromotion(next.node, view.instances, view.handedOverBy)]),
+    ];
+  }
+
+  /** Another instance that waits for this one to be told. */
+  #promoting(): InstanceRole | undefined {
+    const { view, prepared } = this.#options.memory.now;
+    return view?.instances.find(
+      ({ node, role, since }) => role === 'promoting' && node !== this.#options.node && since > prepared,
+    );
+  }
+
+  async #tellAll(signal: AbortSignal): Promise<void> {
+    const { memory } = this.#options;
+    const { view, prepared } = memory.now;
+    const since = this.#promoting()?.since ?? prepared;
+    for (const notice of this.#due()) if (!signal.aborted) await this.tell(notice, signal);
+    if (!signal.aborted && view?.life === memory.now.view?.life)
+      memory.change({ notified: view?.instances ?? null, prepared: since });
+  }
+}
+
+function leadersIn(instances: readonly InstanceRole[]): string {
+  const leaders = instances.filter(({ role }) => role === 'promoting' || role === 'promoted');
+  return leaders.map(({ node, since }) => `${node} ${since}`).join();
+}

@@ -1,0 +1,102 @@
+/**
+ * The processes of an instance. They live in its own cgroup, and while it is promoted in a cgroup of the lease, which the guard kills when the lease
+ * ends. A server that somebody else has started is found by its pid file and moved in.
+ */
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Cgroup, tolerating } from '../../../system/index.ts';
+import type { Memory } from './memory.ts';
+
+type Parameter = (name: string) => string;
+
+/** By the type of the agent. */
+const PID_FILES: Readonly<Record<string, (parameter: Parameter) => string>> = {
+  pgsql: (parameter) => join(parameter('pgdata'), 'postmaster.pid'),
+  pgsqlms: (parameter) =>
+    join(parameter('datadir').startsWith('/') ? parameter('datadir') : parameter('pgdata'), 'postmaster.pid'),
+  redis: (parameter) => join(parameter('rundir'), parameter('pidfile_name')),
+};
+
+/** How often to look for processes that were forked while the others were moved. */
+const PASSES = 20;
+const GONE = ['ENOENT', 'ESRCH'];
+
+/** @param parameter the value that the document gives, or the agent's default. */
+export function pidFileOf(agent: string, parameter: Parameter): string | undefined {
+  const type = agent.slice(agent.indexOf(':') + 1);
+  return Object.hasOwn(PID_FILES, type) ? PID_FILES[type]?.(parameter) : undefined;
+}
+
+export class Processes {
+  readonly #own: Cgroup;
+  readonly #memory: Memory;
+
+  constructor(own: Cgroup, memory: Memory) {
+    this.#own = own;
+    this.#memory = memory;
+  }
+
+  /** Where they are, and where actions run that may start more. */
+  get cgroup(): Cgroup {
+    const { leased } = this.#memory.now;
+    const cgroup = leased === null ? this.#own : new Cgroup(leased);
+    cgroup.create();
+    return cgroup;
+  }
+
+  get exist(): boolean {
+    return this.#own.populated() || this.cgroup.populated();
+  }
+
+  /** It ran with processes, and none is left. */
+  get haveEnded(): boolean {
+    return this.#memory.now.hadProcesses && !this.exist;
+  }
+
+  /** Noted first, so that an agent that starts in between finds them in either place. */
+  putUnder(lease: Cgroup): void {
+    this.#memory.change({ leased: lease.path });
+    this.#own.moveTo(this.cgroup);
+  }
+
+  /** Only when the instance is known not to be promoted. */
+  takeBack(): void {
+    if (this.#memory.now.leased === null) return;
+    this.#own.create();
+    this.cgroup.moveTo(this.#own);
+    this.#memory.change({ leased: null });
+  }
+
+  /** @returns whether all have ended. */
+  async kill(): Promise<boolean> {
+    return (await Promise.all([this.cgroup.kill(), this.#own.kill()])).every(Boolean);
+  }
+
+  /** Moves in the process that the file names, with its descendants. Whoever may write the file can so name only processes of their own. */
+  capture(pidFile: string): void {
+    const owner = (path: string) => tolerating(GONE, () => statSync(path).uid, undefined);
+    const pid = Number.parseInt(
+      tolerating(GONE, () => readFileSync(pidFile, 'utf8'), ''),
+      10,
+    );
+    const user = owner(pidFile);
+    if (!(pid > 1) || user === undefined || user === 0 || owner(`/proc/${pid}`) !== user) return;
+    const procs = join(this.cgroup.path, 'cgroup.procs');
+    const moved = new Set<number>();
+    let next = [pid];
+    for (let pass = 0; pass < PASSES && next.length > 0; pass++) {
+      for (const one of next) {
+        tolerating(GONE, () => writeFileSync(procs, `${one}`), undefined);
+        moved.add(one);
+      }
+      next = readdirSync('/proc')
+        .map(Number)
+        .filter((one) => one > 0 && !moved.has(one) && moved.has(parentOf(one)));
+    }
+  }
+}
+
+function parentOf(pid: number): number {
+  const status = tolerating(GONE, () => readFileSync(`/proc/${pid}/status`, 'utf8'), '');
+  return Number(/^PPid:\s*(\d+)/m.exec(status)?.[1]);
+}

@@ -1,0 +1,152 @@
+/**
+ * An `ocf` with `promotable`, in a group that runs everywhere: starts, watches and stops the instance. With `promotable: all` its start includes the
+ * promotion, because such an instance serves nobody before that.
+ */
+import type { DeclarationOf } from '../../../../schemas/resources/index.ts';
+import {
+  type Attendance,
+  couldNotLook,
+  fail,
+  failedProbe,
+  failure,
+  type Holding,
+  type LetGo,
+  type Obstacle,
+  type OperationTimes,
+  type Outcome,
+  type Probe,
+  type Refused,
+  type Resource,
+  type StopReason,
+} from '../../resource.ts';
+import { findAction } from '../metadata.ts';
+import { type OcfOptions, OcfResource } from '../ocf.ts';
+import { type Agent, agentOf } from './agent.ts';
+import type { Instance } from './instance.ts';
+import type { Promotion, PromotionContext } from './instances.ts';
+
+/** Between two monitors of an instance that waits for its score, at most. In them the agent decides. */
+const SCORE_LOOK_MS = 5_000;
+
+export class PromotableResource implements Resource {
+  readonly id: string;
+  readonly type = 'ocf';
+  readonly times: OperationTimes;
+  progress = '';
+  readonly #agent: Agent;
+  readonly #group: string;
+  readonly #promotion: Promotion;
+
+  private constructor(agent: Agent, group: string, promotion: Promotion) {
+    const { id, ocf, all, demoteMs, notifyMs = 0 } = agent;
+    const { startMs, stopMs, monitorMs } = ocf.times;
+    this.id = id;
+    this.#agent = agent;
+    this.#group = group;
+    this.#promotion = promotion;
+    // each action of the agent has its own time-out; these leave room for all that one step consists of
+    this.times = {
+      ...ocf.times,
+      startMs: all ? Number.POSITIVE_INFINITY : 2 * startMs,
+      stopMs: 2 * (notifyMs + monitorMs) + demoteMs + stopMs,
+      monitorMs: 2 * monitorMs,
+    };
+  }
+
+  static async create(
+    declaration: DeclarationOf<'ocf'>,
+    context: PromotionContext,
+    options: OcfOptions = {},
+  ): Promise<PromotableResource | Refused> {
+    const { group, promotion, cgroups, everywhere } = context;
+    if (promotion === undefined || everywhere !== true)
+      return { problem: `ocf ${declaration.agent}: a promotable agent needs a group that runs everywhere` };
+    const environment = () => promotion.instances.of(group)?.environment() ?? {};
+    const ocf = await OcfResource.create(declaration, context, { ...options, environment });
+    if ('problem' in ocf) return ocf;
+    if (cgroups === undefined) return { problem: `ocf ${declaration.agent}: no cgroup v2 to run it in` };
+    const metadata = await ocf.metadata();
+    if (metadata !== undefined && ['promote', 'demote'].some((action) => findAction(metadata, action) === undefined))
+      return { problem: `${declaration.agent} has no actions promote and demote: leave \`promotable\` out` };
+    return new PromotableResource(agentOf(declaration, ocf, cgroups.group(group), metadata), group, promotion);
+  }
+
+  get #instance(): Instance {
+    const instance = this.#promotion.instances.of(this.#group);
+    if (instance === undefined) throw new Error(`${this.id} is no longer part of its group`);
+    return instance;
+  }
+
+  attend(): Attendance {
+    return { look: async () => true, end: this.#promotion.instances.add(this.#group, this.#agent) };
+  }
+
+  holdings(): Promise<readonly Holding[]> {
+    return this.#agent.ocf.holdings();
+  }
+
+  obstacle(): Promise<Obstacle | undefined> {
+    return this.#agent.ocf.obstacle();
+  }
+
+  probe(options: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
+    return this.#probe(options).catch(couldNotLook);
+  }
+
+  async #probe({ recurring, signal }: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
+    const instance = this.#instance;
+    const found = await instance.look(signal);
+    if (found.state !== 'running') return found;
+    const isPromoted = instance.role === 'promoted';
+    if (this.#agent.all && !isPromoted)
+      return recurring ? failedProbe('it is not promoted any more') : { ...found, isStarting: true };
+    // otherwise the resource that promotes it finds the stray
+    if (isPromoted && !this.#agent.all && !instance.isUnderLease && !this.#promotion.hasPromoter())
+      return failedProbe('it runs promoted, and no group may promote it on this node');
+    return found;
+  }
+
+  start(signal: AbortSignal): Promise<Outcome> {
+    return this.#start(signal)
+      .catch(failure)
+      .finally(() => {
+        this.progress = '';
+      });
+  }
+
+  async #start(signal: AbortSignal): Promise<Outcome> {
+    const instance = this.#instance;
+    const started = await instance.start(signal);
+    if (!started.ok || !this.#agent.all) return started;
+    const pauseMs = Math.min(SCORE_LOOK_MS, this.times.monitorIntervalMs);
+    while (instance.role !== 'promoted') {
+      this.progress = 'waits until its agent allows the promotion';
+      const isAllowed = await instance.mayBePromoted(AbortSignal.any([signal, AbortSignal.timeout(pauseMs)]));
+      if (signal.aborted) return fail('its start was called off');
+      if (isAllowed) {
+        this.progress = 'is being promoted';
+        const promoted = await instance.promote(signal);
+        // Galera's agent takes its score back when it finds no cluster to join
+        if (promoted.ok || promoted.severity !== 'soft' || (await instance.mayBePromoted(AbortSignal.abort())))
+          return promoted;
+      } else {
+        const found = await instance.look(signal);
+        if (found.state !== 'running')
+          return fail(found.state === 'failed' ? found.reason : 'it does not run any more');
+      }
+    }
+    return started;
+  }
+
+  async stop(signal: AbortSignal, _letGo?: LetGo, why?: StopReason): Promise<Outcome> {
+    return this.#instance.stop(signal, why !== 'failure');
+  }
+
+  async forceStop(signal: AbortSignal): Promise<Outcome> {
+    return this.#instance.forceStop(signal);
+  }
+
+  watch(changed: (what: string) => void, should: 'run' | 'be down' = 'run'): () => void {
+    return should === 'run' ? this.#instance.watch(() => changed('its instance has changed')) : () => undefined;
+  }
+}

@@ -1,0 +1,127 @@
+/** Answers the calls that the agent of one instance makes, and gives its actions the environment that leads the calls here. */
+import type { InstanceRole, Stamp } from '../../../../schemas/wire/roles.ts';
+import type { Log } from '../../../system/index.ts';
+import { BASE_ENVIRONMENT } from '../agents.ts';
+import type { Attributes, Written } from './attributes.ts';
+import type { Call, Said } from './calls.ts';
+import type { Memory } from './memory.ts';
+import { requestOf } from './tools.ts';
+
+/** That of Pacemaker 2.1.5, by which agents choose the options of the tools. */
+const FEATURE_SET = '3.16.2';
+/** Pacemaker's CRM_EX_UNIMPLEMENT_FEATURE. */
+const UNSUPPORTED = 3;
+
+const NOT_WRITTEN: Readonly<Record<Exclude<Written, 'written'>, string>> = {
+  unheard: 'the coordinator has not answered',
+  refused: 'the coordinator has refused it; only the node with the lease writes about other nodes',
+  full: 'there is no room for more attributes',
+};
+
+/** The action that runs now. */
+export interface Caller {
+  /** Fires when the action has ended. */
+  readonly ended: AbortSignal;
+  /** A recurring monitor writes the same again and again. */
+  readonly isMonitor: boolean;
+  /** Settles as the promise does; the action may be cut short meanwhile. */
+  waitFor<T>(coordinator: Promise<T>): Promise<T>;
+  onRefused(): void;
+}
+
+export interface ToolAnswersOptions {
+  readonly node: string;
+  readonly memory: Memory;
+  readonly attributes: Attributes;
+  readonly log: Log;
+  /** Directories of the tools, and of the pipes. */
+  readonly tools: string;
+  readonly calls: string;
+  readonly resource: () => { readonly id: string; readonly all: boolean };
+  readonly caller: () => Caller;
+  readonly onBan: () => void;
+}
+
+export class ToolAnswers {
+  readonly #options: ToolAnswersOptions;
+  #lastProblem = '';
+
+  constructor(options: ToolAnswersOptions) {
+    this.#options = options;
+  }
+
+  /** By the last view, with the role that this one has now. */
+  get instances(): InstanceRole[] {
+    const { node, memory } = this.#options;
+    const { view, role } = memory.now;
+    const known = view?.instances ?? [{ node, role, since: 0, prepared: 0 }];
+    return known.map((one) => (one.node === node ? { ...one, role } : one));
+  }
+
+  environment(): Record<string, string> {
+    const { node, memory, tools, calls } = this.#options;
+    const { view } = memory.now;
+    const meta = Object.entries({ ...this.#meta(), on_node: node });
+    return {
+      ...Object.fromEntries(meta.map(([name, value]) => [`OCF_RESKEY_CRM_meta_${name.replaceAll('-', '_')}`, value])),
+      OCF_RESKEY_crm_feature_set: FEATURE_SET,
+      PATH: `${tools}:${BASE_ENVIRONMENT.PATH}`,
+      HA_SBIN_DIR: tools,
+      // the agents' shell functions run crm_mon by it, with syntax that only bash has
+      SHELL: '/bin/bash',
+      HOLDFAST_CALLS: calls,
+      HOLDFAST_SEEN: view === null ? '' : `${view.version} ${view.life}`,
+    };
+  }
+
+  async answer(call: Call): Promise<Said> {
+    const { node, attributes, resource, onBan } = this.#options;
+    const caller = this.#options.caller();
+    const request = requestOf(call, { node, resource: resource().id, instances: this.instances, meta: this.#meta() });
+    switch (request.kind) {
+      case 'answered':
+        return request.said;
+      case 'read': {
+        const isKnown = await caller.waitFor(attributes.known(request.key, caller.ended));
+        return isKnown ? request.say(attributes.get(request.key)) : { code: 1, error: NOT_WRITTEN.unheard };
+      }
+      case 'write': {
+        const { key, value, forever } = request;
+        if (caller.isMonitor && key.node === node && (attributes.get(key) ?? null) === value) return { code: 0 };
+        const write = { ...key, value, forever, seen: stampOf(call.seen) };
+        const written = await caller.waitFor(attributes.write(write, caller.ended));
+        if (written === 'refused') caller.onRefused();
+        return written === 'written' ? { code: 0 } : this.#failed(call, 1, NOT_WRITTEN[written]);
+      }
+      case 'ban':
+        onBan();
+        return { code: 0 };
+      case 'unsupported':
+        return this.#failed(call, UNSUPPORTED, request.why);
+      default:
+        return request satisfies never;
+    }
+  }
+
+  /** Also in the log, because agents throw away what the tools say. */
+  #failed({ tool, args }: Call, code: number, why: string): Said {
+    const problem = `${[tool, ...args].join(' ').slice(0, 300)}: ${why}`;
+    if (problem !== this.#lastProblem) this.#options.log.warn(`${this.#options.resource().id}: ${problem}`);
+    this.#lastProblem = problem;
+    return { code, error: `ocf-exit-reason:${problem}` };
+  }
+
+  #meta(): Record<string, string> {
+    const count = String(this.instances.length);
+    const promoted = this.#options.resource().all ? count : '1';
+    return {
+      ...{ promotable: 'true', notify: 'true', 'globally-unique': 'false', 'clone-max': count, 'clone-node-max': '1' },
+      ...{ 'master-max': promoted, 'promoted-max': promoted, 'master-node-max': '1', 'promoted-node-max': '1' },
+    };
+  }
+}
+
+function stampOf(seen: string): Stamp | null {
+  const [, version, life] = /^(\d{1,15}) (.{1,64})$/.exec(seen) ?? [];
+  return life === undefined ? null : { life, version: Number(version) };
+}

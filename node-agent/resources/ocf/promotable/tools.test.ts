@@ -1,0 +1,137 @@
+/** Calls of Pacemaker's tools from a real shell, through the real pipes, with a coordinator that the test plays. */
+import { deepEqual, equal, match, ok } from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { type Attribute, attributeValueSchema, withWrite } from '../../../../schemas/wire/roles.ts';
+import { silent } from '../../../system/index.ts';
+import { Actions } from './actions.ts';
+import { Attributes } from './attributes.ts';
+import { answerCalls, installTools } from './calls.ts';
+import { Memory } from './memory.ts';
+import { noticesBetween } from './notices.ts';
+import { ToolAnswers } from './tool-answers.ts';
+
+const INSTANCES = [
+  { node: 'alice', role: 'unpromoted', since: 1, prepared: 0 },
+  { node: 'bob', role: 'promoted', since: 2, prepared: 0 },
+] as const;
+
+function alice(t: TestContext) {
+  const calls = mkdtempSync(join(tmpdir(), 'holdfast-tools-'));
+  const [tools, file] = [join(calls, 'tools'), join(calls, 'instance.json')];
+  installTools(tools);
+  const memory = new Memory(file);
+  const attributes = new Attributes(memory, 'alice');
+  const actions = new Actions();
+  const answers = new ToolAnswers({
+    ...{ node: 'alice', memory, attributes, log: silent, tools, calls, onBan() {} },
+    resource: () => ({ id: 'pg', all: false }),
+    caller: () => actions.caller,
+  });
+  const end = answerCalls(calls, (call) => answers.answer(call));
+  t.after(() => {
+    end();
+    rmSync(calls, { recursive: true });
+  });
+  let stored: Attribute[] = [];
+  /** The coordinator takes, or refuses, all that is pending. */
+  const store = (isRefused = false) => {
+    const { session, pending, written } = memory.now;
+    if (!isRefused) stored = pending.reduce(withWrite, stored);
+    const numbers = { version: written, stored: written, refused: isRefused ? written : 0 };
+    attributes.heard({ group: 'pg', life: 'l', session, ...numbers, instances: [...INSTANCES], attributes: stored });
+  };
+  store();
+  const sh = (script: string, signal?: AbortSignal) =>
+    new Promise<string>((done) => {
+      const options = { env: answers.environment(), ...(signal === undefined ? {} : { signal }) };
+      execFile('/bin/sh', ['-c', script], options, (_error, stdout, stderr) => done(stdout + stderr));
+    });
+  const pending = () => memory.until((now) => now.pending.length > 0, AbortSignal.timeout(60_000));
+  return { sh, store, pending, actions, file };
+}
+
+test('what an agent writes about its own node it reads at once, also without the coordinator', async (t) => {
+  const { sh, file } = alice(t);
+  const said = await sh(`crm_master -G -q 2>/dev/null; echo $?
+    $HA_SBIN_DIR/crm_attribute -p -v -INFINITY; crm_master --lifetime forever --quiet --get-value
+    attrd_updater --private --name nodes --update 'alice bob'; attrd_updater --name nodes --query
+    attrd_updater -n nodes -D; crm_attribute -N ALICE -l reboot -n nodes -d none -q`);
+  equal(said, '105\n-INFINITY\nname="nodes" host="alice" value="alice bob"\nnone\n');
+  equal(new Memory(file).now.pending.length, 2, 'the next agent has them, each attribute once');
+});
+
+test('a write about another node returns when it is stored, and fails when it is refused', async (t) => {
+  const { sh, store, pending, actions } = alice(t);
+  for (const [value, isRefused, expected] of [
+    ['STREAMING|SYNC', false, '0\nSTREAMING|SYNC\n'],
+    ['DISCONNECT', true, '1\nSTREAMING|SYNC\n'],
+  ] as const) {
+    const said = actions.patient(() =>
+      sh(`crm_attribute -N bob -n s -v '${value}' 2>/dev/null; echo $?; crm_attribute -N bob -n s -q`),
+    );
+    ok(await pending());
+    store(isRefused);
+    equal(await said, expected);
+  }
+});
+
+test('without the coordinator a monitor gets past neither such a write nor a later read of it', async (t) => {
+  const { sh, actions } = alice(t);
+  for (const call of ['crm_attribute -N bob -n s -v DISCONNECT', 'crm_attribute -N bob -n s -G']) {
+    const ended = await actions.impatient(['unheard'], true, (killed) => sh(`${call}; echo went on`, killed), 20);
+    deepEqual(ended, { result: '', cut: 'unheard' });
+  }
+});
+
+test('agents find the nodes and the promoted instance as they search for them', async (t) => {
+  const said = await alice(t).sh('pacemakerd -$; crm_node -n; crm_node --partition; crm_mon -1 --output-as=xml');
+  match(said, /^Pacemaker 2\S+\nalice\nalice bob\n/);
+  match(said, /<node name="bob" .* online="true"/);
+  match(said, /<resource id="pg" .* role="Promoted".* active="true".* orphaned="false".* failed="false"/);
+});
+
+test('a call that is not supported fails, and says which it was', async (t) => {
+  const said = await alice(t).sh(`crm_failcount -G; echo $?; crm_mon -1; echo $?; crm_master --what; echo $?
+    crm_master -v '1;x'; echo $?; crm_master -v '1
+2'; echo $?`);
+  match(said, /^3\n3\n3\n3\n64\nocf-exit-reason:crm_failcount -G: Holdfast does not answer this call\n/);
+});
+
+test('no value that means something to a shell comes from another node', () => {
+  const passes = (value: string) => attributeValueSchema.safeParse(value).success;
+  const good = ['-INFINITY', '1000', 'HS:sync', 'STREAMING|SYNC', '2#50331648', 'alice bob', 'normal (master)'];
+  deepEqual(good.filter(passes), good);
+  const bad = [
+    'a|b',
+    'a;b',
+    '$(a)',
+    '`a`',
+    'a&',
+    'a>b',
+    "a'",
+    'a"',
+    'a\nb',
+    'a\n',
+    '--node',
+    'a -x',
+    '%n',
+    'a\\',
+    '*',
+    'a[1]',
+  ];
+  deepEqual(bad.filter(passes), []);
+});
+
+test('a node that has missed views hears of the result, in the order of Pacemaker', () => {
+  const after = [
+    { ...INSTANCES[0], role: 'promoted', since: 5 },
+    { ...INSTANCES[1], role: 'stopped', since: 3 },
+  ] as const;
+  const told = noticesBetween(INSTANCES, after).map(({ operation, changes }) => `${operation} ${changes[operation]}`);
+  deepEqual(told, ['demote bob', 'stop bob', 'promote alice']);
+  deepEqual(noticesBetween(after, after), []);
+});

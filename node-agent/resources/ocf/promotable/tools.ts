@@ -1,0 +1,174 @@
+/**
+ * What an agent means by a call of one of Pacemaker's tools, and the answers that need no attribute. Options, output and exit codes follow the manual
+ * pages of Pacemaker 2.1. Pure.
+ *
+ * Every node of the group is shown as online, also one that is lost. Agents judge only online nodes, and a primary has to mark exactly those standbys
+ * that it cannot reach.
+ */
+import { parseArgs } from 'node:util';
+import { nameSchema } from '../../../../schemas/names.ts';
+import {
+  attributeNameSchema,
+  attributeValueSchema,
+  type InstanceRole,
+  scoreName,
+} from '../../../../schemas/wire/roles.ts';
+import type { Key } from './attributes.ts';
+import type { Call, Said } from './calls.ts';
+
+export interface Situation {
+  readonly node: string;
+  /** Id of the resource. */
+  readonly resource: string;
+  readonly instances: readonly Pick<InstanceRole, 'node' | 'role'>[];
+  /** The meta attributes of the resource, by their names in Pacemaker's configuration. */
+  readonly meta: Readonly<Record<string, string>>;
+}
+
+export type Request =
+  | { readonly kind: 'answered'; readonly said: Said }
+  | { readonly kind: 'read'; readonly key: Key; readonly say: (value: string | undefined) => Said }
+  | { readonly kind: 'write'; readonly key: Key; readonly value: string | null; readonly forever: boolean }
+  /** The agent wants its instance taken off this node. */
+  | { readonly kind: 'ban' }
+  | { readonly kind: 'unsupported'; readonly why: string };
+
+/** Pacemaker's CRM_EX_NOSUCH. */
+const NO_SUCH = 105;
+
+/** By long name: the letter, and `=` if it takes a value. */
+type Options = Readonly<Record<string, string>>;
+type Given = ReadonlyMap<string, string>;
+
+const OF_ATTRIBUTES: Options = {
+  ...{ name: 'n=', node: 'N=', lifetime: 'l=', type: 't=', 'set-name': 's=', default: 'd=', resource: 'r=' },
+  ...{ update: 'v=', query: 'G', delete: 'D', quiet: 'q', promotion: 'p', Quiet: 'Q' },
+  ...{ 'get-value': '', 'attr-name': '=', 'attr-value': '=', 'delete-attr': '', uname: 'U=' },
+};
+
+const TOOLS: Readonly<Record<string, readonly [Options, (given: Given, situation: Situation) => Request | undefined]>> =
+  {
+    crm_attribute: [OF_ATTRIBUTES, crmAttribute],
+    crm_master: [OF_ATTRIBUTES, (given, situation) => crmAttribute(new Map([...given, ['promotion', '']]), situation)],
+    attrd_updater: [
+      {
+        ...{ name: 'n=', node: 'N=', lifetime: 'l=', delay: 'd=', private: 'p', quiet: 'q' },
+        ...{ update: 'U=', value: 'v=', 'update-both': 'B=', query: 'Q', delete: 'D' },
+      },
+      attrdUpdater,
+    ],
+    crm_node: [{ name: 'n', partition: 'p', list: 'l', quorum: 'q' }, crmNode],
+    crm_mon: [{ 'one-shot': '1', 'as-xml': 'X', 'output-as': '=', inactive: 'r' }, crmMon],
+    crm_resource: [{ resource: 'r=', node: 'N=', meta: 'm', 'get-parameter': 'g=', ban: 'B', quiet: 'Q' }, crmResource],
+    // the agents' shell functions hand this to crm_mon
+    cibadmin: [{ query: 'Q' }, (given) => (given.has('query') ? answered('<cib/>') : undefined)],
+    // by this the agents decide to ask crm_node for the name of the node
+    pacemakerd: [{ version: '$' }, (given) => (given.has('version') ? answered('Pacemaker 2.1.5') : undefined)],
+  };
+
+export function requestOf({ tool, args }: Pick<Call, 'tool' | 'args'>, situation: Situation): Request {
+  const [options, interpret] = (Object.hasOwn(TOOLS, tool) ? TOOLS[tool] : undefined) ?? [];
+  const given = options === undefined ? undefined : optionsIn(args, options);
+  const request = given === undefined ? undefined : interpret?.(given, situation);
+  return request ?? { kind: 'unsupported', why: 'Holdfast does not answer this call' };
+}
+
+/** @returns undefined if there is anything else. */
+function optionsIn(args: readonly string[], known: Options): Given | undefined {
+  const options = Object.fromEntries(
+    Object.entries(known).map(([name, form]) => {
+      const short = form.replace('=', '');
+      return [name, { type: form.endsWith('=') ? 'string' : 'boolean', ...(short === '' ? {} : { short }) } as const];
+    }),
+  );
+  // not strict: that refuses a value such as -INFINITY
+  const { tokens } = parseArgs({ args: [...args], options, strict: false, tokens: true });
+  const given = new Map<string, string>();
+  for (const token of tokens) {
+    if (token.kind !== 'option' || !Object.hasOwn(known, token.name)) return undefined;
+    if (known[token.name]?.endsWith('=') === true && token.value === undefined) return undefined;
+    given.set(token.name, token.value ?? '');
+  }
+  return given;
+}
+
+const answered = (output: string): Request => ({ kind: 'answered', said: { code: 0, output } });
+
+function crmAttribute(given: Given, { node: local, resource }: Situation): Request | undefined {
+  const isScore = given.has('promotion');
+  const name = isScore ? scoreName(given.get('resource') ?? resource) : (given.get('name') ?? given.get('attr-name'));
+  const named = given.get('node') ?? given.get('uname');
+  const usual = isScore ? 'reboot' : named === undefined ? 'crm_config' : 'forever';
+  const place = given.get('lifetime') ?? given.get('type') ?? usual;
+  const scope = { reboot: 'status', status: 'status', forever: 'nodes', nodes: 'nodes', crm_config: 'crm_config' }[
+    place
+  ];
+  if (name === undefined || typeof scope !== 'string') return undefined;
+  const key = { node: scope === 'crm_config' ? null : (named ?? local).toLowerCase(), name };
+  const value =
+    given.has('delete') || given.has('delete-attr') ? null : (given.get('update') ?? given.get('attr-value'));
+  if (value !== undefined) return write(key, value, scope !== 'status');
+  const isQuiet = given.has('quiet') || given.has('Quiet');
+  return {
+    ...{ kind: 'read', key },
+    say(found = given.get('default')) {
+      if (found === undefined) return { code: NO_SUCH, error: `crm_attribute: ${name} is not set` };
+      return { code: 0, output: isQuiet ? found : `scope=${scope}  name=${name} value=${found}` };
+    },
+  };
+}
+
+function attrdUpdater(given: Given, { node: local }: Situation): Request | undefined {
+  const name = given.get('name');
+  if (name === undefined) return undefined;
+  const key = { node: (given.get('node') ?? local).toLowerCase(), name };
+  const value = given.has('delete') ? null : (given.get('update') ?? given.get('value') ?? given.get('update-both'));
+  if (value !== undefined) return write(key, value, false);
+  const say = (found = '') => ({ code: 0, output: `name="${name}" host="${key.node}" value="${found}"` });
+  return given.has('query') ? { kind: 'read', key, say } : undefined;
+}
+
+function write(key: Key, value: string | null, forever: boolean): Request {
+  const problem = (why: string): Request => ({ kind: 'unsupported', why });
+  if (!nameSchema.nullable().safeParse(key.node).success) return problem('no node can have this name');
+  if (!attributeNameSchema.safeParse(key.name).success) return problem('no attribute can have this name');
+  if (!attributeValueSchema.nullable().safeParse(value).success)
+    return problem('the value is too long, or has characters that Holdfast does not pass to other nodes');
+  return { kind: 'write', key, value, forever };
+}
+
+function crmNode(given: Given, { node, instances }: Situation): Request | undefined {
+  if (given.has('name')) return answered(node);
+  if (given.has('partition')) return answered(instances.map((one) => one.node).join(' '));
+  if (given.has('list')) return answered(instances.map((one, index) => `${index + 1} ${one.node} member`).join('\n'));
+  return given.has('quorum') ? answered('1') : undefined;
+}
+
+/** Agents search this with `grep`, so the order of the XML attributes counts, and each element has a line. */
+function crmMon(given: Given, { resource, instances }: Situation): Request | undefined {
+  if (!given.has('as-xml') && given.get('output-as') !== 'xml') return undefined;
+  const nodes = instances.map(
+    ({ node }, index) =>
+      `    <node name="${node}" id="${index + 1}" online="true" standby="false" maintenance="false" unclean="false" type="member"/>`,
+  );
+  const resources = instances.flatMap(({ node, role }, index) => {
+    const shown = role === 'stopped' ? 'Stopped' : role === 'promoted' ? 'Promoted' : 'Unpromoted';
+    const runs = role !== 'stopped';
+    return [
+      `      <resource id="${resource}" resource_agent="ocf" role="${shown}" active="${runs}" orphaned="false" blocked="false" managed="true" failed="false" nodes_running_on="${Number(runs)}">`,
+      ...(runs ? [`        <node name="${node}" id="${index + 1}" cached="true"/>`] : []),
+      '      </resource>',
+    ];
+  });
+  const clone = [`    <clone id="${resource}-clone" multi_state="true" unique="false">`, ...resources, '    </clone>'];
+  const parts = ['  <nodes>', ...nodes, '  </nodes>', '  <resources>', ...clone, '  </resources>'];
+  return answered(['<pacemaker-result>', ...parts, '</pacemaker-result>'].join('\n'));
+}
+
+function crmResource(given: Given, { node, resource, meta }: Situation): Request | undefined {
+  if (given.get('resource') !== resource) return undefined;
+  if (given.has('ban')) return given.get('node')?.toLowerCase() === node ? { kind: 'ban' } : undefined;
+  const name = given.has('meta') ? (given.get('get-parameter') ?? '') : '';
+  const value = Object.hasOwn(meta, name) ? meta[name] : undefined;
+  return value === undefined ? undefined : answered(value);
+}

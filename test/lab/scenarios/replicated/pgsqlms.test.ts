@@ -1,0 +1,89 @@
+/**
+ * PostgreSQL by Debian's unchanged pgsqlms on three nodes, which run already when the document is applied, as after another cluster manager.
+ * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/roles
+ */
+import { deepEqual, ok } from 'node:assert/strict';
+import { type Host, VIP } from '../../index.ts';
+import { pidsOf, step } from '../steps.ts';
+import { asPostgres, copy, create, DATA, prepare, primariesOf, rowsIn, start, writerOf } from './postgres.ts';
+import { DEADLINE_MS, primaryOn, replicatedTest, says } from './replicated.ts';
+
+/** The last line counts, so a copy may have that of another node before it. */
+const follow = (host: Host) =>
+  asPostgres(host, `echo "primary_conninfo = 'host=${VIP} application_name=${host.name}'" >> ${DATA}/postgresql.conf`);
+
+replicatedTest(
+  'pgsqlms is taken over as it runs, loses no acknowledged row, and never has two primaries',
+  'PostgreSQL with pgsqlms',
+  async (cluster, document, t) => {
+    const { product } = cluster;
+    const [alice, bob, carol] = [cluster.host('alice'), cluster.host('bob'), cluster.host('carol')];
+    for (const host of [alice, bob, carol]) await prepare(host);
+    await create(bob, "synchronous_standby_names = 'ANY 1 (*)'\nunix_socket_directories = '/tmp'\n");
+    await follow(bob);
+    for (const host of [alice, carol]) {
+      await copy(host, bob);
+      await follow(host);
+      await asPostgres(host, `touch ${DATA}/standby.signal`);
+      await start(host);
+    }
+    const primaries = await primariesOf(cluster);
+    const servers = () => [alice, bob, carol].map((host) => pidsOf(host, 'postgres')[0]);
+    const before = servers();
+    await product.apply(document);
+    await primaryOn(cluster, 'bob', 3);
+    deepEqual(servers(), before, 'no server was restarted');
+    const writer = await writerOf(cluster);
+
+    /** What docs/replicated.md says to do with a primary that has failed. */
+    async function rebuild(host: Host, primary: Host): Promise<void> {
+      await says(cluster, ['status'], /probably crashed/);
+      await copy(host, primary);
+      await follow(host);
+      await product.mustCli(['group', 'cleanup', 'postgres']);
+      await product.mustCli(['group', 'cleanup', 'primary']);
+      await primaryOn(cluster, primary.name, 3);
+      await writer.assertNoneLost(rowsIn(cluster));
+    }
+
+    let primary = bob;
+    await step(t, 'the guard kills a primary that Holdfast has not started', async (t) => {
+      await writer.through(t, async () => {
+        product.agent(bob).kill('SIGSTOP');
+        await bob.cut();
+        await says(cluster, ['status'], /primary running (alice|carol)/);
+      });
+      deepEqual(pidsOf(bob, 'postgres'), []);
+      primary = cluster.host(await cluster.settled('running', { group: 'primary' }));
+      product.agent(bob).kill('SIGCONT');
+      await bob.mend();
+      await rebuild(bob, primary);
+    });
+
+    await step(t, 'after a move the old primary is a standby', async (t) => {
+      await writer.through(t, () => product.mustCli(['move', 'primary', '--to', 'bob'], { deadlineMs: DEADLINE_MS }));
+      await primaryOn(cluster, 'bob', 3);
+      await writer.assertNoneLost(rowsIn(cluster));
+    });
+
+    await step(t, 'a standby that has lost power comes back by itself', async (t) => {
+      await writer.through(t, async () => {
+        await alice.powerCut();
+        await primaryOn(cluster, 'bob', 2);
+        await alice.boot();
+        await primaryOn(cluster, 'bob', 3);
+      });
+    });
+
+    await step(t, 'the primary loses power', async (t) => {
+      await writer.through(t, async () => {
+        await bob.powerCut();
+        await says(cluster, ['status'], /primary running (alice|carol)/);
+      });
+      await writer.assertNoneLost(rowsIn(cluster));
+    });
+
+    deepEqual(primaries.slice(0, 3), ['bob', primary.name, 'bob']);
+    ok(primaries.length === 4, `one primary at a time: ${primaries.join(', ')}`);
+  },
+);

@@ -1,0 +1,133 @@
+/** What the scenarios of promotable agents share: the documents of docs/replicated.md, a client that writes, and a witness of who takes writes. */
+import { deepEqual } from 'node:assert/strict';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { TestContext } from 'node:test';
+import { parseDocument } from '../../../../schemas/document/document.ts';
+import { labUnavailable } from '../../hosts/available.ts';
+import { packagesUnavailable } from '../../hosts/packages.ts';
+import { type Cluster, type Host, labPackages, monotonicMs, preparePackages, repoRoot, until } from '../../index.ts';
+import { clusterTest } from '../steps.ts';
+
+/** One list, so that they are unpacked once. */
+const packages = ['postgresql', 'resource-agents-paf', 'redis-server', 'rsync', 'lsof'];
+const skip = labUnavailable() ?? (await packagesUnavailable(packages));
+
+/** Databases start slowly on a busy machine. */
+export const DEADLINE_MS = 90_000;
+
+/** Where PostgreSQL's programs are on the hosts. */
+export const POSTGRES_BIN = skip === undefined ? postgresBin(await preparePackages([...labPackages, ...packages])) : '';
+
+function postgresBin(unpacked: string): string {
+  const versions = (root: string) =>
+    readdirSync(join(root, 'usr/lib')).includes('postgresql') ? readdirSync(join(root, 'usr/lib/postgresql')) : [];
+  return `/usr/lib/postgresql/${[...versions(unpacked), ...versions('/')][0]}/bin`;
+}
+
+/** A test with the nodes and the policy for the document of this section. The body applies it. */
+export function replicatedTest(
+  name: string,
+  heading: string,
+  body: (cluster: Cluster, document: string, t: TestContext) => Promise<void>,
+): void {
+  const page = readFileSync(join(repoRoot, 'docs/replicated.md'), 'utf8');
+  const section = page.split(/^## /m).find((one) => one.startsWith(`${heading}\n`));
+  const document = (/```yaml\n(.*?)```/s.exec(section ?? '')?.[1] ?? '')
+    // several databases on one machine may hold up an agent for longer than the default lease lasts
+    .replace(/^cluster: .*$/m, 'cluster: lab\nlease: { ttl: 10s, renew: 2s }')
+    .replaceAll('/usr/lib/postgresql/15/bin', POSTGRES_BIN);
+  const parsed = parseDocument(document);
+  if (!parsed.ok) throw new Error(`the document of “${heading}”: ${JSON.stringify(parsed.errors)}`);
+  const { nodes: hosts, groups } = parsed.config;
+  const allow = Object.values(groups)
+    .flatMap(({ resources }) => resources.filter((one) => one.type === 'ocf'))
+    .flatMap(({ agent, params }) => Object.entries(params).map(([key, value]) => `ocf=${agent}:${key}=${value}`));
+  const options = { hosts, allow, packages, skip, services: [], document: null, timeoutMs: 900_000 };
+  clusterTest(name, options, async (cluster, t) => {
+    try {
+      await body(cluster, document, t);
+    } catch (error) {
+      const status = await cluster.product.cli(['status']);
+      throw new Error(`${error instanceof Error ? error.message : String(error)}\n${status.stdout}`, { cause: error });
+    }
+  });
+}
+
+/** Waits until this node has the group and so many nodes could take it. */
+export async function primaryOn(cluster: Cluster, node: string, able?: number, group = 'primary'): Promise<void> {
+  await cluster.settled('running', { group, on: node, deadlineMs: DEADLINE_MS });
+  if (able === undefined) return;
+  const isAble = async () => (await cluster.why(group)).candidates.filter(({ eligible }) => eligible).length === able;
+  await until(isAble, { deadlineMs: DEADLINE_MS, everyMs: 500, what: `${able} nodes to be able to take ${group}` });
+}
+
+/** Waits until the command's output has these words. */
+export async function says(cluster: Cluster, command: readonly string[], words: RegExp): Promise<void> {
+  const has = async () => words.test((await cluster.product.cli(command)).stdout.replaceAll(/\s+/g, ' '));
+  await until(has, { deadlineMs: DEADLINE_MS, everyMs: 500, what: `holdfast ${command.join(' ')} to say ${words}` });
+}
+
+/** Writes numbered rows through the address, each by a connection of its own. */
+export class Writer {
+  readonly #acknowledged: { readonly row: number; readonly atMs: number }[] = [];
+
+  /** @param write a command that succeeds if `$row` was acknowledged. */
+  static async start({ lab }: Cluster, write: string): Promise<Writer> {
+    const writer = new Writer();
+    const loop = `row=0; while row=$((row + 1)); do timeout -s KILL 2 ${write} && echo $row; sleep 0.1; done 2>/dev/null`;
+    await lab.client.spawn(['bash', '-c', loop], {
+      onLine: (line) => writer.#acknowledged.push({ row: Number(line), atMs: monotonicMs() }),
+    });
+    return writer;
+  }
+
+  get rows(): number[] {
+    return this.#acknowledged.map(({ row }) => row);
+  }
+
+  /** Waits until some more rows are written. */
+  async writes(deadlineMs = DEADLINE_MS): Promise<void> {
+    const enough = this.#acknowledged.length + 3;
+    await until(() => this.#acknowledged.length >= enough, { deadlineMs, what: 'rows to be written' });
+  }
+
+  /** Something happens, and rows are written again; the longest pause is told. */
+  async through(t: TestContext, happens: () => Promise<unknown>): Promise<void> {
+    await this.writes();
+    const first = this.#acknowledged.length - 1;
+    await happens();
+    await this.writes();
+    const times = this.#acknowledged.slice(first).map(({ atMs }) => atMs);
+    t.diagnostic(
+      `no writes for ${Math.round(Math.max(...times.map((at, index) => at - (times[index - 1] ?? at))))} ms`,
+    );
+  }
+
+  /** @param read gives the rows of the database, one a line. */
+  async assertNoneLost(read: () => Promise<string>): Promise<void> {
+    const { rows } = this;
+    const there = new Set((await read()).split('\n').map(Number));
+    deepEqual(
+      rows.filter((row) => !there.has(row)),
+      [],
+      'every acknowledged row is there',
+    );
+  }
+}
+
+/**
+ * Asks the server on each host all the time, from the host itself, whether it is a primary.
+ * @param question a command that succeeds on a primary.
+ * @returns the hosts that said so, one entry for each change: two primaries at once take turns in it.
+ */
+export async function witness(cluster: Cluster, question: string): Promise<readonly string[]> {
+  const primaries: string[] = [];
+  const ask = async (host: Host) => {
+    await host.spawn(['bash', '-c', `while sleep 0.2; do ${question} && echo yes; done 2>/dev/null`], {
+      onLine: () => primaries.at(-1) === host.name || primaries.push(host.name),
+    });
+  };
+  for (const name of cluster.names) await cluster.host(name).onBoot(ask);
+  return primaries;
+}

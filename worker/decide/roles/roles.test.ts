@@ -1,0 +1,169 @@
+import { deepEqual, equal, match } from 'node:assert/strict';
+import { test } from 'node:test';
+import { declare } from '../../../schemas/resources/index.ts';
+import { PROMOTES, RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
+import type { AttributeWrite, Role, Stamp } from '../../../schemas/wire/roles.ts';
+import { withDurable } from '../records.ts';
+import { statusOf } from '../status/status.ts';
+import { ClusterWithAgents, reasonOf, ruled, SOON_MS, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
+import { simulate } from '../testing/forecast.ts';
+import { scoreOn } from './scores.ts';
+
+const NODES = ['alice', 'bob', 'carol'];
+const document = () =>
+  ruled({
+    pg: {
+      everywhere: true,
+      resources: [declare({ type: 'ocf', agent: 'heartbeat:pgsql', params: {}, promotable: true })],
+    },
+    db: { with: ['pg'], resources: [declare({ type: 'promote', group: 'pg' })] },
+  });
+
+/** Agents that say what the test tells them to of their instances. */
+class Replicated extends ClusterWithAgents {
+  #writes = 0;
+
+  /** @param roles of alice, bob and carol; left out: they report none, as in a forecast. */
+  constructor(roles: readonly Role[] = []) {
+    super(document());
+    for (const agent of this.agents.values()) agent.told = { abilities: [RUNS_EVERYWHERE, PROMOTES] };
+    for (const [index, role] of roles.entries()) this.says(NODES[index] ?? '', role);
+    this.runFor(SOON_MS);
+  }
+
+  says(
+    node: string,
+    role: Role,
+    writes: AttributeWrite[] = [],
+    more: { session?: string; monitored?: string } = {},
+  ): void {
+    const agent = this.agents.get(node);
+    const roles = [{ group: 'pg', session: 's1', role, prepared: 0, writes, ...more }];
+    if (agent !== undefined) agent.told = { ...agent.told, roles };
+  }
+
+  get stamp(): Stamp {
+    const { life = '', version = 0 } = this.group('pg').roles ?? {};
+    return { life, version };
+  }
+
+  scores(by: string, node: string, value: string, seen = this.stamp): void {
+    this.#writes += 1;
+    const write = { number: this.#writes, node, name: 'master-pgsql', value, forever: false, seen };
+    this.says(by, this.owner === by ? 'promoted' : 'unpromoted', [write]);
+    this.runFor(SOON_MS);
+  }
+
+  get owner(): string | null | undefined {
+    return statusOf(this.state, this.now).groups.db?.owner;
+  }
+
+  loses(node: string): void {
+    const agent = this.agents.get(node);
+    if (agent !== undefined) agent.alive = false;
+    this.runFor(TAKEOVERS_MS);
+  }
+}
+
+/** alice is promoted, and has given the others these scores. */
+function running(bob: string, carol: string): Replicated {
+  const cluster = new Replicated(['unpromoted', 'unpromoted', 'unpromoted']);
+  cluster.scores('alice', 'alice', '1000');
+  cluster.scores('alice', 'bob', bob);
+  cluster.scores('alice', 'carol', carol);
+  equal(cluster.owner, 'alice');
+  return cluster;
+}
+
+test('nobody is granted the group before an agent gives a score, and status says so', () => {
+  const cluster = new Replicated(['unpromoted', 'unpromoted', 'unpromoted']);
+  equal(cluster.owner, null);
+  match(reasonOf(cluster, 'db'), /no promotion score yet/);
+  cluster.scores('carol', 'carol', '0');
+  equal(cluster.owner, 'carol');
+  const { role, score } = statusOf(cluster.state, cluster.now).groups.pg?.everywhere?.nodes.carol ?? {};
+  deepEqual([role, score], ['unpromoted', '0']);
+});
+
+test('the highest score takes over, as the forecast says, also after a restart of the coordinator', () => {
+  const cluster = running('990', '1000');
+  equal(simulate(cluster, { down: ['alice'] }).groups.db?.after?.owner, 'carol');
+  cluster.restart();
+  cluster.runFor(SOON_MS);
+  cluster.loses('alice');
+  equal(cluster.owner, 'carol');
+});
+
+test('a move may go to a lower score, but not to a negative one', () => {
+  const cluster = running('-INFINITY', '1');
+  match(cluster.handle({ type: 'move', group: 'db', to: 'bob', operation: 'm1' }).refused?.detail ?? '', /-INFINITY/);
+  cluster.handle({ type: 'move', group: 'db', to: 'carol', operation: 'm2' });
+  cluster.runFor(SOON_MS);
+  equal(cluster.owner, 'carol');
+});
+
+test('standbys that are behind take over only when a person accepts the loss', () => {
+  const cluster = running('-INFINITY', '-1000');
+  cluster.loses('alice');
+  equal(cluster.owner, null);
+  cluster.handle({ type: 'move', group: 'db', to: 'bob', operation: 'm', acceptsLoss: true });
+  cluster.runFor(SOON_MS);
+  equal(cluster.owner, 'bob');
+});
+
+test('a standby cannot raise its score by a view from before the primary marked it', () => {
+  const cluster = running('100', '-INFINITY');
+  const old = cluster.stamp;
+  cluster.scores('alice', 'bob', '-INFINITY');
+  cluster.scores('bob', 'bob', '1000', old);
+  equal(scoreOn(cluster.state, 'pg', 'bob'), '-INFINITY');
+  cluster.scores('bob', 'bob', '1000');
+  equal(scoreOn(cluster.state, 'pg', 'bob'), '1000');
+});
+
+test('a node without the lease cannot write about another', () => {
+  const cluster = running('100', '-INFINITY');
+  cluster.scores('bob', 'carol', '100');
+  equal(scoreOn(cluster.state, 'pg', 'carol'), '-INFINITY');
+});
+
+test('a boot takes the score of a node away', () => {
+  const cluster = running('100', '-INFINITY');
+  cluster.says('bob', 'unpromoted', [], { session: 's2' });
+  cluster.runFor(SOON_MS);
+  equal(scoreOn(cluster.state, 'pg', 'bob'), undefined);
+});
+
+test('an instance that is promoted already gets the first lease; of two neither does', () => {
+  equal(new Replicated(['unpromoted', 'promoted', 'unpromoted']).owner, 'bob');
+  equal(new Replicated(['unpromoted', 'promoted', 'promoted']).owner, null);
+});
+
+test('after a restore no score counts before the primary has judged the others again', () => {
+  const cluster = running('100', '-INFINITY');
+  const restored = { since: cluster.now, reported: [], longestLeaseMs: 0, confirmed: false };
+  cluster.state = withDurable(cluster.state, { restored });
+  cluster.runFor(200);
+  cluster.state = withDurable(cluster.state, { restored: null });
+  cluster.scores('bob', 'bob', '1000');
+  const isAble = () =>
+    statusOf(cluster.state, cluster.now).groups.db?.candidates.find(({ node }) => node === 'bob')?.eligible;
+  equal(isAble(), false);
+  cluster.says('alice', 'promoted', [], { monitored: cluster.stamp.life });
+  cluster.runFor(SOON_MS);
+  equal(isAble(), true);
+});
+
+test('without any reported role, as in a forecast, the group is placed by the other rules', () => {
+  equal(new Replicated().owner, 'alice');
+});
+
+test('an agent that cannot promote is told neither the instances nor the promotion, and is not granted the group', () => {
+  const cluster = new ClusterWithAgents(document());
+  for (const agent of cluster.agents.values()) agent.told = { abilities: [RUNS_EVERYWHERE] };
+  cluster.runFor(SOON_MS);
+  const { config, roles } = cluster.report('alice', { abilities: [RUNS_EVERYWHERE], revision: 0 });
+  deepEqual([config?.groups.flatMap(({ resources }) => resources), roles], [[], undefined]);
+  equal(cluster.group('db').lease, null);
+  match(reasonOf(cluster, 'pg'), /no promotable agents; upgrade it/);
+});
