@@ -1,7 +1,8 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
+import { CHANGE_STEADY_MS } from '../../../schemas/limits.ts';
 import { declare } from '../../../schemas/resources/index.ts';
-import { PROMOTES, RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
+import { PROMOTES, RESTARTS, RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
 import type { AttributeWrite, Role, Stamp } from '../../../schemas/wire/roles.ts';
 import { withDurable } from '../records.ts';
 import { statusOf } from '../status/status.ts';
@@ -26,7 +27,7 @@ class Replicated extends ClusterWithAgents {
   /** @param roles of alice, bob and carol; left out: they report none, as in a forecast. */
   constructor(roles: readonly Role[] = []) {
     super(document());
-    for (const agent of this.agents.values()) agent.told = { abilities: [RUNS_EVERYWHERE, PROMOTES] };
+    for (const agent of this.agents.values()) agent.told = { abilities: [RUNS_EVERYWHERE, RESTARTS, PROMOTES] };
     for (const [index, role] of roles.entries()) this.says(NODES[index] ?? '', role);
     this.runFor(SOON_MS);
   }
@@ -166,4 +167,15 @@ test('an agent that cannot promote is told neither the instances nor the promoti
   deepEqual([config?.groups.flatMap(({ resources }) => resources), roles], [[], undefined]);
   equal(cluster.group('db').lease, null);
   match(reasonOf(cluster, 'pg'), /no promotable agents; upgrade it/);
+});
+
+test('a restart of the instances spares the primary until a standby can take over', () => {
+  const cluster = running('-INFINITY', '-INFINITY');
+  const restarted = () => NODES.filter((node) => cluster.agents.get(node)?.instances.takenDown.length === 1);
+  cluster.handle({ type: 'group-restart', group: 'pg', operation: 'r' });
+  cluster.runFor(4 * CHANGE_STEADY_MS);
+  deepEqual([restarted(), cluster.owner], [['bob', 'carol'], 'alice']);
+  cluster.scores('alice', 'carol', '100');
+  cluster.runFor(SOON_MS);
+  deepEqual([restarted(), cluster.owner], [NODES, 'carol']);
 });

@@ -14,6 +14,7 @@ import { isGone } from '../leases/liveness.ts';
 import { computedOnce } from '../memo.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import type { Roles } from './state.ts';
+import { promoterOf } from './store.ts';
 
 /** More than `prefer` and `on` together, less than being the owner. */
 const HIGHEST_SCORE = 900;
@@ -103,4 +104,14 @@ export function inFavourByScore(
     (scoreOf(scoreOn(state, first.group, other)) ?? -1) > (scoreOf(own) ?? 0);
   if (node !== owner && config.on.some(isHigher)) return undefined;
   return { rule: 'prefer', entry: `promotion score ${own}`, weight: HIGHEST_SCORE };
+}
+
+/** Is the instance on this node promoted, while the others run and none of them may be promoted yet? A rolling change waits for one then. */
+export function awaitsSuccessor(state: ClusterState, { name, roles }: GroupRecord, node: string, now: number): boolean {
+  const promoter = roles === undefined ? undefined : promoterOf(state, name);
+  if (promoter === undefined || currentOwner(state, promoter, now) !== node) return false;
+  const others = (state.durable.config?.groups[promoter.name]?.on ?? []).filter(
+    (other) => other !== node && roles?.members[other]?.role === 'unpromoted' && !isGone(state, other, now),
+  );
+  return others.length > 0 && !others.some((other) => allowsPromotion(scoreOn(state, name, other)));
 }

@@ -23,6 +23,7 @@ import { monitor } from './monitor.ts';
 import { beforePromotion, listsOf } from './notices.ts';
 import { Notifier } from './notifier.ts';
 import { Processes } from './processes.ts';
+import { readyToStart } from './succession.ts';
 import { ToolAnswers } from './tool-answers.ts';
 
 const OK: Outcome = { ok: true };
@@ -208,6 +209,8 @@ export class Instance {
   async endPromotion(signal: AbortSignal): Promise<Outcome> {
     if (this.role !== 'promoted' && !this.isUnderLease) return OK;
     if (this.processes.exist || this.processes.haveEnded) return this.#kill();
+    // the guard would kill the demote in the cgroup of the lease
+    this.processes.takeBack();
     const demoted = this.demote(new AbortController().signal, false);
     return (await Promise.race([demoted, aborted(signal)])) ?? fail('its demote has not ended yet, and goes on');
   }
@@ -251,14 +254,15 @@ export class Instance {
 
   async #start(signal: AbortSignal): Promise<Outcome> {
     if (this.role !== 'stopped') return OK;
-    const limit = AbortSignal.any([signal, AbortSignal.timeout(this.#agent.ocf.times.startMs)]);
-    if (!(await this.#memory.until(({ view }) => view !== null, limit)))
+    const { id, ocf } = this.#agent;
+    const limit = AbortSignal.any([signal, AbortSignal.timeout(ocf.times.startMs)]);
+    if (!(await readyToStart(this.#memory, this.#options.node, id, limit)))
       return fail('it cannot start before the coordinator has told it of the other instances');
     const { view } = this.#memory.now;
     this.processes.takeBack();
     this.#trouble = undefined;
-    this.#memory.change({ notified: this.#answers.instances, probed: view?.life ?? null });
-    const outcome = await this.#actions.patient(() => this.#agent.ocf.start(signal));
+    this.#memory.change({ wasPromoted: false, notified: this.#answers.instances, probed: view?.life ?? null });
+    const outcome = await this.#actions.patient(() => ocf.start(signal));
     this.#memory.change({ hadProcesses: outcome.ok && this.processes.exist });
     this.#found = outcome.ok ? { state: 'running' } : failedProbe(outcome.reason);
     if (outcome.ok) this.#memory.change({ role: 'unpromoted' });
@@ -307,6 +311,7 @@ export class Instance {
       const isDone = 'code' in answer && answer.code === 0;
       const after = await this.#monitor(signal, isDone);
       if (!isDone) warning = answer.reason;
+      else if (after.state === 'stopped') this.#memory.change({ wasPromoted: false });
       if (this.role === 'promoted' || after.state === 'failed') {
         const reason = warning ?? (after.state === 'failed' ? after.reason : 'it is still promoted after its demote');
         if (!hadProcesses && !this.processes.exist && this.role === 'promoted') return fail(reason);

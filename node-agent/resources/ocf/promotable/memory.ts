@@ -18,6 +18,8 @@ const rememberedSchema = z.object({
   leased: z.string().nullable(),
   /** It was seen running with processes, so it is over when there are none. */
   hadProcesses: z.boolean(),
+  /** It was promoted, and has been neither demoted nor started since. */
+  wasPromoted: z.boolean(),
   /** The instances as the agent was last notified of them. */
   notified: z.array(instanceRoleSchema).nullable(),
   /** As in `RoleReport`. */
@@ -38,7 +40,7 @@ export class Memory {
     const text = tolerating(['ENOENT'], () => readFileSync(path, 'utf8'), '');
     this.#now = rememberedSchema.safeParse(parseJson(text)).data ?? {
       ...{ session: randomUUID(), written: 0, pending: [], view: null, role: 'stopped', leased: null },
-      ...{ hadProcesses: false, notified: null, prepared: 0, monitored: null, probed: null },
+      ...{ hadProcesses: false, wasPromoted: false, notified: null, prepared: 0, monitored: null, probed: null },
     };
   }
 

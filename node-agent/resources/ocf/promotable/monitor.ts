@@ -48,6 +48,7 @@ export async function monitor(subject: Subject, signal: AbortSignal, mayLinger: 
     memory.change({
       role: role ?? (was === 'stopped' ? 'unpromoted' : was),
       hadProcesses: processes.exist,
+      ...(role === undefined ? {} : { wasPromoted: role === 'promoted' && !agent.all }),
       ...(cut === undefined ? { probed: life } : {}),
       ...(cut === undefined && role === 'promoted' ? { monitored: life } : {}),
     });

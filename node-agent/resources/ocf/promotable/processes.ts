@@ -59,7 +59,7 @@ export class Processes {
     this.#own.moveTo(this.cgroup);
   }
 
-  /** Only when the instance is known not to be promoted. */
+  /** Only when no promoted process is among them. */
   takeBack(): void {
     if (this.#memory.now.leased === null) return;
     this.#own.create();

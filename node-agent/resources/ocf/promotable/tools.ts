@@ -96,7 +96,9 @@ const answered = (output: string): Request => ({ kind: 'answered', said: { code:
 
 function crmAttribute(given: Given, { node: local, resource }: Situation): Request | undefined {
   const isScore = given.has('promotion');
-  const name = isScore ? scoreName(given.get('resource') ?? resource) : (given.get('name') ?? given.get('attr-name'));
+  const name = isScore
+    ? scoreName(given.get('promotion') || given.get('resource') || resource)
+    : (given.get('name') ?? given.get('attr-name'));
   const named = given.get('node') ?? given.get('uname');
   const usual = isScore ? 'reboot' : named === undefined ? 'crm_config' : 'forever';
   const place = given.get('lifetime') ?? given.get('type') ?? usual;

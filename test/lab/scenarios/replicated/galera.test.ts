@@ -13,6 +13,7 @@ binlog_format = ROW
 innodb_buffer_pool_size = 16M
 innodb_log_file_size = 8M
 wsrep_on = ON
+wsrep_cluster_address = gcomm://192.0.2.11,192.0.2.12,192.0.2.13
 wsrep_provider = /usr/lib/galera/libgalera_smm.so
 wsrep_provider_options = "gcache.size=8M"
 wsrep_node_address = ${host.address('lan')}
@@ -39,7 +40,12 @@ replicatedTest(
         const nodes = Object.values((await cluster.status()).groups.galera?.everywhere?.nodes ?? {});
         return nodes.length === 3 && nodes.every(({ served }) => served);
       };
-      await until(isServed, { deadlineMs: 3 * DEADLINE_MS, everyMs: 1_000, what: 'three promoted instances' });
+      await until(isServed, { deadlineMs: 2 * DEADLINE_MS, everyMs: 1_000, what: 'three promoted instances' }).catch(
+        async (error) => {
+          const log = await cluster.host('alice').readFile('/var/log/mysql/galera.log');
+          throw new Error(`${String(error)}\n${log.slice(-4_000)}`, { cause: error });
+        },
+      );
       return cluster.host(await cluster.settled('running', { group: 'entry', deadlineMs: DEADLINE_MS }));
     };
     await product.apply(document);

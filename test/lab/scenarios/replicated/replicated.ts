@@ -44,7 +44,10 @@ export function replicatedTest(
     .flatMap(({ resources }) => resources.filter((one) => one.type === 'ocf'))
     .flatMap(({ agent, params }) => Object.entries(params).map(([key, value]) => `ocf=${agent}:${key}=${value}`));
   const options = { hosts, allow, packages, skip, services: [], document: null, timeoutMs: 900_000 };
-  clusterTest(name, options, async (cluster, t) => {
+  // the servers run on every node
+  const check = async ({ observer }: Cluster) =>
+    deepEqual(await observer.overlaps({ sinceMs: 0 }), [], 'never two holders of an address');
+  clusterTest(name, { ...options, check }, async (cluster, t) => {
     try {
       await body(cluster, document, t);
     } catch (error) {

@@ -1,0 +1,58 @@
+/**
+ * What people do on purpose with PostgreSQL by heartbeat:pgsql: none of it fails a resource, or leaves something to mend.
+ * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/roles
+ */
+import { deepEqual, match } from 'node:assert/strict';
+import { step } from '../steps.ts';
+import { copy, create, prepare, primariesOf, rowsIn, stop, writerOf } from './postgres.ts';
+import { DEADLINE_MS, primaryOn, replicatedTest } from './replicated.ts';
+
+replicatedTest(
+  'heartbeat:pgsql goes through planned changes',
+  'PostgreSQL with pgsql',
+  async (cluster, document, t) => {
+    const { product } = cluster;
+    const [alice, bob] = [cluster.host('alice'), cluster.host('bob')];
+    const command = (...words: string[]) => product.mustCli(words, { deadlineMs: DEADLINE_MS });
+    for (const host of [alice, bob]) await prepare(host);
+    await create(alice);
+    await copy(bob, alice);
+    await stop(alice);
+    const primaries = await primariesOf(cluster);
+    await product.apply(document);
+    await primaryOn(cluster, 'alice', 2);
+    const writer = await writerOf(cluster);
+    match(await command('simulate', '--down', 'alice'), /primary .*bob/);
+
+    await step(t, 'the node of the primary is drained, and comes back', async (t) => {
+      await writer.through(t, async () => {
+        await command('node', 'drain', 'alice');
+        await primaryOn(cluster, 'bob', 1);
+      });
+      await command('node', 'ready', 'alice');
+      await primaryOn(cluster, 'bob', 2);
+    });
+
+    await step(t, 'the instances are restarted, the standby first', async (t) => {
+      await writer.through(t, async () => {
+        await command('group', 'restart', 'postgres');
+        await primaryOn(cluster, 'alice', 2);
+      });
+    });
+
+    await step(t, 'everything is stopped, and started', async () => {
+      for (const group of ['primary', 'postgres']) await command('group', 'stop', group);
+      await command('group', 'start', 'postgres');
+      await command('group', 'start', 'primary');
+      await primaryOn(cluster, await cluster.settled('running', { group: 'primary', deadlineMs: DEADLINE_MS }), 2);
+      await writer.writes();
+    });
+
+    await writer.assertNoneLost(rowsIn(cluster));
+    deepEqual(primaries.slice(0, 3), ['alice', 'bob', 'alice']);
+    deepEqual(
+      (await cluster.events()).filter(({ kind }) => kind === 'resource.failed'),
+      [],
+    );
+  },
+);

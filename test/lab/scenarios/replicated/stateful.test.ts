@@ -1,0 +1,65 @@
+/**
+ * A promotable agent without any process, heartbeat:Stateful: only its own demote ends its role.
+ * Covers: node-agent/resources/ocf worker/decide/roles
+ */
+import { deepEqual } from 'node:assert/strict';
+import { until } from '../../index.ts';
+import { clusterTest, step } from '../steps.ts';
+
+const STATE = '/run/stateful';
+const instances = `cluster: lab
+nodes: [alice, bob]
+groups:
+  copies:
+    everywhere: true
+    resources:
+      - ocf: { agent: "heartbeat:Stateful", promotable: true, params: { state: ${STATE} } }
+        interval: 1s
+`;
+const document = `${instances}  primary:\n    resources:\n      - promote: copies\n`;
+
+clusterTest(
+  'heartbeat:Stateful is promoted where the lease is, and nowhere else',
+  {
+    hosts: ['alice', 'bob'],
+    services: [],
+    allow: [`ocf=heartbeat:Stateful:state=${STATE}`],
+    document,
+    timeoutMs: 240_000,
+  },
+  async (cluster, t) => {
+    const [alice, bob] = [cluster.host('alice'), cluster.host('bob')];
+    const roles = async () => {
+      const states = await Promise.all([alice, bob].map((host) => host.readFile(STATE).catch(() => 'stopped')));
+      return states.map((state) => state.trim()).join(' ');
+    };
+    const become = (wanted: string) =>
+      until(async () => (await roles()) === wanted, { deadlineMs: 40_000, what: wanted });
+    await cluster.healthy('primary', 40_000);
+    const owner = await cluster.settled('running', { group: 'primary' });
+    if (owner !== 'alice') await cluster.product.mustCli(['move', 'primary', '--to', 'alice']);
+    await become('master slave');
+
+    await step(t, 'an owner that is cut off demotes it', async () => {
+      await alice.cut();
+      await become('slave master');
+      await alice.mend();
+      await cluster.healthy('primary', 40_000);
+    });
+
+    await step(t, 'one that is promoted by hand is demoted', async () => {
+      await alice.writeFile(STATE, 'master\n');
+      await cluster.event('resource.stopped-without-lease', { node: 'alice' });
+      await become('slave master');
+    });
+
+    await step(t, 'without the group that promotes, all run unpromoted', async () => {
+      await cluster.product.apply(instances);
+      await become('slave slave');
+      await alice.writeFile(STATE, 'master\n');
+      await cluster.event('resource.failed', { node: 'alice', group: 'copies' });
+      await become('slave slave');
+      deepEqual(await cluster.settled('running', { group: 'copies' }), '');
+    });
+  },
+);
