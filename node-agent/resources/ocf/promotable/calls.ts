@@ -2,7 +2,6 @@
  * Carries an agent's calls of Pacemaker's tools to this process, and the answers back. Each tool is the same small shell script. It writes one line into a
  * named pipe and reads one from a pipe of its own, so a call costs two short processes and needs nothing but /bin/sh and mkfifo.
  */
-import { execFileSync } from 'node:child_process';
 import {
   closeSync,
   constants,
@@ -19,7 +18,7 @@ import {
 import { Socket } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { textOf, tolerating } from '../../../system/index.ts';
+import { run, textOf, tolerating } from '../../../system/index.ts';
 import { BASE_ENVIRONMENT } from '../agents.ts';
 
 /** All that an agent might call, also those that only fail here: the real ones would talk to another cluster manager, or to none. */
@@ -27,6 +26,8 @@ const TOOLS = [
   ...['attrd_updater', 'cibadmin', 'crm_attribute', 'crm_master', 'crm_mon', 'crm_node', 'crm_resource', 'pacemakerd'],
   ...['crm', 'crm_failcount', 'crm_simulate', 'crm_standby', 'crm_ticket', 'crmadmin', 'pcs', 'stonith_admin'],
 ];
+
+const MKFIFO_MS = 10_000;
 
 /** Between the fields of a line. */
 const SEPARATOR = '\u001f';
@@ -40,6 +41,7 @@ case $call in *'
 '*) echo "\${0##*/}: an argument has a line end" >&2; exit 64 ;; esac
 [ \${#call} -lt 4000 ] || { echo "\${0##*/}: the arguments are too long" >&2; exit 64; }
 answer="\${HOLDFAST_CALLS:?}/$$"
+[ -p "$HOLDFAST_CALLS/calls" ] || { echo "ocf-exit-reason:the Holdfast agent does not listen in $HOLDFAST_CALLS" >&2; exit 1; }
 [ -p "$answer" ] || mkfifo -m 600 "$answer" || exit 1
 exec 3<>"$answer"
 printf '%s\\n' "$call" >"$HOLDFAST_CALLS/calls" || exit 1
@@ -77,10 +79,17 @@ export function installTools(directory: string): void {
 /**
  * @param directory the `HOLDFAST_CALLS` of the actions; only root may enter it.
  * @returns a function that ends the listening.
+ * @throws when the pipe cannot be made.
  */
-export function answerCalls(directory: string, answer: (call: Call) => Promise<Said>): () => void {
+export async function answerCalls(directory: string, answer: (call: Call) => Promise<Said>): Promise<() => void> {
   const path = join(directory, 'calls');
-  if (!existsSync(path)) execFileSync('mkfifo', ['-m', '600', path], { env: BASE_ENVIRONMENT });
+  if (!existsSync(path)) {
+    const made = await run(['/usr/bin/env', 'mkfifo', '-m', '600', path], {
+      env: BASE_ENVIRONMENT,
+      timeoutMs: MKFIFO_MS,
+    });
+    if (made.code !== 0) throw new Error(`${path} cannot be made: ${made.notStarted ?? made.output.trim()}`);
+  }
   for (const caller of readdirSync(directory).filter(isCaller))
     reply(join(directory, caller), { code: 1, error: 'the Holdfast agent was restarted' });
   // also for writing, so that the pipe does not end with each caller

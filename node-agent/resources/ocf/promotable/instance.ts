@@ -48,7 +48,7 @@ export class Instance {
   readonly #answers: ToolAnswers;
   readonly #actions = new Actions();
   readonly #notifier: Notifier;
-  readonly #endCalls: () => void;
+  readonly #listening: Promise<() => void>;
   readonly #watchers = new Set<() => void>();
   #looking: Promise<Probe> | undefined;
   /** What the last monitor of this process found; undefined: none has run. */
@@ -68,7 +68,8 @@ export class Instance {
       onBan: () => this.#troubled('its agent has banned it from this node'),
     });
     this.#notifier = new Notifier({ node, memory, log, agent, actions: this.#actions });
-    this.#endCalls = answerCalls(directory, (call) => this.#answers.answer(call));
+    this.#listening = this.#actions.inTurn(() => answerCalls(directory, (call) => this.#answers.answer(call)));
+    this.#listening.catch((error: unknown) => log.warn(`the calls of its agent will fail: ${textOf(error)}`));
     memory.watch((before) => {
       const { role, written, prepared, monitored } = memory.now;
       if (role !== before.role) this.#tell();
@@ -145,7 +146,11 @@ export class Instance {
 
   end(): void {
     this.#notifier.end();
-    this.#endCalls();
+    // a failure was logged
+    void this.#listening.then(
+      (end) => end(),
+      () => undefined,
+    );
   }
 
   /** Runs its monitor. While another action runs, which may take longer than a monitor may, the last result stands. */

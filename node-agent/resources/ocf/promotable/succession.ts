@@ -16,7 +16,8 @@ export async function readyToStart(
   signal: AbortSignal,
 ): Promise<boolean> {
   if (!memory.now.wasPromoted) return memory.until(({ view }) => view !== null, signal);
-  const isKnownDown = ({ view }: Remembered) => view?.instances.find((one) => one.node === node)?.role !== 'promoted';
+  const isKnownDown = ({ view }: Remembered) =>
+    view !== null && view.instances.find((one) => one.node === node)?.role !== 'promoted';
   if (!(await memory.until(isKnownDown, signal))) return false;
   const isSettled = ({ view }: Remembered) => {
     const others = view?.instances.filter((one) => one.node !== node && one.role !== 'stopped') ?? [];

@@ -19,7 +19,7 @@ const INSTANCES = [
   { node: 'bob', role: 'promoted', since: 2, prepared: 0 },
 ] as const;
 
-function alice(t: TestContext) {
+async function alice(t: TestContext) {
   const calls = mkdtempSync(join(tmpdir(), 'holdfast-tools-'));
   const [tools, file] = [join(calls, 'tools'), join(calls, 'instance.json')];
   installTools(tools);
@@ -31,7 +31,7 @@ function alice(t: TestContext) {
     resource: () => ({ id: 'pg', all: false }),
     caller: () => actions.caller,
   });
-  const end = answerCalls(calls, (call) => answers.answer(call));
+  const end = await answerCalls(calls, (call) => answers.answer(call));
   t.after(() => {
     end();
     rmSync(calls, { recursive: true });
@@ -55,7 +55,7 @@ function alice(t: TestContext) {
 }
 
 test('what an agent writes about its own node it reads at once, also without the coordinator', async (t) => {
-  const { sh, file } = alice(t);
+  const { sh, file } = await alice(t);
   const said = await sh(`crm_master -G -q 2>/dev/null; echo $?
     $HA_SBIN_DIR/crm_attribute -p -v -INFINITY; crm_master --lifetime forever --quiet --get-value
     attrd_updater --private --name nodes --update 'alice bob'; attrd_updater --name nodes --query
@@ -65,7 +65,7 @@ test('what an agent writes about its own node it reads at once, also without the
 });
 
 test('a write about another node returns when it is stored, and fails when it is refused', async (t) => {
-  const { sh, store, pending, actions } = alice(t);
+  const { sh, store, pending, actions } = await alice(t);
   for (const [value, isRefused, expected] of [
     ['STREAMING|SYNC', false, '0\nSTREAMING|SYNC\n'],
     ['DISCONNECT', true, '1\nSTREAMING|SYNC\n'],
@@ -80,7 +80,7 @@ test('a write about another node returns when it is stored, and fails when it is
 });
 
 test('without the coordinator a monitor gets past neither such a write nor a later read of it', async (t) => {
-  const { sh, actions } = alice(t);
+  const { sh, actions } = await alice(t);
   for (const call of ['crm_attribute -N bob -n s -v DISCONNECT', 'crm_attribute -N bob -n s -G']) {
     const ended = await actions.impatient(['unheard'], true, (killed) => sh(`${call}; echo went on`, killed), 20);
     deepEqual(ended, { result: '', cut: 'unheard' });
@@ -88,14 +88,16 @@ test('without the coordinator a monitor gets past neither such a write nor a lat
 });
 
 test('agents find the nodes and the promoted instance as they search for them', async (t) => {
-  const said = await alice(t).sh('pacemakerd -$; crm_node -n; crm_node --partition; crm_mon -1 --output-as=xml');
+  const said = await (await alice(t)).sh(
+    'pacemakerd -$; crm_node -n; crm_node --partition; crm_mon -1 --output-as=xml',
+  );
   match(said, /^Pacemaker 2\S+\nalice\nalice bob\n/);
   match(said, /<node name="bob" .* online="true"/);
   match(said, /<resource id="pg" .* role="Promoted".* active="true".* orphaned="false".* failed="false"/);
 });
 
 test('a call that is not supported fails, and says which it was', async (t) => {
-  const said = await alice(t).sh(`crm_failcount -G; echo $?; crm_mon -1; echo $?; crm_master --what; echo $?
+  const said = await (await alice(t)).sh(`crm_failcount -G; echo $?; crm_mon -1; echo $?; crm_master --what; echo $?
     crm_master -v '1;x'; echo $?; crm_master -v '1
 2'; echo $?`);
   match(said, /^3\n3\n3\n3\n64\nocf-exit-reason:crm_failcount -G: Holdfast does not answer this call\n/);

@@ -3,12 +3,32 @@
  * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/roles
  */
 import { deepEqual, match } from 'node:assert/strict';
-import { step } from '../steps.ts';
-import { copy, create, prepare, primariesOf, rowsIn, stop, writerOf } from './postgres.ts';
+import { type Host, VIP } from '../../index.ts';
+import { lanInterface, pidsOf, step } from '../steps.ts';
+import { asPostgres, copy, create, DATA, prepare, primariesOf, rowsIn, start, stop, writerOf } from './postgres.ts';
 import { DEADLINE_MS, primaryOn, replicatedTest } from './replicated.ts';
 
+const TMP = '/srv/postgresql/tmp';
+
+/** The address, the files and the servers that another cluster manager leaves running. */
+async function runAsAgentLeftIt(primary: Host, standby: Host): Promise<void> {
+  await primary.mustExec(['ip', 'address', 'add', `${VIP}/24`, 'dev', lanInterface]);
+  for (const host of [primary, standby]) {
+    await asPostgres(host, `mkdir ${TMP}; touch ${host === primary ? `${TMP}/PGSQL.lock` : `${DATA}/standby.signal`}`);
+    const files = {
+      'recovery.conf': `primary_conninfo = 'host=${VIP} application_name=${host.name}'`,
+      'rep_mode.conf': `synchronous_standby_names = '${host === primary ? `\\"${standby.name}\\"` : ''}'`,
+    };
+    for (const [name, line] of Object.entries(files)) {
+      await asPostgres(host, `echo "${line}" > ${TMP}/${name}`);
+      await asPostgres(host, `echo "include '${TMP}/${name}' # added by pgsql RA" >> ${DATA}/postgresql.conf`);
+    }
+    await start(host);
+  }
+}
+
 replicatedTest(
-  'heartbeat:pgsql goes through planned changes',
+  'heartbeat:pgsql is taken over as it runs, and goes through planned changes',
   'PostgreSQL with pgsql',
   async (cluster, document, t) => {
     const { product } = cluster;
@@ -18,9 +38,13 @@ replicatedTest(
     await create(alice);
     await copy(bob, alice);
     await stop(alice);
+    await runAsAgentLeftIt(alice, bob);
+    const servers = () => [alice, bob].map((host) => pidsOf(host, 'postgres')[0]);
+    const before = servers();
     const primaries = await primariesOf(cluster);
     await product.apply(document);
     await primaryOn(cluster, 'alice', 2);
+    deepEqual(servers(), before, 'no server was restarted');
     const writer = await writerOf(cluster);
     match(await command('simulate', '--down', 'alice'), /primary .*bob/);
 
