@@ -3,20 +3,19 @@
  * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/roles
  */
 import { deepEqual, match } from 'node:assert/strict';
-import { type Host, VIP } from '../../index.ts';
-import { lanInterface, pidsOf, step } from '../steps.ts';
+import type { Host } from '../../index.ts';
+import { pidsOf, step } from '../steps.ts';
 import { asPostgres, copy, create, DATA, prepare, primariesOf, rowsIn, start, stop, writerOf } from './postgres.ts';
 import { DEADLINE_MS, primaryOn, replicatedTest } from './replicated.ts';
 
 const TMP = '/srv/postgresql/tmp';
 
-/** The address, the files and the servers that another cluster manager leaves running. */
+/** The files and the servers that another cluster manager leaves running. */
 async function runAsAgentLeftIt(primary: Host, standby: Host): Promise<void> {
-  await primary.mustExec(['ip', 'address', 'add', `${VIP}/24`, 'dev', lanInterface]);
   for (const host of [primary, standby]) {
     await asPostgres(host, `mkdir ${TMP}; touch ${host === primary ? `${TMP}/PGSQL.lock` : `${DATA}/standby.signal`}`);
     const files = {
-      'recovery.conf': `primary_conninfo = 'host=${VIP} application_name=${host.name}'`,
+      'recovery.conf': `primary_conninfo = 'host=${primary.address('lan')} application_name=${host.name}'`,
       'rep_mode.conf': `synchronous_standby_names = '${host === primary ? `\\"${standby.name}\\"` : ''}'`,
     };
     for (const [name, line] of Object.entries(files)) {

@@ -37,10 +37,10 @@ export async function create(host: Host, settings = ''): Promise<void> {
 export const start = (host: Host) => asPostgres(host, `pg_ctl -D ${DATA} -l /srv/postgresql/log -w start`);
 export const stop = (host: Host) => asPostgres(host, `pg_ctl -D ${DATA} -w stop`);
 
-/** Replaces the data with a copy of the primary's. */
+/** Replaces the data with a copy of the primary's. The old data is moved aside, because the agent may be trying to start in it. */
 export async function copy(host: Host, from: Host): Promise<void> {
   const backup = `pg_basebackup --no-sync -c fast -h ${from.address('lan')} -D ${DATA}.new`;
-  await asPostgres(host, `${backup} && rm -rf ${DATA} && mv ${DATA}.new ${DATA}`);
+  await asPostgres(host, `${backup} && rm -rf ${DATA}.old && { mv ${DATA} ${DATA}.old; mv ${DATA}.new ${DATA}; }`);
 }
 
 const psql = (address: string) => `${POSTGRES_BIN}/psql -qtA -h ${address} -U postgres`;
