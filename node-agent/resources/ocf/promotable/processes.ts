@@ -2,9 +2,9 @@
  * The processes of an instance. They live in its own cgroup, and while it is promoted in a cgroup of the lease, which the guard kills when the lease
  * ends. A server that somebody else has started is found by its pid file and moved in.
  */
-import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { Cgroup, tolerating } from '../../../system/index.ts';
+import { Cgroup, livingProcesses, tolerating } from '../../../system/index.ts';
 import type { Memory } from './memory.ts';
 
 type Parameter = (name: string) => string;
@@ -81,22 +81,15 @@ export class Processes {
     );
     const user = owner(pidFile);
     if (!(pid > 1) || user === undefined || user === 0 || owner(`/proc/${pid}`) !== user) return;
-    const procs = join(this.cgroup.path, 'cgroup.procs');
+    const { cgroup } = this;
     const moved = new Set<number>();
     let next = [pid];
     for (let pass = 0; pass < PASSES && next.length > 0; pass++) {
       for (const one of next) {
-        tolerating(GONE, () => writeFileSync(procs, `${one}`), undefined);
+        cgroup.take(one);
         moved.add(one);
       }
-      next = readdirSync('/proc')
-        .map(Number)
-        .filter((one) => one > 0 && !moved.has(one) && moved.has(parentOf(one)));
+      next = livingProcesses().flatMap((one) => (moved.has(one.parent) && !moved.has(one.pid) ? [one.pid] : []));
     }
   }
-}
-
-function parentOf(pid: number): number {
-  const status = tolerating(GONE, () => readFileSync(`/proc/${pid}/status`, 'utf8'), '');
-  return Number(/^PPid:\s*(\d+)/m.exec(status)?.[1]);
 }
