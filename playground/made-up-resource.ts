@@ -22,6 +22,7 @@ const TAKES: Readonly<Record<ResourceKind, readonly [number, number]>> = {
   mount: [100, 80],
   service: [400, 250],
   ocf: [600, 300],
+  promote: [300, 300],
   script: [50, 50],
 };
 

@@ -33,6 +33,8 @@ export const reasonSchema = z.discriminatedUnion('rule', [
     abstains: nameSchema.optional(),
     ofNode: z.boolean().optional(),
     needs: z.enum(['unmet', 'unknown']).optional(),
+    /** Its instance may not be promoted, as by its promotion score. */
+    promotion: z.boolean().optional(),
     /** With `unmet`: only one node at a time meets it. */
     leader: z.boolean().optional(),
     since: at.optional(),

@@ -173,7 +173,7 @@ const groupKeys = z.strictObject({
   resources: z
     .array(resourceSchema)
     .describe(
-      'What it consists of, started in this order and stopped in reverse; each item is exactly one of `vip`, `drbd`, `mount`, `service` and `ocf`. Left out: `onStart` alone, which the group then needs.',
+      'What it consists of, started in this order and stopped in reverse; each item is exactly one of `vip`, `drbd`, `mount`, `service`, `ocf` and `promote`. Left out: `onStart` alone, which the group then needs.',
     )
     .min(1, 'a group needs at least one resource, or `onStart` in place of `resources`')
     .max(MAX_RESOURCES_PER_GROUP, `at most ${MAX_RESOURCES_PER_GROUP} resources`)

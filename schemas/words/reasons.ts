@@ -84,6 +84,7 @@ export function reasonText(reason: Reason, about: About = {}): string {
       if (reason.holder !== undefined) return leftoverText(reason.holder, reason, about);
       if (reason.abstains !== undefined)
         return `keeps out, as ${reason.detail}: boot ${reason.abstains}, or, if it is off, ${command}`;
+      if (reason.promotion === true) return `cannot be promoted: ${reason.detail}`;
       if (reason.needs === 'unknown') return reason.detail;
       if (reason.needs === 'unmet')
         return `does not meet \`${reason.resource}\`${reason.since === undefined ? '' : ` since ${reason.since}`}: ${reason.detail}`;

@@ -69,6 +69,7 @@ function remedy(reason: Reason, group: string, node: string): string | undefined
       if (reason.holder !== undefined)
         return `${reason.resource} has to be gone from ${reason.holder}: stop it there; or switch that node off, and \`holdfast confirm-dead ${reason.holder}\``;
       if (reason.abstains !== undefined) return `${reason.abstains} has to report again; or, if it is off, ${command}`;
+      if (reason.promotion === true) return 'its instance has to run, and to catch up with the promoted one';
       if (reason.needs === 'unknown')
         return 'it has to say whether it meets the needs: it does in a moment, or lacks a newer agent';
       if (reason.needs === 'unmet') return `\`${reason.resource}\` has to be well there: ${reason.detail}`;

@@ -221,7 +221,10 @@ export function everywhereText(
     `${revision ?? '-'}${waits === true ? ', waits' : ''}`,
     oneLine(reason ?? '') || '-',
   ]);
-  const text = table(['NODE', 'STATE', 'REVISION', 'WHY'], rows);
+  const hasRoles = shown.some(([, { role }]) => role !== undefined);
+  if (hasRoles)
+    for (const [index, [, { role, score }]] of shown.entries()) rows[index]?.splice(2, 0, role ?? '-', score ?? '-');
+  const text = table(['NODE', 'STATE', ...(hasRoles ? ['ROLE', 'SCORE'] : []), 'REVISION', 'WHY'], rows);
   return heldUp === undefined ? text : `${text}\n\n! ${oneLine(heldUp)}`;
 }
 

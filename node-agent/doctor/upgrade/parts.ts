@@ -42,6 +42,7 @@ const FEATURES: Readonly<Record<string, string>> = {
   [can.CHECKS]: '`check` of a resource',
   [can.TELLS_NEEDS]: '`needs` of a group',
   [can.RUNS_EVERYWHERE]: '`everywhere: true`',
+  [can.PROMOTES]: '`promotable` and `promote`',
   [can.RUNS_SCRIPTS]: '`onStart` and `onStop`',
   [can.ROUTES]: 'routes and rules beside an address',
   [can.SHORT_LEASES]: '`lease: lan`',

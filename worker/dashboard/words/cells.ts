@@ -50,7 +50,8 @@ type Instance = NonNullable<Group['everywhere']>['nodes'][string];
 
 function instanceCell(instance: Instance | undefined): Cell {
   if (instance === undefined) return NOTHING;
-  const { served, state, reason } = instance;
+  const { served, state, reason, role } = instance;
+  if (served && role !== undefined) return { look: 'has', word: 'runs here', detail: role };
   if (served) return { look: 'has', word: isServed(state ?? undefined) ? 'runs here' : 'served' };
   if (state === 'starting' || state === 'stopping') return { look: 'changes', word: CHANGES[state] };
   return { look: 'cannot', word: 'not served', detail: reason === undefined ? 'silent' : 'see why', isAlarm: true };

@@ -51,6 +51,7 @@ const SHORT: Readonly<Partial<Record<Reason['rule'], string>>> = {
 export function briefly({ reasons }: Candidate): string {
   const [first] = reasons.filter(isObjection);
   if (first === undefined) return 'see why';
+  if (first.rule === 'refuses' && first.promotion === true) return 'not promotable';
   if (first.rule === 'refuses') return first.needs === undefined ? 'refuses it' : 'needs unmet';
   return SHORT[first.rule] ?? 'see why';
 }

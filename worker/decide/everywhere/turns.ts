@@ -14,6 +14,7 @@ import { revisionFor } from '../leases/things.ts';
 import { inForce, maintenance } from '../operations/pause.ts';
 import { relationsOf } from '../placement/relations.ts';
 import { withGroup } from '../records.ts';
+import { awaitsSuccessor } from '../roles/scores.ts';
 import type { Changes, ClusterState, Everywhere, GroupRecord, InstanceReport } from '../state.ts';
 import { canRunEverywhere, instanceOn, isWellOn, runsEverywhere } from './instances.ts';
 import { hasChanged, hasRestarted, hasTurn, isLeftFirst, orderFor } from './orders.ts';
@@ -47,7 +48,7 @@ export function beginTurns(before: ClusterState, now: number): Outcome {
     if (oldDataBlocker(before, now) !== undefined || instanceOn(before, group.name, node, now) === undefined) continue;
     // what runs with it has been told to leave by now
     if (isLeftFirst(before, group, node, now) || orderFor(before, group, node, now) !== 'run') continue;
-    if (!mayChange(before, group, node, now)) continue;
+    if (!mayChange(before, group, node, now) || awaitsSuccessor(before, group, node, now)) continue;
     const begun = changesNow(before, group);
     state = withGroup(state, { ...group, everywhere: { ...everywhere, turn: { ...turn, begun } } });
   }

@@ -17,6 +17,7 @@ import { objectionByDisk } from '../leases/same-disk.ts';
 import { runningElsewhere } from '../leases/things.ts';
 import { maintenance } from '../operations/pause.ts';
 import { iso } from '../records.ts';
+import { inFavourByScore, objectionsByScore } from '../roles/scores.ts';
 import type { ClusterState, GroupRecord, NodeRecord } from '../state.ts';
 import { alreadyRunning } from './already-running.ts';
 import { inFavourByCopy, objectionsByCopy } from './copies.ts';
@@ -106,6 +107,7 @@ export function objectionsOfNode(state: ClusterState, group: GroupRecord, node: 
     against.push(...objectionsByNeeds(state, group, node, now));
   }
   if (config !== undefined) against.push(...objectionsByCopy(state, group, config, node));
+  if (config !== undefined) against.push(...objectionsByScore(state, group, config, node, now));
   return against;
 }
 
@@ -132,7 +134,8 @@ function objectionByAgent(
   const isNew = (one: ResourceDeclaration) => isRouted(one) && !abilities.includes(ROUTES);
   const one = config?.resources.find((each) => isNew(each) || !knowsType(abilities, each));
   if (one === undefined) return undefined;
-  const what = isRouted(one) ? 'no routes and rules of an address' : 'neither `onStart` nor `onStop` of a group';
+  const unknown = one.type === 'script' ? 'neither `onStart` nor `onStop` of a group' : 'no promotable agents';
+  const what = isRouted(one) ? 'no routes and rules of an address' : unknown;
   return { rule: 'refuses', resource: one.id, detail: `its agent knows ${what}; upgrade it` };
 }
 
@@ -202,6 +205,8 @@ export function merits(
   if (preferred !== undefined) found.push(preferred);
   const copy = config === undefined ? undefined : inFavourByCopy(state, config, node);
   if (copy !== undefined) found.push(copy);
+  const score = config === undefined ? undefined : inFavourByScore(state, group, config, node, now);
+  if (score !== undefined) found.push(score);
   found.push({ rule: 'preference', position, weight: MAX_NODES - position + 1 });
   return found;
 }
