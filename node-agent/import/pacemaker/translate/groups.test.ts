@@ -111,6 +111,14 @@ test('a promotable clone runs everywhere, and the group of its address promotes 
   }
 });
 
+test('the address of a primary comes after the promotion, and goes after the demotion', () => {
+  const { members, said } = imported(`${ADDRESS}\n${POSTGRES}\ncolocation c inf: ip pgs:Promoted
+    order up Mandatory: pgs:promote ip:start symmetrical=false
+    order down Mandatory: pgs:demote ip:stop symmetrical=false`);
+  deepEqual(members['pg-primary'], ['pgs', 'ip']);
+  match(said('order down'), /^over/);
+});
+
 test('the address of a replica runs with an instance and gives way to the primary', () => {
   const { written } = imported(`${ADDRESS}\n${POSTGRES}\ncolocation c inf: ip pgs:Unpromoted`);
   deepEqual([written.ip.with, written.ip.apart], ['pgs', { group: 'pg-primary', givesWay: true }]);

@@ -62,7 +62,7 @@ function ofAttribute(pair: Pair, node: string, used: ReadonlySet<string>): Findi
       : judged(pair, 'not needed', 'that is how a node begins');
   return used.has(pair.name)
     ? judged(pair, 'differently', 'the rules that ask for it are written as names of nodes')
-    : judged(pair, 'not needed', 'no rule asks for it. If you set it for a promotable agent, see docs/replicated.md');
+    : judged(pair, 'not needed', 'no rule asks for it, and a promotable agent begins with no attributes');
 }
 
 /** Parameters of stonith devices and of replicating agents that list nodes. */

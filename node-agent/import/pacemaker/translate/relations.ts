@@ -1,6 +1,6 @@
 /** The links between parts as the order inside a group, or as `with`, `after`, `apart` and `near` between groups. */
 import type { Verdict } from '../../draft.ts';
-import type { After, Cluster, Plan, Plans } from './cluster.ts';
+import { type After, type Cluster, type Plan, type Plans, writtenOf } from './cluster.ts';
 import { type Link, type OrderLink, type PlaceLink, statementOf } from './links.ts';
 import type { Part } from './parts.ts';
 import { leadOf } from './places.ts';
@@ -42,7 +42,7 @@ export function relate(cluster: Cluster, plans: Plans, links: readonly Link[]): 
         { plan, other },
         ordered.has(`${link.dependent.index} ${link.on.index}`),
       );
-    else if (plan.head === other.head) judgement = ofOrderInside(link, { plan, other });
+    else if (plan.head === other.head) judgement = ofOrderInside(cluster, link, { plan, other });
     else
       judgement = ofOrder(
         link,
@@ -90,12 +90,18 @@ function addOrder({ plan, other }: Ends, wanted: After): boolean {
   return true;
 }
 
-function ofOrderInside({ dependent, on, only, mixed }: OrderLink, { plan, other }: Ends): Judgement {
+function ofOrderInside(cluster: Cluster, { dependent, on, only, mixed }: OrderLink, { plan, other }: Ends): Judgement {
   if (dependent === on) return ['not needed', 'Holdfast starts and promotes it in this order'];
   if (mixed) return ['not possible', `both are in the group ${plan.name}, which starts and stops as a whole`];
   const isKept =
     plan === other ? plan.parts.indexOf(on) < plan.parts.indexOf(dependent) : !waitsFor(other, plan, 'start');
   if (isKept) return ['over', `the order of the resources in ${plan.name}`];
+  if (
+    only === 'stop' &&
+    writtenOf(cluster, dependent)?.promote !== undefined &&
+    writtenOf(cluster, on)?.vip !== undefined
+  )
+    return ['over', 'the addresses of a group stay until its instance is demoted'];
   const [first, second] = [on, dependent].map(({ primitive }) => primitive.id);
   return only === 'stop'
     ? ['differently', `a group stops in the reverse order of its start, so ${first} stops before ${second}`]

@@ -61,6 +61,7 @@ export function translationOf(part: Part, surroundings: Surroundings): Translati
   if (obstacle !== undefined) return impossible(statement, obstacle);
   if (standard === 'systemd' || standard === 'service') return fromUnit(type, 'unit', statement);
   if (standard === 'lsb' || standard === 'upstart') return fromUnit(type, 'script', statement);
+  if (type === 'rabbitmq-cluster') return asRabbitUnit(statement);
   if (type === 'drbddisk') {
     const params = primitive.params.slice(0, 1).map((pair) => ({ ...pair, name: 'drbd_resource' }));
     return fromAgent({ ...statement, provider: 'linbit', type: 'drbd', params });
@@ -84,6 +85,17 @@ export function translationOf(part: Part, surroundings: Surroundings): Translati
   return translation.is === 'carried' && around?.kind === 'clone'
     ? asCloned(translation, part, around, call)
     : translation;
+}
+
+/** The agent finds the other nodes in Pacemaker's CIB. RabbitMQ can do that by itself. */
+function asRabbitUnit(statement: Pick<AgentCall, 'old' | 'at'>): Translation {
+  const what =
+    'service: rabbitmq-server, because the agent needs the CIB. List the nodes as cluster_formation.classic_config.nodes in rabbitmq.conf, set its policy with rabbitmqctl, and stop it in Pacemaker before you change over';
+  return {
+    is: 'carried',
+    written: { service: 'rabbitmq-server' },
+    findings: [{ ...statement, verdict: 'differently', what }],
+  };
 }
 
 /** Its own parameters and those that it inherits. One that depends on a rule is a finding. */
@@ -115,6 +127,8 @@ function obstacleOfClone({ primitive }: Part, clone: Clone, { nodes }: Surroundi
     return 'a group runs at most once on a node: write a group for each instance';
   if (!clone.promotable) return undefined;
   if (primitive.standard !== 'ocf') return 'only an OCF agent can be promoted';
+  if (primitive.type === 'mysql' || primitive.type === 'mariadb')
+    return 'this agent passes values between nodes that Holdfast refuses (docs/replicated.md): use Galera, or one server on DRBD';
   if (primitive.type.startsWith('SAPHana'))
     return 'HANA’s replication hook writes into Pacemaker’s CIB, and the agent decides by that: keep Pacemaker for it';
   const instances = Math.min(cloneNumber(clone, 'clone-max') ?? nodes, nodes);
