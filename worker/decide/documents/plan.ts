@@ -13,7 +13,9 @@ import { handsOff } from '../operations/pause.ts';
 import { alreadyRunning } from '../placement/already-running.ts';
 import { betterNode } from '../placement/failback.ts';
 import { corrected } from '../placement/failure.ts';
+import { outlookOf } from '../placement/outlook.ts';
 import { rank } from '../placement/ranking.ts';
+import { wayToBeGiven } from '../placement/yielding.ts';
 import { newGroup, withDurable } from '../records.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { objectionText } from '../status/group-state.ts';
@@ -251,7 +253,11 @@ function firstPlace(group: GroupConfig, next: Next): string {
   const way = givesWayTo.length === 0 ? '' : `, giving way to ${listed(givesWayTo)}`;
   const never = apart.length === 0 ? '' : `, never beside ${apart.join(' or ')}${way}`;
   if (group.with.length > 0) return `starts where ${listed(group.with)} runs${never}${first}`;
-  const { best, against } = placesOf(newGroup(group.name, next.after.volatile.lastEventAt), next);
+  const now = next.after.volatile.lastEventAt;
+  const { best, against } = placesOf(newGroup(group.name, now), next);
+  // nothing gives way to it while it is held back, so what is against its nodes would name the wrong cause
+  if (best === undefined && outlookOf(next.after, now).heldBack.has(group.name))
+    return `cannot start yet; starts later${never}${first}`;
   if (best === undefined) return `cannot start yet: ${against}`;
   return `starts on ${best}, or on the next of its nodes that can${never}${first}`;
 }
@@ -316,8 +322,9 @@ function ruledAway(
 ): string | undefined {
   const now = state.volatile.lastEventAt;
   const record = state.durable.groups[name];
-  const why = reasonToLeave(after, name, now);
-  if (record === undefined || why === undefined || reasonToLeave(state, name, now) !== undefined) return undefined;
+  const reasonIn = (one: ClusterState) => reasonToLeave(one, name, now) ?? wayToBeGiven(one, name, now);
+  const why = reasonIn(after);
+  if (record === undefined || why === undefined || reasonIn(state) !== undefined) return undefined;
   const candidates = rank(after, record, now, { asked: true });
   const next = candidates.find(({ node, eligible }) => eligible && node !== owner)?.node;
   return `${why}: stops on ${owner}, ${next === undefined ? 'and waits until it can start elsewhere' : `starts on ${next}`}`;

@@ -6,7 +6,7 @@
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import { namesText } from '../../../schemas/words/phrases.ts';
 import { currentOwner, ownerNamed } from '../leases/lease.ts';
-import { ownerReports } from '../leases/liveness.ts';
+import { ownerReports, unheardYet } from '../leases/liveness.ts';
 import { memoized } from '../memo.ts';
 import { staysAsItIs } from '../operations/pause.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
@@ -62,8 +62,10 @@ export function claimantOf(state: ClusterState, name: string, node: string, outl
 export const canGiveWay = memoized((state, name, now): boolean => {
   const group = state.durable.groups[name];
   if (group?.lease == null || currentOwner(state, group, now) === undefined) return true;
-  if (staysAsItIs(state, group, now) || !ownerReports(state, group.lease, now)) return false;
   const { owner } = group.lease;
+  // a coordinator that has just started must not give up a move because the owner has had no time to report
+  const isThere = ownerReports(state, group.lease, now) || unheardYet(state, owner, now);
+  if (!isThere || staysAsItIs(state, group, now)) return false;
   return relationsOf(state, name).dependants.every(
     (other) =>
       !leadersOf(state, other).includes(name) ||

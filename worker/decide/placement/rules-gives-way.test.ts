@@ -131,6 +131,41 @@ describe('apart with givesWay', () => {
     deepEqual(cluster.places, { batch: 'alice', db: 'bob' });
   });
 
+  test('such a move goes on after a restart of the coordinator, whichever node reports first', () => {
+    for (const late of on) {
+      const cluster = settled(pair);
+      cluster.hangingStops.add('batch');
+      cluster.handle({ type: 'move', group: 'db', to: 'bob', operation: 'move' });
+      cluster.runFor(500);
+      cluster.restart();
+      cluster.cutOff(late);
+      cluster.runFor(500);
+      cluster.cutOff(late, false);
+      cluster.hangingStops.clear();
+      cluster.runFor(TAKEOVERS_MS);
+      deepEqual(cluster.places, { batch: 'alice', db: 'bob' }, late);
+    }
+  });
+
+  test('nothing is stopped for a new group while a free node has yet to hear of it, or to look for it', () => {
+    const looked = (...resources: string[]) => ({ found: [{ group: 'db', resources }] });
+    const cases = [
+      { on: ['bob', 'alice'], first: { revision: 1 }, later: {} },
+      { on: ['alice', 'bob'], first: { found: [] }, later: looked('ip') },
+    ];
+    for (const { on: nodes, first, later } of cases) {
+      const cluster = settled({ batch: { on } });
+      cluster.agent('alice').told = looked();
+      cluster.agent('bob').told = first;
+      cluster.report('bob', first);
+      cluster.handle({ type: 'apply', config: ruled({ ...pair, db: { on: nodes } }) });
+      cluster.runFor(300);
+      cluster.agent('bob').told = later;
+      cluster.runFor(SOON_MS);
+      deepEqual(cluster.log, ['+batch alice', '+db bob']);
+    }
+  });
+
   test('a new rule separates the two even where the one that gives way has nowhere to go', () => {
     const cluster = settled({ batch: { on: ['alice'] }, db: {} });
     const config = ruled({ batch: { on: ['alice'], ...givesWay }, db: { apart: ['batch'] } });

@@ -77,9 +77,10 @@ export function runsWhereItMayNot(
 ): Reason | undefined {
   // an operator who names a node has decided
   if (group.lease !== null || group.target !== null) return undefined;
-  const running = rankBy(state, group, now, options).filter(
-    ({ node }) => alreadyRunning(state, group, node, now).length > 0,
-  );
+  const runsOn = (node: string) => alreadyRunning(state, group, node, now).length > 0;
+  // most new groups run nowhere, and the ranking is the costly part of a cold start
+  if (state.durable.config?.groups[group.name]?.on.some(runsOn) !== true) return undefined;
+  const running = rankBy(state, group, now, options).filter(({ node }) => runsOn(node));
   const [first] = running;
   if (first === undefined || running.some(({ eligible }) => eligible)) return undefined;
   const [against] = objections(state, group, first.node, now, options);
