@@ -17,7 +17,7 @@ async function systemctl(...words: readonly string[]): Promise<void> {
 
 function brokenOff(error: unknown): never {
   throw new CliError(EXIT.refused, `this machine has not left completely: ${textOf(error)}`, {
-    next: 'mend that, and run holdfast leave again',
+    next: 'mend that, and run holdfast leave again; until then keep the groups paused, as nothing may be watching what runs here',
     cause: error,
   });
 }
@@ -35,7 +35,9 @@ async function leaveCluster(setting: Setting): Promise<void> {
     throw new CliError(
       EXIT.refused,
       `this node runs ${left.groups.join(', ')} without a pause of more than a day: another node would start a second copy; nothing was changed`,
-      { next: 'holdfast group pause --all --for 30d' },
+      {
+        next: 'holdfast group pause --all --for 30d, and leave a few seconds later; if holdfast status says that the guard here is of another version, replace it first (docs/upgrade.md)',
+      },
     );
   if (left.outcome === 'old-guard')
     throw new CliError(EXIT.refused, 'the guard that runs here is too old to leave a group running', {
@@ -44,17 +46,27 @@ async function leaveCluster(setting: Setting): Promise<void> {
   await systemctl('disable', AGENT_UNIT).catch(brokenOff);
   await systemctl('stop', GUARD_UNIT).catch(brokenOff);
   const { groups, addresses } = left;
-  const lines = [
+  print(setting, { schema: 'holdfast/left/v1', groups, addresses }, leftText(left));
+  if (!setting.json)
+    setting.io.note('next: holdfast leave on every other node, then holdfast cluster delete (docs/pacemaker.md)');
+}
+
+interface Remains {
+  readonly groups: readonly { readonly group: string; readonly pauseLeftMs: number }[];
+  readonly addresses: readonly string[];
+}
+
+/** The warning does not depend on `groups`: a run that repeats a broken one finds none, because the guard has forgotten them. */
+export function leftText({ groups, addresses }: Remains): string {
+  return [
     'left: agent and guard have ended, and do not start at boot',
     ...groups.map(
       ({ group, pauseLeftMs }) =>
-        `${group} goes on running; nodes that have not left may start a second copy when its pause ends, in ${formatDuration(Math.floor(pauseLeftMs / HOUR_MS) * HOUR_MS)}`,
+        `${group} goes on running; its pause ends in ${formatDuration(Math.floor(pauseLeftMs / HOUR_MS) * HOUR_MS)}`,
     ),
     ...addresses.map((address) => `${address} is permanent now`),
-  ];
-  print(setting, { schema: 'holdfast/left/v1', groups, addresses }, lines.join('\n'));
-  if (!setting.json)
-    setting.io.note('next: holdfast leave on every other node, then holdfast cluster delete (docs/pacemaker.md)');
+    'warning: the cluster takes this node for lost. Nodes that have not left may start a second copy of what runs here when its pause ends, or earlier if you confirm this node dead or let it join again',
+  ].join('\n');
 }
 
 export const registerLeave: Register = (program, action) => {
