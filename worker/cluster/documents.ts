@@ -4,11 +4,13 @@ import {
   type ClusterState,
   coordinatorPlace,
   type Foretold,
+  obstacleToPromotion,
   onTrial,
   type PlannedChange,
   planChange,
   shortLeaseErrors,
 } from '../decide/index.ts';
+import { now } from './clock.ts';
 import type { CommitTimes } from './commit-times.ts';
 import { type ReadDocument, wrongCluster } from './document.ts';
 import { operationId } from './encoding.ts';
@@ -56,7 +58,10 @@ export class Documents {
   async examine(engine: Engine, document: ReadDocument, accepted: AcceptedRisk): Promise<Result<Examined>> {
     const { state } = engine;
     const wrong = wrongCluster(state.durable.cluster, document) ?? this.#leaseProblem(state, document);
-    return wrong ?? (await this.#around.examinations.examine(state, document.config, accepted));
+    if (wrong !== null) return wrong;
+    const obstacle = obstacleToPromotion(state, document.config, now());
+    if (obstacle !== undefined) return refuse('not-possible', obstacle);
+    return await this.#around.examinations.examine(state, document.config, accepted);
   }
 
   #leaseProblem(state: ClusterState, { config }: ReadDocument): Result<never> | null {

@@ -26,6 +26,7 @@ export { forgotten, timedOf } from './operations/timed.ts';
 export { onTrial } from './operations/trial.ts';
 export { memberSince } from './records.ts';
 export { buildReply, newestRenewals } from './reply.ts';
+export { obstacleToPromotion } from './roles/changes.ts';
 export type * from './state.ts';
 export { coordinatorPlace, withPlace } from './status/coordinator-place.ts';
 export { statusOf, whyOf } from './status/status.ts';

@@ -42,6 +42,8 @@ export function memberChange(
 }
 
 function isRenamed(before: ResourceDeclaration, after: ResourceDeclaration): boolean {
+  // an owner gets another `promote` only when the group of the instances is renamed (roles/changes.ts)
+  if (before.type === 'promote' && after.type === 'promote') return true;
   const things = thingNames(before);
   return isSame({ ...before, id: after.id }, after) || thingNames(after).some((thing) => things.includes(thing));
 }

@@ -80,7 +80,8 @@ function changeEverywhere(
     ...(go.length === 0 ? [] : [`stops on ${namesText(go)}`]),
   ];
   const listed = [...places, ...(without === '' ? [] : [without.slice(2)])].map((text) => `; ${text}`).join('');
-  const stay = has.filter((node) => after.on.includes(node));
+  const isLast = (node: string) => Number(record?.roles?.members[node]?.role === 'promoted');
+  const stay = has.filter((node) => after.on.includes(node)).toSorted((a, b) => isLast(a) - isLast(b));
   const differing = [...changedMembers(before.resources, after.resources)];
   if (differing.length > 0 && record?.desired === 'stopped')
     return {

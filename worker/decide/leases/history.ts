@@ -11,6 +11,7 @@ import { asNodesSay, groupOfLease, unknownLease } from '../documents/group-names
 import type { Effect, Outcome } from '../events.ts';
 import { event } from '../outcome.ts';
 import { newGroup, withDurable, withGroup, withNode, withoutKeys, withVolatile } from '../records.ts';
+import { withoutRestoredRoles } from '../roles/store.ts';
 import type { ClusterState, Durable, GroupRecord, Lease, Restored } from '../state.ts';
 import { currentOwner, timingOf, unknownVoters } from './lease.ts';
 
@@ -343,7 +344,7 @@ export function endRestore(before: ClusterState, now: number): Outcome {
   if (!complete && !restored.confirmed) return { state, effects: [] };
   // above that of a node which was away: its later document proves nothing any more
   const revision = hasOlderConfig(state) ? nextRevision(state) : state.durable.revision;
-  const ended = withDurable(state, { restored: null, revision });
+  const ended = withDurable(withoutRestoredRoles(state), { restored: null, revision });
   if (restored.confirmed) return { state: ended, effects: [] };
   const detail = 'every node has reported; grants continue above the highest epoch seen';
   return { state: ended, effects: [event(now, { kind: 'coordinator.history-confirmed', detail })] };

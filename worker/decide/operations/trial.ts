@@ -12,6 +12,7 @@ import type { CoordinatorEvent, Outcome } from '../events.ts';
 import { isVouchedFor } from '../leases/history.ts';
 import { refuse } from '../outcome.ts';
 import { iso, withDurable, withGroup, withOperation } from '../records.ts';
+import { obstacleToPromotion } from '../roles/changes.ts';
 import type { ClusterState, Durable } from '../state.ts';
 import { finish } from './operations.ts';
 
@@ -30,7 +31,7 @@ export function onDocument(
   const { durable } = before;
   const earlier = onTrial(durable);
   const backTo = earlier?.trial.backTo ?? durable.revision;
-  const obstacle = wanted === undefined ? undefined : obstacleToTrial(durable, backTo);
+  const obstacle = obstacleToPromotion(before, config, now) ?? (wanted && obstacleToTrial(durable, backTo));
   if (obstacle !== undefined) return refuse(before, 'not-possible', obstacle);
   const applied = onApply(before, config, now);
   const { revision } = applied.state.durable;
@@ -40,6 +41,13 @@ export function onDocument(
   const effects = [...applied.effects, ...ended.effects];
   if (wanted === undefined) return { state: ended.state, effects };
   const fallback = (earlier === undefined ? durable.config : durable.fallback) ?? undefined;
+  const noWayBack = fallback && obstacleToPromotion(applied.state, fallback, now);
+  if (noWayBack !== undefined)
+    return refuse(
+      before,
+      'not-possible',
+      `apply it without --confirm, because it could not be rolled back: ${noWayBack}`,
+    );
   const stopped = fallback === undefined ? [] : stoppedOf(before, fallback, earlier?.trial.stopped ?? []);
   const trial = { revision, backTo, until: iso(now + wanted.forMs), ...(stopped.length === 0 ? {} : { stopped }) };
   const begun = { id: wanted.operation, kind: 'start', group: null, node: null, trial } as const;

@@ -4,6 +4,7 @@ import { CHANGE_STEADY_MS } from '../../../schemas/limits.ts';
 import { declare } from '../../../schemas/resources/index.ts';
 import { PROMOTES, RESTARTS, RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
 import type { AttributeWrite, Role, Stamp } from '../../../schemas/wire/roles.ts';
+import { planChange } from '../documents/plan.ts';
 import { withDurable } from '../records.ts';
 import { statusOf } from '../status/status.ts';
 import { ClusterWithAgents, reasonOf, ruled, SOON_MS, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
@@ -178,4 +179,58 @@ test('a restart of the instances spares the primary until a standby can take ove
   cluster.scores('alice', 'carol', '100');
   cluster.runFor(SOON_MS);
   deepEqual([restarted(), cluster.owner], [NODES, 'carol']);
+});
+
+const instances = (more: { id?: string; params?: Record<string, string> } = {}) => ({
+  everywhere: true as const,
+  resources: [declare({ type: 'ocf', agent: 'heartbeat:pgsql', params: {}, promotable: true, ...more })],
+});
+const promotes = (group: string) => ({ with: [group], resources: [declare({ type: 'promote', group })] });
+const refusal = (cluster: Replicated, groups: Parameters<typeof ruled>[0], more = {}) =>
+  cluster.handle({ type: 'apply', config: ruled(groups), ...more }).refused?.detail ?? 'applied';
+
+test('a group that runs is not given `promote`, neither by a document nor by a rollback', () => {
+  const cluster = running('100', '-INFINITY');
+  const without = { pg: instances(), db: { resources: [declare({ type: 'service', unit: 'pool.service' })] } };
+  match(refusal(cluster, without, { trial: { forMs: 60_000, operation: 't' } }), /could not be rolled back/);
+  equal(refusal(cluster, without), 'applied');
+  cluster.runFor(SOON_MS);
+  match(refusal(cluster, { pg: instances(), db: promotes('pg') }), /on alice.*`holdfast group stop db` first/);
+  cluster.handle({ type: 'group-stop', group: 'db', operation: 's' });
+  cluster.runFor(SOON_MS);
+  equal(refusal(cluster, { pg: instances(), db: promotes('pg') }), 'applied');
+});
+
+test('the promotion of renamed instances does not pass to another group at the same time', () => {
+  const cluster = running('100', '-INFINITY');
+  match(refusal(cluster, { sql: instances(), leader: promotes('sql') }), /one change at a time/);
+  equal(refusal(cluster, { pg: instances(), leader: promotes('pg') }), 'applied');
+});
+
+test('running instances keep their id', () => {
+  const other = { pg: instances({ id: 'other' }), db: promotes('pg') };
+  match(refusal(running('100', '-INFINITY'), other), /keep it \(`id: pgsql`\)/);
+  equal(refusal(new Replicated(['stopped', 'stopped', 'stopped']), other), 'applied');
+});
+
+test('a plan says that a rename of the instances interrupts the primary, and that a change reaches it last', () => {
+  const { state } = running('100', '-INFINITY');
+  const planned = (groups: Parameters<typeof ruled>[0]) => planChange(state, '', '', ruled(groups)).effects[0];
+  const { effect, detail } = planned({ sql: instances(), db: promotes('sql') }) ?? {};
+  deepEqual([effect, detail], ['restarts', 'alice restarts promote-sql']);
+  match(planned({ pg: instances({ params: { pgport: '1' } }), db: promotes('pg') })?.detail ?? '', /bob, carol, alice/);
+});
+
+test('restored scores do not count either when the restore is confirmed before any instance has reported', () => {
+  const cluster = running('100', '-INFINITY');
+  for (const agent of cluster.agents.values()) agent.alive = false;
+  const restored = { since: cluster.now, reported: [], longestLeaseMs: 0, confirmed: true };
+  cluster.state = withDurable(cluster.state, { restored });
+  cluster.runFor(TAKEOVERS_MS);
+  equal(cluster.state.durable.restored, null);
+  const bob = cluster.agents.get('bob');
+  if (bob !== undefined) bob.alive = true;
+  cluster.runFor(TAKEOVERS_MS);
+  equal(cluster.owner, null);
+  match(reasonOf(cluster, 'db'), /nobody knows whether it has every write/);
 });

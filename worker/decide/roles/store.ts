@@ -77,6 +77,13 @@ function withReport(
   return roles === before ? before : { ...roles, version };
 }
 
+/** For the end of a restore, which may come before any instance has reported. */
+export function withoutRestoredRoles(before: ClusterState): ClusterState {
+  return Object.values(before.durable.groups)
+    .filter(({ roles }) => roles !== undefined)
+    .reduce((state, group) => withGroup(state, { ...group, roles: trusted(before, group) }), before);
+}
+
 /** Restored data may call a standby current that has fallen behind since, so it begins without attributes. */
 function trusted({ durable, volatile }: ClusterState, { roles }: GroupRecord): Roles {
   const restoredAt = durable.restored?.since;
