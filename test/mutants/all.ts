@@ -18,6 +18,7 @@ import { HOSTS_OWN } from './own.ts';
 import { PAUSED } from './paused.ts';
 import { PEER_MESSAGES } from './peers.ts';
 import { PROMISES } from './promises.ts';
+import { PROMOTION } from './promotion.ts';
 import { QUESTIONS } from './questions.ts';
 import { RESET_BY_GUARD } from './reset.ts';
 import { RESTART } from './restart.ts';
@@ -52,6 +53,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TIMING,
   ...NEEDED,
   ...BETWEEN_GROUPS,
+  ...PROMOTION,
 ];
 
 export interface Exempt {
