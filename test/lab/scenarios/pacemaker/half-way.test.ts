@@ -8,7 +8,8 @@ import { parseDocument } from 'yaml';
 import { type Host, until, VIP } from '../../index.ts';
 import { allOnline, pacemakerState } from '../../services/pacemaker.ts';
 import { pidsOf, step } from '../steps.ts';
-import { GROUP, pacemakerRunsOn, shopTest, stepsUnder } from './shop.ts';
+import { stepsUnder } from './changeover.ts';
+import { GROUP, pacemakerRunsOn, shopTest } from './shop.ts';
 
 const cgroupOf = (host: Host, comm: string) => readFileSync(`/proc/${pidsOf(host, comm)[0]}/cgroup`, 'utf8');
 

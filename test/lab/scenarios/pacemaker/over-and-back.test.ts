@@ -9,7 +9,8 @@ import { type Host, until, VIP } from '../../index.ts';
 import { freezeAgent, startAgentAgain } from '../../product/packaged-node.ts';
 import { pacemakerState } from '../../services/pacemaker.ts';
 import { pidsOf, step } from '../steps.ts';
-import { GROUP, pacemakerRunsOn, RESOURCES, shopTest, watchdogSaw } from './shop.ts';
+import { watchdogSaw } from './changeover.ts';
+import { GROUP, pacemakerRunsOn, RESOURCES, shopTest } from './shop.ts';
 
 /** The levels of what the doctor says about other cluster managers. */
 async function managers(host: Host, ...options: readonly string[]): Promise<string[]> {

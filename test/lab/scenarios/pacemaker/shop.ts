@@ -1,48 +1,28 @@
-/** The cluster of docs/pacemaker.md before the page begins, its clients, and a person who follows the page. */
+/** The cluster of docs/pacemaker.md before the page begins, and its clients. */
 import { deepEqual, equal } from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { type TestContext, test } from 'node:test';
-import type { Status, Why } from '../../../../schemas/api/api.ts';
-import { packagesUnavailable } from '../../hosts/packages.ts';
-import { systemdPackages } from '../../hosts/systemd.ts';
+import type { TestContext } from 'node:test';
+import type { Why } from '../../../../schemas/api/api.ts';
 import {
   Client,
-  disksUnavailable,
   type Host,
   installMariadb,
   installNginx,
-  Lab,
-  labUnavailable,
+  type Lab,
   mariadb,
   monotonicMs,
-  mustRun,
   nginx,
   type Observer,
   Product,
-  repoRoot,
   SharedDisk,
   until,
   VIP,
 } from '../../index.ts';
 import { Writer } from '../../observers/writer.ts';
-import { agentLog, offerPackages } from '../../product/packaged-node.ts';
-import {
-  allOnline,
-  attributes,
-  configure,
-  pacemakerPackages,
-  startedOn,
-  startPacemaker,
-} from '../../services/pacemaker.ts';
-import { fakeWatchdogLibrary } from '../../tools/native.ts';
+import { attributes, configure, startedOn, startPacemaker } from '../../services/pacemaker.ts';
 import { pidsOf } from '../steps.ts';
-import { type Step, stepsOf } from '../walk.ts';
+import { Changeover, CLUSTER, changeoverTest, installHoldfast } from './changeover.ts';
 
-const PAGE = 'docs/pacemaker.md';
-const CLUSTER = 'shop';
 const DATA = '/srv/mysql';
-const WATCHDOG = '/dev/watchdog';
 export const GROUP = 'shop';
 export const RESOURCES = ['data', 'db', 'web', 'ip'] as const;
 
@@ -67,17 +47,11 @@ function groupXml(device: string, web: Web): string {
 }
 
 /** Pacemaker runs the group on bob, although it prefers alice. Holdfast is installed, and no node has joined. */
-export class Shop {
-  readonly lab: Lab;
-  readonly alice: Host;
-  readonly bob: Host;
-  readonly product: Product;
+export class Shop extends Changeover {
   readonly observer: Observer;
   readonly #t: TestContext;
   readonly #disk: SharedDisk;
   readonly #clients: { readonly web: Client; readonly writer: Writer };
-  /** What a process needs to see the watchdog of its host. */
-  readonly #watchdog: Readonly<Record<string, string>>;
 
   private constructor(parts: {
     readonly t: TestContext;
@@ -86,27 +60,21 @@ export class Shop {
     readonly product: Product;
     readonly observer: Observer;
     readonly clients: { readonly web: Client; readonly writer: Writer };
-    readonly watchdog: Readonly<Record<string, string>>;
   }) {
-    this.lab = parts.lab;
-    this.alice = parts.lab.host('alice');
-    this.bob = parts.lab.host('bob');
-    this.product = parts.product;
+    super(parts.lab, parts.product);
     this.observer = parts.observer;
     this.#t = parts.t;
     this.#disk = parts.disk;
     this.#clients = parts.clients;
-    this.#watchdog = parts.watchdog;
   }
 
   static async start(t: TestContext, lab: Lab, web: Web): Promise<Shop> {
     const [alice, bob] = [lab.host('alice'), lab.host('bob')];
     const disk = await SharedDisk.create(lab);
-    const watchdog = { LD_PRELOAD: await fakeWatchdogLibrary(), FAKE_WATCHDOG: WATCHDOG };
     for (const host of [alice, bob]) {
       await installNginx(host);
       await installMariadb(host);
-      await installHoldfast(host, lab, watchdog);
+      await installHoldfast(host, lab);
     }
     await disk.fill(alice, '/mnt', async () => void (await alice.mustExec(['cp', '-a', `${DATA}/.`, '/mnt'])));
     for (const host of [alice, bob]) await host.mustExec(['find', DATA, '-mindepth', '1', '-delete']);
@@ -123,59 +91,9 @@ export class Shop {
       web: await Client.start(lab.client, { kind: 'http', address: VIP, everyMs: 50, timeoutMs: 900 }),
       writer: await Writer.start(lab.client, VIP),
     };
-    const shop = new Shop({ t, disk, lab, product, observer, clients, watchdog });
+    const shop = new Shop({ t, disk, lab, product, observer, clients });
     await shop.createCluster();
     return shop;
-  }
-
-  /** Makes the cluster on the coordinator, and gives each node its token. */
-  async createCluster(): Promise<void> {
-    await this.product.createCluster();
-    for (const host of [this.alice, this.bob]) {
-      const token = await this.product.mustCli(['node', 'token', 'create', '--node', host.name]);
-      await host.writeFile('/root/token', token, 0o600);
-    }
-  }
-
-  /** Does what these sections of the page say. */
-  async follow(...headings: readonly string[]): Promise<void> {
-    for (const step of headings.flatMap(stepsUnder)) await this.do(step);
-  }
-
-  async do(step: Step): Promise<void> {
-    if (step.kind === 'commands') for (const name of step.hosts) await this.#type(name, step.script);
-    else if (step.kind === 'action' && step.words[0] === 'online') await allOnline([this.alice, this.bob]);
-    else if (step.kind === 'action' && step.words[0] === 'lost') await this.#allLost();
-    else if (step.kind === 'action' && step.words[0] === 'copy')
-      for (const to of [this.bob, this.lab.arbiter])
-        await mustRun(['cp', '-r', await this.alice.path(`/root/${step.words[1]}`), await to.path('/root')]);
-    else throw new Error(`the laboratory cannot do this: ${JSON.stringify(step)}`);
-  }
-
-  async #allLost(): Promise<void> {
-    const lost = async () => Object.values((await this.status()).nodes).every(({ state }) => state === 'lost');
-    await until(lost, { deadlineMs: 30_000, everyMs: 500, what: 'every node to be lost' });
-  }
-
-  async #type(name: string, script: string): Promise<void> {
-    const { product } = this;
-    const [host, env] =
-      name === 'coordinator'
-        ? [
-            this.lab.arbiter,
-            {
-              PATH: `${join(repoRoot, 'dist')}:/usr/bin`,
-              HOLDFAST_URL: product.url,
-              HOLDFAST_CLUSTER: CLUSTER,
-              HOLDFAST_TOKEN_FILE: `${product.dataDir}/admin.token`,
-            },
-          ]
-        : [this.lab.host(name), script.includes('holdfast join') ? this.#watchdog : {}];
-    await host.mustExec(['bash', '-eo', 'pipefail', '-c', script], { cwd: '/root', env, deadlineMs: 180_000 });
-  }
-
-  async status(): Promise<Status> {
-    return JSON.parse(await this.product.mustCli(['status', '--json'])) as Status;
   }
 
   /** Waits until Holdfast runs the group there. */
@@ -240,30 +158,6 @@ export class Shop {
   }
 }
 
-/** The package, and a watchdog for its guard that resets nothing: the hosts share the machine's kernel. */
-async function installHoldfast(host: Host, lab: Lab, watchdog: Readonly<Record<string, string>>): Promise<void> {
-  await offerPackages(host, lab.dir, ['holdfast']);
-  await host.mustExec(['apt-get', 'install', '/root/holdfast_quick.deb']);
-  const environment = Object.entries(watchdog).map(([name, value]) => `Environment=${name}=${value}\n`);
-  const device = `ln -sf null ${WATCHDOG}; mkdir -p ${WATCHDOG}.sys; echo 0 >${WATCHDOG}.sys/nowayout`;
-  await host.mustExec(['sh', '-ec', device]);
-  const units = '/etc/systemd/system';
-  await host.writeFile(
-    `${units}/holdfast-guard.service.d/lab.conf`,
-    `[Service]\nExecStartPre=+/bin/sh -ec '${device}'\n${environment.join('')}`,
-  );
-  await host.writeFile(
-    `${units}/holdfast.service.d/lab.conf`,
-    '[Service]\nStandardError=append:/var/log/holdfast.log\n',
-  );
-  await host.mustExec(['systemctl', 'daemon-reload']);
-}
-
-/** What the watchdog of a host has seen since its boot, each kind once: `open`, `pet`, `magic`; `left` would be a reset. */
-export async function watchdogSaw(host: Host): Promise<Set<string>> {
-  return new Set((await host.readFile(`${WATCHDOG}.log`)).match(/^\w+/gm));
-}
-
 /** @param host whom to ask. */
 export async function pacemakerRunsOn(host: Host, node: string): Promise<void> {
   const there = async () => {
@@ -273,35 +167,10 @@ export async function pacemakerRunsOn(host: Host, node: string): Promise<void> {
   await until(there, { deadlineMs: 120_000, everyMs: 500, what: `Pacemaker to run the group on ${node}` });
 }
 
-/** The steps from a heading to the next one. */
-export function stepsUnder(heading: string): Step[] {
-  const sections = readFileSync(join(repoRoot, PAGE), 'utf8').split(/^#+ (?:\d\. )?/m);
-  const steps = stepsOf(sections.find((section) => section.startsWith(`${heading}\n`)) ?? '');
-  if (steps.length === 0) throw new Error(`${PAGE} has no steps under “${heading}”`);
-  return steps;
-}
-
 export function shopTest(name: string, web: Web, play: (shop: Shop, t: TestContext) => Promise<void>): void {
-  test(name, { skip: labUnavailable() ?? false, timeout: 570_000 }, async (t) => {
-    const missing =
-      (await disksUnavailable()) ?? (await packagesUnavailable([...pacemakerPackages, ...systemdPackages]));
-    if (missing !== undefined) return t.skip(missing);
-    await using lab = await Lab.create({ hosts: ['alice', 'bob'], init: 'systemd', packages: pacemakerPackages });
-    let shop: Shop | undefined;
-    try {
-      shop = await Shop.start(t, lab, web);
-      await play(shop, t);
-      await shop.assertNeverTwice();
-    } catch (error) {
-      const said = [error instanceof Error ? error.message : String(error)];
-      for (const command of ['status', 'events']) said.push((await shop?.product.cli([command]))?.stdout ?? '');
-      for (const host of lab.hosts.values()) {
-        const asked =
-          'crm_mon -1rf; systemctl --failed; grep -E "error|warning" /var/log/pacemaker/pacemaker.log | tail';
-        const state = host.state.is === 'on' ? (await host.exec(['sh', '-c', asked])).stdout : 'is off';
-        said.push(`=== ${host.name}`, state, await agentLog(host));
-      }
-      throw new Error(said.join('\n'), { cause: error });
-    }
-  });
+  const playAndCheck = async (shop: Shop, t: TestContext) => {
+    await play(shop, t);
+    await shop.assertNeverTwice();
+  };
+  changeoverTest(name, [], (t, lab) => Shop.start(t, lab, web), playAndCheck);
 }

@@ -45,11 +45,11 @@ export async function copy(host: Host, from: Host): Promise<void> {
 
 const psql = (address: string) => `${POSTGRES_BIN}/psql -qtA -h ${address} -U postgres`;
 
-export const writerOf = (cluster: Cluster) =>
+export const writerOf = (cluster: Pick<Cluster, 'lab'>) =>
   Writer.start(cluster, `${psql(VIP)} -c "INSERT INTO written VALUES ($row)"`);
 
-export const rowsIn = (cluster: Cluster) => () =>
+export const rowsIn = (cluster: Pick<Cluster, 'lab'>) => () =>
   cluster.lab.client.mustExec(['sh', '-c', `${psql(VIP)} -c 'SELECT row FROM written'`]);
 
-export const primariesOf = (cluster: Cluster) =>
+export const primariesOf = (cluster: Pick<Cluster, 'lab' | 'names'>) =>
   witness(cluster, `[ "$(${psql('127.0.0.1')} -c 'SELECT pg_is_in_recovery()')" = f ]`);

@@ -48,6 +48,7 @@ export function replicatedTest(
   const check = async ({ observer }: Cluster) =>
     deepEqual(await observer.overlaps({ sinceMs: 0 }), [], 'never two holders of an address');
   clusterTest(name, { ...options, check }, async (cluster, t) => {
+    for (const name of hosts) await removePacemaker(cluster.host(name));
     try {
       await body(cluster, document, t);
     } catch (error) {
@@ -55,6 +56,11 @@ export function replicatedTest(
       throw new Error(`${error instanceof Error ? error.message : String(error)}\n${status.stdout}`, { cause: error });
     }
   });
+}
+
+/** The page promises that nodes need none of its programs. The machine may have them, and a host has its own layer above the machine's files. */
+async function removePacemaker(host: Host): Promise<void> {
+  await host.mustExec(['bash', '-c', 'rm -f /usr/sbin/{crm*,attrd_updater,cibadmin,pacemakerd,stonith_admin,pcs}']);
 }
 
 /** Waits until this node has the group and so many nodes could take it. */
@@ -76,7 +82,7 @@ export class Writer {
   readonly #acknowledged: { readonly row: number; readonly atMs: number }[] = [];
 
   /** @param write a command that succeeds if `$row` was acknowledged. */
-  static async start({ lab }: Cluster, write: string): Promise<Writer> {
+  static async start({ lab }: Pick<Cluster, 'lab'>, write: string): Promise<Writer> {
     const writer = new Writer();
     const loop = `row=0; while row=$((row + 1)); do timeout -s KILL 2 ${write} && echo $row; sleep 0.1; done 2>/dev/null`;
     await lab.client.spawn(['bash', '-c', loop], {
@@ -87,6 +93,12 @@ export class Writer {
 
   get rows(): number[] {
     return this.#acknowledged.map(({ row }) => row);
+  }
+
+  /** Rows that were sent since the first acknowledged one, and got no answer. */
+  get unanswered(): number {
+    const { rows } = this;
+    return (rows.at(-1) ?? 0) - (rows[0] ?? 1) + 1 - rows.length;
   }
 
   /** Waits until some more rows are written. */
@@ -124,13 +136,13 @@ export class Writer {
  * @param question a command that succeeds on a primary.
  * @returns the hosts that said so, one entry for each change: two primaries at once take turns in it.
  */
-export async function witness(cluster: Cluster, question: string): Promise<readonly string[]> {
+export async function witness(cluster: Pick<Cluster, 'lab' | 'names'>, question: string): Promise<readonly string[]> {
   const primaries: string[] = [];
   const ask = async (host: Host) => {
     await host.spawn(['bash', '-c', `while sleep 0.2; do ${question} && echo yes; done 2>/dev/null`], {
       onLine: () => primaries.at(-1) === host.name || primaries.push(host.name),
     });
   };
-  for (const name of cluster.names) await cluster.host(name).onBoot(ask);
+  for (const name of cluster.names) await cluster.lab.host(name).onBoot(ask);
   return primaries;
 }

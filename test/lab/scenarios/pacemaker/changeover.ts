@@ -1,0 +1,156 @@
+/** A person who follows docs/pacemaker.md on two hosts with systemd. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import type { Status } from '../../../../schemas/api/api.ts';
+import { packagesUnavailable } from '../../hosts/packages.ts';
+import { systemdPackages } from '../../hosts/systemd.ts';
+import {
+  disksUnavailable,
+  type Host,
+  Lab,
+  labUnavailable,
+  mustRun,
+  type Product,
+  repoRoot,
+  until,
+} from '../../index.ts';
+import { agentLog, offerPackages } from '../../product/packaged-node.ts';
+import { allOnline, pacemakerPackages } from '../../services/pacemaker.ts';
+import { fakeWatchdogLibrary } from '../../tools/native.ts';
+import { type Step, stepsOf } from '../walk.ts';
+
+const PAGE = 'docs/pacemaker.md';
+const WATCHDOG = '/dev/watchdog';
+export const CLUSTER = 'shop';
+
+/** What a process needs to see the watchdog of its host. */
+const watchdogEnvironment = async () => ({ LD_PRELOAD: await fakeWatchdogLibrary(), FAKE_WATCHDOG: WATCHDOG });
+
+export class Changeover {
+  readonly lab: Lab;
+  readonly alice: Host;
+  readonly bob: Host;
+  readonly product: Product;
+
+  constructor(lab: Lab, product: Product) {
+    this.lab = lab;
+    this.alice = lab.host('alice');
+    this.bob = lab.host('bob');
+    this.product = product;
+  }
+
+  /** Makes the cluster on the coordinator, and gives each node its token. */
+  async createCluster(): Promise<void> {
+    await this.product.createCluster();
+    for (const host of [this.alice, this.bob]) {
+      const token = await this.product.mustCli(['node', 'token', 'create', '--node', host.name]);
+      await host.writeFile('/root/token', token, 0o600);
+    }
+  }
+
+  /** Does what these sections of the page say. */
+  async follow(...headings: readonly string[]): Promise<void> {
+    for (const step of headings.flatMap(stepsUnder)) await this.do(step);
+  }
+
+  async do(step: Step): Promise<void> {
+    if (step.kind === 'commands') for (const name of step.hosts) await this.#type(name, step.script);
+    else if (step.kind === 'action' && step.words[0] === 'online') await allOnline([this.alice, this.bob]);
+    else if (step.kind === 'action' && step.words[0] === 'lost') await this.#allLost();
+    else if (step.kind === 'action' && step.words[0] === 'copy')
+      for (const to of [this.bob, this.lab.arbiter])
+        await mustRun(['cp', '-r', await this.alice.path(`/root/${step.words[1]}`), await to.path('/root')]);
+    else throw new Error(`the laboratory cannot do this: ${JSON.stringify(step)}`);
+  }
+
+  async #allLost(): Promise<void> {
+    const lost = async () => Object.values((await this.status()).nodes).every(({ state }) => state === 'lost');
+    await until(lost, { deadlineMs: 30_000, everyMs: 500, what: 'every node to be lost' });
+  }
+
+  async #type(name: string, script: string): Promise<void> {
+    const { product } = this;
+    const [host, env] =
+      name === 'coordinator'
+        ? [
+            this.lab.arbiter,
+            {
+              PATH: `${join(repoRoot, 'dist')}:/usr/bin`,
+              HOLDFAST_URL: product.url,
+              HOLDFAST_CLUSTER: CLUSTER,
+              HOLDFAST_TOKEN_FILE: `${product.dataDir}/admin.token`,
+            },
+          ]
+        : [this.lab.host(name), script.includes('holdfast join') ? await watchdogEnvironment() : {}];
+    await host.mustExec(['bash', '-eo', 'pipefail', '-c', script], { cwd: '/root', env, deadlineMs: 180_000 });
+  }
+
+  async status(): Promise<Status> {
+    return JSON.parse(await this.product.mustCli(['status', '--json'])) as Status;
+  }
+}
+
+/** The package, and a watchdog for its guard that resets nothing: the hosts share the machine's kernel. */
+export async function installHoldfast(host: Host, lab: Lab): Promise<void> {
+  await offerPackages(host, lab.dir, ['holdfast']);
+  await host.mustExec(['apt-get', 'install', '/root/holdfast_quick.deb']);
+  const environment = Object.entries(await watchdogEnvironment()).map(
+    ([name, value]) => `Environment=${name}=${value}\n`,
+  );
+  const device = `ln -sf null ${WATCHDOG}; mkdir -p ${WATCHDOG}.sys; echo 0 >${WATCHDOG}.sys/nowayout`;
+  await host.mustExec(['sh', '-ec', device]);
+  const units = '/etc/systemd/system';
+  await host.writeFile(
+    `${units}/holdfast-guard.service.d/lab.conf`,
+    `[Service]\nExecStartPre=+/bin/sh -ec '${device}'\n${environment.join('')}`,
+  );
+  await host.writeFile(
+    `${units}/holdfast.service.d/lab.conf`,
+    '[Service]\nStandardError=append:/var/log/holdfast.log\n',
+  );
+  await host.mustExec(['systemctl', 'daemon-reload']);
+}
+
+/** What the watchdog of a host has seen since its boot, each kind once: `open`, `pet`, `magic`; `left` would be a reset. */
+export async function watchdogSaw(host: Host): Promise<Set<string>> {
+  return new Set((await host.readFile(`${WATCHDOG}.log`)).match(/^\w+/gm));
+}
+
+/** The steps from a heading to the next one. */
+export function stepsUnder(heading: string): Step[] {
+  const sections = readFileSync(join(repoRoot, PAGE), 'utf8').split(/^#+ (?:\d\. )?/m);
+  const steps = stepsOf(sections.find((section) => section.startsWith(`${heading}\n`)) ?? '');
+  if (steps.length === 0) throw new Error(`${PAGE} has no steps under “${heading}”`);
+  return steps;
+}
+
+/** @param more packages beside Pacemaker's. */
+export function changeoverTest<T extends Changeover>(
+  name: string,
+  more: readonly string[],
+  start: (t: TestContext, lab: Lab) => Promise<T>,
+  play: (started: T, t: TestContext) => Promise<void>,
+): void {
+  const packages = [...pacemakerPackages, ...more];
+  test(name, { skip: labUnavailable() ?? false, timeout: 570_000 }, async (t) => {
+    const missing = (await disksUnavailable()) ?? (await packagesUnavailable([...packages, ...systemdPackages]));
+    if (missing !== undefined) return t.skip(missing);
+    await using lab = await Lab.create({ hosts: ['alice', 'bob'], init: 'systemd', packages });
+    let started: T | undefined;
+    try {
+      started = await start(t, lab);
+      await play(started, t);
+    } catch (error) {
+      const said = [error instanceof Error ? error.message : String(error)];
+      for (const command of ['status', 'events']) said.push((await started?.product.cli([command]))?.stdout ?? '');
+      for (const host of lab.hosts.values()) {
+        const asked =
+          'crm_mon -1rfA; systemctl --failed; grep -E "error|warning" /var/log/pacemaker/pacemaker.log | tail';
+        const state = host.state.is === 'on' ? (await host.exec(['sh', '-c', asked])).stdout : 'is off';
+        said.push(`=== ${host.name}`, state, await agentLog(host));
+      }
+      throw new Error(said.join('\n'), { cause: error });
+    }
+  });
+}

@@ -1,0 +1,75 @@
+/**
+ * The groups of a running PostgreSQL are renamed and removed.
+ * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/roles worker/decide/documents
+ */
+import { deepEqual, equal, ok } from 'node:assert/strict';
+import { until } from '../../index.ts';
+import { pidsOf, step } from '../steps.ts';
+import { copy, create, DATA, prepare, primariesOf, rowsIn, stop, writerOf } from './postgres.ts';
+import { DEADLINE_MS, primaryOn, replicatedTest, says } from './replicated.ts';
+
+replicatedTest(
+  'the groups of heartbeat:pgsql are renamed and removed',
+  'PostgreSQL with pgsql',
+  async (cluster, document, t) => {
+    const { product } = cluster;
+    const hosts = [cluster.host('alice'), cluster.host('bob')] as const;
+    const [alice, bob] = hosts;
+    for (const host of hosts) await prepare(host);
+    await create(alice);
+    await copy(bob, alice);
+    await stop(alice);
+    const primaries = await primariesOf(cluster);
+    await product.apply(document);
+    await primaryOn(cluster, 'alice', 2);
+    const writer = await writerOf(cluster);
+    const standby = () => bob.mustExec(['head', '-1', `${DATA}/postmaster.pid`]);
+    const renamed = document.replace('  primary:', '  leader:').replaceAll(/\bpostgres\b/g, 'db');
+
+    await step(t, 'both groups are renamed: the primary stays where it is, and its standby runs on', async (t) => {
+      const before = await standby();
+      await writer.through(t, async () => {
+        await product.apply(renamed);
+        await says(cluster, ['status', 'leader'], /promote-db running/);
+        await primaryOn(cluster, 'alice', 2, 'leader');
+      });
+      equal(await standby(), before);
+    });
+
+    await step(
+      t,
+      'without the group that promotes both are standbys, and one is promoted when it is back',
+      async () => {
+        await product.apply(renamed.replace(/ {2}leader:.*/s, ''));
+        await says(cluster, ['status', 'db'], /alice running unpromoted .* bob running unpromoted/);
+        await product.apply(renamed);
+        await primaryOn(
+          cluster,
+          await cluster.settled('running', { group: 'leader', deadlineMs: DEADLINE_MS }),
+          2,
+          'leader',
+        );
+        await writer.writes();
+      },
+    );
+
+    await step(t, 'both groups are removed at once, and start again without a repair', async () => {
+      const other = renamed.replace(/^groups:.*/ms, 'groups:\n  other:\n    resources: [{ vip: 192.0.2.20/24 }]\n');
+      await product.apply(other);
+      await until(() => hosts.every((host) => pidsOf(host, 'postgres').length === 0), {
+        deadlineMs: DEADLINE_MS,
+        what: 'the servers to stop',
+      });
+      await product.apply(document);
+      await primaryOn(cluster, await cluster.settled('running', { group: 'primary', deadlineMs: DEADLINE_MS }), 2);
+      await writer.writes();
+    });
+
+    await writer.assertNoneLost(rowsIn(cluster));
+    ok(primaries.length <= 3, `two primaries at once would take turns: ${primaries.join()}`);
+    deepEqual(
+      (await cluster.events()).filter(({ kind }) => kind === 'resource.failed'),
+      [],
+    );
+  },
+);
