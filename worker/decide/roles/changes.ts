@@ -19,6 +19,8 @@ export function obstacleToPromotion(state: ClusterState, next: Config, now: numb
     const [was, instancesWere] = [former.get(name), former.get(instances)];
     if (instancesWere !== undefined && promotedBy(declared(was)).includes(instancesWere)) return undefined;
     const owner = was === undefined ? undefined : ownerNamed(state, was, now);
+    if (owner !== undefined && declared(was) === undefined)
+      return `${was} was removed, and ${owner} has not stopped it yet: apply this when \`holdfast status\` no longer shows it`;
     if (owner !== undefined)
       return `${name} would promote ${instances} on ${owner}, where it runs, even if that instance lacks writes: \`holdfast group stop ${was}\` first, or put \`promote\` into a new group`;
     // a lease covers the promotion by the name of the instances, so it would not hold the new group back

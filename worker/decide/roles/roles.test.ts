@@ -234,3 +234,11 @@ test('restored scores do not count either when the restore is confirmed before a
   equal(cluster.owner, null);
   match(reasonOf(cluster, 'db'), /nobody knows whether it has every write/);
 });
+
+test('a group that promotes comes back only when its removal has ended', () => {
+  const cluster = running('100', '-INFINITY');
+  equal(refusal(cluster, { pg: instances() }), 'applied');
+  match(refusal(cluster, { pg: instances(), db: promotes('pg') }), /db was removed, and alice has not stopped it yet/);
+  cluster.runFor(SOON_MS);
+  equal(refusal(cluster, { pg: instances(), db: promotes('pg') }), 'applied');
+});

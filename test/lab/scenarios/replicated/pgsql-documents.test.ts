@@ -24,6 +24,12 @@ replicatedTest(
     await primaryOn(cluster, 'alice', 2);
     const writer = await writerOf(cluster);
     const standby = () => bob.mustExec(['head', '-1', `${DATA}/postmaster.pid`]);
+    const groupsAre = (names: string) =>
+      until(async () => Object.keys((await cluster.status()).groups).join() === names, {
+        deadlineMs: DEADLINE_MS,
+        everyMs: 500,
+        what: 'the removal to end',
+      });
     const renamed = document.replace('  primary:', '  leader:').replaceAll(/\bpostgres\b/g, 'db');
 
     await step(t, 'both groups are renamed: the primary stays where it is, and its standby runs on', async (t) => {
@@ -41,6 +47,7 @@ replicatedTest(
       'without the group that promotes both are standbys, and one is promoted when it is back',
       async () => {
         await product.apply(renamed.replace(/ {2}leader:.*/s, ''));
+        await groupsAre('db');
         await says(cluster, ['status', 'db'], /alice running unpromoted .* bob running unpromoted/);
         await product.apply(renamed);
         await primaryOn(
@@ -56,6 +63,7 @@ replicatedTest(
     await step(t, 'both groups are removed at once, and start again without a repair', async () => {
       const other = renamed.replace(/^groups:.*/ms, 'groups:\n  other:\n    resources: [{ vip: 192.0.2.20/24 }]\n');
       await product.apply(other);
+      await groupsAre('other');
       await until(() => hosts.every((host) => pidsOf(host, 'postgres').length === 0), {
         deadlineMs: DEADLINE_MS,
         what: 'the servers to stop',
