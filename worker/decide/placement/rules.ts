@@ -25,6 +25,7 @@ import { inFavourByWay, inTheWayOn, objectionsByApart } from './displacement.ts'
 import { failureInForce } from './failure.ts';
 import { inFavourByNear, mostByNear } from './near.ts';
 import { objectionsByNeeds, wayGiven } from './needs.ts';
+import { precedenceOf } from './precedence.ts';
 import { leadersOf, type Outlook, relationsOf } from './related.ts';
 import { objectionByStray } from './strays.ts';
 
@@ -185,22 +186,26 @@ export function merits(
   { outlook }: Asked,
 ): Reason[] {
   const { name, lease, target } = group;
-  const ofOwner = OWNER + mostByNear(state, name);
+  const config = state.durable.config?.groups[name];
+  // every node is judged for every group with each report, and most groups have no `near` and nothing that gives way
+  const isNear = config?.near !== undefined;
+  const ofOwner = isNear ? OWNER + mostByNear(state, name) : OWNER;
   const ofTarget = 2 * ofOwner;
   const found: Reason[] = [];
   if (target?.node === node) found.push({ rule: 'target', operation: target.operation, weight: ofTarget });
   if (lease !== null && wayGiven(state, group)?.to === node)
     found.push({ rule: 'target', operation: 'needs', weight: ofTarget, unmetBy: lease.owner });
   // having had it last is no reason to drive out another group
-  const isBack = () =>
-    currentOwner(state, group, now) === node || inTheWayOn(state, name, node, now, outlook).length === 0;
-  if (node === lease?.owner && isBack()) found.push({ rule: 'owner', weight: ofOwner });
+  const isBack =
+    node === lease?.owner &&
+    (currentOwner(state, group, now) === node || inTheWayOn(state, name, node, now, outlook).length === 0);
+  if (isBack) found.push({ rule: 'owner', weight: ofOwner });
   const runs =
     lease === null ? [...alreadyRunning(state, group, node, now), ...runningElsewhere(state, group, node, now)] : [];
   // the group never had an owner, and this node counts like one
   if (runs.length > 0) found.push({ rule: 'owner', weight: ofOwner, runs });
-  found.push(...inFavourByNear(state, name, node, now, outlook), ...inFavourByWay(state, name, node, now, outlook));
-  const config = state.durable.config?.groups[group.name];
+  if (isNear) found.push(...inFavourByNear(state, name, node, now, outlook));
+  if (precedenceOf(state).order.length > 0) found.push(...inFavourByWay(state, name, node, now, outlook));
   const preferred = config === undefined ? undefined : preference(state, config, node);
   if (preferred !== undefined) found.push(preferred);
   const copy = config === undefined ? undefined : inFavourByCopy(state, config, node);
