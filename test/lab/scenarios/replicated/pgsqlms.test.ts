@@ -48,12 +48,17 @@ replicatedTest(
 
     let primary = bob;
     await step(t, 'the guard kills a primary that Holdfast has not started', async (t) => {
+      const ran = pidsOf(bob, 'postgres');
       await writer.through(t, async () => {
         product.agent(bob).kill('SIGSTOP');
         await bob.cut();
         await says(cluster, ['status'], /primary running (alice|carol)/);
       });
-      deepEqual(pidsOf(bob, 'postgres'), []);
+      // the next agent may be running `postgres -C`, by which pgsqlms reads a setting
+      deepEqual(
+        pidsOf(bob, 'postgres').filter((pid) => ran.includes(pid)),
+        [],
+      );
       primary = cluster.host(await cluster.settled('running', { group: 'primary' }));
       product.agent(bob).kill('SIGCONT');
       await bob.mend();
