@@ -20,7 +20,7 @@ describe('the configuration reference', () => {
   const keys = configurationKeys();
   /** Kinds of resource, and what a check or a need looks at: one of them must be there, and none of them has a default. */
   const kinds =
-    /^groups\.NAME\.(?:resources\[\]\.(?:vip|mount|service|ocf|drbd|check(?:\.(?:http|tcp|script))?)|needs\[\]\.(?:service|http|tcp|ping|interface|script))$/;
+    /^groups\.NAME\.(?:resources\[\]\.(?:vip|mount|service|ocf|drbd|promote|check(?:\.(?:http|tcp|script))?)|needs\[\]\.(?:service|http|tcp|ping|interface|script))$/;
   const isMapping = ({ shape }: { shape: string }) => shape === 'mapping with the keys below';
 
   it('explains every key (`.describe` in schemas/document/config.ts)', () => {

@@ -27,7 +27,7 @@ test('each refused resource is named with the line that decided, and all share t
 });
 
 test('what no policy can allow is for the document to change', () => {
-  const never = declaredBy(['ocf: { agent: "heartbeat:mysql", params: { log: "a*" } }']);
+  const never = declaredBy([`ocf: { agent: "heartbeat:mysql", params: { ${'x'.repeat(256)}: a } }`]);
   expectFindings(policyFindings({ path, joined: true, policy: policyOf('') }, never), [
     [/^error web\/mysql/, /^no policy can allow this: change the document$/],
   ]);
