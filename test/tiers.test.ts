@@ -7,10 +7,10 @@ import { join, relative } from 'node:path';
 import { test } from 'node:test';
 import { concerned, coveredBy } from './lab/changed.ts';
 import { repoRoot } from './lab/tools/paths.ts';
-import { ACCEPTANCE, filesOf, LAB, PURE } from './tiers.ts';
+import { ACCEPTANCE, filesOf, LAB, PURE, SLOW } from './tiers.ts';
 
 test('every test file is run by one command', () => {
-  const run = [PURE, ACCEPTANCE, LAB].flatMap(filesOf);
+  const run = [PURE, SLOW, ACCEPTANCE, LAB].flatMap(filesOf);
   const there = globSync('{schemas,scripts,worker,node-agent,playground,test,bench}/**/*.test.ts', { cwd: repoRoot });
   deepEqual(run.toSorted(), there.toSorted());
 });

@@ -11,14 +11,24 @@ interface Tier {
   readonly except?: readonly string[];
 }
 
+/** As those of `npm test`, but too long for it: `npm run test:slow`. */
+export const SLOW: Tier = {
+  files: [
+    'test/browser/*.test.ts',
+    'test/import/corpus.test.ts',
+    'test/monitoring.test.ts',
+    'test/sim/{forecast,model}.test.ts',
+  ],
+};
+
 /** Right on a busy machine too: nothing in them depends on how fast they run. `npm test` runs them side by side. */
 export const PURE: Tier = {
   files: [
     '{schemas,scripts,worker,node-agent,playground}/**/*.test.ts',
     'test/*.test.ts',
-    'test/{browser,import,sim,situations}/*.test.ts',
+    'test/{import,sim,situations}/*.test.ts',
   ],
-  except: ['node-agent/guard/*.test.ts'],
+  except: ['node-agent/guard/*.test.ts', ...SLOW.files],
 };
 
 /** On real hosts, one scenario for each promise to users. `npm test` runs them after the others, one at a time. */
