@@ -60,3 +60,16 @@ test('the fuse of the node is told until it is acknowledged, when it changes, an
   reporting.answered('r2', true);
   deepEqual(reporting.next('r4', [], { fuse: watchdog }).fuse, watchdog);
 });
+
+test('what returns to its acknowledged value is told again if the answer to the change was lost', () => {
+  const reporting = new Reporting(new Journal(() => 0));
+  const noLink = [{ group: 'web', resource: 'ip', reason: 'the link of eth0 is down' }];
+  const well = { groups: [told('running')], refusals: [] };
+  const next = (id: string) => reporting.next(id, well.groups, { refusals: [] });
+  next('r1');
+  reporting.answered('r1', false);
+  reporting.next('r2', [told('starting')], { refusals: noLink });
+  deepEqual([next('r3'), next('r4')], [well, well]);
+  reporting.answered('r3', false);
+  deepEqual(next('r5'), {});
+});

@@ -45,7 +45,16 @@ interface Told {
   readonly groups: readonly GroupReport[];
   readonly facts: Facts;
   readonly events: readonly string[];
+  readonly sent: readonly Sent[];
 }
+
+/** One value of a fact or of a group's report, for as long as every request repeats it. */
+interface Sent {
+  readonly subject: string;
+  readonly value: string;
+}
+
+const ofGroup = ({ group }: GroupReport) => `group ${group}`;
 
 export class Reporting {
   readonly #journal: Journal;
@@ -53,6 +62,8 @@ export class Reporting {
   readonly #told = new Map<string, Told>();
   readonly #knownGroups = new Map<string, string>();
   #known: Known = { ...NOTHING };
+  /** By subject. The coordinator may have stored it although its answer was lost, so a return to what it knew before is news too. */
+  readonly #unanswered = new Map<string, Sent>();
 
   constructor(journal: Journal) {
     this.#journal = journal;
@@ -66,12 +77,23 @@ export class Reporting {
     const facts = { ...now };
     if (now.copies !== undefined) facts.copies = now.copies.slice(0, MAX_COPIES).filter(withinBytes(MAX_COPIES_BYTES));
     for (const fact of FACTS) if (this.isKnown(fact, facts[fact])) delete facts[fact];
-    this.#told.set(id, { groups, facts, events: events.map((event) => event.id) });
+    const sent = [
+      ...groups.map((report) => this.#send(ofGroup(report), signature(report))),
+      ...FACTS.flatMap((fact) => (facts[fact] === undefined ? [] : this.#send(fact, JSON.stringify(facts[fact])))),
+    ];
+    this.#told.set(id, { groups, facts, events: events.map((event) => event.id), sent });
     return {
       ...(groups.length === 0 ? {} : { groups }),
       ...(events.length === 0 ? {} : { events }),
       ...(facts as Partial<Report>),
     };
+  }
+
+  #send(subject: string, value: string): Sent {
+    const last = this.#unanswered.get(subject);
+    const sent = last?.value === value ? last : { subject, value };
+    this.#unanswered.set(subject, sent);
+    return sent;
   }
 
   /** Requests whose answers no longer count are forgotten; what they told is told again. */
@@ -91,6 +113,8 @@ export class Reporting {
     this.#told.delete(id);
     for (const report of told.groups) this.#knownGroups.set(report.group, signature(report));
     for (const fact of FACTS) if (told.facts[fact] !== undefined) this.#known[fact] = JSON.stringify(told.facts[fact]);
+    for (const sent of told.sent)
+      if (this.#unanswered.get(sent.subject) === sent) this.#unanswered.delete(sent.subject);
     this.#journal.acknowledge(told.events);
   }
 
@@ -118,7 +142,7 @@ export class Reporting {
 
   /** Is there nothing new to tell of it? */
   isKnown<Of extends Fact>(fact: Of, now: Facts[Of]): boolean {
-    return now === undefined || this.#known[fact] === JSON.stringify(now);
+    return now === undefined || (!this.#unanswered.has(fact) && this.#known[fact] === JSON.stringify(now));
   }
 
   /** Does the coordinator know all of this? That there is less to tell by now can wait for the next renewal. */
@@ -127,7 +151,7 @@ export class Reporting {
   }
 
   #isGroupKnown(report: GroupReport): boolean {
-    return this.#knownGroups.get(report.group) === signature(report);
+    return !this.#unanswered.has(ofGroup(report)) && this.#knownGroups.get(report.group) === signature(report);
   }
 }
 
