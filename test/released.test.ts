@@ -1,4 +1,7 @@
-/** Machines are upgraded one by one, and back: the first release reads what today's agents and coordinators say, and the files that they leave. */
+/**
+ * Machines are upgraded one by one, and back: the first release reads what today's agents and coordinators say, and the files that they leave.
+ * compatibility/ has the tests of the second release, and those that apply to every release.
+ */
 import { deepEqual, equal } from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,11 +1,12 @@
-/** For tests: the first release as its users have it, by its own source. What it cannot read makes it throw, as it would have done. */
+/** For tests: a release as its users have it, by its own source. What it cannot read makes it throw, as it would have done. */
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { whyText } from '../node-agent/cli/text/why.ts';
 import type { Status, statusSchema, whySchema } from '../schemas/api/api.ts';
 import type { incidentListSchema, incidentStorySchema } from '../schemas/api/incident.ts';
 import type { nodeConfigSchema, replySchema } from '../schemas/wire/reply.ts';
 import type { reportSchema } from '../schemas/wire/report.ts';
-import { releasedSource } from './lab/product/released.ts';
+import { FIRST_RELEASE, type Release, releasedSource } from './lab/product/released.ts';
 
 type Paint = Parameters<typeof whyText>[2];
 
@@ -30,21 +31,46 @@ interface Released {
   readonly stateFile: typeof import('../node-agent/state/state-file.ts');
 }
 
-/** By their paths in that release. */
-const MODULES: Readonly<Record<keyof Released, string>> = {
-  api: 'schemas/api.ts',
-  incident: 'schemas/incident.ts',
-  wire: 'schemas/wire.ts',
-  statusText: 'node-agent/cli/status-text.ts',
-  whyText: 'node-agent/cli/why-text.ts',
-  incidentText: 'node-agent/cli/incident-text.ts',
-  stateFile: 'node-agent/agent/state-file.ts',
+/** By their paths in each release. */
+const MODULES: Readonly<Record<Release['commit'], Readonly<Record<keyof Released, readonly string[]>>>> = {
+  '59d7a63': {
+    api: ['schemas/api.ts'],
+    incident: ['schemas/incident.ts'],
+    wire: ['schemas/wire.ts'],
+    statusText: ['node-agent/cli/status-text.ts'],
+    whyText: ['node-agent/cli/why-text.ts'],
+    incidentText: ['node-agent/cli/incident-text.ts'],
+    stateFile: ['node-agent/agent/state-file.ts'],
+  },
+  '8a97bfe': {
+    api: ['schemas/api/api.ts'],
+    incident: ['schemas/api/incident.ts'],
+    wire: ['schemas/wire/reply.ts', 'schemas/wire/report.ts'],
+    statusText: ['node-agent/cli/text/status.ts'],
+    whyText: ['node-agent/cli/text/why.ts'],
+    incidentText: ['node-agent/cli/text/incident.ts'],
+    stateFile: ['node-agent/state/state-file.ts'],
+  },
 };
 
-export async function released(): Promise<Released> {
-  const source = await releasedSource();
-  const modules = Object.entries(MODULES).map(async ([name, path]) => [name, await import(join(source, path))]);
+/** The modules that every release has. */
+export async function released(release: Release = FIRST_RELEASE): Promise<Released> {
+  const modules = Object.entries(MODULES[release.commit]).map(async ([name, paths]) => [
+    name,
+    await releasedModule(release, ...paths),
+  ]);
   return Object.fromEntries(await Promise.all(modules));
+}
+
+/** The exports of these files of a release, merged. The caller names their type. */
+export async function releasedModule<Module>(release: Release, ...paths: readonly string[]): Promise<Module> {
+  const source = await releasedSource(release);
+  return Object.assign({}, ...(await Promise.all(paths.map((path) => import(join(source, path))))));
+}
+
+/** The text of a file of a release. */
+export async function releasedFile(release: Release, path: string): Promise<string> {
+  return await readFile(join(await releasedSource(release), path), 'utf8');
 }
 
 /** As it travels. */

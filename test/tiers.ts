@@ -26,7 +26,7 @@ export const PURE: Tier = {
   files: [
     '{schemas,scripts,worker,node-agent,playground}/**/*.test.ts',
     'test/*.test.ts',
-    'test/{import,sim,situations}/*.test.ts',
+    'test/{compatibility,import,sim,situations}/*.test.ts',
   ],
   except: ['node-agent/guard/*.test.ts', ...SLOW.files],
 };

@@ -1,5 +1,5 @@
 /**
- * A guard takes over from another one, of another build or of the first release: what that one knew is true for it as well, nothing is
+ * A guard takes over from another one, of another build or of a release: what that one knew is true for it as well, nothing is
  * touched, and there is always one that guards.
  * Covers: node-agent/guard
  */
@@ -9,6 +9,7 @@ import { mkdirSync, mkdtempSync, readFileSync } from 'node:fs';
 import { createConnection } from 'node:net';
 import { join } from 'node:path';
 import { before, describe, it, type TestContext } from 'node:test';
+import { RELEASES, releaseUnavailable } from '../../test/lab/product/released.ts';
 import { bootMs } from '../system/index.ts';
 import { isAlive, until } from '../system/testing/system.ts';
 import { GuardClient } from './index.ts';
@@ -28,12 +29,15 @@ import {
   writeInLan,
 } from './testing/lan.ts';
 
-const RELEASE = '59d7a63';
-const hasRelease = spawnSync('git', ['cat-file', '-e', `${RELEASE}^{commit}`], { cwd: here }).status === 0;
 const VOTERS = { version: 3, names: ['alice', 'bob'] };
 const dieAt = join(root, 'die-at.so');
 /** Programs of guards on the LAN. */
-const olds = { 'another build': join(root, 'other-in-lan'), 'the first release': join(root, 'released-in-lan') };
+const otherBuild = { name: 'another build', program: join(root, 'other-in-lan'), skip: false };
+const releases = RELEASES.map((release) => ({
+  ...release,
+  program: join(root, `${release.commit}-in-lan`),
+  skip: releaseUnavailable(release) ?? false,
+}));
 
 /** Everything that a guard answers to a request of several lines. */
 function ask(dir: string, request: string): Promise<string> {
@@ -97,21 +101,22 @@ describe('a guard that takes over', { skip: missing([...TOOLS, 'git', 'tar']), t
   before(() => {
     const other = join(root, 'other');
     compile(other, `'-DGUARD_BUILD="other"' ${here}/*.c`);
-    writeInLan(olds['another build'], other);
+    writeInLan(otherBuild.program, other);
     compile(dieAt, `-shared -fPIC ${here}/testing/die-at.c -ldl`);
-    if (!hasRelease) return;
-    const sources = join(root, 'released-sources');
-    mkdirSync(sources);
-    execFileSync('sh', ['-c', `git archive ${RELEASE}:node-agent/guard | tar x -C ${sources}`], {
-      cwd: join(here, '../..'),
-    });
-    compile(join(root, 'released'), `${sources}/*.c`);
-    writeInLan(olds['the first release'], join(root, 'released'));
+    for (const { commit, program, skip } of releases) {
+      if (skip) continue;
+      const sources = join(root, `${commit}-sources`);
+      mkdirSync(sources);
+      execFileSync('sh', ['-c', `git archive ${commit}:node-agent/guard | tar x -C ${sources}`], {
+        cwd: join(here, '../..'),
+      });
+      // a guard is replaced only by another build, and both would have the default name
+      compile(join(root, commit), `'-DGUARD_BUILD="${commit}"' ${sources}/*.c`);
+      writeInLan(program, join(root, commit));
+    }
   });
 
-  for (const [what, program] of Object.entries(olds)) {
-    const skip = what === 'the first release' && !hasRelease && `needs the commit ${RELEASE}`;
-
+  for (const { name: what, program, skip } of [otherBuild, ...releases]) {
     it(`knows what ${what} knew, and acts by it`, { skip }, async (t) => {
       const { dir, pid, given } = await guarding(t, program, 6_000);
       const state = await ask(dir, 'state');
@@ -145,7 +150,7 @@ describe('a guard that takes over', { skip: missing([...TOOLS, 'git', 'tar']), t
   }
 
   it('passes on a pause whose lease has run out, and what the state does not say', async (t) => {
-    const { dir } = await guarding(t, olds['another build']);
+    const { dir } = await guarding(t, otherBuild.program);
     const agent = await Agent.ready(t, dir);
     await agent.must('end', 'db', 7, 'reset');
     await agent.must('setReset', 4, 300);
@@ -166,7 +171,7 @@ describe('a guard that takes over', { skip: missing([...TOOLS, 'git', 'tar']), t
     lanIp('route', 'add', 'default', 'via', '192.0.2.2');
     t.after(() => lanIp('route', 'delete', 'default'));
     const own = route();
-    const { dir } = await guarding(t, olds['another build']);
+    const { dir } = await guarding(t, otherBuild.program);
     lanIp('route', 'change', 'default', 'via', '192.0.2.2', 'src', '192.0.2.10');
     await until('the guard knows', async () => (await ask(dir, 'handover')).includes('\nroute 0 '));
     assert.deepEqual(replace(dir), { code: 0, said: '' });
@@ -186,7 +191,7 @@ describe('a guard that takes over', { skip: missing([...TOOLS, 'git', 'tar']), t
   });
 
   it('may be killed at any step: the old one guards on, or it has ended and the next one starts anew', async (t) => {
-    let at = await guarding(t, olds['another build']);
+    let at = await guarding(t, otherBuild.program);
     const ends: string[] = [];
     for (let step = 1; ends.at(-1) !== 'took over'; step++) {
       const state = await ask(at.dir, 'state');
@@ -201,7 +206,7 @@ describe('a guard that takes over', { skip: missing([...TOOLS, 'git', 'tar']), t
       assert.deepEqual(replace(at.dir), { code: 0, said: '' });
       assert.equal(await ask(at.dir, 'state'), 'incarnation -\nend\n');
       clear(V4);
-      at = await guarding(t, olds['another build']);
+      at = await guarding(t, otherBuild.program);
     }
     t.diagnostic(ends.join(', '));
     assert.deepEqual([...new Set(ends)], ['goes on', 'lost', 'took over']);

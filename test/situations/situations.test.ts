@@ -9,7 +9,7 @@ import { test } from 'node:test';
 import { ANY_START } from '../../schemas/words/refusals.ts';
 import type { Service } from '../../schemas/words/takeover.ts';
 import { ruled } from '../../worker/decide/testing/cluster-with-agents.ts';
-import { releaseUnavailable } from '../lab/product/released.ts';
+import { RELEASES, releaseUnavailable } from '../lab/product/released.ts';
 import { released, sent } from '../released.ts';
 import { Cluster, plain, type Said } from './cluster.ts';
 import { SERVICES } from './services.ts';
@@ -443,25 +443,32 @@ for (const [name, wanted] of Object.entries(SITUATIONS))
     agree(cluster, found);
   });
 
-for (const [name, situation] of Object.entries(SITUATIONS))
-  test(`the command line of the first release reads it: ${name}`, { skip: releaseUnavailable() ?? false }, async () => {
-    const cluster = clusterIn(situation);
-    const { api, incident, statusText, whyText, incidentText } = await released();
-    const { answers } = cluster;
-    const status = api.statusSchema.parse(sent(answers.status));
-    match(statusText.statusText(status, plain), /^shop {2}(?:OK|DEGRADED|DOWN): /);
-    match(statusText.checkText(status).line, /^HOLDFAST /);
-    match(
-      whyText.whyText(api.whySchema.parse(sent(answers.why)), undefined, plain),
-      new RegExp(`^${cluster.asked} is `),
-    );
-    const { incidents } = incident.incidentListSchema.parse(sent(answers.incidents));
-    equal(incidentText.incidentTable(incidents).split('\n').length, 1 + incidents.length);
-    for (const { id } of incidents) {
-      const story = incident.incidentStorySchema.parse(sent(cluster.answerOn(id)));
-      match(incidentText.incidentText(story), new RegExp(`^${id} `));
-    }
-  });
+const releases = RELEASES.map((release) => ({ release, skip: releaseUnavailable(release) ?? false }));
+
+for (const [name, situation] of Object.entries(SITUATIONS)) {
+  // simulated once for all releases
+  let simulated: Cluster | undefined;
+  for (const { release, skip } of releases)
+    test(`the command line of ${release.name} reads it: ${name}`, { skip }, async () => {
+      simulated ??= clusterIn(situation);
+      const cluster = simulated;
+      const { api, incident, statusText, whyText, incidentText } = await released(release);
+      const { answers } = cluster;
+      const status = api.statusSchema.parse(sent(answers.status));
+      match(statusText.statusText(status, plain), /^shop {2}(?:OK|DEGRADED|DOWN): /);
+      match(statusText.checkText(status).line, /^HOLDFAST /);
+      match(
+        whyText.whyText(api.whySchema.parse(sent(answers.why)), undefined, plain),
+        new RegExp(`^${cluster.asked} (?:is|has|ran) `),
+      );
+      const { incidents } = incident.incidentListSchema.parse(sent(answers.incidents));
+      equal(incidentText.incidentTable(incidents).split('\n').length, 1 + incidents.length);
+      for (const { id } of incidents) {
+        const story = incident.incidentStorySchema.parse(sent(cluster.answerOn(id)));
+        match(incidentText.incidentText(story), new RegExp(`^${id} `));
+      }
+    });
+}
 
 const SERVED_NOT: readonly Service[] = ['unheard', 'down', 'changing'];
 

@@ -1,4 +1,4 @@
-/** The first release, built from the history of this repository: machines are upgraded one by one, so old and new have to work together. */
+/** The releases, built from the history of this repository: machines are upgraded one by one, so old and new have to work together. */
 import { spawnSync } from 'node:child_process';
 import { access, mkdir, rename, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -6,31 +6,37 @@ import { mustRun } from '../tools/command.ts';
 import { withLock } from '../tools/lock.ts';
 import { cacheDir, repoRoot } from '../tools/paths.ts';
 
-const RELEASE = '59d7a63';
+/** A release is identified by its commit, because the first two are both numbered 0.1.0. */
+export const FIRST_RELEASE = { commit: '59d7a63', name: 'the first release' } as const;
+export const SECOND_RELEASE = { commit: '8a97bfe', name: 'the second release' } as const;
+/** Oldest first. */
+export const RELEASES = [FIRST_RELEASE, SECOND_RELEASE] as const;
+export type Release = (typeof RELEASES)[number];
 
 /** Why the release cannot be built here, in words for a skipped test. */
-export function releaseUnavailable(): string | undefined {
-  const found = spawnSync('git', ['cat-file', '-e', `${RELEASE}^{commit}`], { cwd: repoRoot });
+export function releaseUnavailable({ commit }: Release = FIRST_RELEASE): string | undefined {
+  const found = spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: repoRoot });
   if (found.status === 0) return undefined;
-  return `needs the commit ${RELEASE}, which this copy of the repository does not have (git fetch --unshallow)`;
+  return `needs the commit ${commit}, which this copy of the repository does not have (git fetch --unshallow)`;
 }
 
 /** Its source, beside the packages of today. @returns the directory. */
-export async function releasedSource(): Promise<string> {
-  const source = join(cacheDir, `source-${RELEASE}`);
-  return await once(source, source, () => Promise.resolve());
+export async function releasedSource({ commit }: Release = FIRST_RELEASE): Promise<string> {
+  const source = join(cacheDir, `source-${commit}`);
+  return await once(commit, source, source, () => Promise.resolve());
 }
 
 /** Builds it once. @returns its `holdfast`; guard and coordinator are beside it. */
-export async function releasedBinary(): Promise<string> {
-  const built = join(cacheDir, `release-${RELEASE}`);
-  return await once(join(built, 'dist/holdfast'), built, (building) =>
+export async function releasedBinary({ commit }: Release = FIRST_RELEASE): Promise<string> {
+  const built = join(cacheDir, `release-${commit}`);
+  return await once(commit, join(built, 'dist/holdfast'), built, (building) =>
     mustRun([process.execPath, 'scripts/build.ts'], { cwd: building }),
   );
 }
 
 /** @param finish what is done in the directory with its source before it gets its name. @returns `wanted`, when it is there. */
 async function once(
+  commit: string,
   wanted: string,
   directory: string,
   finish: (unfinished: string) => Promise<unknown>,
@@ -47,7 +53,7 @@ async function once(
     const building = `${directory}.building`;
     await rm(building, { recursive: true, force: true });
     await mkdir(building);
-    await mustRun(['sh', '-c', `git archive ${RELEASE} | tar x -C "$1"`, 'sh', building], { cwd: repoRoot });
+    await mustRun(['sh', '-c', `git archive ${commit} | tar x -C "$1"`, 'sh', building], { cwd: repoRoot });
     // the packages that it depends on are still those of today
     await symlink(join(repoRoot, 'node_modules'), join(building, 'node_modules'));
     await finish(building);

@@ -1,5 +1,5 @@
 /**
- * Machines are upgraded one by one: the first release and this version work together, whichever part is upgraded first, and clients notice nothing.
+ * Machines are upgraded one by one: each release and this version work together, whichever part is upgraded first, and clients notice nothing.
  * Covers: schemas worker/decide/reply worker/cluster/migrations node-agent/agent node-agent/groups node-agent/leases node-agent/link node-agent/peers node-agent/policy node-agent/state node-agent/guard
  */
 import { deepEqual } from 'node:assert/strict';
@@ -20,10 +20,10 @@ import {
   until,
   VIP,
 } from '../../index.ts';
-import { releasedBinary, releaseUnavailable } from '../../product/released.ts';
+import { RELEASES, type Release, releasedBinary, releaseUnavailable } from '../../product/released.ts';
 import { names, nothingLeft, pidsOf, runningOnAlice } from '../steps.ts';
 
-const skip = labUnavailable() ?? releaseUnavailable() ?? false;
+const skipOf = (release?: Release) => labUnavailable() ?? releaseUnavailable(release) ?? false;
 const document = documentOf(names, [resources.vip, resources.server]);
 const binary = join(repoRoot, 'dist/holdfast');
 type Part = 'coordinator' | (typeof names)[number];
@@ -49,10 +49,12 @@ async function runs(cluster: Cluster) {
   return { owner, epoch, processes: pidsOf(cluster.host(owner ?? ''), 'nginx') };
 }
 
-for (const [how, parts] of Object.entries(orders))
-  test(`an upgrade from the first release, ${how}`, { skip, timeout: 300_000 }, async (t) => {
+const upgrades = RELEASES.flatMap((release) => Object.entries(orders).map(([how, parts]) => ({ release, how, parts })));
+
+for (const { release, how, parts } of upgrades)
+  test(`an upgrade from ${release.name}, ${how}`, { skip: skipOf(release), timeout: 300_000 }, async (t) => {
     await using cluster = await Cluster.start({
-      ...{ binary: await releasedBinary(), services: ['server'], document },
+      ...{ binary: await releasedBinary(release), services: ['server'], document },
       observe: { processes: ['nginx'] },
     });
     const { product, lab } = cluster;
@@ -116,7 +118,10 @@ for (const [how, parts] of Object.entries(orders))
     await assertNeverTwo(cluster);
   });
 
-test('an agent of the first release in a cluster with leases of 0.7 s', { skip, timeout: 180_000 }, async (t) => {
+test('an agent of the first release in a cluster with leases of 0.7 s', {
+  skip: skipOf(),
+  timeout: 180_000,
+}, async (t) => {
   await using cluster = await Cluster.start({ binary: await releasedBinary(), services: ['server'], document });
   const { product } = cluster;
   await runningOnAlice(cluster);

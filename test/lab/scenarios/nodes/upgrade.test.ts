@@ -21,10 +21,9 @@ import {
   signalAll,
   until,
 } from '../../index.ts';
-import { releasedBinary, releaseUnavailable } from '../../product/released.ts';
+import { RELEASES, type Release, releasedBinary, releaseUnavailable } from '../../product/released.ts';
 import { nothingLeft, pidsOf, runningOnAlice, webClient } from '../steps.ts';
 
-const skip = labUnavailable() ?? releaseUnavailable() ?? false;
 const names = ['alice', 'bob'];
 const UNITS = ['holdfast', 'holdfast-guard'];
 
@@ -62,8 +61,8 @@ async function state(cluster: Cluster, host: Host) {
   };
 }
 
-test('the package of the first release is upgraded under load', { skip, timeout: 300_000 }, async () => {
-  const binary = await releasedBinary();
+async function upgradeUnderLoad(earlier: Release): Promise<void> {
+  const binary = await releasedBinary(earlier);
   const released = dirname(dirname(binary));
   const packaging: { nodePackage: typeof nodePackage } = await import(join(released, 'scripts/packaging/contents.ts'));
   const release = await currentRelease();
@@ -108,7 +107,7 @@ test('the package of the first release is upgraded under load', { skip, timeout:
   equal(
     (await upgradeTo(old, release.version))[1],
     guard,
-    'on the way back the first release goes on with the new guard',
+    `on the way back ${earlier.name} goes on with the new guard`,
   );
   equal((await upgradeTo(newer, '0.0.1'))[1], guard, 'which is the same build then');
 
@@ -120,4 +119,11 @@ test('the package of the first release is upgraded under load', { skip, timeout:
   await cluster.settled('running', { on: 'bob', deadlineMs: 30_000 });
   await client.stop();
   await assertNeverTwo(cluster);
-});
+}
+
+for (const release of RELEASES) {
+  const skip = labUnavailable() ?? releaseUnavailable(release) ?? false;
+  test(`the package of ${release.name} is upgraded under load`, { skip, timeout: 300_000 }, () =>
+    upgradeUnderLoad(release),
+  );
+}

@@ -1,5 +1,5 @@
 /**
- * `holdfast upgrade` leads from the first release to this one, although both call themselves by the same version.
+ * `holdfast upgrade` leads from the first release to this one.
  * Covers: node-agent/doctor/upgrade node-agent/cli/commands/upgrade node-agent/cli/text/upgrade worker/routes/versions
  */
 import { deepEqual, equal, match } from 'node:assert/strict';

@@ -1,0 +1,48 @@
+/**
+ * For data.test.ts: serves a data directory, restores a backup if one is given, and writes the answers of the API about the cluster `lab` to a file.
+ *
+ * @example node serve-isolated.ts COORDINATOR_DIR DATA_DIR ANSWERS_FILE [BACKUP]
+ */
+import { deepEqual, equal } from 'node:assert/strict';
+import { readFile, writeFile } from 'node:fs/promises';
+import { networkInterfaces } from 'node:os';
+import { join } from 'node:path';
+import { serve } from '../../node-agent/cli/machine/serve.ts';
+import { ran } from '../../node-agent/cli/testing/terminal.ts';
+import { until } from '../lab/tools/until.ts';
+
+deepEqual(
+  Object.keys(networkInterfaces()),
+  ['lo'],
+  'the data has live webhooks: run this in a network namespace of its own',
+);
+
+const [coordinatorDir = '', data = '', answersFile = '', backup] = process.argv.slice(2);
+const listen = '127.0.0.1:8787';
+const origin = `http://${listen}`;
+
+// workerd ends with this process
+void serve({ listen, data, coordinatorDir }).then((code) => process.exit(code === 0 ? 1 : code));
+const isListening = () =>
+  fetch(`${origin}/openapi.json`).then(
+    ({ ok }) => ok,
+    () => false,
+  );
+await until(isListening, { deadlineMs: 60_000, what: 'the coordinator to listen' });
+const token = (await readFile(join(data, 'admin.token'), 'utf8')).trim();
+
+if (backup !== undefined) {
+  const env = { HOLDFAST_URL: origin, HOLDFAST_TOKEN: token };
+  const { exit, err } = await ran(['cluster', 'restore', backup, '--wait', '0s'], { env });
+  equal(exit, 0, err);
+}
+
+const answers: Record<string, unknown> = {};
+for (const path of ['status', 'events?after=0', 'incidents', 'webhooks']) {
+  const answer = await fetch(`${origin}/v1/clusters/lab/${path}`, { headers: { authorization: `Bearer ${token}` } });
+  const text = await answer.text();
+  equal(answer.status, 200, `${path}: ${text}`);
+  answers[path.replace(/\?.*/, '')] = JSON.parse(text);
+}
+await writeFile(answersFile, JSON.stringify(answers));
+process.exit(0);
