@@ -13,6 +13,7 @@ import { answerCalls, installTools } from './calls.ts';
 import { Memory } from './memory.ts';
 import { noticesBetween } from './notices.ts';
 import { ToolAnswers } from './tool-answers.ts';
+import { requestOf } from './tools.ts';
 
 const INSTANCES = [
   { node: 'alice', role: 'unpromoted', since: 1, prepared: 0 },
@@ -101,6 +102,105 @@ test('a call that is not supported fails, and says which it was', async (t) => {
     crm_master -v '1;x'; echo $?; crm_master -v '1
 2'; echo $?`);
   match(said, /^3\n3\n3\n3\n64\nocf-exit-reason:crm_failcount -G: Holdfast does not answer this call\n/);
+});
+
+/** The request of a call on alice. A read is shown with its answer to the value 7. */
+function parsed(call: string) {
+  const [tool = '', ...args] = call.split(' ').map((word) => (word === "''" ? '' : word));
+  const situation = { node: 'alice', resource: 'pg', instances: INSTANCES, meta: { notify: 'true' } };
+  const request = requestOf({ tool, args }, situation);
+  if (request.kind === 'answered') return request.said.output;
+  if (request.kind !== 'read' && request.kind !== 'write') return request.kind;
+  const attribute = `${request.key.node ?? 'cluster'}/${request.key.name}`;
+  if (request.kind === 'read') return `read ${attribute}: ${request.say('7').output}`;
+  if (request.value === null) return `delete ${attribute}`;
+  return `${attribute}=${request.value} ${request.forever ? 'forever' : 'until reboot'}`;
+}
+
+function assertParsed(expected: Readonly<Record<string, string>>): void {
+  deepEqual(Object.fromEntries(Object.keys(expected).map((call) => [call, parsed(call)])), expected);
+}
+
+test('the resource of crm_attribute --promotion is optional', () => {
+  assertParsed({
+    'crm_attribute -p -v 5': 'alice/master-pg=5 until reboot',
+    'crm_attribute -v 5 -p': 'alice/master-pg=5 until reboot',
+    "crm_attribute -p '' -v 5": 'alice/master-pg=5 until reboot',
+    'crm_attribute --promotion --update=5': 'alice/master-pg=5 until reboot',
+    'crm_attribute --promotion= -v5': 'alice/master-pg=5 until reboot',
+    'crm_attribute -p db -v 5': 'alice/master-db=5 until reboot',
+    'crm_attribute -pdb -v 5': 'alice/master-db=5 until reboot',
+    'crm_attribute --promotion db -v 5': 'alice/master-db=5 until reboot',
+    'crm_attribute --promotion=db -v 5': 'alice/master-db=5 until reboot',
+    'crm_attribute -p db -l forever -v -1': 'alice/master-db=-1 forever',
+    'crm_attribute -Gqp db': 'read alice/master-db: 7',
+    'crm_attribute -qp -G': 'read alice/master-pg: 7',
+    // letters after -p are the resource, and a required value is never an option
+    'crm_attribute -pq': 'read alice/master-q: scope=status  name=master-q value=7',
+    'crm_attribute -q -n a -d -p': 'read cluster/a: 7',
+  });
+});
+
+test('crm_master defaults to the lifetime forever', () => {
+  assertParsed({
+    'crm_master -v 5': 'alice/master-pg=5 forever',
+    'crm_master -l reboot -r db -v 5': 'alice/master-db=5 until reboot',
+  });
+});
+
+test('a malformed call is not supported', () => {
+  const calls = [
+    ...['crm_attribute -p db other -v 5', 'crm_attribute -p db -v', 'crm_attribute -p db --quiet=yes'],
+    ...['crm_attribute -p -', 'crm_attribute -p --', 'crm_attribute -p -= a', 'crm_attribute -p -q-query'],
+    ...['crm_attribute -p -qx', 'crm_attribute -p --constructor', 'crm_master -p db -v 5', 'crm_node -p alice'],
+  ];
+  assertParsed(Object.fromEntries(calls.map((call) => [call, 'unsupported'])));
+});
+
+test('each form of call by the agents of resource-agents 4.16 and PAF 2.3 is answered', () => {
+  assertParsed({
+    // ocf-shellfuncs
+    'pacemakerd -$': 'Pacemaker 2.1.5',
+    'crm_node -n': 'alice',
+    'cibadmin -Q': '<cib/>',
+    // pgsql
+    'crm_attribute -p pg -v -INFINITY': 'alice/master-pg=-INFINITY until reboot',
+    'crm_attribute -l reboot -N bob -n master-pg -v 100': 'bob/master-pg=100 until reboot',
+    'crm_attribute -l reboot -N alice -n pg-xlog-loc -D': 'delete alice/pg-xlog-loc',
+    'crm_attribute -l forever -N bob -n pg-data-status -v DISCONNECT': 'bob/pg-data-status=DISCONNECT forever',
+    'crm_attribute -l forever -N bob -n pg-data-status -G -q': 'read bob/pg-data-status: 7',
+    'attrd_updater -n pg-receiver-status -v normal': 'alice/pg-receiver-status=normal until reboot',
+    'attrd_updater -n pg-receiver-status -D': 'delete alice/pg-receiver-status',
+    'crm_resource -B -r pg -N alice -Q': 'ban',
+    // pgsqlms
+    'crm_master --lifetime forever --quiet --get-value --node bob': 'read bob/master-pg: 7',
+    'crm_master --lifetime forever --node bob --quiet --update -1000': 'bob/master-pg=-1000 forever',
+    'attrd_updater --private --lifetime reboot --name lsn-pg --update 2#5': 'alice/lsn-pg=2#5 until reboot',
+    'attrd_updater --private --lifetime reboot --name lsn-pg --delete': 'delete alice/lsn-pg',
+    'attrd_updater --private --lifetime reboot --name lsn-pg --query --node bob':
+      'read bob/lsn-pg: name="lsn-pg" host="bob" value="7"',
+    'crm_node --partition': 'alice bob',
+    'crm_resource --resource pg --meta --get-parameter notify': 'true',
+    // redis
+    'crm_attribute --type crm_config --name pg_REPL_INFO -s redis_replication -v bob -q':
+      'cluster/pg_REPL_INFO=bob forever',
+    'crm_attribute --type crm_config --name pg_REPL_INFO -s redis_replication --query -q':
+      'read cluster/pg_REPL_INFO: 7',
+    'crm_attribute --node bob -l forever --name pg-tunnel-port --query -q': 'read bob/pg-tunnel-port: 7',
+    'crm_master -N alice -l reboot -v 1': 'alice/master-pg=1 until reboot',
+    'crm_master -N alice -l reboot -G --quiet': 'read alice/master-pg: 7',
+    'crm_master -N alice -l reboot -D': 'delete alice/master-pg',
+    // galera
+    'crm_attribute -p pg -N bob -v 100': 'bob/master-pg=100 until reboot',
+    'crm_attribute -p pg -D': 'delete alice/master-pg',
+    'crm_attribute -p pg -D -N bob': 'delete bob/master-pg',
+    'crm_attribute -N alice -l reboot --name pg-last-committed -v -1': 'alice/pg-last-committed=-1 until reboot',
+    'crm_attribute -N bob -l reboot --name pg-last-committed --quiet': 'read bob/pg-last-committed: 7',
+    'crm_node -p': 'alice bob',
+    'crm_node -q': '1',
+  });
+  for (const options of ['-1 --output-as=xml', '-1 --as-xml', '-1X'])
+    match(parsed(`crm_mon ${options}`) ?? '', /^<pacemaker-result>/);
 });
 
 test('no value that means something to a shell comes from another node', () => {

@@ -1,11 +1,10 @@
 /**
  * What an agent means by a call of one of Pacemaker's tools, and the answers that need no attribute. Options, output and exit codes follow the manual
- * pages of Pacemaker 2.1. Pure.
+ * pages of Pacemaker 2.1 and 3.0. Pure.
  *
  * Every node of the group is shown as online, also one that is lost. Agents judge only online nodes, and a primary has to mark exactly those standbys
  * that it cannot reach.
  */
-import { parseArgs } from 'node:util';
 import { nameSchema } from '../../../../schemas/names.ts';
 import {
   attributeNameSchema,
@@ -36,20 +35,20 @@ export type Request =
 /** Pacemaker's CRM_EX_NOSUCH. */
 const NO_SUCH = 105;
 
-/** By long name: the letter, and `=` if it takes a value. */
+/** By long name: the letter, then `=` if the option requires a value, or `?` if its value is optional. */
 type Options = Readonly<Record<string, string>>;
 type Given = ReadonlyMap<string, string>;
 
 const OF_ATTRIBUTES: Options = {
   ...{ name: 'n=', node: 'N=', lifetime: 'l=', type: 't=', 'set-name': 's=', default: 'd=', resource: 'r=' },
-  ...{ update: 'v=', query: 'G', delete: 'D', quiet: 'q', promotion: 'p', Quiet: 'Q' },
+  ...{ update: 'v=', query: 'G', delete: 'D', quiet: 'q', Quiet: 'Q' },
   ...{ 'get-value': '', 'attr-name': '=', 'attr-value': '=', 'delete-attr': '', uname: 'U=' },
 };
 
 const TOOLS: Readonly<Record<string, readonly [Options, (given: Given, situation: Situation) => Request | undefined]>> =
   {
-    crm_attribute: [OF_ATTRIBUTES, crmAttribute],
-    crm_master: [OF_ATTRIBUTES, (given, situation) => crmAttribute(new Map([...given, ['promotion', '']]), situation)],
+    crm_attribute: [{ ...OF_ATTRIBUTES, promotion: 'p?' }, crmAttribute],
+    crm_master: [OF_ATTRIBUTES, crmMaster],
     attrd_updater: [
       {
         ...{ name: 'n=', node: 'N=', lifetime: 'l=', delay: 'd=', private: 'p', quiet: 'q' },
@@ -73,21 +72,30 @@ export function requestOf({ tool, args }: Pick<Call, 'tool' | 'args'>, situation
   return request ?? { kind: 'unsupported', why: 'Holdfast does not answer this call' };
 }
 
-/** @returns undefined if there is anything else. */
+/**
+ * Parses as Pacemaker's tools do, which `parseArgs` cannot: it has no optional values. A value is attached (`-pNAME`, `--promotion=NAME`) or is the
+ * next argument. A required value may begin with a dash, as -INFINITY does; an optional one only when it is attached.
+ * @returns undefined for an unknown option, a missing or surplus value, or an argument that belongs to no option.
+ */
 function optionsIn(args: readonly string[], known: Options): Given | undefined {
-  const options = Object.fromEntries(
-    Object.entries(known).map(([name, form]) => {
-      const short = form.replace('=', '');
-      return [name, { type: form.endsWith('=') ? 'string' : 'boolean', ...(short === '' ? {} : { short }) } as const];
-    }),
-  );
-  // not strict: that refuses a value such as -INFINITY
-  const { tokens } = parseArgs({ args: [...args], options, strict: false, tokens: true });
   const given = new Map<string, string>();
-  for (const token of tokens) {
-    if (token.kind !== 'option' || !Object.hasOwn(known, token.name)) return undefined;
-    if (known[token.name]?.endsWith('=') === true && token.value === undefined) return undefined;
-    given.set(token.name, token.value ?? '');
+  const rest = [...args];
+  for (let arg = rest.shift(); arg !== undefined; arg = rest.shift()) {
+    const [, long, assigned, letter, tail] = /^--([^=]+)(?:=(.*))?$|^-([^-=?])(.+)?$/s.exec(arg) ?? [];
+    const isMeant = ([name, form]: [string, string]) => (letter === undefined ? name === long : form[0] === letter);
+    const [name, form] = Object.entries(known).find(isMeant) ?? [];
+    if (name === undefined || form === undefined) return undefined;
+    let value = assigned ?? tail;
+    if (form.endsWith('=')) value ??= rest.shift();
+    else if (form.endsWith('?')) value ??= rest[0]?.startsWith('-') === false ? rest.shift() : '';
+    else {
+      if (assigned !== undefined || tail?.startsWith('-') === true) return undefined;
+      // the remaining letters of -1X
+      if (tail !== undefined) rest.unshift(`-${tail}`);
+      value = '';
+    }
+    if (value === undefined) return undefined;
+    given.set(name, value);
   }
   return given;
 }
@@ -118,6 +126,11 @@ function crmAttribute(given: Given, { node: local, resource }: Situation): Reque
       return { code: 0, output: isQuiet ? found : `scope=${scope}  name=${name} value=${found}` };
     },
   };
+}
+
+/** Unlike `crm_attribute --promotion`, it defaults to the lifetime `forever`. */
+function crmMaster(given: Given, situation: Situation): Request | undefined {
+  return crmAttribute(new Map([['type', 'forever'], ...given, ['promotion', '']]), situation);
 }
 
 function attrdUpdater(given: Given, { node: local }: Situation): Request | undefined {
