@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { parseDocument } from '../../../../schemas/document/document.ts';
 import { labUnavailable } from '../../hosts/available.ts';
+import { debian13Agents, installAgents, type OcfAgents } from '../../hosts/ocf-agents.ts';
 import { packagesUnavailable } from '../../hosts/packages.ts';
 import { type Cluster, type Host, labPackages, monotonicMs, preparePackages, repoRoot, until } from '../../index.ts';
 import { clusterTest } from '../steps.ts';
@@ -25,30 +26,52 @@ function postgresBin(unpacked: string): string {
   return `/usr/lib/postgresql/${[...versions(unpacked), ...versions('/')][0]}/bin`;
 }
 
+export interface ReplicatedOptions {
+  /** The OCF agents of the hosts, from `debian13Agents`; those of this machine's Debian when left out. */
+  readonly agents?: OcfAgents;
+  /** Other host and node names, by the names in the document. */
+  readonly names?: Readonly<Record<string, string>>;
+}
+
+/** `HOLDFAST_LAB_AGENTS=debian-13` runs every scenario with the agents of Debian 13. */
+const defaultAgents = await agentsNamed(process.env.HOLDFAST_LAB_AGENTS ?? '');
+
+async function agentsNamed(name: string): Promise<OcfAgents | undefined> {
+  if (name === '') return undefined;
+  if (name !== 'debian-13') throw new Error(`HOLDFAST_LAB_AGENTS is ${name}; its only value is debian-13`);
+  return await debian13Agents();
+}
+
 /** A test with the nodes and the policy for the document of this section. The body applies it. */
 export function replicatedTest(
   name: string,
   heading: string,
   body: (cluster: Cluster, document: string, t: TestContext) => Promise<void>,
+  { agents = defaultAgents, names = {} }: ReplicatedOptions = {},
 ): void {
+  const renamed = new Map(Object.entries(names));
   const page = readFileSync(join(repoRoot, 'docs/replicated.md'), 'utf8');
   const section = page.split(/^## /m).find((one) => one.startsWith(`${heading}\n`));
   const document = (/```yaml\n(.*?)```/s.exec(section ?? '')?.[1] ?? '')
     // several databases on one machine may hold up an agent for longer than the default lease lasts
     .replace(/^cluster: .*$/m, 'cluster: lab\nlease: { ttl: 10s, renew: 2s }')
-    .replaceAll('/usr/lib/postgresql/15/bin', POSTGRES_BIN);
+    .replaceAll('/usr/lib/postgresql/15/bin', POSTGRES_BIN)
+    .replaceAll(/\w+/g, (word) => renamed.get(word) ?? word);
   const parsed = parseDocument(document);
   if (!parsed.ok) throw new Error(`the document of “${heading}”: ${JSON.stringify(parsed.errors)}`);
   const { nodes: hosts, groups } = parsed.config;
   const allow = Object.values(groups)
     .flatMap(({ resources }) => resources.filter((one) => one.type === 'ocf'))
     .flatMap(({ agent, params }) => Object.entries(params).map(([key, value]) => `ocf=${agent}:${key}=${value}`));
-  const options = { hosts, allow, packages, skip, services: [], document: null, timeoutMs: 900_000 };
+  const options = { hosts, allow, packages, services: [], document: null, timeoutMs: 900_000 };
   // the servers run on every node
   const check = async ({ observer }: Cluster) =>
     deepEqual(await observer.overlaps({ sinceMs: 0 }), [], 'never two holders of an address');
-  clusterTest(name, { ...options, check }, async (cluster, t) => {
-    for (const name of hosts) await removePacemaker(cluster.host(name));
+  clusterTest(name, { ...options, check, skip: skip ?? agents?.unavailable }, async (cluster, t) => {
+    for (const host of hosts.map((name) => cluster.host(name))) {
+      await removePacemaker(host);
+      if (agents?.root !== undefined) await installAgents(host, agents.root);
+    }
     try {
       await body(cluster, document, t);
     } catch (error) {
