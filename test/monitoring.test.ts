@@ -7,7 +7,9 @@ import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { parse } from 'yaml';
 import { startPlayground } from '../playground/index.ts';
+import { clusterWith } from '../schemas/testing/status.ts';
 import { isInstalled } from '../scripts/packaging/testing/root.ts';
+import { metricsText } from '../worker/routes/metrics-text.ts';
 import { documentOf } from './coordinator/harness.ts';
 import { Prometheus } from './coordinator/prometheus.ts';
 import { Receiver } from './coordinator/receiver.ts';
@@ -147,6 +149,27 @@ function unknownIn(expr: string, has: ReadonlyMap<string, ReadonlySet<string>>):
   return [...wrong, ...grouped.filter((label) => !known.has(label))];
 }
 
+const instance = { served: true, state: 'running', resources: [] } as const;
+const nodes = {
+  alice: { ...instance, replication: { state: 'primary', position: 5_000 } },
+  bob: { ...instance, replication: { state: 'replicating', position: 5_000, lag: 0 } },
+  carol: { ...instance, replication: { state: 'not-replicating' } },
+  dave: instance,
+} as const;
+const status = clusterWith({ owner: null, everywhere: { nodes } });
+const databaseMetrics = metricsText({ status, newestEvent: 1, past: [], webhooks: [], caller: undefined });
+
+test('each probed database instance has a replication state, and a position and lag where they are known', () => {
+  deepEqual(databaseMetrics.match(/^holdfast_replication_(state.* 1|position.*|lag.*)$/gm), [
+    'holdfast_replication_state{cluster="shop",group="db",node="alice",state="primary"} 1',
+    'holdfast_replication_state{cluster="shop",group="db",node="bob",state="replicating"} 1',
+    'holdfast_replication_state{cluster="shop",group="db",node="carol",state="not-replicating"} 1',
+    'holdfast_replication_position{cluster="shop",group="db",node="alice"} 5000',
+    'holdfast_replication_position{cluster="shop",group="db",node="bob"} 5000',
+    'holdfast_replication_lag{cluster="shop",group="db",node="bob"} 0',
+  ]);
+});
+
 describe('monitoring', () => {
   let metrics = '';
   before(async () => {
@@ -178,8 +201,7 @@ describe('monitoring', () => {
 
   test('docs/metrics.md explains every metric that there is, and no other', () => {
     const named = [...page.matchAll(/`(holdfast_\w+)/g)].map(([, name = '']) => name);
-    const notOfThis = 'holdfast_group_nodes_served'; // no group runs everywhere here
-    deepEqual([...new Set(named)].toSorted(), [...labelsIn(metrics).keys(), notOfThis].toSorted());
+    deepEqual([...new Set(named)].toSorted(), [...labelsIn(metrics + databaseMetrics).keys()].toSorted());
     deepEqual(
       rules.filter(({ alert }) => !page.includes(`\`${alert}\``)),
       [],

@@ -216,6 +216,35 @@ describe('the dashboard', { skip: browserUnavailable() ?? false }, () => {
     await other.page.close();
   });
 
+  test('shows the role, score and replication state of each instance of a database', async () => {
+    const status = await shop.status();
+    const standby = { served: true, state: 'running', resources: [], role: 'unpromoted' };
+    const nodes = {
+      alice: {
+        ...standby,
+        score: '100',
+        replication: { state: 'replicating', synchronous: true, position: 50, lag: 0 },
+      },
+      bob: { ...standby, replication: { state: 'suspect', condition: 'crashed', error: 'no server' } },
+      carol: standby,
+    };
+    const groups = { ...status.groups, db: { ...status.groups.db, owner: null, everywhere: { nodes } } };
+    const other = await chromium.open(`${shop.url}/#/shop/groups/db`, PHONE);
+    await other.page.route('**/status', (route) => route.fulfill({ json: { ...status, groups } }));
+    await logIn(shop.token, other.page);
+    const card = other.page.getByRole('region', { name: 'Instances' });
+    await card.waitFor();
+    deepEqual(await card.getByRole('listitem').allInnerTexts(), [
+      'alice unpromoted, score 100\nreplicating, synchronous, position 50, lag 0',
+      'bob unpromoted\nsuspect, crashed\nReplication probe failed: no server',
+      'carol unpromoted',
+    ]);
+    await other.isAccessible();
+    await press('Pause …', other.page);
+    await other.page.getByText(/^This covers the whole database/).waitFor();
+    await other.page.close();
+  });
+
   test('says that it is old when nobody answers', async () => {
     // the browser's own words about a token and a document that were refused
     deepEqual(

@@ -1,6 +1,7 @@
 /** The metrics of a cluster in the text format of Prometheus, version 0.0.4. Pure. */
 import { groupStates, nodeStates, type Status } from '../../schemas/api/api.ts';
 import type { Reason } from '../../schemas/api/decisions.ts';
+import { replicationStates } from '../../schemas/api/status.ts';
 import type { Webhook } from '../../schemas/api/webhook.ts';
 import { resourceStates } from '../../schemas/wire/report.ts';
 import { servedBy } from '../../schemas/words/place.ts';
@@ -83,6 +84,11 @@ export function metricsText({ status, newestEvent, past, webhooks, caller }: See
   const outages = groups.map(({ labels }) => ({ labels, shown: past.find(({ group }) => group === labels.group) }));
   const resources = groups.flatMap(({ labels, shown }) =>
     shown.resources.map((resource) => ({ labels: { ...labels, resource: resource.id }, shown: resource })),
+  );
+  const instances = groups.flatMap(({ labels, shown: { everywhere } }) =>
+    Object.entries(everywhere?.nodes ?? {}).flatMap(([node, { replication }]) =>
+      replication === undefined ? [] : [{ labels: { ...labels, node }, shown: replication }],
+    ),
   );
   const nodes = Object.entries(status.nodes).map(([node, shown]) => ({ labels: { cluster, node }, shown }));
   const hooks = webhooks.map((shown) => ({ labels: { cluster, webhook: shown.id }, shown }));
@@ -183,6 +189,24 @@ export function metricsText({ status, newestEvent, past, webhooks, caller }: See
       'The state of a resource, by the word of the owner of its group',
       resources,
       resourceStates,
+    ),
+    stateMetric(
+      'holdfast_replication_state',
+      'The replication state of a database instance',
+      instances,
+      replicationStates,
+    ),
+    metric(
+      'holdfast_replication_position',
+      'The replication position of an instance, in the unit of its database; left out: unknown.',
+      instances,
+      ({ position }) => position ?? null,
+    ),
+    metric(
+      'holdfast_replication_lag',
+      'A lower bound of how far a standby is behind the primary, in the unit of its database; left out: unknown.',
+      instances,
+      ({ lag }) => lag ?? null,
     ),
     stateMetric('holdfast_node_state', 'The state of a node', nodes, nodeStates),
     metric(

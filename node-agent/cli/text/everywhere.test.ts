@@ -1,7 +1,7 @@
 import { equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { healthy } from '../../../schemas/testing/status.ts';
-import { groupText, statusText } from './status.ts';
+import { everywhereText, groupText, statusText } from './status.ts';
 import { whyText } from './why.ts';
 
 const plain = { paint: (_: unknown, text: string) => text };
@@ -46,5 +46,33 @@ bob    running  16, waits  -
     `proxy is degraded: it runs on 1 of 2 nodes
 
 ${table}`,
+  );
+});
+
+test('the replication state of probed instances follows the table of roles', () => {
+  const running = { served: true, state: 'running', revision: 17, resources: [], role: 'unpromoted' } as const;
+  const nodes = {
+    alice: { ...running, role: 'promoted', score: '1000', replication: { state: 'primary', position: 5_000 } },
+    bob: {
+      ...running,
+      score: '100',
+      replication: { state: 'replicating', synchronous: true, position: 5_000, lag: 0 },
+    },
+    carol: { ...running, replication: { state: 'suspect', condition: 'crashed', error: 'psql:\nno server' } },
+    dave: running,
+  } as const;
+  equal(
+    everywhereText({ nodes }, plain),
+    `NODE   STATE    ROLE        SCORE  REVISION  WHY
+alice  running  promoted    1000   17        -
+bob    running  unpromoted  100    17        -
+carol  running  unpromoted  -      17        -
+dave   running  unpromoted  -      17        -
+
+NODE   REPLICATION               POSITION  LAG
+alice  primary                   5000      -
+bob    replicating, synchronous  5000      0
+carol  suspect, crashed          -         -
+! the replication probe failed on carol: psql: no server`,
   );
 });

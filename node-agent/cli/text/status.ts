@@ -1,5 +1,6 @@
 /** `status` as text, for people and for monitors. Pure. */
 import type { Status } from '../../../schemas/api/api.ts';
+import type { ReplicationShown } from '../../../schemas/api/status.ts';
 import type { Usage } from '../../../schemas/api/usage.ts';
 import { lasting } from '../../../schemas/duration.ts';
 import { unwellIn } from '../../../schemas/words/checks.ts';
@@ -225,7 +226,32 @@ export function everywhereText(
   if (hasRoles)
     for (const [index, [, { role, score }]] of shown.entries()) rows[index]?.splice(2, 0, role ?? '-', score ?? '-');
   const text = table(['NODE', 'STATE', ...(hasRoles ? ['ROLE', 'SCORE'] : []), 'REVISION', 'WHY'], rows);
-  return heldUp === undefined ? text : `${text}\n\n! ${oneLine(heldUp)}`;
+  const probed = shown.flatMap(([node, { replication }]) =>
+    replication === undefined ? [] : { node, ...replication },
+  );
+  return [
+    text,
+    ...(probed.length === 0 ? [] : [replicationText(probed, { paint })]),
+    ...(heldUp === undefined ? [] : [`! ${oneLine(heldUp)}`]),
+  ].join('\n\n');
+}
+
+/** Position and lag have no unit: each database has its own. */
+function replicationText(instances: readonly (ReplicationShown & { node: string })[], { paint }: Paint): string {
+  const rows = instances.map(({ node, state, synchronous, condition, position, lag }) => [
+    node,
+    [
+      paint(state === 'primary' || state === 'replicating' ? 'green' : 'yellow', state),
+      ...(synchronous === true ? ['synchronous'] : []),
+      ...(condition === undefined ? [] : [paint('red', condition)]),
+    ].join(', '),
+    String(position ?? '-'),
+    String(lag ?? '-'),
+  ]);
+  const errors = instances.flatMap(({ node, error }) =>
+    error === undefined ? [] : `! the replication probe failed on ${node}: ${oneLine(error)}`,
+  );
+  return [table(['NODE', 'REPLICATION', 'POSITION', 'LAG'], rows), ...errors].join('\n');
 }
 
 /** What would happen if the coordinator or the owner failed. */

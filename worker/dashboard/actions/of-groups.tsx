@@ -18,6 +18,12 @@ export function groupAsked(question: OfGroup, view: View, form: Form): Asked | u
   const post = (body: unknown = {}) => ({ path: `/groups/${encodeURIComponent(name)}/${kind}`, body });
   const command = `holdfast group ${kind} ${name}`;
   const owner = group.owner ?? 'its node';
+  const isDatabase =
+    group.parts?.some((part) => part.kind === 'promote') === true ||
+    Object.values(group.everywhere?.nodes ?? {}).some(({ role }) => role !== undefined);
+  const scope = isDatabase ? (
+    <p>This covers the whole database: its instances and any group that promotes one.</p>
+  ) : null;
   switch (kind) {
     case 'move':
       return moveAsked(view, name, group, form.to ?? question.to);
@@ -33,6 +39,7 @@ export function groupAsked(question: OfGroup, view: View, form: Form): Asked | u
                 If {owner} fails meanwhile, {name} stays down.
               </b>
             </p>
+            {scope}
             <LastingFields />
           </>
         ),
@@ -41,7 +48,13 @@ export function groupAsked(question: OfGroup, view: View, form: Form): Asked | u
       };
     case 'resume': {
       const text = `${name} is looked after again at once: what has failed meanwhile is mended or taken over.`;
-      return { title: `End the pause of ${name}?`, go: 'End the pause', body: <p>{text}</p>, command, request: post() };
+      const body = (
+        <>
+          <p>{text}</p>
+          {scope}
+        </>
+      );
+      return { title: `End the pause of ${name}?`, go: 'End the pause', body, command, request: post() };
     }
     case 'cleanup': {
       const text = `The failures of ${name} are forgiven, and every node that failed may start it again. Is the cause mended? If not, it fails once more, and nothing is lost.`;

@@ -18,6 +18,7 @@ import { groupHeadline } from '../words/group.ts';
 import { beganAt } from '../words/incidents.ts';
 import { objections } from '../words/objections.ts';
 import { ownTimes, seconds } from '../words/times.ts';
+import { Instances } from './instances.tsx';
 import { Parts } from './parts.tsx';
 
 export function Group({ view, name }: { view: View; name: string }) {
@@ -41,6 +42,7 @@ export function Group({ view, name }: { view: View; name: string }) {
       <Buttons view={view} name={name} group={group} />
       <div class="two">
         <div class="column">
+          <Instances group={group} />
           <Candidates view={view} name={name} group={group} />
           <LastOutage view={view} name={name} />
         </div>
