@@ -1,13 +1,16 @@
 /** `move` and `group`: moves, stops, starts and pauses groups, and forgives their failures. */
+import { doneSchema } from '../../../schemas/api/api.ts';
 import { formatDuration } from '../../../schemas/duration.ts';
 import { NEWER_WRITES_RISK } from '../../../schemas/wire/copies.ts';
-import { act, DEFAULT_WAIT, durationOption } from '../client/operation.ts';
+import { namesText } from '../../../schemas/words/phrases.ts';
+import type { Client } from '../client/client.ts';
+import { act, DEFAULT_WAIT, durationOption, printDone } from '../client/operation.ts';
 import { routes } from '../client/routes.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { AT_OPTION, atOption } from '../moment.ts';
 import type { Register, Setting } from '../setting.ts';
 import { DEFAULT_FOR, type PauseOptions, pauseBody } from './pause.ts';
-import { untilHeard, untilLeftAlone } from './pause-confirmation.ts';
+import { groupsChangedBy, untilHeard, untilLeftAlone } from './pause-confirmation.ts';
 
 interface MoveOptions {
   readonly to?: string;
@@ -77,24 +80,38 @@ function meant(group: string | undefined, { all }: Meant, action: 'pause' | 'res
   });
 }
 
-const pathFor = (cluster: string, group: string | undefined, action: 'pause' | 'resume') =>
-  group === undefined ? routes.allGroups(cluster, action) : routes.group(cluster, group, action);
+/** @returns the groups that the action covered; undefined: all. */
+async function request(
+  client: Client,
+  group: string | undefined,
+  action: 'pause' | 'resume',
+  body: object = {},
+): Promise<string[] | undefined> {
+  const post = (path: string) => client.post(doneSchema, path, body);
+  if (group !== undefined)
+    return await groupsChangedBy(client, group, () => post(routes.group(client.cluster, group, action)));
+  await post(routes.allGroups(client.cluster, action));
+  return undefined;
+}
+
+const groupsAre = (groups: readonly string[]) => `${namesText(groups)} ${groups.length === 1 ? 'is' : 'are'}`;
 
 async function pause(setting: Setting, group: string | undefined, options: PauseOptions & Meant): Promise<void> {
   const words = meant(group, options, 'pause');
   const body = pauseBody(options, `holdfast group pause ${words}`);
   const client = await setting.connect();
-  const done = `${group ?? 'every group'} is paused for ${formatDuration(body.forMs)}: nothing is started, stopped or taken over meanwhile; \`holdfast group resume ${words}\` ends it`;
-  await act(setting, client, pathFor(client.cluster, group, 'pause'), done, { body });
-  await untilLeftAlone(setting, client, (name) => group === undefined || group === name);
+  const groups = await request(client, group, 'pause', body);
+  const done = `${groupsAre(groups ?? ['every group'])} paused for ${formatDuration(body.forMs)}: nothing is started, stopped or taken over meanwhile; \`holdfast group resume ${words}\` ends it`;
+  printDone(setting, done);
+  await untilLeftAlone(setting, client, (name) => groups?.includes(name) ?? true);
 }
 
 async function resume(setting: Setting, group: string | undefined, options: Meant): Promise<void> {
   meant(group, options, 'resume');
   const client = await setting.connect();
-  const done = group === undefined ? 'no group is paused any more' : `${group} is no longer paused`;
-  await act(setting, client, pathFor(client.cluster, group, 'resume'), done);
-  await untilHeard(setting, client, (name) => group === undefined || group === name);
+  const groups = await request(client, group, 'resume');
+  printDone(setting, groups === undefined ? 'no group is paused any more' : `${groupsAre(groups)} no longer paused`);
+  await untilHeard(setting, client, (name) => groups?.includes(name) ?? true);
 }
 
 export const registerMove: Register = (program, action) => {

@@ -17,6 +17,32 @@ type Meant = (name: string, group: Group) => boolean;
 const WITHIN_MS = 5_000;
 const LOOK_MS = 50;
 
+/**
+ * Sends a pause or resume, which the coordinator extends to all groups of a database.
+ * @returns `group`, then the other groups whose pause has changed in the same way; `group` alone if the status is unavailable.
+ */
+export async function groupsChangedBy(client: Client, group: string, send: () => Promise<unknown>): Promise<string[]> {
+  const before = await groupsIfAvailable(client);
+  await send();
+  const after = await groupsIfAvailable(client);
+  if (before === undefined || after === undefined) return [group];
+  const others = Object.keys(after).filter((name) => {
+    const expiry = after[name]?.paused?.until;
+    return name !== group && expiry !== before[name]?.paused?.until && expiry === after[group]?.paused?.until;
+  });
+  return [group, ...others];
+}
+
+async function groupsIfAvailable(client: Client): Promise<Status['groups'] | undefined> {
+  try {
+    return (await fetchStatus(client)).value.groups;
+  } catch (error) {
+    // the action must not depend on the status; `untilOwners` reports a lasting failure
+    if (error instanceof CliError) return undefined;
+    throw error;
+  }
+}
+
 /** After a pause or maintenance began: waits until each owner would keep its groups running when it is cut off. */
 export async function untilLeftAlone(setting: Setting, client: Client, isMeant: Meant): Promise<void> {
   await untilOwners(setting, client, isMeant, ({ owner, cutOff }, name, { nodes }) => {

@@ -184,19 +184,36 @@ describe('what is asked of the coordinator', () => {
         const { exit, out, err } = await ran(args, { env: stub.env });
         assert.deepEqual([exit, err], [0, '']);
         assert.match(out, said);
-        const [asked] = stub.asked;
+        const asked = stub.asked.find(({ method }) => method !== 'GET');
         assert.deepEqual([asked?.method, asked?.path, JSON.parse(asked?.body ?? '')], ['POST', path, body]);
-        assert.deepEqual(
-          stub.asked.slice(1).map((next) => next.path),
-          ['/v1/clusters/shop/status'],
-          'the owners know',
-        );
+        assert.equal(stub.asked.at(-1)?.path, '/v1/clusters/shop/status', 'the owners know');
         const json = await ran([...args, '--json'], { env: stub.env });
         assert.equal(JSON.parse(json.out).schema, 'holdfast/done/v1');
       } finally {
         await stub.close();
       }
     });
+
+  it('pause and resume name both groups of a database, and check the owner of the other group', async () => {
+    let pause: Partial<Group> = {};
+    const stub = await stubCoordinator((question) => {
+      if (question.startsWith('POST')) {
+        pause = question.includes('/pause') ? { paused: { ...hour, reason: 'x' }, cutOff: 'stopped' } : {};
+        return { body: { done: true } };
+      }
+      const groups = { postgres: { ...db, paused: pause.paused }, db: { ...db, ...pause }, web: paused.groups.db };
+      return { body: { ...paused, groups } };
+    });
+    try {
+      const { out, err } = await ran(['group', 'pause', 'postgres', '--reason', 'x'], { env: stub.env });
+      assert.match(out, /^postgres and db are paused for 1h: /);
+      assert.match(err, /^if alice loses the coordinator meanwhile, db is stopped there/);
+      const resumed = await ran(['group', 'resume', 'db'], { env: stub.env });
+      assert.equal(resumed.out, 'db and postgres are no longer paused\n');
+    } finally {
+      await stub.close();
+    }
+  });
 
   it('a pause waits until the owner has confirmed it, and its end until the owner has heard', async () => {
     for (const [args, first, then] of [
@@ -207,12 +224,12 @@ describe('what is asked of the coordinator', () => {
       const stub = await stubCoordinator((question) => {
         if (!question.startsWith('GET')) return { body: { done: true } };
         looks += 1;
-        const cutOff = looks === 1 ? first : then;
+        const cutOff = looks <= 3 ? first : then;
         return { body: status(cutOff === undefined ? {} : { cutOff }) };
       });
       try {
         const { exit, err } = await ran(args, { env: stub.env });
-        assert.deepEqual([exit, err, looks], [0, '', 2]);
+        assert.deepEqual([exit, err, looks], [0, '', 4]);
       } finally {
         await stub.close();
       }
