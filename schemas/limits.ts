@@ -240,6 +240,19 @@ export const MAX_PROMOTABLE = 8;
 export const MAX_ATTRIBUTE_BYTES = 12 * 1024;
 export const MAX_ATTRIBUTE_LENGTH = 128;
 export const MAX_ATTRIBUTE_WRITES = 16;
+/** Between two probes of a database's replication state; while the coordinator waits for a position; and how long one may take. */
+export const REPLICATION_PROBE_MS = 2_000;
+export const REPLICATION_WATCH_MS = 250;
+export const REPLICATION_PROBE_TIMEOUT_MS = 5_000;
+/** A standby is stale when it has no link, or lags, for this long while its primary is healthy. Longer than a pulled cable takes to fail the primary. */
+export const STANDBY_LAG_MS = 5_000;
+/** The same for a standby that was not seen to replicate since its start or the last promotion: it may have to connect and to copy the data first. */
+export const STANDBY_CONNECT_MS = 15_000;
+/** How long a planned change of the primary waits for a standby to catch up: once before the demote, and once after it. */
+export const CATCH_UP_MS = 30_000;
+/** After a failure: how long the demote may take before the instance is killed, and how long the standbys then have to catch up. */
+export const FAILURE_DEMOTE_MS = 5_000;
+export const FAILURE_CATCH_UP_MS = 2_000;
 
 /** DRBD resources of a cluster, and peers of each: their states must fit into a report beside the leases. */
 export const MAX_COPIES = 32;

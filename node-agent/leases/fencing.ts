@@ -13,6 +13,7 @@ import {
   KNOWS_PATIENCE,
   OLD_GUARD,
   PASSES_THINGS,
+  PROBES_REPLICATION,
   PROMOTES,
   RESETS_ALWAYS,
   RESTARTS,
@@ -52,6 +53,7 @@ export function abilitiesWith(
     SHORT_LEASES,
     ABSTAINS,
     PROMOTES,
+    PROBES_REPLICATION,
     ...(isOld ? [OLD_GUARD] : []),
   ];
 }

@@ -63,7 +63,12 @@ export class Policy {
 
   /** Whether this node may run the resource, with the line of the policy that decided. */
   check(declaration: BareDeclaration): Verdict {
-    if (declaration.type === 'ocf') return this.#checkOcf(declaration.agent, declaration.params);
+    if (declaration.type === 'ocf') {
+      const { agent, params, replicationScript } = declaration;
+      const verdict = this.#checkOcf(agent, params);
+      const script = replicationScript === undefined ? verdict : this.#checkScripts([replicationScript]);
+      return verdict.allowed && !script.allowed ? script : verdict;
+    }
     if (declaration.type === 'script') return this.#checkScripts(scriptNames(declaration));
     // it runs nothing but the agent of the instance, which is checked with its own group
     if (declaration.type === 'promote') return { allowed: true };
@@ -171,9 +176,11 @@ export class Policy {
       return { type: 'script', ...(unknown(onStart) ? { onStart } : {}), ...(unknown(onStop) ? { onStop } : {}) };
     }
     if (declaration.type !== 'ocf') return declaration;
-    const { agent, params } = declaration;
+    const { replicationScript, ...bare } = declaration;
+    const { agent, params } = bare;
+    const isScriptMissing = replicationScript !== undefined && !this.#rules.scripts.has(replicationScript);
     const refused = Object.entries(params).filter(([name, value]) => !this.#checkOcf(agent, { [name]: value }).allowed);
-    return { ...declaration, params: Object.fromEntries(refused) };
+    return { ...bare, params: Object.fromEntries(refused), ...(isScriptMissing ? { replicationScript } : {}) };
   }
 
   #checkOcf(agent: string, params: Readonly<Record<string, string>>): Verdict {

@@ -37,7 +37,10 @@ export class PolicyText {
       for (const name of scriptNames(declaration)) this.addScript(name, COMMAND);
       return undefined;
     }
-    if (declaration.type === 'ocf') return this.#addAgentOf(declaration);
+    if (declaration.type === 'ocf') {
+      if (declaration.replicationScript !== undefined) this.addScript(declaration.replicationScript, COMMAND);
+      return this.#addAgentOf(declaration);
+    }
     if (declaration.type === 'promote') return undefined;
     for (const way of waysOf(declaration)) this.addListed(way);
     return this.addListed(declaration);

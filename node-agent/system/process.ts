@@ -29,6 +29,8 @@ export interface RunOptions {
   /** Collect standard output apart from `output`, up to so many bytes (its end is kept, see `truncated`). */
   readonly stdoutLimit?: number;
   readonly cwd?: string;
+  /** Left out: the user of this process. Not with `cgroup`, which only root may enter. */
+  readonly user?: { readonly uid: number; readonly gid: number };
   /** Its standard input; left out: none. */
   readonly input?: string;
 }
@@ -152,6 +154,7 @@ function start(command: Command, options: RunOptions): ChildProcessByStdio<Writa
     cwd: options.cwd ?? '/',
     detached: true, // its own process group and session
     shell: false,
+    ...options.user,
   };
   return options.input === undefined
     ? spawn(program, args, { ...common, stdio: ['ignore', 'pipe', 'pipe'] })

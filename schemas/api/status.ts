@@ -4,6 +4,7 @@ import { nameSchema } from '../names.ts';
 import { copySchema } from '../wire/copies.ts';
 import { fencingSchema } from '../wire/fencing.ts';
 import { peerEndpointSchema } from '../wire/peer.ts';
+import { CONDITIONS, LINKS } from '../wire/replication.ts';
 import { resourceReportSchema, runStates } from '../wire/report.ts';
 import { ROLES } from '../wire/roles.ts';
 import { candidateSchema, decisionSchema, gathersSchema } from './decisions.ts';
@@ -60,6 +61,32 @@ const outageSchema = z.object({
 });
 export type Outage = z.infer<typeof outageSchema>;
 
+export const replicationStates = ['primary', 'replicating', 'connecting', 'not-replicating', 'suspect'] as const;
+
+/** The replication state of a database instance, as its node has read it from the database. */
+const replicationSchema = z.object({
+  /**
+   * `replicating`: it was seen to replicate while the primary was last healthy. `connecting`: not yet, since its start or the last promotion.
+   * `not-replicating`: it has no link or lags, and is not promoted. `suspect`: it has crashed or restarted, and may have lost data.
+   */
+  state: z.enum(replicationStates),
+  /** Left out, as the next three: it does not run, or the probe fails. */
+  link: z.enum(LINKS).optional(),
+  /** Names a history of writes. Positions of different timelines do not compare. */
+  timeline: z.string().optional(),
+  /** In the database's own unit: bytes for PostgreSQL and Redis, transactions for Galera. */
+  position: z.int().optional(),
+  /** How far it is behind the primary at least, in the same unit. */
+  lag: z.int().optional(),
+  /** The primary acknowledges no write that it, or another synchronous standby, does not have. */
+  synchronous: z.literal(true).optional(),
+  /** `recovering`: the server replays its log. `partitioned`: it has no quorum. `crashed`: it does not start until a person has repaired it. */
+  condition: z.enum(CONDITIONS).optional(),
+  /** Why the probe fails. */
+  error: z.string().optional(),
+});
+export type ReplicationShown = z.infer<typeof replicationSchema>;
+
 /** Of a group that runs on each node of `on`, without a lease: its `owner` is null. */
 const everywhereSchema = z.object({
   /** The only node that may take down what runs, to take up a change. Left out: none has to. */
@@ -79,6 +106,8 @@ const everywhereSchema = z.object({
       role: z.enum(ROLES).optional(),
       /** The promotion score that the agent has set: a number, or `-INFINITY`. */
       score: z.string().optional(),
+      /** Left out: there is no probe for its agent, or the node's Holdfast is older. */
+      replication: replicationSchema.optional(),
       /** The revision by which the node runs it. */
       revision: z.int().optional(),
       /** It waits for its turn to take up a change. */

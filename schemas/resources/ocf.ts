@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { MAX_PARAMETERS } from '../limits.ts';
+import { nameSchema, scriptNameSchema } from '../names.ts';
 import { type Bare, common } from './common.ts';
 import { BY_RESET, type Kind, line, nameFrom, TWICE_RISK } from './kind.ts';
 import { remainderOf } from './ocf-remainders.ts';
@@ -31,6 +32,11 @@ export const ocfSchema = z
           'For an agent with the actions promote and demote, in a group that runs everywhere. true: each node runs it unpromoted, and a group with `promote` has one of them promoted; all: every instance is promoted when the agent allows it (Galera). See replicated.md.',
         default: false,
       }),
+    replicationScript: scriptNameSchema
+      .optional()
+      .describe(
+        'With `promotable: true`: name of a command in the `scripts` of the node’s policy that prints the replication state of the instance (replicated.md). Left out: Holdfast’s own probe for pgsql, pgsqlms and redis; for other agents the promotion scores decide alone.',
+      ),
     acceptRisk: z
       .literal(TWICE_RISK)
       .optional()
@@ -46,6 +52,7 @@ export const ocfDeclaration = z.strictObject({
   agent: z.string(),
   params: z.record(z.string(), z.string()),
   promotable: z.literal([true, 'all']).optional(),
+  replicationScript: nameSchema.optional(),
 });
 
 /** By their names, agents that add addresses. */
@@ -69,14 +76,20 @@ const CLIENT_ADDRESSES: Readonly<Record<string, string>> = {
 };
 
 export const ocf: Kind<z.output<typeof ocfSchema>, Bare<typeof ocfDeclaration>> = {
-  read({ agent: written, params = {}, promotable = false, acceptRisk }, problem) {
+  read({ agent: written, params = {}, promotable = false, replicationScript, acceptRisk }, problem) {
     // Pacemaker writes the standard before it: ocf:heartbeat:nginx
     const agent = written.replace(/^ocf::?(?=[^:]+:)/, '');
     if (acceptRisk !== undefined && remainderOf(agent, params) === 'nothing')
       problem('acceptRisk', `${agent} leaves nothing behind that two nodes may not have: leave \`acceptRisk\` out`);
     if (promotable !== false && /:drbd$/.test(agent))
       problem('promotable', 'Holdfast promotes DRBD by itself: write `drbd: RESOURCE` in the group that uses the disk');
-    return { type: 'ocf', agent, params, ...(promotable === false ? {} : { promotable }) };
+    if (replicationScript !== undefined && promotable !== true)
+      problem('replicationScript', 'only an agent with `promotable: true` has standbys: leave `replicationScript` out');
+    return {
+      ...{ type: 'ocf', agent, params },
+      ...(promotable === false ? {} : { promotable }),
+      ...(replicationScript === undefined ? {} : { replicationScript }),
+    };
   },
   defaultId: ({ agent }) => nameFrom(agent.slice(agent.indexOf(':') + 1), 'ocf'),
   /** Two of a document may be alike: whether that makes sense only the agent knows. */

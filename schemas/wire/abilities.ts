@@ -38,11 +38,19 @@ export const DRILLS = 'drills';
 export const ABSTAINS = 'abstains';
 /** It runs promotable OCF agents, and `promote`. */
 export const PROMOTES = 'promotes';
+/** It probes the replication state of promotable instances, and reports how their promotions end (replication.ts). */
+export const PROBES_REPLICATION = 'probes-replication';
 /** Not an ability, but sent with them, because every coordinator accepts these: the running guard is of another version than the agent. */
 export const OLD_GUARD = 'old-guard';
 
 /** Keys of a declaration that not every agent knows, and the ability that comes with them. */
-const NEW_KEYS = { patienceMs: KNOWS_PATIENCE, check: CHECKS, routes: ROUTES, rules: ROUTES } as const;
+const NEW_KEYS = {
+  patienceMs: KNOWS_PATIENCE,
+  check: CHECKS,
+  routes: ROUTES,
+  rules: ROUTES,
+  replicationScript: PROBES_REPLICATION,
+} as const;
 
 /** The same for types of resources. */
 const NEW_TYPES: Readonly<Partial<Record<ResourceDeclaration['type'], string>>> = {

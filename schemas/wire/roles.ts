@@ -5,6 +5,9 @@
 import * as z from 'zod';
 import { MAX_ATTRIBUTE_BYTES, MAX_ATTRIBUTE_LENGTH, MAX_ATTRIBUTE_WRITES, MAX_NODES } from '../limits.ts';
 import { nameSchema } from '../names.ts';
+import { demotionSchema, replicationReportSchema, replicationViewSchema, stampSchema } from './replication.ts';
+
+export type { Stamp } from './replication.ts';
 
 /** `promoting`: it has the lease, and waits until the other instances were told. */
 export const ROLES = ['stopped', 'unpromoted', 'promoting', 'promoted'] as const;
@@ -40,10 +43,6 @@ const attributeSchema = z.object({
 });
 export type Attribute = z.infer<typeof attributeSchema>;
 
-/** A state of the stored attributes. `life` changes when the coordinator begins with none; within it `version` rises with each change. */
-const stampSchema = z.object({ life: id, version: count });
-export type Stamp = z.infer<typeof stampSchema>;
-
 export const attributeWriteSchema = attributeSchema.extend({
   /** Rises within a session. */
   number: count,
@@ -66,6 +65,14 @@ export const roleReportSchema = z.object({
   monitored: id.optional(),
   /** Until a view says that they are stored. */
   writes: z.array(attributeWriteSchema).max(MAX_ATTRIBUTE_WRITES),
+  /** Counts the starts of the instance within the session. Left out by older agents. */
+  run: count.optional(),
+  /** Of its last promotion. The role stays `promoted` until the standbys have caught up. Left out: it was not demoted. */
+  demotion: demotionSchema.optional(),
+  /** The `poll` of the last view with `detach` since which it follows no primary. */
+  detached: count.optional(),
+  /** Left out: there is no probe for this agent. */
+  replication: replicationReportSchema.optional(),
 });
 export type RoleReport = z.infer<typeof roleReportSchema>;
 
@@ -85,6 +92,8 @@ export const roleViewSchema = stampSchema.extend({
   /** The node that was demoted in order for the present owner of the lease. */
   handedOverBy: nameSchema.optional(),
   attributes: z.array(attributeSchema).refine((all) => fitAttributes(all)),
+  /** Left out by older coordinators. */
+  replication: replicationViewSchema.optional(),
 });
 export type RoleView = z.infer<typeof roleViewSchema>;
 

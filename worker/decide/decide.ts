@@ -36,6 +36,9 @@ import { objectionsByGroups } from './placement/rules.ts';
 import { withWayTold } from './placement/yielding.ts';
 import { iso, withDurable, withGroup, withLease, withoutKeys, withVolatile } from './records.ts';
 import { onReport } from './report.ts';
+import { holdRestore } from './roles/changes.ts';
+import { followDatabases } from './roles/follow.ts';
+import { handoverTimes, isPreparingHandover } from './roles/handover.ts';
 import type { ClusterState, Durable } from './state.ts';
 import { updateGroupStates } from './status/group-changes.ts';
 
@@ -105,7 +108,8 @@ export function decide(before: ClusterState, happened: CoordinatorEvent, now: nu
     happened.type === 'drill' ||
     (happened.type === 'report' &&
       outcome.state.durable === before.durable &&
-      sameCandidate(before, outcome.state, happened.report.node));
+      sameCandidate(before, outcome.state, happened.report.node) &&
+      (happened.report.roles === undefined || !isPreparingHandover(before)));
   const settled = quiet ? { state: outcome.state, effects: [] } : settle(before, outcome.state, now);
   const accepted = happened.type === 'report' && outcome.verdicts?.problem === undefined ? happened.report : undefined;
   const drilled = followDrill(before, settled.state, accepted, now);
@@ -178,6 +182,7 @@ export function nextTick(state: ClusterState, now: number): number | null {
   times.push(...giveWayTimes(state, now));
   if (anyone) times.push(...unmetTimes(state, now));
   if (anyone) times.push(...turnTimes(state, now));
+  if (anyone) times.push(...handoverTimes(state, now));
   times.push(...voterTimes(state, now));
   if (anyone) times.push(...passOverTimes(state));
   if (state.durable.restored !== null && restoredUntil(state) > now) times.push(restoredUntil(state));
@@ -196,6 +201,7 @@ function settle(original: ClusterState, changed: ClusterState, now: number): Out
   // before a restore can end: it ends trials and scheduled operations
   step(followTrial(state, now));
   step(dropScheduled(state, now));
+  step(holdRestore(state, now));
   step(endRestore(state, now));
   step(findLost(state, now));
   step(findExpired(state, now));
@@ -211,6 +217,7 @@ function settle(original: ClusterState, changed: ClusterState, now: number): Out
   step(tellUnmet(state, now));
   step(failBack(state, now));
   step(beginScheduled(state, now));
+  step(followDatabases(state, now));
   step(updateGroupStates(state, now));
   step(forgetFailures(state, now));
   const undrilled = state;

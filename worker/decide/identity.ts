@@ -161,6 +161,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
     found: newest === undefined ? foundAfter(live, report) : newest.found,
     refusesSince: live?.refusesSince,
     instances: own?.instances,
+    replication: own?.replication,
     standings: newest === undefined ? standingsAfter(live, report, now) : newest.standings,
     machine: report.machine,
     coordinatorAddress: report.coordinatorAddress,

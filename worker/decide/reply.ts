@@ -1,4 +1,5 @@
 /** The reply to a report: the answers to its leases and claims, and what the node needs to know of other groups, peers and the configuration. */
+import type { Config } from '../../schemas/document/config.ts';
 import { promotableOf } from '../../schemas/document/promotion.ts';
 import { PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../schemas/limits.ts';
 import { ABSTAINS, asKnownBy, knowsType, PROMOTES } from '../../schemas/wire/abilities.ts';
@@ -25,6 +26,7 @@ import { isToldByLease, revisionFor, withheldFrom } from './leases/things.ts';
 import { drillFor } from './operations/drill.ts';
 import { handsOff, maintenance } from './operations/pause.ts';
 import { peersOf } from './peers.ts';
+import { droppedPrimary } from './roles/databases.ts';
 import { rolesFor } from './roles/view.ts';
 import type { ClusterState, GroupRecord } from './state.ts';
 
@@ -102,7 +104,10 @@ function nextRenewalMs(renewMs: number, history: string, now: number): number {
 function configFor(state: ClusterState, node: string): NodeConfig {
   const { durable } = state;
   const missing = withheldFrom(state, node);
-  const groups = durable.config === null ? [] : nodeGroups(durable.config, node).flatMap(asToldTo(state, node));
+  const groups =
+    durable.config === null
+      ? []
+      : nodeGroups(withDroppedPrimaries(state, durable.config), node).flatMap(asToldTo(state, node));
   const { abilities = [] } = durable.nodes[node] ?? {};
   return {
     revision: revisionFor(state, node),
@@ -115,6 +120,17 @@ function configFor(state: ClusterState, node: string): NodeConfig {
       return { ...group, name, ...(name === group.name ? {} : { label: group.name }), resources };
     }),
   };
+}
+
+function withDroppedPrimaries(state: ClusterState, config: Config): Config {
+  const groups = Object.values(config.groups).map((group) => {
+    const record = state.durable.groups[group.name];
+    return [
+      group.name,
+      { ...group, on: [...group.on, ...(record === undefined ? [] : droppedPrimary(state, record))] },
+    ];
+  });
+  return { ...config, groups: Object.fromEntries(groups) };
 }
 
 /** A group that runs everywhere is told to nodes that can do it, and to one that still has it by a lease, as that. */

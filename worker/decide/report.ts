@@ -57,7 +57,7 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
   run(learnEpochs(state, report, now));
   if (!overtaken(before, report)) {
     run(onCopies(state, report, now));
-    run(onRoles(state, report));
+    run(onRoles(state, report, now));
     state = onAbstained(state, report, now);
     state = withDisks(state, report);
   }

@@ -22,7 +22,7 @@ import type {
   severities,
   Voters,
 } from '../../schemas/wire/report.ts';
-import type { Roles } from './roles/state.ts';
+import type { Probed, Roles } from './roles/state.ts';
 
 export interface Failure {
   readonly resource: string;
@@ -332,6 +332,8 @@ export interface NodeLive {
    * is missing until the node has looked.
    */
   readonly standings?: Readonly<Record<string, Omit<Standing, 'group'> & { readonly at: number }>> | undefined;
+  /** By the name that nodes use for a group with a promotable agent: its newest replication probe. Undefined: it has an instance, but no probe. */
+  readonly replication?: Readonly<Record<string, Probed | undefined>> | undefined;
   /** Another incarnation that reported as this node while this one was alive. */
   readonly rival: { readonly incarnation: string; readonly at: number; readonly told: boolean } | null;
 }
@@ -374,7 +376,7 @@ export interface Volatile {
   readonly better: Readonly<Record<string, { readonly node: string; readonly since: number }>>;
   /**
    * By group: its owner of this epoch is to give it back, as it does not meet the needs and `to` does (giving-way.ts). The entry stays for `count`: how
-   * often that was so lately, last `at`. `why`: what it does not meet, in words.
+   * often that was so lately, last `at`. `why`: what it does not meet, in words. `foreseen`: nothing has failed, a change is about to take that down.
    */
   readonly givesWay: Readonly<
     Record<
@@ -386,6 +388,7 @@ export interface Volatile {
         readonly why: string;
         readonly at: number;
         readonly count: number;
+        readonly foreseen?: boolean;
       }
     >
   >;

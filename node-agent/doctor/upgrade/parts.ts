@@ -43,6 +43,7 @@ const FEATURES: Readonly<Record<string, string>> = {
   [can.TELLS_NEEDS]: '`needs` of a group',
   [can.RUNS_EVERYWHERE]: '`everywhere: true`',
   [can.PROMOTES]: '`promotable` and `promote`',
+  [can.PROBES_REPLICATION]: 'probes of a database’s replication',
   [can.RUNS_SCRIPTS]: '`onStart` and `onStop`',
   [can.ROUTES]: 'routes and rules beside an address',
   [can.SHORT_LEASES]: '`lease: lan`',

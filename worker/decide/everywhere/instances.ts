@@ -19,6 +19,7 @@ import { liveNode, lostSince } from '../leases/liveness.ts';
 import { revisionFor } from '../leases/things.ts';
 import { memoized } from '../memo.ts';
 import { withGroup, withLive, withoutKeys } from '../records.ts';
+import { droppedPrimary } from '../roles/databases.ts';
 import type { ClusterState, GroupRecord, Instance, InstanceReport } from '../state.ts';
 
 /** Does the document say so? */
@@ -51,6 +52,13 @@ function runOn(state: ClusterState, group: GroupRecord, node: string, now: numbe
 
 type Reported = Pick<InstanceReport, 'state'> & { readonly resources: readonly ResourceReport[] };
 
+/** Of `promotable: all`: why the instance takes no writes although it runs. */
+export function outsideOfQuorum({ roles }: GroupRecord, node: string): 'partitioned' | 'syncing' | undefined {
+  const { probe, role } = roles?.members[node] ?? {};
+  if (role !== 'promoted') return undefined;
+  return probe?.condition?.kind === 'partitioned' ? 'partitioned' : probe?.isSyncing && 'syncing';
+}
+
 function isUp(
   state: ClusterState,
   group: GroupRecord,
@@ -59,7 +67,7 @@ function isUp(
   isReady: (resource: ResourceReport) => boolean,
 ): boolean {
   const told = runOn(state, group, node, now);
-  if (told === undefined || !isServed(told.state)) return false;
+  if (told === undefined || !isServed(told.state) || outsideOfQuorum(group, node) !== undefined) return false;
   const { resources = [] } = state.durable.config?.groups[group.name] ?? {};
   const needed = new Set(resources.filter(({ policy }) => isNeeded(policy)).map(({ id }) => id));
   return told.resources.every((resource) => isReady(resource) || !needed.has(resource.id));
@@ -192,7 +200,7 @@ function wantedOn(state: ClusterState, group: GroupRecord, now: number): string[
   if (!runsEverywhere(state, group.name)) return [];
   const { on = [] } = state.durable.config?.groups[group.name] ?? {};
   const owner = currentOwner(state, group, now);
-  return on.filter((node) => {
+  return [...on, ...droppedPrimary(state, group)].filter((node) => {
     const record = state.durable.nodes[node];
     if (record === undefined || record.removed || record.declaredDead !== null) return false;
     return node !== owner && canRunEverywhere(state, node);

@@ -11,6 +11,7 @@ import { reasonToLeave } from '../leases/release.ts';
 import { revisionFor } from '../leases/things.ts';
 import { inForce, maintenance } from '../operations/pause.ts';
 import { relationsOf } from '../placement/relations.ts';
+import { droppedPrimary } from '../roles/databases.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { awaitedOn, isStopping } from './after.ts';
 import { canRunEverywhere, instanceOn, isWellOn, runsEverywhere } from './instances.ts';
@@ -64,7 +65,7 @@ export function orderFor(state: ClusterState, group: GroupRecord, node: string, 
   if (liveNode(state, node)?.leaving === true) return stopAfterOthers(state, group, node, now);
   if (inForce(group.pause, now) !== null || maintenance(state, node, now) !== null) return 'pause';
   const { on = [] } = state.durable.config?.groups[group.name] ?? {};
-  if (!runsEverywhere(state, group.name) || !on.includes(node)) return 'stop';
+  if (!runsEverywhere(state, group.name) || ![...on, ...droppedPrimary(state, group)].includes(node)) return 'stop';
   if (stopsLater(state, group, node, now)) return 'run';
   if (group.desired === 'stopped') return 'stop';
   if (state.durable.nodes[node]?.mode === 'standby') return stopAfterOthers(state, group, node, now);

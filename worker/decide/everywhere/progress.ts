@@ -4,6 +4,8 @@ import { reasonText } from '../../../schemas/words/reasons.ts';
 import { isServed } from '../../../schemas/words/takeover.ts';
 import { isGone } from '../leases/liveness.ts';
 import { handsOff } from '../operations/pause.ts';
+import { isDatabase } from '../roles/databases.ts';
+import { quorumOf } from '../roles/quorum.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { instanceOn, nodesWith, servingNodes } from './instances.ts';
 import { restartProgress } from './restart.ts';
@@ -14,7 +16,12 @@ type Progress = Pick<Operation, 'state' | 'progress'>;
 export function progressEverywhere(
   state: ClusterState,
   group: GroupRecord,
-  { kind, restart }: Pick<Operation, 'restart'> & { readonly kind: 'start' | 'stop' },
+  {
+    id,
+    kind,
+    node,
+    restart,
+  }: Pick<Operation, 'id' | 'node' | 'restart'> & { readonly kind: 'start' | 'stop' | 'move' },
   now: number,
 ): Progress {
   const ended = (outcome: 'succeeded' | 'failed', progress: string): Progress => ({ state: outcome, progress });
@@ -24,6 +31,11 @@ export function progressEverywhere(
     progress: kept === undefined ? progress : `waiting: ${reasonText(kept, { group: group.name })}`,
   });
   const { state: shown, reason = '' } = everywhereState(state, group, now) ?? { state: group.shown };
+  if (kind === 'move') {
+    if (group.target?.operation === id) return going(`waiting for ${node} to take writes`);
+    const isUp = isDatabase(group) && quorumOf(state, group, now).serving.length > 0;
+    return isUp ? ended('succeeded', `takes writes on ${node}`) : ended('failed', `${node} can no longer take it`);
+  }
   if (kind === 'start') {
     if (group.desired === 'stopped') return ended('failed', 'the group was stopped again meanwhile');
     const under = restart === undefined ? undefined : restartProgress(state, group, now);

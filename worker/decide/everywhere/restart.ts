@@ -4,6 +4,7 @@ import type { Restart } from '../../../schemas/wire/reply.ts';
 import type { Outcome } from '../events.ts';
 import { event } from '../outcome.ts';
 import { withGroup, withOperation } from '../records.ts';
+import { successorProblem } from '../roles/handover.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { canRunEverywhere, instanceOn, instanceSentence } from './instances.ts';
 import { hasRestarted } from './orders.ts';
@@ -53,6 +54,12 @@ export function restartProgress(
     return {
       state: 'failed',
       progress: holdUp(state, group, now) ?? `${instanceSentence(node, told)}; no other node waits`,
+    };
+  const blocked = node === undefined ? undefined : successorProblem(state, group, node, now);
+  if (blocked !== undefined)
+    return {
+      state: 'failed',
+      progress: `${blocked}; the primary on ${node} goes on, and is restarted when a standby can take over`,
     };
   if (left.length === 0 && node === undefined) return undefined;
   const next = node === undefined ? `yet to restart it: ${left.join(', ')}` : `${node} is restarting it`;

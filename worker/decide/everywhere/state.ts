@@ -8,6 +8,7 @@ import { isServed } from '../../../schemas/words/takeover.ts';
 import { isGone, unheardYet } from '../leases/liveness.ts';
 import { inForce } from '../operations/pause.ts';
 import { iso } from '../records.ts';
+import { successorProblem } from '../roles/handover.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { awaitedOn } from './after.ts';
 import {
@@ -17,6 +18,7 @@ import {
   isServedOn,
   isWellOn,
   nodesWith,
+  outsideOfQuorum,
   runsEverywhere,
   servingNodes,
 } from './instances.ts';
@@ -53,6 +55,11 @@ function troubleOn(
     const short = awaited.map((reason) => reasonText(reason)).join(' and ');
     return { short, sentence: `${node} ${short}` };
   }
+  const outside = first === undefined ? outsideOfQuorum(group, node) : undefined;
+  if (outside !== undefined) {
+    const short = outside === 'partitioned' ? 'has no quorum' : 'is catching up with the others';
+    return { short, sentence: `the instance on ${node} ${short}` };
+  }
   if (first === undefined && told !== undefined)
     return { short: instanceText(told), sentence: instanceSentence(node, told) };
   const short = first === undefined ? 'has yet to start it' : reasonText(first, { group: group.name, node });
@@ -65,6 +72,8 @@ export function holdUp(state: ClusterState, group: GroupRecord, now: number): st
   const waiting = (state.durable.config?.groups[group.name]?.on ?? []).filter(
     (node) => node !== turn?.node && instanceOn(state, group.name, node, now)?.waits === true,
   );
+  const blocked = turn === null ? undefined : successorProblem(state, group, turn.node, now);
+  if (blocked !== undefined) return `the change waits on ${turn?.node}, which is the primary: ${blocked}`;
   if (waiting.length === 0) return undefined;
   const who = namesText(waiting);
   if (turn === null) {
@@ -112,7 +121,9 @@ export function everywhereState(state: ClusterState, group: GroupRecord, now: nu
   const unexpected = troubles.filter(({ node }) => !isAside(node) && !changes(node));
   const reason = troubles.map(({ text }) => text).join('; ');
   const starts = (node: string) =>
-    isOnItsWay(state, name, node, now) && waitsOn(state, group, node, now).every(isBrief);
+    isOnItsWay(state, name, node, now) &&
+    outsideOfQuorum(group, node) !== 'partitioned' &&
+    waitsOn(state, group, node, now).every(isBrief);
   if (serving.length === 0) {
     if (missing.some(starts)) return { state: 'starting', reason };
     const failed = missing.some((node) => ['failed', 'held'].includes(instanceOn(state, name, node, now)?.state ?? ''));

@@ -60,7 +60,7 @@ export function* failures(state: ClusterState, now: number, place: string | unde
 }
 
 /** Changes with every moment, and nothing follows from it. */
-const MOVING: readonly string[] = ['at', 'lastSeenMs', 'unheardMs', 'remainingMs'];
+const MOVING: readonly string[] = ['at', 'lastSeenMs', 'unheardMs', 'remainingMs', 'position', 'lag'];
 
 /** What the failures depend on, as text: as long as it is the same, so are they. It is what `status` shows. */
 export function basisOfFailures(state: ClusterState, now: number, place: string | undefined): string {

@@ -39,6 +39,7 @@ import {
   type WhatIf,
   withoutPlans,
 } from './assume.ts';
+import { withoutProbes } from './databases.ts';
 import { ActionTimes, Interruptions } from './interruptions.ts';
 import { MOMENT_MS, ModelAgent } from './model-agent.ts';
 import { Obstacles } from './obstacles.ts';
@@ -89,7 +90,7 @@ export class Forecast {
     const original = calledAnew(present, whatIf.config);
     this.#whatIf = whatIf;
     this.#original = original;
-    this.#state = original;
+    this.#state = withoutProbes(original, now);
     this.#beganAt = this.#now = this.#changedAt = this.#lookAt = now;
     this.#times = new ActionTimes(original);
     this.#alive = liveliness(original, now);

@@ -11,7 +11,7 @@ import { asNodesSay, groupOfLease, unknownLease } from '../documents/group-names
 import type { Effect, Outcome } from '../events.ts';
 import { event } from '../outcome.ts';
 import { newGroup, withDurable, withGroup, withNode, withoutKeys, withVolatile } from '../records.ts';
-import { withoutRestoredRoles } from '../roles/store.ts';
+import { withoutRestoredRoles } from '../roles/life.ts';
 import type { ClusterState, Durable, GroupRecord, Lease, Restored } from '../state.ts';
 import { currentOwner, timingOf, unknownVoters } from './lease.ts';
 

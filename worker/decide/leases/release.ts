@@ -7,6 +7,7 @@ import { staysAsItIs } from '../operations/pause.ts';
 import { chosen, ownReasonToLeave, rank } from '../placement/ranking.ts';
 import { isAway, leadersOf, notReady, relationsOf } from '../placement/relations.ts';
 import { displacedBy } from '../placement/yielding.ts';
+import { awaitedHandover } from '../roles/succession.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { currentOwner, ownerNamed } from './lease.ts';
 import { coveredElsewhere } from './things.ts';
@@ -14,7 +15,16 @@ import { coveredElsewhere } from './things.ts';
 /** @returns why the owner must stop the group and release it now; undefined: it is not to, or not yet. */
 export function releaseOrder(state: ClusterState, group: GroupRecord, now: number): string | undefined {
   const why = reasonToLeave(state, group.name, now);
-  return why === undefined || leavingFirst(state, group.name, now).length > 0 ? undefined : why;
+  if (why === undefined || leavingFirst(state, group.name, now).length > 0) return undefined;
+  return awaitsStandby(state, group.name, now) ? undefined : why;
+}
+
+/** True if the group, or one that it runs `with`, is the primary of a database and goes on until a standby has caught up. */
+export function awaitsStandby(state: ClusterState, name: string, now: number): boolean {
+  const group = state.durable.groups[name];
+  if (group === undefined || reasonToLeave(state, name, now) === undefined) return false;
+  if (awaitedHandover(state, group, now) !== undefined) return true;
+  return group.desired === 'started' && leadersOf(state, name).some((leader) => awaitsStandby(state, leader, now));
 }
 
 /** @returns the groups that have to leave before this one. */

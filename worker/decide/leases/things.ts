@@ -12,6 +12,7 @@ import type { Outcome } from '../events.ts';
 import { computedOnce, memoized } from '../memo.ts';
 import { handsOff } from '../operations/pause.ts';
 import { withGroup } from '../records.ts';
+import { droppedPrimary } from '../roles/databases.ts';
 import type { ClusterState, Everywhere, GroupRecord, GroupRun } from '../state.ts';
 import { oldDataBlocker } from './history.ts';
 import { currentOwner, freeAtOnce, isHeldBy } from './lease.ts';
@@ -184,7 +185,8 @@ export function revisionFor(state: ClusterState, node: string): number {
 const revisionNow = memoized((state, node): number => {
   let missing = 0;
   for (const resources of withheldFrom(state, node).values()) missing += resources.size;
-  for (const group of Object.values(state.durable.groups)) if (isToldByLease(state, group, node)) missing += 1;
+  for (const group of Object.values(state.durable.groups))
+    if (isToldByLease(state, group, node) || droppedPrimary(state, group).includes(node)) missing += 1;
   return toldRevision(state.durable.revision, missing);
 });
 

@@ -5,6 +5,7 @@ import { onAdopt } from '../leases/adoption.ts';
 import { yetToReport } from '../leases/history.ts';
 import { event, refuse, unknownGroup, withJoinedNode, withKnownGroup } from '../outcome.ts';
 import { withDurable, withGroup, withOperation, withVolatile } from '../records.ts';
+import { obstacleToRestored } from '../roles/changes.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { onCancel } from './cancel.ts';
 import { onDrill } from './drill.ts';
@@ -137,6 +138,8 @@ function onConfirmHistory(state: ClusterState, now: number): Outcome {
   const { restored } = state.durable;
   if (restored === null)
     return refuse(state, 'not-possible', 'nothing is held back: the coordinator’s history is not in doubt');
+  const obstacle = obstacleToRestored(state, now);
+  if (obstacle !== undefined) return refuse(state, 'not-possible', obstacle);
   const detail = `an operator confirmed the restored data; not heard: ${yetToReport(state).join(', ') || 'none'}. Epochs continue above the highest seen`;
   return {
     // the wait for leases that this data does not know goes on (endRestore)

@@ -10,7 +10,10 @@ import { event, refuse } from '../outcome.ts';
 import { outlookOf } from '../placement/outlook.ts';
 import { rank } from '../placement/ranking.ts';
 import { adviceFor, objections } from '../placement/rules.ts';
-import { withGroup, withOperation } from '../records.ts';
+import { withGroup, withOperation, withoutKeys } from '../records.ts';
+import { databasesOf, isDatabase, isMultiPrimary } from '../roles/databases.ts';
+import { startHeldFor } from '../roles/eligibility.ts';
+import { onBootstrap } from '../roles/quorum.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { objectionText, waitReasons } from '../status/group-state.ts';
 import { inTheWay } from './pause.ts';
@@ -50,6 +53,10 @@ export function onMove(
   { to, operation: id, acceptsLoss }: Move,
   now: number,
 ): Outcome {
+  if (acceptsLoss === true && to !== null && isDatabase(group) && isMultiPrimary(state, group.name)) {
+    const paused = inTheWay(state, group, now);
+    return paused === undefined ? onBootstrap(state, group, to, id, now) : refuse(state, 'not-possible', paused);
+  }
   const ruledOut = refusalByDocument(state, group.name, to);
   if (ruledOut !== undefined) return ruledOut;
   const owner = currentOwner(state, group, now);
@@ -88,8 +95,19 @@ export function onMove(
     );
   if (target === owner) return refuse(state, 'not-possible', `${group.name} already runs on ${target}`);
   const loss = acceptsLoss === undefined ? {} : { acceptsLoss };
-  const aimed = { ...group, target: { node: target, operation: id, aboveEpoch: group.lease?.epoch ?? 0, ...loss } };
-  const against = objections(state, aimed, target, now, { asked: true, outlook: outlookOf(state, now) });
+  // who accepts a loss has decided on this node, whatever has failed there before
+  const failures =
+    acceptsLoss === true && databasesOf(state, group.name).length > 0
+      ? withoutKeys(group.failures, [target])
+      : group.failures;
+  const aimed = {
+    ...group,
+    failures,
+    target: { node: target, operation: id, aboveEpoch: group.lease?.epoch ?? 0, ...loss },
+  };
+  const against = objections(state, aimed, target, now, { asked: true, outlook: outlookOf(state, now) }).filter(
+    (reason) => acceptsLoss === undefined || !endsWithStart(state, group, target, reason, now),
+  );
   if (against.length > 0) return cannotTake(state, group.name, target, against, to);
   // for instance, a database that recovers begins anew
   const { run, lease } = group;
@@ -105,6 +123,12 @@ export function onMove(
     state: withOperation(withGroup(state, aimed), { id, kind: 'move', ...about, progress }, now),
     effects: [event(now, { kind: 'group.move-requested', ...about, detail })],
   };
+}
+
+/** True if the node's instance only waits for standbys to detach, which the accepted loss ends, and the reason is that it does not run. */
+function endsWithStart(state: ClusterState, { name }: GroupRecord, node: string, reason: Reason, now: number): boolean {
+  const isHeld = databasesOf(state, name).some((database) => startHeldFor(state, database, node, now).length > 0);
+  return isHeld && reason.rule === 'refuses' && (reason.promotion === true || reason.needs === 'unmet');
 }
 
 /** The same, but refused if a group that runs `with` this one could not follow it. */

@@ -1,6 +1,7 @@
 /** Progress and end of operations, by the state of groups and nodes. */
 import type { Operation } from '../../../schemas/api/api.ts';
 import { finishedText, isAtWork } from '../../../schemas/words/operations.ts';
+import { because } from '../../../schemas/words/phrases.ts';
 import { reasonText } from '../../../schemas/words/reasons.ts';
 import { isServed } from '../../../schemas/words/takeover.ts';
 import type { Effect, Outcome } from '../events.ts';
@@ -8,12 +9,13 @@ import { instancesOn, runsEverywhere } from '../everywhere/instances.ts';
 import { progressEverywhere } from '../everywhere/progress.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { lostSince } from '../leases/liveness.ts';
-import { leavingFirst, reasonToLeave } from '../leases/release.ts';
+import { awaitsStandby, leavingFirst, reasonToLeave } from '../leases/release.ts';
 import { promisingNodes } from '../leases/voters.ts';
 import { event } from '../outcome.ts';
 import { failureInForce } from '../placement/failure.ts';
 import { rank } from '../placement/ranking.ts';
 import { iso, withDurable, withoutKeys } from '../records.ts';
+import { handoverFailure } from '../roles/handover.ts';
 import type { ClusterState, GroupRecord, Pause } from '../state.ts';
 import { groupState, objectionText, silenceOf, waitReasons } from '../status/group-state.ts';
 import { mayLiveOn } from '../status/outage.ts';
@@ -72,8 +74,11 @@ export function advance(state: ClusterState, operation: Operation, now: number):
     progress,
   });
   if (operation.kind === 'standby') {
-    if (state.durable.nodes[operation.node ?? '']?.mode !== 'standby')
-      return ended('failed', 'the node was made ready again meanwhile');
+    if (state.durable.nodes[operation.node ?? '']?.mode !== 'standby') {
+      const problem = handoverFailure(state, { node: operation.node });
+      const stays = `${problem}; the primary stays on ${operation.node}, which is not drained`;
+      return ended('failed', problem === undefined ? 'the node was made ready again meanwhile' : stays);
+    }
     const left = Object.values(state.durable.groups).filter(
       (group) => currentOwner(state, group, now) === operation.node,
     );
@@ -94,11 +99,8 @@ export function advance(state: ClusterState, operation: Operation, now: number):
       ? ended('succeeded', 'the group is gone')
       : ended('failed', 'the group is no longer in the configuration');
   }
-  if (runsEverywhere(state, group.name) && operation.kind !== 'move')
-    return {
-      ...operation,
-      ...progressEverywhere(state, group, { kind: operation.kind, restart: operation.restart }, now),
-    };
+  if (runsEverywhere(state, group.name))
+    return { ...operation, ...progressEverywhere(state, group, { ...operation, kind: operation.kind }, now) };
   const owner = currentOwner(state, group, now);
   const kept = handsOff(state, group, now);
   const going = (progress: string): Operation => ({
@@ -126,13 +128,15 @@ export function advance(state: ClusterState, operation: Operation, now: number):
         if (isServed(group.shown)) return ended('succeeded', `${runsText(group)} on ${owner}${takenByForce(group)}`);
         return going(silence ?? startingText(group, owner));
       }
-      if (group.target?.operation !== operation.id)
+      if (group.target?.operation !== operation.id) {
+        const why = failureText(group, operation.node, now) || because(handoverFailure(state));
         return ended(
           'failed',
           owner === undefined
-            ? `${operation.node} can no longer take it${failureText(group, operation.node, now)}`
-            : `${operation.node} could not take it${failureText(group, operation.node, now)}; ${owner} has it`,
+            ? `${operation.node} can no longer take it${why}`
+            : `${operation.node} could not take it${why}; ${owner} has it`,
         );
+      }
       return going(
         owner === undefined
           ? arrivalText(state, group, operation, now)
@@ -197,6 +201,7 @@ function departureText(
   const missing =
     reasonToLeave(state, group.name, now) === undefined ? waitReasons(state, group.name, now, node ?? '') : [];
   if (missing.length > 0) return `${owner} keeps it: it ${missing.map((reason) => reasonText(reason)).join('; ')}`;
+  if (awaitsStandby(state, group.name, now)) return `${owner} keeps it until the standby has caught up`;
   const others = leavingFirst(state, group.name, now);
   const first = others.length === 0 ? '' : `, after ${others.join(', ')}`;
   return `waiting for ${owner} to stop and release${first}`;

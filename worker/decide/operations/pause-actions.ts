@@ -3,6 +3,7 @@
 import type { CoordinatorEvent, Effect, Outcome } from '../events.ts';
 import { event, refuse, unknownGroup } from '../outcome.ts';
 import { iso, withGroup, withNode } from '../records.ts';
+import { groupsOfDatabase } from '../roles/databases.ts';
 import type { ClusterState, GroupRecord, NodeRecord, Pause } from '../state.ts';
 import { handsOff, inForce, requiredFirst } from './pause.ts';
 
@@ -13,12 +14,11 @@ function renewed(before: Pause | null, { forMs, reason }: { forMs: number; reaso
   return { since: inForce(before, now)?.since ?? now, until: now + forMs, reason };
 }
 
-/** One group, or all. Also groups that were removed from the configuration and still run. */
+/** One group with the rest of its database, or all. Also groups that were removed from the configuration and still run. */
 function meant(state: ClusterState, name: string | null): readonly GroupRecord[] {
   const { groups } = state.durable;
   if (name === null) return Object.values(groups);
-  const group = groups[name];
-  return group === undefined ? [] : [group];
+  return groups[name] === undefined ? [] : groupsOfDatabase(state, name).flatMap((one) => groups[one] ?? []);
 }
 
 export function onPause(before: ClusterState, action: Event<'pause'>, now: number): Outcome {

@@ -109,6 +109,11 @@ export function followTrial(state: ClusterState, now: number): Outcome {
     return end(state, operation, 'failed', why, now);
   }
   if (now < Date.parse(until) || !isVouchedFor(state, now)) return { state, effects: [] };
+  const obstacle = obstacleToPromotion(state, fallback, now);
+  if (obstacle !== undefined) {
+    const why = `nobody confirmed revision ${revision} by ${until}, but it stays in force: ${obstacle}. Then \`holdfast config rollback ${backTo}\``;
+    return end(state, operation, 'failed', why, now);
+  }
   const applied = onApply(state, fallback, now);
   let back = applied.state;
   for (const name of stoppedOf(state, fallback, stopped)) {

@@ -86,7 +86,7 @@ export function giveWay(before: ClusterState, now: number, answered?: string): O
     if (next === undefined || next.from > now) continue;
     const { node: to, why, foreseen } = next;
     const count = movesLately(before, name, now) + (foreseen ? 0 : 1);
-    changed[name] = { epoch: lease.epoch, from: lease.owner, to, why, at: now, count };
+    changed[name] = { epoch: lease.epoch, from: lease.owner, to, why, at: now, count, foreseen };
     if (lease.owner !== answered) effects.push({ kind: 'nudge', node: lease.owner });
   }
   if (Object.keys(changed).length === 0) return { state: before, effects };

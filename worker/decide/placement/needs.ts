@@ -17,6 +17,7 @@ import {
 import { currentOwner } from '../leases/lease.ts';
 import { computedOnce } from '../memo.ts';
 import { haveSameEntries, iso } from '../records.ts';
+import { awaitsSuccessor } from '../roles/succession.ts';
 import type { ClusterState, GroupRecord, NodeLive, Volatile } from '../state.ts';
 import { alreadyRunning } from './already-running.ts';
 
@@ -119,7 +120,8 @@ function byCompanions(state: ClusterState, name: string, node: string): Fitness 
     const told = instanceOn(state, companion, node, now);
     since = Math.max(since, Math.min(now, told?.since ?? 0));
     if (group !== undefined && isServedOn(state, group, node, now)) {
-      const isNext = group.everywhere?.turn?.node === node && told?.waits === true;
+      const isNext =
+        group.everywhere?.turn?.node === node && told?.waits === true && !awaitsSuccessor(state, group, node, now);
       if (isNext) unmet.push({ need: `with: ${companion}`, reason: 'a change is about to take it down there' });
       continue;
     }

@@ -1,31 +1,54 @@
-/** What a node is told of the other instances and the attributes, with each reply. */
+/** What a node is sent of the other instances and the attributes, with each reply. */
+import { PROBES_REPLICATION } from '../../../schemas/wire/abilities.ts';
+import { MAX_REPLICATION_TEXT, type ReplicationView } from '../../../schemas/wire/replication.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
-import type { InstanceRole, RoleView } from '../../../schemas/wire/roles.ts';
+import type { InstanceRole, Role, RoleView } from '../../../schemas/wire/roles.ts';
 import { groupOfLease } from '../documents/group-names.ts';
 import { currentOwner } from '../leases/lease.ts';
-import { isGone } from '../leases/liveness.ts';
-import type { ClusterState } from '../state.ts';
-import { promoterOf } from './store.ts';
+import { inForce, maintenance } from '../operations/pause.ts';
+import type { ClusterState, GroupRecord } from '../state.ts';
+import { type Database, isDatabase, isMultiPrimary, primaryOf, promoterOf } from './databases.ts';
+import { acceptsLoss, followersOf, type Objection, objectionToPromotion } from './eligibility.ts';
+import { instanceNodes, isReporting, isRunning } from './presence.ts';
+import { mustRestart } from './quorum.ts';
+import { catchUpOf, hasFailedNeed } from './succession.ts';
+import { causeText } from './words.ts';
 
-/** Only a node that reports roles gets any, so an older agent never does. */
+interface Subject {
+  readonly state: ClusterState;
+  readonly database: Database;
+  readonly promoter: GroupRecord | undefined;
+  readonly owner: string | undefined;
+  readonly now: number;
+}
+
+/** Only a node that reports roles gets any, so an older agent never does. C7: not before the node has had the chance to show that this data is old. */
 export function rolesFor(state: ClusterState, report: Report, now: number): Pick<Reply, 'roles'> {
-  const views = (report.roles ?? []).flatMap(({ group }) => viewOf(state, group, report.node, now) ?? []);
+  if (state.volatile.nodes[report.node]?.epochsKnown !== true) return {};
+  const views = (report.roles ?? []).flatMap(({ group }) => viewOf(state, group, report, now) ?? []);
   return views.length === 0 ? {} : { roles: views };
 }
 
 /** @param group as nodes call it. */
-function viewOf(state: ClusterState, group: string, asker: string, now: number): RoleView | undefined {
-  const { name = '', roles } = groupOfLease(state.durable, group) ?? {};
-  const own = roles?.members[asker];
-  if (roles === undefined || own === undefined) return undefined;
-  const promoter = promoterOf(state, name);
+function viewOf(
+  state: ClusterState,
+  group: string,
+  { node: asker, abilities }: Report,
+  now: number,
+): RoleView | undefined {
+  const database = groupOfLease(state.durable, group);
+  const own = database?.roles?.members[asker];
+  if (!isDatabase(database) || own === undefined) return undefined;
+  const promoter = promoterOf(state, database.name);
   const owner = promoter === undefined ? undefined : currentOwner(state, promoter, now);
-  const instances = (state.durable.config?.groups[name]?.on ?? []).map((node): InstanceRole => {
-    const { role = 'stopped', since = 0, prepared = 0 } = roles.members[node] ?? {};
-    return { node, role: node !== owner && isGone(state, node, now) ? 'stopped' : role, since, prepared };
+  const subject = { state, database, promoter, owner, now };
+  if (isIncomplete(subject, asker)) return undefined;
+  const { life, version, attributes, writer, members } = database.roles;
+  const instances = instanceNodes(state, database).map((node): InstanceRole => {
+    const { since = 0, prepared = 0 } = members[node] ?? {};
+    return { node, role: roleShown(subject, node), since, prepared };
   });
-  const { life, version, attributes, writer } = roles;
   const before = promoter?.lease?.before;
   const isHandedOver =
     before?.how === 'released' &&
@@ -37,5 +60,80 @@ function viewOf(state: ClusterState, group: string, asker: string, now: number):
     ...{ group, life, version, instances, attributes: [...attributes] },
     ...{ session: own.session, stored: own.stored, refused: own.refused },
     ...(isHandedOver ? { handedOverBy: writer } : {}),
+    ...(abilities?.includes(PROBES_REPLICATION) === true ? { replication: replicationFor(subject, asker) } : {}),
   };
+}
+
+/**
+ * After a restore the roles and attributes come back one report at a time. A standby keeps its last view until the primary has written its own again:
+ * by a view without them its agent would stop following it.
+ */
+function isIncomplete({ state, database, promoter }: Subject, asker: string): boolean {
+  const { isDoubted, promotion, members } = database.roles;
+  if (!isDoubted || members[asker]?.role === 'promoted' || promotion?.hasEnded === true) return false;
+  const mayBePromoted = promoter?.lease?.released === false && members[promoter.lease.owner]?.role === undefined;
+  return (
+    state.durable.restored !== null || promotion !== undefined || (mayBePromoted && promoter.lease?.expired !== true)
+  );
+}
+
+function roleShown(subject: Subject, node: string): Role {
+  const { state, database, owner, now } = subject;
+  const { role = 'stopped', probe } = database.roles.members[node] ?? {};
+  if (node !== owner && !isReporting(state, database, node, now)) return 'stopped';
+  // nobody is notified of a promotion before it is allowed, and without that it does not take place
+  if (role === 'promoting' && objectionToPromoting(subject, node) !== undefined) return 'unpromoted';
+  // its standbys would follow a stray
+  if (role === 'promoted' && database.roles.promotion !== undefined && primaryOf(database.roles) !== node)
+    return 'unpromoted';
+  // an agent would try to join it
+  return role === 'promoted' && probe?.condition?.kind === 'partitioned' ? 'unpromoted' : role;
+}
+
+/** The lease is not enough: its grant may be older than the last writes, and an owner also promotes after a restart, a pause or a new document. */
+function objectionToPromoting({ state, database, promoter, now }: Subject, node: string): Objection | undefined {
+  const { writer, members, promotion } = database.roles;
+  if (promoter === undefined) return undefined;
+  const primary = primaryOf(database.roles);
+  if (primary !== undefined && primary !== node) return { kind: 'pending', node: primary };
+  const objection = objectionToPromotion({ state, promoter, database, node, now });
+  // a restart in place: the agent has taken the score away with the demote
+  const isRestart = node === writer && (promotion === undefined || members[node]?.standing !== 'suspect');
+  return isRestart && objection?.kind === 'score' ? undefined : objection;
+}
+
+function replicationFor(subject: Subject, asker: string): ReplicationView {
+  const { state, database, promoter, now } = subject;
+  const { members, promotion, handover, poll = 0 } = database.roles;
+  const isPaused = inForce(database.pause, now) !== null || maintenance(state, asker, now) !== null;
+  if (isMultiPrimary(state, database.name))
+    return { poll, ...(!isPaused && mustRestart(state, database, now) ? { restart: true } : {}) };
+  if (promotion?.hasEnded === true) {
+    const followers =
+      promoter !== undefined && acceptsLoss(promoter, asker) ? [] : followersOf(state, database, asker, now);
+    return { poll, detach: true, followers, ...refusalFor(subject, asker) };
+  }
+  if (promotion === undefined) {
+    const hasData = (node: string) => node !== asker && members[node]?.probe?.copy?.is !== 'empty';
+    const followers = Object.keys(members).filter((node) => hasData(node) && isRunning(state, database, node, now));
+    return { poll, followers, ...refusalFor(subject, asker) };
+  }
+  const stale = isPaused ? [] : instanceNodes(state, database).filter((node) => members[node]?.standing === 'stale');
+  const isPrimary = primaryOf(database.roles) === asker;
+  const catchUp = isPrimary ? catchUpOf(state, database, now) : undefined;
+  return {
+    poll,
+    ...(handover !== undefined || promotion.demotion !== undefined ? { isWatching: true } : {}),
+    ...(stale.length === 0 ? {} : { stale }),
+    ...(isPrimary && promoter !== undefined && hasFailedNeed(state, promoter) ? { isUrgent: true } : {}),
+    ...(catchUp === undefined ? {} : { catchUp: catchUp === 'wait' ? 'wait' : 'done' }),
+    ...refusalFor(subject, asker),
+  };
+}
+
+function refusalFor(subject: Subject, asker: string): Pick<ReplicationView, 'refusal'> {
+  const isPromoting = subject.database.roles.members[asker]?.role === 'promoting';
+  const objection = isPromoting ? objectionToPromoting(subject, asker) : undefined;
+  if (objection === undefined || objection.kind === 'pending') return {};
+  return { refusal: causeText(objection).slice(0, MAX_REPLICATION_TEXT) };
 }

@@ -3,14 +3,14 @@ import type { GroupState } from '../../../schemas/api/api.ts';
 import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
 import { MAX_LEASE_MS, NEEDS_STEADY_MS } from '../../../schemas/limits.ts';
 import { unwellText } from '../../../schemas/words/checks.ts';
-import { namesText, stateText } from '../../../schemas/words/phrases.ts';
+import { because, namesText, stateText } from '../../../schemas/words/phrases.ts';
 import { reasonText } from '../../../schemas/words/reasons.ts';
 import { isServed } from '../../../schemas/words/takeover.ts';
 import { everywhereState } from '../everywhere/state.ts';
 import { missingSinceRestore, oldDataBlocker } from '../leases/history.ts';
 import { currentOwner, freeAtOnce, remainingMs, timingOf } from '../leases/lease.ts';
 import { isGone, liveNode, lostSince, ownerReports, unheardYet } from '../leases/liveness.ts';
-import { leavingFirst, reasonToLeave } from '../leases/release.ts';
+import { awaitsStandby, leavingFirst, reasonToLeave } from '../leases/release.ts';
 import { type CoveredThing, coveredElsewhere, isIncomplete, withheld } from '../leases/things.ts';
 import { promisingNodes } from '../leases/voters.ts';
 import { memoized } from '../memo.ts';
@@ -23,8 +23,10 @@ import { rank } from '../placement/ranking.ts';
 import { notReady } from '../placement/relations.ts';
 import { objectionByStray } from '../placement/strays.ts';
 import { iso } from '../records.ts';
+import { handoverProblem } from '../roles/handover.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { mayLiveOn } from './outage.ts';
+import { needsPerson, withReplicationState } from './roles.ts';
 
 /** The state of a group, and the reason in words. */
 export function groupState(
@@ -33,7 +35,7 @@ export function groupState(
   now: number,
 ): { state: GroupState; reason?: string } {
   const everywhere = everywhereState(state, group, now);
-  if (everywhere !== undefined) return everywhere;
+  if (everywhere !== undefined) return withReplicationState(state, group, everywhere, now);
   const owner = currentOwner(state, group, now);
   // the coordinator has just started, and a voter may report its promise before the owner has reported
   if (owner !== undefined && state.volatile.nodes[owner] === undefined && isJustStarted(state, now))
@@ -93,7 +95,17 @@ export function groupState(
   if (unheard && (group.shown === 'starting' || group.shown === 'moving'))
     return { state: group.shown, reason: objectionText(candidates, group.name) };
   const failed = candidates.some((candidate) => candidate.reasons.some((reason) => reason.rule === 'failed-here'));
+  if (needsPerson(state, group, candidates, now))
+    return { state: 'failed', reason: objectionText(candidates.map(withPromotionFirst), group.name) };
   return { state: failed ? 'failed' : 'waiting', reason: objectionText(candidates, group.name) };
+}
+
+/** The reason with the command that a person needs. */
+function withPromotionFirst(candidate: Candidate): Candidate {
+  const isOfPromotion = (reason: Reason) => reason.rule === 'refuses' && reason.promotion === true;
+  const isAway = candidate.reasons.some(({ rule }) => rule === 'lost' || rule === 'standby');
+  const reasons = candidate.reasons.toSorted((a, b) => Number(isOfPromotion(b)) - Number(isOfPromotion(a)));
+  return isAway ? candidate : { ...candidate, reasons };
 }
 
 /** Was it stopped in order, and does it wait only for groups that are on their way? So it is with all that leaves a drained node. */
@@ -260,6 +272,11 @@ function ownedGroupState(state: ClusterState, group: GroupRecord, now: number): 
   const others = order === undefined ? [] : leavingFirst(state, group.name, now);
   const until = others.length === 0 ? '' : `; ${others.join(', ')} ${others.length === 1 ? 'stops' : 'stop'} first`;
   const moves = group.target !== null || wayGiven(state, group) !== undefined;
+  if (order !== undefined && isServed(run?.state) && awaitsStandby(state, group.name, now)) {
+    const problem = handoverProblem(state, group.name);
+    const waits = `${order}, but it goes on here until a standby has caught up${because(problem)}`;
+    return { state: problem === undefined && run?.state === 'running' ? 'running' : 'degraded', reason: waits };
+  }
   if (order !== undefined) return { state: moves ? 'moving' : 'stopping', reason: `${order}${until}` };
   if (run === null) return { state: group.target === null ? 'starting' : 'moving' };
   const by = isUnderWay(state, group, now) ? 'an operator restarts it' : undefined;

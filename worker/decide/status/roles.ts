@@ -1,14 +1,175 @@
-/** The role and the promotion score of each instance of a promotable agent, for people and programs. */
-import type { EverywhereShown } from '../../../schemas/api/status.ts';
+/** The role, the promotion score and the replication state of each instance of a promotable agent, and what they mean for the state of its two groups. */
+import type { GroupState } from '../../../schemas/api/api.ts';
+import type { Candidate } from '../../../schemas/api/decisions.ts';
+import type { EverywhereShown, ReplicationShown } from '../../../schemas/api/status.ts';
+import { namesText } from '../../../schemas/words/phrases.ts';
+import { isServed } from '../../../schemas/words/takeover.ts';
+import { attributeOf, type Database, databasesOf, isDatabase, isMultiPrimary, primaryOf } from '../roles/databases.ts';
+import { objectionToPromotion } from '../roles/eligibility.ts';
+import { instanceNodes, isReporting, isRunning } from '../roles/presence.ts';
+import { quorumOf } from '../roles/quorum.ts';
 import { scoreOn } from '../roles/scores.ts';
+import { healthOf, probedOn } from '../roles/standbys.ts';
+import type { Member, Standing } from '../roles/state.ts';
+import { acceptRiskCommand, needsDecision } from '../roles/words.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 
-export function withRoles(state: ClusterState, { name, roles }: GroupRecord, shown: EverywhereShown): EverywhereShown {
-  if (roles === undefined) return shown;
+interface Shown {
+  readonly state: GroupState;
+  readonly reason?: string;
+}
+
+export function withRolesShown(state: ClusterState, database: GroupRecord, shown: EverywhereShown): EverywhereShown {
+  if (!isDatabase(database)) return shown;
   const nodes = Object.entries(shown.nodes).map(([node, instance]) => {
-    const role = instance.state === null ? undefined : roles.members[node]?.role;
-    const score = scoreOn(state, name, node);
-    return [node, role === undefined ? instance : { ...instance, role, ...(score === undefined ? {} : { score }) }];
+    const member = instance.state === null ? undefined : database.roles.members[node];
+    if (member === undefined) return [node, instance];
+    const score = scoreOn(state, database.name, node);
+    const replication = replicationShown(state, database, node, member);
+    return [
+      node,
+      { ...instance, role: member.role, ...(score !== undefined && { score }), ...(replication && { replication }) },
+    ];
   });
   return { ...shown, nodes: Object.fromEntries(nodes) };
+}
+
+const BY_STANDING: Readonly<Record<Standing, ReplicationShown['state']>> = {
+  current: 'replicating',
+  unconfirmed: 'connecting',
+  stale: 'not-replicating',
+  suspect: 'suspect',
+};
+
+/** Where no primary is probed, so that there are no standings. */
+const BY_LINK = { up: 'replicating', syncing: 'connecting', down: 'not-replicating' } as const;
+
+function replicationShown(
+  state: ClusterState,
+  database: Database,
+  node: string,
+  { probe, role, standing }: Member,
+): ReplicationShown | undefined {
+  if (probe === undefined) return undefined;
+  const { link, timeline, position } = (role !== 'stopped' && probedOn(state, database, node)?.sample) || {};
+  const { error, condition } = probe;
+  const byLink =
+    link === 'down' && role !== 'promoted' && primaryOf(database.roles) === undefined
+      ? 'connecting'
+      : BY_LINK[link ?? 'down'];
+  const isPrimary = role === 'promoted' && !isMultiPrimary(state, database.name);
+  const lag = isPrimary ? undefined : lagOf(state, database, node);
+  return {
+    state: isPrimary ? 'primary' : standing === undefined ? byLink : BY_STANDING[standing],
+    ...(link !== undefined && timeline !== undefined && { link, timeline }),
+    ...(position !== undefined && { position }),
+    ...(lag !== undefined && { lag }),
+    ...(database.roles.promotion?.synchronous?.nodes.includes(node) === true && { synchronous: true }),
+    ...(condition && { condition: condition.kind }),
+    ...(error !== undefined && { error }),
+  };
+}
+
+/** Nodes are probed at different moments, so a position is compared with one that the primary had before it. */
+function lagOf(state: ClusterState, database: Database, node: string): number | undefined {
+  const own = probedOn(state, database, node);
+  const { timeline, position } = own?.sample ?? {};
+  if (own === undefined || position === undefined || database.roles.members[node]?.role === 'stopped') return undefined;
+  const primary = primaryOf(database.roles);
+  const sources = isMultiPrimary(state, database.name)
+    ? instanceNodes(state, database)
+    : primary === undefined
+      ? []
+      : [primary];
+  const earlier = sources.flatMap((source) => {
+    const { sample, at = 0, agoMs = 0 } = probedOn(state, database, source) ?? {};
+    if (sample?.position === undefined || sample.timeline !== timeline) return [];
+    return [
+      at - agoMs <= own.at - own.agoMs ? sample.position : (healthOf(state, database, source)?.mark.position ?? 0),
+    ];
+  });
+  return earlier.length === 0 ? undefined : Math.max(position, ...earlier) - position;
+}
+
+/** Adds what the probes know to the state of the group that runs the instances. */
+export function withReplicationState(state: ClusterState, database: GroupRecord, shown: Shown, now: number): Shown {
+  if (!isDatabase(database) || database.desired === 'stopped' || shown.state === 'stopping') return shown;
+  if (isMultiPrimary(state, database.name)) return withQuorumState(state, database, shown, now);
+  const nodes = instanceNodes(state, database).filter((node) => isReporting(state, database, node, now));
+  const problems = nodes.flatMap((node) => problemOn(state, database, node, now) ?? []);
+  if (problems.length === 0) return shown;
+  const reason = [...(shown.reason === undefined ? [] : [shown.reason]), ...problems].join('; ');
+  if (isServed(shown.state)) return { state: 'degraded', reason };
+  const hasCrashed = (node: string) => database.roles.members[node]?.probe?.condition?.kind === 'crashed';
+  return { state: nodes.every(hasCrashed) ? 'failed' : shown.state, reason };
+}
+
+function problemOn(state: ClusterState, database: Database, node: string, now: number): string | undefined {
+  const { name, roles } = database;
+  const { role, standing, probe } = roles.members[node] ?? {};
+  const primary = primaryOf(roles);
+  if (probe?.condition?.kind === 'crashed') {
+    const isSuperseded = roles.writer !== undefined && roles.writer !== node;
+    const command = isSuperseded ? probe.condition.afterCopy : probe.condition.repair;
+    const steps = [
+      ...(isSuperseded ? [`replace its data with a base backup of ${roles.writer}`] : []),
+      ...(command === undefined ? [] : [`run \`${command}\` by hand on ${node}`]),
+      `\`holdfast group cleanup ${name}\``,
+    ];
+    return `the instance on ${node} has probably crashed as the primary, and does not start by itself: ${steps.join(', then ')}`;
+  }
+  if (!isRunning(state, database, node, now)) return undefined;
+  if (role === 'promoted' && probe?.condition?.kind === 'recovering')
+    return `the primary on ${node} is recovering from a crash`;
+  if (standing !== 'stale' || primary === undefined) return undefined;
+  const link = probedOn(state, database, node)?.sample?.link;
+  const error = probe?.error ?? roles.members[primary]?.probe?.error;
+  const cause = error === undefined ? CAUSES[link ?? 'up'] : `its state is unknown (${error})`;
+  return `the instance on ${node} does not replicate from ${primary}: ${cause}`;
+}
+
+const CAUSES = {
+  up: 'it has fallen behind',
+  syncing: 'it is still copying the data',
+  down: 'it has no link; the log of the database says why',
+} as const;
+
+function withQuorumState(state: ClusterState, database: Database, shown: Shown, now: number): Shown {
+  const { name, roles, target } = database;
+  const { serving, partitioned, waiting, absent } = quorumOf(state, database, now);
+  const present = [...partitioned, ...waiting];
+  const isStuck = serving.length === 0 && absent.length > 0 && target === null;
+  const [newest] = present.toSorted((a, b) => lastCommitOn(state, database, b) - lastCommitOn(state, database, a));
+  if (!isStuck || newest === undefined || present.length + absent.length < Object.keys(roles.members).length)
+    return shown;
+  const waits = `no instance has a quorum, and ${namesText(absent)} may have newer writes, so the others wait`;
+  const anyway = `if ${absent.length === 1 ? 'it does' : 'they do'} not return, bootstrap the cluster by hand: ${acceptRiskCommand(name, newest)}`;
+  return { state: 'failed', reason: `${waits}; ${anyway}` };
+}
+
+/** Of a server that is down, heartbeat:galera has put it into an attribute. */
+function lastCommitOn(state: ClusterState, database: Database, node: string): number {
+  const [attribute] = database.roles.attributes.filter(({ name }) => name.endsWith('-last-committed'));
+  const written = Number(attributeOf(database.roles, node, attribute?.name ?? ''));
+  return Number.isSafeInteger(written) ? written : (probedOn(state, database, node)?.sample?.position ?? -1);
+}
+
+/** True if no instance is promoted until a lost copy returns, or a person repairs one or accepts a loss. */
+export function needsPerson(
+  state: ClusterState,
+  promoter: GroupRecord,
+  candidates: readonly Candidate[],
+  now: number,
+): boolean {
+  return databasesOf(state, promoter.name).some((database) => {
+    const present = candidates.filter(({ node }) => isReporting(state, database, node, now));
+    const verdicts = present.map(({ node }) => {
+      if (database.roles.members[node]?.probe?.condition?.kind === 'crashed') return 'person';
+      const objection = objectionToPromotion({ state, promoter, database, node, now });
+      if (objection?.kind === 'stopped' && objection.heldFor.every((one) => isReporting(state, database, one, now)))
+        return state.volatile.nodes[node]?.instances?.[database.name]?.state === 'starting' ? 'soon' : 'no';
+      return objection !== undefined && needsDecision(objection) ? 'person' : 'soon';
+    });
+    return verdicts.includes('person') && !verdicts.includes('soon');
+  });
 }

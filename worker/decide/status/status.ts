@@ -24,7 +24,7 @@ import type { ClusterState, GroupRecord, Pause } from '../state.ts';
 import { resourcesOf } from '../took.ts';
 import { groupState, isDeclaredDead } from './group-state.ts';
 import { outageOf, ownerOf } from './outage.ts';
-import { withRoles } from './roles.ts';
+import { withRolesShown } from './roles.ts';
 import { doubtsOf, unservedOf } from './served.ts';
 import { uncheckedNodes } from './unchecked.ts';
 
@@ -110,7 +110,7 @@ const partsOf = computedOnce(({ resources }: GroupConfig): Part[] =>
 /** A group that runs everywhere needs neither coordinator nor takeover. */
 function everywhereOf(state: ClusterState, group: GroupRecord, now: number): Pick<Shown, 'everywhere' | 'outage'> {
   return isEverywhere(state, group)
-    ? { everywhere: withRoles(state, group, nodesShown(state, group, now)) }
+    ? { everywhere: withRolesShown(state, group, nodesShown(state, group, now)) }
     : { outage: outageOf(state, group, now) };
 }
 
@@ -223,7 +223,7 @@ export function whyOf(
     ...(shown.reason === undefined ? {} : { reason: shown.reason }),
     ...doubtsOf(state, group, now),
     ...asideOf(state, group, now),
-    ...(isEverywhere(state, group) ? { everywhere: nodesShown(state, group, now) } : {}),
+    ...(isEverywhere(state, group) ? { everywhere: withRolesShown(state, group, nodesShown(state, group, now)) } : {}),
     candidates: candidatesOf(state, group, now),
     lastGrant: isOfNow(stored.lastGrant, group) ? stored.lastGrant : null,
     refusals: [...stored.refusals],

@@ -1,0 +1,54 @@
+/** Which of two copies of a database is newer: that of the later promotion, then that with the higher position. */
+import type { Sample } from '../../../schemas/wire/replication.ts';
+import type { Copy, Promotion } from './state.ts';
+
+/** Places the sample of an instance that is not the primary in the history of the database. */
+export function copyBy(sample: Sample, before: Copy | undefined, current: Promotion | undefined): Copy {
+  const { timeline, position, parent, link } = sample;
+  const known = before?.is === 'known' ? before : undefined;
+  // a promotion need not begin a new timeline, so only an instance that replicates gets to the new one that way
+  const promotionOf = (id: string) => {
+    if (id === current?.timeline && (link === 'up' || id !== known?.timeline)) return current.count;
+    return id === known?.timeline ? known.promotion : undefined;
+  };
+  const own = promotionOf(timeline);
+  if (own !== undefined) return knownCopy(own, timeline, position);
+  const inherited = parent === undefined || link === 'up' ? undefined : promotionOf(parent.timeline);
+  if (parent !== undefined && inherited !== undefined) return knownCopy(inherited, parent.timeline, parent.position);
+  if (sample.isEmpty === true) return { is: 'empty' };
+  if (before === undefined || before.is === 'empty') return knownCopy(0, timeline, position);
+  // Redis's append-only file has the data, but not its timeline
+  if (known !== undefined && parent === undefined && sample.persistence === 'stop') return known;
+  return { is: 'unknown', promotion: current?.count ?? 0 };
+}
+
+export function knownCopy(promotion: number, timeline: string | undefined, position?: number): Copy {
+  return {
+    ...{ is: 'known', promotion },
+    ...(timeline === undefined ? {} : { timeline }),
+    ...(position === undefined ? {} : { position }),
+  };
+}
+
+/** For a copy that may have changed since it was probed. */
+export function withoutPosition(copy: Copy | undefined): Copy | undefined {
+  return copy?.is === 'known' ? knownCopy(copy.promotion, copy.timeline) : copy;
+}
+
+/** The position of a copy of this promotion; undefined: it is of another, or unknown. */
+export function positionIn(copy: Copy | undefined, promotion: Promotion): number | undefined {
+  return copy?.is === 'known' && copy.promotion === promotion.count ? copy.position : undefined;
+}
+
+/** @returns `newest`: the first is shown to be at least as new as the second. `older`: it is shown not to be. */
+export function compareCopies(own: Copy | undefined, other: Copy | undefined): 'newest' | 'older' | 'unknown' {
+  if (other?.is === 'empty') return 'newest';
+  if (own === undefined || other === undefined || own.is === 'unknown') return 'unknown';
+  if (own.is === 'empty') return 'older';
+  if (other.promotion < own.promotion) return 'newest';
+  if (other.is === 'unknown') return 'unknown';
+  if (other.promotion > own.promotion) return 'older';
+  const isComparable = own.promotion > 0 || own.timeline === other.timeline;
+  if (!isComparable || own.position === undefined || other.position === undefined) return 'unknown';
+  return own.position >= other.position ? 'newest' : 'older';
+}

@@ -1,0 +1,173 @@
+/**
+ * A planned change of the primary loses no write. The primary goes on until a standby has reached a position that it had after the change was asked for.
+ * Only then is it released: its node demotes it, and keeps the lease until the standby has the rest. If either wait runs out, the move or drain is called
+ * off, and the primary goes on or is promoted again. A document or a rolling change cannot be called off, so for those the wait begins anew.
+ */
+import { formatDuration } from '../../../schemas/duration.ts';
+import { CATCH_UP_MS } from '../../../schemas/limits.ts';
+import { namesText } from '../../../schemas/words/phrases.ts';
+import type { Outcome } from '../events.ts';
+import { leavingFirst, reasonToLeave } from '../leases/release.ts';
+import { event } from '../outcome.ts';
+import { withGroup, withNode } from '../records.ts';
+import type { ClusterState, GroupRecord } from '../state.ts';
+import { type Database, databasesOf, isDatabase, isEqual, promoterOf } from './databases.ts';
+import { objectionToPromotion } from './eligibility.ts';
+import { withRoles } from './life.ts';
+import { isRunning } from './presence.ts';
+import { versionSeen, withPoll } from './promotions.ts';
+import { probedOn } from './standbys.ts';
+import type { Handover } from './state.ts';
+import { awaitsSuccessor, catchUpOf, needsHandover, successorsOf } from './succession.ts';
+import { causeText } from './words.ts';
+
+interface Subject {
+  readonly state: ClusterState;
+  readonly promoter: GroupRecord;
+  readonly database: Database;
+  readonly primary: string;
+  readonly now: number;
+}
+
+export function followHandover(state: ClusterState, database: Database, now: number): Outcome {
+  const { roles } = database;
+  const promoter = promoterOf(state, database.name);
+  const subject = promoter && { state, promoter, database, primary: roles.writer ?? '', now };
+  const handover = subject && nextPhase(subject);
+  if (isEqual(handover, roles.handover)) return { state, effects: [] };
+  const begins = handover?.phase === 'preparing' && roles.handover?.phase !== 'preparing';
+  const stored = withRoles(state, database, { ...(begins ? withPoll(roles) : roles), handover });
+  if (handover?.phase !== 'failed' || subject === undefined) return stored;
+  const undone = callOff({ ...subject, state: stored.state });
+  return { state: undone.state, effects: [...stored.effects, ...undone.effects] };
+}
+
+function nextPhase(subject: Subject): Handover | undefined {
+  const { state, promoter, database, primary, now } = subject;
+  const { handover, promotion } = database.roles;
+  if (handover?.phase === 'demoting' && promotion?.hasEnded === true) {
+    // a primary that has failed meanwhile is taken over as any other
+    if (promotion.demotion?.isPlanned !== true || catchUpOf(state, database, now) === 'reached') return undefined;
+    const lagging = namesText(successorsOf(state, promoter, primary, now)) || 'no standby';
+    return { phase: 'failed', problem: `${lagging} did not receive the last writes of ${primary}` };
+  }
+  if (handover?.phase === 'demoting' && promotion?.demotion !== undefined) return handover;
+  if (!needsHandover(state, promoter, database, now) || reasonToLeave(state, promoter.name, now) === undefined)
+    return undefined;
+  if (handover?.phase === 'demoting') return handover;
+  if (handover?.phase !== 'preparing')
+    return { phase: 'preparing', since: now, ...(handover && { problem: handover.problem }) };
+  return whilePreparing(subject, handover);
+}
+
+function whilePreparing(subject: Subject, handover: Extract<Handover, { phase: 'preparing' }>): Handover {
+  const { state, promoter, database, primary, now } = subject;
+  const mark = handover.mark ?? positionSincePoll(subject, primary);
+  const successors = successorsOf(state, promoter, primary, now);
+  const problems = successors.map((node) => problemOf(subject, node, mark));
+  if (problems.includes(undefined)) return { phase: 'demoting' };
+  // the clock may have stepped back
+  const since = Math.min(handover.since, now);
+  if (now - since < CATCH_UP_MS) return { ...handover, since, ...(mark === undefined ? {} : { mark }) };
+  const none = `the data of ${database.name} is only in the memory of ${primary}, and no standby is there; \`holdfast group stop ${promoter.name}\` gives it up`;
+  const why = successors.map(
+    (node, index) => `${node} did not catch up within ${formatDuration(CATCH_UP_MS)}: ${problems[index]}`,
+  );
+  return { phase: 'failed', problem: why.join('; ') || none };
+}
+
+function positionSincePoll({ state, database }: Subject, node: string): number | undefined {
+  const probed = probedOn(state, database, node);
+  const { sample } = probed ?? {};
+  const seen = versionSeen(database.roles, probed);
+  const { poll = 0, promotion } = database.roles;
+  return seen >= poll && sample?.link === 'up' && sample.timeline === promotion?.timeline ? sample.position : undefined;
+}
+
+/** @returns why the primary is not demoted for this standby yet. */
+function problemOf(subject: Subject, node: string, mark: number | undefined): string | undefined {
+  const { state, database, primary, now } = subject;
+  if (!isRunning(state, database, node, now)) return 'its instance does not run';
+  const objection = objectionToPromotion({ ...subject, node });
+  if (objection !== undefined) return causeText(objection);
+  const { members } = database.roles;
+  if (members[node]?.probe === undefined || members[primary]?.probe === undefined) return undefined;
+  if (mark === undefined) return `the position of ${primary} is unknown`;
+  const position = positionSincePoll(subject, node);
+  if (position === undefined) return 'it has no link to the primary, or does not answer';
+  return position >= mark ? undefined : `it is at position ${position}, and ${primary} was at ${mark}`;
+}
+
+/** Ends the moves and the drain that wait for the handover. Their operations fail by that. */
+function callOff({ state: before, promoter, primary, now }: Subject): Outcome {
+  let state = before;
+  for (const group of Object.values(before.durable.groups)) {
+    const isWaiting = group.name === promoter.name || waitsFor(before, group.name, promoter.name, now);
+    if (isWaiting && group.target !== null) state = withGroup(state, { ...group, target: null });
+  }
+  const node = state.durable.nodes[primary];
+  if (node?.mode !== 'standby') return { state, effects: [] };
+  const detail = `its drain is called off, because ${promoter.name} could not be handed over`;
+  return {
+    state: withNode(state, { ...node, mode: 'ready' }),
+    effects: [event(now, { kind: 'node.ready', severity: 'warning', node: primary, detail })],
+  };
+}
+
+function waitsFor(state: ClusterState, name: string, promoter: string, now: number): boolean {
+  return leavingFirst(state, name, now).some((first) => first === promoter || waitsFor(state, first, promoter, now));
+}
+
+/** When the waits for standbys run out. */
+export function handoverTimes({ durable }: ClusterState, now: number): number[] {
+  return Object.values(durable.groups).flatMap(({ roles }) => {
+    const handover = roles?.handover;
+    if (handover === undefined || handover.phase === 'demoting') return [];
+    return [handover.phase === 'failed' ? now : handover.since + CATCH_UP_MS];
+  });
+}
+
+/** True while positions, which are not stored, may end a wait. */
+export function isPreparingHandover({ durable }: ClusterState): boolean {
+  return Object.values(durable.groups).some(({ roles }) => roles?.handover?.phase === 'preparing');
+}
+
+/** Why a handover has just failed. @param about the node of the primary, or the group of the instances; left out: any. */
+export function handoverFailure(
+  state: ClusterState,
+  about: { readonly node?: string | null; readonly instances?: string } = {},
+): string | undefined {
+  for (const database of Object.values(state.durable.groups).filter(isDatabase)) {
+    const { handover, writer } = database.roles;
+    const isMeant = (about.node ?? writer) === writer && (about.instances ?? database.name) === database.name;
+    if (handover?.phase === 'failed' && isMeant) return handover.problem;
+  }
+  return undefined;
+}
+
+/** Why the instance on this node, a primary, is not taken down for a rolling change, where that does not pass in a moment. */
+export function successorProblem(
+  state: ClusterState,
+  instances: GroupRecord,
+  node: string,
+  now: number,
+): string | undefined {
+  const failure = handoverFailure(state, { instances: instances.name });
+  if (failure !== undefined || !isDatabase(instances) || !awaitsSuccessor(state, instances, node, now)) return failure;
+  const { members } = instances.roles;
+  const standbys = Object.keys(members).filter((other) => other !== node && isRunning(state, instances, other, now));
+  if (standbys.length === 0)
+    return members[node]?.probe?.persistence === 'none'
+      ? `its data is only in the memory of ${node}, and no standby runs`
+      : undefined;
+  const isStale = standbys.every((other) => members[other]?.standing === 'stale');
+  return isStale ? `no standby replicates (${namesText(standbys)})` : undefined;
+}
+
+/** Why the last wait for a standby ran out, while the primary waits again. */
+export function handoverProblem(state: ClusterState, promoter: string): string | undefined {
+  const problems = databasesOf(state, promoter).map(({ roles: { handover } }) =>
+    handover?.phase === 'demoting' ? undefined : handover?.problem,
+  );
+  return problems.find((problem) => problem !== undefined);
+}

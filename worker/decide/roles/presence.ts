@@ -1,0 +1,36 @@
+/** Which instances of a database can be asked, and which nodes have a copy of its data. */
+import { PROMOTES } from '../../../schemas/wire/abilities.ts';
+import { leaseName } from '../documents/group-names.ts';
+import { isGone } from '../leases/liveness.ts';
+import type { ClusterState } from '../state.ts';
+import { type Database, primaryOf } from './databases.ts';
+
+/** True if the stored role of the node is still being reported. Not of a node that is lost or removed, or that has no instance any more. */
+export function isReporting(state: ClusterState, database: Database, node: string, now: number): boolean {
+  const record = state.durable.nodes[node];
+  if (record?.removed !== false || database.roles.members[node] === undefined || isGone(state, node, now)) return false;
+  if (record.abilities?.includes(PROMOTES) !== true) return false;
+  // an agent that has just started may report before it has found its instance
+  const isRefused = record.refusals.some(({ group }) => group === database.name);
+  return !isRefused || leaseName(database) in (state.volatile.nodes[node]?.replication ?? {});
+}
+
+export function isRunning(state: ClusterState, database: Database, node: string, now: number): boolean {
+  return database.roles.members[node]?.role !== 'stopped' && isReporting(state, database, node, now);
+}
+
+/** The nodes of `on`, and a primary that the document has dropped, until it has handed over. */
+export function instanceNodes({ durable }: ClusterState, { name, roles }: Database): readonly string[] {
+  const { on = [] } = durable.config?.groups[name] ?? {};
+  const primary = primaryOf(roles);
+  return primary === undefined || on.includes(primary) ? on : [...on, primary];
+}
+
+/** The other nodes with a copy: also those that are lost, drained or refuse the group. After a restore any node may have one. */
+export function otherCopies(state: ClusterState, database: Database, except: string): string[] {
+  const { members, restoredAt } = database.roles;
+  return instanceNodes(state, database).filter((node) => {
+    const hasCopy = members[node] !== undefined || restoredAt !== undefined;
+    return node !== except && hasCopy && state.durable.nodes[node]?.removed === false;
+  });
+}

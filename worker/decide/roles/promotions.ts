@@ -1,0 +1,161 @@
+/** Records the beginning and the end of each promotion, and what the probes say of each instance's copy. */
+import type { ReplicationReport, Sample } from '../../../schemas/wire/replication.ts';
+import type { RoleReport } from '../../../schemas/wire/roles.ts';
+import { copyBy, knownCopy, withoutPosition } from './copies.ts';
+import { isEqual, primaryOf, withMember } from './databases.ts';
+import type { Copy, Member, MemberProbe, Promotion, Roles } from './state.ts';
+
+/** One instance's report, and what else is known of its node. */
+export interface Reported {
+  readonly node: string;
+  readonly report: RoleReport;
+  /** The member before this report. */
+  readonly known: Member | undefined;
+  /** The node has the lease under which it may be promoted. */
+  readonly isOwner: boolean;
+  /** Its agent reports how a promotion has ended. */
+  readonly reportsDemotions: boolean;
+  readonly isMultiPrimary: boolean;
+}
+
+/** The version that the roles will have when they are stored. */
+const nextVersion = ({ version }: Roles) => version + 1;
+
+/** The version of the view with which a probe began; -1: none of this life. */
+export function versionSeen({ life }: Roles, probe: ReplicationReport | undefined): number {
+  return probe?.seen?.life === life ? probe.seen.version : -1;
+}
+
+/** @param roles with the role and the attributes of this report. */
+export function withPromotionReported(before: Roles, reported: Reported): Roles {
+  const { node, report, known } = reported;
+  const hasRestarted =
+    known !== undefined && (known.session !== report.session || (known.run ?? 0) !== (report.run ?? 0));
+  let roles = followPromotion(before, reported);
+  if (hasRestarted && report.role !== 'promoted') roles = withRestart(roles, reported);
+  const probe = report.replication && probeAfter(roles, reported, report.replication, hasRestarted);
+  return withMember(roles, node, { run: report.run, detached: report.detached, probe });
+}
+
+function followPromotion(before: Roles, reported: Reported): Roles {
+  const { node, report, known, isOwner, reportsDemotions } = reported;
+  const isPrimary = primaryOf(before) === node;
+  if (report.role !== 'promoted') {
+    if (!isPrimary) return before;
+    const isSuspect = reportsDemotions ? report.demotion?.isClean !== true : known?.session !== report.session;
+    return withEnd(withDemotion(before, report), isSuspect);
+  }
+  const begins = isOwner && !isPrimary && (report.demotion === undefined || before.promotion === undefined);
+  if (!begins && !isPrimary) return before;
+  const roles = begins ? withBeginning(before, node) : before;
+  return withDemotion(withPrimarySample(roles, report), report);
+}
+
+/** No other instance has replicated from the new primary yet. */
+function withBeginning(roles: Roles, writer: string): Roles {
+  const members = Object.entries(roles.members).map(([node, member]) => [node, { ...member, standing: undefined }]);
+  const promotion = { count: (roles.promotion?.count ?? 0) + 1 };
+  return { ...roles, writer, promotion, members: Object.fromEntries(members) };
+}
+
+function withPromotion(roles: Roles, change: Partial<Promotion>): Roles {
+  const promotion = roles.promotion && { ...roles.promotion, ...change };
+  return isEqual(promotion, roles.promotion) ? roles : { ...roles, promotion };
+}
+
+function withPrimarySample(roles: Roles, { replication, demotion }: RoleReport): Roles {
+  const sample = replication?.sample;
+  if (sample === undefined) return roles;
+  const { timeline } = sample;
+  if (demotion !== undefined) return withPromotion(roles, { timeline });
+  return withPromotion(roles, { timeline, synchronous: synchronousBy(roles, sample, versionSeen(roles, replication)) });
+}
+
+/** A standby that has just become synchronous lacks what was acknowledged before, so each change is stored with the primary's position. */
+function synchronousBy(roles: Roles, { synchronous, position }: Sample, seen: number): Promotion['synchronous'] {
+  const before = roles.promotion?.synchronous;
+  if (synchronous === undefined) return undefined;
+  const members = synchronous.filter((node) => roles.members[node] !== undefined);
+  // a server outside of the cluster acknowledges the writes
+  if (members.length === 0 && synchronous.length > 0) return undefined;
+  // a probe from before the agent's last word about a standby may show an earlier time in which that one was synchronous
+  const isNew = (node: string) => seen >= (roles.judgedAt[node] ?? 0);
+  const nodes = members.filter((node) => before?.nodes.includes(node) === true || isNew(node)).toSorted();
+  return position === undefined || isEqual(nodes, before?.nodes) ? before : { nodes, position };
+}
+
+/** The standby counts as synchronous again when a later probe of the primary says so. */
+export function withoutSynchronous(roles: Roles, node: string): Roles {
+  const { synchronous } = roles.promotion ?? {};
+  if (synchronous?.nodes.includes(node) !== true) return roles;
+  const nodes = synchronous.nodes.filter((one) => one !== node);
+  const judgedAt = { ...roles.judgedAt, [node]: nextVersion(roles) };
+  return withPromotion({ ...roles, judgedAt }, { synchronous: { ...synchronous, nodes } });
+}
+
+function withDemotion(roles: Roles, { demotion }: RoleReport): Roles {
+  if (demotion === undefined || roles.promotion?.demotion !== undefined) return roles;
+  return withPoll(withPromotion(roles, { demotion }));
+}
+
+/** Asks every instance for a new probe. */
+export function withPoll(roles: Roles): Roles {
+  return { ...roles, poll: nextVersion(roles) };
+}
+
+/** Ends the promotion. Where none is on record, as after a restore, nobody has one from now on. */
+export function withEnd(roles: Roles, isSuspect: boolean): Roles {
+  const ended = withPoll({ ...roles, promotion: { count: 0, ...roles.promotion, hasEnded: true } });
+  return isSuspect && roles.writer !== undefined ? withMember(ended, roles.writer, { standing: 'suspect' }) : ended;
+}
+
+function withRestart(roles: Roles, { node, report, known }: Reported): Roles {
+  const { standing } = roles.members[node] ?? {};
+  if (report.replication === undefined) {
+    const hasBooted = node === roles.writer && known?.session !== report.session;
+    return hasBooted && roles.promotion !== undefined ? withMember(roles, node, { standing: 'suspect' }) : roles;
+  }
+  const keepsData = known?.probe?.persistence === 'crash';
+  const without = keepsData ? roles : withoutSynchronous(roles, node);
+  if (!keepsData && (standing === 'current' || without !== roles))
+    return withMember(without, node, { standing: 'suspect' });
+  return standing === 'stale' ? withMember(roles, node, { standing: 'unconfirmed' }) : roles;
+}
+
+function probeAfter(
+  roles: Roles,
+  reported: Reported,
+  replication: ReplicationReport,
+  hasRestarted: boolean,
+): MemberProbe {
+  const { report, known, isMultiPrimary } = reported;
+  const { sample, error, condition } = replication;
+  const before = known?.probe;
+  if (isMultiPrimary) return { condition, error, isSyncing: sample?.link === 'syncing' ? true : undefined };
+  const { poll = 0 } = roles;
+  const hasCrashed = known?.role !== 'stopped' && (hasRestarted || report.role === 'stopped');
+  return {
+    polled: versionSeen(roles, replication) >= poll ? poll : hasRestarted ? undefined : before?.polled,
+    copy: copyAfter(roles, reported, sample, hasCrashed ? withoutPosition(before?.copy) : before?.copy),
+    persistence: sample?.persistence ?? before?.persistence,
+    ...{ condition, error },
+  };
+}
+
+function copyAfter(
+  roles: Roles,
+  { node, report }: Reported,
+  sample: Sample | undefined,
+  before: Copy | undefined,
+): Copy | undefined {
+  const { promotion } = roles;
+  const primary = primaryOf(roles);
+  const isWritten = primary !== undefined && promotion?.demotion === undefined;
+  let copy = before;
+  if (promotion !== undefined && node === primary)
+    copy = knownCopy(promotion.count, promotion.timeline, sample?.position);
+  else if (sample !== undefined) copy = copyBy(sample, before, promotion);
+  // a position that advances would be stored with every report
+  const advances = report.role !== 'stopped' && (isWritten || (promotion === undefined && sample?.link === 'up'));
+  return advances ? withoutPosition(copy) : copy;
+}

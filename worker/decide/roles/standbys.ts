@@ -1,0 +1,120 @@
+/**
+ * Which standbys are current. A standby loses that standing only by evidence from a time in which the primary was healthy: when the primary fails, every
+ * link goes down and every standby stays what it was.
+ */
+import { REPLICATION_PROBE_MS, STANDBY_CONNECT_MS, STANDBY_LAG_MS } from '../../../schemas/limits.ts';
+import { leaseName } from '../documents/group-names.ts';
+import { timingOf } from '../leases/lease.ts';
+import type { ClusterState, GroupRecord } from '../state.ts';
+import { primaryOf, promoterOf, withMember } from './databases.ts';
+import type { Member, Probed, Roles, Standing } from './state.ts';
+
+/** The primary's `Health` by the coordinator's clock. */
+interface Healthy {
+  readonly since: number;
+  readonly until: number;
+  readonly mark: { readonly position: number; readonly at: number };
+}
+
+export function probedOn({ volatile }: ClusterState, instances: GroupRecord, node: string): Probed | undefined {
+  return volatile.nodes[node]?.replication?.[leaseName(instances)];
+}
+
+export function healthOf(state: ClusterState, instances: GroupRecord, primary: string): Healthy | undefined {
+  const { at = 0, health } = probedOn(state, instances, primary) ?? {};
+  if (health === undefined) return undefined;
+  const until = at - health.agoMs;
+  return {
+    since: until - health.forMs,
+    until,
+    mark: { position: health.mark.position, at: until - health.mark.ageMs },
+  };
+}
+
+export function withStandings(state: ClusterState, instances: GroupRecord, before: Roles, now: number): Roles {
+  const primary = primaryOf(before);
+  if (primary === undefined) return withLateEvidence(state, instances, before, now);
+  const isProbed = before.members[primary]?.probe !== undefined;
+  const healthy = isCutOff(state, instances, primary) ? undefined : healthOf(state, instances, primary);
+  const standingOf = (node: string, member: Member): Standing | undefined => {
+    if (!isProbed || member.probe === undefined) return undefined;
+    if (node === primary) return 'current';
+    const { standing = 'unconfirmed' } = member;
+    const standby = { state, instances, roles: before, node, member, standing };
+    if (healthy === undefined) return standing;
+    if (isStale(standby, healthy, now)) return 'stale';
+    return replicates(standby, healthy) ? 'current' : standing;
+  };
+  return Object.entries(before.members).reduce(
+    (roles, [node, member]) => withMember(roles, node, { standing: standingOf(node, member) }),
+    before,
+  );
+}
+
+/** When the coordinator was away, it learns only after the primary's failure that a standby had stopped replicating before it. */
+function withLateEvidence(state: ClusterState, instances: GroupRecord, before: Roles, now: number): Roles {
+  const { writer } = before;
+  const healthy = writer === undefined ? undefined : healthOf(state, instances, writer);
+  if (healthy === undefined) return before;
+  return Object.entries(before.members).reduce((roles, [node, member]) => {
+    const { standing } = member;
+    if (node === writer || standing !== 'current' || probedOn(state, instances, node)?.downMs === undefined)
+      return roles;
+    const standby = { state, instances, roles, node, member, standing };
+    return isStale(standby, healthy, now) ? withMember(roles, node, { standing: 'stale' }) : roles;
+  }, before);
+}
+
+/** True while an obstacle, such as a link that is down, is about to take the group from the primary. No client reaches it meanwhile. */
+function isCutOff(state: ClusterState, instances: GroupRecord, primary: string): boolean {
+  const promoter = promoterOf(state, instances.name)?.name;
+  const { refusals = [] } = state.durable.nodes[primary] ?? {};
+  const { hindered = [] } = state.volatile.nodes[primary] ?? {};
+  return [...refusals, ...hindered].some(({ group, ofNode }) => group === promoter && ofNode !== true);
+}
+
+interface Standby {
+  readonly state: ClusterState;
+  readonly instances: GroupRecord;
+  readonly roles: Roles;
+  readonly node: string;
+  readonly member: Member;
+  readonly standing: Standing;
+}
+
+function hasMark({ roles }: Standby, { sample }: Probed, { mark }: Healthy): boolean {
+  return sample?.timeline === roles.promotion?.timeline && (sample?.position ?? -1) >= mark.position;
+}
+
+function replicates(standby: Standby, healthy: Healthy): boolean {
+  const { state, instances, node, member } = standby;
+  const probed = probedOn(state, instances, node);
+  if (probed?.sample?.link !== 'up' || member.role === 'stopped') return false;
+  // an old mark proves nothing about a primary that has written on unheard
+  const apartMs = Math.abs(probed.at - probed.agoMs - healthy.until);
+  return apartMs <= reportedWithinMs(state) && hasMark(standby, probed, healthy);
+}
+
+/** How old the newest probe of a node that reports may be. */
+const reportedWithinMs = (state: ClusterState) => timingOf(state).renewMs + 2 * REPLICATION_PROBE_MS;
+
+function isStale(standby: Standby, healthy: Healthy, now: number): boolean {
+  const { state, instances, node, member, standing } = standby;
+  const isConnecting = standing === 'unconfirmed' || standing === 'suspect';
+  const graceMs = isConnecting ? STANDBY_CONNECT_MS : STANDBY_LAG_MS;
+  const startedAt = state.volatile.nodes[node]?.instances?.[instances.name]?.since ?? 0;
+  if (isConnecting && now - Math.max(startedAt, healthy.since) < graceMs) return false;
+  /** Was the primary healthy for the whole grace period within this time? */
+  const lasted = (from: number, to: number) => Math.min(to, healthy.until) - Math.max(from, healthy.since) >= graceMs;
+  const probed = probedOn(state, instances, node);
+  if (probed === undefined) {
+    const unheardSince = state.durable.nodes[node]?.lost === false ? state.volatile.startedAt : 0;
+    return lasted(unheardSince + timingOf(state).renewMs, now);
+  }
+  const probedAt = probed.at - probed.agoMs;
+  if (lasted(probedAt + timingOf(state).renewMs, now)) return true;
+  if (probed.downMs !== undefined) return lasted(probedAt - probed.downMs, member.role === 'stopped' ? now : probedAt);
+  // a link stays `up` for a minute after its cable is pulled
+  const isLate = probedAt - healthy.mark.at >= STANDBY_LAG_MS - REPLICATION_PROBE_MS;
+  return isLate && !hasMark(standby, probed, healthy);
+}

@@ -1,0 +1,53 @@
+/** Why an instance is not promoted, in words. */
+import { NEWER_WRITES_RISK } from '../../../schemas/wire/copies.ts';
+import { namesText } from '../../../schemas/words/phrases.ts';
+import type { Objection } from './eligibility.ts';
+
+export const acceptRiskCommand = (group: string, node: string): string =>
+  `\`holdfast move ${group} --to ${node} --accept-risk=${NEWER_WRITES_RISK}\``;
+
+/** @param about `isVacant`: no node has the group, so a person may give up writes to have it served. */
+export function objectionText(
+  objection: Objection,
+  about: { readonly promoter: string; readonly node: string; readonly isVacant: boolean },
+): string {
+  const isFinal =
+    needsDecision(objection) ||
+    objection.kind === 'restored' ||
+    (objection.kind === 'score' && objection.score !== undefined);
+  const anyway = `; if the newest data is lost for good: ${acceptRiskCommand(about.promoter, about.node)}`;
+  return `${causeText(objection)}${about.isVacant && isFinal ? anyway : ''}`;
+}
+
+/** True if the objection stays until another copy returns or a person accepts the loss. */
+export function needsDecision(objection: Objection): boolean {
+  if (objection.kind === 'stopped') return objection.heldFor.length > 0;
+  return objection.kind !== 'pending' && objection.kind !== 'score' && objection.kind !== 'restored';
+}
+
+export function causeText(objection: Objection): string {
+  switch (objection.kind) {
+    case 'stopped':
+      return objection.heldFor.length === 0
+        ? 'its instance does not run'
+        : `its instance was the primary and may have lost data, so it does not start while ${namesText(objection.heldFor)} may still replicate from it`;
+    case 'pending':
+      return `the position of the instance on ${objection.node} is not known yet`;
+    case 'restored':
+      return 'the coordinator’s data was restored, so nobody knows whether it has every write';
+    case 'score':
+      return objection.score === undefined
+        ? 'its agent has given it no promotion score yet'
+        : `its promotion score is ${objection.score}, so it may lack writes`;
+    case 'not-replicating':
+      return 'it was not seen to replicate while the primary was last healthy, so it may lack writes';
+    case 'not-synchronous':
+      return 'it was not a synchronous standby when the primary was last healthy, so it may lack writes';
+    case 'behind':
+      return `it lacks writes that the copy on ${objection.node} has`;
+    case 'unverified':
+      return `it is not shown to have all that the copy on ${objection.node} has`;
+    default:
+      return objection satisfies never;
+  }
+}
