@@ -78,7 +78,7 @@ export async function beginning(options: BeginningOptions): Promise<Beginning> {
   return { state, found, adopted };
 }
 
-/** What messages allow is 64 characters, a name may have 63: it only helps a reader. */
+/** The guard takes 63 characters, which a name alone may have. The name only helps a reader. */
 export function newIncarnation(node: string, id: string): string {
-  return `${node.slice(0, 50)}-${id.slice(0, 13)}`;
+  return `${node.slice(0, 49)}-${id.slice(0, 13)}`;
 }

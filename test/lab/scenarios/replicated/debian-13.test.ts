@@ -51,7 +51,7 @@ replicatedTest(
 );
 
 /** Before a promotion pgsqlms writes the names of all nodes into one attribute. */
-const DOMAIN = 'postgres.production.frankfurt1.shop.example';
+const DOMAIN = 'postgres.production.frankfurt01.shop.example';
 const LONG_NAMES = { alice: `alice.${DOMAIN}`, bob: `bob.${DOMAIN}`, carol: `carol.${DOMAIN}` };
 
 replicatedTest(
