@@ -18,6 +18,7 @@ import {
 import { findElsewhere, type Identity, Transport, type TransportOptions, updateNodeFile } from '../link/index.ts';
 import { loadPeerKey, type PeerSocket, type PeersOptions, udpSocket } from '../peers/index.ts';
 import { mayFollowCoordinator } from '../policy/index.ts';
+import { type InstanceMachine, instanceMachine } from '../resources/index.ts';
 import { StateFile } from '../state/index.ts';
 import {
   Addresses,
@@ -75,6 +76,7 @@ export interface Machine {
   readonly addresses: Pick<Addresses, 'read' | 'mark' | 'delete'>;
   readonly fileChanges: FileChanges;
   groups(guard: Guard): GroupMachine;
+  readonly instances: InstanceMachine;
   link(options: TransportOptions): Link;
   /** How this node goes over to another coordinator. */
   readonly moves: Moves;
@@ -125,6 +127,7 @@ export function thisMachine(options: MachineOptions): Machine {
     fileChanges: changesBelow('/etc'),
     groups: (guard) =>
       groupMachine({ ...{ stateDir, clock, files, guard, addresses, cgroups, log }, keeper: guardPath }),
+    instances: instanceMachine(stateDir),
     link: (how) => new Transport(how),
     moves: {
       find: (place) => findElsewhere(stateDir, place),

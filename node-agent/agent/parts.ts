@@ -119,7 +119,7 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
   const mended = new MendedFiles({ log, clock, files: machine.fileChanges, onChange: news });
   const groupMachine = machine.groups(guard);
   const needs = new Needs({ around: { ...groupMachine.looks, clock, log }, onChange: news });
-  const instances = new Instances({ node, stateDir, log, onChange: news });
+  const instances = new Instances({ node, machine: machine.instances, log, onChange: news });
   const groups: Groups = new Groups({
     machine: groupMachine,
     ...{ guard, needs, node, instances },

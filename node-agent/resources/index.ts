@@ -37,6 +37,7 @@ export {
 export { findAction } from './ocf/metadata.ts';
 export { parameterProblem } from './ocf/ocf.ts';
 export { Instances, type PromotionContext } from './ocf/promotable/instances.ts';
+export { type InstanceMachine, instanceMachine } from './ocf/promotable/machine.ts';
 export type * from './resource.ts';
 export { AGENT_UNIT, leaveUnits } from './service/drop-in.ts';
 export { releaseUnits } from './service/service.ts';

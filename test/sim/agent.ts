@@ -5,6 +5,7 @@ import type { RunState } from '../../node-agent/groups/runner/runner.ts';
 import { GuardError } from '../../node-agent/guard/index.ts';
 import type { KeepState } from '../../node-agent/leases/keeper/keeper.ts';
 import type { Identity, TransportOptions } from '../../node-agent/link/index.ts';
+import type { Call, Said } from '../../node-agent/resources/ocf/promotable/calls.ts';
 import type { DownMessage } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { ProcessDisk } from './disk.ts';
@@ -30,6 +31,8 @@ export class Agent {
   #onDown: (() => void) | undefined;
   onGuardLost: ((reason: Error) => void) | undefined;
   onPolicy: (() => void) | undefined;
+  /** Answers an OCF agent's calls of Pacemaker's tools. */
+  answerCall: ((call: Call) => Promise<Said>) | undefined;
   /** It goes down on purpose. */
   ending = false;
 

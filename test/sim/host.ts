@@ -8,6 +8,7 @@ import type { DownMessage } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { Agent } from './agent.ts';
 import { HostClock } from './clock.ts';
+import { ProcessTable } from './databases/cgroups.ts';
 import { HostDisk } from './disk.ts';
 import { Guard } from './guard.ts';
 import { runMicrotasks } from './microtasks.ts';
@@ -66,6 +67,9 @@ export class Host {
   /** Addresses that the policy of the node forbids. */
   readonly refuses = new Set<string>();
   readonly version: Version;
+  /** The files below /run, by their names. */
+  readonly runtime = new Map<string, string>();
+  readonly processes = new ProcessTable();
   readonly #operations = new Set<Operation>();
   #held: (() => void)[] = [];
   #boots = 0;
@@ -132,6 +136,8 @@ export class Host {
     this.killAgent('power', true);
     for (const operation of [...this.#operations]) operation.kill();
     this.powered = false;
+    for (const process of this.processes.below('')) process.kill();
+    this.runtime.clear();
     this.#loseGuard();
     this.#allDown();
     this.world.referee.wakes(this.name);
@@ -222,6 +228,7 @@ export class Host {
   /** The guard's own system calls. */
   forceDown(group: string): void {
     for (const operation of [...this.#operations]) if (operation.group === group) operation.kill();
+    for (const process of this.processes.below(`/${group}`)) process.kill();
     for (const resource of this.world.referee.on(group, this.name)) this.world.referee.down(group, resource, this.name);
   }
 

@@ -6,6 +6,7 @@ import type { Identity } from '../../node-agent/link/index.ts';
 import { Policy } from '../../node-agent/policy/index.ts';
 import { StateFile } from '../../node-agent/state/index.ts';
 import type { Agent } from './agent.ts';
+import { instanceMachineOf } from './databases/instance-machine.ts';
 import { GuardConnection } from './guard-connection.ts';
 import type { Host } from './host.ts';
 import { SimulatedPeers } from './peers.ts';
@@ -53,6 +54,7 @@ export function machineOf(agent: Agent): Machine {
     },
     fileChanges: { all: async () => '', of: async () => '' },
     groups: () => groupMachineOf(agent, files),
+    instances: instanceMachineOf(agent),
     link: (options) => agent.link(options),
     moves: {
       find: async () => ({ problem: 'there is one alone' }),

@@ -1,4 +1,5 @@
 /** The actions of one instance. Two resources ask for them, the instance's own and the one that promotes it, and they never overlap. */
+import type { Clock } from '../../../system/index.ts';
 import type { Caller } from './tool-answers.ts';
 
 /** How long a monitor or a notification waits for the coordinator to store a write. */
@@ -11,6 +12,11 @@ export class Actions {
   #queue: Promise<unknown> = Promise.resolve();
   #waiting = 0;
   #caller: Caller | undefined;
+  readonly #clock: Clock;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
 
   /** Something runs or waits for its turn. */
   get isBusy(): boolean {
@@ -20,7 +26,7 @@ export class Actions {
   /** For calls of the tools. An action of the agent before this one may still make some. */
   get caller(): Caller {
     const waitFor = <T>(answer: Promise<T>) => answer;
-    return this.#caller ?? { ended: AbortSignal.timeout(PATIENCE_MS), isMonitor: false, waitFor, onRefused() {} };
+    return this.#caller ?? { ended: this.#clock.limit(PATIENCE_MS), isMonitor: false, waitFor, onRefused() {} };
   }
 
   /** Runs the work after all that was asked for before. */
@@ -66,9 +72,9 @@ export class Actions {
     };
     this.#caller = {
       ...{ ended: ended.signal, isMonitor, onRefused: () => cutShort('refused') },
-      waitFor(answer) {
-        const timer = setTimeout(() => cutShort('unheard'), patienceMs);
-        return answer.finally(() => clearTimeout(timer));
+      waitFor: (answer) => {
+        const timer = this.#clock.setTimeout(() => cutShort('unheard'), patienceMs);
+        return answer.finally(() => this.#clock.clear(timer));
       },
     };
     try {

@@ -1,17 +1,23 @@
 /** A promotable agent with its parameters and times: what an instance runs by. */
+import { join } from 'node:path';
 import { OPERATION_TIMES } from '../../../../schemas/limits.ts';
 import { type DeclarationOf, remainderOf } from '../../../../schemas/resources/index.ts';
 import type { Cgroup, GroupCgroup } from '../../../system/index.ts';
+import type { Scripts } from '../../resource.ts';
 import { findAction, type OcfMetadata } from '../metadata.ts';
 import type { OcfResource } from '../ocf.ts';
-import { pidFileOf } from './processes.ts';
+import type { Driver, Parameter } from './replication/driver.ts';
+import { galera } from './replication/galera.ts';
+import { dataDirectoryOf, pgsql, pgsqlms } from './replication/postgres.ts';
+import { redis } from './replication/redis.ts';
+import { script } from './replication/script.ts';
 
 export interface Agent {
   readonly id: string;
-  readonly ocf: OcfResource;
+  readonly ocf: Pick<OcfResource, 'times' | 'start' | 'stop' | 'forceStop' | 'act' | 'holdings' | 'obstacle'>;
   /** Every instance is promoted, without a lease. */
   readonly all: boolean;
-  readonly group: GroupCgroup;
+  readonly group: Pick<GroupCgroup, 'operate'>;
   /** Of its processes while it is not under a lease. */
   readonly cgroup: Cgroup;
   readonly promoteMs: number;
@@ -19,6 +25,8 @@ export interface Agent {
   /** Undefined: the agent takes no notifications. */
   readonly notifyMs: number | undefined;
   readonly pidFile: string | undefined;
+  /** Undefined: nothing reports its replication state. */
+  readonly driver: Driver | undefined;
   /** Without processes it still leaves nothing behind. */
   readonly isHarmless: boolean;
   /** More variables for a demote that no failure has caused. */
@@ -31,14 +39,33 @@ export interface Agent {
  */
 const WITHOUT_LOCK = { OCF_RESKEY_CRM_meta_notify_slave_uname: ' ' };
 
+interface Known {
+  readonly driver: (parameter: Parameter) => Driver;
+  readonly pidFile?: (parameter: Parameter) => string;
+}
+
+const postmasterPid = (parameter: Parameter) => join(dataDirectoryOf(parameter), 'postmaster.pid');
+
+/** By the type of the agent. */
+const KNOWN: ReadonlyMap<string, Known> = new Map<string, Known>([
+  ['pgsql', { driver: pgsql, pidFile: postmasterPid }],
+  ['pgsqlms', { driver: pgsqlms, pidFile: postmasterPid }],
+  ['redis', { driver: redis, pidFile: (parameter) => join(parameter('rundir'), parameter('pidfile_name')) }],
+  ['galera', { driver: galera }],
+]);
+
 /** @param metadata undefined: the agent cannot give it just now; default times are used, and it is notified. */
 export function agentOf(
   declaration: DeclarationOf<'ocf'>,
   ocf: OcfResource,
   group: GroupCgroup,
   metadata: OcfMetadata | undefined,
+  scripts: Scripts | undefined,
 ): Agent {
-  const { id, agent, params, times, promotable } = declaration;
+  const { id, agent, params, times, promotable, replicationScript } = declaration;
+  const known = KNOWN.get(agent.slice(agent.indexOf(':') + 1));
+  const parameter: Parameter = (name) => params[name] ?? metadata?.parameters.get(name)?.default ?? '';
+  const own = known?.driver(parameter);
   const { startMs, stopMs, monitorMs } = OPERATION_TIMES.promote;
   const timeOf = (action: string) => (metadata && findAction(metadata, action)?.timeoutMs) || undefined;
   const notifies = metadata === undefined || findAction(metadata, 'notify') !== undefined;
@@ -47,7 +74,8 @@ export function agentOf(
     promoteMs: times.promoteMs ?? timeOf('promote') ?? startMs,
     demoteMs: times.demoteMs ?? timeOf('demote') ?? stopMs,
     notifyMs: notifies ? (timeOf('notify') ?? monitorMs) : undefined,
-    pidFile: pidFileOf(agent, (name) => params[name] ?? metadata?.parameters.get(name)?.default ?? ''),
+    pidFile: known?.pidFile?.(parameter),
+    driver: replicationScript === undefined ? own : script(replicationScript, scripts, group, own),
     isHarmless: remainderOf(declaration) === 'nothing',
     withPlannedDemote: agent.endsWith(':pgsql') ? WITHOUT_LOCK : {},
   };

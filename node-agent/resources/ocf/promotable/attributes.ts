@@ -44,7 +44,14 @@ export class Attributes {
 
   /** The value by the last view and the node's own writes since. */
   get(key: Key): string | undefined {
+    const { local } = this.#memory.now;
+    if (key.node === this.#node && Object.hasOwn(local, key.name)) return local[key.name];
     return this.#all().find((one) => isSameAttribute(one, key))?.value;
+  }
+
+  /** Sets an attribute of this node that no other node sees. */
+  keep(name: string, value: string): void {
+    this.#memory.change({ local: { ...this.#memory.now.local, [name]: value } });
   }
 
   /**
@@ -62,7 +69,14 @@ export class Attributes {
     const others = pending.filter((one) => !isSameAttribute(one, write));
     if (others.length >= MAX_ATTRIBUTE_WRITES || !fitAttributes(withWrite(this.#all(), write))) return 'full';
     const number = written + 1;
-    this.#memory.change({ written: number, pending: [...others, { ...write, number }] });
+    const kept = Object.entries(this.#memory.now.local).filter(
+      ([name]) => write.node !== this.#node || name !== write.name,
+    );
+    this.#memory.change({
+      written: number,
+      pending: [...others, { ...write, number }],
+      local: Object.fromEntries(kept),
+    });
     if (write.node === this.#node) return 'written';
     if (!(await this.known(write, signal))) return 'unheard';
     return (this.#memory.now.view?.refused ?? 0) >= number ? 'refused' : 'written';

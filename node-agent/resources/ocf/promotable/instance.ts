@@ -2,7 +2,6 @@
  * The instance of a promotable agent on this node: its role, and the steps from one role to another. It outlives the resources that stand for it, which
  * are made anew with each configuration.
  */
-import { join } from 'node:path';
 import {
   allowsPromotion,
   type Role,
@@ -10,20 +9,23 @@ import {
   type RoleView,
   scoreName,
 } from '../../../../schemas/wire/roles.ts';
-import { aborted, type Cgroup, type Log, textOf } from '../../../system/index.ts';
+import { aborted, type Cgroup, type Clock, type Log, textOf } from '../../../system/index.ts';
 import { fail, failedProbe, type Outcome, type Probe } from '../../resource.ts';
 import type { Action, Answer } from '../action.ts';
 import { startOutcome } from '../codes.ts';
 import { Actions } from './actions.ts';
 import type { Agent } from './agent.ts';
 import { Attributes } from './attributes.ts';
-import { answerCalls } from './calls.ts';
-import { Memory } from './memory.ts';
+import { Demoter } from './demoter.ts';
+import { DurableState } from './durable.ts';
+import type { InstanceMachine } from './machine.ts';
+import { Memory, type Remembered } from './memory.ts';
 import { monitor } from './monitor.ts';
 import { beforePromotion, listsOf } from './notices.ts';
 import { Notifier } from './notifier.ts';
 import { Processes } from './processes.ts';
-import { readyToStart } from './succession.ts';
+import { Prober, type Transition } from './replication/prober.ts';
+import { awaitStart, isAnotherPromoted, whileSamePrimary } from './succession.ts';
 import { ToolAnswers } from './tool-answers.ts';
 
 const OK: Outcome = { ok: true };
@@ -31,9 +33,7 @@ const OK: Outcome = { ok: true };
 export interface InstanceOptions {
   readonly group: string;
   readonly node: string;
-  /** Its own directory, which exists. */
-  readonly directory: string;
-  readonly tools: string;
+  readonly machine: InstanceMachine;
   readonly log: Log;
   /** By the declaration that it runs by now. */
   readonly agent: () => Agent;
@@ -46,8 +46,11 @@ export class Instance {
   readonly #memory: Memory;
   readonly #attributes: Attributes;
   readonly #answers: ToolAnswers;
-  readonly #actions = new Actions();
+  readonly #durable: DurableState;
+  readonly #actions: Actions;
   readonly #notifier: Notifier;
+  readonly #prober: Prober;
+  readonly #demoter: Demoter;
   readonly #listening: Promise<() => void>;
   readonly #watchers = new Set<() => void>();
   #looking: Promise<Probe> | undefined;
@@ -55,29 +58,49 @@ export class Instance {
   #found: Probe | undefined;
   /** Why it has failed between two monitors. */
   #trouble: string | undefined;
+  #transition: Transition | undefined;
 
+  /** @throws when its files cannot be made. */
   constructor(options: InstanceOptions) {
-    const { node, directory, tools, log, agent, onChange } = options;
+    const { group, node, machine, log, agent, onChange } = options;
+    const { clock } = machine;
+    const { runtime, durable, tools, calls, listen } = machine.filesOf(group);
     this.#options = options;
-    const memory = new Memory(join(directory, 'instance.json'));
+    this.#durable = new DurableState(durable, node, log);
+    const memory = new Memory(runtime, { session: machine.newId(), wasPromoted: this.#durable.found.wasPromoted });
     this.#memory = memory;
+    this.#actions = new Actions(clock);
     this.#attributes = new Attributes(memory, node);
     this.#answers = new ToolAnswers({
-      ...{ node, memory, log, tools, calls: directory, attributes: this.#attributes, resource: agent },
+      ...{ node, memory, log, tools, calls, attributes: this.#attributes, resource: agent },
       caller: () => this.#actions.caller,
       onBan: () => this.#troubled('its agent has banned it from this node'),
     });
     this.#notifier = new Notifier({ node, memory, log, agent, actions: this.#actions });
-    this.#listening = this.#actions.inTurn(() => answerCalls(directory, (call) => this.#answers.answer(call)));
+    this.#listening = this.#actions.inTurn(() => listen((call) => this.#answers.answer(call)));
     this.#listening.catch((error: unknown) => log.warn(`the calls of its agent will fail: ${textOf(error)}`));
     memory.watch((before) => {
-      const { role, written, prepared, monitored } = memory.now;
-      if (role !== before.role) this.#tell();
+      const { role, written, prepared, monitored, view } = memory.now;
+      void this.#durable.save(memory.now);
+      if (role !== before.role || (view?.replication?.restart && !before.view?.replication?.restart)) this.#tell();
       if (role !== before.role || written !== before.written) onChange();
       else if (prepared !== before.prepared || monitored !== before.monitored) onChange();
     });
     // an earlier agent ended in the middle of it
     if (this.role === 'promoting') memory.change({ role: 'unpromoted' });
+    this.#prober = new Prober({
+      ...{ node, memory, clock, log, agent, onChange, notifier: this.#notifier },
+      transition: () => (this.#demoter.isActing ? 'demote' : this.#transition),
+      hasProcesses: () => this.processes.exist,
+    });
+    this.#demoter = new Demoter({
+      ...{ node, memory, clock, agent, onChange, notifier: this.#notifier, prober: this.#prober },
+      instances: () => this.#answers.instances,
+      processes: () => this.processes,
+      act: (timeoutMs, signal, environment) => this.#act('demote', timeoutMs, signal, environment),
+      monitor: (signal, isDemoted) => this.#monitor(signal, isDemoted),
+      kill: () => this.#kill(),
+    });
   }
 
   get role(): Role {
@@ -89,7 +112,7 @@ export class Instance {
   }
 
   get processes(): Processes {
-    return new Processes(this.#agent.cgroup, this.#memory);
+    return new Processes(this.#agent.cgroup, this.#memory, this.#options.machine.cgroupAt);
   }
 
   get isUnderLease(): boolean {
@@ -105,14 +128,24 @@ export class Instance {
     return this.#options.agent();
   }
 
+  get #clock(): Clock {
+    return this.#options.machine.clock;
+  }
+
   report(): RoleReport {
-    const { session, role, prepared, monitored, pending } = this.#memory.now;
-    const { group } = this.#options;
-    return { group, session, role, prepared, writes: pending, ...(monitored === null ? {} : { monitored }) };
+    const { session, prepared, monitored, pending, run } = this.#memory.now;
+    return {
+      ...{ group: this.#options.group, session, prepared, run, writes: pending },
+      ...(monitored !== null && { monitored }),
+      ...this.#demoter.report(),
+      ...this.#prober.report(),
+    };
   }
 
   heard(view: RoleView): void {
     this.#attributes.heard(view);
+    const isSuperseded = isAnotherPromoted(this.#memory.now.view, this.#options.node);
+    if (isSuperseded && !this.isUnderLease && this.role !== 'promoted') this.#memory.change({ wasPromoted: false });
     this.#notifier.follow();
   }
 
@@ -146,6 +179,7 @@ export class Instance {
 
   end(): void {
     this.#notifier.end();
+    this.#prober.end();
     // a failure was logged
     void this.#listening.then(
       (end) => end(),
@@ -175,13 +209,16 @@ export class Instance {
     return this.role === 'promoted' && !this.processes.haveEnded;
   }
 
-  start(signal: AbortSignal): Promise<Outcome> {
-    return this.#change(() => this.#start(signal));
+  /** @param onHold called with what it waits for. */
+  start(signal: AbortSignal, onHold?: (hold: string) => void): Promise<Outcome> {
+    return this.#change(() => this.#start(signal, onHold));
   }
 
-  /** Does the stored score allow its promotion? One that only this node knows of may rest on an old view. */
-  async mayBePromoted(signal: AbortSignal): Promise<boolean> {
-    return this.#memory.until(({ pending }) => pending.length === 0 && allowsPromotion(this.score), signal);
+  /** True if its score allows its promotion within that time. To begin a cluster the score has to be stored, for it may rest on an old view. */
+  async mayBePromoted(signal: AbortSignal, ms: number): Promise<boolean> {
+    const isAllowed = ({ pending, view }: Remembered) =>
+      allowsPromotion(this.score) && (pending.length === 0 || isAnotherPromoted(view, this.#options.node));
+    return this.#memory.until(isAllowed, AbortSignal.any([signal, this.#clock.limit(ms)]));
   }
 
   /** @param lease the cgroup that the guard kills; left out: every instance may be promoted. */
@@ -231,6 +268,7 @@ export class Instance {
         one.node === here[0] ? { ...one, role: 'unpromoted' as const } : one,
       );
       const changes = { stop: here, start: hasFailed ? here : [] };
+      const lastSample = hasFailed ? null : await this.#lastingSample();
       this.#memory.change({ role: 'stopped' });
       if (this.#found?.state !== 'stopped')
         await this.#notifier.tell(
@@ -238,7 +276,12 @@ export class Instance {
           signal,
           this.processes.cgroup,
         );
-      return this.#stopped(await this.#actions.patient(() => this.#agent.ocf.stop(signal)));
+      const outcome = await this.#stopped(await this.#actions.patient(() => this.#agent.ocf.stop(signal)));
+      if (outcome.ok && lastSample !== null) {
+        this.#memory.change({ lastSample, wasPromoted: false });
+        await this.#prober.probe();
+      }
+      return outcome;
     });
   }
 
@@ -257,20 +300,33 @@ export class Instance {
     return done.finally(() => this.#notifier.follow());
   }
 
-  async #start(signal: AbortSignal): Promise<Outcome> {
+  /** Runs an action that the prober must not disturb. */
+  async #during<T>(transition: Transition, action: () => Promise<T>): Promise<T> {
+    this.#transition = transition;
+    try {
+      return await action();
+    } finally {
+      this.#transition = undefined;
+    }
+  }
+
+  async #start(signal: AbortSignal, onHold: (hold: string) => void = () => undefined): Promise<Outcome> {
     if (this.role !== 'stopped') return OK;
-    const { id, ocf } = this.#agent;
-    const limit = AbortSignal.any([signal, AbortSignal.timeout(ocf.times.startMs)]);
-    if (!(await readyToStart(this.#memory, this.#options.node, id, limit)))
-      return fail('it cannot start before the coordinator has told it of the other instances');
-    const { view } = this.#memory.now;
+    const [{ node }, memory, agent] = [this.#options, this.#memory, this.#agent];
+    const starting = { node, memory, agent, clock: this.#clock, stored: this.#durable.found.view };
+    const problem = await awaitStart(starting, signal, onHold);
+    if (problem !== undefined) return fail(problem);
     this.processes.takeBack();
     this.#trouble = undefined;
-    this.#memory.change({ wasPromoted: false, notified: this.#answers.instances, probed: view?.life ?? null });
-    const outcome = await this.#actions.patient(() => ocf.start(signal));
-    this.#memory.change({ hadProcesses: outcome.ok && this.processes.exist });
+    const probed = memory.now.view?.life ?? null;
+    memory.change({ wasPromoted: false, lastSample: null, notified: this.#answers.instances, probed });
+    const outcome = await this.#during('start', () =>
+      whileSamePrimary(starting, signal, (same) => this.#actions.patient(() => agent.ocf.start(same))),
+    );
+    if (outcome === undefined) return this.#start(signal, onHold);
+    memory.change({ hadProcesses: outcome.ok && this.processes.exist });
     this.#found = outcome.ok ? { state: 'running' } : failedProbe(outcome.reason);
-    if (outcome.ok) this.#memory.change({ role: 'unpromoted' });
+    if (outcome.ok) memory.change({ role: 'unpromoted', run: memory.now.run + 1 });
     return outcome;
   }
 
@@ -281,21 +337,35 @@ export class Instance {
   }
 
   async #promote(signal: AbortSignal, isOnlyOne: boolean): Promise<Outcome> {
-    const { node } = this.#options;
-    const { promoteMs } = this.#agent;
+    const [{ node }, memory, { id, promoteMs }] = [this.#options, this.#memory, this.#agent];
     if (isOnlyOne) {
-      const problem = await this.#notifier.announcePromotion(AbortSignal.any([signal, AbortSignal.timeout(promoteMs)]));
+      const problem = await this.#notifier.announcePromotion(AbortSignal.any([signal, this.#clock.limit(promoteMs)]));
       if (problem !== undefined) return fail(problem, 'hard');
+      memory.change({ wasPromoted: true, demotion: null });
+      await this.#durable.save(memory.now);
     }
-    const notice = beforePromotion(node, this.#answers.instances, this.#memory.now.view?.handedOverBy);
-    await this.#notifier.tell(notice, signal);
-    const answer = await this.#act('promote', promoteMs, signal, listsOf(this.#agent.id, notice));
+    const notice = beforePromotion(node, this.#answers.instances, memory.now.view?.handedOverBy);
+    const [answer, found] = await this.#during('promote', async () => {
+      // a probe that has begun may still detach it
+      await this.#prober.probe();
+      await this.#notifier.tell(notice, signal);
+      return [await this.#act('promote', promoteMs, signal, listsOf(id, notice)), await this.#monitor(signal)] as const;
+    });
     const outcome = 'code' in answer ? startOutcome(answer) : fail(answer.reason, 'hard', answer.output);
-    const found = await this.#monitor(signal);
     if (!outcome.ok) return { ...outcome, severity: 'hard' };
-    if (this.role === 'promoted') return OK;
+    if (this.role === 'promoted') return isOnlyOne ? this.#awaitRecord(signal) : OK;
     const why = found.state === 'failed' ? found.reason : 'it is not promoted';
     return fail(`after its promote: ${why}`, found.state === 'running' && !isOnlyOne ? 'soft' : 'hard');
+  }
+
+  /** No address leads clients here before the coordinator knows of the new timeline. */
+  async #awaitRecord(signal: AbortSignal): Promise<Outcome> {
+    await this.#prober.probe();
+    const isRecorded = ({ view, role }: Remembered) =>
+      role !== 'promoted' ||
+      view?.replication === undefined ||
+      view.instances.some((one) => one.node === this.#options.node && one.role === 'promoted');
+    return (await this.#memory.until(isRecorded, signal)) ? OK : fail('the coordinator has not stored its promotion');
   }
 
   async #demote(signal: AbortSignal, isPlanned: boolean): Promise<Outcome> {
@@ -303,29 +373,17 @@ export class Instance {
     // a promote that has failed may have gone further than the last monitor knows
     const found = this.role === 'promoted' ? undefined : await this.#monitor(signal);
     if (found?.state === 'failed' || this.processes.haveEnded) return this.#kill();
-    let warning: string | undefined;
-    if (this.role === 'promoted') {
-      const { id, demoteMs, withPlannedDemote } = this.#agent;
-      const notice = { instances: this.#answers.instances, changes: { demote: [this.#options.node] } };
-      await this.#notifier.tell({ type: 'pre', operation: 'demote', ...notice }, signal);
-      const lists = { ...listsOf(id, notice), ...(isPlanned ? withPlannedDemote : {}) };
-      const { hadProcesses } = this.#memory.now;
-      // some agents stop the server for a moment
-      this.#memory.change({ hadProcesses: false });
-      const answer = await this.#act('demote', demoteMs, signal, lists);
-      const isDone = 'code' in answer && answer.code === 0;
-      const after = await this.#monitor(signal, isDone);
-      if (!isDone) warning = answer.reason;
-      else if (after.state === 'stopped') this.#memory.change({ wasPromoted: false });
-      if (this.role === 'promoted' || after.state === 'failed') {
-        const reason = warning ?? (after.state === 'failed' ? after.reason : 'it is still promoted after its demote');
-        if (!hadProcesses && !this.processes.exist && this.role === 'promoted') return fail(reason);
-        const killed = await this.#kill();
-        return killed.ok ? { ok: true, warning: `${reason}; the instance was killed` } : killed;
-      }
-    }
+    if (this.role === 'promoted') return this.#demoter.demote(signal, isPlanned);
     this.processes.takeBack();
-    return warning === undefined ? OK : { ok: true, warning };
+    return OK;
+  }
+
+  /** The state of an instance that follows nobody, and keeps its data when it is stopped. */
+  async #lastingSample(): Promise<Remembered['lastSample']> {
+    if (this.role !== 'unpromoted') return null;
+    await this.#prober.probe();
+    const { sample, follows } = this.#prober.reading;
+    return sample !== undefined && sample.persistence !== 'none' && follows === null ? sample : null;
   }
 
   async #kill(): Promise<Outcome> {
@@ -337,12 +395,14 @@ export class Instance {
     return OK;
   }
 
-  #stopped(outcome: Outcome): Outcome {
-    if (!outcome.ok) return outcome;
+  /** The agents for PostgreSQL fail to stop a server that has crashed, or whose data is being replaced. */
+  async #stopped(outcome: Outcome): Promise<Outcome> {
+    const files = outcome.ok || this.processes.exist ? undefined : await this.#agent.driver?.inspect?.();
+    if (!outcome.ok && files?.isRunning !== false) return outcome;
     this.#trouble = undefined;
     this.#found = { state: 'stopped' };
     this.#memory.change({ role: 'stopped', leased: null, hadProcesses: false });
-    return outcome;
+    return OK;
   }
 
   #act(
@@ -357,7 +417,10 @@ export class Instance {
 
   /** @param isDemoted just now; some agents stop the instance for that, and a start follows. */
   async #monitor(signal: AbortSignal, isDemoted = false): Promise<Probe> {
-    const subject = { agent: this.#agent, memory: this.#memory, actions: this.#actions, processes: this.processes };
+    const subject = {
+      ...{ agent: this.#agent, memory: this.#memory, actions: this.#actions },
+      ...{ processes: this.processes, prober: this.#prober, clock: this.#clock },
+    };
     const seen = await monitor(subject, signal, isDemoted);
     const found = this.#trouble === undefined ? seen : failedProbe(this.#trouble);
     this.#found = isDemoted && found.state === 'stopped' ? { state: 'running' } : found;

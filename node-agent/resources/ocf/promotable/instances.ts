@@ -1,19 +1,14 @@
 /** The instances of promotable agents on this node, by the groups that run them, and what they tell and hear of the coordinator. */
-import { mkdirSync } from 'node:fs';
-import { join } from 'node:path';
 import type { RoleReport, RoleView } from '../../../../schemas/wire/roles.ts';
 import { type Log, logAbout, textOf } from '../../../system/index.ts';
 import type { ResourceContext } from '../../resource.ts';
-import { STATE_DIRECTORY } from '../action.ts';
 import type { Agent } from './agent.ts';
-import { installTools } from './calls.ts';
 import { Instance } from './instance.ts';
+import type { InstanceMachine } from './machine.ts';
 
 export interface InstancesOptions {
   readonly node: string;
-  readonly stateDir: string;
-  /** What a boot empties. Left out: where the agents keep their own state. */
-  readonly runDir?: string;
+  readonly machine: InstanceMachine;
   readonly log: Log;
   /** What `reports` says has changed. */
   readonly onChange: () => void;
@@ -70,14 +65,9 @@ export class Instances {
     const entry = this.#entries.get(group);
     const [first] = entry?.agents ?? [];
     if (entry === undefined || first === undefined || entry.instance !== undefined) return entry?.instance;
-    const { node, stateDir, runDir = STATE_DIRECTORY, log, onChange } = this.#options;
-    const [tools, directory] = [join(stateDir, 'tools'), join(runDir, 'holdfast', group)];
-    installTools(tools);
-    // agents read their own files there as other users
-    mkdirSync(runDir, { recursive: true, mode: 0o1755 });
-    mkdirSync(directory, { recursive: true, mode: 0o700 });
+    const { node, machine, log, onChange } = this.#options;
     const agent = () => entry.agents[0] ?? first;
-    entry.instance = new Instance({ group, node, directory, tools, agent, onChange, log: logAbout(log, { group }) });
+    entry.instance = new Instance({ group, node, machine, agent, onChange, log: logAbout(log, { group }) });
     for (const tell of this.#onNew) tell(group, entry.instance);
     queueMicrotask(onChange);
     return entry.instance;

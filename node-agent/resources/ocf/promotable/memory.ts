@@ -1,10 +1,10 @@
 /** What a node remembers of an instance across restarts of the agent. The file is below /run: a boot begins a new session. */
-import { randomUUID } from 'node:crypto';
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import * as z from 'zod';
+import { demotionSchema, sampleSchema } from '../../../../schemas/wire/replication.ts';
 import { attributeWriteSchema, instanceRoleSchema, ROLES, roleViewSchema } from '../../../../schemas/wire/roles.ts';
-import { parseJson, tolerating } from '../../../system/index.ts';
+import { parseJson } from '../../../system/index.ts';
+import type { InstanceFiles } from './machine.ts';
 
 const rememberedSchema = z.object({
   session: z.string(),
@@ -18,7 +18,7 @@ const rememberedSchema = z.object({
   leased: z.string().nullable(),
   /** It was seen running with processes, so it is over when there are none. */
   hadProcesses: z.boolean(),
-  /** It was promoted, and has been neither demoted nor started since. */
+  /** It was promoted, and standbys may still follow it. This outlasts a boot (durable.ts). */
   wasPromoted: z.boolean(),
   /** The instances as the agent was last notified of them. */
   notified: z.array(instanceRoleSchema).nullable(),
@@ -27,21 +27,30 @@ const rememberedSchema = z.object({
   monitored: z.string().nullable(),
   /** The `life` of the attributes in which the agent was started or probed, and so has set its first ones. */
   probed: z.string().nullable(),
+  /** As in `RoleReport`. An older agent has left out these and the following. */
+  run: z.int().default(0),
+  demotion: demotionSchema.nullable().default(null),
+  /** What the instance had when it was stopped in order, where its files do not show that. */
+  lastSample: sampleSchema.nullable().default(null),
+  /** Private attributes of this node that are too long for the coordinator, by name. */
+  local: z.record(z.string(), z.string()).default({}),
 });
 export type Remembered = Readonly<z.infer<typeof rememberedSchema>>;
 
 export class Memory {
-  readonly #path: string;
+  readonly #file: InstanceFiles['runtime'];
   readonly #listeners = new Set<(before: Remembered) => void>();
   #now: Remembered;
 
-  constructor(path: string) {
-    this.#path = path;
-    const text = tolerating(['ENOENT'], () => readFileSync(path, 'utf8'), '');
-    this.#now = rememberedSchema.safeParse(parseJson(text)).data ?? {
-      ...{ session: randomUUID(), written: 0, pending: [], view: null, role: 'stopped', leased: null },
-      ...{ hadProcesses: false, wasPromoted: false, notified: null, prepared: 0, monitored: null, probed: null },
-    };
+  /** @param first what a new session begins with. */
+  constructor(file: InstanceFiles['runtime'], first: Pick<Remembered, 'session' | 'wasPromoted'>) {
+    this.#file = file;
+    this.#now =
+      rememberedSchema.safeParse(parseJson(file.read())).data ??
+      rememberedSchema.parse({
+        ...{ ...first, written: 0, pending: [], view: null, role: 'stopped', leased: null },
+        ...{ hadProcesses: false, notified: null, prepared: 0, monitored: null, probed: null },
+      });
   }
 
   get now(): Remembered {
@@ -53,8 +62,7 @@ export class Memory {
     const before = this.#now;
     const after = { ...before, ...changes };
     if (isDeepStrictEqual(before, after)) return;
-    writeFileSync(`${this.#path}.new`, JSON.stringify(after), { mode: 0o600 });
-    renameSync(`${this.#path}.new`, this.#path);
+    this.#file.write(JSON.stringify(after));
     this.#now = after;
     for (const listener of [...this.#listeners]) listener(before);
   }

@@ -1,5 +1,6 @@
 /** The monitor of an instance, and the role that follows from it. */
 import type { Role } from '../../../../schemas/wire/roles.ts';
+import type { Clock } from '../../../system/index.ts';
 import { failedProbe, type Probe } from '../../resource.ts';
 import type { Answer } from '../action.ts';
 import { monitorResult } from '../codes.ts';
@@ -7,6 +8,7 @@ import type { Actions } from './actions.ts';
 import type { Agent } from './agent.ts';
 import type { Memory } from './memory.ts';
 import type { Processes } from './processes.ts';
+import type { Prober } from './replication/prober.ts';
 
 /** How long a monitor waits for the first view of a session. */
 const FIRST_VIEW_MS = 2_000;
@@ -23,6 +25,8 @@ interface Subject {
   readonly memory: Memory;
   readonly actions: Actions;
   readonly processes: Processes;
+  readonly prober: Prober;
+  readonly clock: Clock;
 }
 
 /**
@@ -30,14 +34,22 @@ interface Subject {
  * @param mayLinger processes of a server that was just stopped may still be ending.
  */
 export async function monitor(subject: Subject, signal: AbortSignal, mayLinger: boolean): Promise<Probe> {
-  const { agent, memory, processes } = subject;
+  const { agent, memory, processes, clock } = subject;
   const patienceMs = Math.ceil(agent.ocf.times.monitorMs / 4);
-  await memory.until(({ view }) => view !== null, AbortSignal.timeout(Math.min(FIRST_VIEW_MS, patienceMs)));
+  if (memory.now.view === null)
+    await memory.until(({ view }) => view !== null, clock.limit(Math.min(FIRST_VIEW_MS, patienceMs)));
   const { role: was, view, probed } = memory.now;
   const life = view?.life ?? null;
   // in a probe agents set their first scores, which would take a good one from a standby
   const isProbe = was === 'stopped' || probed !== life;
-  const { result, cut } = await run(subject, isProbe, patienceMs, signal);
+  let { result, cut } = await run(subject, isProbe, patienceMs, signal);
+  const hasFailed = cut === undefined && 'code' in result && probeBy(result, !isProbe).state === 'failed';
+  if (hasFailed && was !== 'stopped' && !mayLinger && agent.driver !== undefined && processes.exist) {
+    const note = await excuse(subject);
+    if (note !== undefined && processes.exist) return { state: 'running', note };
+    // the server may have recovered between the two
+    ({ result, cut } = await run(subject, isProbe, patienceMs, signal));
+  }
   // among instances with a lease only a promoted one writes about the others
   const role = cut === undefined ? roleBy(result) : agent.all ? was : 'promoted';
   const note = cut === 'unheard' ? { note: 'its agent waits for the coordinator' } : {};
@@ -48,12 +60,24 @@ export async function monitor(subject: Subject, signal: AbortSignal, mayLinger: 
     memory.change({
       role: role ?? (was === 'stopped' ? 'unpromoted' : was),
       hadProcesses: processes.exist,
-      ...(role === undefined ? {} : { wasPromoted: role === 'promoted' && !agent.all }),
+      ...(was === 'stopped' ? { run: memory.now.run + 1, lastSample: null } : {}),
+      ...(role === 'promoted' && !agent.all ? { wasPromoted: true } : {}),
+      ...(role === 'promoted' && was !== 'promoted' ? { demotion: null } : {}),
       ...(cut === undefined ? { probed: life } : {}),
       ...(cut === undefined && role === 'promoted' ? { monitored: life } : {}),
     });
   else if (found.state === 'stopped' || found.ended === true) memory.change({ role: 'stopped' });
   return found;
+}
+
+/** @returns why a restart would only delay the server's own recovery. */
+async function excuse({ agent, memory, prober }: Subject): Promise<string | undefined> {
+  await prober.probe();
+  const kind = prober.reading.condition?.kind;
+  if (kind === 'recovering' && prober.conditionMs < agent.ocf.times.startMs) return 'it is recovering from a crash';
+  // an older coordinator would count it as taking writes
+  const order = memory.now.view?.replication;
+  return kind === 'partitioned' && order !== undefined && order.restart !== true ? 'it has no quorum' : undefined;
 }
 
 function run({ agent, memory, actions }: Subject, isProbe: boolean, patienceMs: number, signal: AbortSignal) {

@@ -20,7 +20,7 @@ export interface NotifierOptions {
 export class Notifier {
   readonly #options: NotifierOptions;
   /** Notifications that run or wait for their turn, and who was promoted or about to be when they began. */
-  #round: { readonly end: AbortController; readonly leaders: string } | undefined;
+  #round: { readonly end: AbortController; readonly leaders: string; readonly done: Promise<void> } | undefined;
   #hasEnded = false;
 
   constructor(options: NotifierOptions) {
@@ -29,6 +29,24 @@ export class Notifier {
 
   get isBusy(): boolean {
     return this.#round !== undefined;
+  }
+
+  /** True if the agent was notified of everything in the last view. */
+  get isSettled(): boolean {
+    return this.#round === undefined && this.#due().length === 0;
+  }
+
+  /** Settles when no notification runs that was called off. */
+  get calledOff(): Promise<void> {
+    return this.#round?.end.signal.aborted === true ? this.#round.done : Promise.resolve();
+  }
+
+  /** Notifies the agent of the present promotion once more, which makes it follow that primary. */
+  repeatPromotion(): void {
+    const { memory } = this.#options;
+    const before = memory.now.notified?.map((one) => (one.role === 'promoted' ? { ...one, since: 0 } : one));
+    memory.change({ notified: before ?? null });
+    this.follow();
   }
 
   /** Tells the agent what it has not heard of yet, once no other action runs. */
@@ -40,8 +58,7 @@ export class Notifier {
     if (this.#round !== undefined && this.#round.leaders !== leaders) this.callOff();
     if (actions.isBusy || (notified !== null && this.#due().length === 0)) return;
     const end = new AbortController();
-    this.#round = { end, leaders };
-    void actions
+    const done = actions
       .inTurn(() => this.#tellAll(end.signal))
       .then(
         () => true,
@@ -51,6 +68,7 @@ export class Notifier {
         this.#round = undefined;
         if (isDone === true) this.follow();
       });
+    this.#round = { end, leaders, done };
   }
 
   /** Ends the notifications that run; they are made up for later. */
@@ -63,20 +81,24 @@ export class Notifier {
     this.callOff();
   }
 
-  /** Waits until the other running instances were told that this one will be promoted. @returns why not all were. */
+  /** Waits until the coordinator allows the promotion, and the other running instances were notified of it. @returns why it may not take place. */
   async announcePromotion(signal: AbortSignal): Promise<string | undefined> {
     const { node, memory, agent } = this.#options;
-    if (agent().notifyMs === undefined) return undefined;
+    const notifies = agent().notifyMs !== undefined;
     const before = memory.now.view;
+    if (!notifies && before !== null && before.replication === undefined) return undefined;
+    const refusal = ({ view }: Remembered) => (view === before ? undefined : view?.replication?.refusal);
     const unprepared = ({ view }: Remembered) => {
       const own = view?.instances.find((one) => one.node === node);
       if (view === null || own?.role !== 'promoting' || view === before) return ['the coordinator'];
-      const others = view.instances.filter((one) => one !== own && one.role !== 'stopped');
+      const others = view.instances.filter((one) => notifies && one !== own && one.role !== 'stopped');
       return others.filter(({ prepared }) => prepared < own.since).map((one) => one.node);
     };
     memory.change({ role: 'promoting' });
-    if (await memory.until((now) => unprepared(now).length === 0, signal)) return undefined;
-    return `it was not promoted, because ${unprepared(memory.now).join(' and ')} did not confirm the notification`;
+    await memory.until((now) => refusal(now) !== undefined || unprepared(now).length === 0, signal);
+    const awaited = unprepared(memory.now);
+    if (awaited.length === 0) return undefined;
+    return `it was not promoted: ${refusal(memory.now) ?? `${awaited.join(' and ')} did not confirm the notification`}`;
   }
 
   /**

@@ -3,35 +3,20 @@
  * ends. A server that somebody else has started is found by its pid file and moved in.
  */
 import { readFileSync, statSync } from 'node:fs';
-import { join } from 'node:path';
-import { Cgroup, livingProcesses, tolerating } from '../../../system/index.ts';
+import { type Cgroup, livingProcesses, tolerating } from '../../../system/index.ts';
 import type { Memory } from './memory.ts';
-
-type Parameter = (name: string) => string;
-
-/** By the type of the agent. */
-const PID_FILES: Readonly<Record<string, (parameter: Parameter) => string>> = {
-  pgsql: (parameter) => join(parameter('pgdata'), 'postmaster.pid'),
-  pgsqlms: (parameter) =>
-    join(parameter('datadir').startsWith('/') ? parameter('datadir') : parameter('pgdata'), 'postmaster.pid'),
-  redis: (parameter) => join(parameter('rundir'), parameter('pidfile_name')),
-};
 
 /** How often to look for processes that were forked while the others were moved. */
 const PASSES = 20;
 const GONE = ['ENOENT', 'ESRCH'];
 
-/** @param parameter the value that the document gives, or the agent's default. */
-export function pidFileOf(agent: string, parameter: Parameter): string | undefined {
-  const type = agent.slice(agent.indexOf(':') + 1);
-  return Object.hasOwn(PID_FILES, type) ? PID_FILES[type]?.(parameter) : undefined;
-}
-
 export class Processes {
   readonly #own: Cgroup;
   readonly #memory: Memory;
+  readonly #cgroupAt: (path: string) => Cgroup;
 
-  constructor(own: Cgroup, memory: Memory) {
+  constructor(own: Cgroup, memory: Memory, cgroupAt: (path: string) => Cgroup) {
+    this.#cgroupAt = cgroupAt;
     this.#own = own;
     this.#memory = memory;
   }
@@ -39,7 +24,7 @@ export class Processes {
   /** Where they are, and where actions run that may start more. */
   get cgroup(): Cgroup {
     const { leased } = this.#memory.now;
-    const cgroup = leased === null ? this.#own : new Cgroup(leased);
+    const cgroup = leased === null ? this.#own : this.#cgroupAt(leased);
     cgroup.create();
     return cgroup;
   }

@@ -2,6 +2,7 @@
  * An `ocf` with `promotable`, in a group that runs everywhere: starts, watches and stops the instance. With `promotable: all` its start includes the
  * promotion, because such an instance serves nobody before that.
  */
+import { CATCH_UP_MS, REPLICATION_PROBE_TIMEOUT_MS } from '../../../../schemas/limits.ts';
 import type { DeclarationOf } from '../../../../schemas/resources/index.ts';
 import {
   type Attendance,
@@ -37,9 +38,9 @@ export class PromotableResource implements Resource {
   readonly #group: string;
   readonly #promotion: Promotion;
 
-  private constructor(agent: Agent, group: string, promotion: Promotion) {
-    const { id, ocf, all, demoteMs, notifyMs = 0 } = agent;
-    const { startMs, stopMs, monitorMs } = ocf.times;
+  constructor(agent: Agent, group: string, promotion: Promotion) {
+    const { id, ocf, demoteMs, notifyMs = 0 } = agent;
+    const { stopMs, monitorMs } = ocf.times;
     this.id = id;
     this.#agent = agent;
     this.#group = group;
@@ -47,9 +48,9 @@ export class PromotableResource implements Resource {
     // each action of the agent has its own time-out; these leave room for all that one step consists of
     this.times = {
       ...ocf.times,
-      startMs: all ? Number.POSITIVE_INFINITY : 2 * startMs,
-      stopMs: 2 * (notifyMs + monitorMs) + demoteMs + stopMs,
-      monitorMs: 2 * monitorMs,
+      startMs: Number.POSITIVE_INFINITY,
+      stopMs: 2 * (notifyMs + monitorMs) + demoteMs + CATCH_UP_MS + stopMs,
+      monitorMs: 3 * monitorMs + REPLICATION_PROBE_TIMEOUT_MS,
     };
   }
 
@@ -58,7 +59,7 @@ export class PromotableResource implements Resource {
     context: PromotionContext,
     options: OcfOptions = {},
   ): Promise<PromotableResource | Refused> {
-    const { group, promotion, cgroups, everywhere } = context;
+    const { group, promotion, cgroups, everywhere, scripts } = context;
     if (promotion === undefined || everywhere !== true)
       return { problem: `ocf ${declaration.agent}: a promotable agent needs a group that runs everywhere` };
     const environment = () => promotion.instances.of(group)?.environment() ?? {};
@@ -68,7 +69,7 @@ export class PromotableResource implements Resource {
     const metadata = await ocf.metadata();
     if (metadata !== undefined && ['promote', 'demote'].some((action) => findAction(metadata, action) === undefined))
       return { problem: `${declaration.agent} has no actions promote and demote: leave \`promotable\` out` };
-    return new PromotableResource(agentOf(declaration, ocf, cgroups.group(group), metadata), group, promotion);
+    return new PromotableResource(agentOf(declaration, ocf, cgroups.group(group), metadata, scripts), group, promotion);
   }
 
   get #instance(): Instance {
@@ -116,18 +117,20 @@ export class PromotableResource implements Resource {
 
   async #start(signal: AbortSignal): Promise<Outcome> {
     const instance = this.#instance;
-    const started = await instance.start(signal);
+    const started = await instance.start(signal, (hold) => {
+      this.progress = hold;
+    });
     if (!started.ok || !this.#agent.all) return started;
     const pauseMs = Math.min(SCORE_LOOK_MS, this.times.monitorIntervalMs);
     while (instance.role !== 'promoted') {
       this.progress = 'waits until its agent allows the promotion';
-      const isAllowed = await instance.mayBePromoted(AbortSignal.any([signal, AbortSignal.timeout(pauseMs)]));
+      const isAllowed = await instance.mayBePromoted(signal, pauseMs);
       if (signal.aborted) return fail('its start was called off');
       if (isAllowed) {
         this.progress = 'is being promoted';
         const promoted = await instance.promote(signal);
         // Galera's agent takes its score back when it finds no cluster to join
-        if (promoted.ok || promoted.severity !== 'soft' || (await instance.mayBePromoted(AbortSignal.abort())))
+        if (promoted.ok || promoted.severity !== 'soft' || (await instance.mayBePromoted(AbortSignal.abort(), 0)))
           return promoted;
       } else {
         const found = await instance.look(signal);

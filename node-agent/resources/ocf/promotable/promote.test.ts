@@ -8,6 +8,7 @@ import { declare } from '../../../../schemas/resources/index.ts';
 import { Addresses, silent } from '../../../system/index.ts';
 import { keeperProgram, noCgroups, testCgroups } from '../../../system/testing/system.ts';
 import { Instances } from './instances.ts';
+import { instanceMachine } from './machine.ts';
 import { PromotableResource } from './promotable.ts';
 import { PromoteResource } from './promote.ts';
 
@@ -29,7 +30,12 @@ test('the server belongs to the lease from before its promote until after its de
   const root = mkdtempSync(join(tmpdir(), 'holdfast-promote-'));
   mkdirSync(join(root, 'resource.d/test'), { recursive: true });
   writeFileSync(join(root, 'resource.d/test/server'), AGENT, { mode: 0o755 });
-  const instances = new Instances({ node: 'alice', stateDir: root, runDir: root, log: silent, onChange: answer });
+  const instances = new Instances({
+    node: 'alice',
+    machine: instanceMachine(root, root),
+    log: silent,
+    onChange: answer,
+  });
   /** As the coordinator of a cluster with one node. */
   function answer(): void {
     const views = instances.reports().map(({ group, session, role }) => ({

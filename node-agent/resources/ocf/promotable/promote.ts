@@ -38,7 +38,7 @@ export class PromoteResource implements Resource {
   readonly #group: string;
   readonly #cgroup: Cgroup;
 
-  private constructor({ id, times }: DeclarationOf<'promote'>, instances: Instances, group: string, cgroup: Cgroup) {
+  constructor({ id, times }: DeclarationOf<'promote'>, instances: Instances, group: string, cgroup: Cgroup) {
     this.id = id;
     this.times = timesWith(TIMES, times);
     this.#instances = instances;

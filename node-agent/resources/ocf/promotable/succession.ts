@@ -1,30 +1,80 @@
 /**
- * When an instance may start. A primary that has crashed waits for its successor: Redis comes back without data and as a primary for a moment, and the
- * replicas that still follow it would drop theirs.
+ * When an instance may start. A primary that has crashed waits, however long, until no standby follows it any more: Redis comes back with old data or
+ * none, and as a primary for a moment, and its replicas would drop theirs.
  */
-import { allowsPromotion, scoreName } from '../../../../schemas/wire/roles.ts';
+import { allowsPromotion, type RoleView, scoreName } from '../../../../schemas/wire/roles.ts';
+import { namesText } from '../../../../schemas/words/phrases.ts';
+import type { Clock } from '../../../system/index.ts';
+import type { Agent } from './agent.ts';
 import type { Memory, Remembered } from './memory.ts';
 
-/** Nobody may be promoted at all, as with `failover: manual`. By then the others have heard that the primary is gone. */
-const SUCCESSOR_MS = 30_000;
+/** How long a standby that has booted waits for the coordinator before it starts by the view that its node has stored. */
+const FIRST_VIEW_MS = 3_000;
 
-/** @returns false when the signal fired before the coordinator answered. */
-export async function readyToStart(
-  memory: Memory,
-  node: string,
-  resource: string,
+interface Starting {
+  readonly node: string;
+  readonly memory: Memory;
+  readonly agent: Agent;
+  readonly clock: Clock;
+  readonly stored: RoleView | null;
+}
+
+/** @returns why it cannot start; undefined: it may now. */
+export async function awaitStart(
+  { node, memory, agent, clock, stored }: Starting,
   signal: AbortSignal,
-): Promise<boolean> {
-  if (!memory.now.wasPromoted) return memory.until(({ view }) => view !== null, signal);
-  const isKnownDown = ({ view }: Remembered) =>
-    view !== null && view.instances.find((one) => one.node === node)?.role !== 'promoted';
-  if (!(await memory.until(isKnownDown, signal))) return false;
-  const isSettled = ({ view }: Remembered) => {
-    const others = view?.instances.filter((one) => one.node !== node && one.role !== 'stopped') ?? [];
-    const scoreOf = (other: string) =>
-      view?.attributes.find((one) => one.node === other && one.name === scoreName(resource))?.value;
-    return others.some(({ role }) => role === 'promoted') || !others.some((one) => allowsPromotion(scoreOf(one.node)));
+  onHold: (hold: string) => void,
+): Promise<string | undefined> {
+  const hasView = ({ view }: Remembered) => view !== null;
+  const limit = AbortSignal.any([signal, clock.limit(stored === null ? agent.ocf.times.startMs : FIRST_VIEW_MS)]);
+  if (!(await memory.until(hasView, limit))) {
+    if (stored === null || signal.aborted)
+      return 'it cannot start before the coordinator has reported the other instances';
+    memory.change({ view: { ...stored, session: memory.now.session } });
+  }
+  const isFree = ({ wasPromoted, view }: Remembered) => {
+    const hold = wasPromoted && agent.driver?.startsAsStandby !== true ? startHold(view, node, agent.id) : undefined;
+    onHold(hold ?? '');
+    return hold === undefined;
   };
-  await memory.until(isSettled, AbortSignal.any([signal, AbortSignal.timeout(SUCCESSOR_MS)]));
-  return true;
+  return (await memory.until(isFree, signal)) ? undefined : 'its start was called off';
+}
+
+/**
+ * The start of heartbeat:redis waits for the link to the primary, even when that is gone.
+ * @returns undefined: the start was ended for that reason.
+ */
+export async function whileSamePrimary<T extends { readonly ok: boolean }>(
+  { memory, agent }: Starting,
+  signal: AbortSignal,
+  start: (signal: AbortSignal) => Promise<T>,
+): Promise<T | undefined> {
+  const primaryIn = ({ view }: Remembered) => view?.instances.find(({ role }) => role === 'promoted')?.node;
+  const primary = primaryIn(memory.now);
+  if (primary === undefined || agent.driver?.detach === undefined) return start(signal);
+  const gone = new AbortController();
+  const unwatch = memory.watch(() => primaryIn(memory.now) !== primary && gone.abort());
+  const outcome = await start(AbortSignal.any([signal, gone.signal])).finally(unwatch);
+  return !outcome.ok && gone.signal.aborted && !signal.aborted ? undefined : outcome;
+}
+
+export function isAnotherPromoted(view: RoleView | null, node: string): boolean {
+  return view?.instances.some((one) => one.node !== node && one.role === 'promoted') === true;
+}
+
+/** @returns what the last primary waits for; undefined: it may start. */
+function startHold(view: RoleView | null, node: string, resource: string): string | undefined {
+  if (isAnotherPromoted(view, node)) return undefined;
+  // any other view may be from before its promotion
+  if (view?.instances.find((one) => one.node === node)?.role !== 'stopped')
+    return 'was the primary, and waits for the coordinator';
+  const { followers, detach } = view.replication ?? {};
+  if (followers?.length === 0) return undefined;
+  if (followers !== undefined && detach === true)
+    return `was the primary, and waits until it is followed no more by ${namesText(followers)}`;
+  // nobody detaches the standbys, so one of them has to be promoted first
+  const scoreOf = (other: string) =>
+    view.attributes.find((one) => one.node === other && one.name === scoreName(resource))?.value;
+  const hasSuccessor = view.instances.some((one) => one.role !== 'stopped' && allowsPromotion(scoreOf(one.node)));
+  return hasSuccessor ? 'was the primary, and waits until a standby is promoted' : undefined;
 }

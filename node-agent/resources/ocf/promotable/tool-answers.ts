@@ -93,6 +93,9 @@ export class ToolAnswers {
         if (written === 'refused') caller.onRefused();
         return written === 'written' ? { code: 0 } : this.#failed(call, 1, NOT_WRITTEN[written]);
       }
+      case 'keep':
+        attributes.keep(request.name, request.value);
+        return { code: 0 };
       case 'ban':
         onBan();
         return { code: 0 };

@@ -6,10 +6,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type Attribute, attributeValueSchema, withWrite } from '../../../../schemas/wire/roles.ts';
-import { silent } from '../../../system/index.ts';
+import { silent, systemClock } from '../../../system/index.ts';
 import { Actions } from './actions.ts';
 import { Attributes } from './attributes.ts';
-import { answerCalls, installTools } from './calls.ts';
+import { instanceMachine } from './machine.ts';
 import { Memory } from './memory.ts';
 import { noticesBetween } from './notices.ts';
 import { ToolAnswers } from './tool-answers.ts';
@@ -20,22 +20,23 @@ const INSTANCES = [
   { node: 'bob', role: 'promoted', since: 2, prepared: 0 },
 ] as const;
 
+const FIRST = { session: 's', wasPromoted: false };
+
 async function alice(t: TestContext) {
-  const calls = mkdtempSync(join(tmpdir(), 'holdfast-tools-'));
-  const [tools, file] = [join(calls, 'tools'), join(calls, 'instance.json')];
-  installTools(tools);
-  const memory = new Memory(file);
+  const root = mkdtempSync(join(tmpdir(), 'holdfast-tools-'));
+  const { tools, calls, runtime: file, listen } = instanceMachine(root, root).filesOf('pg');
+  const memory = new Memory(file, FIRST);
   const attributes = new Attributes(memory, 'alice');
-  const actions = new Actions();
+  const actions = new Actions(systemClock);
   const answers = new ToolAnswers({
     ...{ node: 'alice', memory, attributes, log: silent, tools, calls, onBan() {} },
     resource: () => ({ id: 'pg', all: false }),
     caller: () => actions.caller,
   });
-  const end = await answerCalls(calls, (call) => answers.answer(call));
+  const end = await listen((call) => answers.answer(call));
   t.after(() => {
     end();
-    rmSync(calls, { recursive: true });
+    rmSync(root, { recursive: true });
   });
   let stored: Attribute[] = [];
   /** The coordinator takes, or refuses, all that is pending. */
@@ -62,7 +63,7 @@ test('what an agent writes about its own node it reads at once, also without the
     attrd_updater --private --name nodes --update 'alice bob'; attrd_updater --name nodes --query
     attrd_updater -n nodes -D; crm_attribute -N ALICE -l reboot -n nodes -d none -q`);
   equal(said, '105\n-INFINITY\nname="nodes" host="alice" value="alice bob"\nnone\n');
-  equal(new Memory(file).now.pending.length, 2, 'the next agent has them, each attribute once');
+  equal(new Memory(file, FIRST).now.pending.length, 2, 'the next agent has them, each attribute once');
 });
 
 test('a write about another node returns when it is stored, and fails when it is refused', async (t) => {

@@ -5,6 +5,7 @@
  * Every node of the group is shown as online, also one that is lost. Agents judge only online nodes, and a primary has to mark exactly those standbys
  * that it cannot reach.
  */
+import { MAX_ATTRIBUTE_LENGTH } from '../../../../schemas/limits.ts';
 import { nameSchema } from '../../../../schemas/names.ts';
 import {
   attributeNameSchema,
@@ -28,6 +29,8 @@ export type Request =
   | { readonly kind: 'answered'; readonly said: Said }
   | { readonly kind: 'read'; readonly key: Key; readonly say: (value: string | undefined) => Said }
   | { readonly kind: 'write'; readonly key: Key; readonly value: string | null; readonly forever: boolean }
+  /** A write that stays on this node. */
+  | { readonly kind: 'keep'; readonly name: string; readonly value: string }
   /** The agent wants its instance taken off this node. */
   | { readonly kind: 'ban' }
   | { readonly kind: 'unsupported'; readonly why: string };
@@ -138,6 +141,9 @@ function attrdUpdater(given: Given, { node: local }: Situation): Request | undef
   if (name === undefined) return undefined;
   const key = { node: (given.get('node') ?? local).toLowerCase(), name };
   const value = given.has('delete') ? null : (given.get('update') ?? given.get('value') ?? given.get('update-both'));
+  // pgsqlms notes the names of all nodes for its own use
+  if (given.has('private') && key.node === local && typeof value === 'string' && value.length > MAX_ATTRIBUTE_LENGTH)
+    return { kind: 'keep', name, value };
   if (value !== undefined) return write(key, value, false);
   const say = (found = '') => ({ code: 0, output: `name="${name}" host="${key.node}" value="${found}"` });
   return given.has('query') ? { kind: 'read', key, say } : undefined;

@@ -1,0 +1,58 @@
+/** What a node keeps of an instance across a boot: whether it was the primary, and else whom it followed. */
+import * as z from 'zod';
+import { type RoleView, roleViewSchema } from '../../../../schemas/wire/roles.ts';
+import { type Log, parseJson, textOf } from '../../../system/index.ts';
+import type { InstanceFiles } from './machine.ts';
+import type { Remembered } from './memory.ts';
+import { isAnotherPromoted } from './succession.ts';
+
+const durableSchema = z.object({
+  wasPromoted: z.boolean(),
+  /** The last view, if another instance was promoted in it; without what changes often or ends with a boot. */
+  view: roleViewSchema.nullable(),
+});
+type Durable = z.infer<typeof durableSchema>;
+
+export class DurableState {
+  /** As it was when this agent started. */
+  readonly found: Durable;
+  readonly #file: InstanceFiles['durable'];
+  readonly #node: string;
+  readonly #log: Log;
+  /** The text of the last write, unless that has failed. */
+  #text: string | undefined;
+  #written: Promise<void> = Promise.resolve();
+
+  constructor(file: InstanceFiles['durable'], node: string, log: Log) {
+    this.#file = file;
+    this.#node = node;
+    this.#log = log;
+    this.#text = file.read();
+    // a damaged file may have said anything
+    this.found = durableSchema.safeParse(parseJson(this.#text)).data ?? { wasPromoted: this.#text !== '', view: null };
+  }
+
+  /** Settles when this state is on the disk. */
+  save({ wasPromoted, view }: Remembered): Promise<void> {
+    const isStandby = !wasPromoted && isAnotherPromoted(view, this.#node);
+    const kept = view === null ? this.found.view : isStandby ? lasting(view) : null;
+    const text = JSON.stringify({ wasPromoted, view: wasPromoted ? null : kept } satisfies Durable);
+    if (text === this.#text) return this.#written;
+    this.#text = text;
+    this.#written = this.#file.write(text);
+    this.#written.catch((error: unknown) => {
+      if (this.#text === text) this.#text = undefined;
+      this.#log.warn(`the role of its instance could not be saved: ${textOf(error)}`);
+    });
+    return this.#written;
+  }
+}
+
+/** With version 0, so that the coordinator refuses a score that the agent raises by it. */
+function lasting({ group, life, instances, attributes }: RoleView): RoleView {
+  return {
+    ...{ group, life, version: 0, session: '-', stored: 0, refused: 0 },
+    instances: instances.map((one) => ({ ...one, prepared: 0 })),
+    attributes: attributes.filter(({ forever }) => forever),
+  };
+}

@@ -1,0 +1,45 @@
+/** How Holdfast reads the replication state from one kind of database. */
+import type { Condition, Sample } from '../../../../../schemas/wire/replication.ts';
+import type { RunResult } from '../../../../system/index.ts';
+
+export interface Reading {
+  readonly sample?: Sample;
+  readonly condition?: Condition;
+  /** The host that a standby is set to follow; null: none. Left out where that never changes. */
+  readonly follows?: string | null;
+}
+
+export interface Driver {
+  /** Its agent never starts the server as a primary, not even for a moment. */
+  readonly startsAsStandby: boolean;
+  /** Asks the server. @param others the other nodes of the group. @throws with the reason why it cannot. */
+  probe(others: readonly string[]): Promise<Reading>;
+  /** Reads the files of a server that should be down. @throws as `probe`. */
+  inspect?(): Promise<Reading & { readonly isRunning: boolean }>;
+  /** Makes a standby follow nobody. Leaves a primary alone. @throws as `probe`. */
+  detach?(): Promise<void>;
+  /** Drops those of these standbys for which writes wait, and that have stalled before this position. @throws as `probe`. */
+  disconnect?(nodes: readonly string[], position: number): Promise<void>;
+}
+
+/** The value that the document gives, or the agent's default. */
+export type Parameter = (name: string) => string;
+
+/** Bytes that a probe may print. */
+export const PROBE_OUTPUT_BYTES = 64 * 1024;
+
+/** @returns the standard output. @throws unless the program has succeeded. */
+export function outputOf(program: string, { code, stdout, output, timedOut, notStarted }: RunResult): string {
+  if (code === 0) return stdout;
+  const [said] = output.trim().split('\n');
+  throw new Error(notStarted ?? (timedOut ? `${program} did not answer in time` : said || `${program} has failed`));
+}
+
+/** The lines of a text that have a name and a value. */
+export function fieldsOf(text: string, separator: string): ReadonlyMap<string, string> {
+  const pairs = text.split('\n').flatMap((line): [string, string][] => {
+    const at = line.indexOf(separator);
+    return at === -1 ? [] : [[line.slice(0, at).trim(), line.slice(at + 1).trim()]];
+  });
+  return new Map(pairs);
+}

@@ -1,0 +1,195 @@
+/** PostgreSQL 10 and later, under heartbeat:pgsql or heartbeat:pgsqlms. Positions are bytes of its write-ahead log. */
+import { existsSync } from 'node:fs';
+import { readdir, readFile, stat } from 'node:fs/promises';
+import { endianness } from 'node:os';
+import { dirname, join } from 'node:path';
+import * as z from 'zod';
+import { MAX_NODES, REPLICATION_PROBE_TIMEOUT_MS } from '../../../../../schemas/limits.ts';
+import { nameSchema } from '../../../../../schemas/names.ts';
+import type { Condition } from '../../../../../schemas/wire/replication.ts';
+import { parseJson, readIfThere, run, shellWord } from '../../../../system/index.ts';
+import { BASE_ENVIRONMENT } from '../../agents.ts';
+import { type Driver, outputOf, type Parameter, PROBE_OUTPUT_BYTES, type Reading } from './driver.ts';
+
+interface Server {
+  readonly dataDirectory: string;
+  /** Where its programs may be, the best place first. */
+  readonly directories: readonly string[];
+  /** libpq's variables. */
+  readonly connection: Readonly<Record<string, string>>;
+  /** Its agent turns synchronous replication off while no standby is connected, and on again by itself. */
+  readonly managesSynchronous: boolean;
+  /** @param state `DBState` in pg_control. */
+  crashed(state: number): Condition | undefined;
+}
+
+/** Of `DBState` (src/include/catalog/pg_control.h): shut down; and shutting down, in crash recovery, in production. */
+const SHUT_DOWN = 1;
+const AS_PRIMARY = [3, 4, 6];
+/** pg_isready's exit code while the server refuses connections. */
+const REJECTS = 1;
+
+export const dataDirectoryOf = (parameter: Parameter): string =>
+  parameter('datadir').startsWith('/') ? parameter('datadir') : parameter('pgdata');
+
+export function pgsql(parameter: Parameter): Driver {
+  const lock = join(parameter('tmpdir'), 'PGSQL.lock');
+  const remove = `rm ${shellWord(lock)}`;
+  return new Postgres({
+    dataDirectory: dataDirectoryOf(parameter),
+    directories: [dirname(parameter('pgctl')), dirname(parameter('psql'))],
+    connection: {
+      PGHOST: parameter('pghost') || parameter('socketdir'),
+      ...{ PGPORT: parameter('pgport'), PGDATABASE: parameter('pgdb') },
+    },
+    managesSynchronous: parameter('rep_mode') === 'sync',
+    crashed: () => (existsSync(lock) ? { kind: 'crashed', repair: remove, afterCopy: remove } : undefined),
+  });
+}
+
+export function pgsqlms(parameter: Parameter): Driver {
+  const dataDirectory = dataDirectoryOf(parameter);
+  // in single-user mode the server replays its log and shuts down, and no client can connect
+  const recover = [join(parameter('bindir'), 'postgres'), '--single', '-D', parameter('pgdata'), 'template1'];
+  const repair = `runuser -u ${[parameter('system_user'), '--', ...recover].map(shellWord).join(' ')} </dev/null`;
+  const isBackup = () => existsSync(join(dataDirectory, 'backup_label'));
+  return new Postgres({
+    ...{ dataDirectory, directories: [parameter('bindir')], managesSynchronous: false },
+    connection: { PGHOST: parameter('pghost'), PGPORT: parameter('pgport'), PGDATABASE: 'template1' },
+    crashed: (state) => (AS_PRIMARY.includes(state) && !isBackup() ? { kind: 'crashed', repair } : undefined),
+  });
+}
+
+/** The receiver of a standby starts when the log on its own disk has been replayed. */
+const STATE = `select json_build_object(
+  'isStandby', pg_is_in_recovery(),
+  'position', case when pg_is_in_recovery() then greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())
+    else pg_current_wal_flush_lsn() end - '0/0',
+  'isReplaying', pg_last_wal_receive_lsn() is null and coalesce(current_setting('primary_conninfo', true), '?') <> '',
+  'isStreaming', exists (select from pg_stat_wal_receiver where status = 'streaming'),
+  'names', case when current_setting('synchronous_commit') in ('off', 'local') then null
+    else current_setting('synchronous_standby_names') end,
+  'senders', (select coalesce(json_agg(json_build_object('pid', pid, 'name', lower(application_name),
+    'flushed', coalesce(flush_lsn - '0/0', 0))), '[]') from pg_stat_replication where sync_state <> 'async'))`;
+
+const stateSchema = z.object({
+  isStandby: z.boolean(),
+  position: z.int(),
+  isReplaying: z.boolean(),
+  isStreaming: z.boolean(),
+  /** Null: commits wait for no standby. */
+  names: z.string().nullable(),
+  senders: z.array(z.object({ pid: z.int(), name: z.string(), flushed: z.int() })),
+});
+type State = z.infer<typeof stateSchema>;
+
+class Postgres implements Driver {
+  readonly startsAsStandby = true;
+  readonly #server: Server;
+  /** By the last probe of the primary: its state, the standbys that may confirm a commit, and those that had not advanced since the one before. */
+  #last:
+    | { readonly state: State; readonly synchronous: string[] | undefined; readonly stalled: State['senders'] }
+    | undefined;
+
+  constructor(server: Server) {
+    this.#server = server;
+  }
+
+  async probe(others: readonly string[]): Promise<Reading> {
+    const answer = await this.#psql(STATE);
+    if (answer.code !== 0 && !answer.timedOut && (await this.#isRecovering()))
+      return { condition: { kind: 'recovering' } };
+    const state = stateSchema.parse(parseJson(outputOf('psql', answer)));
+    const sample = { timeline: (await this.#control()).timeline, persistence: 'crash' } as const;
+    const { position } = state;
+    if (state.isStandby) {
+      this.#last = undefined;
+      if (state.isReplaying) return { sample: { ...sample, link: 'syncing' }, condition: { kind: 'recovering' } };
+      return { sample: { ...sample, position, link: state.isStreaming ? 'up' : 'down' } };
+    }
+    const synchronous = this.#synchronous(state, others);
+    const stalled = state.senders.filter(({ pid, flushed }) =>
+      this.#last?.state.senders.some((one) => one.pid === pid && one.flushed === flushed),
+    );
+    this.#last = { state, synchronous, stalled };
+    return { sample: { ...sample, position, link: 'up', ...(synchronous && { synchronous }) } };
+  }
+
+  async inspect(): Promise<Reading & { readonly isRunning: boolean }> {
+    const [pid] = await this.#pidFile();
+    const isRunning = (await readIfThere(`/proc/${Number(pid)}/comm`))?.startsWith('post') === true;
+    if (!existsSync(join(this.#server.dataDirectory, 'global/pg_control'))) return { isRunning };
+    const { timeline, state, checkpoint } = await this.#control();
+    // the last record of a primary is the checkpoint of its shutdown
+    const position = state === SHUT_DOWN && !isRunning ? { position: checkpoint + 1 } : {};
+    const condition = isRunning ? undefined : this.#server.crashed(state);
+    return {
+      ...{ isRunning, ...(condition && { condition }) },
+      sample: { link: 'down', timeline, persistence: 'crash', ...position },
+    };
+  }
+
+  /** By itself the server would wait for `wal_sender_timeout`, which is a minute. */
+  async disconnect(nodes: readonly string[], position: number): Promise<void> {
+    const stalled = this.#last?.stalled.filter(({ name, flushed }) => nodes.includes(name) && flushed < position) ?? [];
+    if (stalled.length === 0) return;
+    const pids = stalled.map(({ pid }) => pid).join();
+    outputOf(
+      'psql',
+      await this.#psql(`select pg_terminate_backend(pid) from pg_stat_replication where pid in (${pids})`),
+    );
+  }
+
+  /** While none of the named standbys is connected no commit is confirmed, so the last ones still have every write. */
+  #synchronous({ names, senders }: State, others: readonly string[]): string[] | undefined {
+    if (names === null) return undefined;
+    if (names.trim() === '') return this.#server.managesSynchronous ? [] : undefined;
+    const connected = [...new Set(senders.map(({ name }) => name))].filter(
+      (name) => nameSchema.safeParse(name).success,
+    );
+    if (senders.length > 0) return connected.length === 0 ? undefined : connected.slice(0, MAX_NODES).toSorted();
+    if (this.#last?.state.names === names) return this.#last.synchronous;
+    const words = names.toLowerCase().split(/[\s,()"]+/);
+    return others.filter((node) => words.includes('*') || words.includes(node));
+  }
+
+  /** The identifier of the cluster with the newest timeline of which there is a segment; and what pg_control says at fixed offsets. */
+  async #control(): Promise<{ timeline: string; state: number; checkpoint: number }> {
+    const { dataDirectory } = this.#server;
+    const bytes = await readFile(join(dataDirectory, 'global/pg_control'));
+    const [control, isLittle] = [new DataView(bytes.buffer, bytes.byteOffset, bytes.length), endianness() === 'LE'];
+    const segments = (await readdir(join(dataDirectory, 'pg_wal'))).filter((name) => /^[0-9A-F]{24}$/.test(name));
+    const newest = segments.reduce((highest, name) => Math.max(highest, Number.parseInt(name.slice(0, 8), 16)), 0);
+    return {
+      timeline: `${control.getBigUint64(0, isLittle)}:${newest}`,
+      state: control.getUint32(16, isLittle),
+      checkpoint: Number(control.getBigUint64(32, isLittle)),
+    };
+  }
+
+  async #pidFile(): Promise<string[]> {
+    const text = await readIfThere(join(this.#server.dataDirectory, 'postmaster.pid'));
+    return (text ?? '').split('\n').map((line) => line.trim());
+  }
+
+  async #isRecovering(): Promise<boolean> {
+    return (await this.#run('pg_isready', [])).code === REJECTS && !(await this.#pidFile()).includes('stopping');
+  }
+
+  #psql(sql: string) {
+    return this.#run('psql', ['--no-psqlrc', '--no-password', '--no-align', '--tuples-only', '--command', sql]);
+  }
+
+  /** As the owner of the data, whom the server trusts as it trusts the agent. */
+  async #run(program: string, args: readonly string[]) {
+    const { dataDirectory, directories, connection } = this.#server;
+    const { uid, gid } = await stat(dataDirectory);
+    if (uid === 0) throw new Error(`${dataDirectory} belongs to root`);
+    const path = directories.map((one) => join(one, program)).find(existsSync) ?? join('/usr/bin', program);
+    const given = Object.entries(connection).filter(([, value]) => value !== '');
+    return run([path, ...args], {
+      env: { PATH: BASE_ENVIRONMENT.PATH ?? '', PGAPPNAME: 'holdfast', ...Object.fromEntries(given) },
+      ...{ user: { uid, gid }, timeoutMs: REPLICATION_PROBE_TIMEOUT_MS, stdoutLimit: PROBE_OUTPUT_BYTES },
+    });
+  }
+}

@@ -1,0 +1,216 @@
+/**
+ * Probes the replication state of an instance, and detaches it from a primary that is gone. It runs beside the actions of the agent, some of which wait
+ * for minutes when replication is broken.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { REPLICATION_PROBE_MS, REPLICATION_WATCH_MS } from '../../../../../schemas/limits.ts';
+import { MAX_REPLICATION_TEXT, type ReplicationReport, sampleSchema } from '../../../../../schemas/wire/replication.ts';
+import type { RoleReport, RoleView, Stamp } from '../../../../../schemas/wire/roles.ts';
+import { type Clock, type Log, type Timer, textOf } from '../../../../system/index.ts';
+import type { Agent } from '../agent.ts';
+import type { Memory, Remembered } from '../memory.ts';
+import type { Notifier } from '../notifier.ts';
+import type { Reading } from './driver.ts';
+import { type HealthyRun, healthBy, spanMs, withProbe } from './health.ts';
+
+/** Between two attempts to make a standby follow the primary. */
+const REPAIR_MS = 30_000;
+
+/** An action of the agent that changes the role. */
+export type Transition = 'start' | 'promote' | 'demote';
+
+export interface ProberOptions {
+  readonly node: string;
+  readonly memory: Memory;
+  readonly notifier: Pick<Notifier, 'isSettled' | 'calledOff' | 'repeatPromotion'>;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly agent: () => Agent;
+  readonly transition: () => Transition | undefined;
+  readonly hasProcesses: () => boolean;
+  /** The coordinator should get a report now. */
+  readonly onChange: () => void;
+}
+
+interface Probed extends Reading {
+  readonly error?: string;
+  /** When it began, with which view, and in which phase of the instance. */
+  readonly at: number;
+  readonly seen?: Stamp;
+  readonly phase?: string;
+}
+
+/** A reading says nothing of an instance that has been started, stopped, promoted or demoted since. */
+const phaseOf = ({ run, role }: Remembered) => `${run} ${role === 'promoting' ? 'unpromoted' : role}`;
+
+export class Prober {
+  readonly #options: ProberOptions;
+  #probed: Probed;
+  #healthy: HealthyRun | undefined;
+  /** Since when no probe has found the link up, and since when each has found the same condition. */
+  #downSince: number | undefined;
+  #conditionSince = 0;
+  #detached: number | undefined;
+  #repairedAt = Number.NEGATIVE_INFINITY;
+  #last: Promise<void> = Promise.resolve();
+  #isQueued = false;
+  #timer: Timer | undefined;
+  #hasEnded = false;
+
+  constructor(options: ProberOptions) {
+    const { memory, clock } = options;
+    this.#options = options;
+    this.#probed = { at: clock.bootMs() };
+    memory.watch((before) => {
+      const { now } = memory;
+      if (now.role === 'promoted' && before.role !== 'promoted') this.#healthy = undefined;
+      const [order, earlier] = [orderIn(now.view), orderIn(before.view)];
+      if (order !== earlier) this.#detached = undefined;
+      const mayConfirm = now.notified !== before.notified && now.view?.replication?.detach === true;
+      if (order !== earlier || phaseOf(now) !== phaseOf(before) || mayConfirm) void this.probe();
+    });
+    void this.probe();
+  }
+
+  /** The newest reading, if it still holds. */
+  get reading(): Reading {
+    return this.#probed.phase === phaseOf(this.#options.memory.now) ? this.#probed : {};
+  }
+
+  /** For how long the present condition has lasted. */
+  get conditionMs(): number {
+    return this.#probed.at - this.#conditionSince;
+  }
+
+  report(): Pick<RoleReport, 'replication' | 'detached'> {
+    const { agent, clock } = this.#options;
+    const detached = this.#detached === undefined ? {} : { detached: this.#detached };
+    if (agent().driver === undefined) return detached;
+    const [now, { at }] = [clock.bootMs(), this.#probed];
+    const { sample, condition, error, seen }: Partial<Probed> = this.reading;
+    const replication: ReplicationReport = {
+      ...{ agoMs: spanMs(at, now), ...(sample && { sample }), ...(condition && { condition }), ...(seen && { seen }) },
+      ...(error !== undefined && { error }),
+      ...(this.#downSince !== undefined && { downMs: spanMs(this.#downSince, at) }),
+      ...(this.#healthy && { health: healthBy(this.#healthy, now) }),
+    };
+    return { ...detached, replication };
+  }
+
+  /** Settles when a probe has ended that began after this call. */
+  probe(): Promise<void> {
+    if (this.#isQueued) return this.#last;
+    const { clock, log } = this.#options;
+    this.#isQueued = true;
+    this.#last = this.#last.then(async () => {
+      this.#isQueued = false;
+      clock.clear(this.#timer);
+      if (this.#hasEnded) return;
+      await this.#cycle().catch((error: unknown) => log.warn(`its replication: ${textOf(error)}`));
+      const isWatched = this.#options.memory.now.view?.replication?.isWatching === true;
+      const isRecovering = this.reading.condition?.kind === 'recovering';
+      const pauseMs = isWatched || isRecovering ? REPLICATION_WATCH_MS : REPLICATION_PROBE_MS;
+      this.#timer = clock.setTimeout(() => void this.probe(), pauseMs).unref();
+    });
+    return this.#last;
+  }
+
+  end(): void {
+    this.#hasEnded = true;
+  }
+
+  async #cycle(): Promise<void> {
+    const { memory, clock, transition, onChange } = this.#options;
+    if (transition() === 'demote') return;
+    const { view } = memory.now;
+    const [at, phase, before] = [clock.bootMs(), phaseOf(memory.now), this.#news()];
+    // first, so that the position is final
+    const isDetached = view?.replication?.detach === true && (await this.#detach());
+    const reading = await this.#read()
+      .then(checked)
+      .catch((error: unknown) => ({ error: textOf(error).slice(0, MAX_REPLICATION_TEXT) }));
+    if (phase !== phaseOf(memory.now) || transition() === 'demote') return;
+    if (isDetached && orderIn(view) === orderIn(memory.now.view)) this.#detached = view?.replication?.poll;
+    this.#note({ ...reading, at, phase, ...(view && { seen: { life: view.life, version: view.version } }) });
+    if (!isDeepStrictEqual(before, this.#news())) onChange();
+    await this.#repair();
+  }
+
+  async #read(): Promise<Reading> {
+    const { node, memory, agent } = this.#options;
+    const { driver, all } = agent();
+    const { role, view, lastSample } = memory.now;
+    // an unpromoted instance of Galera has no server
+    if (driver === undefined || (all && role !== 'promoted')) return {};
+    if (role === 'stopped') return (await driver.inspect?.()) ?? (lastSample === null ? {} : { sample: lastSample });
+    return driver.probe((view?.instances ?? []).map((one) => one.node).filter((one) => one !== node));
+  }
+
+  #note(probed: Probed): void {
+    const { sample, condition, at } = probed;
+    const { role, demotion } = this.#options.memory.now;
+    if (condition?.kind !== this.#probed.condition?.kind) this.#conditionSince = at;
+    this.#downSince = sample?.link === 'up' ? undefined : (this.#downSince ?? at);
+    if (role === 'promoted' && demotion === null && sample?.position !== undefined)
+      this.#healthy = withProbe(this.#healthy, sample.timeline, sample.position, at);
+    this.#probed = probed;
+  }
+
+  /** What the coordinator must not wait for until the next regular report. */
+  #news(): unknown {
+    const { poll = 0, isWatching, detach } = this.#options.memory.now.view?.replication ?? {};
+    const { sample, condition, error, seen }: Partial<Probed> = this.reading;
+    const position = isWatching === true || detach === true ? sample?.position : undefined;
+    const answered = [seen?.life, (seen?.version ?? -1) >= poll];
+    return [sample?.link, sample?.timeline, sample?.synchronous, position, condition, error, answered, this.#detached];
+  }
+
+  /** @returns true if the instance is certain to follow nobody. */
+  async #detach(): Promise<boolean> {
+    const { memory, notifier, agent, transition, hasProcesses, log } = this.#options;
+    const { driver } = agent();
+    await notifier.calledOff;
+    const { role } = memory.now;
+    if (role === 'promoted' || transition() !== undefined) return false;
+    if (role === 'stopped') return !hasProcesses();
+    // other agents do what they can when they are notified of the demote
+    if (driver?.detach === undefined) return notifier.isSettled;
+    try {
+      await driver.detach();
+      return true;
+    } catch (error) {
+      if (this.#probed.error === undefined) log.warn(`it still follows the last primary: ${textOf(error)}`);
+      return false;
+    }
+  }
+
+  /** Acts on the standbys that the coordinator has found not to replicate. */
+  async #repair(): Promise<void> {
+    const { node, memory, notifier, agent, clock } = this.#options;
+    const { stale = [] } = memory.now.view?.replication ?? {};
+    if (stale.length === 0) return;
+    const mark = memory.now.role === 'promoted' ? this.#healthy?.marks[0] : undefined;
+    if (mark !== undefined) return agent().driver?.disconnect?.(stale, mark.position);
+    const { follows } = this.reading;
+    const primary = memory.now.view?.instances.find(({ role }) => role === 'promoted')?.node;
+    const isMisled = stale.includes(node) && follows !== undefined && follows !== primary;
+    if (!isMisled || !notifier.isSettled || clock.bootMs() - this.#repairedAt < REPAIR_MS) return;
+    this.#repairedAt = clock.bootMs();
+    notifier.repeatPromotion();
+  }
+}
+
+/** One value that does not fit would make the coordinator refuse the whole report, with its renewals. */
+function checked(reading: Reading): Reading {
+  const { sample, condition } = reading;
+  const [issue] = (sample && sampleSchema.safeParse(sample).error?.issues) ?? [];
+  if (issue !== undefined) throw new Error(`the database has reported an invalid ${issue.path.join('.')}`);
+  const fits = (condition?.repair?.length ?? 0) <= MAX_REPLICATION_TEXT;
+  return condition === undefined || fits ? reading : { ...reading, condition: { kind: condition.kind } };
+}
+
+/** Changes when the coordinator asks for a new probe, or for another pace. */
+function orderIn(view: RoleView | null): string {
+  const { poll, detach, isWatching } = view?.replication ?? {};
+  return [view?.life, poll, detach, isWatching].join();
+}

@@ -1,0 +1,57 @@
+/** Redis under heartbeat:redis. A timeline is a replication id, and positions are bytes of its replication stream. */
+import { join } from 'node:path';
+import { REPLICATION_PROBE_TIMEOUT_MS } from '../../../../../schemas/limits.ts';
+import { readIfThere, run } from '../../../../system/index.ts';
+import { BASE_ENVIRONMENT } from '../../agents.ts';
+import { type Driver, fieldsOf, outputOf, type Parameter, PROBE_OUTPUT_BYTES, type Reading } from './driver.ts';
+
+/** The host that the agent lets a replica follow while there is no primary. */
+const NOBODY = 'no-such-master';
+
+export function redis(parameter: Parameter): Driver {
+  /** With the password that the agent uses. */
+  async function ask(commands: string): Promise<string> {
+    const config = (await readIfThere(parameter('config'))) ?? '';
+    const password = [...config.matchAll(/^\s*requirepass\s+(["']?)(.*?)\1\s*$/gm)].at(-1)?.[2];
+    const answer = await run([parameter('client_bin'), '-s', join(parameter('rundir'), parameter('socket_name'))], {
+      env: { ...BASE_ENVIRONMENT, ...(password && { REDISCLI_AUTH: password }) },
+      ...{ input: commands, timeoutMs: REPLICATION_PROBE_TIMEOUT_MS, stdoutLimit: PROBE_OUTPUT_BYTES },
+    });
+    // it reports a failed connection on standard error, and succeeds
+    return outputOf('redis-cli', answer) || answer.output;
+  }
+  const probe = async () => readingOf(await ask('INFO\nCONFIG GET save\n'));
+  return {
+    startsAsStandby: false,
+    probe,
+    async detach() {
+      const { follows } = await probe();
+      if (follows === undefined || follows === null) return;
+      const answer = (await ask(`SLAVEOF ${NOBODY} ${Number(parameter('port'))}\n`)).trim();
+      if (!answer.startsWith('OK')) throw new Error(answer);
+    },
+  };
+}
+
+/** @param text the answers to INFO and CONFIG GET save. */
+export function readingOf(text: string): Reading {
+  const info = fieldsOf(text, ':');
+  const timeline = info.get('master_replid');
+  if (timeline === undefined) throw new Error(text.trim().split('\n')[0] || 'redis-cli has printed nothing');
+  const isReplica = info.get('role') === 'slave';
+  const host = info.get('master_host') ?? NOBODY;
+  const follows = isReplica ? { follows: host === NOBODY ? null : host } : {};
+  if (info.get('loading') === '1') return { ...follows, condition: { kind: 'recovering' } };
+  const branch = Number(info.get('second_repl_offset'));
+  const isSaved = info.get('aof_enabled') === '1' || !/^save\n\n/m.test(text);
+  const link = info.get('master_sync_in_progress') === '1' ? 'syncing' : 'down';
+  return {
+    ...follows,
+    sample: {
+      link: !isReplica || info.get('master_link_status') === 'up' ? 'up' : link,
+      ...{ timeline, position: Number(info.get('master_repl_offset')), persistence: isSaved ? 'stop' : 'none' },
+      ...(branch > 0 && { parent: { timeline: info.get('master_replid2') ?? '', position: branch - 1 } }),
+      ...(![...info.keys()].some((name) => /^db\d+$/.test(name)) && { isEmpty: true }),
+    },
+  };
+}

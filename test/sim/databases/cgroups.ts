@@ -1,0 +1,84 @@
+/** The cgroups of a simulated host, as far as databases use them: which processes are where. They outlast the agent. */
+import { Cgroup } from '../../../node-agent/system/index.ts';
+import type { Process } from '../process.ts';
+
+export interface Member {
+  /** Path of its cgroup. */
+  cgroup: string;
+  /** SIGKILL. It leaves the table by that. */
+  kill(): void;
+}
+
+export class ProcessTable {
+  readonly #members = new Set<Member>();
+  readonly #watchers = new Set<(path: string) => void>();
+
+  add(member: Member): void {
+    this.#members.add(member);
+  }
+
+  remove(member: Member): void {
+    if (this.#members.delete(member)) this.#left(member.cgroup);
+  }
+
+  move(member: Member, to: string): void {
+    const from = member.cgroup;
+    member.cgroup = to;
+    this.#left(from);
+  }
+
+  below(path: string): Member[] {
+    return [...this.#members].filter(({ cgroup }) => cgroup === path || cgroup.startsWith(`${path}/`));
+  }
+
+  /** @param left called with each cgroup that a process has left. */
+  watch(left: (path: string) => void): () => void {
+    this.#watchers.add(left);
+    return () => this.#watchers.delete(left);
+  }
+
+  #left(path: string): void {
+    for (const watcher of [...this.#watchers]) watcher(path);
+  }
+}
+
+/** As the agent with this process sees it. */
+export class SimulatedCgroup extends Cgroup {
+  readonly #table: ProcessTable;
+  readonly #process: Process;
+
+  constructor(path: string, table: ProcessTable, process: Process) {
+    super(path);
+    this.#table = table;
+    this.#process = process;
+  }
+
+  override create(): void {}
+
+  override populated(): boolean {
+    return this.#table.below(this.path).length > 0;
+  }
+
+  override kill(): Promise<boolean> {
+    return this.#process.answer(() => {
+      for (const member of this.#table.below(this.path)) member.kill();
+      return true;
+    });
+  }
+
+  override watchEmpty(emptied: () => void): () => void {
+    const unwatch = this.#table.watch((path) => {
+      if (this.#process.dead) unwatch();
+      else if (path === this.path) this.#process.later(1, () => this.populated() || emptied());
+    });
+    return unwatch;
+  }
+
+  override moveTo(other: Cgroup): void {
+    for (const member of this.#table.below(this.path)) this.#table.move(member, other.path);
+  }
+
+  override processNames(): string[] {
+    return this.#table.below(this.path).map(() => 'server');
+  }
+}
