@@ -11,7 +11,7 @@ import { nodesWith, updateInstances } from './everywhere/instances.ts';
 import { beginTurns, turnTimes, updateTurns } from './everywhere/turns.ts';
 import { onClock, onLate, suspectAll } from './leases/clock.ts';
 import { endRestore, inDoubt, restoredAgain, restoredUntil } from './leases/history.ts';
-import { freedom, takeoverMs, timingOf } from './leases/lease.ts';
+import { currentOwner, freedom, takeoverMs, timingOf } from './leases/lease.ts';
 import { findLost, isGone, liveNode, lostSince, patienceMs } from './leases/liveness.ts';
 import { doubtMs } from './leases/short.ts';
 import { isOver, updateThings } from './leases/things.ts';
@@ -285,7 +285,8 @@ function endTargets(before: ClusterState, now: number): Outcome {
   for (const group of Object.values(before.durable.groups)) {
     const { target, lease } = group;
     if (target === null) continue;
-    const arrived = lease !== null && !lease.released && lease.owner === target.node && isServed(group.run?.state);
+    // not by the lease alone: an expired one from before the move may name its target
+    const arrived = currentOwner(state, group, now) === target.node && isServed(group.run?.state);
     const elsewhere = lease !== null && lease.owner !== target.node && lease.epoch > target.aboveEpoch;
     const impossible =
       failureInForce(group, target.node, now) !== undefined ||

@@ -66,7 +66,7 @@ export function onBootstrap(state: ClusterState, database: Database, node: strin
     isReporting(state, database, other, now);
   const other = database.target?.node ?? Object.keys(database.roles.members).find(isBeginning);
   if (other !== undefined) return refuse(state, 'not-possible', `${name} is already beginning anew on ${other}`);
-  const target = { node, operation: id, aboveEpoch: 0, acceptsLoss: true } as const;
+  const target = { node, operation: id, aboveEpoch: database.lease?.epoch ?? 0, acceptsLoss: true } as const;
   const detail = `it begins anew with the data on ${node}; what was written elsewhere and is not in that copy may be lost`;
   const progress = `waiting for ${node} to take writes`;
   return {
