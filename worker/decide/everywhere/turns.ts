@@ -14,7 +14,7 @@ import { revisionFor } from '../leases/things.ts';
 import { inForce, maintenance } from '../operations/pause.ts';
 import { relationsOf } from '../placement/relations.ts';
 import { withGroup } from '../records.ts';
-import { awaitsSuccessor } from '../roles/succession.ts';
+import { awaitsSuccessor } from '../roles/rolling.ts';
 import type { Changes, ClusterState, Everywhere, GroupRecord, InstanceReport } from '../state.ts';
 import { canRunEverywhere, instanceOn, isWellOn, runsEverywhere } from './instances.ts';
 import { hasChanged, hasRestarted, hasTurn, isLeftFirst, orderFor } from './orders.ts';

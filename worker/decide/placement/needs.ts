@@ -17,7 +17,7 @@ import {
 import { currentOwner } from '../leases/lease.ts';
 import { computedOnce } from '../memo.ts';
 import { haveSameEntries, iso } from '../records.ts';
-import { awaitsSuccessor } from '../roles/succession.ts';
+import { awaitsSuccessor } from '../roles/rolling.ts';
 import type { ClusterState, GroupRecord, NodeLive, Volatile } from '../state.ts';
 import { alreadyRunning } from './already-running.ts';
 

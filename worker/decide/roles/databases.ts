@@ -47,6 +47,10 @@ export function primaryOf({ promotion, writer }: Roles): string | undefined {
   return promotion === undefined || promotion.hasEnded === true ? undefined : writer;
 }
 
+export function isOnlyInMemory({ members }: Roles, node: string): boolean {
+  return members[node]?.probe?.persistence === 'none';
+}
+
 /** The primary, if the document has dropped its node from `on` and it still has the lease. Its instance runs on until it has handed over. */
 export function droppedPrimary(state: ClusterState, { name, roles }: GroupRecord): readonly string[] {
   const primary = roles && primaryOf(roles);

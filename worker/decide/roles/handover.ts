@@ -16,9 +16,10 @@ import { objectionToPromotion } from './eligibility.ts';
 import { withRoles } from './life.ts';
 import { isRunning } from './presence.ts';
 import { versionSeen, withPoll } from './promotions.ts';
+import { awaitsSuccessor } from './rolling.ts';
 import { probedOn } from './standbys.ts';
 import type { Handover } from './state.ts';
-import { awaitsSuccessor, catchUpOf, needsHandover, successorsOf } from './succession.ts';
+import { catchUpOf, needsHandover, successorsOf } from './succession.ts';
 import { causeText } from './words.ts';
 
 interface Subject {
@@ -48,16 +49,24 @@ function nextPhase(subject: Subject): Handover | undefined {
   if (handover?.phase === 'demoting' && promotion?.hasEnded === true) {
     // a primary that has failed meanwhile is taken over as any other
     if (promotion.demotion?.isPlanned !== true || catchUpOf(state, database, now) === 'reached') return undefined;
-    const lagging = namesText(successorsOf(state, promoter, primary, now)) || 'no standby';
-    return { phase: 'failed', problem: `${lagging} did not receive the last writes of ${primary}` };
+    const lagging = namesText(successorsOf(state, promoter, primary, now));
+    const missed = lagging === '' ? 'no standby has received' : `${lagging} did not receive`;
+    return { phase: 'failed', problem: `${missed} the last writes of ${primary}` };
   }
   if (handover?.phase === 'demoting' && promotion?.demotion !== undefined) return handover;
-  if (!needsHandover(state, promoter, database, now) || reasonToLeave(state, promoter.name, now) === undefined)
-    return undefined;
+  if (!needsHandover(state, promoter, database, now) || !isRequested(subject)) return undefined;
   if (handover?.phase === 'demoting') return handover;
   if (handover?.phase !== 'preparing')
     return { phase: 'preparing', since: now, ...(handover && { problem: handover.problem }) };
   return whilePreparing(subject, handover);
+}
+
+/** True if the primary has to leave its node, or would if the target of its move could be promoted. */
+function isRequested(subject: Subject): boolean {
+  const { state, promoter, primary, now } = subject;
+  if (reasonToLeave(state, promoter.name, now) !== undefined) return true;
+  const node = promoter.target?.node ?? primary;
+  return node !== primary && objectionToPromotion({ ...subject, node }) !== undefined;
 }
 
 function whilePreparing(subject: Subject, handover: Extract<Handover, { phase: 'preparing' }>): Handover {

@@ -8,7 +8,7 @@ import { computedOnce } from '../memo.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { attributeOf, type Database, isDatabase, scoreAttribute } from './databases.ts';
 import { objectionToPromotion } from './eligibility.ts';
-import { isRunning } from './presence.ts';
+import { isReporting, isRunning } from './presence.ts';
 import { probedOn } from './standbys.ts';
 import { objectionText } from './words.ts';
 
@@ -45,10 +45,9 @@ export function objectionsByScore(
     if (other !== undefined) return against(`the instance on ${other} is promoted already`);
     const objection = objectionToPromotion({ state, promoter, database, node, now });
     if (objection === undefined) return [];
-    const isVacant = promoter.lease !== null && currentOwner(state, promoter, now) === undefined;
-    return against(
-      objectionText(objection, { promoter: promoter.name, node, isVacant: isVacant || promoter.lease === null }),
-    );
+    const isVacant = promoter.lease === null || currentOwner(state, promoter, now) === undefined;
+    const mayAcceptRisk = isVacant && isReporting(state, database, node, now);
+    return against(objectionText(objection, { promoter: promoter.name, on: config.on, node, mayAcceptRisk }));
   });
 }
 

@@ -1,22 +1,34 @@
 /** What a planned change of the primary waits for. Read by the rules that let a group leave its node; handover.ts moves it on. */
+import type { Reason } from '../../../schemas/api/decisions.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { isGone, liveNode } from '../leases/liveness.ts';
-import { handsOff } from '../operations/pause.ts';
+import { outlookOf } from '../placement/outlook.ts';
+import { objections } from '../placement/rules.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { positionIn } from './copies.ts';
-import { type Database, databasesOf, isDatabase, primaryOf, promoterOf } from './databases.ts';
-import { objectionToPromotion } from './eligibility.ts';
+import { type Database, databasesOf, isOnlyInMemory, primaryOf, promoterOf } from './databases.ts';
 import { isRunning } from './presence.ts';
 import { probedOn } from './standbys.ts';
 
-/** The other nodes that the group may be handed to: the target of its move, or all of `on` that are in service. */
+/** The other nodes that the group may be handed to: the target of its move, or those of `on` that are in service and, if any is, eligible. */
 export function successorsOf(state: ClusterState, promoter: GroupRecord, primary: string, now: number): string[] {
   const { target } = promoter;
   if (target !== null && target.node !== primary) return [target.node];
-  return (state.durable.config?.groups[promoter.name]?.on ?? []).filter((node) => {
+  const inService = (state.durable.config?.groups[promoter.name]?.on ?? []).filter((node) => {
     const record = state.durable.nodes[node];
     return node !== primary && record?.removed === false && record.mode === 'ready' && !isGone(state, node, now);
   });
+  if (inService.length < 2) return inService;
+  const options = { asked: true, outlook: outlookOf(state, now) };
+  const eligible = inService.filter((node) => objections(state, promoter, node, now, options).every(endsWithHandover));
+  return eligible.length > 0 ? eligible : inService;
+}
+
+const TRANSIENT: readonly Reason['rule'][] = ['not-with', 'outdated-config', 'epochs-unreported', 'unheard'];
+
+/** True if the objection may be gone by the time the primary has released its lease. */
+function endsWithHandover(reason: Reason): boolean {
+  return TRANSIENT.includes(reason.rule) || (reason.rule === 'refuses' && reason.promotion === true);
 }
 
 /** True if the owner's node has failed a need of the group, as opposed to a change that is about to take something down there. */
@@ -45,8 +57,6 @@ export function needsHandover(state: ClusterState, promoter: GroupRecord, { role
   return successorsOf(state, promoter, primary, now).length > 0 || isOnlyInMemory(roles, primary);
 }
 
-const isOnlyInMemory = ({ members }: Database['roles'], node: string) => members[node]?.probe?.persistence === 'none';
-
 /** The database whose standby has yet to catch up before the group may be released. */
 export function awaitedHandover(state: ClusterState, promoter: GroupRecord, now: number): Database | undefined {
   return databasesOf(state, promoter.name).find(
@@ -66,31 +76,11 @@ export function catchUpOf(
   const promoter = promoterOf(state, database.name);
   const nodes = promoter === undefined ? Object.keys(members) : successorsOf(state, promoter, writer, now);
   const running = nodes.filter((node) => node !== writer && isRunning(state, database, node, now));
-  const hasAll = (node: string) => {
-    const probe = members[node]?.probe;
-    return probe === undefined || (positionIn(probe.copy, promotion) ?? -1) >= last;
-  };
-  if (running.some(hasAll)) return 'reached';
+  if (running.some((node) => (positionIn(members[node]?.probe?.copy, promotion) ?? -1) >= last)) return 'reached';
   const mayGet = (node: string) =>
     members[node]?.probe?.polled !== poll || probedOn(state, database, node)?.sample?.link !== 'down';
+  if (running.some((node) => members[node]?.standing === 'current' && mayGet(node))) return 'wait';
+  // the score decides about a standby without a probe, so it is the last resort
+  if (running.some((node) => members[node]?.probe === undefined)) return 'reached';
   return running.some(mayGet) ? 'wait' : 'missed';
-}
-
-/**
- * True if a rolling change must not take down the instance on this node yet: it is the primary, or was until a moment ago, and no standby can take its
- * place. Without any standby a primary is restarted where it is, unless its data is only in memory.
- */
-export function awaitsSuccessor(state: ClusterState, database: GroupRecord, node: string, now: number): boolean {
-  const promoter = isDatabase(database) ? promoterOf(state, database.name) : undefined;
-  if (!isDatabase(database) || promoter === undefined) return false;
-  const { writer, promotion, members } = database.roles;
-  const isOwner = currentOwner(state, promoter, now) === node;
-  if (isOwner && handsOff(state, promoter, now) !== undefined) return true;
-  const isLast = node === writer && promotion?.hasEnded === true && members[node]?.standing === 'current';
-  if (!isOwner && !(isLast && promoter.desired === 'started')) return false;
-  const standbys = (state.durable.config?.groups[promoter.name]?.on ?? []).filter(
-    (other) => other !== node && isRunning(state, database, other, now),
-  );
-  if (standbys.length === 0) return isOnlyInMemory(database.roles, node);
-  return standbys.every((other) => objectionToPromotion({ state, promoter, database, node: other, now }) !== undefined);
 }

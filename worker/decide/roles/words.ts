@@ -6,17 +6,24 @@ import type { Objection } from './eligibility.ts';
 export const acceptRiskCommand = (group: string, node: string): string =>
   `\`holdfast move ${group} --to ${node} --accept-risk=${NEWER_WRITES_RISK}\``;
 
-/** @param about `isVacant`: no node has the group, so a person may give up writes to have it served. */
+/** @param about `mayAcceptRisk`: no node has the group and this one has an instance, so a person may give up writes to have it served. */
 export function objectionText(
   objection: Objection,
-  about: { readonly promoter: string; readonly node: string; readonly isVacant: boolean },
+  about: {
+    readonly promoter: string;
+    readonly on: readonly string[];
+    readonly node: string;
+    readonly mayAcceptRisk: boolean;
+  },
 ): string {
   const isFinal =
     needsDecision(objection) ||
     objection.kind === 'restored' ||
     (objection.kind === 'score' && objection.score !== undefined);
   const anyway = `; if the newest data is lost for good: ${acceptRiskCommand(about.promoter, about.node)}`;
-  return `${causeText(objection)}${about.isVacant && isFinal ? anyway : ''}`;
+  const isDropped = objection.kind === 'behind' && !about.on.includes(objection.node);
+  const lossless = isDropped ? `; to keep them, add ${objection.node} to \`on\`` : '';
+  return `${causeText(objection)}${about.mayAcceptRisk && isFinal ? lossless + anyway : ''}`;
 }
 
 /** True if the objection stays until another copy returns or a person accepts the loss. */

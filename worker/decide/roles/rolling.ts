@@ -1,0 +1,26 @@
+/** When a rolling change of the instances may take down the primary. */
+import { currentOwner } from '../leases/lease.ts';
+import { handsOff } from '../operations/pause.ts';
+import type { ClusterState, GroupRecord } from '../state.ts';
+import { isDatabase, isOnlyInMemory, promoterOf } from './databases.ts';
+import { objectionToPromotion } from './eligibility.ts';
+import { isRunning } from './presence.ts';
+
+/**
+ * True if a rolling change must not take down the instance on this node yet: it is the primary, or was until a moment ago, and no standby can take its
+ * place. Without any standby a primary is restarted where it is, unless its data is only in memory.
+ */
+export function awaitsSuccessor(state: ClusterState, database: GroupRecord, node: string, now: number): boolean {
+  const promoter = isDatabase(database) ? promoterOf(state, database.name) : undefined;
+  if (!isDatabase(database) || promoter === undefined) return false;
+  const { writer, promotion, members } = database.roles;
+  const isOwner = currentOwner(state, promoter, now) === node;
+  if (isOwner && handsOff(state, promoter, now) !== undefined) return true;
+  const isLast = node === writer && promotion?.hasEnded === true && members[node]?.standing === 'current';
+  if (!isOwner && !(isLast && promoter.desired === 'started')) return false;
+  const standbys = (state.durable.config?.groups[promoter.name]?.on ?? []).filter(
+    (other) => other !== node && isRunning(state, database, other, now),
+  );
+  if (standbys.length === 0) return isOnlyInMemory(database.roles, node);
+  return standbys.every((other) => objectionToPromotion({ state, promoter, database, node: other, now }) !== undefined);
+}
