@@ -9,7 +9,7 @@ import type { Agent } from './agent.ts';
 import type { Memory, Remembered } from './memory.ts';
 
 /** How long a standby that has booted waits for the coordinator before it starts by the view that its node has stored. */
-const FIRST_VIEW_MS = 3_000;
+export const FIRST_VIEW_MS = 3_000;
 
 interface Starting {
   readonly node: string;

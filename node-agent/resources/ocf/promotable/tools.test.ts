@@ -66,6 +66,18 @@ test('what an agent writes about its own node it reads at once, also without the
   equal(new Memory(file, FIRST).now.pending.length, 2, 'the next agent has them, each attribute once');
 });
 
+test('a private attribute that is too long for the coordinator stays on its node', async (t) => {
+  const { sh, file } = await alice(t);
+  const names = ['a', 'b', 'c'].map((letter) => letter.repeat(60)).join(' ');
+  const [update, query] = ['attrd_updater -p -n nodes -U', 'attrd_updater -p -n nodes -Q'];
+  const value = (text: string) => `name="nodes" host="alice" value="${text}"\n`;
+  equal(await sh(`${update} '${names}'; ${query}`), value(names));
+  deepEqual(new Memory(file, FIRST).now.pending, []);
+  equal(await sh(`${update} short; ${query}`), value('short'));
+  equal(await sh(`${update} '${names}'; attrd_updater -p -n nodes -D; ${query}`), value(''));
+  equal(await sh(`attrd_updater -n nodes -U '${names}' 2>/dev/null; echo $?`), '3\n');
+});
+
 test('a write about another node returns when it is stored, and fails when it is refused', async (t) => {
   const { sh, store, pending, actions } = await alice(t);
   for (const [value, isRefused, expected] of [

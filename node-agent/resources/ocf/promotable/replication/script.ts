@@ -8,6 +8,7 @@ import type { Scripts } from '../../../resource.ts';
 import { type Driver, fieldsOf, outputOf, PROBE_OUTPUT_BYTES, type Reading } from './driver.ts';
 
 const words = (text: string) => text.split(/[\s,]+/).filter((word) => word !== '');
+const areNodes = (names: string[]) => z.array(nameSchema).max(MAX_NODES).safeParse(names).success;
 
 const printedSchema = z.strictObject({
   link: z.enum(LINKS, `must be one of ${LINKS.join(', ')}`),
@@ -15,10 +16,17 @@ const printedSchema = z.strictObject({
     .string('is missing')
     .regex(/^\d{1,15}$/, 'must be a whole number of at most 15 digits')
     .transform(Number),
-  timeline: timelineSchema.default('none'),
+  timeline: z
+    .string()
+    .refine((text) => timelineSchema.safeParse(text).success, 'must be 1 to 64 letters, digits or of `_.:-`')
+    .default('none'),
   persistence: z.enum(PERSISTENCES, `must be one of ${PERSISTENCES.join(', ')}`).default('stop'),
   empty: z.stringbool('must be true or false').default(false),
-  synchronous: z.string().transform(words).pipe(z.array(nameSchema).max(MAX_NODES)).optional(),
+  synchronous: z
+    .string()
+    .transform(words)
+    .refine(areNodes, `must be the names of at most ${MAX_NODES} nodes`)
+    .optional(),
 });
 
 /** @param own Holdfast's driver for this agent, of which the script replaces only the probe. */
@@ -39,7 +47,11 @@ export function script(name: string, scripts: Scripts | undefined, group: GroupC
 export function readingOf(name: string, text: string): Reading {
   const { data, error } = printedSchema.safeParse(Object.fromEntries(fieldsOf(text, '=')));
   if (data === undefined) {
-    const problems = error.issues.map(({ path: [key], message }) => `${String(key ?? '')} ${message}`.trim());
+    const problems = error.issues.flatMap((issue) =>
+      issue.code === 'unrecognized_keys'
+        ? issue.keys.map((key) => `${key} is not a known field`)
+        : `${String(issue.path[0])} ${issue.message}`,
+    );
     throw new Error(`the output of ${name}: ${problems.join('; ')}`);
   }
   const { empty, ...sample } = data;
