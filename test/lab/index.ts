@@ -15,6 +15,7 @@ export type { Host } from './hosts/host.ts';
 export type { Device } from './hosts/host-files.ts';
 export { Lab, type LabOptions } from './hosts/lab.ts';
 export { type Direction, type LinkName, networks } from './hosts/network.ts';
+export { debianMirror } from './hosts/ocf-agents.ts';
 export { labPackages, preparePackages } from './hosts/packages.ts';
 export type { ExecOptions, Exit, HostProcess, HostState, SpawnOptions } from './hosts/process.ts';
 export type { Unit, UnitOptions } from './hosts/unit.ts';

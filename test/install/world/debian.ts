@@ -1,7 +1,7 @@
 /** Bare Debian by debootstrap, and the part of Debian's archive that the documents install. The hosts themselves reach no mirror. */
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { mustRun } from '../../lab/index.ts';
+import { debianMirror, mustRun } from '../../lab/index.ts';
 import { cached } from './cached.ts';
 import { npmTarball } from './npm.ts';
 
@@ -16,18 +16,12 @@ const WANTED = 'ca-certificates curl e2fsprogs gcc git gpgv iproute2 iputils-pin
 
 const env = { ...process.env, LC_ALL: 'C', DEBIAN_FRONTEND: 'noninteractive' };
 
-/** The mirror that this machine's apt uses. */
-async function mirror(): Promise<string> {
-  const found = await mustRun(['apt-get', 'indextargets', '--format', '$(REPO_URI)', 'Label: Debian']);
-  const [first = ''] = found.split('\n');
-  if (first === '') throw new Error("this machine's apt knows no mirror of Debian: run apt-get update");
-  return first;
-}
-
 /** The smallest Debian that boots: no D-Bus, no iproute2, no certificates, no compiler. */
 export function bareImage(suite: Suite): Promise<string> {
   return cached(`${suite}-bare`, async (root) => {
-    await mustRun(['debootstrap', '--variant=minbase', '--include=systemd-sysv', suite, root, await mirror()], { env });
+    await mustRun(['debootstrap', '--variant=minbase', '--include=systemd-sysv', suite, root, await debianMirror()], {
+      env,
+    });
   });
 }
 
