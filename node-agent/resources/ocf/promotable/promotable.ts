@@ -122,6 +122,7 @@ export class PromotableResource implements Resource {
     });
     if (!started.ok || !this.#agent.all) return started;
     const pauseMs = Math.min(SCORE_LOOK_MS, this.times.monitorIntervalMs);
+    let isRetry = false;
     while (instance.role !== 'promoted') {
       this.progress = 'waits until its agent allows the promotion';
       const isAllowed = await instance.mayBePromoted(signal, pauseMs);
@@ -129,9 +130,11 @@ export class PromotableResource implements Resource {
       if (isAllowed) {
         this.progress = 'is being promoted';
         const promoted = await instance.promote(signal);
-        // Galera's agent takes its score back when it finds no cluster to join
-        if (promoted.ok || promoted.severity !== 'soft' || (await instance.mayBePromoted(AbortSignal.abort(), 0)))
-          return promoted;
+        if (promoted.ok || promoted.severity !== 'soft') return promoted;
+        // Galera's agent deletes its score when it finds no cluster to join, and the next monitor may find one and set it again
+        const isStillAllowed = await instance.mayBePromoted(AbortSignal.abort(), 0);
+        if (isStillAllowed && isRetry) return promoted;
+        isRetry = isStillAllowed;
       } else {
         const found = await instance.look(signal);
         if (found.state !== 'running')
