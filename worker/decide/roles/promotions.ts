@@ -131,7 +131,12 @@ function probeAfter(
   const { report, known, isMultiPrimary } = reported;
   const { sample, error, condition } = replication;
   const before = known?.probe;
-  if (isMultiPrimary) return { condition, error, isSyncing: sample?.link === 'syncing' ? true : undefined };
+  if (isMultiPrimary) {
+    // a server that is shutting down reports no condition, but has not regained a quorum
+    const isDown = report.role === 'promoted' && !hasRestarted && (sample?.link ?? 'down') === 'down';
+    const lasting = isDown && before?.condition?.kind === 'partitioned' ? before.condition : undefined;
+    return { condition: condition ?? lasting, error, isSyncing: sample?.link === 'syncing' ? true : undefined };
+  }
   const { poll = 0 } = roles;
   const hasCrashed = known?.role !== 'stopped' && (hasRestarted || report.role === 'stopped');
   return {
