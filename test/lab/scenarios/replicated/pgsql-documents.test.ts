@@ -5,7 +5,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { until } from '../../index.ts';
 import { pidsOf, step } from '../steps.ts';
-import { copy, create, DATA, prepare, primariesOf, rowsIn, stop, writerOf } from './postgres.ts';
+import { primariesOf, rowsIn, serverOf, startPgsql, writerOf } from './postgres.ts';
 import { DEADLINE_MS, primaryOn, replicatedTest, says } from './replicated.ts';
 
 replicatedTest(
@@ -13,17 +13,10 @@ replicatedTest(
   'PostgreSQL with pgsql',
   async (cluster, document, t) => {
     const { product } = cluster;
-    const hosts = [cluster.host('alice'), cluster.host('bob')] as const;
-    const [alice, bob] = hosts;
-    for (const host of hosts) await prepare(host);
-    await create(alice);
-    await copy(bob, alice);
-    await stop(alice);
+    const hosts = await startPgsql(cluster, document);
     const primaries = await primariesOf(cluster);
-    await product.apply(document);
-    await primaryOn(cluster, 'alice', 2);
     const writer = await writerOf(cluster);
-    const standby = () => bob.mustExec(['head', '-1', `${DATA}/postmaster.pid`]);
+    const standby = () => serverOf(hosts[1]);
     const groupsAre = (names: string) =>
       until(async () => Object.keys((await cluster.status()).groups).join() === names, {
         deadlineMs: DEADLINE_MS,

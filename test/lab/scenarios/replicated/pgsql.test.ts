@@ -5,28 +5,20 @@
 import { deepEqual, equal, notEqual } from 'node:assert/strict';
 import { type Host, signalAll, until } from '../../index.ts';
 import { lasting, pidsOf, restartAgent, step } from '../steps.ts';
-import { asPostgres, copy, create, DATA, prepare, primariesOf, rowsIn, stop, writerOf } from './postgres.ts';
+import { asPostgres, copy, primariesOf, rowsIn, serverOf, startPgsql, writerOf } from './postgres.ts';
 import { DEADLINE_MS, primaryOn, replicatedTest, says } from './replicated.ts';
 
 const LOCK = '/srv/postgresql/tmp/PGSQL.lock';
-
-const serverOf = async (host: Host) => (await host.readFile(`${DATA}/postmaster.pid`)).split('\n')[0];
 
 replicatedTest(
   'heartbeat:pgsql loses no acknowledged row, and never has two primaries',
   'PostgreSQL with pgsql',
   async (cluster, document, t) => {
     const { product } = cluster;
-    const [alice, bob] = [cluster.host('alice'), cluster.host('bob')];
-    for (const host of [alice, bob]) await prepare(host);
-    await create(alice);
-    await copy(bob, alice);
-    await stop(alice);
+    const [alice, bob] = await startPgsql(cluster, document);
     const primaries = await primariesOf(cluster);
-    await product.apply(document);
-    await primaryOn(cluster, 'alice', 2);
     const writer = await writerOf(cluster);
-    await says(cluster, ['status', 'postgres'], /alice running promoted 1000 .* bob running unpromoted 100 /);
+    await says(cluster, ['status', 'postgres'], /alice running promoted .*1000 .* bob running unpromoted .*100 /);
 
     /** What docs/replicated.md says to do with a primary that has failed. */
     async function rebuild(host: Host, primary: Host): Promise<void> {
@@ -105,7 +97,7 @@ replicatedTest(
     await step(t, 'a standby that fell behind while it was cut off is not promoted', async (t) => {
       await writer.through(t, async () => {
         await bob.cut();
-        await says(cluster, ['why', 'primary'], /promotion score is -INFINITY/);
+        await says(cluster, ['why', 'primary'], /bob .*may lack writes/);
       });
       await alice.powerCut();
       await bob.mend();

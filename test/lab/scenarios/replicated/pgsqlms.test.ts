@@ -3,14 +3,10 @@
  * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/roles
  */
 import { deepEqual, ok } from 'node:assert/strict';
-import { type Host, VIP } from '../../index.ts';
+import type { Host } from '../../index.ts';
 import { pidsOf, step } from '../steps.ts';
-import { asPostgres, copy, create, DATA, prepare, primariesOf, rowsIn, start, writerOf } from './postgres.ts';
+import { copy, createForPgsqlms, follow, primariesOf, rowsIn, SYNCHRONOUS, start, writerOf } from './postgres.ts';
 import { DEADLINE_MS, primaryOn, replicatedTest, says } from './replicated.ts';
-
-/** The last line counts, so a copy may have that of another node before it. */
-const follow = (host: Host) =>
-  asPostgres(host, `echo "primary_conninfo = 'host=${VIP} application_name=${host.name}'" >> ${DATA}/postgresql.conf`);
 
 replicatedTest(
   'pgsqlms is taken over as it runs, loses no acknowledged row, and never has two primaries',
@@ -18,15 +14,7 @@ replicatedTest(
   async (cluster, document, t) => {
     const { product } = cluster;
     const [alice, bob, carol] = [cluster.host('alice'), cluster.host('bob'), cluster.host('carol')];
-    for (const host of [alice, bob, carol]) await prepare(host);
-    await create(bob, "synchronous_standby_names = 'ANY 1 (*)'\nunix_socket_directories = '/tmp'\n");
-    await follow(bob);
-    for (const host of [alice, carol]) {
-      await copy(host, bob);
-      await follow(host);
-      await asPostgres(host, `touch ${DATA}/standby.signal`);
-      await start(host);
-    }
+    for (const host of await createForPgsqlms(cluster, bob, SYNCHRONOUS)) await start(host);
     const primaries = await primariesOf(cluster);
     const servers = () => [alice, bob, carol].map((host) => pidsOf(host, 'postgres')[0]);
     const before = servers();

@@ -1,18 +1,11 @@
-/** PostgreSQL on the hosts, as a person would set it up and mend it. */
+/** PostgreSQL on the hosts, as a person would set it up and repair it. */
 import { type Cluster, type Host, VIP } from '../../index.ts';
-import { POSTGRES_BIN, Writer, witness } from './replicated.ts';
+import { hostsOf, POSTGRES_BIN, primaryOn, Writer, witness } from './replicated.ts';
 
 export const DATA = '/srv/postgresql/data';
 
-const SETTINGS = `listen_addresses = '*'
-shared_buffers = 16MB
-max_connections = 40
-fsync = off
-wal_keep_size = 128MB
-wal_sender_timeout = 4s
-wal_receiver_timeout = 4s
-wal_retrieve_retry_interval = 500ms
-`;
+/** All else is PostgreSQL's default. Without `wal_keep_size` a checkpoint removes the log that an absent standby needs. */
+const SETTINGS = "listen_addresses = '*'\nwal_keep_size = 128MB\n";
 
 /** Runs a shell command as the user of the database. */
 export function asPostgres(host: Host, command: string): Promise<string> {
@@ -43,10 +36,48 @@ export async function copy(host: Host, from: Host): Promise<void> {
   await asPostgres(host, `${backup} && rm -rf ${DATA}.old && { mv ${DATA} ${DATA}.old; mv ${DATA}.new ${DATA}; }`);
 }
 
+/** For pgsqlms. The last line counts, so a copy may have that of another node before it. */
+export const follow = (host: Host, address = VIP) =>
+  asPostgres(
+    host,
+    `echo "primary_conninfo = 'host=${address} application_name=${host.name}'" >> ${DATA}/postgresql.conf`,
+  );
+
+/** Applies a document with heartbeat:pgsql to new databases. @returns alice, the primary, and bob, who can take over. */
+export async function startPgsql(cluster: Cluster, document: string): Promise<[Host, Host]> {
+  const [alice, bob] = [cluster.host('alice'), cluster.host('bob')];
+  for (const host of [alice, bob]) await prepare(host);
+  await create(alice);
+  await copy(bob, alice);
+  await stop(alice);
+  await cluster.product.apply(document);
+  await primaryOn(cluster, 'alice', 2);
+  return [alice, bob];
+}
+
+export const SYNCHRONOUS = "synchronous_standby_names = 'ANY 1 (*)'\n";
+
+/** Creates the databases for pgsqlms, and leaves only the primary running. @returns the standbys. */
+export async function createForPgsqlms(cluster: Cluster, primary: Host, settings = ''): Promise<Host[]> {
+  const standbys = hostsOf(cluster).filter((host) => host !== primary);
+  for (const host of hostsOf(cluster)) await prepare(host);
+  await create(primary, `unix_socket_directories = '/tmp'\n${settings}`);
+  await follow(primary);
+  for (const host of standbys) {
+    await copy(host, primary);
+    await follow(host);
+    await asPostgres(host, `touch ${DATA}/standby.signal`);
+  }
+  return standbys;
+}
+
+/** The pid of the server, as its host sees it. */
+export const serverOf = (host: Host) => host.mustExec(['head', '-1', `${DATA}/postmaster.pid`]);
+
 const psql = (address: string) => `${POSTGRES_BIN}/psql -qtA -h ${address} -U postgres`;
 
-export const writerOf = (cluster: Pick<Cluster, 'lab'>) =>
-  Writer.start(cluster, `${psql(VIP)} -c "INSERT INTO written VALUES ($row)"`);
+export const writerOf = (cluster: Pick<Cluster, 'lab'>, pauseMs?: number) =>
+  Writer.start(cluster, `${psql(VIP)} -c "INSERT INTO written VALUES ($row)"`, pauseMs);
 
 export const rowsIn = (cluster: Pick<Cluster, 'lab'>) => () =>
   cluster.lab.client.mustExec(['sh', '-c', `${psql(VIP)} -c 'SELECT row FROM written'`]);

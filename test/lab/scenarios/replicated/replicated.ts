@@ -1,5 +1,5 @@
 /** What the scenarios of promotable agents share: the documents of docs/replicated.md, a client that writes, and a witness of who takes writes. */
-import { deepEqual } from 'node:assert/strict';
+import { deepEqual, match, notEqual } from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
@@ -7,8 +7,17 @@ import { parseDocument } from '../../../../schemas/document/document.ts';
 import { labUnavailable } from '../../hosts/available.ts';
 import { debian13Agents, installAgents, type OcfAgents } from '../../hosts/ocf-agents.ts';
 import { packagesUnavailable } from '../../hosts/packages.ts';
-import { type Cluster, type Host, labPackages, monotonicMs, preparePackages, repoRoot, until } from '../../index.ts';
-import { clusterTest } from '../steps.ts';
+import {
+  type Cluster,
+  type Host,
+  labPackages,
+  monotonicMs,
+  preparePackages,
+  repoRoot,
+  signalAll,
+  until,
+} from '../../index.ts';
+import { clusterTest, pidsOf } from '../steps.ts';
 
 /** One list, so that they are unpacked once. */
 const packages = ['postgresql', 'resource-agents-paf', 'redis-server', 'rsync', 'lsof'];
@@ -31,6 +40,8 @@ export interface ReplicatedOptions {
   readonly agents?: OcfAgents;
   /** Other host and node names, by the names in the document. */
   readonly names?: Readonly<Record<string, string>>;
+  /** Changes the document before the nodes and their policy are derived from it. */
+  readonly edit?: (document: string) => string;
 }
 
 /** `HOLDFAST_LAB_AGENTS=debian-13` runs every scenario with the agents of Debian 13. */
@@ -47,16 +58,17 @@ export function replicatedTest(
   name: string,
   heading: string,
   body: (cluster: Cluster, document: string, t: TestContext) => Promise<void>,
-  { agents = defaultAgents, names = {} }: ReplicatedOptions = {},
+  { agents = defaultAgents, names = {}, edit = (document) => document }: ReplicatedOptions = {},
 ): void {
   const renamed = new Map(Object.entries(names));
   const page = readFileSync(join(repoRoot, 'docs/replicated.md'), 'utf8');
   const section = page.split(/^## /m).find((one) => one.startsWith(`${heading}\n`));
-  const document = (/```yaml\n(.*?)```/s.exec(section ?? '')?.[1] ?? '')
+  const documented = (/```yaml\n(.*?)```/s.exec(section ?? '')?.[1] ?? '')
     // several databases on one machine may hold up an agent for longer than the default lease lasts
     .replace(/^cluster: .*$/m, 'cluster: lab\nlease: { ttl: 10s, renew: 2s }')
     .replaceAll('/usr/lib/postgresql/15/bin', POSTGRES_BIN)
     .replaceAll(/\w+/g, (word) => renamed.get(word) ?? word);
+  const document = edit(documented);
   const parsed = parseDocument(document);
   if (!parsed.ok) throw new Error(`the document of “${heading}”: ${JSON.stringify(parsed.errors)}`);
   const { nodes: hosts, groups } = parsed.config;
@@ -86,28 +98,77 @@ async function removePacemaker(host: Host): Promise<void> {
   await host.mustExec(['bash', '-c', 'rm -f /usr/sbin/{crm*,attrd_updater,cibadmin,pacemakerd,stonith_admin,pcs}']);
 }
 
-/** Waits until this node has the group and so many nodes could take it. */
-export async function primaryOn(cluster: Cluster, node: string, able?: number, group = 'primary'): Promise<void> {
-  await cluster.settled('running', { group, on: node, deadlineMs: DEADLINE_MS });
-  if (able === undefined) return;
-  const isAble = async () => (await cluster.why(group)).candidates.filter(({ eligible }) => eligible).length === able;
-  await until(isAble, { deadlineMs: DEADLINE_MS, everyMs: 500, what: `${able} nodes to be able to take ${group}` });
+export const withDefaultLease = (document: string) => document.replace(/^lease: .*$/m, 'lease: default');
+
+export const hostsOf = (cluster: Cluster) => cluster.names.map((name) => cluster.host(name));
+
+/** Polls slowly, because each poll starts a program. */
+export const eventually = <T>(what: string, condition: () => T | Promise<T>, deadlineMs = DEADLINE_MS) =>
+  until(condition, { deadlineMs, everyMs: 500, what });
+
+/** Runs `holdfast WORDS`, which has to succeed. @returns its output. */
+export const holdfast = ({ product }: Cluster, ...words: string[]) =>
+  product.mustCli(words, { deadlineMs: DEADLINE_MS });
+
+export const move = (cluster: Cluster, to: Host) => holdfast(cluster, 'move', 'primary', '--to', to.name);
+
+/** Waits until the group runs. @returns its owner. */
+export async function runningOwner(cluster: Cluster, group = 'primary'): Promise<Host> {
+  const owner = await eventually(`${group} to run`, async () => {
+    const shown = (await cluster.status()).groups[group];
+    return shown?.state === 'running' && shown.owner;
+  });
+  return cluster.host(owner);
 }
 
-/** Waits until the command's output has these words. */
-export async function says(cluster: Cluster, command: readonly string[], words: RegExp): Promise<void> {
-  const has = async () => words.test((await cluster.product.cli(command)).stdout.replaceAll(/\s+/g, ' '));
-  await until(has, { deadlineMs: DEADLINE_MS, everyMs: 500, what: `holdfast ${command.join(' ')} to say ${words}` });
+/** Waits until this node has the group and so many nodes could take it. */
+export async function primaryOn(cluster: Cluster, node: string, able?: number, group = 'primary'): Promise<void> {
+  await eventually(`${group} to run on ${node}`, async () => (await runningOwner(cluster, group)).name === node);
+  if (able === undefined) return;
+  const isAble = async () => (await cluster.why(group)).candidates.filter(({ eligible }) => eligible).length === able;
+  await eventually(`${able} nodes to be able to take ${group}`, isAble);
+}
+
+/** Waits until the command's output has these words. @returns the groups of the match. */
+export async function says(cluster: Cluster, command: readonly string[], words: RegExp): Promise<string[]> {
+  const find = async () => words.exec((await cluster.product.cli(command)).stdout.replaceAll(/\s+/g, ' '));
+  return (await eventually(`holdfast ${command.join(' ')} to say ${words}`, find)).slice(1);
+}
+
+/** Runs a `holdfast` command as `status` has printed it. */
+export const paste = (cluster: Cluster, command = '') => holdfast(cluster, ...command.split(' ').slice(1));
+
+/** Asserts that a move to this standby fails with a reason, and that the primary keeps its lease and takes writes. */
+export async function assertMoveFails(cluster: Cluster, writer: Writer, to: Host, reason: RegExp): Promise<void> {
+  const lease = async () => {
+    const { owner, epoch } = (await cluster.status()).groups.primary ?? {};
+    return { owner, epoch };
+  };
+  const before = await lease();
+  const { code, stdout, stderr } = await cluster.product.cli(['move', 'primary', '--to', to.name], {
+    deadlineMs: DEADLINE_MS,
+  });
+  notEqual(code, 0, stdout);
+  match(stdout + stderr, reason);
+  await writer.writes();
+  deepEqual(await lease(), before);
+}
+
+/** Stops the processes of a server for the duration of `work`. */
+export async function whileFrozen(host: Host, comm: string, work: () => Promise<void>): Promise<void> {
+  const pids = pidsOf(host, comm);
+  signalAll(pids, 'SIGSTOP');
+  await work().finally(() => signalAll(pids, 'SIGCONT'));
 }
 
 /** Writes numbered rows through the address, each by a connection of its own. */
 export class Writer {
   readonly #acknowledged: { readonly row: number; readonly atMs: number }[] = [];
 
-  /** @param write a command that succeeds if `$row` was acknowledged. */
-  static async start({ lab }: Pick<Cluster, 'lab'>, write: string): Promise<Writer> {
+  /** @param write a command that succeeds if `$row` was acknowledged. @param pauseMs between two rows. */
+  static async start({ lab }: Pick<Cluster, 'lab'>, write: string, pauseMs = 100): Promise<Writer> {
     const writer = new Writer();
-    const loop = `row=0; while row=$((row + 1)); do timeout -s KILL 2 ${write} && echo $row; sleep 0.1; done 2>/dev/null`;
+    const loop = `row=0; while row=$((row + 1)); do timeout -s KILL 2 ${write} && echo $row; sleep ${pauseMs / 1_000}; done 2>/dev/null`;
     await lab.client.spawn(['bash', '-c', loop], {
       onLine: (line) => writer.#acknowledged.push({ row: Number(line), atMs: monotonicMs() }),
     });
@@ -130,7 +191,7 @@ export class Writer {
     await until(() => this.#acknowledged.length >= enough, { deadlineMs, what: 'rows to be written' });
   }
 
-  /** Something happens, and rows are written again; the longest pause is told. */
+  /** Waits for writes before and after `happens`, and prints the longest time without one. */
   async through(t: TestContext, happens: () => Promise<unknown>): Promise<void> {
     await this.writes();
     const first = this.#acknowledged.length - 1;

@@ -2,9 +2,10 @@
  * A promotable agent without any process, heartbeat:Stateful: only its own demote ends its role.
  * Covers: node-agent/resources/ocf worker/decide/roles
  */
-import { deepEqual } from 'node:assert/strict';
-import { until } from '../../index.ts';
+import { deepEqual, match, notEqual } from 'node:assert/strict';
+import { type Host, until } from '../../index.ts';
 import { clusterTest, step } from '../steps.ts';
+import { hostsOf, move, primaryOn, runningOwner, says } from './replicated.ts';
 
 const STATE = '/run/stateful';
 const instances = `cluster: lab
@@ -60,6 +61,63 @@ clusterTest(
       await cluster.event('resource.failed', { node: 'alice', group: 'copies' });
       await become('slave slave');
       deepEqual(await cluster.settled('running', { group: 'copies' }), '');
+    });
+  },
+);
+
+const REPLICATION = '/run/replication';
+
+clusterTest(
+  'a replicationScript decides which instance of heartbeat:Stateful may be promoted',
+  {
+    hosts: ['alice', 'bob'],
+    services: [],
+    allow: [`ocf=heartbeat:Stateful:state=${STATE}`, `script=replication=cat ${REPLICATION}`],
+    document: null,
+    timeoutMs: 360_000,
+  },
+  async (cluster, t) => {
+    const print = (host: Host, link: string, position: number) =>
+      host.writeFile(REPLICATION, `link=${link}\nposition=${position}\n`);
+    for (const host of hostsOf(cluster)) await print(host, 'up', 10);
+    await cluster.product.apply(
+      document.replace('promotable: true', 'promotable: true, replicationScript: replication'),
+    );
+    const primary = await runningOwner(cluster);
+    const standby = cluster.host(primary.name === 'alice' ? 'bob' : 'alice');
+    await primaryOn(cluster, primary.name, 2);
+
+    async function assertNoSuccessor(cause: string): Promise<void> {
+      await says(
+        cluster,
+        ['status'],
+        new RegExp(`copies runs degraded: .*${standby.name} does not replicate.*${cause}`),
+      );
+      const { code, stderr } = await cluster.product.cli(['move', 'primary', '--to', standby.name]);
+      notEqual(code, 0);
+      match(stderr, /not seen to replicate/);
+      for (const host of hostsOf(cluster)) await print(host, 'up', 20);
+      await primaryOn(cluster, primary.name, 2);
+    }
+
+    await step(t, 'a standby that lags is no successor', async () => {
+      await print(primary, 'up', 20);
+      await assertNoSuccessor('fallen behind');
+    });
+
+    await step(t, 'a standby without a link is no successor', async () => {
+      await print(standby, 'down', 20);
+      await assertNoSuccessor('no link');
+    });
+
+    await step(t, 'a standby whose script prints an invalid value is no successor', async () => {
+      await print(standby, 'sideways', 20);
+      await assertNoSuccessor('link must be one of');
+    });
+
+    await step(t, 'a standby that has every write takes over', async () => {
+      await move(cluster, standby);
+      await primaryOn(cluster, standby.name, 2);
     });
   },
 );

@@ -1,0 +1,105 @@
+/**
+ * Asynchronous PostgreSQL, by both agents: a planned move loses nothing, and a standby that does not replicate is not promoted.
+ * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/roles
+ */
+import { equal } from 'node:assert/strict';
+import type { TestContext } from 'node:test';
+import type { Cluster, Host } from '../../index.ts';
+import { step } from '../steps.ts';
+import { asPostgres, copy, createForPgsqlms, follow, rowsIn, startPgsql, stop, writerOf } from './postgres.ts';
+import {
+  assertMoveFails,
+  holdfast,
+  move,
+  paste,
+  primaryOn,
+  replicatedTest,
+  says,
+  type Writer,
+  whileFrozen,
+} from './replicated.ts';
+
+/** Leaves the primary where it was. */
+async function moves(t: TestContext, cluster: Cluster, writer: Writer, primary: Host, standby: Host): Promise<void> {
+  await step(t, 'a move to a frozen standby fails, and the primary goes on', async () => {
+    await whileFrozen(standby, 'postgres', () =>
+      assertMoveFails(cluster, writer, standby, /did not catch up|may lack writes/),
+    );
+    await primaryOn(cluster, primary.name, 2);
+  });
+
+  for (const host of [standby, primary])
+    await step(t, `a move to ${host.name} loses no row`, async (t) => {
+      await writer.through(t, () => move(cluster, host));
+      await primaryOn(cluster, host.name, 2);
+      await writer.assertNoneLost(rowsIn(cluster));
+    });
+}
+
+replicatedTest(
+  'heartbeat:pgsql with `rep_mode: async`',
+  'PostgreSQL with pgsql',
+  async (cluster, document, t) => {
+    const [alice, bob] = await startPgsql(cluster, document);
+    await moves(t, cluster, await writerOf(cluster, 10), alice, bob);
+  },
+  { edit: (document) => document.replace('rep_mode: sync', 'rep_mode: async') },
+);
+
+replicatedTest(
+  'pgsqlms on two nodes, without a synchronous standby',
+  'PostgreSQL with pgsqlms',
+  async (cluster, document, t) => {
+    const [alice, bob] = [cluster.host('alice'), cluster.host('bob')];
+    await createForPgsqlms(cluster, alice);
+    await stop(alice);
+    await follow(bob, '192.0.2.99');
+    await cluster.product.apply(document);
+    await primaryOn(cluster, 'alice');
+    const writer = await writerOf(cluster, 10);
+
+    await step(t, 'a standby with a wrong primary_conninfo degrades its group, and is no successor', async () => {
+      await says(cluster, ['status'], /postgres runs degraded: .*bob does not replicate from alice/);
+      await assertMoveFails(cluster, writer, bob, /may lack writes/);
+      await follow(bob);
+      await asPostgres(bob, "psql -h /tmp -c 'SELECT pg_reload_conf()'");
+      await primaryOn(cluster, 'alice', 2);
+    });
+
+    await moves(t, cluster, writer, alice, bob);
+
+    await step(t, 'the only copy crashes: the commands in `status` bring it back', async () => {
+      await holdfast(cluster, 'node', 'drain', 'bob');
+      await writer.writes();
+      await alice.powerCut();
+      await alice.boot();
+      const [repair = '', cleanup] = await says(cluster, ['status'], /run `([^`]*)` by hand on alice, then `([^`]*)`/);
+      const { groups } = await cluster.status();
+      equal(`${groups.postgres?.state} ${groups.primary?.state}`, 'failed failed');
+      await alice.mustExec(['sh', '-c', repair]);
+      await paste(cluster, cleanup);
+      await writer.writes();
+      await writer.assertNoneLost(rowsIn(cluster));
+      await holdfast(cluster, 'node', 'ready', 'bob');
+      await primaryOn(cluster, 'alice', 2);
+    });
+
+    await step(t, 'the successor crashes before the old primary is rebuilt', async () => {
+      await alice.powerCut();
+      await primaryOn(cluster, 'bob');
+      await alice.boot();
+      await says(cluster, ['status'], /on alice has probably crashed .*base backup of bob/);
+      await bob.powerCut();
+      await bob.boot();
+      const [repair = '', cleanup] = await says(cluster, ['status'], /run `([^`]*)` by hand on bob, then `([^`]*)`/);
+      await bob.mustExec(['sh', '-c', repair]);
+      await paste(cluster, cleanup);
+      await writer.writes();
+      await copy(alice, bob);
+      await follow(alice);
+      await paste(cluster, cleanup);
+      await primaryOn(cluster, 'bob', 2);
+    });
+  },
+  { edit: (document) => document.replace('[alice, bob, carol]', '[alice, bob]') },
+);
