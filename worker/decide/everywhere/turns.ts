@@ -14,7 +14,7 @@ import { revisionFor } from '../leases/things.ts';
 import { inForce, maintenance } from '../operations/pause.ts';
 import { relationsOf } from '../placement/relations.ts';
 import { withGroup } from '../records.ts';
-import { awaitsSuccessor } from '../roles/rolling.ts';
+import { awaitsSuccessor, promoterInMemory } from '../roles/rolling.ts';
 import type { Changes, ClusterState, Everywhere, GroupRecord, InstanceReport } from '../state.ts';
 import { canRunEverywhere, instanceOn, isWellOn, runsEverywhere } from './instances.ts';
 import { hasChanged, hasRestarted, hasTurn, isLeftFirst, orderFor } from './orders.ts';
@@ -49,6 +49,7 @@ export function beginTurns(before: ClusterState, now: number): Outcome {
     // what runs with it has been told to leave by now
     if (isLeftFirst(before, group, node, now) || orderFor(before, group, node, now) !== 'run') continue;
     if (!mayChange(before, group, node, now) || awaitsSuccessor(before, group, node, now)) continue;
+    if (promoterInMemory(before, group, node, now) !== undefined) continue;
     const begun = changesNow(before, group);
     state = withGroup(state, { ...group, everywhere: { ...everywhere, turn: { ...turn, begun } } });
   }

@@ -7,8 +7,11 @@ import { formatDuration } from '../../../schemas/duration.ts';
 import { CATCH_UP_MS } from '../../../schemas/limits.ts';
 import { namesText } from '../../../schemas/words/phrases.ts';
 import type { Outcome } from '../events.ts';
+import { instanceOn } from '../everywhere/instances.ts';
+import { oldDataBlocker } from '../leases/history.ts';
 import { leavingFirst, reasonToLeave } from '../leases/release.ts';
 import { event } from '../outcome.ts';
+import { replacement } from '../placement/giving-way.ts';
 import { withGroup, withNode } from '../records.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { type Database, databasesOf, isDatabase, isEqual, promoterOf } from './databases.ts';
@@ -16,7 +19,7 @@ import { objectionToPromotion } from './eligibility.ts';
 import { withRoles } from './life.ts';
 import { isRunning } from './presence.ts';
 import { versionSeen, withPoll } from './promotions.ts';
-import { awaitsSuccessor } from './rolling.ts';
+import { awaitsSuccessor, promoterInMemory } from './rolling.ts';
 import { probedOn } from './standbys.ts';
 import type { Handover } from './state.ts';
 import { catchUpOf, needsHandover, successorsOf } from './succession.ts';
@@ -162,7 +165,8 @@ export function successorProblem(
   now: number,
 ): string | undefined {
   const failure = handoverFailure(state, { instances: instances.name });
-  if (failure !== undefined || !isDatabase(instances) || !awaitsSuccessor(state, instances, node, now)) return failure;
+  if (failure !== undefined || !isDatabase(instances)) return failure;
+  if (!awaitsSuccessor(state, instances, node, now)) return moveProblem(state, instances, node, now);
   const { members } = instances.roles;
   const standbys = Object.keys(members).filter((other) => other !== node && isRunning(state, instances, other, now));
   if (standbys.length === 0)
@@ -171,6 +175,17 @@ export function successorProblem(
       : undefined;
   const isStale = standbys.every((other) => members[other]?.standing === 'stale');
   return isStale ? `no standby replicates (${namesText(standbys)})` : undefined;
+}
+
+/** A standby is ready, but the group does not go there by itself, as with `failover: manual`. */
+function moveProblem(state: ClusterState, instances: GroupRecord, node: string, now: number): string | undefined {
+  const promoter = promoterInMemory(state, instances, node, now);
+  if (promoter === undefined || instanceOn(state, instances.name, node, now)?.waits !== true) return undefined;
+  const mayLeave =
+    reasonToLeave(state, promoter.name, now) ?? replacement(state, promoter, now) ?? oldDataBlocker(state, now);
+  return mayLeave === undefined
+    ? `a restart would empty the instance on ${node}: \`holdfast move ${promoter.name}\` first`
+    : undefined;
 }
 
 /** Why the last wait for a standby ran out, while the primary waits again. */

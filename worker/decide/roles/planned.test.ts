@@ -41,6 +41,7 @@ for (const [name, change] of Object.entries(PLANNED))
     cluster.handle(change);
     cluster.untilPromotions(change === DRILL ? 3 : 2);
     deepEqual(cluster.history, [change === DRILL ? 'alice bob alice' : 'alice bob', 0]);
+    if (change === RESTART) match(cluster.finish(), /^succeeded/);
   });
 
 for (const [name, change] of Object.entries({ move: MOVE, drain: DRAIN, drill: DRILL })) {
@@ -119,6 +120,15 @@ test('the last copy of data that is only in memory is not drained', () => {
   cluster.handle(DRAIN);
   match(cluster.finish(), /^failed: .*only in the memory of alice.*`holdfast group stop db`/);
   equal(cluster.primary, 'alice');
+});
+
+test('under manual failover a restart of the instances waits for a move of a primary that is only in memory', () => {
+  const cluster = new ClusterWithDatabase({ persistence: 'none', db: { failover: 'manual' } });
+  cluster.handle(RESTART);
+  match(cluster.finish(), /^failed: a restart would empty the instance on alice: `holdfast move db` first/);
+  equal(cluster.move('bob'), '');
+  cluster.until(() => cluster.server('alice').run === 2 && cluster.primary !== '');
+  deepEqual(cluster.history, ['alice bob', 0]);
 });
 
 test('a handover outlasts a restart of the coordinator', () => {

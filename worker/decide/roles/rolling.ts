@@ -6,6 +6,18 @@ import { isDatabase, isOnlyInMemory, promoterOf } from './databases.ts';
 import { objectionToPromotion } from './eligibility.ts';
 import { isRunning } from './presence.ts';
 
+/** @returns the group that has to leave this node first, because a restart in place would empty its primary. */
+export function promoterInMemory(
+  state: ClusterState,
+  database: GroupRecord,
+  node: string,
+  now: number,
+): GroupRecord | undefined {
+  const promoter =
+    isDatabase(database) && isOnlyInMemory(database.roles, node) ? promoterOf(state, database.name) : undefined;
+  return promoter !== undefined && currentOwner(state, promoter, now) === node ? promoter : undefined;
+}
+
 /**
  * True if a rolling change must not take down the instance on this node yet: it is the primary, or was until a moment ago, and no standby can take its
  * place. Without any standby a primary is restarted where it is, unless its data is only in memory.
