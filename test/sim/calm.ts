@@ -2,6 +2,7 @@
 import type { Lease } from '../../worker/decide/index.ts';
 import { eligibleVoters } from '../../worker/decide/leases/voters.ts';
 import type { Availability } from './availability.ts';
+import { acceptLoss, repairInstances } from './databases/operator.ts';
 import { EditedKind } from './editor.ts';
 import type { Faults } from './faults/faults.ts';
 import { wanCuts } from './faults/network.ts';
@@ -11,6 +12,8 @@ const SETTLE_MS = 30_000;
 /** What is not up this long, and so many leases, after everything was healed does not come up by itself. */
 const STRANDED_MS = 15_000;
 const STRANDED_LEASES = 1.5;
+/** How long a person waits for a primary before giving up writes. */
+const PATIENCE_MS = 45_000;
 const OUTAGE_LONGEST_MS = 3_600_000;
 /** How old a copy of the coordinator's data is, on average. */
 const RESTORED_AGO_MS = 120_000;
@@ -65,9 +68,23 @@ export class Calm {
       for (const group of kind.groups) coordinator.act({ type: 'cleanup', group });
     this.#freeStranded();
     this.#applyNewest();
+    this.#attendDatabase();
     world.after(10_000, () => {
       if (this.#mends) this.#cleanUp();
     });
+  }
+
+  /** A document may have been refused, or rolled back, since the faults ended. */
+  #attendDatabase(): void {
+    const { database, coordinator, kind, world } = this.#faults.cluster;
+    if (database === undefined) return;
+    if (kind.isToApply(coordinator.state?.durable.config ?? null))
+      coordinator.act({ type: 'apply', config: kind.config() });
+    for (const group of kind.groups)
+      if (coordinator.state?.durable.groups[group]?.desired === 'stopped')
+        coordinator.act({ type: 'group-start', group, operation: this.#faults.cluster.operation() });
+    repairInstances(database);
+    if (world.now - this.#healedAt > PATIENCE_MS) acceptLoss(database);
   }
 
   /** After a restore somebody has to, once a node has told of a later document. */

@@ -4,6 +4,8 @@ import type { DownMessage } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { type ClusterKind, VariedKind } from './clusters.ts';
 import { Coordinator } from './coordinator.ts';
+import { Database } from './databases/database.ts';
+import { DatabaseKind } from './databases/kind.ts';
 import { EditedKind } from './editor.ts';
 import { Host } from './host.ts';
 import { COORDINATOR, Network } from './network.ts';
@@ -13,6 +15,8 @@ import { World, type WorldOptions } from './world.ts';
 export interface ClusterOptions extends WorldOptions {
   /** An operator edits its document at random. */
   readonly edited?: boolean;
+  /** It runs a replicated database. */
+  readonly database?: boolean;
   /** The coordinator sleeps and is hibernated, as on Cloudflare. Left out: in every other seed. */
   readonly sleeps?: boolean;
 }
@@ -24,6 +28,7 @@ export class Cluster {
   readonly wan: Network;
   readonly lan: Network;
   readonly hosts: readonly Host[];
+  readonly database: Database | undefined;
   /** Machines that came out of a copy of another's disk. */
   readonly clones: Host[] = [];
   /** Hosts whose reports still reach an instance that was replaced. */
@@ -40,7 +45,8 @@ export class Cluster {
 
   constructor(options: ClusterOptions) {
     this.world = new World(options);
-    this.kind = new (options.edited === true ? EditedKind : VariedKind)(this.world.random);
+    const Kind = options.database === true ? DatabaseKind : options.edited === true ? EditedKind : VariedKind;
+    this.kind = new Kind(this.world.random);
     if (this.kind.ruleName.includes('apart')) this.world.referee.apart = this.kind.groups;
     if (this.kind.ruleName !== '') this.world.count(`rule: ${this.kind.ruleName}`);
     this.wan = new Network(this.world, 1, 25);
@@ -53,6 +59,7 @@ export class Cluster {
       sleeps: options.sleeps ?? options.seed % 2 === 1,
     });
     this.hosts = this.kind.hosts.map((name) => this.#host(name));
+    this.database = this.kind instanceof DatabaseKind ? new Database(this, this.kind) : undefined;
   }
 
   #host(name: string, original?: Host): Host {

@@ -9,6 +9,7 @@ import type { Report } from '../../schemas/wire/report.ts';
 import { Agent } from './agent.ts';
 import { HostClock } from './clock.ts';
 import { ProcessTable } from './databases/cgroups.ts';
+import type { Server } from './databases/server.ts';
 import { HostDisk } from './disk.ts';
 import { Guard } from './guard.ts';
 import { runMicrotasks } from './microtasks.ts';
@@ -64,7 +65,7 @@ export class Host {
   readonly clock: HostClock;
   readonly disk: HostDisk;
   readonly troubles = { ...NO_TROUBLES };
-  /** Addresses that the policy of the node forbids. */
+  /** Addresses, and the resource of the instances, that the policy of the node forbids. */
   readonly refuses = new Set<string>();
   readonly version: Version;
   /** The files below /run, by their names. */
@@ -74,6 +75,8 @@ export class Host {
   #held: (() => void)[] = [];
   #boots = 0;
   #sequence = 0;
+  /** Only in a cluster with a database. */
+  server: Server | undefined;
   guard: Guard | undefined;
   agent: Agent | undefined;
   powered = false;

@@ -6,7 +6,10 @@ import type { Identity } from '../../node-agent/link/index.ts';
 import { Policy } from '../../node-agent/policy/index.ts';
 import { StateFile } from '../../node-agent/state/index.ts';
 import type { Agent } from './agent.ts';
+import { SimulatedCgroups } from './databases/cgroups.ts';
 import { instanceMachineOf } from './databases/instance-machine.ts';
+import { INSTANCE } from './databases/kind.ts';
+import { databaseResource } from './databases/resources.ts';
 import { GuardConnection } from './guard-connection.ts';
 import type { Host } from './host.ts';
 import { SimulatedPeers } from './peers.ts';
@@ -30,7 +33,8 @@ export function machineOf(agent: Agent): Machine {
   const { clock } = process;
   const files = new StateFile('', disk);
   return {
-    ...{ decisions: watchedKeeper(agent), clock, files, cgroups: undefined },
+    ...{ decisions: watchedKeeper(agent), clock, files },
+    cgroups: host.server && new SimulatedCgroups(process),
     newId: () => host.world.newId(),
     saveHistory: (history) => disk.write(HISTORY, history ?? ''),
     peerKey: async () => KEY,
@@ -95,17 +99,22 @@ function groupMachineOf(agent: Agent, files: StateFile): GroupMachine {
     },
     noRoom: () => process.answer(() => (host.troubles.diskFails ? 'the disk is full' : undefined)),
     releaseUnits: async () => true,
-    create: async ({ id }, group) => new (id === 'ip' ? RepairableResource : SimulatedResource)(agent, id, group),
+    create: async (declared, group) =>
+      declared.type === 'ocf' || declared.type === 'promote'
+        ? databaseResource(agent, declared, group)
+        : new (declared.id === 'ip' ? RepairableResource : SimulatedResource)(agent, declared.id, group),
     alternatives: async () => undefined,
   };
 }
 
-/** Every address of the cluster but those that are refused here. */
+/** Every address and agent of the cluster but those that are refused here. */
 function policyOf({ refuses }: Host): Policy {
   const allowed = refuses.size === 0 ? [`${SUBNET}.0/24`] : ADDRESSES.filter((address) => !refuses.has(address));
   const vip = allowed.map((value) => ({ value, line: 1 }));
+  const entry = { line: 1, params: new Map([['tuned', { line: 1, values: [{ value: 'true', line: 1 }] }]]) };
+  const agents = refuses.has(INSTANCE) ? [] : ['heartbeat:pgsql', 'heartbeat:redis'];
   return new Policy(
-    { isSaid: true, lists: { vip }, agents: new Map(), scripts: new Map() },
+    { isSaid: true, lists: { vip }, agents: new Map(agents.map((name) => [name, entry])), scripts: new Map() },
     { vip: [`${SUBNET}.0/24`] },
   );
 }

@@ -4,6 +4,7 @@
  * `npm run sim -- --seed 42` replays one seed and tells its last moments.
  */
 import { parseArgs } from 'node:util';
+import { DATABASE } from './faults/databases.ts';
 import { MUTANTS } from './mutants.ts';
 import { Tally } from './report.ts';
 import { kindsOf, type StormOptions, storm } from './storm.ts';
@@ -13,7 +14,8 @@ const USAGE = `npm run sim [-- OPTION…]
   --seeds N         … or so many seeds
   --seed S          begin with this seed (1); without --hours and --seeds: this seed alone, with its timeline
   --edited          clusters whose document an operator edits at random; without it, every third seed runs one of them as well
-  --only KIND,…     these kinds of fault, all of them in every seed: ${kindsOf(false).join(', ')}
+  --database        clusters with a replicated database; without it, every third seed runs one of them as well
+  --only KIND,…     these kinds of fault, all of them in every seed: ${kindsOf({}).join(', ')}; with --database also ${Object.keys(DATABASE).join(', ')}
   --mutant NAME     take a guard away, until a seed fails: ${Object.keys(MUTANTS).join(', ')}
   --mutants         each of them in turn, at most --seeds N (300) seeds each
   --json            the summary as JSON`;
@@ -21,7 +23,7 @@ const USAGE = `npm run sim [-- OPTION…]
 const PROGRESS_MS = 5_000;
 const MUTANT_SEEDS = 300;
 const DEFAULT_HOURS = 10;
-/** One seed of so many also gives a cluster whose document is edited. */
+/** One seed of so many also gives a cluster whose document is edited, and the next one a cluster with a database. */
 const EDITED_IN = 3;
 
 class UsageError extends Error {}
@@ -42,6 +44,7 @@ function optionsOf(argv: readonly string[]) {
       seeds: { type: 'string' },
       seed: { type: 'string' },
       edited: { type: 'boolean', default: false },
+      database: { type: 'boolean', default: false },
       only: { type: 'string' },
       mutant: { type: 'string' },
       mutants: { type: 'boolean', default: false },
@@ -51,7 +54,7 @@ function optionsOf(argv: readonly string[]) {
   });
   const only = values.only?.split(',').filter((kind) => kind !== '');
   for (const kind of only ?? [])
-    if (!kindsOf(values.edited).includes(kind)) throw new UsageError(`--only ${kind}: no such kind`);
+    if (!kindsOf(values).includes(kind)) throw new UsageError(`--only ${kind}: no such kind`);
   if (values.mutant !== undefined && !(values.mutant in MUTANTS))
     throw new UsageError(`--mutant ${values.mutant}: there are ${Object.keys(MUTANTS).join(', ')}`);
   return {
@@ -65,12 +68,13 @@ function optionsOf(argv: readonly string[]) {
 
 type Options = ReturnType<typeof optionsOf>;
 
-function stormOptions({ only, mutant, edited }: Options, seed: number): StormOptions {
+function stormOptions({ only, mutant, edited, database }: Options, seed: number): StormOptions {
   const removed = mutant === undefined ? undefined : MUTANTS[mutant];
   const kinds = only ?? removed?.only;
   return {
     seed,
     edited,
+    database,
     ...(kinds === undefined ? {} : { only: kinds }),
     ...(removed === undefined ? {} : { product: removed.product }),
   };
@@ -79,13 +83,15 @@ function stormOptions({ only, mutant, edited }: Options, seed: number): StormOpt
 /** With what a seed is run, one after the other. */
 function stormsOf(options: Options, seed: number): readonly StormOptions[] {
   const one = stormOptions(options, seed);
-  const drawn = !options.edited && one.only === undefined && options.mutant === undefined;
-  return drawn && seed % EDITED_IN === 0 ? [one, { ...one, edited: true }] : [one];
+  const drawn = !options.edited && !options.database && one.only === undefined && options.mutant === undefined;
+  const layout = drawn ? [{ edited: true }, { database: true }][seed % EDITED_IN] : undefined;
+  return layout === undefined ? [one] : [one, { ...one, ...layout }];
 }
 
-function replayCommand({ only, mutant, edited }: Options, seed: number): string {
+function replayCommand({ only, mutant, edited, database }: Options, seed: number): string {
   const more = [
     ...(edited ? ['--edited'] : []),
+    ...(database ? ['--database'] : []),
     ...(only === undefined ? [] : [`--only ${only.join(',')}`]),
     ...(mutant === undefined ? [] : [`--mutant ${mutant}`]),
   ];
@@ -124,7 +130,7 @@ async function simulateAll(options: Options): Promise<number> {
   const tally = await simulate(options, { hours, seeds });
   const { failed } = tally;
   if (failed !== undefined && !options.json) {
-    const again = { ...options, edited: failed.edited };
+    const again = { ...options, edited: failed.edited, database: failed.database };
     await replay(again, failed.seed);
     print(`replay it: ${replayCommand(again, failed.seed)}\n`);
   }

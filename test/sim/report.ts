@@ -22,13 +22,15 @@ export class Tally {
   readonly #cpu = process.cpuUsage();
   #simulatedMs = 0;
   readonly #seeds = new Set<number>();
-  failed: { readonly seed: number; readonly edited: boolean; readonly violation: string } | undefined;
+  failed:
+    | { readonly seed: number; readonly edited: boolean; readonly database: boolean; readonly violation: string }
+    | undefined;
 
-  add({ seed, edited = false }: StormOptions, { counts, violation, simulatedMs }: StormResult): void {
+  add({ seed, edited = false, database = false }: StormOptions, { counts, violation, simulatedMs }: StormResult): void {
     this.#seeds.add(seed);
     this.#simulatedMs += simulatedMs;
     for (const [what, times] of counts) this.#counts.set(what, (this.#counts.get(what) ?? 0) + times);
-    if (violation !== undefined) this.failed = { seed, edited, violation };
+    if (violation !== undefined) this.failed = { seed, edited, database, violation };
   }
 
   get seeds(): number {

@@ -6,9 +6,10 @@ import type { ClusterState } from '../../worker/decide/index.ts';
 import { Availability } from './availability.ts';
 import { Calm } from './calm.ts';
 import { Cluster, type ClusterOptions } from './cluster.ts';
+import { problemOf } from './databases/operator.ts';
 import { Director } from './faults/director.ts';
 import { edits } from './faults/documents.ts';
-import { COVERED, COVERED_WITH_EDITS, Faults, UNCOVERED } from './faults/index.ts';
+import { COVERED, COVERED_WITH_DATABASE, COVERED_WITH_EDITS, Faults, UNCOVERED } from './faults/index.ts';
 import { outsideOfMicrotasks } from './microtasks.ts';
 import { Violation } from './referee.ts';
 
@@ -16,7 +17,11 @@ import { Violation } from './referee.ts';
 const QUIET_MS = 75_000;
 const QUIET_LEASES = 5;
 const GRACE = 10;
+/** With a database: its agent's time-outs are minutes, and a person has to act. */
+const DATABASE_GRACE = 240;
 const GRACE_MS = 2_000;
+/** A database takes longer to come up than an address. */
+const DATABASE_PACE = 3;
 /** Beside the kinds of fault: what `--only` knows as well. */
 export const CHAINS = 'chains';
 export const OUTAGES = 'outages';
@@ -24,10 +29,14 @@ export const RESTORES = 'restores';
 /** One seed of so many. */
 const RESTORES_IN = 4;
 
+type Layout = Pick<ClusterOptions, 'edited' | 'database'>;
+
+const coveredIn = ({ edited, database }: Layout) =>
+  database === true ? COVERED_WITH_DATABASE : edited === true ? COVERED_WITH_EDITS : COVERED;
+
 /** All that there is, the uncovered ones last. */
-export function kindsOf(edited: boolean): readonly string[] {
-  const covered = edited ? COVERED_WITH_EDITS : COVERED;
-  return [...Object.keys(covered), CHAINS, OUTAGES, RESTORES, ...Object.keys(UNCOVERED)];
+export function kindsOf(layout: Layout): readonly string[] {
+  return [...Object.keys(coveredIn(layout)), CHAINS, OUTAGES, RESTORES, ...Object.keys(UNCOVERED)];
 }
 
 export interface StormOptions extends ClusterOptions {
@@ -59,23 +68,24 @@ export class Storm {
     this.#calm = new Calm(this.#faults, new Availability(this.cluster));
     const { random } = this.cluster.world;
     const { scale } = this.#faults;
-    this.#stormMs = options.stormMs ?? random.pick([3, 5, 5, 8]) * 60_000 * scale;
+    this.#stormMs = options.stormMs ?? random.pick([3, 5, 5, 8]) * 60_000 * scale * (options.database === true ? 2 : 1);
     this.#quietMs = QUIET_MS + QUIET_LEASES * this.cluster.kind.timing.leaseMs;
   }
 
   /** Each seed draws its own few kinds: rare combinations come up that a mixture of everything would drown. */
   #begin(): void {
     const { random } = this.cluster.world;
-    const { only, edited = false } = this.#options;
-    const covered = edited ? COVERED_WITH_EDITS : COVERED;
+    const { only, database } = this.#options;
+    const covered = coveredIn(this.#options);
     // some seeds leave a cluster hardly any peace, others let it settle in between
-    const pace = random.pick([0.5, 1, 2, 4]);
+    const pace = random.pick([0.5, 1, 2, 4]) * (database === true ? DATABASE_PACE : 1);
     const share = random.pick([0.15, 0.3, 0.6]);
     const isDrawn = (name: string, chance: number) =>
       only === undefined ? random.chance(chance) && name in covered : only.includes(name);
     for (const [name, strike] of Object.entries({ ...covered, ...UNCOVERED })) {
-      if (strike !== edits && !isDrawn(name, share)) continue;
-      const meanMs = pace * random.between(8_000, 60_000) * this.#faults.scale;
+      const isRoutine = strike === edits || name === 'repair';
+      if (!isRoutine && !isDrawn(name, share)) continue;
+      const meanMs = (name === 'repair' ? 0.5 : pace) * random.between(8_000, 60_000) * this.#faults.scale;
       this.#again(meanMs, () => {
         this.#struck(name);
         strike(this.#faults);
@@ -110,6 +120,7 @@ export class Storm {
   run(): StormResult {
     const { world } = this.cluster;
     const violation = this.#violation();
+    world.note('CLUSTER', () => this.cluster.database?.kind.text ?? this.cluster.kind.ruleName);
     return { violation, counts: world.counts, timeline: world.timeline, simulatedMs: world.now };
   }
 
@@ -131,7 +142,8 @@ export class Storm {
       const end = this.#stormMs + this.#quietMs;
       world.run(end);
       // something may be starting just now
-      for (let again = 1; this.#unhealed() !== undefined && again <= GRACE; again++) world.run(end + again * GRACE_MS);
+      const grace = this.cluster.database === undefined ? GRACE : DATABASE_GRACE;
+      for (let again = 1; this.#unhealed() !== undefined && again <= grace; again++) world.run(end + again * GRACE_MS);
       return this.#unhealed();
     } catch (error) {
       if (error instanceof Violation) return error.message;
@@ -148,13 +160,15 @@ export class Storm {
   }
 
   #unhealed(): string | undefined {
-    const { world, coordinator } = this.cluster;
-    for (const [group, { resources }] of Object.entries(this.cluster.kind.config().groups)) {
+    const { world, coordinator, database } = this.cluster;
+    const problem = database && problemOf(database);
+    if (problem !== undefined) return problem;
+    for (const [group, { resources, everywhere }] of Object.entries(this.cluster.kind.config().groups)) {
       const [place] = world.referee.where(this.cluster.leaseOf(group));
       const shown = coordinator.state?.durable.groups[group]?.shown;
-      if (place?.resources.length !== resources.length)
+      if (everywhere !== true && place?.resources.length !== resources.length)
         return `${group} is not up ${this.#quietMs / 1_000} s after the last fault (${JSON.stringify(place ?? 'nowhere')}, shown as ${shown})`;
-      if (shown !== 'running') return `${group} runs on ${place.host} and is shown as ${shown}`;
+      if (shown !== 'running') return `${group} runs on ${place?.host ?? 'every host'} and is shown as ${shown}`;
     }
     for (const { node } of this.cluster.hosts)
       if (coordinator.state?.volatile.nodes[node]?.epochsKnown !== true)

@@ -1,5 +1,5 @@
 /** The cgroups of a simulated host, as far as databases use them: which processes are where. They outlast the agent. */
-import { Cgroup } from '../../../node-agent/system/index.ts';
+import { type Cgroup, Cgroups, GroupCgroup } from '../../../node-agent/system/cgroup.ts';
 import type { Process } from '../process.ts';
 
 export interface Member {
@@ -43,7 +43,7 @@ export class ProcessTable {
 }
 
 /** As the agent with this process sees it. */
-export class SimulatedCgroup extends Cgroup {
+export class SimulatedCgroup extends GroupCgroup {
   readonly #table: ProcessTable;
   readonly #process: Process;
 
@@ -54,6 +54,18 @@ export class SimulatedCgroup extends Cgroup {
   }
 
   override create(): void {}
+
+  override resource(id: string): SimulatedCgroup {
+    return new SimulatedCgroup(`${this.path}/${id}`, this.#table, this.#process);
+  }
+
+  override operate<T>(work: (cgroup: Cgroup) => Promise<T>): Promise<T> {
+    return work(this.resource(`.ops/${this.#process.host.world.newId()}`));
+  }
+
+  override killOperations(): Promise<boolean> {
+    return this.resource('.ops').kill();
+  }
 
   override populated(): boolean {
     return this.#table.below(this.path).length > 0;
@@ -80,5 +92,22 @@ export class SimulatedCgroup extends Cgroup {
 
   override processNames(): string[] {
     return this.#table.below(this.path).map(() => 'server');
+  }
+}
+
+export class SimulatedCgroups extends Cgroups {
+  readonly #all: SimulatedCgroup;
+
+  constructor(process: Process) {
+    super('');
+    this.#all = new SimulatedCgroup('', process.host.processes, process);
+  }
+
+  override all(): SimulatedCgroup {
+    return this.#all;
+  }
+
+  override group(name: string): SimulatedCgroup {
+    return this.#all.resource(name);
   }
 }

@@ -25,12 +25,11 @@ export const CONTROL: Kinds = {
   },
   'group-stop': (faults) => {
     const group = faults.group();
-    forAWhile(
-      faults,
-      5_000,
-      () => faults.act({ type: 'group-stop', group, operation: faults.cluster.operation() }),
-      () => faults.act({ type: 'group-start', group, operation: faults.cluster.operation() }),
-    );
+    const act = (type: 'group-stop' | 'group-start') => () => {
+      faults.cluster.database?.ledger.ordered(group);
+      faults.act({ type, group, operation: faults.cluster.operation() });
+    };
+    forAWhile(faults, 5_000, act('group-stop'), act('group-start'));
   },
   cleanup: (faults) => faults.act({ type: 'cleanup', group: faults.group() }),
   // half of them end by themselves

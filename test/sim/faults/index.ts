@@ -1,6 +1,7 @@
 /** The kinds of fault, by name. */
 import { CONTROL } from './control.ts';
 import { COORDINATOR_FAULTS, UNCOVERED_COORDINATOR_FAULTS } from './coordinator.ts';
+import { DATABASE } from './databases.ts';
 import { edits, VARIANTS } from './documents.ts';
 import type { Kinds } from './faults.ts';
 import { BROKEN_NETWORK, NETWORK } from './network.ts';
@@ -10,6 +11,8 @@ import { NODE, UNCOVERED_NODE_FAULTS } from './node.ts';
 export const COVERED: Kinds = { ...NETWORK, ...COORDINATOR_FAULTS, ...NODE, ...CONTROL, ...VARIANTS };
 /** The same where the document is edited at random. */
 export const COVERED_WITH_EDITS: Kinds = { ...NETWORK, ...COORDINATOR_FAULTS, ...NODE, ...CONTROL, edits };
+/** The same with a replicated database. */
+export const COVERED_WITH_DATABASE: Kinds = { ...NETWORK, ...COORDINATOR_FAULTS, ...NODE, ...CONTROL, ...DATABASE };
 /** Against these it does not, or not always: they strike only when they are asked for. */
 export const UNCOVERED: Kinds = {
   ...UNCOVERED_COORDINATOR_FAULTS,

@@ -108,7 +108,7 @@ export const NODE: Kinds = {
   'dying-resources': (faults) => trouble(faults, 'dies', 0.5),
   'policy-forbids': (faults) => {
     const host = faults.host();
-    const [resource] = faults.cluster.kind.config().groups[faults.group()]?.resources ?? [];
+    const resource = faults.cluster.kind.config().groups[faults.group()]?.resources.find(({ type }) => type === 'vip');
     const address = resource?.type === 'vip' ? (resource.address.split('/')[0] ?? '') : '';
     faults.lasting(
       15_000,

@@ -82,7 +82,7 @@ export class Actions {
       return { result, cut };
     } finally {
       this.#caller = undefined;
-      ended.abort();
+      ended.abort('ended');
     }
   }
 }

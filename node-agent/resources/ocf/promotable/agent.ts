@@ -37,7 +37,7 @@ export interface Agent {
  * heartbeat:pgsql leaves a lock file after a demote unless it hears of no standby, and then refuses to start. The lock guards against a primary that has
  * more than its successor. After a planned demote the standby has received everything; where it has not, PostgreSQL refuses to follow the new timeline.
  */
-const WITHOUT_LOCK = { OCF_RESKEY_CRM_meta_notify_slave_uname: ' ' };
+export const WITHOUT_LOCK = { OCF_RESKEY_CRM_meta_notify_slave_uname: ' ' };
 
 interface Known {
   readonly driver: (parameter: Parameter) => Driver;

@@ -1,0 +1,30 @@
+/** The data of a simulated database: a tree of histories, in which a copy is one place. */
+
+export interface Branch {
+  /** Its timeline. Two may have the same, as in PostgreSQL. */
+  readonly id: string;
+  /** What it continues. */
+  readonly from: Copy | undefined;
+  /** Its server counts positions from here, and knows nothing of the branches before. */
+  readonly base: number;
+}
+
+/** Everything up to a position. A write is the copy that ends with it. */
+export interface Copy {
+  readonly branch: Branch;
+  readonly position: number;
+}
+
+export const EMPTY: Copy = { branch: { id: '1', from: undefined, base: 0 }, position: 0 };
+
+export function branchOff(from: Copy, id: string, base = from.branch.base): Copy {
+  return { branch: { id, from, base }, position: from.position };
+}
+
+export const advance = ({ branch, position }: Copy): Copy => ({ branch, position: position + 1 });
+
+export function contains(copy: Copy, part: Copy): boolean {
+  for (let at: Copy | undefined = copy; at !== undefined; at = at.branch.from)
+    if (at.branch === part.branch) return part.position <= at.position;
+  return false;
+}

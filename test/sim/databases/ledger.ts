@@ -1,0 +1,176 @@
+/**
+ * The referee of the data. It knows every acknowledged write, and judges each promotion by what the new primary lacks:
+ * - A planned change loses nothing.
+ * - With synchronous replication a failure loses nothing that any copy still has.
+ * - Otherwise a failure loses only what no standby had that was in contact, and nothing from before the primary was last seen healthy for a while.
+ * A write is gone without blame when the last copy of it crashes, or when a person accepts the loss. That there are never two primaries the referee of
+ * the leases judges.
+ */
+import { whyStops } from '../../../node-agent/groups/runner/state.ts';
+import { STANDBY_LAG_MS } from '../../../schemas/limits.ts';
+import { isGone } from '../../../worker/decide/leases/liveness.ts';
+import type { Database } from './database.ts';
+import { type Copy, contains } from './history.ts';
+import type { Server } from './server.ts';
+
+/** For how long, beside two renewals, the coordinator has to hear a healthy primary to notice any standby that does not replicate. */
+const NOTICED_MS = 3 * STANDBY_LAG_MS;
+/** How long an order to stop an instance may be on its way. */
+const STOP_ORDER_MS = 60_000;
+
+interface Write extends Copy {
+  readonly at: number;
+}
+
+export class Ledger {
+  readonly #database: Database;
+  #writes: Write[] = [];
+  /** The primary that was last promoted. `handsOver`: it was demoted on the coordinator's order, and nothing has failed on its node since. */
+  #last: { readonly server: Server; readonly lease: string; servedAt: number; handsOver: boolean } | undefined;
+  /** When each standby was last down or out of the coordinator's contact. */
+  readonly #absentAt = new Map<Server, number>();
+  /** Since when the coordinator has heard a healthy primary without a break; and before when it has had the time to judge every write. */
+  #heardSince = 0;
+  #judgedBefore = 0;
+  /** A person has chosen this node's data, whatever it lacks. */
+  accepted: string | undefined;
+  /** When an instance last failed, or was taken down by a person. An order to stop another one may have been on its way. */
+  #excusedAt = Number.NEGATIVE_INFINITY;
+
+  constructor(database: Database) {
+    this.#database = database;
+  }
+
+  get #world() {
+    return this.#database.cluster.world;
+  }
+
+  get lastWriteAt(): number {
+    return this.#writes.at(-1)?.at ?? Number.NEGATIVE_INFINITY;
+  }
+
+  acknowledged(write: Copy): void {
+    this.#writes.push({ ...write, at: this.#world.now });
+    this.#world.count('write acknowledged');
+  }
+
+  tick(): void {
+    const { cluster, servers, primary, kind } = this.#database;
+    const { now } = this.#world;
+    const [state, wall] = [cluster.coordinator.state, cluster.coordinator.wall()];
+    for (const server of servers)
+      if (server.state !== 'up' || state === undefined || isGone(state, server.name, wall))
+        this.#absentAt.set(server, now);
+    if (primary !== undefined && this.#last !== undefined) this.#last.servedAt = now;
+    const last = this.#last;
+    const phase = last?.server.host.agent?.keep?.leases[last.lease]?.phase;
+    if (last?.handsOver === true && (last.server.host.agent === undefined || phase === 'lost')) last.handsOver = false;
+    const { renewMs } = state?.durable.config?.timing ?? kind.timing;
+    const { at = 0, health } = Object.values(state?.volatile.nodes[primary?.name ?? '']?.replication ?? {})[0] ?? {};
+    const isHeard =
+      health !== undefined && Math.abs(wall - at) < 2 * renewMs && health.forMs >= now - this.#heardSince - NOTICED_MS;
+    if (
+      !isHeard ||
+      primary?.state !== 'up' ||
+      health.agoMs > STANDBY_LAG_MS ||
+      !this.#database.hasAddress(primary.host)
+    )
+      this.#heardSince = now;
+    const judged = now - NOTICED_MS - 2 * renewMs;
+    if (judged > this.#heardSince) this.#judgedBefore = judged;
+  }
+
+  /** A person stops this group, or starts it again. */
+  ordered(group: string): void {
+    if (group === 'store') this.#excusedAt = this.#world.now;
+  }
+
+  demoted(server: Server): void {
+    const last = this.#last;
+    const { keep, runs } = server.host.agent ?? {};
+    const run = runs?.get(last?.lease ?? '');
+    if (last?.server !== server || run === undefined) return;
+    last.handsOver = keep?.leases[last.lease]?.phase === 'draining' && whyStops(run) !== 'failure';
+  }
+
+  crashed(server: Server): void {
+    this.#excusedAt = this.#world.now;
+    if (this.#last?.server === server) this.#last.handsOver = false;
+    this.#forget(this.#inNoCopy(), 'write lost with its last copy');
+  }
+
+  stopped(server: Server): void {
+    const lost = this.#inNoCopy();
+    const { agent, refuses } = server.host;
+    const hasFailed = [...(agent?.runs.values() ?? [])].some((run) => whyStops(run) === 'failure');
+    const { nodes, config } = this.#database.cluster.coordinator.state?.durable ?? {};
+    const isListed = Object.values(config?.groups ?? {}).some(
+      ({ everywhere, on }) => everywhere && on.includes(server.name),
+    );
+    const isTakenOut = (nodes?.[server.name]?.mode !== 'ready' || !isListed) && this.#last?.server !== server;
+    if (agent?.ending !== false || hasFailed || refuses.size > 0 || isTakenOut) this.#excusedAt = this.#world.now;
+    if (lost.length > 0 && this.#world.now - this.#excusedAt > STOP_ORDER_MS && this.accepted === undefined)
+      this.#violated(`${server.name} is stopped with the last copy of`, lost);
+    this.#forget(lost, 'write lost with its last copy');
+  }
+
+  /** A standby has dropped its own data for that of the source. */
+  overwritten(server: Server, before: Copy, source: Server): void {
+    const kept = this.#database.primary?.copy ?? source.copy;
+    const lost = this.#writes.filter((write) => contains(before, write) && !contains(kept, write));
+    if (lost.length > 0 && this.accepted !== source.name)
+      this.#violated(`${source.name} wipes from ${server.name}`, lost);
+    this.#forget(this.#inNoCopy(), 'write given up by a person');
+  }
+
+  promoted(server: Server, lease: string): void {
+    const last = this.#last;
+    const lost = this.#writes.filter((write) => !contains(server.copy, write));
+    const isPlanned = last?.handsOver === true && this.#wasReleased(lease);
+    this.#world.count(
+      last === undefined ? 'first promotion' : isPlanned ? 'planned promotion' : 'promotion after a failure',
+    );
+    if (this.accepted === server.name) this.#forget(lost, 'write given up by a person');
+    else if (lost.length > 0) {
+      const lacks = `${server.name} is promoted without`;
+      if (isPlanned) this.#violated(`in a planned change ${lacks}`, lost);
+      if (this.#database.kind.store.isSynchronous) this.#violated(`with synchronous replication ${lacks}`, lost);
+      const [first] = lost;
+      const better = this.#database.servers.find(
+        (one) =>
+          one !== last?.server &&
+          (this.#absentAt.get(one) ?? 0) < (last?.servedAt ?? 0) &&
+          first &&
+          contains(one.copy, first),
+      );
+      if (better !== undefined) this.#violated(`although ${better.name} has them, ${lacks}`, lost);
+      if ((first?.at ?? 0) < this.#judgedBefore)
+        this.#violated(`although it had long stopped replicating, ${lacks}`, lost);
+      this.#forget(lost, 'write lost in a failover');
+    }
+    this.accepted = undefined;
+    this.#last = { server, lease, servedAt: this.#world.now, handsOver: false };
+  }
+
+  #wasReleased(lease: string): boolean {
+    const groups = Object.values(this.#database.cluster.coordinator.state?.durable.groups ?? {});
+    return groups.find(({ id, name }) => (id ?? name) === lease)?.lease?.before?.how === 'released';
+  }
+
+  #inNoCopy(): Write[] {
+    return this.#writes.filter((write) => !this.#database.servers.some(({ data }) => contains(data, write)));
+  }
+
+  #forget(lost: readonly Write[], why: string): void {
+    if (lost.length === 0) return;
+    const gone = new Set(lost);
+    this.#writes = this.#writes.filter((write) => !gone.has(write));
+    this.#world.count(why, lost.length);
+    this.#world.note('LEDGER', () => `${lost.length} × ${why}`);
+  }
+
+  #violated(what: string, [first, ...more]: readonly Write[]): void {
+    const write = `${first?.branch.id}/${first?.position} of ${((first?.at ?? 0) / 1_000).toFixed(3)}`;
+    this.#world.violated(`${what} ${more.length + 1} acknowledged writes, the first ${write}`);
+  }
+}

@@ -1,0 +1,197 @@
+/** An agent and a server that behave as heartbeat:pgsql and PostgreSQL do. */
+import { scoreName } from '../../../schemas/wire/roles.ts';
+import { type Behaviour, CODES, type Script } from './action.ts';
+import { advance, branchOff } from './history.ts';
+import { ADDRESS, INSTANCE } from './kind.ts';
+import type { Server } from './server.ts';
+
+export const LOCK = 'PGSQL.lock';
+/** Marks a primary that was shut down in order. */
+const CLEAN = 'shut-down';
+const SCORE = scoreName(INSTANCE);
+const NEVER = '-INFINITY';
+/** `xlog_check_count`. */
+const STEADY_MONITORS = 3;
+
+const untilBoot = (node: string) => ['-N', node, '-l', 'reboot'];
+const forever = (node: string) => ['-N', node, '-l', 'forever'];
+const othersOf = (server: Server) => server.database.servers.filter((one) => one !== server);
+const setScore = (script: Script, score: string) => script.write(SCORE, score, ...untilBoot(script.server.name));
+
+async function judge(script: Script, node: string, status: string, score: string): Promise<void> {
+  if ((await script.read('data-status', ...forever(node))) !== status)
+    await script.write('data-status', status, ...forever(node));
+  const before = await script.read(SCORE, ...untilBoot(node));
+  if (before !== undefined && before !== score) await script.write(SCORE, score, ...untilBoot(node));
+}
+
+/** The primary scores its standbys, and then waits for those that are connected and for no other. */
+async function controlStandbys(script: Script): Promise<void> {
+  const { server } = script;
+  const { database } = server;
+  const connected = database.standbysOf(server).filter(({ link }) => link?.isUp);
+  const [first] = connected.filter(({ name }) => server.synchronous?.includes(name));
+  for (const standby of othersOf(server)) {
+    const isStreaming = connected.includes(standby);
+    const { isSynchronous } = database.kind.store;
+    const mayBePromoted = isSynchronous ? standby === first : isStreaming && database.servers.length === 2;
+    const mode = standby === first ? 'SYNC' : server.synchronous?.includes(standby.name) ? 'POTENTIAL' : 'ASYNC';
+    await judge(script, standby.name, isStreaming ? `STREAMING|${mode}` : 'DISCONNECT', mayBePromoted ? '100' : NEVER);
+    if (!isSynchronous || !server.isPrimary || (isStreaming && mode !== 'ASYNC')) continue;
+    const names = [
+      ...(server.synchronous ?? []).filter((name) => name !== standby.name),
+      ...(isStreaming ? [standby.name] : []),
+    ];
+    server.synchronous = names.length === 0 ? undefined : names;
+  }
+}
+
+/** Without a primary, the standby with the highest position that has stood for some monitors gives itself a score. */
+async function claimRight(script: Script): Promise<void> {
+  const { server } = script;
+  const { name, files, database } = server;
+  const status = await script.read('data-status', ...forever(name));
+  const fit = [
+    undefined,
+    'LATEST',
+    'STREAMING|SYNC',
+    ...(database.kind.store.isSynchronous ? [] : ['STREAMING|ASYNC']),
+  ];
+  if (!fit.includes(status)) return;
+  await script.write('xlog-loc', String(server.copy.position), ...untilBoot(name));
+  const positions: number[] = [];
+  for (const one of database.servers)
+    positions.push(Number((await script.read('xlog-loc', ...untilBoot(one.name))) ?? -1));
+  const count = files.get('positions') === String(positions) ? Number(files.get('count')) + 1 : 1;
+  files.set('positions', String(positions)).set('count', String(count));
+  if (count < STEADY_MONITORS) return;
+  files.delete('positions');
+  if (Math.max(...positions) === server.copy.position) await setScore(script, '1000');
+  else await script.write('data-status', 'DISCONNECT', ...forever(name));
+}
+
+/** A fast shutdown: a primary writes a checkpoint, and waits until every connected standby has it. */
+async function shutDown(script: Script): Promise<void> {
+  const { server } = script;
+  const { host, database, starts } = server;
+  const isUp = () => server.starts === starts && server.state !== 'down';
+  if (server.state !== 'stopping' && isUp()) {
+    const wasPrimary = server.isPrimary;
+    server.state = 'stopping';
+    if (wasPrimary) server.take(advance(server.copy));
+    const end = () => {
+      if (!isUp()) return;
+      const isAwaited = ({ copy, link }: Server) => link?.isUp === true && copy.position < server.copy.position;
+      if (wasPrimary && database.standbysOf(server).some(isAwaited)) return host.afterOwn(200, end);
+      if (wasPrimary) server.files.set(CLEAN, '');
+      server.shutDown();
+    };
+    host.afterOwn(50, end);
+  }
+  while (isUp()) await script.sleep(1_000);
+}
+
+export const PGSQL: Behaviour = {
+  actions: {
+    async start(script) {
+      const { server } = script;
+      await setScore(script, NEVER);
+      await script.write('xlog-loc', null, ...untilBoot(server.name));
+      if (server.files.has(LOCK) || server.state !== 'down') return CODES.error;
+      server.files.clear();
+      server.launch(script.cgroup, server.disk);
+      server.follows = ADDRESS;
+      while (!server.isReachable) await script.sleep(1_000);
+      return CODES.ok;
+    },
+    async monitor(script) {
+      const { server } = script;
+      if (server.state !== 'up') return server.state === 'down' ? CODES.notRunning : CODES.error;
+      const { isPrimary, name } = server;
+      if (script.isProbe) await setScore(script, isPrimary ? '1000' : NEVER);
+      if (isPrimary) {
+        if ((await script.read('data-status', ...forever(name))) !== 'LATEST')
+          await script.write('data-status', 'LATEST', ...forever(name));
+        await controlStandbys(script);
+      } else if (!(await script.isAnyPromoted())) await claimRight(script);
+      return isPrimary ? CODES.promoted : CODES.ok;
+    },
+    async promote(script) {
+      const { server } = script;
+      script.beginPromotion();
+      for (const { name } of othersOf(server)) await judge(script, name, 'DISCONNECT', NEVER);
+      if (server.state !== 'up') return CODES.error;
+      server.files.set(LOCK, '');
+      Object.assign(server, { isPrimary: true, follows: null, link: undefined });
+      server.take(advance(branchOff(server.copy, String(Number(server.copy.branch.id) + 1))));
+      server.database.ledger.promoted(server, server.promotedIn ?? '');
+      await script.write('data-status', 'LATEST', ...forever(server.name));
+      await setScore(script, '1000');
+      return CODES.ok;
+    },
+    async demote(script) {
+      const { server } = script;
+      server.database.ledger.demoted(server);
+      await setScore(script, NEVER);
+      if (server.state === 'down') return CODES.ok;
+      await shutDown(script);
+      if (script.variable('slave_uname') === ' ') server.files.delete(LOCK);
+      return CODES.ok;
+    },
+    async stop(script) {
+      await setScore(script, NEVER);
+      await script.write('xlog-loc', null, ...untilBoot(script.server.name));
+      await shutDown(script);
+      return CODES.ok;
+    },
+    async notify(script) {
+      const { server, notification } = script;
+      if (notification === 'post-promote') await script.write('xlog-loc', null, ...untilBoot(server.name));
+      const hasChanged = notification === 'post-start' || notification === 'post-stop';
+      if (hasChanged && server.isPrimary && server.state === 'up') await controlStandbys(script);
+      return CODES.ok;
+    },
+  },
+  driver: (server, answer) => {
+    const sample = () => ({ timeline: server.data.branch.id, persistence: 'crash' }) as const;
+    return {
+      startsAsStandby: true,
+      probe: () =>
+        answer(() => {
+          const { state, isPrimary, link, copy, synchronous = [], database } = server;
+          if (state === 'loading') return { condition: { kind: 'recovering' } };
+          if (state !== 'up') throw new Error('the server does not accept connections');
+          const waitsFor = isPrimary && database.kind.store.isSynchronous ? { synchronous: [...synchronous] } : {};
+          return {
+            sample: {
+              ...sample(),
+              ...waitsFor,
+              position: copy.position,
+              link: isPrimary || link?.isUp ? 'up' : 'down',
+            },
+          };
+        }),
+      inspect: () =>
+        answer(() => {
+          const isRunning = server.state !== 'down';
+          const remove = `rm ${LOCK}`;
+          return {
+            isRunning,
+            sample: { ...sample(), link: 'down', ...(server.files.has(CLEAN) && { position: server.disk.position }) },
+            ...(!isRunning &&
+              server.files.has(LOCK) && { condition: { kind: 'crashed', repair: remove, afterCopy: remove } }),
+          };
+        }),
+      disconnect: (nodes, position) =>
+        answer(() => {
+          for (const standby of server.database.standbysOf(server))
+            if (
+              nodes.includes(standby.name) &&
+              server.synchronous?.includes(standby.name) &&
+              standby.copy.position < position
+            )
+              standby.link = undefined;
+        }),
+    };
+  },
+};

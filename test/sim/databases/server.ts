@@ -1,0 +1,119 @@
+/** The database server of one host, and its files. */
+import type { Host } from '../host.ts';
+import type { Member } from './cgroups.ts';
+import type { Database } from './database.ts';
+import { type Copy, EMPTY } from './history.ts';
+
+/** The connection of a standby. */
+export interface Link {
+  readonly source: Server;
+  /** The `starts` of the source. */
+  readonly start: number;
+  /** Until then it copies the data. */
+  readonly syncsUntil: number;
+  isUp: boolean;
+  /** When anything last passed. Nothing tells either end of a pulled cable. */
+  heardAt: number;
+}
+
+export class Server implements Member {
+  readonly host: Host;
+  readonly database: Database;
+  cgroup = '';
+  /** `loading`: it reads its files, or recovers from the crash of a backend. */
+  state: 'down' | 'loading' | 'up' | 'stopping' = 'down';
+  starts = 0;
+  /** It takes writes. */
+  isPrimary = false;
+  /** What is in memory; the same a moment ago, which is what has reached the network; and what is on the disk. */
+  copy: Copy = EMPTY;
+  sent: Copy = EMPTY;
+  disk: Copy = EMPTY;
+  /** The node, or the address, that it replicates from. */
+  follows: string | null = null;
+  link: Link | undefined;
+  /** A write is acknowledged when one of these has it. Undefined: at once. */
+  synchronous: readonly string[] | undefined;
+  /** Writes that wait for that. */
+  unacknowledged: Copy[] = [];
+  /** The lease under which it is promoted, or being promoted. */
+  promotedIn: string | undefined;
+  /** Files of its agent. */
+  readonly files = new Map<string, string>();
+  readonly troubles = { cannotConnect: false, isSlow: false };
+
+  constructor(host: Host, database: Database) {
+    this.host = host;
+    this.database = database;
+  }
+
+  get name(): string {
+    return this.host.name;
+  }
+
+  /** What it has, or would have after a start. */
+  get data(): Copy {
+    return this.state === 'down' ? this.disk : this.copy;
+  }
+
+  get isReachable(): boolean {
+    return (this.state === 'up' || this.state === 'stopping') && !this.host.asleep;
+  }
+
+  launch(cgroup: string, copy: Copy): void {
+    Object.assign(this, { cgroup, copy, sent: copy, starts: this.starts + 1 });
+    this.host.processes.add(this);
+    this.note('starts');
+    this.load();
+  }
+
+  /** It answers nobody for a while. */
+  load(): void {
+    const { world } = this.host;
+    const { starts } = this;
+    Object.assign(this, { state: 'loading', link: undefined, unacknowledged: [] });
+    this.host.afterOwn(world.random.pick([30, 300, 3_000]) * world.random.next(), () => {
+      if (this.starts === starts && this.state === 'loading') this.state = 'up';
+    });
+  }
+
+  take(copy: Copy): void {
+    this.copy = copy;
+    if (this.database.kind.store.disk === 'log') this.disk = copy;
+  }
+
+  save(): void {
+    if (this.database.kind.store.disk !== 'none') this.disk = this.copy;
+  }
+
+  /** It takes no more writes. */
+  stepDown(): void {
+    const { world, name } = this.host;
+    if (this.promotedIn !== undefined) world.referee.down(this.promotedIn, 'primary', name);
+    Object.assign(this, { isPrimary: false, promotedIn: undefined, unacknowledged: [] });
+  }
+
+  kill(): void {
+    if (this.#end('crashes')) this.database.ledger.crashed(this);
+  }
+
+  shutDown(): void {
+    if (this.state === 'down') return;
+    this.save();
+    this.#end('shuts down');
+    this.database.ledger.stopped(this);
+  }
+
+  #end(how: string): boolean {
+    if (this.state === 'down') return false;
+    this.note(how);
+    Object.assign(this, { state: 'down', link: undefined, follows: null, synchronous: undefined });
+    this.stepDown();
+    this.host.processes.remove(this);
+    return true;
+  }
+
+  note(what: string): void {
+    this.host.world.note(this.name, () => `SERVER ${what} at ${this.data.branch.id}/${this.data.position}`);
+  }
+}

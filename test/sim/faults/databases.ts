@@ -1,0 +1,85 @@
+/** What goes wrong with a replicated database, and what people do to it. */
+import { TIMINGS } from '../clusters.ts';
+import type { Database } from '../databases/database.ts';
+import { INSTANCE, type Variant } from '../databases/kind.ts';
+import { acceptLoss, repairInstances } from '../databases/operator.ts';
+import type { Server } from '../databases/server.ts';
+import type { Faults, Kinds } from './faults.ts';
+
+function databaseOf({ cluster }: Faults): Database {
+  if (cluster.database === undefined) throw new Error('this cluster has no database');
+  return cluster.database;
+}
+
+/** The primary as often as any. */
+function server(faults: Faults): Server {
+  const { primary, servers } = databaseOf(faults);
+  return primary !== undefined && faults.random.chance(0.3) ? primary : faults.random.pick(servers);
+}
+
+function trouble(faults: Faults, key: keyof Server['troubles'], meanMs: number): void {
+  const { troubles } = faults.random.pick(databaseOf(faults).servers);
+  if (troubles[key]) return;
+  faults.lasting(
+    meanMs,
+    () => Object.assign(troubles, { [key]: true }),
+    () => Object.assign(troubles, { [key]: false }),
+  );
+}
+
+function anyChange({ random, cluster: { hosts } }: Faults): Variant {
+  const node = random.pick(hosts).name;
+  return random.pick<Variant>([
+    { tuned: true },
+    { tuned: true, timing: random.pick(TIMINGS) },
+    { barred: node },
+    hosts.length > 2 ? { without: node } : { barred: node },
+  ]);
+}
+
+/** The document says something else for a while. */
+function variant(faults: Faults, changed: Variant): void {
+  const { kind } = databaseOf(faults);
+  faults.lasting(
+    30_000,
+    () => faults.act({ type: 'apply', config: kind.config(changed) }),
+    () => faults.act({ type: 'apply', config: kind.config() }),
+  );
+}
+
+export const DATABASE: Kinds = {
+  'server-crash': (faults) => server(faults).kill(),
+  // PostgreSQL recovers by itself
+  'backend-crash': (faults) => {
+    const one = server(faults);
+    if (one.state === 'up' && one.database.kind.store.agent === 'pgsql') one.load();
+  },
+  'broken-replication': (faults) => trouble(faults, 'cannotConnect', 40_000),
+  'slow-replication': (faults) => trouble(faults, 'isSlow', 20_000),
+  'instances-refused': (faults) => {
+    const host = faults.host();
+    const review = (change: 'add' | 'delete') => () => {
+      host.refuses[change](INSTANCE);
+      host.agent?.review();
+    };
+    faults.lasting(15_000, review('add'), review('delete'));
+  },
+  'rolling-restart': (faults) =>
+    faults.act({
+      type: 'group-restart',
+      group: faults.random.pick(['store', 'store', 'db']),
+      operation: faults.cluster.operation(),
+    }),
+  drill: (faults) =>
+    faults.act({ type: 'group-drill', group: 'db', to: null, stayMs: 5_000, operation: faults.cluster.operation() }),
+  'config-change': (faults) => variant(faults, anyChange(faults)),
+  'group-renamed': (faults) => variant(faults, { renamed: faults.random.pick(['db', 'store']) }),
+  'group-removed': (faults) => variant(faults, { removed: faults.random.pick(['db', 'log']) }),
+  // nobody confirms it
+  trial: (faults) => {
+    const trial = { forMs: Math.ceil(faults.random.between(10_000, 40_000)), operation: faults.cluster.operation() };
+    faults.act({ type: 'apply', config: databaseOf(faults).kind.config(anyChange(faults)), trial });
+  },
+  repair: (faults) => repairInstances(databaseOf(faults)),
+  'accept-risk': (faults) => acceptLoss(databaseOf(faults)),
+};
