@@ -59,7 +59,7 @@ export function restartProgress(
   if (blocked !== undefined)
     return {
       state: 'failed',
-      progress: `${blocked}; the primary on ${node} goes on, and is restarted when a standby can take over`,
+      progress: `${blocked}; the instance on ${node} goes on, and is restarted when a standby can take over`,
     };
   if (left.length === 0 && node === undefined) return undefined;
   const next = node === undefined ? `yet to restart it: ${left.join(', ')}` : `${node} is restarting it`;

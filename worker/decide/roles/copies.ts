@@ -16,7 +16,9 @@ export function copyBy(sample: Sample, before: Copy | undefined, current: Promot
   const inherited = parent === undefined || link === 'up' ? undefined : promotionOf(parent.timeline);
   if (parent !== undefined && inherited !== undefined) return knownCopy(inherited, parent.timeline, parent.position);
   if (sample.isEmpty === true) return { is: 'empty' };
-  if (before === undefined || before.is === 'empty') return knownCopy(0, timeline, position);
+  // without a write of its own it is the copy that its file had
+  const origin = parent !== undefined && parent.position === position && link !== 'up' ? parent.timeline : timeline;
+  if (before === undefined || before.is === 'empty') return knownCopy(0, origin, position);
   // Redis's append-only file has the data, but not its timeline
   if (known !== undefined && parent === undefined && sample.persistence === 'stop') return known;
   return { is: 'unknown', promotion: current?.count ?? 0 };

@@ -88,15 +88,20 @@ function asStandby({ node }: Candidate, { standing }: Member, { synchronous }: P
   return synchronous?.nodes.length === 0 ? { kind: 'not-synchronous' } : 'verified';
 }
 
-/** The scores choose the first primary, but its standbys drop their data for its own. */
+/** No promotion is on record, so the scores choose. But the standbys drop their data for its own, and the database may be older than the record. */
 function asFirstPrimary(candidate: Candidate, { probe }: Member): Verdict {
   if (isYetToAnswer(candidate, candidate.node)) return { kind: 'pending', node: candidate.node };
-  if (probe?.copy?.is !== 'empty') return undefined;
-  const { members } = candidate.database.roles;
-  const newer = others(candidate).find((one) => (members[one]?.probe?.copy?.is ?? 'empty') !== 'empty');
-  if (newer !== undefined) return { kind: 'behind', node: newer };
-  const starting = others(candidate).find((one) => isStarting(candidate, one) || isYetToAnswer(candidate, one));
-  return starting === undefined ? undefined : { kind: 'pending', node: starting };
+  const own = probe?.copy;
+  if (own === undefined) return undefined;
+  const objections = others(candidate).flatMap((node): Objection[] => {
+    const { copy, condition } = candidate.database.roles.members[node]?.probe ?? {};
+    const verdict = compareCopies(own, copy);
+    if (verdict !== 'unknown') return verdict === 'older' ? [{ kind: 'behind', node }] : [];
+    if (isStarting(candidate, node) || isYetToAnswer(candidate, node)) return [{ kind: 'pending', node }];
+    const hasForked = own.is === 'known' && copy?.is === 'known' && own.timeline !== copy.timeline;
+    return hasForked || condition?.kind === 'crashed' ? [{ kind: 'unverified', node }] : [];
+  });
+  return objections.find(({ kind }) => kind !== 'pending') ?? objections[0];
 }
 
 function isYetToAnswer({ state, database, now }: Candidate, node: string): boolean {

@@ -315,3 +315,15 @@ test('Galera without a quorum is failed, and begins anew on the newest copy when
   reports('bob', 'promoted');
   equal(cluster.outcome(), 'succeeded: takes writes on bob');
 });
+
+test('where no promotion is on record, copies of different timelines are left to a person', () => {
+  const cluster = new ClusterWithDatabase({ persistence: 'crash' });
+  cluster.handle({ type: 'group-stop', group: 'db', operation: 'op' });
+  cluster.finish();
+  cluster.server('bob').data = { timeline: 'other', position: 1 };
+  const { roles: _roles, ...withoutRecord } = cluster.group('pg');
+  cluster.state = withGroup(cluster.state, withoutRecord);
+  cluster.runSeconds(2);
+  cluster.handle({ type: 'group-start', group: 'db', operation: 'start' });
+  assertNeedsPerson(cluster, 'alice');
+});

@@ -19,7 +19,7 @@ import { objectionToPromotion } from './eligibility.ts';
 import { withRoles } from './life.ts';
 import { isRunning } from './presence.ts';
 import { versionSeen, withPoll } from './promotions.ts';
-import { awaitsSuccessor, promoterInMemory } from './rolling.ts';
+import { awaitsSuccessor, hasLastCopy, promoterInMemory } from './rolling.ts';
 import { probedOn } from './standbys.ts';
 import type { Handover } from './state.ts';
 import { catchUpOf, needsHandover, successorsOf } from './succession.ts';
@@ -168,6 +168,8 @@ export function successorProblem(
   if (failure !== undefined || !isDatabase(instances)) return failure;
   if (!awaitsSuccessor(state, instances, node, now)) return moveProblem(state, instances, node, now);
   const { members } = instances.roles;
+  if (hasLastCopy(state, instances, node, now) && promoterOf(state, instances.name)?.desired === 'stopped')
+    return `its data is only in memory, and there is no primary; \`holdfast group stop ${instances.name}\` gives it up`;
   const standbys = Object.keys(members).filter((other) => other !== node && isRunning(state, instances, other, now));
   if (standbys.length === 0)
     return members[node]?.probe?.persistence === 'none'

@@ -131,6 +131,17 @@ test('under manual failover a restart of the instances waits for a move of a pri
   deepEqual(cluster.history, ['alice bob', 0]);
 });
 
+test('without a primary a restart of the instances spares data that is only in memory', () => {
+  const cluster = new ClusterWithDatabase({ persistence: 'none' });
+  cluster.handle({ type: 'group-stop', group: 'db', operation: 'stop' });
+  cluster.finish('stop');
+  cluster.handle(RESTART);
+  match(cluster.finish(), /^failed: its data is only in memory.*`holdfast group stop pg` gives it up/);
+  cluster.handle({ type: 'group-start', group: 'db', operation: 'start' });
+  cluster.untilPromotions(2);
+  equal(cluster.history[1], 0);
+});
+
 test('a handover outlasts a restart of the coordinator', () => {
   const cluster = lagging();
   cluster.handle(MOVE);

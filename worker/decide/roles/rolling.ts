@@ -2,7 +2,7 @@
 import { currentOwner } from '../leases/lease.ts';
 import { handsOff } from '../operations/pause.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
-import { isDatabase, isOnlyInMemory, promoterOf } from './databases.ts';
+import { type Database, isDatabase, isOnlyInMemory, primaryOf, promoterOf } from './databases.ts';
 import { objectionToPromotion } from './eligibility.ts';
 import { isRunning } from './presence.ts';
 
@@ -28,6 +28,7 @@ export function awaitsSuccessor(state: ClusterState, database: GroupRecord, node
   const { writer, promotion, members } = database.roles;
   const isOwner = currentOwner(state, promoter, now) === node;
   if (isOwner && handsOff(state, promoter, now) !== undefined) return true;
+  if (hasLastCopy(state, database, node, now)) return true;
   const isLast = node === writer && promotion?.hasEnded === true && members[node]?.standing === 'current';
   if (!isOwner && !(isLast && promoter.desired === 'started')) return false;
   const standbys = (state.durable.config?.groups[promoter.name]?.on ?? []).filter(
@@ -35,4 +36,13 @@ export function awaitsSuccessor(state: ClusterState, database: GroupRecord, node
   );
   if (standbys.length === 0) return isOnlyInMemory(database.roles, node);
   return standbys.every((other) => objectionToPromotion({ state, promoter, database, node: other, now }) !== undefined);
+}
+
+/** True if the instance has data only in its memory, and there is no primary from which it would get that back. */
+export function hasLastCopy(state: ClusterState, database: Database, node: string, now: number): boolean {
+  const { roles } = database;
+  const primary = primaryOf(roles);
+  if (primary !== undefined && isRunning(state, database, primary, now)) return false;
+  const hasData = (roles.members[node]?.probe?.copy?.is ?? 'empty') !== 'empty';
+  return hasData && isOnlyInMemory(roles, node) && isRunning(state, database, node, now);
 }
