@@ -4,7 +4,7 @@
  */
 import { equal } from 'node:assert/strict';
 import type { TestContext } from 'node:test';
-import type { Cluster, Host } from '../../index.ts';
+import { type Cluster, type Host, monotonicMs } from '../../index.ts';
 import { step } from '../steps.ts';
 import { asPostgres, copy, createForPgsqlms, follow, rowsIn, startPgsql, stop, writerOf } from './postgres.ts';
 import {
@@ -31,7 +31,9 @@ async function moves(t: TestContext, cluster: Cluster, writer: Writer, primary: 
   for (const host of [standby, primary])
     await step(t, `a move to ${host.name} loses no row`, async (t) => {
       await writer.through(t, () => move(cluster, host));
+      const since = monotonicMs();
       await primaryOn(cluster, host.name, 2);
+      t.diagnostic(`the old primary replicates ${Math.round(monotonicMs() - since)} ms later`);
       await writer.assertNoneLost(rowsIn(cluster));
     });
 }

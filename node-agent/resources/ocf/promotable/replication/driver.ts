@@ -20,6 +20,8 @@ export interface Driver {
   detach?(): Promise<void>;
   /** Drops those of these standbys for which writes wait, and that have stalled before this position. @throws as `probe`. */
   disconnect?(nodes: readonly string[], position: number): Promise<void>;
+  /** Makes a standby connect anew, if its connection has delivered nothing between the last two probes. @throws as `probe`. */
+  reconnect?(): Promise<void>;
 }
 
 /** The value that the document gives, or the agent's default. */

@@ -67,6 +67,7 @@ const STATE = `select json_build_object(
     else pg_current_wal_flush_lsn() end - '0/0',
   'isReplaying', pg_last_wal_receive_lsn() is null and coalesce(current_setting('primary_conninfo', true), '?') <> '',
   'isStreaming', exists (select from pg_stat_wal_receiver where status = 'streaming'),
+  'receiver', (select pid from pg_stat_wal_receiver),
   'names', case when current_setting('synchronous_commit') in ('off', 'local') then null
     else current_setting('synchronous_standby_names') end,
   'senders', (select coalesce(json_agg(json_build_object('pid', pid, 'name', lower(application_name),
@@ -77,6 +78,7 @@ const stateSchema = z.object({
   position: z.int(),
   isReplaying: z.boolean(),
   isStreaming: z.boolean(),
+  receiver: z.int().nullable(),
   /** Null: commits wait for no standby. */
   names: z.string().nullable(),
   senders: z.array(z.object({ pid: z.int(), name: z.string(), flushed: z.int() })),
@@ -90,18 +92,24 @@ class Postgres implements Driver {
   #last:
     | { readonly state: State; readonly synchronous: string[] | undefined; readonly stalled: State['senders'] }
     | undefined;
+  /** By the last probe: the WAL receiver, and whether it had not advanced since the one before. */
+  #receiver: { readonly pid: number; readonly position: number; readonly isStalled: boolean } | undefined;
 
   constructor(server: Server) {
     this.#server = server;
   }
 
   async probe(others: readonly string[]): Promise<Reading> {
+    const before = this.#receiver;
+    this.#receiver = undefined;
     const answer = await this.#psql(STATE);
     if (answer.code !== 0 && !answer.timedOut && (await this.#isRecovering()))
       return { condition: { kind: 'recovering' } };
     const state = stateSchema.parse(parseJson(outputOf('psql', answer)));
     const sample = { timeline: (await this.#control()).timeline, persistence: 'crash' } as const;
-    const { position } = state;
+    const { position, receiver: pid } = state;
+    if (pid !== null)
+      this.#receiver = { pid, position, isStalled: before?.pid === pid && before.position === position };
     if (state.isStandby) {
       this.#last = undefined;
       if (state.isReplaying) return { sample: { ...sample, link: 'syncing' }, condition: { kind: 'recovering' } };
@@ -138,6 +146,15 @@ class Postgres implements Driver {
       'psql',
       await this.#psql(`select pg_terminate_backend(pid) from pg_stat_replication where pid in (${pids})`),
     );
+  }
+
+  /**
+   * A connection to an address that has moved stays open until `wal_receiver_timeout`, which is a minute. A demoted primary even connects to itself while
+   * it still has the address. The server starts a new receiver; `pg_terminate_backend` does not accept this process.
+   */
+  async reconnect(): Promise<void> {
+    if (this.#receiver?.isStalled !== true) return;
+    outputOf('pg_ctl', await this.#run('pg_ctl', ['kill', 'TERM', String(this.#receiver.pid)]));
   }
 
   /** While none of the named standbys is connected no commit is confirmed, so the last ones still have every write. */

@@ -52,6 +52,9 @@ export class Prober {
   #conditionSince = 0;
   #detached: number | undefined;
   #repairedAt = Number.NEGATIVE_INFINITY;
+  #reconnectedAt = Number.NEGATIVE_INFINITY;
+  /** In the view with which the last probe began. */
+  #primary: string | undefined;
   #last: Promise<void> = Promise.resolve();
   #isQueued = false;
   #timer: Timer | undefined;
@@ -133,6 +136,7 @@ export class Prober {
     if (isDetached && orderIn(view) === orderIn(memory.now.view)) this.#detached = view?.replication?.poll;
     this.#note({ ...reading, at, phase, ...(view && { seen: { life: view.life, version: view.version } }) });
     if (!isDeepStrictEqual(before, this.#news())) onChange();
+    await this.#reconnect(view);
     await this.#repair();
   }
 
@@ -182,6 +186,19 @@ export class Prober {
       if (this.#probed.error === undefined) log.warn(`it still follows the last primary: ${textOf(error)}`);
       return false;
     }
+  }
+
+  /** Ends a standby's idle connection when there is a new primary, or when it does not replicate. @param view with which the last probe began. */
+  async #reconnect(view: RoleView | null): Promise<void> {
+    const { node, memory, agent, clock } = this.#options;
+    const primary = view?.instances.find(({ role }) => role === 'promoted')?.node;
+    const isNew = primary !== this.#primary;
+    this.#primary = primary;
+    if (primary === undefined || memory.now.role !== 'unpromoted') return;
+    const isStale = view?.replication?.stale?.includes(node) === true;
+    if (!isNew && !(isStale && clock.bootMs() - this.#reconnectedAt >= REPAIR_MS)) return;
+    if (!isNew) this.#reconnectedAt = clock.bootMs();
+    await agent().driver?.reconnect?.();
   }
 
   /** Acts on the standbys that the coordinator has found not to replicate. */
