@@ -101,7 +101,9 @@ export function withReplicationState(state: ClusterState, database: GroupRecord,
   const reason = [...(shown.reason === undefined ? [] : [shown.reason]), ...problems].join('; ');
   if (isServed(shown.state)) return { state: 'degraded', reason };
   const hasCrashed = (node: string) => database.roles.members[node]?.probe?.condition?.kind === 'crashed';
-  return { state: nodes.every(hasCrashed) ? 'failed' : shown.state, reason };
+  const isDrained = (node: string) => state.durable.nodes[node]?.mode === 'standby';
+  const hasFailed = nodes.some(hasCrashed) && nodes.every((node) => hasCrashed(node) || isDrained(node));
+  return { state: hasFailed ? 'failed' : shown.state, reason };
 }
 
 function problemOn(state: ClusterState, database: Database, node: string, now: number): string | undefined {
