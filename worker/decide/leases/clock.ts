@@ -6,7 +6,7 @@ import { shiftOperations } from '../operations/shift.ts';
 import { event } from '../outcome.ts';
 import { standingsMoved } from '../placement/needs.ts';
 import { withDurable, withLease, withVolatile } from '../records.ts';
-import type { ClusterState } from '../state.ts';
+import type { ClusterState, NodeLive } from '../state.ts';
 import { restoredUntil, unasked } from './history.ts';
 import { timingOf } from './lease.ts';
 import { doubtMs } from './short.ts';
@@ -41,6 +41,16 @@ function restoredNoLater(state: ClusterState, now: number): ClusterState {
   return (state.durable.restored?.since ?? now) > now ? restoredAnew(state, now) : state;
 }
 
+/** The replication probes of different nodes are compared by when they were reported. */
+function probesMoved({ replication }: NodeLive, byMs: number, now: number): Pick<NodeLive, 'replication'> {
+  if (replication === undefined) return {};
+  const moved = Object.entries(replication).map(([group, probed]) => [
+    group,
+    probed && { ...probed, at: Math.min(now, probed.at + byMs) },
+  ]);
+  return { replication: Object.fromEntries(moved) };
+}
+
 /** Called before every event. After a step back nobody knows how long ago a renewal was, so every wait begins anew. */
 export function onClock(before: ClusterState, now: number): Outcome {
   const { lastEventAt } = before.volatile;
@@ -56,7 +66,10 @@ export function onClock(before: ClusterState, now: number): Outcome {
     Object.entries(suspected.volatile.nodes).map(([name, live]) => {
       const readyAt = Math.max(now, live.readyAt - backMs);
       const standings = standingsMoved(live.standings, -backMs, now);
-      return [name, { ...live, lastSeenAt: Math.min(live.lastSeenAt, now), readyAt, standings }];
+      return [
+        name,
+        { ...live, lastSeenAt: Math.min(live.lastSeenAt, now), readyAt, standings, ...probesMoved(live, -backMs, now) },
+      ];
     }),
   );
   const detail = `the coordinator’s clock stepped back by ${backMs} ms; every wait counts anew from now`;
@@ -92,7 +105,12 @@ export function onLate(before: ClusterState, byMs: number, now: number): Outcome
       Object.entries(volatile.nodes).map(([name, live]) => [
         name,
         live.ended === null && durable.nodes[name]?.lost === false
-          ? { ...live, lastSeenAt: now, standings: standingsMoved(live.standings, byMs, now) }
+          ? {
+              ...live,
+              lastSeenAt: now,
+              standings: standingsMoved(live.standings, byMs, now),
+              ...probesMoved(live, byMs, now),
+            }
           : live,
       ]),
     ),

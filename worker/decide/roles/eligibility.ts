@@ -219,13 +219,12 @@ export function followersOf(state: ClusterState, database: Database, node: strin
   const { members, promotion, poll = 0 } = database.roles;
   if (promotion?.hasEnded !== true) return [];
   return otherCopies(state, database, node).filter((other) => {
-    const { detached, role, probe } = members[other] ?? {};
+    const { detached, role, probe, mayFollow } = members[other] ?? {};
     if (detached === poll) return false;
     const isReported = isReporting(state, database, other, now);
     // an older agent does not report `detached`
     if (isReported && role === 'stopped' && probe === undefined) return false;
-    // it has not been heard of since before this primary's time
-    return isReported || probe?.copy?.is !== 'known' || probe.copy.promotion >= promotion.count;
+    return isReported || mayFollow?.includes(node) !== false;
   });
 }
 

@@ -327,3 +327,16 @@ test('where no promotion is on record, copies of different timelines are left to
   cluster.handle({ type: 'group-start', group: 'db', operation: 'start' });
   assertNeedsPerson(cluster, 'alice');
 });
+
+test('a crashed primary waits for a lost standby that may follow it, although that was never seen to', () => {
+  const cluster = new ClusterWithDatabase({ persistence: 'none' });
+  cluster.server('alice').link = 'down';
+  cluster.move('bob');
+  cluster.untilPromotions(2);
+  cluster.runSeconds(1);
+  for (const node of ['alice', 'carol']) cluster.kill(node);
+  remove(cluster, 'carol');
+  cluster.crashAndReboot('bob');
+  cluster.runSeconds(FAILOVER_SECONDS);
+  match(cluster.summary(), /^failed: .*does not start while alice may still replicate from it/);
+});

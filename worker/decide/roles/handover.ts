@@ -168,7 +168,7 @@ export function successorProblem(
   if (failure !== undefined || !isDatabase(instances)) return failure;
   if (!awaitsSuccessor(state, instances, node, now)) return moveProblem(state, instances, node, now);
   const { members } = instances.roles;
-  if (hasLastCopy(state, instances, node, now) && promoterOf(state, instances.name)?.desired === 'stopped')
+  if (hasLastCopy(state, instances, node, now) && promoterOf(state, instances.name)?.desired !== 'started')
     return `its data is only in memory, and there is no primary; \`holdfast group stop ${instances.name}\` gives it up`;
   const standbys = Object.keys(members).filter((other) => other !== node && isRunning(state, instances, other, now));
   if (standbys.length === 0)

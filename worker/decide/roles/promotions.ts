@@ -34,7 +34,22 @@ export function withPromotionReported(before: Roles, reported: Reported): Roles 
   let roles = followPromotion(before, reported);
   if (hasRestarted && report.role !== 'promoted') roles = withRestart(roles, reported);
   const probe = report.replication && probeAfter(roles, reported, report.replication, hasRestarted);
-  return withMember(roles, node, { run: report.run, detached: report.detached, probe });
+  return withMember(roles, node, {
+    run: report.run,
+    detached: report.detached,
+    probe,
+    mayFollow: mayFollowAfter(roles, reported),
+  });
+}
+
+/** Stored before the answer leaves, for the node may act on that and never be heard again. */
+function mayFollowAfter(roles: Roles, { report, known }: Reported): Member['mayFollow'] {
+  const primary = primaryOf(roles);
+  const { link, timeline } = report.replication?.sample ?? {};
+  if (primary !== undefined && link === 'up' && timeline === roles.promotion?.timeline) return [primary];
+  const isDetached = roles.promotion === undefined ? link === 'down' : report.detached === roles.poll;
+  if (primary === undefined) return isDetached ? [] : known?.mayFollow;
+  return known?.mayFollow && [...new Set([...known.mayFollow, primary])];
 }
 
 function followPromotion(before: Roles, reported: Reported): Roles {

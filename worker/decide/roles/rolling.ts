@@ -23,12 +23,13 @@ export function promoterInMemory(
  * place. Without any standby a primary is restarted where it is, unless its data is only in memory.
  */
 export function awaitsSuccessor(state: ClusterState, database: GroupRecord, node: string, now: number): boolean {
-  const promoter = isDatabase(database) ? promoterOf(state, database.name) : undefined;
-  if (!isDatabase(database) || promoter === undefined) return false;
+  if (!isDatabase(database)) return false;
+  if (hasLastCopy(state, database, node, now)) return true;
   const { writer, promotion, members } = database.roles;
+  const promoter = promoterOf(state, database.name);
+  if (promoter === undefined) return primaryOf(database.roles) === node && isOnlyInMemory(database.roles, node);
   const isOwner = currentOwner(state, promoter, now) === node;
   if (isOwner && handsOff(state, promoter, now) !== undefined) return true;
-  if (hasLastCopy(state, database, node, now)) return true;
   const isLast = node === writer && promotion?.hasEnded === true && members[node]?.standing === 'current';
   if (!isOwner && !(isLast && promoter.desired === 'started')) return false;
   const standbys = (state.durable.config?.groups[promoter.name]?.on ?? []).filter(

@@ -26,6 +26,8 @@ export interface Member extends Omit<InstanceRole, 'node'> {
   readonly refused: number;
   readonly run?: number | undefined;
   readonly detached?: number | undefined;
+  /** The primaries of which it was sent a view since it was last seen to follow only one, or none. Left out: any. */
+  readonly mayFollow?: readonly string[] | undefined;
   /** Left out: its promotion score decides alone. */
   readonly standing?: Standing | undefined;
   /** Left out: there is no probe. */
