@@ -25,7 +25,7 @@ import { beforePromotion, listsOf } from './notices.ts';
 import { Notifier } from './notifier.ts';
 import { Processes } from './processes.ts';
 import { Prober, type Transition } from './replication/prober.ts';
-import { awaitStart, isAnotherPromoted, whileSamePrimary } from './succession.ts';
+import { awaitStart, isAnotherPromoted, whileJoinable, whileSamePrimary } from './succession.ts';
 import { ToolAnswers } from './tool-answers.ts';
 
 const OK: Outcome = { ok: true };
@@ -228,7 +228,7 @@ export class Instance {
       if (lease !== undefined) this.processes.putUnder(lease);
       if (this.role === 'promoted') return OK;
       try {
-        return await this.#promote(signal, lease !== undefined);
+        return await (lease === undefined ? this.#join(signal) : this.#promote(signal, true));
       } finally {
         if (this.role === 'promoting') this.#memory.change({ role: 'unpromoted' });
       }
@@ -334,6 +334,15 @@ export class Instance {
     const outcome = await this.#start(new AbortController().signal);
     if (!outcome.ok) this.#troubled(outcome.reason);
     return outcome;
+  }
+
+  /** The promotion of one of several. */
+  async #join(signal: AbortSignal): Promise<Outcome> {
+    const joining = { node: this.#options.node, memory: this.#memory };
+    const outcome = await whileJoinable(joining, signal, (joinable) => this.#promote(joinable, false));
+    if (outcome !== undefined) return outcome;
+    const killed = await this.#kill();
+    return killed.ok ? fail('the instances that it was joining have stopped or lost their quorum', 'soft') : killed;
   }
 
   async #promote(signal: AbortSignal, isOnlyOne: boolean): Promise<Outcome> {

@@ -130,7 +130,7 @@ export class PromotableResource implements Resource {
       if (isAllowed) {
         this.progress = 'is being promoted';
         const promoted = await instance.promote(signal);
-        if (promoted.ok || promoted.severity !== 'soft') return promoted;
+        if (promoted.ok || promoted.severity !== 'soft' || instance.role === 'stopped') return promoted;
         // Galera's agent deletes its score when it finds no cluster to join, and the next monitor may find one and set it again
         const isStillAllowed = await instance.mayBePromoted(AbortSignal.abort(), 0);
         if (isStillAllowed && isRetry) return promoted;

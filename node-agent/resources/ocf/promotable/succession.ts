@@ -58,6 +58,22 @@ export async function whileSamePrimary<T extends { readonly ok: boolean }>(
   return !outcome.ok && gone.signal.aborted && !signal.aborted ? undefined : outcome;
 }
 
+/**
+ * After a power cut, a Galera server that is told to join waits until all former members are back, even when none of them runs.
+ * @returns undefined: the promote was ended, because no other instance is promoted any more.
+ */
+export async function whileJoinable<T extends { readonly ok: boolean }>(
+  { node, memory }: Pick<Starting, 'node' | 'memory'>,
+  signal: AbortSignal,
+  promote: (signal: AbortSignal) => Promise<T>,
+): Promise<T | undefined> {
+  if (!isAnotherPromoted(memory.now.view, node)) return promote(signal);
+  const gone = new AbortController();
+  const unwatch = memory.watch(() => isAnotherPromoted(memory.now.view, node) || gone.abort());
+  const outcome = await promote(AbortSignal.any([signal, gone.signal])).finally(unwatch);
+  return !outcome.ok && gone.signal.aborted && !signal.aborted ? undefined : outcome;
+}
+
 export function isAnotherPromoted(view: RoleView | null, node: string): boolean {
   return view?.instances.some((one) => one.node !== node && one.role === 'promoted') === true;
 }
