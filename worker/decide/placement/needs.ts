@@ -12,6 +12,7 @@ import {
   instanceOn,
   instanceStateText,
   isServedOn,
+  outsideOfQuorum,
   runsEverywhere,
 } from '../everywhere/instances.ts';
 import { currentOwner } from '../leases/lease.ts';
@@ -128,9 +129,10 @@ function byCompanions(state: ClusterState, name: string, node: string): Fitness 
     foreseen = false;
     const isHere = state.durable.config?.groups[companion]?.on.includes(node) === true && canRunEverywhere(state, node);
     if (told === undefined && isHere) return { is: 'unknown', why: `has not said yet whether ${companion} runs there` };
-    const reason =
-      told === undefined ? `${companion} does not run there` : `${companion} ${instanceStateText(told, ' there')}`;
-    unmet.push({ need: `with: ${companion}`, reason });
+    const outside = group && outsideOfQuorum(group, node);
+    const running = outside && (outside === 'partitioned' ? 'has no quorum there' : 'is catching up there');
+    const reason = told === undefined ? 'does not run there' : (running ?? instanceStateText(told, ' there'));
+    unmet.push({ need: `with: ${companion}`, reason: `${companion} ${reason}` });
   }
   if (unmet.length === 0) return { is: 'fit', since };
   return { is: 'unfit', since, unmet, ...(foreseen ? { foreseen } : {}) };
