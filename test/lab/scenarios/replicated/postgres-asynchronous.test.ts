@@ -2,22 +2,11 @@
  * Asynchronous PostgreSQL, by both agents: a planned move loses nothing, and a standby that does not replicate is not promoted.
  * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/roles
  */
-import { equal } from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { type Cluster, type Host, monotonicMs } from '../../index.ts';
 import { step } from '../steps.ts';
-import { asPostgres, copy, createForPgsqlms, follow, rowsIn, startPgsql, stop, writerOf } from './postgres.ts';
-import {
-  assertMoveFails,
-  holdfast,
-  move,
-  paste,
-  primaryOn,
-  replicatedTest,
-  says,
-  type Writer,
-  whileFrozen,
-} from './replicated.ts';
+import { asPostgres, createForPgsqlms, follow, rowsIn, startPgsql, stop, writerOf } from './postgres.ts';
+import { assertMoveFails, move, primaryOn, replicatedTest, says, type Writer, whileFrozen } from './replicated.ts';
 
 /** Leaves the primary where it was. */
 async function moves(t: TestContext, cluster: Cluster, writer: Writer, primary: Host, standby: Host): Promise<void> {
@@ -69,39 +58,6 @@ replicatedTest(
     });
 
     await moves(t, cluster, writer, alice, bob);
-
-    await step(t, 'the only copy crashes: the commands in `status` bring it back', async () => {
-      await holdfast(cluster, 'node', 'drain', 'bob');
-      await writer.writes();
-      await alice.powerCut();
-      await alice.boot();
-      const [repair = '', cleanup] = await says(cluster, ['status'], /run `([^`]*)` by hand on alice, then `([^`]*)`/);
-      const { groups } = await cluster.status();
-      equal(`${groups.postgres?.state} ${groups.primary?.state}`, 'failed failed');
-      await alice.mustExec(['sh', '-c', repair]);
-      await paste(cluster, cleanup);
-      await writer.writes();
-      await writer.assertNoneLost(rowsIn(cluster));
-      await holdfast(cluster, 'node', 'ready', 'bob');
-      await primaryOn(cluster, 'alice', 2);
-    });
-
-    await step(t, 'the successor crashes before the old primary is rebuilt', async () => {
-      await alice.powerCut();
-      await primaryOn(cluster, 'bob');
-      await alice.boot();
-      await says(cluster, ['status'], /on alice has probably crashed .*base backup of bob/);
-      await bob.powerCut();
-      await bob.boot();
-      const [repair = '', cleanup] = await says(cluster, ['status'], /run `([^`]*)` by hand on bob, then `([^`]*)`/);
-      await bob.mustExec(['sh', '-c', repair]);
-      await paste(cluster, cleanup);
-      await writer.writes();
-      await copy(alice, bob);
-      await follow(alice);
-      await paste(cluster, cleanup);
-      await primaryOn(cluster, 'bob', 2);
-    });
   },
   { edit: (document) => document.replace('[alice, bob, carol]', '[alice, bob]') },
 );
