@@ -25,24 +25,22 @@ async function judge(script: Script, node: string, status: string, score: string
   if (before !== undefined && before !== score) await script.write(SCORE, score, ...untilBoot(node));
 }
 
-/** The primary scores its standbys, and then waits for those that are connected and for no other. */
+/** The primary scores its standbys, and then waits for one that is connected. */
 async function controlStandbys(script: Script): Promise<void> {
   const { server } = script;
-  const { database } = server;
+  const { database, synchronous = [] } = server;
+  const { isSynchronous } = database.kind.store;
   const connected = database.standbysOf(server).filter(({ link }) => link?.isUp);
-  const [first] = connected.filter(({ name }) => server.synchronous?.includes(name));
   for (const standby of othersOf(server)) {
-    const isStreaming = connected.includes(standby);
-    const { isSynchronous } = database.kind.store;
-    const mayBePromoted = isSynchronous ? standby === first : isStreaming && database.servers.length === 2;
-    const mode = standby === first ? 'SYNC' : server.synchronous?.includes(standby.name) ? 'POTENTIAL' : 'ASYNC';
-    await judge(script, standby.name, isStreaming ? `STREAMING|${mode}` : 'DISCONNECT', mayBePromoted ? '100' : NEVER);
-    if (!isSynchronous || !server.isPrimary || (isStreaming && mode !== 'ASYNC')) continue;
-    const names = [
-      ...(server.synchronous ?? []).filter((name) => name !== standby.name),
-      ...(isStreaming ? [standby.name] : []),
-    ];
-    server.synchronous = names.length === 0 ? undefined : names;
+    const { name } = standby;
+    const mode = synchronous.includes(name) ? 'SYNC' : 'ASYNC';
+    const status = connected.includes(standby) ? `STREAMING|${mode}` : 'DISCONNECT';
+    const isFit =
+      status === 'STREAMING|SYNC' || (status !== 'DISCONNECT' && !isSynchronous && database.servers.length === 2);
+    await judge(script, name, status, isFit ? '100' : NEVER);
+    if (!isSynchronous || !server.isPrimary) continue;
+    if (status !== 'DISCONNECT') server.synchronous ??= [name];
+    else if (server.synchronous?.includes(name)) server.synchronous = undefined;
   }
 }
 
