@@ -4,6 +4,8 @@ export interface FailedSeed {
   readonly seed: number;
   /** Of a cluster whose document is edited. */
   readonly edited?: true;
+  /** Of a cluster with a replicated database. */
+  readonly database?: true;
   /** Left out: with what the seed draws. */
   readonly only?: readonly string[];
 }

@@ -8,6 +8,8 @@ import { type StormOptions, storm } from './storm.ts';
 
 const SEEDS = 30;
 const SEEDS_OF_EDITED = 8;
+/** One for each kind of store. */
+const SEEDS_OF_DATABASES = [1];
 const AIMED_SEEDS = 12;
 /** What has to come up in a storm that is worth its name. */
 const REACHED = [
@@ -34,9 +36,9 @@ const REACHED = [
 
 async function explain(options: StormOptions): Promise<string> {
   const { violation, timeline } = await storm({ ...options, record: true });
-  const edited = options.edited === true ? ' --edited' : '';
+  const layout = options.edited === true ? ' --edited' : options.database === true ? ' --database' : '';
   const only = options.only === undefined ? '' : ` --only ${options.only.join(',')}`;
-  return `${timeline}\nseed ${options.seed}: ${violation ?? 'no violation'}\nreplay it: npm run sim -- --seed ${options.seed}${edited}${only}`;
+  return `${timeline}\nseed ${options.seed}: ${violation ?? 'no violation'}\nreplay it: npm run sim -- --seed ${options.seed}${layout}${only}`;
 }
 
 /** Some things are so rare that a few seeds miss them by chance. This adds storms that aim at one, until it has come up so often. */
@@ -71,6 +73,18 @@ test('the same holds where an operator edits the document at random, beside agen
   t.diagnostic(tally.text());
   for (const what of ['fault: edits', 'change of host', 'passed on'])
     assert.ok(tally.count(what) >= SEEDS_OF_EDITED / 8, `hardly any “${what}”`);
+});
+
+test('a replicated database loses no write that it may not lose, and has a primary again after the faults', async (t) => {
+  const tally = new Tally();
+  for (const seed of SEEDS_OF_DATABASES) {
+    const options = { seed, database: true };
+    tally.add(options, await storm(options));
+    if (tally.failed !== undefined) assert.fail(await explain(options));
+  }
+  t.diagnostic(tally.text());
+  for (const what of ['write acknowledged', 'planned promotion', 'promotion after a failure'])
+    assert.ok(tally.count(what) >= 1, `no “${what}”`);
 });
 
 for (const { bug, ...options } of FAILED)

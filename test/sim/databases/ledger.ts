@@ -64,7 +64,7 @@ export class Ledger {
     if (primary !== undefined && this.#last !== undefined) this.#last.servedAt = now;
     const last = this.#last;
     const phase = last?.server.host.agent?.keep?.leases[last.lease]?.phase;
-    if (last?.handsOver === true && (last.server.host.agent === undefined || phase === 'lost')) last.handsOver = false;
+    if (last?.handsOver === true && phase === 'lost') last.handsOver = false;
     const { renewMs } = state?.durable.config?.timing ?? kind.timing;
     const { at = 0, health } = Object.values(state?.volatile.nodes[primary?.name ?? '']?.replication ?? {})[0] ?? {};
     const isHeard =

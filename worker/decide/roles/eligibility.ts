@@ -70,7 +70,7 @@ function verdictOnData(candidate: Candidate, member: Member): Verdict {
     if (member.standing === 'stale') return { kind: 'not-replicating' };
     return isSuspect(candidate, member) ? asUnprobedSuspect(candidate) : undefined;
   }
-  if (isDoubted) return asSuspect(candidate, promotion);
+  if (isDoubted || promotion.count === 0) return asSuspect(candidate, promotion);
   if (member.standing === undefined) return undefined;
   if (node === writer) return isIntact(candidate, node, promotion) ? 'verified' : asSuspect(candidate, promotion);
   const verdict = asSuccessor(candidate, promotion);
@@ -228,10 +228,7 @@ export function followersOf(state: ClusterState, database: Database, node: strin
   });
 }
 
-/** The followers for which the last primary delays its start. A database that outlasts a crash starts as a standby, and waits for nobody. */
+/** The followers for which a former primary delays its start. */
 export function startHeldFor(state: ClusterState, database: Database, node: string, now: number): string[] {
-  const { writer, members, isDoubted } = database.roles;
-  const mayWait = (node === writer || isDoubted) && members[node]?.probe?.persistence !== 'crash';
-  const isStarting = instanceOn(state, database.name, node, now)?.state === 'starting';
-  return mayWait && isStarting ? followersOf(state, database, node, now) : [];
+  return database.roles.members[node]?.isHeld === true ? followersOf(state, database, node, now) : [];
 }

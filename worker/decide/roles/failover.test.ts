@@ -340,3 +340,35 @@ test('a crashed primary waits for a lost standby that may follow it, although th
   cluster.runSeconds(FAILOVER_SECONDS);
   match(cluster.summary(), /^failed: .*does not start while alice may still replicate from it/);
 });
+
+test('a probe that fails degrades the instances, and standbys without a link still stop counting', () => {
+  const cluster = new ClusterWithDatabase();
+  cluster.server('alice').error = 'no password supplied';
+  cluster.runSeconds(2);
+  equal(cluster.summary('pg'), 'degraded: the replication probe fails on alice: no password supplied');
+  cluster.standbys({ link: 'down' });
+  cluster.runSeconds(FAILOVER_SECONDS);
+  cluster.crash('alice');
+  assertNeedsPerson(cluster, 'bob');
+});
+
+test('standbys are not synchronous while a server outside of the cluster may confirm the writes', () => {
+  const cluster = new ClusterWithDatabase({ persistence: 'crash' });
+  cluster.synchronous = [...STANDBYS, 'archive'];
+  cluster.runSeconds(2);
+  cluster.standbys({ link: 'stalled' });
+  cluster.runSeconds(FAILOVER_SECONDS);
+  cluster.crash('alice');
+  assertNeedsPerson(cluster, 'bob');
+});
+
+test('a former primary of which there is no record starts when the standbys are detached', () => {
+  const cluster = new ClusterWithDatabase();
+  cluster.crash('alice');
+  const { roles: _roles, ...withoutRecord } = cluster.group('pg');
+  cluster.state = withGroup(cluster.state, withoutRecord);
+  cluster.reboot('alice');
+  cluster.untilPromotions(2);
+  cluster.until(() => cluster.server('alice').role === 'unpromoted');
+  match(cluster.primary, /bob|carol/);
+});

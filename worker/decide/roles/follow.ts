@@ -34,19 +34,16 @@ function isEndProven(state: ClusterState, database: Database, now: number): bool
   const { roles } = database;
   const promoter = promoterOf(state, database.name);
   const primary = primaryOf(roles);
-  if (promoter === undefined) return false;
   if (primary !== undefined)
     return (
-      promoter.lease !== null &&
+      promoter?.lease != null &&
       !isReporting(state, database, primary, now) &&
       (promoter.lease.owner !== primary || isOver(state, promoter, now))
     );
-  // a restore has found no primary
-  const isAnyPromoted = Object.values(roles.members).some(({ role }) => role === 'promoted');
-  return (
-    roles.isDoubted &&
-    roles.promotion === undefined &&
-    !isAnyPromoted &&
-    currentOwner(state, promoter, now) === undefined
-  );
+  // a restore, or a node that was the primary, shows that there was a promotion of which there is no record
+  const members = Object.values(roles.members);
+  const isUnrecorded = roles.promotion === undefined && (roles.isDoubted || members.some(({ isHeld }) => isHeld));
+  const owner = promoter && currentOwner(state, promoter, now);
+  const isVacant = owner === undefined || roles.members[owner]?.role === 'promoting';
+  return isUnrecorded && isVacant && !members.some(({ role }) => role === 'promoted');
 }

@@ -37,6 +37,7 @@ export function withPromotionReported(before: Roles, reported: Reported): Roles 
   return withMember(roles, node, {
     run: report.run,
     detached: report.detached,
+    isHeld: report.isHeld,
     probe,
     mayFollow: mayFollowAfter(roles, reported),
   });
@@ -91,8 +92,8 @@ function synchronousBy(roles: Roles, { synchronous, position }: Sample, seen: nu
   const before = roles.promotion?.synchronous;
   if (synchronous === undefined) return undefined;
   const members = synchronous.filter((node) => roles.members[node] !== undefined);
-  // a server outside of the cluster acknowledges the writes
-  if (members.length === 0 && synchronous.length > 0) return undefined;
+  // a server outside of the cluster may acknowledge the writes
+  if (members.length < synchronous.length) return undefined;
   // a probe from before the agent's last word about a standby may show an earlier time in which that one was synchronous
   const isNew = (node: string) => seen >= (roles.judgedAt[node] ?? 0);
   const nodes = members.filter((node) => before?.nodes.includes(node) === true || isNew(node)).toSorted();

@@ -92,7 +92,8 @@ function replicates(standby: Standby, healthy: Healthy): boolean {
   if (probed?.sample?.link !== 'up' || member.role === 'stopped') return false;
   // an old mark proves nothing about a primary that has written on unheard
   const apartMs = Math.abs(probed.at - probed.agoMs - healthy.until);
-  return apartMs <= reportedWithinMs(state) && hasMark(standby, probed, healthy);
+  const isMarkOld = healthy.until - healthy.mark.at > STANDBY_CONNECT_MS;
+  return apartMs <= reportedWithinMs(state) && !isMarkOld && hasMark(standby, probed, healthy);
 }
 
 /** How old the newest probe of a node that reports may be. */

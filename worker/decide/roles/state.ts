@@ -19,13 +19,14 @@ export type Copy =
   /** Its timeline is not on record. It is of this promotion at the latest. */
   | { readonly is: 'unknown'; readonly promotion: number };
 
-/** An instance, by the last report of its node. `session`, `stored` and `refused` are as in `RoleView`; `run` and `detached` as in `RoleReport`. */
+/** An instance, by the last report of its node. `session`, `stored` and `refused` are as in `RoleView`; `run`, `detached` and `isHeld` as in `RoleReport`. */
 export interface Member extends Omit<InstanceRole, 'node'> {
   readonly session: string;
   readonly stored: number;
   readonly refused: number;
   readonly run?: number | undefined;
   readonly detached?: number | undefined;
+  readonly isHeld?: boolean | undefined;
   /** The primaries of which it was sent a view since it was last seen to follow only one, or none. Left out: any. */
   readonly mayFollow?: readonly string[] | undefined;
   /** Left out: its promotion score decides alone. */

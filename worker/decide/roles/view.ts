@@ -10,7 +10,7 @@ import { inForce, maintenance } from '../operations/pause.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { type Database, isDatabase, isMultiPrimary, primaryOf, promoterOf } from './databases.ts';
 import { acceptsLoss, followersOf, type Objection, objectionToPromotion } from './eligibility.ts';
-import { instanceNodes, isReporting, isRunning } from './presence.ts';
+import { instanceNodes, isReporting } from './presence.ts';
 import { mustRestart } from './quorum.ts';
 import { catchUpOf, hasFailedNeed } from './succession.ts';
 import { causeText } from './words.ts';
@@ -113,17 +113,12 @@ function replicationFor(subject: Subject, asker: string): ReplicationView {
       promoter !== undefined && acceptsLoss(promoter, asker) ? [] : followersOf(state, database, asker, now);
     return { poll, detach: true, followers, ...refusalFor(subject, asker) };
   }
-  if (promotion === undefined) {
-    const hasData = (node: string) => node !== asker && members[node]?.probe?.copy?.is !== 'empty';
-    const followers = Object.keys(members).filter((node) => hasData(node) && isRunning(state, database, node, now));
-    return { poll, followers, ...refusalFor(subject, asker) };
-  }
   const stale = isPaused ? [] : instanceNodes(state, database).filter((node) => members[node]?.standing === 'stale');
   const isPrimary = primaryOf(database.roles) === asker;
   const catchUp = isPrimary ? catchUpOf(state, database, now) : undefined;
   return {
     poll,
-    ...(handover !== undefined || promotion.demotion !== undefined ? { isWatching: true } : {}),
+    ...(handover !== undefined || promotion?.demotion !== undefined ? { isWatching: true } : {}),
     ...(stale.length === 0 ? {} : { stale }),
     ...(isPrimary && promoter !== undefined && hasFailedNeed(state, promoter) ? { isUrgent: true } : {}),
     ...(catchUp === undefined ? {} : { catchUp: catchUp === 'wait' ? 'wait' : 'done' }),

@@ -123,11 +123,10 @@ function problemOn(state: ClusterState, database: Database, node: string, now: n
   if (!isRunning(state, database, node, now)) return undefined;
   if (role === 'promoted' && probe?.condition?.kind === 'recovering')
     return `the primary on ${node} is recovering from a crash`;
+  if (probe?.error !== undefined) return `the replication probe fails on ${node}: ${probe.error}`;
   if (standing !== 'stale' || primary === undefined) return undefined;
   const link = probedOn(state, database, node)?.sample?.link;
-  const error = probe?.error ?? roles.members[primary]?.probe?.error;
-  const cause = error === undefined ? CAUSES[link ?? 'up'] : `its state is unknown (${error})`;
-  return `the instance on ${node} does not replicate from ${primary}: ${cause}`;
+  return `the instance on ${node} does not replicate from ${primary}: ${CAUSES[link ?? 'up']}`;
 }
 
 const CAUSES = {

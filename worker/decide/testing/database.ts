@@ -49,6 +49,8 @@ interface Server {
   isHung: boolean;
   /** Its agent refuses to start it. */
   crashed?: ReplicationReport['condition'];
+  /** Its probe fails for this reason, while its monitor succeeds. */
+  error?: string;
   role: Role;
   data: Pick<Sample, 'timeline' | 'parent'> & { readonly position: number };
   follows: string | undefined;
@@ -284,11 +286,14 @@ export class ClusterWithDatabase extends ClusterWithOperations {
     return running.has('pg') && !refusing.has('pg');
   }
 
-  #mayStart(node: string, { view, wasPromoted, crashed }: Server): boolean {
-    if (view === undefined || crashed !== undefined) return false;
-    if (!wasPromoted || this.#persistence === 'crash' || !this.#probes(node)) return true;
-    const isSuperseded = view.instances.some((one) => one.node !== node && one.role === 'promoted');
-    return isSuperseded || view.replication?.followers?.length === 0;
+  #mayStart(node: string, server: Server): boolean {
+    return server.view !== undefined && server.crashed === undefined && !this.#isHeld(node, server);
+  }
+
+  #isHeld(node: string, { view, wasPromoted }: Server): boolean {
+    if (!wasPromoted || this.#persistence === 'crash' || !this.#probes(node)) return false;
+    const isSuperseded = view?.instances.some((one) => one.node !== node && one.role === 'promoted') === true;
+    return !isSuperseded && view?.replication?.followers?.length !== 0;
   }
 
   #followLease(node: string, server: Server): void {
@@ -360,6 +365,7 @@ export class ClusterWithDatabase extends ClusterWithOperations {
       ...report,
       run,
       ...(demotion && { demotion }),
+      ...(role === 'stopped' && this.#isHeld(node, server) && { isHeld: true }),
       ...(isDetached && { detached: view.replication?.poll ?? 0 }),
       replication: { ...this.#probe(server), ...(seen && { seen }) },
     };
@@ -380,7 +386,7 @@ export class ClusterWithDatabase extends ClusterWithOperations {
     const ageMs = Math.min(forMs, STANDBY_LAG_MS);
     return {
       agoMs: 0,
-      ...(isReadable && { sample }),
+      ...(server.error === undefined ? isReadable && { sample } : { error: server.error }),
       ...(crashed && { condition: crashed }),
       ...(downSince !== undefined && { downMs: this.now - downSince }),
       ...(healthy && {

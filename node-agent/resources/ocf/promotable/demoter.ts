@@ -40,8 +40,6 @@ export class Demoter {
 
   constructor(options: DemoterOptions) {
     this.#options = options;
-    // an earlier agent ended in the middle of it
-    if (this.#isPromoted) options.memory.change({ demotion: null });
   }
 
   get isActing(): boolean {
@@ -55,7 +53,8 @@ export class Demoter {
   /** The instance counts as promoted until the standbys have caught up, so that they go on following it. */
   report(): Pick<RoleReport, 'role' | 'demotion'> {
     const { role, demotion } = this.#options.memory.now;
-    const isFinal = this.#phase === undefined || this.#phase === 'catching-up';
+    // after a restart of the agent only a monitor shows whether a demote that had begun has taken effect
+    const isFinal = this.#phase === undefined ? role !== 'promoted' : this.#phase === 'catching-up';
     return { role: this.#phase === undefined ? role : 'promoted', ...(demotion !== null && isFinal && { demotion }) };
   }
 

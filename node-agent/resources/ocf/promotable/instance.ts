@@ -59,6 +59,7 @@ export class Instance {
   /** Why it has failed between two monitors. */
   #trouble: string | undefined;
   #transition: Transition | undefined;
+  #isHeld = false;
 
   /** @throws when its files cannot be made. */
   constructor(options: InstanceOptions) {
@@ -137,6 +138,7 @@ export class Instance {
     return {
       ...{ group: this.#options.group, session, prepared, run, writes: pending },
       ...(monitored !== null && { monitored }),
+      ...(this.#isHeld && { isHeld: true }),
       ...this.#demoter.report(),
       ...this.#prober.report(),
     };
@@ -314,7 +316,12 @@ export class Instance {
     if (this.role !== 'stopped') return OK;
     const [{ node }, memory, agent] = [this.#options, this.#memory, this.#agent];
     const starting = { node, memory, agent, clock: this.#clock, stored: this.#durable.found.view };
-    const problem = await awaitStart(starting, signal, onHold);
+    const problem = await awaitStart(starting, signal, (hold) => {
+      if (this.#isHeld !== (hold !== '')) queueMicrotask(this.#options.onChange);
+      this.#isHeld = hold !== '';
+      onHold(hold);
+    });
+    this.#isHeld = false;
     if (problem !== undefined) return fail(problem);
     this.processes.takeBack();
     this.#trouble = undefined;
@@ -428,7 +435,7 @@ export class Instance {
   async #monitor(signal: AbortSignal, isDemoted = false): Promise<Probe> {
     const subject = {
       ...{ agent: this.#agent, memory: this.#memory, actions: this.#actions },
-      ...{ processes: this.processes, prober: this.#prober, clock: this.#clock },
+      ...{ processes: this.processes, prober: this.#prober, clock: this.#clock, isDemoting: this.#demoter.isActing },
     };
     const seen = await monitor(subject, signal, isDemoted);
     const found = this.#trouble === undefined ? seen : failedProbe(this.#trouble);

@@ -27,6 +27,8 @@ interface Subject {
   readonly processes: Processes;
   readonly prober: Prober;
   readonly clock: Clock;
+  /** The monitor is part of a demote. */
+  readonly isDemoting: boolean;
 }
 
 /**
@@ -40,6 +42,7 @@ export async function monitor(subject: Subject, signal: AbortSignal, mayLinger: 
     await memory.until(({ view }) => view !== null, clock.limit(Math.min(FIRST_VIEW_MS, patienceMs)));
   const { role: was, view, probed } = memory.now;
   const life = view?.life ?? null;
+  const begunAt = clock.bootMs();
   // in a probe agents set their first scores, which would take a good one from a standby
   const isProbe = was === 'stopped' || probed !== life;
   let { result, cut } = await run(subject, isProbe, patienceMs, signal);
@@ -56,13 +59,14 @@ export async function monitor(subject: Subject, signal: AbortSignal, mayLinger: 
   const said: Probe = cut === undefined ? probeBy(result, !isProbe) : { state: 'running', ...note };
   if (said.state === 'running' && agent.pidFile !== undefined && !processes.exist) processes.capture(agent.pidFile);
   const found = withProcesses(said, processes, mayLinger);
+  if (found.state === 'running' && role === 'promoted' && was === 'promoted') subject.prober.monitored(begunAt);
   if (found.state === 'running')
     memory.change({
       role: role ?? (was === 'stopped' ? 'unpromoted' : was),
       hadProcesses: processes.exist,
       ...(was === 'stopped' ? { run: memory.now.run + 1, lastSample: null } : {}),
       ...(role === 'promoted' && !agent.all ? { wasPromoted: true } : {}),
-      ...(role === 'promoted' && was !== 'promoted' ? { demotion: null } : {}),
+      ...(role === 'promoted' && !subject.isDemoting ? { demotion: null } : {}),
       ...(cut === undefined ? { probed: life } : {}),
       ...(cut === undefined && role === 'promoted' ? { monitored: life } : {}),
     });

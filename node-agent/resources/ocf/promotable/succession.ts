@@ -82,13 +82,14 @@ export function isAnotherPromoted(view: RoleView | null, node: string): boolean 
 function startHold(view: RoleView | null, node: string, resource: string): string | undefined {
   if (isAnotherPromoted(view, node)) return undefined;
   // any other view may be from before its promotion
-  if (view?.instances.find((one) => one.node === node)?.role !== 'stopped')
+  const isKnownDown = view?.instances.find((one) => one.node === node)?.role === 'stopped';
+  const followers = view?.replication?.followers;
+  if (view === null || !isKnownDown || (view.replication !== undefined && followers === undefined))
     return 'was the primary, and waits for the coordinator';
-  const { followers, detach } = view.replication ?? {};
   if (followers?.length === 0) return undefined;
-  if (followers !== undefined && detach === true)
-    return `was the primary, and waits until it is followed no more by ${namesText(followers)}`;
-  // nobody detaches the standbys, so one of them has to be promoted first
+  if (followers !== undefined)
+    return `was the primary, and waits until it is no longer followed by ${namesText(followers)}`;
+  // an older coordinator has no standby detached, so one of them has to be promoted first
   const scoreOf = (other: string) =>
     view.attributes.find((one) => one.node === other && one.name === scoreName(resource))?.value;
   const hasSuccessor = view.instances.some((one) => one.role !== 'stopped' && allowsPromotion(scoreOf(one.node)));

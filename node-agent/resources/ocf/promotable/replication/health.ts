@@ -1,9 +1,14 @@
 /** The latest unbroken run of successful probes of a primary. Times are of the node's clock. */
-import { MAX_SPAN_MS, REPLICATION_PROBE_MS, STANDBY_LAG_MS } from '../../../../../schemas/limits.ts';
+import {
+  MAX_SPAN_MS,
+  REPLICATION_PROBE_MS,
+  REPLICATION_PROBE_TIMEOUT_MS,
+  STANDBY_LAG_MS,
+} from '../../../../../schemas/limits.ts';
 import type { Health } from '../../../../../schemas/wire/replication.ts';
 
 /** A longer time without a successful probe breaks the run. */
-const LONGEST_GAP_MS = 2 * REPLICATION_PROBE_MS;
+export const LONGEST_GAP_MS = 2 * REPLICATION_PROBE_MS + REPLICATION_PROBE_TIMEOUT_MS;
 
 interface Mark {
   readonly position: number;

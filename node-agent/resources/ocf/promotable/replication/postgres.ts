@@ -4,8 +4,7 @@ import { readdir, readFile, stat } from 'node:fs/promises';
 import { endianness } from 'node:os';
 import { dirname, join } from 'node:path';
 import * as z from 'zod';
-import { MAX_NODES, REPLICATION_PROBE_TIMEOUT_MS } from '../../../../../schemas/limits.ts';
-import { nameSchema } from '../../../../../schemas/names.ts';
+import { REPLICATION_PROBE_TIMEOUT_MS } from '../../../../../schemas/limits.ts';
 import type { Condition } from '../../../../../schemas/wire/replication.ts';
 import { parseJson, readIfThere, run, shellWord } from '../../../../system/index.ts';
 import { BASE_ENVIRONMENT } from '../../agents.ts';
@@ -40,7 +39,7 @@ export function pgsql(parameter: Parameter): Driver {
     directories: [dirname(parameter('pgctl')), dirname(parameter('psql'))],
     connection: {
       PGHOST: parameter('pghost') || parameter('socketdir'),
-      ...{ PGPORT: parameter('pgport'), PGDATABASE: parameter('pgdb') },
+      ...{ PGPORT: parameter('pgport'), PGDATABASE: parameter('pgdb'), PGPASSWORD: parameter('monitor_password') },
     },
     managesSynchronous: parameter('rep_mode') === 'sync',
     crashed: () => (existsSync(lock) ? { kind: 'crashed', repair: remove, afterCopy: remove } : undefined),
@@ -50,7 +49,17 @@ export function pgsql(parameter: Parameter): Driver {
 export function pgsqlms(parameter: Parameter): Driver {
   const dataDirectory = dataDirectoryOf(parameter);
   // in single-user mode the server replays its log and shuts down, and no client can connect
-  const recover = [join(parameter('bindir'), 'postgres'), '--single', '-D', parameter('pgdata'), 'template1'];
+  const options = parameter('start_opts')
+    .split(/\s+/)
+    .filter((word) => word !== '');
+  const recover = [
+    join(parameter('bindir'), 'postgres'),
+    '--single',
+    '-D',
+    parameter('pgdata'),
+    ...options,
+    'template1',
+  ];
   const repair = `runuser -u ${[parameter('system_user'), '--', ...recover].map(shellWord).join(' ')} </dev/null`;
   const isBackup = () => existsSync(join(dataDirectory, 'backup_label'));
   return new Postgres({
@@ -161,10 +170,9 @@ class Postgres implements Driver {
   #synchronous({ names, senders }: State, others: readonly string[]): string[] | undefined {
     if (names === null) return undefined;
     if (names.trim() === '') return this.#server.managesSynchronous ? [] : undefined;
-    const connected = [...new Set(senders.map(({ name }) => name))].filter(
-      (name) => nameSchema.safeParse(name).success,
-    );
-    if (senders.length > 0) return connected.length === 0 ? undefined : connected.slice(0, MAX_NODES).toSorted();
+    const connected = [...new Set(senders.map(({ name }) => name))].toSorted();
+    // a receiver outside of the cluster may confirm the commits
+    if (connected.length > 0) return connected.every((name) => others.includes(name)) ? connected : undefined;
     if (this.#last?.state.names === names) return this.#last.synchronous;
     const words = names.toLowerCase().split(/[\s,()"]+/);
     return others.filter((node) => words.includes('*') || words.includes(node));

@@ -118,6 +118,13 @@ export class Prober {
     return this.#last;
   }
 
+  /** The agent's monitor, which began then, has found it promoted. While the probe fails, that shows the primary to be healthy. */
+  monitored(at: number): void {
+    const healthy = this.#healthy;
+    if (healthy !== undefined && this.#probed.error !== undefined && at > healthy.until)
+      this.#healthy = { ...healthy, until: at };
+  }
+
   end(): void {
     this.#hasEnded = true;
   }
@@ -155,8 +162,10 @@ export class Prober {
     const { role, demotion } = this.#options.memory.now;
     if (condition?.kind !== this.#probed.condition?.kind) this.#conditionSince = at;
     this.#downSince = sample?.link === 'up' ? undefined : (this.#downSince ?? at);
-    if (role === 'promoted' && demotion === null && sample?.position !== undefined)
-      this.#healthy = withProbe(this.#healthy, sample.timeline, sample.position, at);
+    if (role === 'promoted' && demotion === null && sample?.position !== undefined) {
+      const before = this.#probed.condition === undefined ? this.#healthy : undefined;
+      this.#healthy = withProbe(before, sample.timeline, sample.position, at);
+    }
     this.#probed = probed;
   }
 

@@ -1,7 +1,7 @@
 import { deepEqual, throws } from 'node:assert/strict';
 import { test } from 'node:test';
-import { REPLICATION_PROBE_MS, STANDBY_LAG_MS } from '../../../../../schemas/limits.ts';
-import { type HealthyRun, healthBy, withProbe } from './health.ts';
+import { REPLICATION_PROBE_MS, REPLICATION_PROBE_TIMEOUT_MS, STANDBY_LAG_MS } from '../../../../../schemas/limits.ts';
+import { type HealthyRun, healthBy, LONGEST_GAP_MS, withProbe } from './health.ts';
 import { readingOf as redisReading } from './redis.ts';
 import { readingOf as scriptReading } from './script.ts';
 
@@ -106,6 +106,17 @@ function probedUntil(until: number): HealthyRun {
   return run;
 }
 
+test('where Redis has no CONFIG, its file says whether it saves', () => {
+  const refused = REPLICA.replace(/save\n.*\n/, "ERR unknown command 'CONFIG'\n");
+  const persistence = (config: string) => redisReading(refused, config).sample?.persistence;
+  deepEqual(['', 'save 60 1\n', 'save 60 1\r\nsave ""\r\n'].map(persistence), ['stop', 'stop', 'none']);
+});
+
+test('a probe that takes as long as it may keeps the healthy run', () => {
+  const at = REPLICATION_PROBE_MS + REPLICATION_PROBE_TIMEOUT_MS;
+  deepEqual(healthBy(withProbe(probedUntil(0), 't', 5, at), at).forMs, at);
+});
+
 test('the mark of a healthy primary is its newest position that is older than the allowed lag', () => {
   const until = 100 * REPLICATION_PROBE_MS;
   const ageMs = Math.ceil(STANDBY_LAG_MS / REPLICATION_PROBE_MS) * REPLICATION_PROBE_MS;
@@ -118,7 +129,7 @@ test('the mark of a healthy primary is its newest position that is older than th
 test('a gap between probes or another timeline ends the healthy run', () => {
   const run = probedUntil(10 * REPLICATION_PROBE_MS);
   for (const [timeline, gapMs] of [
-    ['t', 3 * REPLICATION_PROBE_MS],
+    ['t', LONGEST_GAP_MS + 1],
     ['other', REPLICATION_PROBE_MS],
   ] as const) {
     const at = run.until + gapMs;

@@ -9,10 +9,10 @@ import { type Driver, fieldsOf, outputOf, type Parameter, PROBE_OUTPUT_BYTES, ty
 const NOBODY = 'no-such-master';
 
 export function redis(parameter: Parameter): Driver {
+  const configText = async () => (await readIfThere(parameter('config'))) ?? '';
   /** With the password that the agent uses. */
   async function ask(commands: string): Promise<string> {
-    const config = (await readIfThere(parameter('config'))) ?? '';
-    const password = [...config.matchAll(/^\s*requirepass\s+(["']?)(.*?)\1\s*$/gm)].at(-1)?.[2];
+    const password = settingIn(await configText(), 'requirepass');
     const answer = await run([parameter('client_bin'), '-s', join(parameter('rundir'), parameter('socket_name'))], {
       env: { ...BASE_ENVIRONMENT, ...(password && { REDISCLI_AUTH: password }) },
       ...{ input: commands, timeoutMs: REPLICATION_PROBE_TIMEOUT_MS, stdoutLimit: PROBE_OUTPUT_BYTES },
@@ -20,7 +20,7 @@ export function redis(parameter: Parameter): Driver {
     // it reports a failed connection on standard error, and succeeds
     return outputOf('redis-cli', answer) || answer.output;
   }
-  const probe = async () => readingOf(await ask('INFO\nCONFIG GET save\n'));
+  const probe = async () => readingOf(await ask('INFO\nCONFIG GET save\n'), await configText());
   return {
     startsAsStandby: false,
     probe,
@@ -33,8 +33,12 @@ export function redis(parameter: Parameter): Driver {
   };
 }
 
-/** @param text the answers to INFO and CONFIG GET save. */
-export function readingOf(text: string): Reading {
+function settingIn(config: string, name: string): string | undefined {
+  return [...config.matchAll(new RegExp(`^\\s*${name}\\s+(["']?)(.*?)\\1\\s*$`, 'gm'))].at(-1)?.[2];
+}
+
+/** @param text the answers to INFO and CONFIG GET save. @param config counts where CONFIG is renamed or denied. */
+export function readingOf(text: string, config = ''): Reading {
   const info = fieldsOf(text, ':');
   const timeline = info.get('master_replid');
   if (timeline === undefined) throw new Error(text.trim().split('\n')[0] || 'redis-cli has printed nothing');
@@ -43,7 +47,8 @@ export function readingOf(text: string): Reading {
   const follows = isReplica ? { follows: host === NOBODY ? null : host } : {};
   if (info.get('loading') === '1') return { ...follows, condition: { kind: 'recovering' } };
   const branch = Number(info.get('second_repl_offset'));
-  const isSaved = info.get('aof_enabled') === '1' || !/^save\n\n/m.test(text);
+  const savePoints = /^save\n(.*)$/m.exec(text)?.[1] ?? settingIn(config, 'save');
+  const isSaved = info.get('aof_enabled') === '1' || savePoints !== '';
   const link = info.get('master_sync_in_progress') === '1' ? 'syncing' : 'down';
   return {
     ...follows,

@@ -29,7 +29,7 @@ const printedSchema = z.strictObject({
     .optional(),
 });
 
-/** @param own Holdfast's driver for this agent, of which the script replaces only the probe. */
+/** @param own Holdfast's driver for this agent. Its positions do not compare with those of the script, so only what needs none is kept. */
 export function script(name: string, scripts: Scripts | undefined, group: GroupCgroup, own?: Driver): Driver {
   async function probe(): Promise<Reading> {
     const found = scripts?.find(name) ?? { problem: 'this agent has no scripts to run' };
@@ -41,7 +41,11 @@ export function script(name: string, scripts: Scripts | undefined, group: GroupC
     );
     return readingOf(name, outputOf(name, answer));
   }
-  return { startsAsStandby: own?.startsAsStandby ?? false, probe, ...(own?.detach && { detach: own.detach }) };
+  const [detach, inspect] = [own?.detach?.bind(own), own?.inspect?.bind(own)];
+  return {
+    ...{ startsAsStandby: own?.startsAsStandby ?? false, probe, ...(detach && { detach }) },
+    ...(inspect && { inspect: () => inspect().then(({ sample: _sample, ...files }) => files) }),
+  };
 }
 
 export function readingOf(name: string, text: string): Reading {
