@@ -39,6 +39,7 @@ import { onReport } from './report.ts';
 import { holdRestore } from './roles/changes.ts';
 import { followDatabases } from './roles/follow.ts';
 import { handoverTimes, isPreparingHandover } from './roles/handover.ts';
+import { isTargetUnfit } from './roles/scores.ts';
 import type { ClusterState, Durable } from './state.ts';
 import { updateGroupStates } from './status/group-changes.ts';
 
@@ -294,6 +295,7 @@ function endTargets(before: ClusterState, now: number): Outcome {
       maintenance(state, target.node, now) !== null ||
       liveNode(state, target.node)?.leaving === true ||
       isGone(state, target.node, now) ||
+      isTargetUnfit(state, group, now) ||
       !(state.durable.config?.groups[group.name]?.on.includes(target.node) ?? false) ||
       objectionsByGroups(state, group, target.node, now, { asked: true, outlook: outlookOf(state, now) }).length > 0;
     if (arrived || elsewhere || impossible) state = withGroup(state, { ...group, target: null });

@@ -48,8 +48,8 @@ function copyFrom(primary: Server, server: Server): void {
 export function acceptLoss(database: Database): void {
   const { cluster, ledger } = database;
   const [, group, to] = /holdfast move ([\w-]+) --to (\w+) --accept-risk/.exec(reasons(database)) ?? [];
-  if (group === undefined || to === undefined || cluster.coordinator.state?.durable.groups[group]?.target != null)
-    return;
+  if (group === undefined || to === undefined) return;
+  if (cluster.coordinator.state?.durable.groups[group]?.target != null) return;
   cluster.world.count('loss accepted by a person');
   ledger.accepted = to;
   cluster.coordinator.act({ type: 'move', group, to, operation: cluster.operation(), acceptsLoss: true });

@@ -231,3 +231,15 @@ test('a restore that was confirmed before the owner reported is held again', () 
   cluster.runSeconds(15);
   deepEqual([cluster.state.durable.restored?.confirmed, cluster.history], [false, ['alice', 0]]);
 });
+
+test('a move to a standby that has fallen behind ends when the primary fails, and the command of status works', () => {
+  const cluster = new ClusterWithDatabase();
+  cluster.standbys({ link: 'stalled' });
+  equal(cluster.move('bob'), '');
+  cluster.runSeconds(15);
+  cluster.crash('alice');
+  match(cluster.finish(), /^failed/);
+  equal(cluster.move('carol', { acceptsLoss: true }), '');
+  cluster.untilPromotions(2);
+  equal(cluster.primary, 'carol');
+});

@@ -6,11 +6,11 @@ import { allowsPromotion, scoreOf } from '../../../schemas/wire/roles.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { computedOnce } from '../memo.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
-import { attributeOf, type Database, isDatabase, scoreAttribute } from './databases.ts';
+import { attributeOf, type Database, databasesOf, isDatabase, scoreAttribute } from './databases.ts';
 import { objectionToPromotion } from './eligibility.ts';
 import { isReporting, isRunning } from './presence.ts';
 import { probedOn } from './standbys.ts';
-import { objectionText } from './words.ts';
+import { isLasting, objectionText } from './words.ts';
 
 /** More than `prefer` and `on` together, less than being the owner. */
 const HIGHEST_SCORE = 900;
@@ -48,6 +48,16 @@ export function objectionsByScore(
     const isVacant = promoter.lease === null || currentOwner(state, promoter, now) === undefined;
     const mayAcceptRisk = isVacant && isReporting(state, database, node, now);
     return against(objectionText(objection, { promoter: promoter.name, on: config.on, node, mayAcceptRisk }));
+  });
+}
+
+/** True if the primary has gone during a move whose target cannot be promoted. The move would keep out other nodes, and a person's own command. */
+export function isTargetUnfit(state: ClusterState, promoter: GroupRecord, now: number): boolean {
+  const { target } = promoter;
+  if (target === null || target.acceptsLoss === true || currentOwner(state, promoter, now) !== undefined) return false;
+  return databasesOf(state, promoter.name).some((database) => {
+    const objection = objectionToPromotion({ state, promoter, database, node: target.node, now });
+    return objection !== undefined && isLasting(objection);
   });
 }
 

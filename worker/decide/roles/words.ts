@@ -16,14 +16,19 @@ export function objectionText(
     readonly mayAcceptRisk: boolean;
   },
 ): string {
-  const isFinal =
-    needsDecision(objection) ||
-    objection.kind === 'restored' ||
-    (objection.kind === 'score' && objection.score !== undefined);
   const anyway = `; if the newest data is lost for good: ${acceptRiskCommand(about.promoter, about.node)}`;
   const isDropped = objection.kind === 'behind' && !about.on.includes(objection.node);
   const lossless = isDropped ? `; to keep them, add ${objection.node} to \`on\`` : '';
-  return `${causeText(objection)}${about.mayAcceptRisk && isFinal ? lossless + anyway : ''}`;
+  return `${causeText(objection)}${about.mayAcceptRisk && isLasting(objection) ? lossless + anyway : ''}`;
+}
+
+/** True unless the objection passes by itself in a moment. */
+export function isLasting(objection: Objection): boolean {
+  return (
+    needsDecision(objection) ||
+    objection.kind === 'restored' ||
+    (objection.kind === 'score' && objection.score !== undefined)
+  );
 }
 
 /** True if the objection stays until another copy returns or a person accepts the loss. */
