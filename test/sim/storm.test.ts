@@ -8,8 +8,8 @@ import { type StormOptions, storm } from './storm.ts';
 
 const SEEDS = 30;
 const SEEDS_OF_EDITED = 8;
-/** One for each kind of store. */
-const SEEDS_OF_DATABASES = [1];
+/** Redis without persistence, and with a journal under manual failover; synchronous PostgreSQL. */
+const SEEDS_OF_DATABASES = [3, 2, 6];
 const AIMED_SEEDS = 12;
 /** What has to come up in a storm that is worth its name. */
 const REACHED = [

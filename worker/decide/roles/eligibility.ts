@@ -75,7 +75,10 @@ function verdictOnData(candidate: Candidate, member: Member): Verdict {
   if (node === writer) return isIntact(candidate, node, promotion) ? 'verified' : asSuspect(candidate, promotion);
   const verdict = asSuccessor(candidate, promotion);
   if (verdict === 'verified' || (member.standing !== 'suspect' && member.standing !== 'current')) return verdict;
-  return isIntact(candidate, node, promotion) ? verdict : asSuspect(candidate, promotion);
+  // the newest of all copies is always fit
+  const compared = asSuspect(candidate, promotion);
+  const isOpen = compared === 'verified' || compared?.kind === 'pending';
+  return isOpen || !isIntact(candidate, node, promotion) ? compared : verdict;
 }
 
 const others = ({ state, database, node }: Candidate) => otherCopies(state, database, node);

@@ -372,3 +372,14 @@ test('a former primary of which there is no record starts when the standbys are 
   cluster.until(() => cluster.server('alice').role === 'unpromoted');
   match(cluster.primary, /bob|carol/);
 });
+
+test('a synchronous standby that has restarted may have confirmed the last writes alone', () => {
+  const cluster = new ClusterWithDatabase();
+  cluster.synchronous = STANDBYS;
+  cluster.runSeconds(2);
+  cluster.server('bob').link = 'stalled';
+  cluster.runSeconds(2);
+  cluster.crash('alice');
+  cluster.crashAndReboot('carol', 1);
+  assertNeedsPerson(cluster, 'bob');
+});

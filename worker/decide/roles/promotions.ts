@@ -91,22 +91,21 @@ function withPrimarySample(roles: Roles, { replication, demotion }: RoleReport):
 function synchronousBy(roles: Roles, { synchronous, position }: Sample, seen: number): Promotion['synchronous'] {
   const before = roles.promotion?.synchronous;
   if (synchronous === undefined) return undefined;
-  const members = synchronous.filter((node) => roles.members[node] !== undefined);
   // a server outside of the cluster may acknowledge the writes
-  if (members.length < synchronous.length) return undefined;
+  if (synchronous.some((node) => roles.members[node] === undefined)) return undefined;
   // a probe from before the agent's last word about a standby may show an earlier time in which that one was synchronous
   const isNew = (node: string) => seen >= (roles.judgedAt[node] ?? 0);
-  const nodes = members.filter((node) => before?.nodes.includes(node) === true || isNew(node)).toSorted();
+  const holds = synchronous.every((node) => before?.nodes.includes(node) === true || isNew(node));
+  const nodes = holds ? synchronous.toSorted() : [];
   return position === undefined || isEqual(nodes, before?.nodes) ? before : { nodes, position };
 }
 
-/** The standby counts as synchronous again when a later probe of the primary says so. */
+/** Any one of the standbys may have confirmed a write alone, so none counts as synchronous until a later probe of the primary says so. */
 export function withoutSynchronous(roles: Roles, node: string): Roles {
   const { synchronous } = roles.promotion ?? {};
-  if (synchronous?.nodes.includes(node) !== true) return roles;
-  const nodes = synchronous.nodes.filter((one) => one !== node);
+  if (synchronous === undefined || (synchronous.nodes.length > 0 && !synchronous.nodes.includes(node))) return roles;
   const judgedAt = { ...roles.judgedAt, [node]: nextVersion(roles) };
-  return withPromotion({ ...roles, judgedAt }, { synchronous: { ...synchronous, nodes } });
+  return withPromotion({ ...roles, judgedAt }, { synchronous: { ...synchronous, nodes: [] } });
 }
 
 function withDemotion(roles: Roles, { demotion }: RoleReport): Roles {
@@ -133,9 +132,9 @@ function withRestart(roles: Roles, { node, report, known }: Reported): Roles {
   }
   const keepsData = known?.probe?.persistence === 'crash';
   const without = keepsData ? roles : withoutSynchronous(roles, node);
-  if (!keepsData && (standing === 'current' || without !== roles))
-    return withMember(without, node, { standing: 'suspect' });
-  return standing === 'stale' ? withMember(roles, node, { standing: 'unconfirmed' }) : roles;
+  const counted = standing === 'current' || roles.promotion?.synchronous?.nodes.includes(node) === true;
+  if (!keepsData && counted) return withMember(without, node, { standing: 'suspect' });
+  return standing === 'stale' ? withMember(without, node, { standing: 'unconfirmed' }) : without;
 }
 
 function probeAfter(

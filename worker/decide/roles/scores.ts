@@ -46,8 +46,9 @@ export function objectionsByScore(
     const objection = objectionToPromotion({ state, promoter, database, node, now });
     if (objection === undefined) return [];
     const isVacant = promoter.lease === null || currentOwner(state, promoter, now) === undefined;
+    const drained = config.on.filter((one) => state.durable.nodes[one]?.mode === 'standby');
     const mayAcceptRisk = isVacant && isReporting(state, database, node, now);
-    return against(objectionText(objection, { promoter: promoter.name, on: config.on, node, mayAcceptRisk }));
+    return against(objectionText(objection, { promoter: promoter.name, on: config.on, drained, node, mayAcceptRisk }));
   });
 }
 

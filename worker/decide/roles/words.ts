@@ -12,13 +12,18 @@ export function objectionText(
   about: {
     readonly promoter: string;
     readonly on: readonly string[];
+    readonly drained: readonly string[];
     readonly node: string;
     readonly mayAcceptRisk: boolean;
   },
 ): string {
   const anyway = `; if the newest data is lost for good: ${acceptRiskCommand(about.promoter, about.node)}`;
-  const isDropped = objection.kind === 'behind' && !about.on.includes(objection.node);
-  const lossless = isDropped ? `; to keep them, add ${objection.node} to \`on\`` : '';
+  const rival = objection.kind === 'behind' || objection.kind === 'unverified' ? objection.node : undefined;
+  let lossless = '';
+  if (rival !== undefined && about.drained.includes(rival))
+    lossless = `; to lose nothing: \`holdfast node ready ${rival}\``;
+  else if (objection.kind === 'behind' && !about.on.includes(objection.node))
+    lossless = `; to keep them, add ${rival} to \`on\``;
   return `${causeText(objection)}${about.mayAcceptRisk && isLasting(objection) ? lossless + anyway : ''}`;
 }
 

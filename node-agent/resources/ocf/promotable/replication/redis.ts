@@ -42,6 +42,7 @@ export function readingOf(text: string, config = ''): Reading {
   const info = fieldsOf(text, ':');
   const timeline = info.get('master_replid');
   if (timeline === undefined) throw new Error(text.trim().split('\n')[0] || 'redis-cli has printed nothing');
+  if (!/^\w+$/.test(timeline)) throw new Error('Redis has no replication id, as when its primary has refused PSYNC');
   const isReplica = info.get('role') === 'slave';
   const host = info.get('master_host') ?? NOBODY;
   const follows = isReplica ? { follows: host === NOBODY ? null : host } : {};
