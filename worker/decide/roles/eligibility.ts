@@ -38,7 +38,8 @@ export function objectionToPromotion(candidate: Candidate): Objection | undefine
   const { state, promoter, database, node, now } = candidate;
   const { roles } = database;
   const member = roles.members[node];
-  if (member?.role === 'promoted' && (promoter.lease === null || roles.isDoubted)) return undefined;
+  const isAdopted = roles.isDoubted || (promoter.lease === null && roles.promotion?.hasEnded !== true);
+  if (member?.role === 'promoted' && isAdopted) return undefined;
   if (member?.role === 'stopped') return { kind: 'stopped', heldFor: startHeldFor(state, database, node, now) };
   if (acceptsLoss(promoter, node)) return undefined;
   // a real node reports its role with or before the state of its instance; that of a forecast has none

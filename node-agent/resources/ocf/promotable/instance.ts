@@ -326,14 +326,20 @@ export class Instance {
     this.processes.takeBack();
     this.#trouble = undefined;
     const probed = memory.now.view?.life ?? null;
-    memory.change({ wasPromoted: false, lastSample: null, notified: this.#answers.instances, probed });
+    memory.change({
+      wasPromoted: false,
+      isStarting: true,
+      lastSample: null,
+      notified: this.#answers.instances,
+      probed,
+    });
     const outcome = await this.#during('start', () =>
       whileSamePrimary(starting, signal, (same) => this.#actions.patient(() => agent.ocf.start(same))),
     );
     if (outcome === undefined) return this.#start(signal, onHold);
     memory.change({ hadProcesses: outcome.ok && this.processes.exist });
     this.#found = outcome.ok ? { state: 'running' } : failedProbe(outcome.reason);
-    if (outcome.ok) memory.change({ role: 'unpromoted', run: memory.now.run + 1 });
+    if (outcome.ok) memory.change({ role: 'unpromoted', run: memory.now.run + 1, isStarting: false });
     return outcome;
   }
 
@@ -417,7 +423,7 @@ export class Instance {
     if (!outcome.ok && files?.isRunning !== false) return outcome;
     this.#trouble = undefined;
     this.#found = { state: 'stopped' };
-    this.#memory.change({ role: 'stopped', leased: null, hadProcesses: false });
+    this.#memory.change({ role: 'stopped', leased: null, hadProcesses: false, isStarting: false });
     return OK;
   }
 

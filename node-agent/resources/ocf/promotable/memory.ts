@@ -30,6 +30,8 @@ const rememberedSchema = z.object({
   /** As in `RoleReport`. An older agent has left out these and the following. */
   run: z.int().default(0),
   demotion: demotionSchema.nullable().default(null),
+  /** Its start has begun, and was not seen to end. */
+  isStarting: z.boolean().default(false),
   /** What the instance had when it was stopped in order, where its files do not show that. */
   lastSample: sampleSchema.nullable().default(null),
   /** Private attributes of this node that are too long for the coordinator, by name. */

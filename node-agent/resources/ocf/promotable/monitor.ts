@@ -55,6 +55,8 @@ export async function monitor(subject: Subject, signal: AbortSignal, mayLinger: 
   }
   // among instances with a lease only a promoted one writes about the others
   const role = cut === undefined ? roleBy(result) : agent.all ? was : 'promoted';
+  // heartbeat:redis starts its server as a primary
+  if (role === 'promoted' && memory.now.isStarting) return failedProbe('its start was interrupted');
   const note = cut === 'unheard' ? { note: 'its agent waits for the coordinator' } : {};
   const said: Probe = cut === undefined ? probeBy(result, !isProbe) : { state: 'running', ...note };
   if (said.state === 'running' && agent.pidFile !== undefined && !processes.exist) processes.capture(agent.pidFile);
@@ -64,7 +66,7 @@ export async function monitor(subject: Subject, signal: AbortSignal, mayLinger: 
     memory.change({
       role: role ?? (was === 'stopped' ? 'unpromoted' : was),
       hadProcesses: processes.exist,
-      ...(was === 'stopped' ? { run: memory.now.run + 1, lastSample: null } : {}),
+      ...(was === 'stopped' ? { run: memory.now.run + 1, lastSample: null, isStarting: false } : {}),
       ...(role === 'promoted' && !agent.all ? { wasPromoted: true } : {}),
       ...(role === 'promoted' && !subject.isDemoting ? { demotion: null } : {}),
       ...(cut === undefined ? { probed: life } : {}),
