@@ -2,7 +2,7 @@
 import type { Lease } from '../../worker/decide/index.ts';
 import { eligibleVoters } from '../../worker/decide/leases/voters.ts';
 import type { Availability } from './availability.ts';
-import { acceptLoss, repairInstances } from './databases/operator.ts';
+import { acceptLoss, moveIfAsked, repairInstances } from './databases/operator.ts';
 import { EditedKind } from './editor.ts';
 import type { Faults } from './faults/faults.ts';
 import { wanCuts } from './faults/network.ts';
@@ -84,6 +84,7 @@ export class Calm {
       if (coordinator.state?.durable.groups[group]?.desired === 'stopped')
         coordinator.act({ type: 'group-start', group, operation: this.#faults.cluster.operation() });
     repairInstances(database);
+    moveIfAsked(database);
     if (world.now - this.#healedAt > PATIENCE_MS) acceptLoss(database);
   }
 

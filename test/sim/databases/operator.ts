@@ -9,7 +9,7 @@ import type { Server } from './server.ts';
 function reasons({ cluster: { coordinator } }: Database): string {
   const { state } = coordinator;
   const groups = state === undefined ? [] : Object.values(statusOf(state, coordinator.wall()).groups);
-  return groups.map(({ reason }) => reason ?? '').join('\n');
+  return groups.flatMap(({ reason, everywhere }) => [reason ?? [], everywhere?.heldUp ?? []].flat()).join('\n');
 }
 
 /** Repairs the instances that `status` names. */
@@ -42,6 +42,13 @@ function copyFrom(primary: Server, server: Server): void {
   server.kill();
   server.disk = primary.copy;
   server.files.clear();
+}
+
+/** Moves the primary where `status` asks for that. */
+export function moveIfAsked(database: Database): void {
+  const { cluster } = database;
+  const [, group] = /`holdfast move ([\w-]+)`/.exec(reasons(database)) ?? [];
+  if (group !== undefined) cluster.coordinator.act({ type: 'move', group, to: null, operation: cluster.operation() });
 }
 
 /** Gives up writes where `status` offers that. */

@@ -73,7 +73,7 @@ export function holdUp(state: ClusterState, group: GroupRecord, now: number): st
     (node) => node !== turn?.node && instanceOn(state, group.name, node, now)?.waits === true,
   );
   const blocked = turn === null ? undefined : successorProblem(state, group, turn.node, now);
-  if (blocked !== undefined) return `the change waits on ${turn?.node}, which is the primary: ${blocked}`;
+  if (blocked !== undefined) return `the change waits on ${turn?.node}: ${blocked}`;
   if (waiting.length === 0) return undefined;
   const who = namesText(waiting);
   if (turn === null) {

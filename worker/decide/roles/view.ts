@@ -111,7 +111,7 @@ function replicationFor(subject: Subject, asker: string): ReplicationView {
   if (promotion?.hasEnded === true) {
     const followers =
       promoter !== undefined && acceptsLoss(promoter, asker) ? [] : followersOf(state, database, asker, now);
-    return { poll, detach: true, followers, ...refusalFor(subject, asker) };
+    return { poll, detach: true, ...(asker !== subject.owner && { followers }), ...refusalFor(subject, asker) };
   }
   const stale = isPaused ? [] : instanceNodes(state, database).filter((node) => members[node]?.standing === 'stale');
   const isPrimary = primaryOf(database.roles) === asker;

@@ -32,8 +32,8 @@ export async function awaitStart(
       return 'it cannot start before the coordinator has reported the other instances';
     memory.change({ view: { ...stored, session: memory.now.session } });
   }
-  const isFree = ({ wasPromoted, view }: Remembered) => {
-    const hold = wasPromoted && agent.driver?.startsAsStandby !== true ? startHold(view, node, agent.id) : undefined;
+  const isFree = (now: Remembered) => {
+    const hold = agent.driver?.startsAsStandby === true ? undefined : startHold(now, node, agent.id);
     onHold(hold ?? '');
     return hold === undefined;
   };
@@ -79,14 +79,20 @@ export function isAnotherPromoted(view: RoleView | null, node: string): boolean 
 }
 
 /** @returns what the last primary waits for; undefined: it may start. */
-function startHold(view: RoleView | null, node: string, resource: string): string | undefined {
-  if (isAnotherPromoted(view, node)) return undefined;
+function startHold(
+  { view, wasPromoted, lastSample, demotion }: Remembered,
+  node: string,
+  resource: string,
+): string | undefined {
+  // after an orderly stop it has all its data, but its node may still have the address to which clients write
+  const mayBeReached = lastSample !== null && demotion !== null && view?.replication !== undefined;
+  if ((!wasPromoted && !mayBeReached) || isAnotherPromoted(view, node)) return undefined;
   // any other view may be from before its promotion
   const isKnownDown = view?.instances.find((one) => one.node === node)?.role === 'stopped';
   const followers = view?.replication?.followers;
   if (view === null || !isKnownDown || (view.replication !== undefined && followers === undefined))
     return 'was the primary, and waits for the coordinator';
-  if (followers?.length === 0) return undefined;
+  if (followers?.length === 0 || !wasPromoted) return undefined;
   if (followers !== undefined)
     return `was the primary, and waits until it is no longer followed by ${namesText(followers)}`;
   // an older coordinator has no standby detached, so one of them has to be promoted first
