@@ -62,7 +62,7 @@ testRefusals('resources', {
     'an OCF agent without braces': [
       'ocf: "heartbeat:nginx"',
       '6',
-      /must be a mapping with agent, params, promotable and acceptRisk, not “heartbeat:nginx”/,
+      /must be a mapping with agent, params, promotable, replicationScript and acceptRisk, not “heartbeat:nginx”/,
       '{ agent: heartbeat:nginx }',
     ],
     'a list as parameter': [
