@@ -5,6 +5,7 @@
 import { allowsPromotion, type RoleView, scoreName } from '../../../../schemas/wire/roles.ts';
 import { namesText } from '../../../../schemas/words/phrases.ts';
 import type { Clock } from '../../../system/index.ts';
+import type { Outcome } from '../../resource.ts';
 import type { Agent } from './agent.ts';
 import type { Memory, Remembered } from './memory.ts';
 
@@ -40,38 +41,36 @@ export async function awaitStart(
   return (await memory.until(isFree, signal)) ? undefined : 'its start was called off';
 }
 
-/**
- * The start of heartbeat:redis waits for the link to the primary, even when that is gone.
- * @returns undefined: the start was ended for that reason.
- */
-export async function whileSamePrimary<T extends { readonly ok: boolean }>(
-  { memory, agent }: Starting,
-  signal: AbortSignal,
-  start: (signal: AbortSignal) => Promise<T>,
-): Promise<T | undefined> {
+type Action = (signal: AbortSignal) => Promise<Outcome>;
+
+/** The start of heartbeat:redis waits for the link to the primary, even when that is gone. */
+export function whileSamePrimary({ memory, agent }: Starting, signal: AbortSignal, start: Action) {
   const primaryIn = ({ view }: Remembered) => view?.instances.find(({ role }) => role === 'promoted')?.node;
-  const primary = primaryIn(memory.now);
-  if (primary === undefined || agent.driver?.detach === undefined) return start(signal);
-  const gone = new AbortController();
-  const unwatch = memory.watch(() => primaryIn(memory.now) !== primary && gone.abort());
-  const outcome = await start(AbortSignal.any([signal, gone.signal])).finally(unwatch);
-  return !outcome.ok && gone.signal.aborted && !signal.aborted ? undefined : outcome;
+  const primary = agent.driver?.detach && primaryIn(memory.now);
+  return whileTrue(memory, (now) => primary === undefined || primaryIn(now) === primary, signal, start);
 }
 
-/**
- * After a power cut, a Galera server that is told to join waits until all former members are back, even when none of them runs.
- * @returns undefined: the promote was ended, because no other instance is promoted any more.
- */
-export async function whileJoinable<T extends { readonly ok: boolean }>(
+/** After a power cut, a Galera server that is told to join waits until all former members are back, even when none of them runs. */
+export function whileJoinable(
   { node, memory }: Pick<Starting, 'node' | 'memory'>,
   signal: AbortSignal,
-  promote: (signal: AbortSignal) => Promise<T>,
-): Promise<T | undefined> {
-  if (!isAnotherPromoted(memory.now.view, node)) return promote(signal);
-  const gone = new AbortController();
-  const unwatch = memory.watch(() => isAnotherPromoted(memory.now.view, node) || gone.abort());
-  const outcome = await promote(AbortSignal.any([signal, gone.signal])).finally(unwatch);
-  return !outcome.ok && gone.signal.aborted && !signal.aborted ? undefined : outcome;
+  promote: Action,
+) {
+  const joins = isAnotherPromoted(memory.now.view, node);
+  return whileTrue(memory, ({ view }) => !joins || isAnotherPromoted(view, node), signal, promote);
+}
+
+/** @returns undefined: the action was ended because the condition stopped holding. */
+async function whileTrue(
+  memory: Memory,
+  holds: (now: Remembered) => boolean,
+  signal: AbortSignal,
+  action: Action,
+): Promise<Outcome | undefined> {
+  const ended = new AbortController();
+  const unwatch = memory.watch(() => holds(memory.now) || ended.abort());
+  const outcome = await action(AbortSignal.any([signal, ended.signal])).finally(unwatch);
+  return !outcome.ok && ended.signal.aborted && !signal.aborted ? undefined : outcome;
 }
 
 export function isAnotherPromoted(view: RoleView | null, node: string): boolean {
