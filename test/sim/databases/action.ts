@@ -83,7 +83,7 @@ export class Script implements Member {
     return this.#environment[`OCF_RESKEY_CRM_meta_notify_${name}`];
   }
 
-  /** Never settles in a process that is killed. */
+  /** In simulated time. Never settles in a process that is killed. */
   sleep(ms: number): Promise<void> {
     return new Promise((resolve) => this.#agent.host.afterOwn(ms, () => this.#isOver || resolve()));
   }

@@ -12,7 +12,7 @@ export interface Link {
   /** Until then it copies the data. */
   readonly syncsUntil: number;
   isUp: boolean;
-  /** When anything last passed. Nothing tells either end of a pulled cable. */
+  /** When the last packet passed. Neither end detects a pulled cable before its time-out. */
   heardAt: number;
 }
 

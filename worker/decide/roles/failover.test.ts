@@ -303,7 +303,7 @@ test('Galera without a quorum is failed, and begins anew on the newest copy when
 
   match(bootstrap('carol'), /does not wait for a quorum/);
   equal(bootstrap('bob'), '');
-  match(bootstrap('alice'), /already beginning anew on bob/);
+  match(bootstrap('alice'), /already being bootstrapped on bob/);
   equal(view()?.replication?.restart, true);
   reports('bob', 'unpromoted');
   deepEqual(view()?.attributes, [], 'not while alice runs');

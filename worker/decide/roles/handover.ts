@@ -1,7 +1,7 @@
 /**
  * A planned change of the primary loses no write. The primary goes on until a standby has reached a position that it had after the change was asked for.
  * Only then is it released: its node demotes it, and keeps the lease until the standby has the rest. If either wait runs out, the move or drain is called
- * off, and the primary goes on or is promoted again. A document or a rolling change cannot be called off, so for those the wait begins anew.
+ * off, and the primary goes on or is promoted again. A document or a rolling change cannot be called off, so for those the wait restarts.
  */
 import { formatDuration } from '../../../schemas/duration.ts';
 import { CATCH_UP_MS } from '../../../schemas/limits.ts';

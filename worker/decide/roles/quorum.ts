@@ -37,13 +37,13 @@ export function quorumOf(state: ClusterState, database: Database, now: number): 
   };
 }
 
-/** True if the partitioned instances cannot merge any more, because another one has restarted, and their agents can begin anew. */
+/** True if the partitioned instances cannot merge any more, because another one has restarted, and their agents can bootstrap the cluster. */
 export function mustRestart(state: ClusterState, database: Database, now: number): boolean {
   const { serving, waiting, absent } = quorumOf(state, database, now);
   return serving.length === 0 && (database.target !== null || (absent.length === 0 && waiting.length > 0));
 }
 
-/** `move GROUP --to NODE --accept-risk`: the cluster begins anew with the data of this node, without waiting for those that are absent. */
+/** `move GROUP --to NODE --accept-risk`: the cluster is bootstrapped from the data of this node, without waiting for those that are absent. */
 export function onBootstrap(state: ClusterState, database: Database, node: string, id: string, now: number): Outcome {
   const { name } = database;
   const { serving, partitioned, waiting } = quorumOf(state, database, now);
@@ -60,14 +60,14 @@ export function onBootstrap(state: ClusterState, database: Database, node: strin
       'not-possible',
       `the instance on ${node} does not wait for a quorum; \`holdfast status ${name}\` shows what it does`,
     );
-  const isBeginning = (other: string) =>
+  const isBootstrapping = (other: string) =>
     allowsPromotion(attributeOf(database.roles, other, scoreAttribute(state, name))) &&
     database.roles.members[other]?.role === 'unpromoted' &&
     isReporting(state, database, other, now);
-  const other = database.target?.node ?? Object.keys(database.roles.members).find(isBeginning);
-  if (other !== undefined) return refuse(state, 'not-possible', `${name} is already beginning anew on ${other}`);
+  const other = database.target?.node ?? Object.keys(database.roles.members).find(isBootstrapping);
+  if (other !== undefined) return refuse(state, 'not-possible', `${name} is already being bootstrapped on ${other}`);
   const target = { node, operation: id, aboveEpoch: database.lease?.epoch ?? 0, acceptsLoss: true } as const;
-  const detail = `it begins anew with the data on ${node}; what was written elsewhere and is not in that copy may be lost`;
+  const detail = `it is bootstrapped from the data on ${node}; what was written elsewhere and is not in that copy may be lost`;
   const progress = `waiting for ${node} to take writes`;
   return {
     state: withOperation(

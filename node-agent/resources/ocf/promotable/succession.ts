@@ -50,7 +50,7 @@ export function whileSamePrimary({ memory, agent }: Starting, signal: AbortSigna
   return whileTrue(memory, (now) => primary === undefined || primaryIn(now) === primary, signal, start);
 }
 
-/** After a power cut, a Galera server that is told to join waits until all former members are back, even when none of them runs. */
+/** After a power cut, a joining Galera server waits until all former members are back, even when none of them runs. */
 export function whileJoinable(
   { node, memory }: Pick<Starting, 'node' | 'memory'>,
   signal: AbortSignal,
