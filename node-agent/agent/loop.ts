@@ -436,7 +436,7 @@ export class AgentLoop {
     this.#drills.heard(reply, asked?.number, this.#keep, this.#clock.bootMs());
     if (asked !== undefined && reply.generation >= (coordinator?.generation ?? 0)) {
       if (reply.everywhere !== undefined) this.#parts.groups.everywhere.heard(reply.everywhere, asked);
-      if (reply.roles !== undefined) this.#parts.instances.heard(reply.roles, asked.number);
+      if (reply.roles !== undefined) this.#parts.instances.receive(reply.roles, asked.number);
     }
     this.#parts.groups.heard();
     void this.#parts.letGo.heard(reply);

@@ -30,7 +30,7 @@ export class Attributes {
   }
 
   /** A view from the coordinator. One that answers the session before the last boot still has that session's attributes. */
-  heard(view: RoleView): void {
+  receive(view: RoleView): void {
     const { session, pending, view: before } = this.#memory.now;
     if (view.session !== session) return;
     const isNewLife = before !== null && before.life !== view.life;

@@ -1,5 +1,5 @@
 /**
- * The instance of a promotable agent on this node: its role, and the steps from one role to another. It outlives the resources that stand for it, which
+ * The instance of a promotable agent on this node: its role, and the order of the steps between roles. It outlives the resources that stand for it, which
  * are made anew with each configuration.
  */
 import {
@@ -9,10 +9,8 @@ import {
   type RoleView,
   scoreName,
 } from '../../../../schemas/wire/roles.ts';
-import { aborted, type Cgroup, type Clock, type Log, textOf } from '../../../system/index.ts';
-import { fail, failedProbe, type Outcome, type Probe } from '../../resource.ts';
-import type { Action, Answer } from '../action.ts';
-import { startOutcome } from '../codes.ts';
+import { aborted, type Cgroup, type Log, textOf } from '../../../system/index.ts';
+import { fail, type Outcome, type Probe } from '../../resource.ts';
 import { Actions } from './actions.ts';
 import type { Agent } from './agent.ts';
 import { Attributes } from './attributes.ts';
@@ -20,12 +18,16 @@ import { Demoter } from './demoter.ts';
 import { DurableState } from './durable.ts';
 import type { InstanceMachine } from './machine.ts';
 import { Memory, type Remembered } from './memory.ts';
-import { monitor } from './monitor.ts';
-import { beforePromotion, listsOf } from './notices.ts';
+import { listsOf } from './notices.ts';
 import { Notifier } from './notifier.ts';
-import { Processes } from './processes.ts';
-import { Prober, type Transition } from './replication/prober.ts';
-import { awaitStart, isAnotherPromoted, whileJoinable, whileSamePrimary } from './succession.ts';
+import type { Parts } from './parts.ts';
+import type { Processes } from './processes.ts';
+import { join, promoteAlone } from './promotion.ts';
+import { Prober } from './replication/prober.ts';
+import { Runner } from './runner.ts';
+import { start } from './start.ts';
+import { forceStop, stop } from './stop.ts';
+import { isAnotherPromoted } from './succession.ts';
 import { ToolAnswers } from './tool-answers.ts';
 
 const OK: Outcome = { ok: true };
@@ -42,118 +44,100 @@ export interface InstanceOptions {
 }
 
 export class Instance {
-  readonly #options: InstanceOptions;
-  readonly #memory: Memory;
+  readonly #group: string;
+  readonly #parts: Parts;
   readonly #attributes: Attributes;
   readonly #answers: ToolAnswers;
-  readonly #durable: DurableState;
-  readonly #actions: Actions;
-  readonly #notifier: Notifier;
-  readonly #prober: Prober;
   readonly #demoter: Demoter;
   readonly #listening: Promise<() => void>;
   readonly #watchers = new Set<() => void>();
-  #looking: Promise<Probe> | undefined;
-  /** What the last monitor of this process found; undefined: none has run. */
-  #found: Probe | undefined;
-  /** Why it has failed between two monitors. */
-  #trouble: string | undefined;
-  #transition: Transition | undefined;
+  #probing: Promise<Probe> | undefined;
   #isHeld = false;
 
   /** @throws when its files cannot be made. */
-  constructor(options: InstanceOptions) {
-    const { group, node, machine, log, agent, onChange } = options;
-    const { clock } = machine;
-    const { runtime, durable, tools, calls, listen } = machine.filesOf(group);
-    this.#options = options;
-    this.#durable = new DurableState(durable, node, log);
-    const memory = new Memory(runtime, { session: machine.newId(), wasPromoted: this.#durable.found.wasPromoted });
-    this.#memory = memory;
-    this.#actions = new Actions(clock);
+  constructor({ group, node, machine, log, agent, onChange }: InstanceOptions) {
+    const { clock, cgroupAt } = machine;
+    const { tools, calls, listen, ...files } = machine.filesOf(group);
+    const durable = new DurableState(files.durable, node, log);
+    const memory = new Memory(files.runtime, { session: machine.newId(), wasPromoted: durable.found.wasPromoted });
+    const actions = new Actions(clock);
+    const notifier = new Notifier({ node, memory, log, agent, actions });
+    const runner: Runner = new Runner({
+      ...{ memory, actions, clock, agent, cgroupAt, prober: () => prober },
+      onFailure: () => this.#notifyWatchers(),
+    });
+    this.#group = group;
     this.#attributes = new Attributes(memory, node);
     this.#answers = new ToolAnswers({
       ...{ node, memory, log, tools, calls, attributes: this.#attributes, resource: agent },
-      caller: () => this.#actions.caller,
-      onBan: () => this.#troubled('its agent has banned it from this node'),
+      caller: () => actions.caller,
+      onBan: () => runner.markFailed('its agent has banned it from this node'),
     });
-    this.#notifier = new Notifier({ node, memory, log, agent, actions: this.#actions });
-    this.#listening = this.#actions.inTurn(() => listen((call) => this.#answers.answer(call)));
+    this.#listening = actions.inTurn(() => listen((call) => this.#answers.answer(call)));
     this.#listening.catch((error: unknown) => log.warn(`the calls of its agent will fail: ${textOf(error)}`));
     memory.watch((before) => {
       const { role, written, prepared, monitored, view } = memory.now;
-      void this.#durable.save(memory.now);
-      if (role !== before.role || (view?.replication?.restart && !before.view?.replication?.restart)) this.#tell();
+      void durable.save(memory.now);
+      const mustRestart = view?.replication?.restart && !before.view?.replication?.restart;
+      if (role !== before.role || mustRestart) this.#notifyWatchers();
       if (role !== before.role || written !== before.written) onChange();
       else if (prepared !== before.prepared || monitored !== before.monitored) onChange();
     });
     // an earlier agent ended in the middle of it
-    if (this.role === 'promoting') memory.change({ role: 'unpromoted' });
-    this.#prober = new Prober({
-      ...{ node, memory, clock, log, agent, onChange, notifier: this.#notifier },
-      transition: () => (this.#demoter.isActing ? 'demote' : this.#transition),
-      hasProcesses: () => this.processes.exist,
+    if (memory.now.role === 'promoting') memory.change({ role: 'unpromoted' });
+    const prober = new Prober({
+      ...{ node, memory, clock, log, agent, onChange, notifier },
+      transition: () => runner.transition,
+      hasProcesses: () => runner.processes.exist,
     });
-    this.#demoter = new Demoter({
-      ...{ node, memory, clock, agent, onChange, notifier: this.#notifier, prober: this.#prober },
-      instances: () => this.#answers.instances,
-      processes: () => this.processes,
-      act: (timeoutMs, signal, environment) => this.#act('demote', timeoutMs, signal, environment),
-      monitor: (signal, isDemoted) => this.#monitor(signal, isDemoted),
-      kill: () => this.#kill(),
-    });
+    const instances = () => this.#answers.instances;
+    this.#parts = { node, clock, memory, durable, actions, runner, notifier, prober, agent, instances, onChange };
+    this.#demoter = new Demoter(this.#parts);
   }
 
   get role(): Role {
-    return this.#memory.now.role;
+    return this.#parts.memory.now.role;
   }
 
   get score(): string | undefined {
-    return this.#attributes.get({ node: this.#options.node, name: scoreName(this.#agent.id) });
+    return this.#attributes.get({ node: this.#parts.node, name: scoreName(this.#parts.agent().id) });
   }
 
   get processes(): Processes {
-    return new Processes(this.#agent.cgroup, this.#memory, this.#options.machine.cgroupAt);
+    return this.#parts.runner.processes;
   }
 
   get isUnderLease(): boolean {
-    return this.#memory.now.leased !== null;
+    return this.#parts.memory.now.leased !== null;
   }
 
   /** It runs without a process that the guard could kill. */
   get isOutside(): boolean {
-    return !this.#agent.isHarmless && !this.processes.exist;
-  }
-
-  get #agent(): Agent {
-    return this.#options.agent();
-  }
-
-  get #clock(): Clock {
-    return this.#options.machine.clock;
+    return !this.#parts.agent().isHarmless && !this.processes.exist;
   }
 
   report(): RoleReport {
-    const { session, prepared, monitored, pending, run } = this.#memory.now;
+    const { session, prepared, monitored, pending, run } = this.#parts.memory.now;
     return {
-      ...{ group: this.#options.group, session, prepared, run, writes: pending },
+      ...{ group: this.#group, session, prepared, run, writes: pending },
       ...(monitored !== null && { monitored }),
       ...(this.#isHeld && { isHeld: true }),
       ...this.#demoter.report(),
-      ...this.#prober.report(),
+      ...this.#parts.prober.report(),
     };
   }
 
-  heard(view: RoleView): void {
-    this.#attributes.heard(view);
-    const isSuperseded = isAnotherPromoted(this.#memory.now.view, this.#options.node);
-    if (isSuperseded && !this.isUnderLease && this.role !== 'promoted') this.#memory.change({ wasPromoted: false });
-    this.#notifier.follow();
+  receive(view: RoleView): void {
+    this.#attributes.receive(view);
+    const isSuperseded = isAnotherPromoted(this.#parts.memory.now.view, this.#parts.node);
+    if (isSuperseded && !this.isUnderLease && this.role !== 'promoted')
+      this.#parts.memory.change({ wasPromoted: false });
+    this.#parts.notifier.follow();
   }
 
   environment(): Record<string, string> {
     return {
-      ...listsOf(this.#agent.id, { instances: this.#answers.instances, changes: {} }),
+      ...listsOf(this.#parts.agent().id, { instances: this.#answers.instances, changes: {} }),
       ...this.#answers.environment(),
     };
   }
@@ -166,8 +150,8 @@ export class Instance {
         if (this.processes.haveEnded) changed();
       });
     let unwatchCgroup = watchCgroup();
-    const unwatch = this.#memory.watch(({ leased }) => {
-      if (leased === this.#memory.now.leased) return;
+    const unwatch = this.#parts.memory.watch(({ leased }) => {
+      if (leased === this.#parts.memory.now.leased) return;
       unwatchCgroup();
       unwatchCgroup = watchCgroup();
     });
@@ -180,8 +164,8 @@ export class Instance {
   }
 
   end(): void {
-    this.#notifier.end();
-    this.#prober.end();
+    this.#parts.notifier.end();
+    this.#parts.prober.end();
     // a failure was logged
     void this.#listening.then(
       (end) => end(),
@@ -190,24 +174,25 @@ export class Instance {
   }
 
   /** Runs its monitor. While another action runs, which may take longer than a monitor may, the last result stands. */
-  look(signal: AbortSignal): Promise<Probe> {
-    if (this.#looking !== undefined) return this.#looking;
-    if (this.#actions.isBusy && this.#found !== undefined) {
-      const isOver = this.processes.haveEnded && this.#notifier.isBusy;
-      if (!isOver) return Promise.resolve(this.#found);
-      this.#notifier.callOff();
+  probe(signal: AbortSignal): Promise<Probe> {
+    const { actions, runner, notifier } = this.#parts;
+    if (this.#probing !== undefined) return this.#probing;
+    if (actions.isBusy && runner.lastResult !== undefined) {
+      const isOver = this.processes.haveEnded && notifier.isBusy;
+      if (!isOver) return Promise.resolve(runner.lastResult);
+      notifier.callOff();
     }
-    const looking = this.#actions.inTurn(() => this.#monitor(signal));
-    this.#looking = looking.finally(() => {
-      this.#looking = undefined;
-      this.#notifier.follow();
+    const probing = actions.inTurn(() => runner.monitor(signal));
+    this.#probing = probing.finally(() => {
+      this.#probing = undefined;
+      notifier.follow();
     });
-    return this.#looking;
+    return this.#probing;
   }
 
-  /** Is it promoted, as far as is known without a new monitor? Only the first question of this process runs one. */
+  /** By the last monitor. Only the first call in this process runs one. */
   async isPromoted(signal: AbortSignal): Promise<boolean> {
-    if (this.#found === undefined) await this.look(signal);
+    if (this.#parts.runner.lastResult === undefined) await this.probe(signal);
     return this.role === 'promoted' && !this.processes.haveEnded;
   }
 
@@ -216,11 +201,11 @@ export class Instance {
     return this.#change(() => this.#start(signal, onHold));
   }
 
-  /** True if its score allows its promotion within that time. To begin a cluster the score has to be stored, for it may rest on an old view. */
+  /** True if its score allows its promotion within that time. To bootstrap a cluster the score has to be stored, for it may rest on an old view. */
   async mayBePromoted(signal: AbortSignal, ms: number): Promise<boolean> {
     const isAllowed = ({ pending, view }: Remembered) =>
-      allowsPromotion(this.score) && (pending.length === 0 || isAnotherPromoted(view, this.#options.node));
-    return this.#memory.until(isAllowed, AbortSignal.any([signal, this.#clock.limit(ms)]));
+      allowsPromotion(this.score) && (pending.length === 0 || isAnotherPromoted(view, this.#parts.node));
+    return this.#parts.memory.until(isAllowed, AbortSignal.any([signal, this.#parts.clock.limit(ms)]));
   }
 
   /** @param lease the cgroup that the guard kills; left out: every instance may be promoted. */
@@ -230,9 +215,9 @@ export class Instance {
       if (lease !== undefined) this.processes.putUnder(lease);
       if (this.role === 'promoted') return OK;
       try {
-        return await (lease === undefined ? this.#join(signal) : this.#promote(signal, true));
+        return await (lease === undefined ? join(this.#parts, signal) : promoteAlone(this.#parts, signal));
       } finally {
-        if (this.role === 'promoting') this.#memory.change({ role: 'unpromoted' });
+        if (this.role === 'promoting') this.#parts.memory.change({ role: 'unpromoted' });
       }
     });
   }
@@ -241,10 +226,10 @@ export class Instance {
   async demote(signal: AbortSignal, isPlanned: boolean): Promise<Outcome> {
     if (this.role !== 'promoted' && !this.isUnderLease) return OK;
     return this.#change(async () => {
-      const outcome = await this.#demote(signal, isPlanned);
+      const outcome = await this.#demoter.demote(signal, isPlanned);
       // the demote of heartbeat:pgsql stops the server, which is no failure of the instance; the lease need not wait for the start
-      if (outcome.ok && outcome.warning === undefined && this.#found?.state === 'running' && this.role === 'stopped')
-        void this.#change(() => this.#startAgain());
+      const wasStopped = this.#parts.runner.lastResult?.state === 'running' && this.role === 'stopped';
+      if (outcome.ok && outcome.warning === undefined && wasStopped) void this.#change(() => this.#restart());
       return outcome;
     });
   }
@@ -252,7 +237,7 @@ export class Instance {
   /** Kills it if it is promoted or may be. Of one without processes only the agent's demote is left. */
   async endPromotion(signal: AbortSignal): Promise<Outcome> {
     if (this.role !== 'promoted' && !this.isUnderLease) return OK;
-    if (this.processes.exist || this.processes.haveEnded) return this.#kill();
+    if (this.processes.exist || this.processes.haveEnded) return this.#parts.runner.kill();
     // the guard would kill the demote in the cgroup of the lease
     this.processes.takeBack();
     const demoted = this.demote(new AbortController().signal, false);
@@ -261,201 +246,43 @@ export class Instance {
 
   stop(signal: AbortSignal, isPlanned: boolean): Promise<Outcome> {
     return this.#change(async () => {
-      const hasFailed = this.#found?.state === 'failed';
-      const demoted = await this.#demote(signal, isPlanned && !hasFailed);
-      if (!demoted.ok) return demoted;
-      const here = [this.#options.node];
-      // pgsqlms lets a crashed standby recover when it hears that a start will follow, and cannot stop it otherwise
-      const instances = this.#answers.instances.map((one) =>
-        one.node === here[0] ? { ...one, role: 'unpromoted' as const } : one,
-      );
-      const changes = { stop: here, start: hasFailed ? here : [] };
-      const lastSample = hasFailed ? null : await this.#lastingSample();
-      this.#memory.change({ role: 'stopped' });
-      if (this.#found?.state !== 'stopped')
-        await this.#notifier.tell(
-          { type: 'pre', operation: 'stop', instances, changes },
-          signal,
-          this.processes.cgroup,
-        );
-      const outcome = await this.#stopped(await this.#actions.patient(() => this.#agent.ocf.stop(signal)));
-      if (outcome.ok && lastSample !== null) {
-        this.#memory.change({ lastSample, wasPromoted: false });
-        await this.#prober.probe();
-      }
-      return outcome;
+      const hasFailed = this.#parts.runner.lastResult?.state === 'failed';
+      const demoted = await this.#demoter.demote(signal, isPlanned && !hasFailed);
+      return demoted.ok ? stop(this.#parts, signal, hasFailed) : demoted;
     });
   }
 
   async forceStop(signal: AbortSignal): Promise<Outcome> {
-    const killed = this.processes.exist ? await this.#kill() : OK;
-    if (!killed.ok) return killed;
-    return this.#change(async () =>
-      this.#stopped(await this.#actions.patient(() => this.#agent.ocf.forceStop(signal))),
-    );
+    const killed = this.processes.exist ? await this.#parts.runner.kill() : OK;
+    return killed.ok ? this.#change(() => forceStop(this.#parts, signal)) : killed;
   }
 
   /** A change of role comes before notifications, some of which wait for a primary that is gone. */
   #change(work: () => Promise<Outcome>): Promise<Outcome> {
-    this.#notifier.callOff();
-    const done = this.#actions.inTurn(work).catch((error: unknown) => fail(textOf(error)));
-    return done.finally(() => this.#notifier.follow());
+    this.#parts.notifier.callOff();
+    const done = this.#parts.actions.inTurn(work).catch((error: unknown) => fail(textOf(error)));
+    return done.finally(() => this.#parts.notifier.follow());
   }
 
-  /** Runs an action that the prober must not disturb. */
-  async #during<T>(transition: Transition, action: () => Promise<T>): Promise<T> {
-    this.#transition = transition;
+  async #start(signal: AbortSignal, onHold?: (hold: string) => void): Promise<Outcome> {
     try {
-      return await action();
+      return await start(this.#parts, signal, (hold) => {
+        if (this.#isHeld !== (hold !== '')) queueMicrotask(this.#parts.onChange);
+        this.#isHeld = hold !== '';
+        onHold?.(hold);
+      });
     } finally {
-      this.#transition = undefined;
+      this.#isHeld = false;
     }
   }
 
-  async #start(signal: AbortSignal, onHold: (hold: string) => void = () => undefined): Promise<Outcome> {
-    if (this.role !== 'stopped') return OK;
-    const [{ node }, memory, agent] = [this.#options, this.#memory, this.#agent];
-    const starting = { node, memory, agent, clock: this.#clock, stored: this.#durable.found.view };
-    const problem = await awaitStart(starting, signal, (hold) => {
-      if (this.#isHeld !== (hold !== '')) queueMicrotask(this.#options.onChange);
-      this.#isHeld = hold !== '';
-      onHold(hold);
-    });
-    this.#isHeld = false;
-    if (problem !== undefined) return fail(problem);
-    this.processes.takeBack();
-    this.#trouble = undefined;
-    const probed = memory.now.view?.life ?? null;
-    memory.change({
-      wasPromoted: false,
-      isStarting: true,
-      lastSample: null,
-      notified: this.#answers.instances,
-      probed,
-    });
-    const outcome = await this.#during('start', () =>
-      whileSamePrimary(starting, signal, (same) => this.#actions.patient(() => agent.ocf.start(same))),
-    );
-    if (outcome === undefined) return this.#start(signal, onHold);
-    memory.change({ hadProcesses: outcome.ok && this.processes.exist });
-    this.#found = outcome.ok ? { state: 'running' } : failedProbe(outcome.reason);
-    if (outcome.ok) memory.change({ role: 'unpromoted', run: memory.now.run + 1, isStarting: false });
-    return outcome;
-  }
-
-  async #startAgain(): Promise<Outcome> {
+  async #restart(): Promise<Outcome> {
     const outcome = await this.#start(new AbortController().signal);
-    if (!outcome.ok) this.#troubled(outcome.reason);
+    if (!outcome.ok) this.#parts.runner.markFailed(outcome.reason);
     return outcome;
   }
 
-  /** The promotion of one of several. */
-  async #join(signal: AbortSignal): Promise<Outcome> {
-    const joining = { node: this.#options.node, memory: this.#memory };
-    const outcome = await whileJoinable(joining, signal, (joinable) => this.#promote(joinable, false));
-    if (outcome !== undefined) return outcome;
-    const killed = await this.#kill();
-    return killed.ok ? fail('the instances that it was joining have stopped or lost their quorum', 'soft') : killed;
-  }
-
-  async #promote(signal: AbortSignal, isOnlyOne: boolean): Promise<Outcome> {
-    const [{ node }, memory, { id, promoteMs }] = [this.#options, this.#memory, this.#agent];
-    if (isOnlyOne) {
-      const problem = await this.#notifier.announcePromotion(AbortSignal.any([signal, this.#clock.limit(promoteMs)]));
-      if (problem !== undefined) return fail(problem, 'hard');
-      memory.change({ wasPromoted: true, demotion: null });
-      await this.#durable.save(memory.now);
-    }
-    const notice = beforePromotion(node, this.#answers.instances, memory.now.view?.handedOverBy);
-    const [answer, found] = await this.#during('promote', async () => {
-      // a probe that has begun may still detach it
-      await this.#prober.probe();
-      await this.#notifier.tell(notice, signal);
-      return [await this.#act('promote', promoteMs, signal, listsOf(id, notice)), await this.#monitor(signal)] as const;
-    });
-    const outcome = 'code' in answer ? startOutcome(answer) : fail(answer.reason, 'hard', answer.output);
-    if (!outcome.ok) return { ...outcome, severity: 'hard' };
-    if (this.role === 'promoted') return isOnlyOne ? this.#awaitRecord(signal) : OK;
-    const why = found.state === 'failed' ? found.reason : 'it is not promoted';
-    return fail(`after its promote: ${why}`, found.state === 'running' && !isOnlyOne ? 'soft' : 'hard');
-  }
-
-  /** No address leads clients here before the coordinator knows of the new timeline. */
-  async #awaitRecord(signal: AbortSignal): Promise<Outcome> {
-    await this.#prober.probe();
-    const isRecorded = ({ view, role }: Remembered) =>
-      role !== 'promoted' ||
-      view?.replication === undefined ||
-      view.instances.some((one) => one.node === this.#options.node && one.role === 'promoted');
-    return (await this.#memory.until(isRecorded, signal)) ? OK : fail('the coordinator has not stored its promotion');
-  }
-
-  async #demote(signal: AbortSignal, isPlanned: boolean): Promise<Outcome> {
-    if (this.role !== 'promoted' && !this.isUnderLease) return OK;
-    // a promote that has failed may have gone further than the last monitor knows
-    const found = this.role === 'promoted' ? undefined : await this.#monitor(signal);
-    if (found?.state === 'failed' || this.processes.haveEnded) return this.#kill();
-    if (this.role === 'promoted') return this.#demoter.demote(signal, isPlanned);
-    this.processes.takeBack();
-    return OK;
-  }
-
-  /** The state of an instance that follows nobody, and keeps its data when it is stopped. */
-  async #lastingSample(): Promise<Remembered['lastSample']> {
-    if (this.role !== 'unpromoted') return null;
-    await this.#prober.probe();
-    const { sample, follows } = this.#prober.reading;
-    return sample !== undefined && sample.persistence !== 'none' && follows === null ? sample : null;
-  }
-
-  async #kill(): Promise<Outcome> {
-    const { processes } = this;
-    if (!(await processes.kill()))
-      return fail(`${processes.cgroup.processNames().join(', ')} does not end after SIGKILL`);
-    this.#found = { state: 'stopped' };
-    this.#memory.change({ role: 'stopped', leased: null });
-    return OK;
-  }
-
-  /** The agents for PostgreSQL fail to stop a server that has crashed, or whose data is being replaced. */
-  async #stopped(outcome: Outcome): Promise<Outcome> {
-    const files = outcome.ok || this.processes.exist ? undefined : await this.#agent.driver?.inspect?.();
-    if (!outcome.ok && files?.isRunning !== false) return outcome;
-    this.#trouble = undefined;
-    this.#found = { state: 'stopped' };
-    this.#memory.change({ role: 'stopped', leased: null, hadProcesses: false, isStarting: false });
-    return OK;
-  }
-
-  #act(
-    action: Action['action'],
-    timeoutMs: number,
-    signal: AbortSignal,
-    environment: Record<string, string>,
-  ): Promise<Answer> {
-    const { cgroup } = this.processes;
-    return this.#actions.patient(() => this.#agent.ocf.act({ action, cgroup, timeoutMs, signal, environment }));
-  }
-
-  /** @param isDemoted just now; some agents stop the instance for that, and a start follows. */
-  async #monitor(signal: AbortSignal, isDemoted = false): Promise<Probe> {
-    const subject = {
-      ...{ agent: this.#agent, memory: this.#memory, actions: this.#actions },
-      ...{ processes: this.processes, prober: this.#prober, clock: this.#clock, isDemoting: this.#demoter.isActing },
-    };
-    const seen = await monitor(subject, signal, isDemoted);
-    const found = this.#trouble === undefined ? seen : failedProbe(this.#trouble);
-    this.#found = isDemoted && found.state === 'stopped' ? { state: 'running' } : found;
-    return found;
-  }
-
-  #troubled(reason: string): void {
-    this.#trouble = reason;
-    this.#found = failedProbe(reason);
-    this.#tell();
-  }
-
-  #tell(): void {
+  #notifyWatchers(): void {
     for (const watcher of [...this.#watchers]) queueMicrotask(watcher);
   }
 }

@@ -1,4 +1,4 @@
-/** The instances of promotable agents on this node, by the groups that run them, and what they tell and hear of the coordinator. */
+/** The instances of promotable agents on this node, by the groups that run them, with their reports and the coordinator's views. */
 import type { RoleReport, RoleView } from '../../../../schemas/wire/roles.ts';
 import { type Log, logAbout, textOf } from '../../../system/index.ts';
 import type { ResourceContext } from '../../resource.ts';
@@ -68,7 +68,7 @@ export class Instances {
     const { node, machine, log, onChange } = this.#options;
     const agent = () => entry.agents[0] ?? first;
     entry.instance = new Instance({ group, node, machine, agent, onChange, log: logAbout(log, { group }) });
-    for (const tell of this.#onNew) tell(group, entry.instance);
+    for (const onNew of this.#onNew) onNew(group, entry.instance);
     queueMicrotask(onChange);
     return entry.instance;
   }
@@ -93,12 +93,12 @@ export class Instances {
   }
 
   /** @param request the number of the one that is answered; an answer that was overtaken says nothing. */
-  heard(views: readonly RoleView[], request: number): void {
+  receive(views: readonly RoleView[], request: number): void {
     if (request < this.#answered) return;
     this.#answered = request;
     for (const view of views)
       try {
-        this.#entries.get(view.group)?.instance?.heard(view);
+        this.#entries.get(view.group)?.instance?.receive(view);
       } catch (error) {
         this.#options.log.warn(`${view.group}: the attributes of its agent could not be saved: ${textOf(error)}`);
       }

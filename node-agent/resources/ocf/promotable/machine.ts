@@ -9,7 +9,7 @@ import { answerCalls, type Call, installTools, type Said } from './calls.ts';
 export interface InstanceMachine {
   readonly clock: Clock;
   newId(): string;
-  cgroupAt(path: string): Cgroup;
+  readonly cgroupAt: (path: string) => Cgroup;
   /** @throws when they cannot be made. */
   filesOf(group: string): InstanceFiles;
 }

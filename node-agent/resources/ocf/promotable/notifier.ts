@@ -1,6 +1,6 @@
 /**
- * Runs the `notify` actions of an instance. It hears afterwards of every start, stop, promote and demote, by comparing views. Beforehand it hears of its
- * own demote and stop, and of every promotion: that waits until all running instances were told, because agents compare their data then.
+ * Runs the `notify` actions of an instance. It is notified after every start, stop, promote and demote, by comparing views; and before its
+ * own demote and stop, and every promotion: that waits until all running instances were notified, because agents compare their data then.
  */
 import type { InstanceRole } from '../../../../schemas/wire/roles.ts';
 import { type Cgroup, type Log, textOf } from '../../../system/index.ts';
@@ -49,7 +49,7 @@ export class Notifier {
     this.follow();
   }
 
-  /** Tells the agent what it has not heard of yet, once no other action runs. */
+  /** Runs the notifications that are due, once no other action runs. */
   follow(): void {
     const { memory, actions, log } = this.#options;
     const { view, role, notified } = memory.now;
@@ -59,7 +59,7 @@ export class Notifier {
     if (actions.isBusy || (notified !== null && this.#due().length === 0)) return;
     const end = new AbortController();
     const done = actions
-      .inTurn(() => this.#tellAll(end.signal))
+      .inTurn(() => this.#notifyAll(end.signal))
       .then(
         () => true,
         (error: unknown) => log.warn(`its agent could not be notified: ${textOf(error)}`),
@@ -105,7 +105,7 @@ export class Notifier {
    * One notification, within the turn of the caller. As in Pacemaker, its failure stops nothing.
    * @param cgroup for one that may start processes; left out: one of its own.
    */
-  async tell(notice: Notice, signal: AbortSignal, cgroup?: Cgroup): Promise<void> {
+  async notify(notice: Notice, signal: AbortSignal, cgroup?: Cgroup): Promise<void> {
     const { agent, actions, log } = this.#options;
     const { id, ocf, group, notifyMs: timeoutMs } = agent();
     if (timeoutMs === undefined) return;
@@ -139,7 +139,7 @@ export class Notifier {
     ];
   }
 
-  /** Another instance that waits for this one to be told. */
+  /** Another instance that waits for this one to be notified. */
   #promoting(): InstanceRole | undefined {
     const { view, prepared } = this.#options.memory.now;
     return view?.instances.find(
@@ -147,11 +147,11 @@ export class Notifier {
     );
   }
 
-  async #tellAll(signal: AbortSignal): Promise<void> {
+  async #notifyAll(signal: AbortSignal): Promise<void> {
     const { memory } = this.#options;
     const { view, prepared } = memory.now;
     const since = this.#promoting()?.since ?? prepared;
-    for (const notice of this.#due()) if (!signal.aborted) await this.tell(notice, signal);
+    for (const notice of this.#due()) if (!signal.aborted) await this.notify(notice, signal);
     if (!signal.aborted && view?.life === memory.now.view?.life)
       memory.change({ notified: view?.instances ?? null, prepared: since });
   }

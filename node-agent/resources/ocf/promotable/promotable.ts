@@ -27,7 +27,7 @@ import type { Instance } from './instance.ts';
 import type { Promotion, PromotionContext } from './instances.ts';
 
 /** Between two monitors of an instance that waits for its score, at most. In them the agent decides. */
-const SCORE_LOOK_MS = 5_000;
+const SCORE_MONITOR_MS = 5_000;
 
 export class PromotableResource implements Resource {
   readonly id: string;
@@ -96,7 +96,7 @@ export class PromotableResource implements Resource {
 
   async #probe({ recurring, signal }: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
     const instance = this.#instance;
-    const found = await instance.look(signal);
+    const found = await instance.probe(signal);
     if (found.state !== 'running') return found;
     const isPromoted = instance.role === 'promoted';
     if (this.#agent.all && !isPromoted)
@@ -121,7 +121,7 @@ export class PromotableResource implements Resource {
       this.progress = hold;
     });
     if (!started.ok || !this.#agent.all) return started;
-    const pauseMs = Math.min(SCORE_LOOK_MS, this.times.monitorIntervalMs);
+    const pauseMs = Math.min(SCORE_MONITOR_MS, this.times.monitorIntervalMs);
     let isRetry = false;
     while (instance.role !== 'promoted') {
       this.progress = 'waits until its agent allows the promotion';
@@ -136,7 +136,7 @@ export class PromotableResource implements Resource {
         if (isStillAllowed && isRetry) return promoted;
         isRetry = isStillAllowed;
       } else {
-        const found = await instance.look(signal);
+        const found = await instance.probe(signal);
         if (found.state !== 'running')
           return fail(found.state === 'failed' ? found.reason : 'it does not run any more');
       }

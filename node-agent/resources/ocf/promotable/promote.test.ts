@@ -76,7 +76,7 @@ async function boot(root: string) {
       ],
       ...(replication && { replication }),
     }));
-    instances.heard(views, 0);
+    instances.receive(views, 0);
   }
   const context = {
     ...{ cgroups, keeper, addresses: new Addresses(), log: silent },

@@ -44,7 +44,7 @@ async function alice(t: TestContext) {
     const { session, pending, written } = memory.now;
     if (!isRefused) stored = pending.reduce(withWrite, stored);
     const numbers = { version: written, stored: written, refused: isRefused ? written : 0 };
-    attributes.heard({ group: 'pg', life: 'l', session, ...numbers, instances: [...INSTANCES], attributes: stored });
+    attributes.receive({ group: 'pg', life: 'l', session, ...numbers, instances: [...INSTANCES], attributes: stored });
   };
   store();
   const sh = (script: string, signal?: AbortSignal) =>

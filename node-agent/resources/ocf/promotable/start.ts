@@ -1,0 +1,26 @@
+/** The start of an instance, as a standby. */
+import { fail, failedProbe, type Outcome } from '../../resource.ts';
+import type { Parts } from './parts.ts';
+import { awaitStart, whileSamePrimary } from './succession.ts';
+
+/** @param onHold called with what it waits for, and with an empty text when the wait has ended. */
+export async function start(parts: Parts, signal: AbortSignal, onHold: (hold: string) => void): Promise<Outcome> {
+  const { node, memory, durable, actions, runner, clock, instances } = parts;
+  if (memory.now.role !== 'stopped') return { ok: true };
+  const agent = parts.agent();
+  const starting = { node, memory, agent, clock, stored: durable.found.view };
+  const problem = await awaitStart(starting, signal, onHold);
+  if (problem !== undefined) return fail(problem);
+  runner.processes.takeBack();
+  runner.clearFailure();
+  const probed = memory.now.view?.life ?? null;
+  memory.change({ wasPromoted: false, isStarting: true, lastSample: null, notified: instances(), probed });
+  const outcome = await runner.during('start', () =>
+    whileSamePrimary(starting, signal, (same) => actions.patient(() => agent.ocf.start(same))),
+  );
+  if (outcome === undefined) return start(parts, signal, onHold);
+  memory.change({ hadProcesses: outcome.ok && runner.processes.exist });
+  runner.lastResult = outcome.ok ? { state: 'running' } : failedProbe(outcome.reason);
+  if (outcome.ok) memory.change({ role: 'unpromoted', run: memory.now.run + 1, isStarting: false });
+  return outcome;
+}
