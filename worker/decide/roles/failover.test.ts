@@ -133,6 +133,19 @@ for (const [absence, begin] of Object.entries(ABSENCES))
     match(cluster.finish(), /^succeeded: runs on alice/);
   });
 
+test('status names the command that ends the drain when a rebooted primary lacks the writes of a drained node', () => {
+  const cluster = new ClusterWithDatabase();
+  cluster.server('carol').link = 'down';
+  cluster.runSeconds(8);
+  cluster.standby('bob');
+  cluster.crashAndReboot('alice', 0.1);
+  assertNeedsPerson(cluster, 'alice');
+  match(cluster.summary(), /the copy on bob has; to lose nothing: `holdfast node ready bob`/);
+  cluster.handle({ type: 'node-ready', node: 'bob', operation: 'op' });
+  cluster.untilPromotions(2);
+  deepEqual(cluster.history, ['alice bob', 0]);
+});
+
 test('a suspect does not start before a standby that was cut off has detached', () => {
   const cluster = new ClusterWithDatabase({ persistence: 'none' });
   for (const node of STANDBYS) cluster.cutOff(node);

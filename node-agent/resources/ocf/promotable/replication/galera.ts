@@ -28,7 +28,7 @@ export function galera(parameter: Parameter): Driver {
   };
 }
 
-function readingOf(text: string): Reading {
+export function readingOf(text: string): Reading {
   const status = fieldsOf(text, '\t');
   const hasQuorum = status.get('wsrep_cluster_status') === 'Primary';
   const position = Number(status.get('wsrep_last_committed'));

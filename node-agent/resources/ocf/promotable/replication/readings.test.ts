@@ -1,6 +1,7 @@
 import { deepEqual, throws } from 'node:assert/strict';
 import { test } from 'node:test';
 import { REPLICATION_PROBE_MS, REPLICATION_PROBE_TIMEOUT_MS, STANDBY_LAG_MS } from '../../../../../schemas/limits.ts';
+import { readingOf as galeraReading } from './galera.ts';
 import { type HealthyRun, healthBy, LONGEST_GAP_MS, withProbe } from './health.ts';
 import { readingOf as redisReading } from './redis.ts';
 import { readingOf as scriptReading } from './script.ts';
@@ -69,6 +70,29 @@ test('a Redis that loads its data or refuses the probe has no position', () => {
   deepEqual(redisWith({ loading: '1' }), { follows: 'alice', condition: { kind: 'recovering' } });
   throws(() => redisReading('NOAUTH Authentication required.\n\n'), { message: 'NOAUTH Authentication required.' });
   throws(() => redisReading(''), /printed nothing/);
+});
+
+/** The reading of a Galera server with these status variables, as `mysql --batch` prints them. */
+function galeraWith(clusterStatus: string, localState: number, lastCommitted = 9) {
+  return galeraReading(`Variable_name\tValue
+wsrep_last_committed\t${lastCommitted}
+wsrep_local_state\t${localState}
+wsrep_cluster_state_uuid\tuuid
+wsrep_cluster_status\t${clusterStatus}
+`);
+}
+
+const GALERA_SAMPLE = { link: 'up', timeline: 'uuid', position: 9, persistence: 'crash' };
+
+test('a Galera server with a quorum is in step as a donor or when synced, and syncs while it joins', () => {
+  for (const state of [2, 4]) deepEqual(galeraWith('Primary', state), { sample: GALERA_SAMPLE });
+  deepEqual(galeraWith('Primary', 1, -1), { sample: { link: 'syncing', timeline: 'uuid', persistence: 'crash' } });
+});
+
+test('a non-Primary Galera server is partitioned; a Disconnected one is not, so that it is restarted', () => {
+  const sample = { ...GALERA_SAMPLE, link: 'down' };
+  deepEqual(galeraWith('non-Primary', 0), { sample, condition: { kind: 'partitioned' } });
+  deepEqual(galeraWith('Disconnected', 0), { sample });
 });
 
 test('a replication script needs only a link and a position', () => {
