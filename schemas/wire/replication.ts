@@ -56,8 +56,11 @@ const healthSchema = z.object({
   /** Since the last of these probes, and from the first to the last. */
   agoMs: durationMs,
   forMs: durationMs,
-  /** A position that every standby that replicates has reached by the last probe, and how long before that probe the primary had it. */
-  mark: z.object({ position: count, ageMs: durationMs }),
+  /**
+   * A position that every standby that replicates has reached by the last probe, and how long before that probe the primary had it. Left out: the probe
+   * has been failing, and only the agent's monitor shows the primary to be healthy.
+   */
+  mark: z.object({ position: count, ageMs: durationMs }).optional(),
 });
 export type Health = z.infer<typeof healthSchema>;
 

@@ -16,6 +16,8 @@ import { failureInForce } from '../placement/failure.ts';
 import { rank } from '../placement/ranking.ts';
 import { iso, withDurable, withoutKeys } from '../records.ts';
 import { handoverFailure } from '../roles/handover.ts';
+import { unfitness } from '../roles/scores.ts';
+import { causeText } from '../roles/words.ts';
 import type { ClusterState, GroupRecord, Pause } from '../state.ts';
 import { groupState, objectionText, silenceOf, waitReasons } from '../status/group-state.ts';
 import { mayLiveOn } from '../status/outage.ts';
@@ -129,7 +131,9 @@ export function advance(state: ClusterState, operation: Operation, now: number):
         return going(silence ?? startingText(group, owner));
       }
       if (group.target?.operation !== operation.id) {
-        const why = failureText(group, operation.node, now) || because(handoverFailure(state));
+        const unfit = unfitness(state, group, operation.node ?? '', now);
+        const why =
+          failureText(group, operation.node, now) || because(handoverFailure(state) ?? (unfit && causeText(unfit)));
         return ended(
           'failed',
           owner === undefined

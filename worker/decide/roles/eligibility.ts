@@ -8,7 +8,7 @@ import { instanceOn } from '../everywhere/instances.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { compareCopies, positionIn, withoutPosition } from './copies.ts';
 import { attributeOf, type Database, scoreAttribute } from './databases.ts';
-import { isReporting, isRunning, otherCopies } from './presence.ts';
+import { canDetach, isReporting, isRunning, otherCopies } from './presence.ts';
 import type { Copy, Member, Promotion } from './state.ts';
 
 export type Objection =
@@ -119,7 +119,7 @@ function isStarting({ state, database, now }: Candidate, node: string): boolean 
   const { role, probe } = database.roles.members[node] ?? {};
   if (probe?.condition?.kind === 'recovering') return isReporting(state, database, node, now);
   if (role !== 'stopped' || probe?.condition?.kind === 'crashed') return false;
-  if (startHeldFor(state, database, node, now).some((one) => !isReporting(state, database, one, now))) return false;
+  if (startHeldFor(state, database, node, now).some((one) => !canDetach(state, database, one, now))) return false;
   const reported = instanceOn(state, database.name, node, now)?.state ?? 'starting';
   return reported === 'starting' && isReporting(state, database, node, now);
 }

@@ -133,18 +133,20 @@ for (const [absence, begin] of Object.entries(ABSENCES))
     match(cluster.finish(), /^succeeded: runs on alice/);
   });
 
-test('status names the command that ends the drain when a rebooted primary lacks the writes of a drained node', () => {
-  const cluster = new ClusterWithDatabase();
-  cluster.server('carol').link = 'down';
-  cluster.runSeconds(8);
-  cluster.standby('bob');
-  cluster.crashAndReboot('alice', 0.1);
-  assertNeedsPerson(cluster, 'alice');
-  match(cluster.summary(), /the copy on bob has; to lose nothing: `holdfast node ready bob`/);
-  cluster.handle({ type: 'node-ready', node: 'bob', operation: 'op' });
-  cluster.untilPromotions(2);
-  deepEqual(cluster.history, ['alice bob', 0]);
-});
+for (const isBack of [true, false])
+  test(`status names the command that ends the drain of the only fit copy, when the primary is ${isBack ? 'back' : 'lost'}`, () => {
+    const cluster = new ClusterWithDatabase(isBack ? {} : { persistence: 'crash' });
+    cluster.server('carol').link = 'down';
+    cluster.runSeconds(8);
+    cluster.standby('bob');
+    if (isBack) cluster.crashAndReboot('alice', 0.1);
+    else cluster.crash('alice');
+    assertNeedsPerson(cluster, 'carol');
+    match(cluster.summary(), /try the copy on bob first: `holdfast node ready bob`/);
+    cluster.handle({ type: 'node-ready', node: 'bob', operation: 'op' });
+    cluster.untilPromotions(2);
+    deepEqual(cluster.history, ['alice bob', 0]);
+  });
 
 test('a suspect does not start before a standby that was cut off has detached', () => {
   const cluster = new ClusterWithDatabase({ persistence: 'none' });
@@ -287,7 +289,7 @@ test('status says failed and gives the commands when the only copy needs a repai
   match(cluster.summary('pg'), /^failed: .*run `pg_ctl start` by hand on alice, then `holdfast group cleanup pg`/);
 });
 
-test('Galera without a quorum is failed, and begins anew on the newest copy when a person accepts the risk', () => {
+test('Galera without a quorum is failed, and is bootstrapped on the newest copy when a person accepts the risk', () => {
   const server = declare({ type: 'ocf', agent: 'heartbeat:galera', params: {}, promotable: 'all' });
   const cluster = new ClusterWithOperations(ruled({ sql: { everywhere: true, resources: [server] } }));
   const reports = (node: string, role: RoleReport['role'], replication: Partial<RoleReport['replication']> = {}) => {
@@ -302,6 +304,8 @@ test('Galera without a quorum is failed, and begins anew on the newest copy when
   const view = () => cluster.report('bob', cluster.agent('bob').told).roles?.[0];
   for (const node of ['alice', ...STANDBYS]) reports(node, 'promoted');
   match(bootstrap('bob'), /takes writes on alice/);
+  reports('bob', 'promoted', { error: 'Access denied' });
+  match(reasonOf(cluster, 'sql'), /the replication probe fails on bob: Access denied/);
 
   cluster.kill('carol');
   for (const [node, position] of Object.entries({ alice: 7, bob: 9 }))
@@ -354,15 +358,37 @@ test('a crashed primary waits for a lost standby that may follow it, although th
   match(cluster.summary(), /^failed: .*does not start while alice may still replicate from it/);
 });
 
-test('a probe that fails degrades the instances, and standbys without a link still stop counting', () => {
+for (const link of ['down', 'stalled'] as const)
+  test(`a probe of the primary that fails degrades the instances, and a standby whose link is ${link} does not count`, () => {
+    const cluster = new ClusterWithDatabase();
+    cluster.server('alice').error = 'no password supplied';
+    cluster.runSeconds(2);
+    equal(cluster.summary('pg'), 'degraded: the replication probe fails on alice: no password supplied');
+    cluster.standbys({ link });
+    cluster.runSeconds(FAILOVER_SECONDS);
+    cluster.crash('alice');
+    assertNeedsPerson(cluster, 'bob');
+  });
+
+test('standbys count again when the probe of the primary has recovered', () => {
   const cluster = new ClusterWithDatabase();
-  cluster.server('alice').error = 'no password supplied';
+  cluster.server('alice').error = 'too many clients';
+  cluster.runSeconds(30);
+  cluster.server('alice').error = undefined;
   cluster.runSeconds(2);
-  equal(cluster.summary('pg'), 'degraded: the replication probe fails on alice: no password supplied');
-  cluster.standbys({ link: 'down' });
-  cluster.runSeconds(FAILOVER_SECONDS);
   cluster.crash('alice');
-  assertNeedsPerson(cluster, 'bob');
+  cluster.untilPromotions(2);
+  deepEqual(cluster.history, ['alice bob', 0]);
+});
+
+test('a suspect whose followers cannot be detached is promoted by the command of status', () => {
+  const cluster = new ClusterWithDatabase();
+  for (const node of STANDBYS) cluster.server(node).error = 'NOAUTH';
+  cluster.runSeconds(30);
+  cluster.crashAndReboot('alice', 1);
+  assertNeedsPerson(cluster, 'alice');
+  equal(cluster.move('alice', { acceptsLoss: true }), '');
+  match(cluster.finish(), /^succeeded: runs on alice/);
 });
 
 test('standbys are not synchronous while a server outside of the cluster may confirm the writes', () => {

@@ -238,7 +238,7 @@ test('a move to a standby that has fallen behind ends when the primary fails, an
   equal(cluster.move('bob'), '');
   cluster.runSeconds(15);
   cluster.crash('alice');
-  match(cluster.finish(), /^failed/);
+  match(cluster.finish(), /^failed: bob can no longer take it: it was not seen to replicate/);
   equal(cluster.move('carol', { acceptsLoss: true }), '');
   cluster.untilPromotions(2);
   equal(cluster.primary, 'carol');

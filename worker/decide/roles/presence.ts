@@ -19,6 +19,11 @@ export function isRunning(state: ClusterState, database: Database, node: string,
   return database.roles.members[node]?.role !== 'stopped' && isReporting(state, database, node, now);
 }
 
+/** True if the node can be expected to detach its instance from a primary in a moment. */
+export function canDetach(state: ClusterState, database: Database, node: string, now: number): boolean {
+  return isReporting(state, database, node, now) && database.roles.members[node]?.probe?.error === undefined;
+}
+
 /** The nodes of `on`, and a primary that the document has dropped, until it has handed over. */
 export function instanceNodes({ durable }: ClusterState, { name, roles }: Database): readonly string[] {
   const { on = [] } = durable.config?.groups[name] ?? {};

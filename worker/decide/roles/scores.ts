@@ -7,7 +7,7 @@ import { currentOwner } from '../leases/lease.ts';
 import { computedOnce } from '../memo.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { attributeOf, type Database, databasesOf, isDatabase, scoreAttribute } from './databases.ts';
-import { objectionToPromotion } from './eligibility.ts';
+import { type Objection, objectionToPromotion } from './eligibility.ts';
 import { isReporting, isRunning } from './presence.ts';
 import { probedOn } from './standbys.ts';
 import { isLasting, objectionText } from './words.ts';
@@ -47,19 +47,31 @@ export function objectionsByScore(
     if (objection === undefined) return [];
     const isVacant = promoter.lease === null || currentOwner(state, promoter, now) === undefined;
     const drained = config.on.filter((one) => state.durable.nodes[one]?.mode === 'standby');
+    const drainedFit = drained.filter((one) => database.roles.members[one]?.standing === 'current');
     const mayAcceptRisk = isVacant && isReporting(state, database, node, now);
-    return against(objectionText(objection, { promoter: promoter.name, on: config.on, drained, node, mayAcceptRisk }));
+    return against(
+      objectionText(objection, { promoter: promoter.name, on: config.on, drained, drainedFit, node, mayAcceptRisk }),
+    );
   });
 }
 
 /** True if the primary has gone during a move whose target cannot be promoted. The move would keep out other nodes, and a person's own command. */
 export function isTargetUnfit(state: ClusterState, promoter: GroupRecord, now: number): boolean {
   const { target } = promoter;
-  if (target === null || target.acceptsLoss === true || currentOwner(state, promoter, now) !== undefined) return false;
-  return databasesOf(state, promoter.name).some((database) => {
-    const objection = objectionToPromotion({ state, promoter, database, node: target.node, now });
-    return objection !== undefined && isLasting(objection);
-  });
+  return target !== null && target.acceptsLoss !== true && unfitness(state, promoter, target.node, now) !== undefined;
+}
+
+/** Why the node cannot take a group that has no owner, where that does not pass by itself. */
+export function unfitness(
+  state: ClusterState,
+  promoter: GroupRecord,
+  node: string,
+  now: number,
+): Objection | undefined {
+  if (currentOwner(state, promoter, now) !== undefined) return undefined;
+  return databasesOf(state, promoter.name)
+    .map((database) => objectionToPromotion({ state, promoter, database, node, now }))
+    .find((objection) => objection !== undefined && isLasting(objection));
 }
 
 /** Before the first grant no guard ends an instance that another cluster manager has promoted. Later such a one is a stray. */

@@ -13,7 +13,7 @@ import type { Member, Probed, Roles, Standing } from './state.ts';
 interface Healthy {
   readonly since: number;
   readonly until: number;
-  readonly mark: { readonly position: number; readonly at: number };
+  readonly mark: { readonly position: number; readonly at: number } | undefined;
 }
 
 export function probedOn({ volatile }: ClusterState, instances: GroupRecord, node: string): Probed | undefined {
@@ -27,7 +27,7 @@ export function healthOf(state: ClusterState, instances: GroupRecord, primary: s
   return {
     since: until - health.forMs,
     until,
-    mark: { position: health.mark.position, at: until - health.mark.ageMs },
+    mark: health.mark && { position: health.mark.position, at: until - health.mark.ageMs },
   };
 }
 
@@ -43,6 +43,8 @@ export function withStandings(state: ClusterState, instances: GroupRecord, befor
     const standby = { state, instances, roles: before, node, member, standing };
     if (healthy === undefined) return standing;
     if (isStale(standby, healthy, now)) return 'stale';
+    // without a position of the primary no lag would be noticed
+    if (healthy.mark === undefined) return standing === 'current' ? 'unconfirmed' : standing;
     return replicates(standby, healthy) ? 'current' : standing;
   };
   return Object.entries(before.members).reduce(
@@ -83,6 +85,7 @@ interface Standby {
 }
 
 function hasMark({ roles }: Standby, { sample }: Probed, { mark }: Healthy): boolean {
+  if (mark === undefined) return false;
   return sample?.timeline === roles.promotion?.timeline && (sample?.position ?? -1) >= mark.position;
 }
 
@@ -90,10 +93,9 @@ function replicates(standby: Standby, healthy: Healthy): boolean {
   const { state, instances, node, member } = standby;
   const probed = probedOn(state, instances, node);
   if (probed?.sample?.link !== 'up' || member.role === 'stopped') return false;
-  // an old mark proves nothing about a primary that has written on unheard
+  // the primary may have written on since its last report
   const apartMs = Math.abs(probed.at - probed.agoMs - healthy.until);
-  const isMarkOld = healthy.until - healthy.mark.at > STANDBY_CONNECT_MS;
-  return apartMs <= reportedWithinMs(state) && !isMarkOld && hasMark(standby, probed, healthy);
+  return apartMs <= reportedWithinMs(state) && hasMark(standby, probed, healthy);
 }
 
 /** How old the newest probe of a node that reports may be. */
@@ -116,6 +118,6 @@ function isStale(standby: Standby, healthy: Healthy, now: number): boolean {
   if (lasted(probedAt + timingOf(state).renewMs, now)) return true;
   if (probed.downMs !== undefined) return lasted(probedAt - probed.downMs, member.role === 'stopped' ? now : probedAt);
   // a link stays `up` for a minute after its cable is pulled
-  const isLate = probedAt - healthy.mark.at >= STANDBY_LAG_MS - REPLICATION_PROBE_MS;
+  const isLate = healthy.mark !== undefined && probedAt - healthy.mark.at >= STANDBY_LAG_MS - REPLICATION_PROBE_MS;
   return isLate && !hasMark(standby, probed, healthy);
 }

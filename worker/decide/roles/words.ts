@@ -12,16 +12,18 @@ export function objectionText(
   about: {
     readonly promoter: string;
     readonly on: readonly string[];
+    /** The drained nodes, and those of them that still replicated when the primary was last healthy. */
     readonly drained: readonly string[];
+    readonly drainedFit: readonly string[];
     readonly node: string;
     readonly mayAcceptRisk: boolean;
   },
 ): string {
   const anyway = `; if the newest data is lost for good: ${acceptRiskCommand(about.promoter, about.node)}`;
   const rival = objection.kind === 'behind' || objection.kind === 'unverified' ? objection.node : undefined;
+  const drained = about.drained.find((one) => one === rival) ?? about.drainedFit.find((one) => one !== about.node);
   let lossless = '';
-  if (rival !== undefined && about.drained.includes(rival))
-    lossless = `; to lose nothing: \`holdfast node ready ${rival}\``;
+  if (drained !== undefined) lossless = `; try the copy on ${drained} first: \`holdfast node ready ${drained}\``;
   else if (objection.kind === 'behind' && !about.on.includes(objection.node))
     lossless = `; to keep them, add ${rival} to \`on\``;
   return `${causeText(objection)}${about.mayAcceptRisk && isLasting(objection) ? lossless + anyway : ''}`;

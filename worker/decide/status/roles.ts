@@ -6,7 +6,7 @@ import { namesText } from '../../../schemas/words/phrases.ts';
 import { isServed } from '../../../schemas/words/takeover.ts';
 import { attributeOf, type Database, databasesOf, isDatabase, isMultiPrimary, primaryOf } from '../roles/databases.ts';
 import { objectionToPromotion } from '../roles/eligibility.ts';
-import { instanceNodes, isReporting, isRunning } from '../roles/presence.ts';
+import { canDetach, instanceNodes, isReporting, isRunning } from '../roles/presence.ts';
 import { quorumOf } from '../roles/quorum.ts';
 import { scoreOn } from '../roles/scores.ts';
 import { healthOf, probedOn } from '../roles/standbys.ts';
@@ -85,16 +85,16 @@ function lagOf(state: ClusterState, database: Database, node: string): number | 
     const { sample, at = 0, agoMs = 0 } = probedOn(state, database, source) ?? {};
     if (sample?.position === undefined || sample.timeline !== timeline) return [];
     return [
-      at - agoMs <= own.at - own.agoMs ? sample.position : (healthOf(state, database, source)?.mark.position ?? 0),
+      at - agoMs <= own.at - own.agoMs ? sample.position : (healthOf(state, database, source)?.mark?.position ?? 0),
     ];
   });
   return earlier.length === 0 ? undefined : Math.max(position, ...earlier) - position;
 }
 
 /** Adds what the probes know to the state of the group that runs the instances. */
-export function withReplicationState(state: ClusterState, database: GroupRecord, shown: Shown, now: number): Shown {
-  if (!isDatabase(database) || database.desired === 'stopped' || shown.state === 'stopping') return shown;
-  if (isMultiPrimary(state, database.name)) return withQuorumState(state, database, shown, now);
+export function withReplicationState(state: ClusterState, database: GroupRecord, before: Shown, now: number): Shown {
+  if (!isDatabase(database) || database.desired === 'stopped' || before.state === 'stopping') return before;
+  const shown = isMultiPrimary(state, database.name) ? withQuorumState(state, database, before, now) : before;
   const nodes = instanceNodes(state, database).filter((node) => isReporting(state, database, node, now));
   const problems = nodes.flatMap((node) => problemOn(state, database, node, now) ?? []);
   if (problems.length === 0) return shown;
@@ -167,7 +167,7 @@ export function needsPerson(
     const verdicts = present.map(({ node }) => {
       if (database.roles.members[node]?.probe?.condition?.kind === 'crashed') return 'person';
       const objection = objectionToPromotion({ state, promoter, database, node, now });
-      if (objection?.kind === 'stopped' && objection.heldFor.every((one) => isReporting(state, database, one, now)))
+      if (objection?.kind === 'stopped' && objection.heldFor.every((one) => canDetach(state, database, one, now)))
         return state.volatile.nodes[node]?.instances?.[database.name]?.state === 'starting' ? 'soon' : 'no';
       return objection !== undefined && needsDecision(objection) ? 'person' : 'soon';
     });

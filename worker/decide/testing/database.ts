@@ -360,7 +360,7 @@ export class ClusterWithDatabase extends ClusterWithOperations {
       ...(role === 'promoted' && view && { monitored: view.life }),
     };
     if (!this.#probes(node)) return report;
-    const isDetached = view?.replication?.detach === true && role !== 'promoted';
+    const isDetached = view?.replication?.detach === true && role !== 'promoted' && server.error === undefined;
     return {
       ...report,
       run,
@@ -390,7 +390,11 @@ export class ClusterWithDatabase extends ClusterWithOperations {
       ...(crashed && { condition: crashed }),
       ...(downSince !== undefined && { downMs: this.now - downSince }),
       ...(healthy && {
-        health: { agoMs: this.now - healthy.until, forMs, mark: { position: healthy.position - ageMs, ageMs } },
+        health: {
+          agoMs: this.now - healthy.until,
+          forMs,
+          ...(server.error === undefined && { mark: { position: healthy.position - ageMs, ageMs } }),
+        },
       }),
     };
   }

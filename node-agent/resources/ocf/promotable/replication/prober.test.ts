@@ -43,13 +43,16 @@ function proberOf(role: Role) {
   return { prober, clock, server, view, health: () => prober.report().replication?.health };
 }
 
-test('while the probe fails, a monitor extends the healthy run of the primary', async () => {
+test('while the probe fails, a monitor extends the healthy run of the primary, and an old mark is dropped', async () => {
   const { prober, clock, server, health } = proberOf('promoted');
   await prober.probe();
   server.isRefusing = true;
-  await clock.pass(60_000);
-  equal(health()?.agoMs, 60_000);
-  const extended = { agoMs: 1_000, forMs: 59_000, mark: { position: 7, ageMs: 59_000 } };
+  await clock.pass(10_000);
+  prober.monitored(clock.bootMs());
+  deepEqual(health()?.mark, { position: 7, ageMs: 10_000 });
+  await clock.pass(50_000);
+  equal(health()?.agoMs, 50_000);
+  const extended = { agoMs: 1_000, forMs: 59_000 };
   prober.monitored(clock.bootMs() - 1_000);
   deepEqual(health(), extended);
   prober.monitored(clock.bootMs() - 2_000);
@@ -63,12 +66,12 @@ test('while the probe succeeds, a monitor does not extend the healthy run', asyn
   equal(health()?.agoMs, REPLICATION_PROBE_MS / 2);
 });
 
-test('a monitor does not begin a healthy run', async () => {
+test('where no probe has succeeded, a monitor begins a healthy run without a mark', async () => {
   const { prober, clock, server, health } = proberOf('promoted');
   server.isRefusing = true;
   await prober.probe();
   prober.monitored(clock.bootMs());
-  equal(health(), undefined);
+  deepEqual(health(), { agoMs: 0, forMs: 0 });
 });
 
 test('a standby reconnects once for each new primary', async () => {

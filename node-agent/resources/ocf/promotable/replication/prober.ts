@@ -11,7 +11,7 @@ import type { Agent } from '../agent.ts';
 import type { Memory, Remembered } from '../memory.ts';
 import type { Notifier } from '../notifier.ts';
 import type { Reading } from './driver.ts';
-import { type HealthyRun, healthBy, spanMs, withProbe } from './health.ts';
+import { type HealthyRun, healthBy, spanMs, withMonitor, withProbe } from './health.ts';
 
 /** Between two attempts to make a standby follow the primary. */
 const REPAIR_MS = 30_000;
@@ -120,9 +120,7 @@ export class Prober {
 
   /** The agent's monitor, which began then, has found it promoted. While the probe fails, that shows the primary to be healthy. */
   monitored(at: number): void {
-    const healthy = this.#healthy;
-    if (healthy !== undefined && this.#probed.error !== undefined && at > healthy.until)
-      this.#healthy = { ...healthy, until: at };
+    if (this.#probed.error !== undefined) this.#healthy = withMonitor(this.#healthy, at);
   }
 
   end(): void {

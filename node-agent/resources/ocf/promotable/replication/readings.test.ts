@@ -1,9 +1,12 @@
-import { deepEqual, throws } from 'node:assert/strict';
+import { deepEqual, match, rejects, throws } from 'node:assert/strict';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { REPLICATION_PROBE_MS, REPLICATION_PROBE_TIMEOUT_MS, STANDBY_LAG_MS } from '../../../../../schemas/limits.ts';
 import { readingOf as galeraReading } from './galera.ts';
 import { type HealthyRun, healthBy, LONGEST_GAP_MS, withProbe } from './health.ts';
-import { readingOf as redisReading } from './redis.ts';
+import { redis, readingOf as redisReading } from './redis.ts';
 import { readingOf as scriptReading } from './script.ts';
 
 const FIRST_ID = '4194ff97bcb04862c0d490dc1796499ee9ca5c1b';
@@ -70,6 +73,19 @@ test('a Redis that loads its data or refuses the probe has no position', () => {
   deepEqual(redisWith({ loading: '1' }), { follows: 'alice', condition: { kind: 'recovering' } });
   throws(() => redisReading('NOAUTH Authentication required.\n\n'), { message: 'NOAUTH Authentication required.' });
   throws(() => redisReading(''), /printed nothing/);
+});
+
+test('a Redis replica without a replication id fails its probe, and can still be detached', async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'redis-'));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const [client, commands] = [join(directory, 'redis-cli'), join(directory, 'commands')];
+  const info = 'role:slave\\nmaster_host:alice\\nmaster_replid:?';
+  const script = `#!/bin/sh\nif tee -a ${commands} | grep -q INFO; then printf '${info}'; else echo OK; fi\n`;
+  writeFileSync(client, script, { mode: 0o755 });
+  const driver = redis((name) => ({ client_bin: client, port: '6379' })[name] ?? join(directory, name));
+  await rejects(driver.probe([]), /no replication id/);
+  await driver.detach?.();
+  match(readFileSync(commands, 'utf8'), /^SLAVEOF no-such-master 6379$/m);
 });
 
 /** The reading of a Galera server with these status variables, as `mysql --batch` prints them. */

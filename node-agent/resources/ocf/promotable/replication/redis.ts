@@ -20,12 +20,11 @@ export function redis(parameter: Parameter): Driver {
     // it reports a failed connection on standard error, and succeeds
     return outputOf('redis-cli', answer) || answer.output;
   }
-  const probe = async () => readingOf(await ask('INFO\nCONFIG GET save\n'), await configText());
   return {
     startsAsStandby: false,
-    probe,
+    probe: async () => readingOf(await ask('INFO\nCONFIG GET save\n'), await configText()),
     async detach() {
-      const { follows } = await probe();
+      const { follows } = sourceIn(infoOf(await ask('INFO\n')));
       if (follows === undefined || follows === null) return;
       const answer = (await ask(`SLAVEOF ${NOBODY} ${Number(parameter('port'))}\n`)).trim();
       if (!answer.startsWith('OK')) throw new Error(answer);
@@ -37,15 +36,25 @@ function settingIn(config: string, name: string): string | undefined {
   return [...config.matchAll(new RegExp(`^\\s*${name}\\s+(["']?)(.*?)\\1\\s*$`, 'gm'))].at(-1)?.[2];
 }
 
+/** @throws with the server's error, if that is all there is. */
+function infoOf(text: string): ReadonlyMap<string, string> {
+  const info = fieldsOf(text, ':');
+  if (!info.has('role')) throw new Error(text.trim().split('\n')[0] || 'redis-cli has printed nothing');
+  return info;
+}
+
+function sourceIn(info: ReadonlyMap<string, string>): Pick<Reading, 'follows'> {
+  const host = info.get('master_host') ?? NOBODY;
+  return info.get('role') === 'slave' ? { follows: host === NOBODY ? null : host } : {};
+}
+
 /** @param text the answers to INFO and CONFIG GET save. @param config counts where CONFIG is renamed or denied. */
 export function readingOf(text: string, config = ''): Reading {
-  const info = fieldsOf(text, ':');
-  const timeline = info.get('master_replid');
-  if (timeline === undefined) throw new Error(text.trim().split('\n')[0] || 'redis-cli has printed nothing');
+  const info = infoOf(text);
+  const timeline = info.get('master_replid') ?? '';
   if (!/^\w+$/.test(timeline)) throw new Error('Redis has no replication id, as when its primary has refused PSYNC');
   const isReplica = info.get('role') === 'slave';
-  const host = info.get('master_host') ?? NOBODY;
-  const follows = isReplica ? { follows: host === NOBODY ? null : host } : {};
+  const follows = sourceIn(info);
   if (info.get('loading') === '1') return { ...follows, condition: { kind: 'recovering' } };
   const branch = Number(info.get('second_repl_offset'));
   const savePoints = /^save\n(.*)$/m.exec(text)?.[1] ?? settingIn(config, 'save');
