@@ -3,7 +3,7 @@ import { scoreName } from '../../../schemas/wire/roles.ts';
 import { type Behaviour, CODES, type Script } from './action.ts';
 import { advance, branchOff } from './history.ts';
 import { ADDRESS, INSTANCE } from './kind.ts';
-import type { Server } from './server.ts';
+import type { Link, Server } from './server.ts';
 
 export const LOCK = 'PGSQL.lock';
 /** Marks a primary that was shut down in order. */
@@ -152,11 +152,15 @@ export const PGSQL: Behaviour = {
   },
   driver: (server, answer) => {
     const sample = () => ({ timeline: server.data.branch.id, persistence: 'crash' }) as const;
+    /** The connection of a standby by the last probe, and whether it had not advanced since the one before. */
+    let receiver: { link: Link; position: number; isStalled: boolean } | undefined;
     return {
       startsAsStandby: true,
       probe: () =>
         answer(() => {
           const { state, isPrimary, link, copy, synchronous = [], database } = server;
+          const isStalled = receiver?.link === link && receiver?.position === copy.position;
+          receiver = link && { link, position: copy.position, isStalled };
           if (state === 'loading') return { condition: { kind: 'recovering' } };
           if (state !== 'up') throw new Error('the server does not accept connections');
           const waitsFor = isPrimary && database.kind.store.isSynchronous ? { synchronous: [...synchronous] } : {};
@@ -189,6 +193,10 @@ export const PGSQL: Behaviour = {
               standby.copy.position < position
             )
               standby.link = undefined;
+        }),
+      reconnect: () =>
+        answer(() => {
+          if (receiver?.isStalled === true && receiver.link === server.link) server.link = undefined;
         }),
     };
   },

@@ -56,6 +56,7 @@ export function databaseResource(
   };
   const answer = async <T>(ask: () => T) => {
     await process.clock.sleep(world.random.between(2, 40));
+    if (server.troubles.refusesProbes) throw new Error('too many connections');
     return process.answer(ask);
   };
   const declaredAgent: OcfAgent = {

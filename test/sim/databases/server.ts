@@ -40,7 +40,7 @@ export class Server implements Member {
   promotedIn: string | undefined;
   /** Files of its agent. */
   readonly files = new Map<string, string>();
-  readonly troubles = { cannotConnect: false, isSlow: false };
+  readonly troubles = { cannotConnect: false, isSlow: false, refusesProbes: false };
 
   constructor(host: Host, database: Database) {
     this.host = host;

@@ -56,6 +56,7 @@ export const DATABASE: Kinds = {
   },
   'broken-replication': (faults) => trouble(faults, 'cannotConnect', 40_000),
   'slow-replication': (faults) => trouble(faults, 'isSlow', 20_000),
+  'probe-failure': (faults) => trouble(faults, 'refusesProbes', 30_000),
   'instances-refused': (faults) => {
     const host = faults.host();
     const review = (change: 'add' | 'delete') => () => {
