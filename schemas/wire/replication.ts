@@ -57,8 +57,8 @@ const healthSchema = z.object({
   agoMs: durationMs,
   forMs: durationMs,
   /**
-   * A position that every standby that replicates has reached by the last probe, and how long before that probe the primary had it. Left out: the probe
-   * has been failing, and only the agent's monitor shows the primary to be healthy.
+   * A position that every standby that replicates has reached by the last probe, and how long before that probe the primary had it. Left out: no probe
+   * has succeeded, and only the agent's monitor shows the primary to be healthy.
    */
   mark: z.object({ position: count, ageMs: durationMs }).optional(),
 });

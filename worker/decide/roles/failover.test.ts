@@ -19,6 +19,9 @@ function assertNeedsPerson(cluster: ClusterWithDatabase, node: string): void {
   match(cluster.summary(), new RegExp(`^failed: .*\`holdfast move db --to ${node} --accept-risk=lose-newer-writes\``));
 }
 
+const replicationOf = (cluster: ClusterWithDatabase, node: string) =>
+  cluster.status('pg').everywhere?.nodes[node]?.replication?.state;
+
 function remove(cluster: ClusterWithDatabase, node: string): void {
   equal(cluster.handle({ type: 'node-remove', node, force: true }).refused, undefined);
 }
@@ -366,6 +369,7 @@ for (const link of ['down', 'stalled'] as const)
     equal(cluster.summary('pg'), 'degraded: the replication probe fails on alice: no password supplied');
     cluster.standbys({ link });
     cluster.runSeconds(FAILOVER_SECONDS);
+    equal(replicationOf(cluster, 'bob'), link === 'down' ? 'not-replicating' : 'connecting');
     cluster.crash('alice');
     assertNeedsPerson(cluster, 'bob');
   });
@@ -374,12 +378,45 @@ test('standbys count again when the probe of the primary has recovered', () => {
   const cluster = new ClusterWithDatabase();
   cluster.server('alice').error = 'too many clients';
   cluster.runSeconds(30);
+  equal(replicationOf(cluster, 'bob'), 'connecting');
   cluster.server('alice').error = undefined;
   cluster.runSeconds(2);
   cluster.crash('alice');
   cluster.untilPromotions(2);
   deepEqual(cluster.history, ['alice bob', 0]);
 });
+
+test('a few failed probes of the primary do not end the automatic failover', () => {
+  const cluster = new ClusterWithDatabase();
+  cluster.server('alice').error = 'too many clients';
+  cluster.runSeconds(5);
+  cluster.crash('alice');
+  cluster.untilPromotions(2);
+  deepEqual(cluster.history, ['alice bob', 0]);
+});
+
+test('a standby that lags does not count by reaching the last position that the probe of the primary has read', () => {
+  const cluster = new ClusterWithDatabase();
+  cluster.standbys({ delayMs: 10_000 });
+  cluster.runSeconds(30);
+  cluster.server('alice').error = 'too many clients';
+  cluster.runSeconds(8);
+  cluster.crash('alice');
+  assertNeedsPerson(cluster, 'bob');
+});
+
+for (const synchronous of [STANDBYS, ['bob']])
+  test(`after a long failure of the primary's probe, ${synchronous.length} of 2 synchronous standbys ${synchronous === STANDBYS ? 'allow a' : 'allow no'} failover`, () => {
+    const cluster = new ClusterWithDatabase({ persistence: 'crash' });
+    cluster.synchronous = synchronous;
+    cluster.runSeconds(2);
+    cluster.server('alice').error = 'too many clients';
+    cluster.runSeconds(30);
+    cluster.crash('alice');
+    if (synchronous !== STANDBYS) return assertNeedsPerson(cluster, 'bob');
+    cluster.untilPromotions(2);
+    deepEqual(cluster.history, ['alice bob', 0]);
+  });
 
 test('a suspect whose followers cannot be detached is promoted by the command of status', () => {
   const cluster = new ClusterWithDatabase();

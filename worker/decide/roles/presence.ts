@@ -21,7 +21,9 @@ export function isRunning(state: ClusterState, database: Database, node: string,
 
 /** True if the node can be expected to detach its instance from a primary in a moment. */
 export function canDetach(state: ClusterState, database: Database, node: string, now: number): boolean {
-  return isReporting(state, database, node, now) && database.roles.members[node]?.probe?.error === undefined;
+  const { members, poll } = database.roles;
+  const { error, polled } = members[node]?.probe ?? {};
+  return isReporting(state, database, node, now) && (error === undefined || polled !== poll);
 }
 
 /** The nodes of `on`, and a primary that the document has dropped, until it has handed over. */

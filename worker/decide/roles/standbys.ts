@@ -7,6 +7,7 @@ import { leaseName } from '../documents/group-names.ts';
 import { timingOf } from '../leases/lease.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { primaryOf, promoterOf, withMember } from './databases.ts';
+import { withoutSynchronous } from './promotions.ts';
 import type { Member, Probed, Roles, Standing } from './state.ts';
 
 /** The primary's `Health` by the coordinator's clock. */
@@ -35,6 +36,7 @@ export function withStandings(state: ClusterState, instances: GroupRecord, befor
   const primary = primaryOf(before);
   if (primary === undefined) return withLateEvidence(state, instances, before, now);
   const isProbed = before.members[primary]?.probe !== undefined;
+  const isProbeFailing = before.members[primary]?.probe?.error !== undefined;
   const healthy = isCutOff(state, instances, primary) ? undefined : healthOf(state, instances, primary);
   const standingOf = (node: string, member: Member): Standing | undefined => {
     if (!isProbed || member.probe === undefined) return undefined;
@@ -43,14 +45,25 @@ export function withStandings(state: ClusterState, instances: GroupRecord, befor
     const standby = { state, instances, roles: before, node, member, standing };
     if (healthy === undefined) return standing;
     if (isStale(standby, healthy, now)) return 'stale';
-    // without a position of the primary no lag would be noticed
-    if (healthy.mark === undefined) return standing === 'current' ? 'unconfirmed' : standing;
-    return replicates(standby, healthy) ? 'current' : standing;
+    if (isUnobserved(healthy)) return standing === 'current' ? 'unconfirmed' : standing;
+    return !isProbeFailing && replicates(standby, healthy) ? 'current' : standing;
   };
   return Object.entries(before.members).reduce(
     (roles, [node, member]) => withMember(roles, node, { standing: standingOf(node, member) }),
-    before,
+    isProbeFailing && healthy !== undefined && isUnobserved(healthy) ? withUnobservedPrimary(before, primary) : before,
   );
+}
+
+const markAgeMs = ({ since, until, mark }: Healthy) => until - (mark?.at ?? since - STANDBY_LAG_MS);
+
+/** True if the primary has gone on for so long without a successful probe that no lag would be noticed. */
+const isUnobserved = (healthy: Healthy) => markAgeMs(healthy) > STANDBY_CONNECT_MS;
+
+/** A standby that was not synchronous at the last successful probe may have confirmed writes alone since. */
+function withUnobservedPrimary(roles: Roles, primary: string): Roles {
+  const { nodes = [] } = roles.promotion?.synchronous ?? {};
+  const hasOther = Object.keys(roles.members).some((node) => node !== primary && !nodes.includes(node));
+  return hasOther ? nodes.reduce(withoutSynchronous, roles) : roles;
 }
 
 /** When the coordinator was away, it learns only after the primary's failure that a standby had stopped replicating before it. */
@@ -95,7 +108,8 @@ function replicates(standby: Standby, healthy: Healthy): boolean {
   if (probed?.sample?.link !== 'up' || member.role === 'stopped') return false;
   // the primary may have written on since its last report
   const apartMs = Math.abs(probed.at - probed.agoMs - healthy.until);
-  return apartMs <= reportedWithinMs(state) && hasMark(standby, probed, healthy);
+  const isMarkRecent = markAgeMs(healthy) <= STANDBY_LAG_MS + 2 * REPLICATION_PROBE_MS;
+  return apartMs <= reportedWithinMs(state) && isMarkRecent && hasMark(standby, probed, healthy);
 }
 
 /** How old the newest probe of a node that reports may be. */

@@ -50,7 +50,9 @@ interface Server {
   /** Its agent refuses to start it. */
   crashed?: ReplicationReport['condition'];
   /** Its probe fails for this reason, while its monitor succeeds. */
-  error?: string;
+  error?: string | undefined;
+  /** The mark of its last successful probe as the primary, and when it had that position. */
+  mark?: { readonly position: number; readonly at: number } | undefined;
   role: Role;
   data: Pick<Sample, 'timeline' | 'parent'> & { readonly position: number };
   follows: string | undefined;
@@ -384,6 +386,9 @@ export class ClusterWithDatabase extends ClusterWithOperations {
     const isReadable = role !== 'stopped' || (run > 0 && this.#persistence !== 'none');
     const forMs = healthy === undefined ? 0 : healthy.until - healthy.since;
     const ageMs = Math.min(forMs, STANDBY_LAG_MS);
+    if (server.error === undefined)
+      server.mark = healthy && { position: healthy.position - ageMs, at: healthy.until - ageMs };
+    const { mark } = server;
     return {
       agoMs: 0,
       ...(server.error === undefined ? isReadable && { sample } : { error: server.error }),
@@ -393,7 +398,7 @@ export class ClusterWithDatabase extends ClusterWithOperations {
         health: {
           agoMs: this.now - healthy.until,
           forMs,
-          ...(server.error === undefined && { mark: { position: healthy.position - ageMs, ageMs } }),
+          ...(mark && { mark: { position: mark.position, ageMs: healthy.until - mark.at } }),
         },
       }),
     };

@@ -48,14 +48,15 @@ export class Demoter {
   async #handOver(signal: AbortSignal, isPlanned: boolean): Promise<Outcome> {
     const { memory, runner, agent, onChange } = this.#parts;
     const { all, demoteMs, driver } = agent();
-    if (all) return this.#run(signal, isPlanned, demoteMs);
+    const run = (ms: number) => runner.during('demote', () => this.#run(signal, isPlanned, ms));
+    if (all) return run(demoteMs);
     const isUrgent = !isPlanned || memory.now.view?.replication?.isUrgent === true;
     // PostgreSQL waits a minute for a standby that it cannot reach
     const timeoutMs = isUrgent && runner.processes.exist ? Math.min(demoteMs, FAILURE_DEMOTE_MS) : demoteMs;
     this.#phase = 'acting';
     try {
       memory.change({ demotion: { isPlanned: !isUrgent, isClean: false } });
-      const outcome = await runner.during('demote', () => this.#run(signal, isPlanned, timeoutMs));
+      const outcome = await run(timeoutMs);
       if (!outcome.ok || outcome.warning !== undefined) {
         // the lease has ended
         if (signal.aborted) memory.change({ demotion: { isPlanned: false, isClean: false } });

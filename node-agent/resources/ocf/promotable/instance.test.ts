@@ -314,3 +314,14 @@ for (const [title, bob, isAllowedAtOnce] of [
     await alice.view('unpromoted', bob);
     equal(await mayBePromoted(), true);
   });
+
+test('a Galera server that is being shut down is not probed', async () => {
+  const alice = new Alice('galera');
+  await alice.start('promoted');
+  await alice.instance.promote(signal);
+  Object.assign(alice.server, { hangsIn: 'demote', probeError: 'server has gone away' });
+  void alice.instance.stop(signal, true);
+  await alice.clock.pass(2 * REPLICATION_PROBE_MS);
+  const { role, replication } = alice.instance.report();
+  deepEqual([role, replication?.error], ['promoted', undefined]);
+});

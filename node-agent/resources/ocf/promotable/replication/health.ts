@@ -3,7 +3,6 @@ import {
   MAX_SPAN_MS,
   REPLICATION_PROBE_MS,
   REPLICATION_PROBE_TIMEOUT_MS,
-  STANDBY_CONNECT_MS,
   STANDBY_LAG_MS,
 } from '../../../../../schemas/limits.ts';
 import type { Health } from '../../../../../schemas/wire/replication.ts';
@@ -33,11 +32,10 @@ export function withProbe(before: HealthyRun | undefined, timeline: string, posi
   return { ...before, until: at, marks: [...before.marks.slice(Math.max(oldest, 0)), mark] };
 }
 
-/** For a monitor that has succeeded while the probe fails. An old mark proves nothing about a primary that has written on. */
+/** For a monitor that has succeeded while the probe fails. */
 export function withMonitor(before: HealthyRun | undefined, at: number): HealthyRun {
   if (before === undefined) return { timeline: undefined, since: at, until: at, marks: [] };
-  const until = Math.max(before.until, at);
-  return { ...before, until, marks: before.marks.filter((mark) => until - mark.at <= STANDBY_CONNECT_MS) };
+  return { ...before, until: Math.max(before.until, at) };
 }
 
 export const spanMs = (from: number, to: number): number => Math.min(Math.max(to - from, 0), MAX_SPAN_MS);

@@ -43,16 +43,13 @@ function proberOf(role: Role) {
   return { prober, clock, server, view, health: () => prober.report().replication?.health };
 }
 
-test('while the probe fails, a monitor extends the healthy run of the primary, and an old mark is dropped', async () => {
+test('while the probe fails, a monitor extends the healthy run of the primary', async () => {
   const { prober, clock, server, health } = proberOf('promoted');
   await prober.probe();
   server.isRefusing = true;
-  await clock.pass(10_000);
-  prober.monitored(clock.bootMs());
-  deepEqual(health()?.mark, { position: 7, ageMs: 10_000 });
-  await clock.pass(50_000);
-  equal(health()?.agoMs, 50_000);
-  const extended = { agoMs: 1_000, forMs: 59_000 };
+  await clock.pass(60_000);
+  equal(health()?.agoMs, 60_000);
+  const extended = { agoMs: 1_000, forMs: 59_000, mark: { position: 7, ageMs: 59_000 } };
   prober.monitored(clock.bootMs() - 1_000);
   deepEqual(health(), extended);
   prober.monitored(clock.bootMs() - 2_000);
