@@ -25,12 +25,19 @@ export class Demoter {
     return this.#parts.memory.now.role === 'promoted';
   }
 
+  /** True from the beginning of a demote until its result is reported. After a restart of the agent only a monitor shows that result. */
+  get isUnderWay(): boolean {
+    if (this.#parts.memory.now.demotion === null) return false;
+    return this.#phase === undefined ? this.#isPromoted : this.#phase !== 'catching-up';
+  }
+
   /** The instance counts as promoted until the standbys have caught up, so that they go on following it. */
   report(): Pick<RoleReport, 'role' | 'demotion'> {
     const { role, demotion } = this.#parts.memory.now;
-    // after a restart of the agent only a monitor shows whether a demote that had begun has taken effect
-    const isFinal = this.#phase === undefined ? role !== 'promoted' : this.#phase === 'catching-up';
-    return { role: this.#phase === undefined ? role : 'promoted', ...(demotion !== null && isFinal && { demotion }) };
+    return {
+      role: this.#phase === undefined ? role : 'promoted',
+      ...(demotion !== null && !this.isUnderWay && { demotion }),
+    };
   }
 
   /** Succeeds only if it is not promoted any more. @param isPlanned nothing of its group has failed. */

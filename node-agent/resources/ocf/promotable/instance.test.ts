@@ -251,7 +251,9 @@ for (const [role, demotion] of [
     deepEqual(roleAndDemotion(alice), ['promoted', undefined]);
     alice.server.role = role;
     alice.restartAgent();
+    await alice.clock.pass(0);
     deepEqual(roleAndDemotion(alice), ['promoted', undefined]);
+    equal(alice.instance.report().replication?.sample, undefined, 'it may be the sample of a standby');
     await alice.instance.probe(signal);
     deepEqual(roleAndDemotion(alice), [role, demotion]);
     alice.server.role = 'stopped';

@@ -123,7 +123,8 @@ export class Instance {
       ...(monitored !== null && { monitored }),
       ...(this.#isHeld && { isHeld: true }),
       ...this.#demoter.report(),
-      ...this.#parts.prober.report(),
+      // the coordinator would take the sample of a demoted server for that of an asynchronous primary
+      ...this.#parts.prober.report({ withSample: !this.#demoter.isUnderWay }),
     };
   }
 

@@ -85,14 +85,19 @@ export class Prober {
     return this.#probed.at - this.#conditionSince;
   }
 
-  report(): Pick<RoleReport, 'replication' | 'detached'> {
+  report({ withSample } = { withSample: true }): Pick<RoleReport, 'replication' | 'detached'> {
     const { agent, clock } = this.#options;
     const detached = this.#detached === undefined ? {} : { detached: this.#detached };
     if (agent().driver === undefined) return detached;
     const [now, { at }] = [clock.bootMs(), this.#probed];
     const { sample, condition, error, seen }: Partial<Probed> = this.reading;
     const replication: ReplicationReport = {
-      ...{ agoMs: spanMs(at, now), ...(sample && { sample }), ...(condition && { condition }), ...(seen && { seen }) },
+      ...{
+        agoMs: spanMs(at, now),
+        ...(withSample && sample && { sample }),
+        ...(condition && { condition }),
+        ...(seen && { seen }),
+      },
       ...(error !== undefined && { error }),
       ...(this.#downSince !== undefined && { downMs: spanMs(this.#downSince, at) }),
       ...(this.#healthy && { health: healthBy(this.#healthy, now) }),
