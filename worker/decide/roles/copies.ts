@@ -13,6 +13,10 @@ export function copyBy(sample: Sample, before: Copy | undefined, current: Promot
   };
   const own = promotionOf(timeline);
   if (own !== undefined) return knownCopy(own, timeline, position);
+  // no probe of the primary has succeeded, so this may be its timeline
+  const isUnrecorded = current !== undefined && current.count > 0 && current.timeline === undefined;
+  if (isUnrecorded && sample.isEmpty !== true && position !== parent?.position)
+    return { is: 'unknown', promotion: current.count };
   const inherited = parent === undefined || link === 'up' ? undefined : promotionOf(parent.timeline);
   if (parent !== undefined && inherited !== undefined) return knownCopy(inherited, parent.timeline, parent.position);
   if (sample.isEmpty === true) return { is: 'empty' };

@@ -135,6 +135,12 @@ function copyOn({ state, database, now }: Candidate, node: string): Copy | undef
   return isAway ? undefined : withoutPosition(probe?.copy);
 }
 
+/** What the candidate is certain to have. A server that cannot be probed may have lost what it had on record. */
+function ownCopy(candidate: Candidate): Copy | undefined {
+  const { error, condition, persistence } = candidate.database.roles.members[candidate.node]?.probe ?? {};
+  return (error ?? condition) === undefined || persistence === 'crash' ? copyOn(candidate, candidate.node) : undefined;
+}
+
 /** True if the instance was current when the primary was last healthy, and still has that data. */
 function isIntact(candidate: Candidate, node: string, promotion: Promotion): boolean {
   const { standing } = candidate.database.roles.members[node] ?? {};
@@ -160,7 +166,7 @@ function asUnprobedSuspect(candidate: Candidate): Verdict {
 function asSuspect(candidate: Candidate, promotion: Promotion): Verdict {
   const { database, node } = candidate;
   const { writer } = database.roles;
-  const own = copyOn(candidate, node);
+  const own = ownCopy(candidate);
   // no copy has more than the primary had after its last write
   const last = promotion.demotion?.position;
   if (last !== undefined && (positionIn(own, promotion) ?? -1) >= last) return 'verified';

@@ -7,6 +7,7 @@ import { withGroup } from '../records.ts';
 import { reasonOf, ruled, stateOf } from '../testing/cluster-with-agents.ts';
 import { ClusterWithDatabase, PROBING_ABILITIES } from '../testing/database.ts';
 import { ClusterWithOperations } from '../testing/operations.ts';
+import { copyBy } from './copies.ts';
 
 const STANDBYS = ['bob', 'carol'];
 /** Longer than any failover takes. */
@@ -384,6 +385,23 @@ test('standbys count again when the probe of the primary has recovered', () => {
   cluster.crash('alice');
   cluster.untilPromotions(2);
   deepEqual(cluster.history, ['alice bob', 0]);
+});
+
+test('a suspect that cannot be probed is not newer by the promotion that is on record for it', () => {
+  const cluster = new ClusterWithDatabase({ persistence: 'none' });
+  cluster.move('bob');
+  for (let round = 0; round < 1_000 && cluster.primary !== ''; round++) cluster.round(10);
+  for (const node of ['alice', 'carol']) cluster.server(node).link = 'down';
+  cluster.untilPromotions(2);
+  cluster.runSeconds(FAILOVER_SECONDS);
+  cluster.server('bob').error = 'NOAUTH';
+  cluster.crashAndReboot('bob', 0.1);
+  assertNeedsPerson(cluster, 'alice');
+});
+
+test('a copy of a timeline that is not on record may be of a primary that was never probed', () => {
+  const sample = { link: 'up', timeline: 'new', position: 9, persistence: 'none' } as const;
+  deepEqual(copyBy(sample, { is: 'empty' }, { count: 4 }), { is: 'unknown', promotion: 4 });
 });
 
 test('a few failed probes of the primary do not end the automatic failover', () => {
