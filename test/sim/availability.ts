@@ -42,8 +42,10 @@ export class Availability {
     if (host === undefined || keep === undefined || held === undefined) return false;
     if (held.phase !== 'active' || keep.groups[lease]?.requiresUplink === true) return false;
     const record = coordinator.state?.durable.groups[group];
-    // an order may be on its way: a move, a stop, the end of a group
+    // an order may be on its way: a move, a stop, the end of a group, a rolling change
     if (record === undefined || record.target !== null || record.desired === 'stopped' || record.halt !== null)
+      return false;
+    if (Object.values(coordinator.state?.durable.groups ?? {}).some((one) => one.everywhere?.turn?.node === host.node))
       return false;
     // its voters have been asked, and have answered
     const hadMs = coordinator.wall() - (record.lease?.grantedAt ?? coordinator.wall());

@@ -19,7 +19,7 @@ import { objectionToPromotion } from './eligibility.ts';
 import { withRoles } from './life.ts';
 import { isRunning } from './presence.ts';
 import { versionSeen, withPoll } from './promotions.ts';
-import { awaitsSuccessor, hasLastCopy, promoterInMemory } from './rolling.ts';
+import { awaitsSuccessor, hasLastCopy, promoterInMemory, scoreDeadline } from './rolling.ts';
 import { probedOn } from './standbys.ts';
 import type { Handover } from './state.ts';
 import { catchUpOf, needsHandover, successorsOf } from './succession.ts';
@@ -76,11 +76,12 @@ function whilePreparing(subject: Subject, handover: Extract<Handover, { phase: '
   const { state, promoter, database, primary, now } = subject;
   const mark = handover.mark ?? positionSincePoll(subject, primary);
   const successors = successorsOf(state, promoter, primary, now);
-  const problems = successors.map((node) => problemOf(subject, node, mark));
-  if (problems.includes(undefined)) return { phase: 'demoting' };
   // the clock may have stepped back
   const since = Math.min(handover.since, now);
-  if (now - since < CATCH_UP_MS) return { ...handover, since, ...(mark === undefined ? {} : { mark }) };
+  const isOverdue = now - since >= CATCH_UP_MS;
+  const problems = successors.map((node) => problemOf(subject, node, mark, isOverdue));
+  if (problems.includes(undefined)) return { phase: 'demoting' };
+  if (!isOverdue) return { ...handover, since, ...(mark === undefined ? {} : { mark }) };
   const none = `the data of ${database.name} is only in the memory of ${primary}, and no standby is there; \`holdfast group stop ${promoter.name}\` gives it up`;
   const why = successors.map(
     (node, index) => `${node} did not catch up within ${formatDuration(CATCH_UP_MS)}: ${problems[index]}`,
@@ -97,17 +98,24 @@ function positionSincePoll({ state, database }: Subject, node: string): number |
 }
 
 /** @returns why the primary is not demoted for this standby yet. */
-function problemOf(subject: Subject, node: string, mark: number | undefined): string | undefined {
+function problemOf(subject: Subject, node: string, mark: number | undefined, isOverdue: boolean): string | undefined {
   const { state, database, primary, now } = subject;
   if (!isRunning(state, database, node, now)) return 'its instance does not run';
   const objection = objectionToPromotion({ ...subject, node });
-  if (objection !== undefined) return causeText(objection);
+  const isExcused = objection?.kind === 'score' && isOverdue && mayBeScoredLater(subject, node);
+  if (objection !== undefined && !isExcused) return causeText(objection);
   const { members } = database.roles;
   if (members[node]?.probe === undefined || members[primary]?.probe === undefined) return undefined;
   if (mark === undefined) return `the position of ${primary} is unknown`;
   const position = positionSincePoll(subject, node);
   if (position === undefined) return 'it has no link to the primary, or does not answer';
   return position >= mark ? undefined : `it is at position ${position}, and ${primary} was at ${mark}`;
+}
+
+/** With three or more nodes heartbeat:pgsql scores an asynchronous standby only when there is no primary, and then chooses by itself. */
+function mayBeScoredLater({ promoter, database: { roles } }: Subject, node: string): boolean {
+  const isAsynchronous = roles.promotion?.synchronous === undefined;
+  return promoter.target === null && isAsynchronous && roles.members[node]?.standing === 'current';
 }
 
 /** Ends the moves and the drain that wait for the handover. Their operations fail by that. */
@@ -132,9 +140,10 @@ function waitsFor(state: ClusterState, name: string, promoter: string, now: numb
 
 /** When the waits for standbys run out. */
 export function handoverTimes({ durable }: ClusterState, now: number): number[] {
-  return Object.values(durable.groups).flatMap(({ roles }) => {
-    const handover = roles?.handover;
-    if (handover === undefined || handover.phase === 'demoting') return [];
+  return Object.values(durable.groups).flatMap((group) => {
+    const handover = group.roles?.handover;
+    if (handover === undefined) return [scoreDeadline(group) ?? now].filter((at) => at > now);
+    if (handover.phase === 'demoting') return [];
     return [handover.phase === 'failed' ? now : handover.since + CATCH_UP_MS];
   });
 }

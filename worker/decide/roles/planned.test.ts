@@ -142,6 +142,21 @@ test('without a primary a restart of the instances spares data that is only in m
   equal(cluster.history[1], 0);
 });
 
+for (const [name, change, history] of [
+  ['drain', DRAIN, 'alice bob'],
+  ['restart of the instances', RESTART, 'alice alice'],
+] as const)
+  test(`a ${name} ends although the agent scores no standby while there is a primary`, () => {
+    const cluster = lagging({ persistence: 'crash' });
+    cluster.scoresNoStandby = true;
+    cluster.runSeconds(2);
+    match(cluster.move('bob'), /promotion score is -INFINITY/);
+    cluster.handle(change);
+    match(cluster.finish(), /^succeeded/);
+    cluster.untilPromotions(2);
+    deepEqual(cluster.history, [history, 0]);
+  });
+
 test('a handover outlasts a restart of the coordinator', () => {
   const cluster = lagging();
   cluster.handle(MOVE);

@@ -1,4 +1,5 @@
 /** When a rolling change of the instances may take down the primary. */
+import { CATCH_UP_MS } from '../../../schemas/limits.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { handsOff } from '../operations/pause.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
@@ -20,7 +21,7 @@ export function promoterInMemory(
 
 /**
  * True if a rolling change must not take down the instance on this node yet: it is the primary, or was until a moment ago, and no standby can take its
- * place. Without any standby a primary is restarted where it is, unless its data is only in memory.
+ * place. Without any standby, or with none that its agent scores in time, a primary is restarted where it is, unless its data is only in memory.
  */
 export function awaitsSuccessor(state: ClusterState, database: GroupRecord, node: string, now: number): boolean {
   if (!isDatabase(database)) return false;
@@ -36,7 +37,16 @@ export function awaitsSuccessor(state: ClusterState, database: GroupRecord, node
     (other) => other !== node && isRunning(state, database, other, now),
   );
   if (standbys.length === 0) return isOnlyInMemory(database.roles, node);
-  return standbys.every((other) => objectionToPromotion({ state, promoter, database, node: other, now }) !== undefined);
+  const kinds = standbys.map((other) => objectionToPromotion({ state, promoter, database, node: other, now })?.kind);
+  if (kinds.includes(undefined)) return false;
+  const isOverdue = now >= (scoreDeadline(database) ?? Number.POSITIVE_INFINITY);
+  return !(kinds.includes('score') && isOverdue) || isOnlyInMemory(database.roles, node);
+}
+
+/** Until when a rolling change waits for the score of a standby. heartbeat:pgsql gives none to asynchronous standbys of three or more nodes. */
+export function scoreDeadline({ everywhere, roles }: GroupRecord): number | undefined {
+  const turn = everywhere?.turn ?? undefined;
+  return turn === undefined || turn.node !== roles?.writer ? undefined : turn.since + CATCH_UP_MS;
 }
 
 /** True if the instance has data only in its memory, and there is no primary from which it would get that back. */

@@ -74,6 +74,8 @@ interface Server {
 export class ClusterWithDatabase extends ClusterWithOperations {
   /** The standbys that the primary reports as synchronous. */
   synchronous: string[] | undefined;
+  /** As heartbeat:pgsql with three asynchronous nodes: not while there is a primary. */
+  scoresNoStandby = false;
   readonly #options: DatabaseOptions;
   readonly #servers = new Map<string, Server>();
   readonly #promoted: string[] = [];
@@ -351,8 +353,11 @@ export class ClusterWithDatabase extends ClusterWithOperations {
   #roleReport(node: string, server: Server): RoleReport {
     const { role, prepared, view, boots, run, demotion } = server;
     const seen = view && { life: view.life, version: view.version };
-    const hasScore = view?.attributes.some((one) => one.node === node) !== false || role === 'stopped';
-    const score = { number: (view?.stored ?? 0) + 1, node, name: 'master-pgsql', value: '1', forever: false };
+    const isStandby = role !== 'promoted' && view?.instances.some((one) => one.role === 'promoted') === true;
+    const value = isStandby && this.scoresNoStandby ? '-INFINITY' : '1';
+    const hasScore =
+      view?.attributes.some((one) => one.node === node && one.value === value) !== false || role === 'stopped';
+    const score = { number: (view?.stored ?? 0) + 1, node, name: 'master-pgsql', value, forever: false };
     const report = {
       group: 'pg',
       session: `boot-${boots}`,
