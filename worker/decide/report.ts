@@ -7,7 +7,7 @@ import { isServed } from '../../schemas/words/takeover.ts';
 import { acceptsAgain } from './accepts.ts';
 import { nameNow } from './documents/group-names.ts';
 import type { Effect, Outcome } from './events.ts';
-import { onInstances } from './everywhere/instances.ts';
+import { enterStarted, onInstances } from './everywhere/instances.ts';
 import { identify, overtaken } from './identity.ts';
 import { onAbstained, onLetGo } from './leases/abstentions.ts';
 import { answerGathering } from './leases/adoption.ts';
@@ -78,6 +78,7 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
   if (!overtaken(before, report)) {
     run(onStrays(state, report, now));
     run(onGroupReports(state, report, now));
+    run(enterStarted(state, report, now));
     state = onInstances(state, report, now);
     // the second report by this revision: by now the configuration is in force there
     if (known?.revision === report.revision) state = onNothingTold(state, report);

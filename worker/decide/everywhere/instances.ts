@@ -13,11 +13,12 @@ import type { GroupReport, Report, ResourceReport } from '../../../schemas/wire/
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
 import { because } from '../../../schemas/words/phrases.ts';
 import { isServed } from '../../../schemas/words/takeover.ts';
-import type { Outcome } from '../events.ts';
+import type { Effect, Outcome } from '../events.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { liveNode, lostSince } from '../leases/liveness.ts';
 import { revisionFor } from '../leases/things.ts';
 import { memoized } from '../memo.ts';
+import { event } from '../outcome.ts';
 import { withGroup, withLive, withoutKeys } from '../records.ts';
 import { droppedPrimary } from '../roles/databases.ts';
 import type { ClusterState, GroupRecord, Instance, InstanceReport } from '../state.ts';
@@ -166,6 +167,23 @@ export function onInstances(state: ClusterState, report: Report, now: number): C
   const instances = { ...live.instances };
   for (const [group, one] of said) if (one !== undefined) instances[group] = one;
   return withLive(state, report.node, { ...live, instances });
+}
+
+/** C7: a group that is stopped by restored data, and that a node serves by its first report, was started after the data was saved. */
+export function enterStarted(before: ClusterState, report: Report, now: number): Outcome {
+  if (before.durable.restored === null) return { state: before, effects: [] };
+  const { node } = report;
+  let state = before;
+  const effects: Effect[] = [];
+  for (const { group: name, epoch, state: reported } of report.groups ?? []) {
+    const group = state.durable.groups[name];
+    const isFirst = epoch === 0 && liveNode(state, node)?.instances?.[name] === undefined;
+    if (!isFirst || !isServed(reported) || group?.desired !== 'stopped' || !runsEverywhere(state, name)) continue;
+    state = withGroup(state, { ...group, desired: 'started' });
+    const detail = `${node} runs it, which the coordinator’s data did not know: it goes on`;
+    effects.push(event(now, { kind: 'coordinator.restored', severity: 'warning', node, group: name, detail }));
+  }
+  return { state, effects };
 }
 
 /** Brings the record of who may run what in line with the document and the reports. */

@@ -157,6 +157,23 @@ for (const [name, change, history] of [
     deepEqual(cluster.history, [history, 0]);
   });
 
+test('restored data in which the instances are stopped does not stop them, but an operator still can', () => {
+  const cluster = new ClusterWithDatabase({ persistence: 'none' });
+  const order = (type: 'group-stop' | 'group-start') => cluster.handle({ type, group: 'pg', operation: type });
+  order('group-stop');
+  cluster.finish('group-stop');
+  cluster.restoreAfter(() => {
+    order('group-start');
+    cluster.untilPromotions(2);
+    cluster.runSeconds(2);
+  });
+  cluster.runSeconds(1);
+  deepEqual([cluster.state.durable.restored !== null, cluster.group('pg').desired], [true, 'started']);
+  order('group-stop');
+  cluster.runSeconds(1);
+  equal(cluster.group('pg').desired, 'stopped');
+});
+
 test('a handover outlasts a restart of the coordinator', () => {
   const cluster = lagging();
   cluster.handle(MOVE);
