@@ -399,6 +399,20 @@ test('a suspect that cannot be probed is not newer by the promotion that is on r
   assertNeedsPerson(cluster, 'alice');
 });
 
+test('a standby that has crashed may have replicated from the last primary between two probes', () => {
+  const cluster = new ClusterWithDatabase();
+  cluster.move('bob');
+  for (let round = 0; round < 1_000 && cluster.primary !== ''; round++) cluster.round(10);
+  for (const node of ['alice', 'carol']) cluster.server(node).link = 'down';
+  cluster.untilPromotions(2);
+  cluster.runSeconds(2);
+  cluster.crashAndReboot('carol', 1);
+  cluster.runSeconds(FAILOVER_SECONDS);
+  cluster.crashAndReboot('bob', 1);
+  assertNeedsPerson(cluster, 'bob');
+  match(cluster.summary(), /not shown to have all that the copy on carol has/);
+});
+
 test('a copy of a timeline that is not on record may be of a primary that was never probed', () => {
   const sample = { link: 'up', timeline: 'new', position: 9, persistence: 'none' } as const;
   deepEqual(copyBy(sample, { is: 'empty' }, { count: 4 }), { is: 'unknown', promotion: 4 });

@@ -156,10 +156,18 @@ function probeAfter(
   const hasCrashed = known?.role !== 'stopped' && (hasRestarted || report.role === 'stopped');
   return {
     polled: versionSeen(roles, replication) >= poll ? poll : hasRestarted ? undefined : before?.polled,
-    copy: copyAfter(roles, reported, sample, hasCrashed ? withoutPosition(before?.copy) : before?.copy),
+    copy: copyAfter(roles, reported, sample, hasCrashed ? copyAfterCrash(roles, known) : before?.copy),
     persistence: sample?.persistence ?? before?.persistence,
     ...{ condition, error },
   };
+}
+
+/** It may have replicated from the last primary since its last probe, and its files need not show that. */
+function copyAfterCrash({ promotion, writer = '' }: Roles, known: Member | undefined): Copy | undefined {
+  const { copy, persistence } = known?.probe ?? {};
+  const mayHaveFollowed = persistence === 'stop' && known?.mayFollow?.includes(writer) !== false;
+  const isOlder = promotion !== undefined && (copy?.is === 'known' ? copy.promotion : 0) < promotion.count;
+  return mayHaveFollowed && isOlder ? { is: 'unknown', promotion: promotion.count } : withoutPosition(copy);
 }
 
 function copyAfter(
