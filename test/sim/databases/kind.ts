@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type Config, type GroupConfig, NO_RULES } from '../../../schemas/document/config.ts';
 import type { LeaseTiming } from '../../../schemas/limits.ts';
-import { declare } from '../../../schemas/resources/index.ts';
+import { declarationSchema, declare } from '../../../schemas/resources/index.ts';
 import { type ClusterKind, TIMINGS } from '../clusters.ts';
 import type { Version } from '../host.ts';
 import type { Random } from '../random.ts';
@@ -103,13 +103,15 @@ export class DatabaseKind implements ClusterKind {
     });
     const vip = (id: string, last: number) => declare({ type: 'vip', id, address: `192.0.2.${last}/24` });
     const promote = declare({ type: 'promote', id: 'primary', group: called('store') });
+    // with their keys in the order of the wire, as an agent that has restarted reads them from its disk
+    const parsed = (resources: readonly unknown[]) => resources.map((one) => declarationSchema.parse(one));
     const all: GroupConfig[] = [
-      { name: 'store', on, ...NO_RULES, resources: [server], everywhere: true },
+      { name: 'store', on, ...NO_RULES, resources: parsed([server]), everywhere: true },
       {
-        ...{ name: 'db', ...NO_RULES, ...rules?.db, with: ['store'], resources: [promote, vip(ADDRESS, 10)] },
+        ...{ name: 'db', ...NO_RULES, ...rules?.db, with: ['store'], resources: parsed([promote, vip(ADDRESS, 10)]) },
         on: on.filter((host) => host !== barred),
       },
-      { name: 'log', on: this.hosts, ...NO_RULES, ...rules?.log, resources: [vip('mail', 11)] },
+      { name: 'log', on: this.hosts, ...NO_RULES, ...rules?.log, resources: parsed([vip('mail', 11)]) },
     ];
     const named = (names: readonly string[]) => names.filter((name) => name !== removed).map(called);
     const groups = all

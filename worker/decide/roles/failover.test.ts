@@ -413,6 +413,15 @@ test('a standby that has crashed may have replicated from the last primary betwe
   match(cluster.summary(), /not shown to have all that the copy on carol has/);
 });
 
+test('a standby whose agent has restarted, and has not probed it yet, still counts', () => {
+  const cluster = new ClusterWithDatabase();
+  cluster.runSeconds(10);
+  const { session = '', run, prepared = 0 } = cluster.group('pg').roles?.members.bob ?? {};
+  const instance = { group: 'pg', session, run, prepared, writes: [], replication: { agoMs: 0 } };
+  cluster.report('bob', { abilities: PROBING_ABILITIES, roles: [{ ...instance, role: 'unpromoted' }] });
+  equal(replicationOf(cluster, 'bob'), 'replicating');
+});
+
 test('a copy of a timeline that is not on record may be of a primary that was never probed', () => {
   const sample = { link: 'up', timeline: 'new', position: 9, persistence: 'none' } as const;
   deepEqual(copyBy(sample, { is: 'empty' }, { count: 4 }), { is: 'unknown', promotion: 4 });

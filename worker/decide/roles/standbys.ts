@@ -131,6 +131,8 @@ function isStale(standby: Standby, healthy: Healthy, now: number): boolean {
   const probedAt = probed.at - probed.agoMs;
   if (lasted(probedAt + timingOf(state).renewMs, now)) return true;
   if (probed.downMs !== undefined) return lasted(probedAt - probed.downMs, member.role === 'stopped' ? now : probedAt);
+  // its agent has just started, or its instance: the next probe will show
+  if (probed.sample === undefined) return false;
   // a link stays `up` for a minute after its cable is pulled
   const isLate = healthy.mark !== undefined && probedAt - healthy.mark.at >= STANDBY_LAG_MS - REPLICATION_PROBE_MS;
   return isLate && !hasMark(standby, probed, healthy);
