@@ -27,7 +27,7 @@ export class Ledger {
   #writes: Write[] = [];
   /** The primary that was last promoted. `handsOver`: it was demoted on the coordinator's order, and nothing has failed on its node since. */
   #last: { readonly server: Server; readonly lease: string; servedAt: number; handsOver: boolean } | undefined;
-  /** When each standby was last down, starting, or out of the coordinator's contact. */
+  /** When each standby was last down, starting, refusing its probe, or out of the coordinator's contact. */
   readonly #absentAt = new Map<Server, number>();
   /** Since when the coordinator has heard a healthy primary without a break; and before when it has had the time to judge every write. */
   #heardSince = 0;
@@ -60,8 +60,9 @@ export class Ledger {
     const [state, wall] = [cluster.coordinator.state, cluster.coordinator.wall()];
     const { members } = Object.values(state?.durable.groups ?? {}).find(({ roles }) => roles)?.roles ?? {};
     for (const server of servers) {
-      const isStarted = server.state === 'up' && members?.[server.name]?.role !== 'stopped';
-      if (!isStarted || state === undefined || isGone(state, server.name, wall)) this.#absentAt.set(server, now);
+      const isProbed =
+        server.state === 'up' && !server.troubles.refusesProbes && members?.[server.name]?.role !== 'stopped';
+      if (!isProbed || state === undefined || isGone(state, server.name, wall)) this.#absentAt.set(server, now);
     }
     if (primary !== undefined && this.#last !== undefined) this.#last.servedAt = now;
     const last = this.#last;
