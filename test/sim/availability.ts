@@ -45,8 +45,9 @@ export class Availability {
     // an order may be on its way: a move, a stop, the end of a group, a rolling change
     if (record === undefined || record.target !== null || record.desired === 'stopped' || record.halt !== null)
       return false;
-    if (Object.values(coordinator.state?.durable.groups ?? {}).some((one) => one.everywhere?.turn?.node === host.node))
-      return false;
+    const { groups = {}, config } = coordinator.state?.durable ?? {};
+    const hasTurn = Object.values(groups).some(({ everywhere }) => everywhere?.turn?.node === host.node);
+    if (hasTurn && config?.groups[group]?.with.length !== 0) return false;
     // its voters have been asked, and have answered
     const hadMs = coordinator.wall() - (record.lease?.grantedAt ?? coordinator.wall());
     if (record.lease?.epoch !== held.epoch || hadMs < 1_000 + 2 * keep.timing.renewMs) return false;

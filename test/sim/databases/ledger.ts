@@ -7,7 +7,7 @@
  * the leases judges.
  */
 import { whyStops } from '../../../node-agent/groups/runner/state.ts';
-import { STANDBY_LAG_MS } from '../../../schemas/limits.ts';
+import { REPLICATION_PROBE_MS, STANDBY_LAG_MS } from '../../../schemas/limits.ts';
 import { isGone } from '../../../worker/decide/leases/liveness.ts';
 import type { Database } from './database.ts';
 import { type Copy, contains } from './history.ts';
@@ -27,8 +27,9 @@ export class Ledger {
   #writes: Write[] = [];
   /** The primary that was last promoted. `handsOver`: it was demoted on the coordinator's order, and nothing has failed on its node since. */
   #last: { readonly server: Server; readonly lease: string; servedAt: number; handsOver: boolean } | undefined;
-  /** When each standby was last down, starting, refusing its probe, or out of the coordinator's contact. */
+  /** When each standby was last down, starting, refusing several probes, or out of the coordinator's contact. */
   readonly #absentAt = new Map<Server, number>();
+  readonly #probedAt = new Map<Server, number>();
   /** Since when the coordinator has heard a healthy primary without a break; and before when it has had the time to judge every write. */
   #heardSince = 0;
   #judgedBefore = 0;
@@ -58,11 +59,12 @@ export class Ledger {
     const { cluster, servers, primary, kind } = this.#database;
     const { now } = this.#world;
     const [state, wall] = [cluster.coordinator.state, cluster.coordinator.wall()];
-    const { members } = Object.values(state?.durable.groups ?? {}).find(({ roles }) => roles)?.roles ?? {};
     for (const server of servers) {
-      const isProbed =
-        server.state === 'up' && !server.troubles.refusesProbes && members?.[server.name]?.role !== 'stopped';
-      if (!isProbed || state === undefined || isGone(state, server.name, wall)) this.#absentAt.set(server, now);
+      if (!server.troubles.refusesProbes) this.#probedAt.set(server, now);
+      const isProbed = now - (this.#probedAt.get(server) ?? 0) < REPLICATION_PROBE_MS;
+      const isRunning = server.state === 'up' && !server.isStarting;
+      if (!isRunning || !isProbed || state === undefined || isGone(state, server.name, wall))
+        this.#absentAt.set(server, now);
     }
     if (primary !== undefined && this.#last !== undefined) this.#last.servedAt = now;
     const last = this.#last;

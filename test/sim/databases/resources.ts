@@ -39,6 +39,7 @@ export function databaseResource(
   function act(action: Action) {
     if (server === undefined) throw new Error('this host has no database');
     if (action.action === 'monitor' && world.random.chance(troubles.dies / 5)) server.kill();
+    if (action.action === 'start' || action.action === 'monitor') server.isStarting = action.action === 'start';
     const environment = promotion?.instances.of(context.group)?.environment() ?? {};
     return new Script(agent, server, action, environment).run(behaviour);
   }

@@ -23,6 +23,8 @@ export class Server implements Member {
   /** `loading`: it reads its files, or recovers from the crash of a backend. */
   state: 'down' | 'loading' | 'up' | 'stopping' = 'down';
   starts = 0;
+  /** From the beginning of its agent's start until the next monitor. */
+  isStarting = false;
   /** It takes writes. */
   isPrimary = false;
   /** What is in memory; the same a moment ago, which is what has reached the network; and what is on the disk. */

@@ -18,6 +18,7 @@ import { currentOwner } from '../leases/lease.ts';
 import { liveNode, lostSince } from '../leases/liveness.ts';
 import { revisionFor } from '../leases/things.ts';
 import { memoized } from '../memo.ts';
+import { maintenance } from '../operations/pause.ts';
 import { event } from '../outcome.ts';
 import { withGroup, withLive, withoutKeys } from '../records.ts';
 import { droppedPrimary } from '../roles/databases.ts';
@@ -169,16 +170,21 @@ export function onInstances(state: ClusterState, report: Report, now: number): C
   return withLive(state, report.node, { ...live, instances });
 }
 
-/** C7: a group that is stopped by restored data, and that a node serves by its first report, was started after the data was saved. */
+/** C7: a group that is stopped by restored data, and that a node has begun to serve after that stop, was started after the data was saved. */
 export function enterStarted(before: ClusterState, report: Report, now: number): Outcome {
-  if (before.durable.restored === null) return { state: before, effects: [] };
   const { node } = report;
+  const { restored, operations } = before.durable;
+  if (restored === null || maintenance(before, node, now) !== null) return { state: before, effects: [] };
+  const stops = Object.values(operations).filter(({ kind }) => kind === 'stop');
   let state = before;
   const effects: Effect[] = [];
-  for (const { group: name, epoch, state: reported } of report.groups ?? []) {
+  for (const reported of report.groups ?? []) {
+    const { group: name, epoch, forMs } = reported;
     const group = state.durable.groups[name];
-    const isFirst = epoch === 0 && liveNode(state, node)?.instances?.[name] === undefined;
-    if (!isFirst || !isServed(reported) || group?.desired !== 'stopped' || !runsEverywhere(state, name)) continue;
+    if (epoch !== 0 || group?.desired !== 'stopped' || !runsEverywhere(state, name)) continue;
+    const since = Math.min(now - forMs, restored.since);
+    const isStoppedSince = stops.some((stop) => stop.group === name && Date.parse(stop.startedAt) >= since);
+    if (!isServed(reported.state) || isAllDown(reported) || isStoppedSince) continue;
     state = withGroup(state, { ...group, desired: 'started' });
     const detail = `${node} runs it, which the coordinator’s data did not know: it goes on`;
     effects.push(event(now, { kind: 'coordinator.restored', severity: 'warning', node, group: name, detail }));

@@ -6,10 +6,11 @@ import type { Copy, Promotion } from './state.ts';
 export function copyBy(sample: Sample, before: Copy | undefined, current: Promotion | undefined): Copy {
   const { timeline, position, parent, link } = sample;
   const known = before?.is === 'known' ? before : undefined;
+  const recorded = before?.is === 'unknown' ? before.was : known;
   // a promotion need not begin a new timeline, so only an instance that replicates gets to the new one that way
   const promotionOf = (id: string) => {
-    if (id === current?.timeline && (link === 'up' || id !== known?.timeline)) return current.count;
-    return id === known?.timeline ? known.promotion : undefined;
+    if (id === current?.timeline && (link === 'up' || id !== recorded?.timeline)) return current.count;
+    return id === recorded?.timeline ? recorded.promotion : undefined;
   };
   const own = promotionOf(timeline);
   if (own !== undefined) return knownCopy(own, timeline, position);

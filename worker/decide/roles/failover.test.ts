@@ -399,19 +399,25 @@ test('a suspect that cannot be probed is not newer by the promotion that is on r
   assertNeedsPerson(cluster, 'alice');
 });
 
-test('a standby that has crashed may have replicated from the last primary between two probes', () => {
-  const cluster = new ClusterWithDatabase();
-  cluster.move('bob');
-  for (let round = 0; round < 1_000 && cluster.primary !== ''; round++) cluster.round(10);
-  for (const node of ['alice', 'carol']) cluster.server(node).link = 'down';
-  cluster.untilPromotions(2);
-  cluster.runSeconds(2);
-  cluster.crashAndReboot('carol', 1);
-  cluster.runSeconds(FAILOVER_SECONDS);
-  cluster.crashAndReboot('bob', 1);
-  assertNeedsPerson(cluster, 'bob');
-  match(cluster.summary(), /not shown to have all that the copy on carol has/);
-});
+for (const isJournaled of [true, false])
+  test(`a standby that has crashed may have replicated between two probes, ${isJournaled ? 'which an append-only file does not show' : 'unless its snapshot shows otherwise'}`, () => {
+    const cluster = new ClusterWithDatabase();
+    if (isJournaled) cluster.server('carol').isJournaled = true;
+    cluster.move('bob');
+    for (let round = 0; round < 1_000 && cluster.primary !== ''; round++) cluster.round(10);
+    for (const node of ['alice', 'carol']) cluster.server(node).link = 'down';
+    cluster.untilPromotions(2);
+    cluster.runSeconds(2);
+    cluster.crashAndReboot('carol', 1);
+    cluster.runSeconds(FAILOVER_SECONDS);
+    cluster.crashAndReboot('bob', 1);
+    if (!isJournaled) {
+      cluster.untilPromotions(3);
+      return deepEqual(cluster.history, ['alice bob bob', 0]);
+    }
+    assertNeedsPerson(cluster, 'bob');
+    match(cluster.summary(), /not shown to have all that the copy on carol has/);
+  });
 
 test('a standby whose agent has restarted, and has not probed it yet, still counts', () => {
   const cluster = new ClusterWithDatabase();

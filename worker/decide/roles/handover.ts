@@ -114,8 +114,9 @@ function problemOf(subject: Subject, node: string, mark: number | undefined, isO
 
 /** With three or more nodes heartbeat:pgsql scores an asynchronous standby only when there is no primary, and then chooses by itself. */
 function mayBeScoredLater({ promoter, database: { roles } }: Subject, node: string): boolean {
-  const isAsynchronous = roles.promotion?.synchronous === undefined;
-  return promoter.target === null && isAsynchronous && roles.members[node]?.standing === 'current';
+  const isStreaming = roles.attributes.some((one) => one.node === node && one.value === 'STREAMING|ASYNC');
+  const isAsynchronous = roles.promotion?.synchronous === undefined && roles.members[node]?.standing === 'current';
+  return isStreaming && isAsynchronous && promoter.target === null;
 }
 
 /** Ends the moves and the drain that wait for the handover. Their operations fail by that. */

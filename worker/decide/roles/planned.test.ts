@@ -148,7 +148,7 @@ for (const [name, change, history] of [
 ] as const)
   test(`a ${name} ends although the agent scores no standby while there is a primary`, () => {
     const cluster = lagging({ persistence: 'crash' });
-    cluster.scoresNoStandby = true;
+    cluster.unscored = 'STREAMING|ASYNC';
     cluster.runSeconds(2);
     match(cluster.move('bob'), /promotion score is -INFINITY/);
     cluster.handle(change);
@@ -156,6 +156,26 @@ for (const [name, change, history] of [
     cluster.untilPromotions(2);
     deepEqual(cluster.history, [history, 0]);
   });
+
+test('a drain is called off when the agent holds every standby to be unfit', () => {
+  const cluster = new ClusterWithDatabase({ persistence: 'crash' });
+  cluster.unscored = 'DISCONNECT';
+  cluster.runSeconds(2);
+  cluster.handle(DRAIN);
+  match(cluster.finish(), /^failed: .*promotion score is -INFINITY/);
+  deepEqual([cluster.primary, cluster.history], ['alice', ['alice', 0]]);
+});
+
+test('a stop during a restore holds, also for a node that reports after it', () => {
+  const cluster = new ClusterWithDatabase();
+  cluster.cutOff('carol');
+  cluster.restart();
+  cluster.restore();
+  cluster.runSeconds(2);
+  cluster.handle({ type: 'group-stop', group: 'pg', operation: 'op' });
+  cluster.cutOff('carol', false);
+  match(cluster.finish(), /^succeeded/);
+});
 
 test('restored data in which the instances are stopped does not stop them, but an operator still can', () => {
   const cluster = new ClusterWithDatabase({ persistence: 'none' });

@@ -167,7 +167,9 @@ function copyAfterCrash({ promotion, writer = '' }: Roles, known: Member | undef
   const { copy, persistence } = known?.probe ?? {};
   const mayHaveFollowed = persistence === 'stop' && known?.mayFollow?.includes(writer) !== false;
   const isOlder = promotion !== undefined && (copy?.is === 'known' ? copy.promotion : 0) < promotion.count;
-  return mayHaveFollowed && isOlder ? { is: 'unknown', promotion: promotion.count } : withoutPosition(copy);
+  if (!mayHaveFollowed || !isOlder) return withoutPosition(copy);
+  const was = copy?.is === 'unknown' ? copy.was : copy?.is === 'known' ? copy : undefined;
+  return { is: 'unknown', promotion: promotion.count, ...(was && { was }) };
 }
 
 function copyAfter(

@@ -16,8 +16,12 @@ export type Copy =
   | { readonly is: 'empty' }
   /** `position` is only stored while no primary writes, or the instance is stopped. */
   | { readonly is: 'known'; readonly promotion: number; readonly timeline?: string; readonly position?: number }
-  /** Its timeline is not on record. It is of this promotion at the latest. */
-  | { readonly is: 'unknown'; readonly promotion: number };
+  /** Its timeline is not on record. It is of this promotion at the latest. `was`: what it was last known to be. */
+  | {
+      readonly is: 'unknown';
+      readonly promotion: number;
+      readonly was?: { readonly promotion: number; readonly timeline?: string };
+    };
 
 /** An instance, by the last report of its node. `session`, `stored` and `refused` are as in `RoleView`; `run`, `detached` and `isHeld` as in `RoleReport`. */
 export interface Member extends Omit<InstanceRole, 'node'> {

@@ -51,6 +51,8 @@ interface Server {
   crashed?: ReplicationReport['condition'];
   /** Its probe fails for this reason, while its monitor succeeds. */
   error?: string | undefined;
+  /** It starts from an append-only file, which does not record its timeline. */
+  isJournaled?: true;
   /** The mark of its last successful probe as the primary, and when it had that position. */
   mark?: { readonly position: number; readonly at: number } | undefined;
   role: Role;
@@ -74,8 +76,8 @@ interface Server {
 export class ClusterWithDatabase extends ClusterWithOperations {
   /** The standbys that the primary reports as synchronous. */
   synchronous: string[] | undefined;
-  /** As heartbeat:pgsql with three asynchronous nodes: not while there is a primary. */
-  scoresNoStandby = false;
+  /** No standby has a score while there is a primary, which gives it this `data-status` of heartbeat:pgsql. */
+  unscored: string | undefined;
   readonly #options: DatabaseOptions;
   readonly #servers = new Map<string, Server>();
   readonly #promoted: string[] = [];
@@ -281,7 +283,8 @@ export class ClusterWithDatabase extends ClusterWithOperations {
       const data = this.#persistence === 'none' ? this.#timelineAfter(undefined) : server.data;
       Object.assign(server, { role: 'stopped', follows: undefined, wasPromoted: false, data });
     } else if (server.role === 'stopped' && isWanted && this.#mayStart(node, server)) {
-      if (this.#persistence !== 'crash') server.data = this.#timelineAfter(server.data);
+      if (this.#persistence !== 'crash')
+        server.data = { ...this.#timelineAfter(server.data), ...(server.isJournaled && { parent: undefined }) };
       for (const other of this.#servers.values())
         if (other.follows === node && other.link === 'up' && this.#persistence !== 'crash') other.data = server.data;
       Object.assign(server, { role: 'unpromoted', run: server.run + 1, wasPromoted: false });
@@ -354,16 +357,20 @@ export class ClusterWithDatabase extends ClusterWithOperations {
     const { role, prepared, view, boots, run, demotion } = server;
     const seen = view && { life: view.life, version: view.version };
     const isStandby = role !== 'promoted' && view?.instances.some((one) => one.role === 'promoted') === true;
-    const value = isStandby && this.scoresNoStandby ? '-INFINITY' : '1';
+    const value = isStandby && this.unscored !== undefined ? '-INFINITY' : '1';
     const hasScore =
       view?.attributes.some((one) => one.node === node && one.value === value) !== false || role === 'stopped';
     const score = { number: (view?.stored ?? 0) + 1, node, name: 'master-pgsql', value, forever: false };
+    const status =
+      this.unscored === undefined
+        ? []
+        : [{ ...score, number: score.number + 1, name: 'pgsql-data-status', value: this.unscored }];
     const report = {
       group: 'pg',
       session: `boot-${boots}`,
       role,
       prepared,
-      writes: hasScore ? [] : [{ ...score, seen: seen ?? null }],
+      writes: hasScore ? [] : [score, ...status].map((write) => ({ ...write, seen: seen ?? null })),
       ...(role === 'promoted' && view && { monitored: view.life }),
     };
     if (!this.#probes(node)) return report;

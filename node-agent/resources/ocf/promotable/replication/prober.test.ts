@@ -71,6 +71,19 @@ test('where no probe has succeeded, a monitor begins a healthy run without a mar
   deepEqual(health(), { agoMs: 0, forMs: 0 });
 });
 
+test('a probe that has just begun to fail answers no poll, and reports no error yet', async () => {
+  const { prober, clock, server, view } = proberOf('unpromoted');
+  const reported = () => {
+    const { seen, error } = prober.report().replication ?? {};
+    return [seen?.version, error];
+  };
+  server.isRefusing = true;
+  await view('bob');
+  deepEqual(reported(), [undefined, undefined]);
+  await clock.pass(2 * REPLICATION_PROBE_MS);
+  deepEqual(reported(), [1, 'too many clients']);
+});
+
 test('a standby reconnects once for each new primary', async () => {
   const { clock, server, view } = proberOf('unpromoted');
   for (const [primary, reconnects] of [

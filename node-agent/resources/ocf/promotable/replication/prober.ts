@@ -16,6 +16,9 @@ import { type HealthyRun, healthBy, spanMs, withMonitor, withProbe } from './hea
 /** Between two attempts to make a standby follow the primary. */
 const REPAIR_MS = 30_000;
 
+/** For how long a probe has to fail before that is reported. Until then a failover waits for the position of this instance. */
+const FAILURE_GRACE_MS = 2 * REPLICATION_PROBE_MS;
+
 /** An action of the agent that changes the role. */
 export type Transition = 'start' | 'promote' | 'demote';
 
@@ -50,6 +53,8 @@ export class Prober {
   /** Since when no probe has found the link up, and since when each has found the same condition. */
   #downSince: number | undefined;
   #conditionSince = 0;
+  /** When the first of the probes began that have failed in a row, and whether that is long enough ago. */
+  #failure: { readonly since: number; readonly isLasting: boolean } | undefined;
   #detached: number | undefined;
   #repairedAt = Number.NEGATIVE_INFINITY;
   #reconnectedAt = Number.NEGATIVE_INFINITY;
@@ -80,6 +85,10 @@ export class Prober {
     return this.#probed.phase === phaseOf(this.#options.memory.now) ? this.#probed : {};
   }
 
+  get #reported(): Partial<Probed> {
+    return this.#failure?.isLasting === false ? {} : this.reading;
+  }
+
   /** For how long the present condition has lasted. */
   get conditionMs(): number {
     return this.#probed.at - this.#conditionSince;
@@ -90,7 +99,7 @@ export class Prober {
     const detached = this.#detached === undefined ? {} : { detached: this.#detached };
     if (agent().driver === undefined) return detached;
     const [now, { at }] = [clock.bootMs(), this.#probed];
-    const { sample, condition, error, seen }: Partial<Probed> = this.reading;
+    const { sample, condition, error, seen } = this.#reported;
     const replication: ReplicationReport = {
       ...{
         agoMs: spanMs(at, now),
@@ -169,13 +178,16 @@ export class Prober {
       const before = this.#probed.condition === undefined ? this.#healthy : undefined;
       this.#healthy = withProbe(before, sample.timeline, sample.position, at);
     }
+    const { since = at } = this.#failure ?? {};
+    const isLasting = this.#options.clock.bootMs() - since >= FAILURE_GRACE_MS;
+    this.#failure = probed.error === undefined ? undefined : { since, isLasting };
     this.#probed = probed;
   }
 
   /** What the coordinator must not wait for until the next regular report. */
   #news(): unknown {
     const { poll = 0, isWatching, detach } = this.#options.memory.now.view?.replication ?? {};
-    const { sample, condition, error, seen }: Partial<Probed> = this.reading;
+    const { sample, condition, error, seen } = this.#reported;
     const position = isWatching === true || detach === true ? sample?.position : undefined;
     const answered = [seen?.life, (seen?.version ?? -1) >= poll];
     return [sample?.link, sample?.timeline, sample?.synchronous, position, condition, error, answered, this.#detached];
