@@ -48,13 +48,17 @@ export function guardFireInstant(state: KeepState, lease: OwnedLease, endMs = le
   return Math.min(fireInstant(endMs, state.timing), stopBefore(state, lease, endMs) + GUARD_LATENESS_MS);
 }
 
-/** Pets the guard when another timing comes into force: with a shorter S the forced stop begins later than the guard expects. */
+/** Pets the guard when another timing comes into force: with a shorter S the forced stop begins later than the guard expects, also at the end of a pause. */
 export function onTiming(before: KeepState, state: KeepState, nowMs: number): KeepEffect[] {
   return Object.entries(state.leases).flatMap(([group, lease]) => {
     if (lease.phase === 'lost' || lease.phase === 'stuck') return [];
-    const fireMs = guardFireInstant(state, lease);
-    if (fireMs <= guardFireInstant(before, lease) || nowMs >= fireMs) return [];
-    return [{ kind: 'pet', group, epoch: lease.epoch, deadlineMs: lease.deadlineMs, fireMs } as const];
+    const { epoch, deadlineMs } = lease;
+    const ends = { pet: deadlineMs, rest: lease.rest?.askedMs ?? 0 };
+    return (['pet', 'rest'] as const).flatMap((kind) => {
+      const fireMs = guardFireInstant(state, lease, ends[kind]);
+      if (fireMs <= guardFireInstant(before, lease, ends[kind]) || nowMs >= fireMs) return [];
+      return [{ kind, group, epoch, deadlineMs: ends[kind], fireMs }];
+    });
   });
 }
 

@@ -67,6 +67,15 @@ describe('the lease of a paused group', () => {
     equal(keeper.sends().leases.length, 1, 'it is renewed on');
   });
 
+  test('rests in the guard until its forced stop, also when a new timing makes that later', () => {
+    const keeper = owner();
+    const untilMs = paused(keeper);
+    keeper.answered(keeper.sends(), { config: { revision: 2, timing: LEASE_PROFILES.fast, groups: [] } });
+    const [rest] = told(keeper);
+    equal(rest?.deadlineMs, untilMs);
+    ok(keeper.lease !== undefined && (rest?.fireMs ?? 0) >= stopInstant(keeper.state, keeper.lease));
+  });
+
   test('is lost as ever while the guard does not know', () => {
     const keeper = owner();
     hears(keeper, HOUR);
