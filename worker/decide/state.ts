@@ -143,6 +143,8 @@ export interface GroupRecord {
   /** The name of its lease, which nodes use (group-names.ts). Left out: `name`. */
   readonly id?: string;
   readonly desired: 'started' | 'stopped';
+  /** When a group that runs everywhere was last ordered to stop. Left out: never, or by an older coordinator. */
+  readonly stoppedAt?: number;
   readonly lease: Lease | null;
   /** The node that a planned move goes to. */
   readonly target: {

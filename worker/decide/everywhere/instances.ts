@@ -173,17 +173,15 @@ export function onInstances(state: ClusterState, report: Report, now: number): C
 /** C7: a group that is stopped by restored data, and that a node has begun to serve after that stop, was started after the data was saved. */
 export function enterStarted(before: ClusterState, report: Report, now: number): Outcome {
   const { node } = report;
-  const { restored, operations } = before.durable;
+  const { restored } = before.durable;
   if (restored === null || maintenance(before, node, now) !== null) return { state: before, effects: [] };
-  const stops = Object.values(operations).filter(({ kind }) => kind === 'stop');
   let state = before;
   const effects: Effect[] = [];
   for (const reported of report.groups ?? []) {
     const { group: name, epoch, forMs } = reported;
     const group = state.durable.groups[name];
     if (epoch !== 0 || group?.desired !== 'stopped' || !runsEverywhere(state, name)) continue;
-    const since = Math.min(now - forMs, restored.since);
-    const isStoppedSince = stops.some((stop) => stop.group === name && Date.parse(stop.startedAt) >= since);
+    const isStoppedSince = (group.stoppedAt ?? 0) >= Math.min(now - forMs, restored.since);
     if (!isServed(reported.state) || isAllDown(reported) || isStoppedSince) continue;
     state = withGroup(state, { ...group, desired: 'started' });
     const detail = `${node} runs it, which the coordinator’s data did not know: it goes on`;

@@ -88,7 +88,9 @@ function onDesired(
   const { name } = group;
   const next = withGroup(
     state,
-    stop ? { ...clean, desired: 'stopped', target: null } : { ...clean, desired: 'started' },
+    stop
+      ? { ...clean, desired: 'stopped', target: null, ...(clean.everywhere && { stoppedAt: now }) }
+      : { ...clean, desired: 'started' },
   );
   const begun = stop
     ? ({ kind: 'stop', progress: 'stopping' } as const)

@@ -118,7 +118,8 @@ export function followTrial(state: ClusterState, now: number): Outcome {
   let back = applied.state;
   for (const name of stoppedOf(state, fallback, stopped)) {
     const group = back.durable.groups[name];
-    if (group?.desired === 'started') back = withGroup(back, { ...group, desired: 'stopped' });
+    if (group?.desired === 'started')
+      back = withGroup(back, { ...group, desired: 'stopped', ...(group.everywhere && { stoppedAt: now }) });
   }
   const { revision: next } = back.durable;
   const why = `nobody confirmed revision ${revision} by ${until}; the document of revision ${backTo} is in force again, as revision ${next}`;

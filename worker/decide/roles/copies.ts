@@ -1,14 +1,13 @@
 /** Which of two copies of a database is newer: that of the later promotion, then that with the higher position. */
 import type { Sample } from '../../../schemas/wire/replication.ts';
-import type { Copy, Promotion } from './state.ts';
+import type { Copy, Origin, Promotion } from './state.ts';
 
 /** Places the sample of an instance that is not the primary in the history of the database. */
 export function copyBy(sample: Sample, before: Copy | undefined, current: Promotion | undefined): Copy {
   const { timeline, position, parent, link } = sample;
   const known = before?.is === 'known' ? before : undefined;
-  const recorded = before?.is === 'unknown' ? before.was : known;
   // a promotion need not begin a new timeline, so only an instance that replicates gets to the new one that way
-  const promotionOf = (id: string) => {
+  const promotionOf = (id: string, recorded: Origin | undefined = known) => {
     if (id === current?.timeline && (link === 'up' || id !== recorded?.timeline)) return current.count;
     return id === recorded?.timeline ? recorded.promotion : undefined;
   };
@@ -18,7 +17,8 @@ export function copyBy(sample: Sample, before: Copy | undefined, current: Promot
   const isUnrecorded = current !== undefined && current.count > 0 && current.timeline === undefined;
   if (isUnrecorded && sample.isEmpty !== true && position !== parent?.position)
     return { is: 'unknown', promotion: current.count };
-  const inherited = parent === undefined || link === 'up' ? undefined : promotionOf(parent.timeline);
+  const was = before?.is === 'unknown' && before.was?.timeline !== current?.timeline ? before.was : known;
+  const inherited = parent === undefined || link === 'up' ? undefined : promotionOf(parent.timeline, was);
   if (parent !== undefined && inherited !== undefined) return knownCopy(inherited, parent.timeline, parent.position);
   if (sample.isEmpty === true) return { is: 'empty' };
   // without a write of its own it is the copy that its file had

@@ -11,6 +11,11 @@ import type { Attribute, InstanceRole, Stamp } from '../../../schemas/wire/roles
  */
 export type Standing = 'current' | 'unconfirmed' | 'stale' | 'suspect';
 
+export interface Origin {
+  readonly promotion: number;
+  readonly timeline?: string;
+}
+
 /** Where the data of an instance stands in the history of the database. `promotion`: a `count` of `Promotion`; 0: from before all that are on record. */
 export type Copy =
   | { readonly is: 'empty' }
@@ -20,7 +25,7 @@ export type Copy =
   | {
       readonly is: 'unknown';
       readonly promotion: number;
-      readonly was?: { readonly promotion: number; readonly timeline?: string };
+      readonly was?: Origin;
     };
 
 /** An instance, by the last report of its node. `session`, `stored` and `refused` are as in `RoleView`; `run`, `detached` and `isHeld` as in `RoleReport`. */
