@@ -8,7 +8,7 @@ import { instanceOn } from '../everywhere/instances.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { compareCopies, positionIn, withoutPosition } from './copies.ts';
 import { attributeOf, type Database, scoreAttribute } from './databases.ts';
-import { canDetach, isReporting, isRunning, otherCopies } from './presence.ts';
+import { canDetach, droppedCopies, instanceNodes, isReporting, isRunning, otherCopies } from './presence.ts';
 import type { Copy, Member, Promotion } from './state.ts';
 
 export type Objection =
@@ -116,6 +116,7 @@ function isYetToAnswer({ state, database, now }: Candidate, node: string): boole
 }
 
 function isStarting({ state, database, now }: Candidate, node: string): boolean {
+  if (!instanceNodes(state, database).includes(node)) return false;
   const { role, probe } = database.roles.members[node] ?? {};
   if (probe?.condition?.kind === 'recovering') return isReporting(state, database, node, now);
   if (role !== 'stopped' || probe?.condition?.kind === 'crashed') return false;
@@ -170,7 +171,7 @@ function asSuspect(candidate: Candidate, promotion: Promotion): Verdict {
   // no copy has more than the primary had after its last write
   const last = promotion.demotion?.position;
   if (last !== undefined && (positionIn(own, promotion) ?? -1) >= last) return 'verified';
-  const rivals = others(candidate);
+  const rivals = [...others(candidate), ...droppedCopies(candidate.state, database).filter((one) => one !== node)];
   const objections = rivals.flatMap((rival): Objection[] => {
     const verdict = compareCopies(own, copyOn(candidate, rival));
     if (verdict === 'newest') return [];

@@ -428,6 +428,23 @@ test('a standby whose agent has restarted, and has not probed it yet, still coun
   equal(replicationOf(cluster, 'bob'), 'replicating');
 });
 
+for (const isJustDropped of [true, false])
+  test(`a suspect ${isJustDropped ? 'waits for a copy that was dropped from the document after' : 'does not wait for a copy that was dropped before'} its crash`, () => {
+    const cluster = new ClusterWithDatabase({ db: { failover: 'manual' } });
+    if (isJustDropped) cluster.crashAndReboot('alice', 0.1);
+    const config = structuredClone(cluster.state.durable.config ?? undefined);
+    for (const group of Object.values(config?.groups ?? {})) Object.assign(group, { on: ['alice'] });
+    if (config !== undefined) cluster.handle({ type: 'apply', config });
+    cluster.runSeconds(FAILOVER_SECONDS);
+    if (!isJustDropped) cluster.crashAndReboot('alice', 0.1);
+    cluster.runSeconds(FAILOVER_SECONDS);
+    if (isJustDropped) match(cluster.move('alice'), /copy on bob has; to keep them, add bob to `on`/);
+    else {
+      cluster.move('alice');
+      cluster.untilPromotions(2);
+    }
+  });
+
 test('a copy of a timeline that is not on record may be of a primary that was never probed', () => {
   const sample = { link: 'up', timeline: 'new', position: 9, persistence: 'none' } as const;
   deepEqual(copyBy(sample, { is: 'empty' }, { count: 4 }), { is: 'unknown', promotion: 4 });

@@ -41,3 +41,12 @@ export function otherCopies(state: ClusterState, database: Database, except: str
     return node !== except && hasCopy && state.durable.nodes[node]?.removed === false;
   });
 }
+
+/** The nodes that the document has dropped since the primary was last healthy. Their copies may be the newest. */
+export function droppedCopies(state: ClusterState, database: Database): string[] {
+  const listed = instanceNodes(state, database);
+  return Object.entries(database.roles.members).flatMap(([node, { standing, probe }]) => {
+    const counted = (standing === 'current' || standing === 'suspect') && probe?.persistence !== 'none';
+    return counted && !listed.includes(node) && state.durable.nodes[node]?.removed === false ? [node] : [];
+  });
+}

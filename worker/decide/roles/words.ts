@@ -24,8 +24,7 @@ export function objectionText(
   const drained = about.drained.find((one) => one === rival) ?? about.drainedFit.find((one) => one !== about.node);
   let lossless = '';
   if (drained !== undefined) lossless = `; try the copy on ${drained} first: \`holdfast node ready ${drained}\``;
-  else if (objection.kind === 'behind' && !about.on.includes(objection.node))
-    lossless = `; to keep them, add ${rival} to \`on\``;
+  else if (rival !== undefined && !about.on.includes(rival)) lossless = `; to keep them, add ${rival} to \`on\``;
   return `${causeText(objection)}${about.mayAcceptRisk && isLasting(objection) ? lossless + anyway : ''}`;
 }
 
