@@ -78,7 +78,7 @@ export function advance(state: ClusterState, operation: Operation, now: number):
   if (operation.kind === 'standby') {
     if (state.durable.nodes[operation.node ?? '']?.mode !== 'standby') {
       const problem = handoverFailure(state, { node: operation.node });
-      const stays = `${problem}; the primary stays on ${operation.node}, which is not drained`;
+      const stays = `${problem}; the database stays on ${operation.node}, which is not drained`;
       return ended('failed', problem === undefined ? 'the node was made ready again meanwhile' : stays);
     }
     const left = Object.values(state.durable.groups).filter(

@@ -19,7 +19,7 @@ import { objectionToPromotion } from './eligibility.ts';
 import { withRoles } from './life.ts';
 import { isRunning } from './presence.ts';
 import { versionSeen, withPoll } from './promotions.ts';
-import { awaitsSuccessor, hasLastCopy, promoterInMemory, scoreDeadline } from './rolling.ts';
+import { awaitsSuccessor, drainedLastCopy, hasLastCopy, promoterInMemory, scoreDeadline } from './rolling.ts';
 import { probedOn } from './standbys.ts';
 import type { Handover } from './state.ts';
 import { catchUpOf, needsHandover, successorsOf } from './succession.ts';
@@ -37,13 +37,23 @@ export function followHandover(state: ClusterState, database: Database, now: num
   const { roles } = database;
   const promoter = promoterOf(state, database.name);
   const subject = promoter && { state, promoter, database, primary: roles.writer ?? '', now };
-  const handover = subject && nextPhase(subject);
+  const handover = subject && (lastCopyFailure(subject) ?? nextPhase(subject));
   if (isEqual(handover, roles.handover)) return { state, effects: [] };
   const begins = handover?.phase === 'preparing' && roles.handover?.phase !== 'preparing';
   const stored = withRoles(state, database, { ...(begins ? withPoll(roles) : roles), handover });
   if (handover?.phase !== 'failed' || subject === undefined) return stored;
-  const undone = callOff({ ...subject, state: stored.state });
+  const undone = callOff({ ...subject, state: stored.state }, handover.node ?? subject.primary);
   return { state: undone.state, effects: [...stored.effects, ...undone.effects] };
+}
+
+/** Without a primary there is no handover to wait for, but a drain must not end the last copy either. */
+function lastCopyFailure({ state, promoter, database, now }: Subject): Handover | undefined {
+  const isWanted = promoter.desired === 'started' && database.desired === 'started';
+  const node =
+    isWanted && database.roles.handover?.phase !== 'demoting' ? drainedLastCopy(state, database, now) : undefined;
+  if (node === undefined) return undefined;
+  const problem = `the newest data of ${database.name} may be only in the memory of ${node}; \`holdfast group stop ${promoter.name}\` gives it up`;
+  return { phase: 'failed', node, problem };
 }
 
 function nextPhase(subject: Subject): Handover | undefined {
@@ -120,18 +130,18 @@ function mayBeScoredLater({ promoter, database: { roles } }: Subject, node: stri
 }
 
 /** Ends the moves and the drain that wait for the handover. Their operations fail by that. */
-function callOff({ state: before, promoter, primary, now }: Subject): Outcome {
+function callOff({ state: before, promoter, now }: Subject, drained: string): Outcome {
   let state = before;
   for (const group of Object.values(before.durable.groups)) {
     const isWaiting = group.name === promoter.name || waitsFor(before, group.name, promoter.name, now);
     if (isWaiting && group.target !== null) state = withGroup(state, { ...group, target: null });
   }
-  const node = state.durable.nodes[primary];
+  const node = state.durable.nodes[drained];
   if (node?.mode !== 'standby') return { state, effects: [] };
   const detail = `its drain is called off, because ${promoter.name} could not be handed over`;
   return {
     state: withNode(state, { ...node, mode: 'ready' }),
-    effects: [event(now, { kind: 'node.ready', severity: 'warning', node: primary, detail })],
+    effects: [event(now, { kind: 'node.ready', severity: 'warning', node: drained, detail })],
   };
 }
 
@@ -161,8 +171,9 @@ export function handoverFailure(
 ): string | undefined {
   for (const database of Object.values(state.durable.groups).filter(isDatabase)) {
     const { handover, writer } = database.roles;
-    const isMeant = (about.node ?? writer) === writer && (about.instances ?? database.name) === database.name;
-    if (handover?.phase === 'failed' && isMeant) return handover.problem;
+    if (handover?.phase !== 'failed' || (about.instances ?? database.name) !== database.name) continue;
+    const { node = writer, problem } = handover;
+    if ((about.node ?? node) === node) return problem;
   }
   return undefined;
 }

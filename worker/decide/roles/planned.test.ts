@@ -194,6 +194,17 @@ test('restored data in which the instances are stopped does not stop them, but a
   equal(cluster.group('pg').desired, 'stopped');
 });
 
+test('without a primary a drain spares the last copy that is only in memory', () => {
+  const cluster = new ClusterWithDatabase({ persistence: 'none', db: { failover: 'manual' } });
+  cluster.crash('alice');
+  cluster.runSeconds(15);
+  cluster.handle({ ...DRAIN, node: 'bob' });
+  match(cluster.finish(), /^failed: .*only in the memory of bob/);
+  equal(cluster.move('bob'), '');
+  cluster.untilPromotions(2);
+  deepEqual(cluster.history, ['alice bob', 0]);
+});
+
 test('a handover outlasts a restart of the coordinator', () => {
   const cluster = lagging();
   cluster.handle(MOVE);

@@ -1,8 +1,9 @@
-/** When a rolling change of the instances may take down the primary. */
+/** When a rolling change may take down the primary, and when it or a drain may take down an instance whose data is only in memory. */
 import { CATCH_UP_MS } from '../../../schemas/limits.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { handsOff } from '../operations/pause.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
+import { compareCopies } from './copies.ts';
 import { type Database, isDatabase, isOnlyInMemory, primaryOf, promoterOf } from './databases.ts';
 import { objectionToPromotion } from './eligibility.ts';
 import { isRunning } from './presence.ts';
@@ -56,4 +57,20 @@ export function hasLastCopy(state: ClusterState, database: Database, node: strin
   if (primary !== undefined && isRunning(state, database, primary, now)) return false;
   const hasData = (roles.members[node]?.probe?.copy?.is ?? 'empty') !== 'empty';
   return hasData && isOnlyInMemory(roles, node) && isRunning(state, database, node, now);
+}
+
+/** A drained node whose instance is about to be stopped with writes that no other one has. */
+export function drainedLastCopy(state: ClusterState, database: Database, now: number): string | undefined {
+  const { members } = database.roles;
+  const isDrained = (node: string) => state.durable.nodes[node]?.mode === 'standby';
+  const staying = () =>
+    Object.keys(members).filter((node) => !isDrained(node) && isRunning(state, database, node, now));
+  const hasAllOf = (node: string, other: string) => {
+    const { probe } = members[other] ?? {};
+    return probe === undefined || compareCopies(probe.copy, members[node]?.probe?.copy) === 'newest';
+  };
+  return Object.keys(members).find(
+    (node) =>
+      isDrained(node) && hasLastCopy(state, database, node, now) && !staying().some((other) => hasAllOf(node, other)),
+  );
 }

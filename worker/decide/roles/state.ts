@@ -81,8 +81,8 @@ export type Handover =
   | { readonly phase: 'preparing'; readonly since: number; readonly mark?: number; readonly problem?: string }
   /** Its release is ordered. */
   | { readonly phase: 'demoting' }
-  /** Only until the operations that asked for it have ended. */
-  | { readonly phase: 'failed'; readonly problem: string };
+  /** Only until the operations that asked for it have ended. `node`: whose drain is called off; left out: the primary's. */
+  | { readonly phase: 'failed'; readonly problem: string; readonly node?: string };
 
 export interface Roles extends Readonly<Stamp> {
   readonly members: Readonly<Record<string, Member>>;
