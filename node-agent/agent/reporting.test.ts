@@ -18,6 +18,14 @@ test('what a group tells is told until it is answered, and again to a coordinato
   deepEqual(reporting.next('r4', [told('running')], {}).groups, [told('running')]);
 });
 
+test('a group is reported again when a request without it may have overtaken the one that had it', () => {
+  const reporting = new Reporting(new Journal(() => 0));
+  reporting.next('r1', [told('running')], {});
+  reporting.next('r2', [], {});
+  reporting.answered('r1', false);
+  deepEqual(reporting.next('r3', [told('running')], {}).groups, [told('running')]);
+});
+
 test('a copy of an old report that reaches a new instance first does not stand for ever', () => {
   const reporting = new Reporting(new Journal(() => 0));
   reporting.next('r1', [told('starting')], {});

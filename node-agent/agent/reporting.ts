@@ -73,6 +73,7 @@ export class Reporting {
   next(id: string, reports: readonly GroupReport[], now: Facts): Partial<Report> {
     const news = reports.filter((report) => !this.#isGroupKnown(report)).slice(0, MAX_GROUPS);
     const groups = news.filter(withinBytes(MAX_GROUP_REPORT_BYTES));
+    this.#distrustAllBut(groups);
     const events = this.#journal.next();
     const facts = { ...now };
     if (now.copies !== undefined) facts.copies = now.copies.slice(0, MAX_COPIES).filter(withinBytes(MAX_COPIES_BYTES));
@@ -87,6 +88,17 @@ export class Reporting {
       ...(events.length === 0 ? {} : { events }),
       ...(facts as Partial<Report>),
     };
+  }
+
+  /** The coordinator ignores the groups of a request that a later one has overtaken, so an answer confirms only what the later ones repeat. */
+  #distrustAllBut(repeated: readonly GroupReport[]): void {
+    const subjects = new Set(repeated.map(ofGroup));
+    for (const [id, told] of this.#told) {
+      const omitted = told.groups.map(ofGroup).filter((subject) => !subjects.has(subject));
+      if (omitted.length === 0) continue;
+      const groups = told.groups.filter((report) => subjects.has(ofGroup(report)));
+      this.#told.set(id, { ...told, groups, sent: told.sent.filter(({ subject }) => !omitted.includes(subject)) });
+    }
   }
 
   #send(subject: string, value: string): Sent {
