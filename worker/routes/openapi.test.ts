@@ -1,5 +1,7 @@
 /** The coordinator does what openapi.json describes: a client made from it works, and random requests get only described answers. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
+import { once } from 'node:events';
+import { request } from 'node:http';
 import { after, test } from 'node:test';
 import fc from 'fast-check';
 import { problemSchema } from '../../schemas/api/api.ts';
@@ -232,8 +234,12 @@ test('a body that is too large, header floods and text that is not UTF-8 get an 
   const url = `${coordinator.origin}/v1/clusters`;
   const authorization = `Bearer ${ADMIN}`;
   const json_ = { authorization, 'content-type': 'application/json' };
-  const huge = await fetch(url, { method: 'POST', headers: json_, body: 'x'.repeat(20 << 20) });
-  equal(huge.status, 413);
+  // only announced: a client that is still writing when the connection is closed may get EPIPE before the answer
+  const huge = request(url, { method: 'POST', headers: { ...json_, 'content-length': 20 << 20 } });
+  huge.flushHeaders();
+  const [answer] = await once(huge, 'response');
+  equal(answer.statusCode, 413);
+  huge.on('error', () => undefined).destroy();
   const broken = await fetch(url, { method: 'POST', headers: json_, body: new Uint8Array([0x7b, 0xff, 0xfe, 0x7d]) });
   equal(((await broken.json()) as { code: string }).code, 'malformed-body');
   const flood = Object.fromEntries(Array.from({ length: 60 }, (_, n) => [`x-flood-${n}`, 'y'.repeat(100)]));
