@@ -11,6 +11,7 @@ export function copyBy(sample: Sample, before: Copy | undefined, current: Promot
     if (id === current?.timeline && (link === 'up' || id !== recorded?.timeline)) return current.count;
     return id === recorded?.timeline ? recorded.promotion : undefined;
   };
+  if (before?.is === 'unknown' && before.was?.timeline === timeline && link !== 'up') return before;
   const own = promotionOf(timeline);
   if (own !== undefined) return knownCopy(own, timeline, position);
   // no probe of the primary has succeeded, so this may be its timeline

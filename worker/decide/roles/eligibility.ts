@@ -112,6 +112,7 @@ function isYetToAnswer({ state, database, now }: Candidate, node: string): boole
   const { members, poll = 0 } = database.roles;
   const { probe, standing } = members[node] ?? {};
   if (probe === undefined || !isRunning(state, database, node, now)) return false;
+  if (!instanceNodes(state, database).includes(node)) return false;
   return probe.polled !== poll || (probe.condition?.kind === 'recovering' && standing === 'current');
 }
 

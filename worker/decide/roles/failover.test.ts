@@ -445,6 +445,13 @@ for (const isJustDropped of [true, false])
     }
   });
 
+test('where promotions share a timeline, a restarted copy gets to the last one only by replicating', () => {
+  const before = { is: 'unknown', promotion: 2, was: { promotion: 1, timeline: 'none' } } as const;
+  const copyWith = (link: 'up' | 'down') =>
+    copyBy({ link, timeline: 'none', position: 9, persistence: 'stop' }, before, { count: 2, timeline: 'none' });
+  deepEqual([copyWith('down'), copyWith('up').is], [before, 'known']);
+});
+
 test('a copy of a timeline that is not on record may be of a primary that was never probed', () => {
   const sample = { link: 'up', timeline: 'new', position: 9, persistence: 'none' } as const;
   deepEqual(copyBy(sample, { is: 'empty' }, { count: 4 }), { is: 'unknown', promotion: 4 });

@@ -38,9 +38,9 @@ export function followHandover(state: ClusterState, database: Database, now: num
   const promoter = promoterOf(state, database.name);
   const subject = promoter && { state, promoter, database, primary: roles.writer ?? '', now };
   const handover = subject && (lastCopyFailure(subject) ?? nextPhase(subject));
-  if (isEqual(handover, roles.handover)) return { state, effects: [] };
   const begins = handover?.phase === 'preparing' && roles.handover?.phase !== 'preparing';
-  const stored = withRoles(state, database, { ...(begins ? withPoll(roles) : roles), handover });
+  const next = isEqual(handover, roles.handover) ? roles : { ...(begins ? withPoll(roles) : roles), handover };
+  const stored = withRoles(state, database, next);
   if (handover?.phase !== 'failed' || subject === undefined) return stored;
   const undone = callOff({ ...subject, state: stored.state }, handover.node ?? subject.primary);
   return { state: undone.state, effects: [...stored.effects, ...undone.effects] };

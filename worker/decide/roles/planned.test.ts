@@ -199,7 +199,8 @@ test('without a primary a drain spares the last copy that is only in memory', ()
   cluster.crash('alice');
   cluster.runSeconds(15);
   cluster.handle({ ...DRAIN, node: 'bob' });
-  match(cluster.finish(), /^failed: .*only in the memory of bob/);
+  cluster.handle({ ...DRAIN, node: 'bob', operation: 'again' });
+  for (const operation of ['op', 'again']) match(cluster.finish(operation), /^failed: .*only in the memory of bob/);
   equal(cluster.move('bob'), '');
   cluster.untilPromotions(2);
   deepEqual(cluster.history, ['alice bob', 0]);
