@@ -224,11 +224,11 @@ function lacksHandedOver(candidate: Candidate, promotion: Promotion): Objection 
 }
 
 /**
- * The instances that may still follow the last primary. heartbeat:redis starts its server as a primary and demotes it a moment later, and in that moment
+ * The instances that may still follow this one, as a former primary. heartbeat:redis starts its server as a primary and demotes it a moment later, and in that moment
  * they would take over whatever data it has come back with.
  */
 export function followersOf(state: ClusterState, database: Database, node: string, now: number): string[] {
-  const { members, promotion, poll = 0 } = database.roles;
+  const { members, promotion, poll = 0, writer = node } = database.roles;
   if (promotion?.hasEnded !== true) return [];
   return otherCopies(state, database, node).filter((other) => {
     const { detached, role, probe, mayFollow } = members[other] ?? {};
@@ -236,7 +236,7 @@ export function followersOf(state: ClusterState, database: Database, node: strin
     const isReported = isReporting(state, database, other, now);
     // an older agent does not report `detached`
     if (isReported && role === 'stopped' && probe === undefined) return false;
-    return isReported || mayFollow?.includes(node) !== false;
+    return isReported ? node === writer || mayFollow?.includes(node) === true : mayFollow?.includes(node) !== false;
   });
 }
 

@@ -210,6 +210,16 @@ for (const [event, release] of Object.entries(RELEASES))
     deepEqual(await started, OK);
   });
 
+test('without a primary, a Redis standby is held while a node may still follow it', async () => {
+  const alice = new Alice();
+  await alice.view('stopped', 'stopped', { followers: ['bob'] });
+  void alice.instance.start(signal);
+  await alice.clock.pass(TIMEOUT_MS);
+  equal(alice.server.role, 'stopped');
+  await alice.view('stopped', 'unpromoted', { followers: [] });
+  equal(alice.server.role, 'unpromoted');
+});
+
 test('a Redis standby that was stopped in order is not held', async () => {
   const alice = new Alice();
   await alice.start();

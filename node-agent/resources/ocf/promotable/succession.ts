@@ -77,7 +77,7 @@ export function isAnotherPromoted(view: RoleView | null, node: string): boolean 
   return view?.instances.some((one) => one.node !== node && one.role === 'promoted') === true;
 }
 
-/** @returns what the last primary waits for; undefined: it may start. */
+/** @returns what a former primary waits for; undefined: it may start. */
 function startHold(
   { view, wasPromoted, lastSample, demotion }: Remembered,
   node: string,
@@ -85,10 +85,15 @@ function startHold(
 ): string | undefined {
   // after an orderly stop it has all its data, but its node may still have the address to which clients write
   const mayBeReached = lastSample !== null && demotion !== null && view?.replication !== undefined;
-  if ((!wasPromoted && !mayBeReached) || isAnotherPromoted(view, node)) return undefined;
+  if (isAnotherPromoted(view, node)) return undefined;
+  const followers = view?.replication?.followers;
+  // a node that is cut off may still follow an earlier primary
+  if (!wasPromoted && !mayBeReached)
+    return lastSample === null && followers?.length
+      ? `waits until it is no longer followed by ${namesText(followers)}`
+      : undefined;
   // any other view may be from before its promotion
   const isKnownDown = view?.instances.find((one) => one.node === node)?.role === 'stopped';
-  const followers = view?.replication?.followers;
   if (view === null || !isKnownDown || (view.replication !== undefined && followers === undefined))
     return 'was the primary, and waits for the coordinator';
   if (followers?.length === 0 || !wasPromoted) return undefined;
