@@ -101,18 +101,18 @@ export class Ledger {
   crashed(server: Server): void {
     this.#excusedAt = this.#world.now;
     if (this.#last?.server === server) this.#last.handsOver = false;
-    this.#forget(this.#inNoCopy(), 'write lost with its last copy');
+    // a person has given up the copy of a standby that the document had dropped before
+    const counted = this.#database.servers.filter((one) => this.#isListed(one) || one === this.#last?.server);
+    this.#forget(this.#inNoCopy(counted), 'write lost with its last copy');
   }
 
   stopped(server: Server): void {
     const lost = this.#inNoCopy();
     const { agent, refuses } = server.host;
     const hasFailed = [...(agent?.runs.values() ?? [])].some((run) => whyStops(run) === 'failure');
-    const { nodes, config } = this.#database.cluster.coordinator.state?.durable ?? {};
-    const isListed = Object.values(config?.groups ?? {}).some(
-      ({ everywhere, on }) => everywhere && on.includes(server.name),
-    );
-    const isTakenOut = (nodes?.[server.name]?.mode !== 'ready' || !isListed) && this.#last?.server !== server;
+    const { nodes } = this.#database.cluster.coordinator.state?.durable ?? {};
+    const isTakenOut =
+      (nodes?.[server.name]?.mode !== 'ready' || !this.#isListed(server)) && this.#last?.server !== server;
     if (agent?.ending !== false || hasFailed || refuses.size > 0 || isTakenOut) this.#excusedAt = this.#world.now;
     if (lost.length > 0 && this.#world.now - this.#excusedAt > STOP_ORDER_MS && this.accepted === undefined)
       this.#violated(`${server.name} is stopped with the last copy of`, lost);
@@ -162,8 +162,13 @@ export class Ledger {
     return groups.find(({ id, name }) => (id ?? name) === lease)?.lease?.before?.how === 'released';
   }
 
-  #inNoCopy(): Write[] {
-    return this.#writes.filter((write) => !this.#database.servers.some(({ data }) => contains(data, write)));
+  #isListed({ name }: Server): boolean {
+    const config = this.#database.cluster.coordinator.state?.durable.config;
+    return config == null || Object.values(config.groups).some(({ everywhere, on }) => everywhere && on.includes(name));
+  }
+
+  #inNoCopy(servers = this.#database.servers): Write[] {
+    return this.#writes.filter((write) => !servers.some(({ data }) => contains(data, write)));
   }
 
   #forget(lost: readonly Write[], why: string): void {
