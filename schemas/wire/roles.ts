@@ -71,7 +71,7 @@ export const roleReportSchema = z.object({
   demotion: demotionSchema.optional(),
   /** The `poll` of the last view with `detach` since which it follows no primary. */
   detached: count.optional(),
-  /** It was the primary, and does not start while a standby may follow it. */
+  /** It does not start, because a standby may still follow it as a former primary. */
   isHeld: z.boolean().optional(),
   /** Left out: there is no probe for this agent. */
   replication: replicationReportSchema.optional(),
