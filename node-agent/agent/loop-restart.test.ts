@@ -38,6 +38,30 @@ describe('P3: an agent that starts', () => {
     deepEqual([report.incarnation, report.leases[0]?.epoch, report.leases[0]?.voters], ['alice-7', 4, 2]);
   });
 
+  it('keeps its lease if the policy changes before the lease is adopted', async (t) => {
+    const { dir, guard, coordinator, start } = await around(t);
+    coordinator.grant = false;
+    const deadline = bootMs() + 600_000;
+    guard.state = [
+      'incarnation alice-7',
+      `group db 4 ${deadline} ${deadline - 350} armed 2:alice,bob`,
+      `group web 2 ${deadline} ${deadline - 350} fired 2:alice,bob`,
+      `fired web 2 ${deadline - 350} 100 clean`,
+    ];
+    writeFileSync(join(dir, 'config.json'), JSON.stringify(CONFIG));
+    const lines = [];
+    const answerDisarm = guard.hold('disarm');
+    const started = start({ log: { info: (line) => lines.push(line), warn: () => undefined } });
+    await until('the fired lease is being disarmed', () => guard.asked('disarm').length > 0);
+    writeFileSync(join(dir, 'policy.yaml'), '{}');
+    await until('the change is noticed', () => lines.some((line) => line.startsWith('policy.yaml has changed')));
+    await pause();
+    answerDisarm();
+    await started;
+    const report = await firstReport(coordinator, 'it reports', () => true);
+    deepEqual([report.leases[0]?.epoch, guard.asked('disarm db')], [4, []]);
+  });
+
   it('with a guard that has fired renews nothing, and gives back when the guard has forgotten it', async (t) => {
     const { guard, coordinator, start } = await around(t);
     coordinator.grant = false;

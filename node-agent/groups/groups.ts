@@ -54,8 +54,9 @@ export class Groups {
   #inForce: NodeConfig | undefined;
   /** Groups that act again by the newest configuration, with the epoch that they have. */
   readonly #resuming = new Map<string, number | undefined>();
-  /** One configuration at a time. */
-  #busy: Promise<void> = Promise.resolve();
+  readonly #beginning = Promise.withResolvers<void>();
+  /** One configuration at a time, and none before `begin`: it would stop a group whose lease this agent has yet to adopt. */
+  #busy: Promise<void> = this.#beginning.promise;
   /** Of a configuration that could not be put in force. */
   #again: Timer | undefined;
   readonly #review: Review;
@@ -234,6 +235,7 @@ export class Groups {
     this.#begun = true;
     for (const group of this.#groups.values()) group.begin();
     this.everywhere.begin();
+    this.#beginning.resolve();
     void this.#obstacles.look();
   }
 
