@@ -6,6 +6,7 @@
 import { parseArgs } from 'node:util';
 import { DATABASE } from './faults/databases.ts';
 import { MUTANTS } from './mutants.ts';
+import { Violation } from './referee.ts';
 import { Tally } from './report.ts';
 import { kindsOf, type StormOptions, storm } from './storm.ts';
 
@@ -175,4 +176,8 @@ async function main(argv: readonly string[]): Promise<number> {
   }
 }
 
+// a violation that is thrown inside one of the product's promises has ended its run, and is reported with it
+process.on('unhandledRejection', (error) => {
+  if (!(error instanceof Violation)) throw error;
+});
 process.exitCode = await main(process.argv.slice(2));
