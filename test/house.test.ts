@@ -184,6 +184,13 @@ test('only node-agent/system and the guard’s client start processes', () => {
   deepEqual(outside.sort(), ['node-agent/cli/machine/serve.ts', 'node-agent/guard/client.ts']);
 });
 
+test('the agent combines signals with anySignal alone, which loses no abort', () => {
+  const combining = sources('node-agent').filter(
+    (file) => !helpsTests(file) && /AbortSignal\.any\(/.test(readFileSync(join(root, file), 'utf8')),
+  );
+  deepEqual(combining, ['node-agent/system/timers.ts']);
+});
+
 test('the lease keeper, the runner and the decisions have no clock, no I/O and no chance of their own', () => {
   const pure = [
     ...sources('worker/decide'),

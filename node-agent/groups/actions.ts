@@ -1,7 +1,7 @@
 /** Probes, starts, repairs and stops the resources of one group. What is done with one resource never overlaps. */
 import type { GuardClient } from '../guard/index.ts';
 import type { Outcome, Probe, Resource } from '../resources/index.ts';
-import { type Clock, type Log, textOf } from '../system/index.ts';
+import { anySignal, type Clock, type Log, textOf } from '../system/index.ts';
 import { GroupHoldings } from './holdings.ts';
 import { isLeftFailed } from './runner/report.ts';
 import type { RunEffect, RunEvent, RunState } from './runner/runner.ts';
@@ -133,7 +133,7 @@ export class Actions {
 
   /** What ends by itself has no time-out. */
   #limited(signal: AbortSignal, timeoutMs: number): AbortSignal {
-    return Number.isFinite(timeoutMs) ? AbortSignal.any([signal, this.#options.clock.limit(timeoutMs)]) : signal;
+    return Number.isFinite(timeoutMs) ? anySignal([signal, this.#options.clock.limit(timeoutMs)]) : signal;
   }
 
   /** A look while the group is down here. Whatever else is to be done with the resource ends it. */

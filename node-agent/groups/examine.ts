@@ -17,7 +17,7 @@ import type { Examined } from '../../schemas/wire/report.ts';
 import type { Look } from '../conditions/index.ts';
 import { allowCommand, type Policy } from '../policy/index.ts';
 import type { Alternatives, Created, Obstacle } from '../resources/index.ts';
-import { findDevice, textOf } from '../system/index.ts';
+import { aborted, anySignal, findDevice, textOf } from '../system/index.ts';
 import { objectionToNeed } from './needs.ts';
 
 type Refused = Examined['refusals'][number];
@@ -174,13 +174,6 @@ function isFreed(declared: ResourceDeclaration, inForce: readonly NodeGroup[]): 
   );
 }
 
-function aborted(signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) resolve();
-    else signal.addEventListener('abort', () => resolve(), { once: true });
-  });
-}
-
 /** Of what the policy allows, so that nobody learns by it what else is on this machine. */
 async function meantBy(
   declared: ResourceDeclaration,
@@ -225,7 +218,7 @@ export class Examinations {
     this.#begun?.end.abort();
     const begun = { id: question.id, end: new AbortController() };
     this.#begun = begun;
-    this.#examine(question, AbortSignal.any([begun.end.signal, AbortSignal.timeout(EXAMINE_MS)])).then(
+    this.#examine(question, anySignal([begun.end.signal, AbortSignal.timeout(EXAMINE_MS)])).then(
       (answer) => {
         if (this.#begun !== begun) return;
         this.#answer = answer;

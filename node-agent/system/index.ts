@@ -63,7 +63,7 @@ export { type LivingProcess, livingProcesses, processIdentity } from './processe
 export { journalReads, tellServiceManager } from './service-manager.ts';
 export { SCRIPT_ENVIRONMENT, shellWord } from './shell.ts';
 export { controlGroupOf, type Supervision, Systemd } from './systemd.ts';
-export { aborted, type Clock, pause, systemClock, type Timer } from './timers.ts';
+export { aborted, anySignal, type Clock, pause, systemClock, type Timer } from './timers.ts';
 export { agentFor, handshakeWith, PIN_MISMATCH, withSystemAuthorities } from './tls-trust.ts';
 export type { Activity, UnitOrigin, UnitState } from './unit-state.ts';
 export { isByDate, unreachableBecause } from './unreachable.ts';

@@ -10,6 +10,18 @@ export function aborted(signal: AbortSignal): Promise<undefined> {
   });
 }
 
+const sourcesOf = new WeakMap<AbortSignal, readonly AbortSignal[]>();
+
+/**
+ * As `AbortSignal.any`, which in Node 24 loses an abort or a time-out if its source is collected while the combined signal has no listener
+ * (https://github.com/nodejs/node/issues/65995). Here the sources live as long as the combined signal, so one with a listener has to abort in the end.
+ */
+export function anySignal(sources: readonly AbortSignal[]): AbortSignal {
+  const combined = AbortSignal.any([...sources]);
+  sourcesOf.set(combined, sources);
+  return combined;
+}
+
 /** Waits for so long, or until the signal comes. */
 export async function pause(ms: number, signal: AbortSignal): Promise<void> {
   await sleep(ms, undefined, { signal }).catch(() => undefined);

@@ -1,7 +1,7 @@
 import { hostname } from 'node:os';
 import { COPY_CONNECT_MS, OPERATION_TIMES } from '../../../schemas/limits.ts';
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
-import { type GroupCgroup, pause, type RunResult } from '../../system/index.ts';
+import { anySignal, type GroupCgroup, pause, type RunResult } from '../../system/index.ts';
 import type {
   Attendance,
   CopyFacts,
@@ -137,7 +137,7 @@ export class DrbdResource implements Resource {
   }
 
   async start(signal: AbortSignal): Promise<Outcome> {
-    const bounded = AbortSignal.any([signal, AbortSignal.timeout(this.times.startMs)]);
+    const bounded = anySignal([signal, AbortSignal.timeout(this.times.startMs)]);
     this.#promoting = true;
     try {
       return await this.#start(bounded);
@@ -212,7 +212,7 @@ export class DrbdResource implements Resource {
   }
 
   async stop(signal: AbortSignal): Promise<Outcome> {
-    const bounded = AbortSignal.any([signal, AbortSignal.timeout(this.times.stopMs)]);
+    const bounded = anySignal([signal, AbortSignal.timeout(this.times.stopMs)]);
     try {
       return await this.#demote(() => this.#adm(['secondary', this.#name], bounded), bounded);
     } catch (error) {

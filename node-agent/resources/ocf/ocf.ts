@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { OPERATION_TIMES } from '../../../schemas/limits.ts';
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
 import { nearest } from '../../../schemas/spelling.ts';
-import { aborted, type Cgroup, type GroupCgroup, textOf } from '../../system/index.ts';
+import { aborted, anySignal, type Cgroup, type GroupCgroup, textOf } from '../../system/index.ts';
 import {
   couldNotLook,
   fail,
@@ -262,7 +262,7 @@ export class OcfResource implements Resource {
     if (!empty) return fail(`${this.#cgroup.processNames().join(', ')} does not end after SIGKILL`);
     await letGo?.();
     const onlyTidiesUp = this.#substance === 'processes';
-    const patience = onlyTidiesUp ? AbortSignal.any([signal, AbortSignal.timeout(FORCED_TIDY_MS)]) : signal;
+    const patience = onlyTidiesUp ? anySignal([signal, AbortSignal.timeout(FORCED_TIDY_MS)]) : signal;
     const stopped = await this.#stopOnce(patience);
     if (stopped === undefined && !onlyTidiesUp) return UNFINISHED;
     const left = await this.#leftAfterStop(signal);

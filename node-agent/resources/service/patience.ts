@@ -4,7 +4,7 @@
  */
 import { OPERATION_TIMES } from '../../../schemas/limits.ts';
 import type { DeclaredTimes } from '../../../schemas/resources/index.ts';
-import type { UnitState } from '../../system/index.ts';
+import { anySignal, type UnitState } from '../../system/index.ts';
 import { isDown, isUp } from './state.ts';
 
 /** Between two looks at a unit that takes its time. */
@@ -47,8 +47,10 @@ export async function patiently<T>(
   const timer = setInterval(() => void look().then(judge, () => undefined), Math.min(LOOK_MS, queuedMs));
   const limits = declaredMs === undefined ? [] : [AbortSignal.timeout(declaredMs)];
   try {
-    return await action(AbortSignal.any([calledOff, over.signal, ...limits]));
+    return await action(anySignal([calledOff, over.signal, ...limits]));
   } finally {
     clearInterval(timer);
+    // releases the listeners that the action left on its signal
+    over.abort();
   }
 }

@@ -1,6 +1,6 @@
 /** The monitor of an instance, and the role that follows from it. */
 import type { Role } from '../../../../schemas/wire/roles.ts';
-import type { Clock } from '../../../system/index.ts';
+import { anySignal, type Clock } from '../../../system/index.ts';
 import { failedProbe, type Probe } from '../../resource.ts';
 import type { Answer } from '../action.ts';
 import { monitorResult } from '../codes.ts';
@@ -92,7 +92,7 @@ function run({ agent, memory, actions }: Subject, isProbe: boolean, patienceMs: 
   const intervalMs = isProbe ? 0 : monitorIntervalMs;
   const act = (killed: AbortSignal) =>
     group.operate((cgroup) =>
-      ocf.act({ action: 'monitor', cgroup, timeoutMs, intervalMs, signal: AbortSignal.any([signal, killed]) }),
+      ocf.act({ action: 'monitor', cgroup, timeoutMs, intervalMs, signal: anySignal([signal, killed]) }),
     );
   const isRoleUnknown = all && memory.now.role === 'stopped';
   return actions.impatient(isRoleUnknown ? [] : ['unheard', 'refused'], !isProbe, act, patienceMs);

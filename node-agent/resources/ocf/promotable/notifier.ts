@@ -3,7 +3,7 @@
  * own demote and stop, and every promotion: that waits until all running instances were notified, because agents compare their data then.
  */
 import type { InstanceRole } from '../../../../schemas/wire/roles.ts';
-import { type Cgroup, type Log, textOf } from '../../../system/index.ts';
+import { anySignal, type Cgroup, type Log, textOf } from '../../../system/index.ts';
 import type { Actions } from './actions.ts';
 import type { Agent } from './agent.ts';
 import type { Memory, Remembered } from './memory.ts';
@@ -120,7 +120,7 @@ export class Notifier {
             cgroup: place,
             timeoutMs,
             environment,
-            signal: AbortSignal.any([signal, killed]),
+            signal: anySignal([signal, killed]),
           });
         return cgroup === undefined ? group.operate(act) : act(cgroup);
       },

@@ -1,4 +1,5 @@
 /** The promotion of an instance: the coordinator's consent, the notifications, the agent's promote. */
+import { anySignal } from '../../../system/index.ts';
 import { fail, type Outcome } from '../../resource.ts';
 import { startOutcome } from '../codes.ts';
 import type { Remembered } from './memory.ts';
@@ -9,7 +10,7 @@ import { whileJoinable } from './succession.ts';
 /** Makes it the only primary, under a lease. */
 export async function promoteAlone(parts: Parts, signal: AbortSignal): Promise<Outcome> {
   const { memory, durable, notifier, clock, agent } = parts;
-  const problem = await notifier.announcePromotion(AbortSignal.any([signal, clock.limit(agent().promoteMs)]));
+  const problem = await notifier.announcePromotion(anySignal([signal, clock.limit(agent().promoteMs)]));
   if (problem !== undefined) return fail(problem, 'hard');
   memory.change({ wasPromoted: true, demotion: null });
   await durable.save(memory.now);

@@ -4,7 +4,7 @@
  */
 import { allowsPromotion, type RoleView, scoreName } from '../../../../schemas/wire/roles.ts';
 import { namesText } from '../../../../schemas/words/phrases.ts';
-import type { Clock } from '../../../system/index.ts';
+import { anySignal, type Clock } from '../../../system/index.ts';
 import type { Outcome } from '../../resource.ts';
 import type { Agent } from './agent.ts';
 import type { Memory, Remembered } from './memory.ts';
@@ -27,7 +27,7 @@ export async function awaitStart(
   onHold: (hold: string) => void,
 ): Promise<string | undefined> {
   const hasView = ({ view }: Remembered) => view !== null;
-  const limit = AbortSignal.any([signal, clock.limit(stored === null ? agent.ocf.times.startMs : FIRST_VIEW_MS)]);
+  const limit = anySignal([signal, clock.limit(stored === null ? agent.ocf.times.startMs : FIRST_VIEW_MS)]);
   if (!(await memory.until(hasView, limit))) {
     if (stored === null || signal.aborted)
       return 'it cannot start before the coordinator has reported the other instances';
@@ -69,7 +69,7 @@ async function whileTrue(
 ): Promise<Outcome | undefined> {
   const ended = new AbortController();
   const unwatch = memory.watch(() => holds(memory.now) || ended.abort());
-  const outcome = await action(AbortSignal.any([signal, ended.signal])).finally(unwatch);
+  const outcome = await action(anySignal([signal, ended.signal])).finally(unwatch);
   return !outcome.ok && ended.signal.aborted && !signal.aborted ? undefined : outcome;
 }
 
