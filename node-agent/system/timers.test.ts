@@ -34,3 +34,14 @@ test('a combined signal keeps a time-out that expired while it had no listener',
   await collectGarbage();
   equal(combined.aborted, true);
 });
+
+test('a combined signal that was the source of another is collected', async () => {
+  const nested = () => {
+    const inner = anySignal([new AbortController().signal, systemClock.limit(1)]);
+    anySignal([inner, new AbortController().signal]);
+    return new WeakRef(inner);
+  };
+  const inner = nested();
+  await collectGarbage();
+  equal(inner.deref(), undefined);
+});

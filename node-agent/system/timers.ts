@@ -17,8 +17,10 @@ const sourcesOf = new WeakMap<AbortSignal, readonly AbortSignal[]>();
  * (https://github.com/nodejs/node/issues/65995). Here the sources live as long as the combined signal, so one with a listener has to abort in the end.
  */
 export function anySignal(sources: readonly AbortSignal[]): AbortSignal {
-  const combined = AbortSignal.any([...sources]);
-  sourcesOf.set(combined, sources);
+  // Node would retain a nested signal with a time-out for good
+  const leaves = sources.flatMap((source) => sourcesOf.get(source) ?? source);
+  const combined = AbortSignal.any(leaves);
+  sourcesOf.set(combined, leaves);
   return combined;
 }
 
