@@ -103,7 +103,8 @@ export class Ledger {
     if (this.#last?.server === server) this.#last.handsOver = false;
     // a person has given up the copy of a standby that the document had dropped before
     const counted = this.#database.servers.filter((one) => this.#isListed(one) || one === this.#last?.server);
-    this.#forget(this.#inNoCopy(counted), 'write lost with its last copy');
+    const lostHere = this.#inNoCopy(counted).filter((write) => contains(server.copy, write));
+    this.#forget([...new Set([...this.#inNoCopy(), ...lostHere])], 'write lost with its last copy');
   }
 
   stopped(server: Server): void {
