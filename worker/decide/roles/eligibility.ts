@@ -229,7 +229,8 @@ function lacksHandedOver(candidate: Candidate, promotion: Promotion): Objection 
  */
 export function followersOf(state: ClusterState, database: Database, node: string, now: number): string[] {
   const { members, promotion, poll = 0, writer = node } = database.roles;
-  if (promotion?.hasEnded !== true) return [];
+  // the promotion of a lost primary stays open until it has a successor
+  if (promotion === undefined || (!promotion.hasEnded && isReporting(state, database, writer, now))) return [];
   return otherCopies(state, database, node).filter((other) => {
     const { detached, role, probe, mayFollow } = members[other] ?? {};
     if (detached === poll) return false;

@@ -108,22 +108,27 @@ function replicationFor(subject: Subject, asker: string): ReplicationView {
   const isPaused = inForce(database.pause, now) !== null || maintenance(state, asker, now) !== null;
   if (isMultiPrimary(state, database.name))
     return { poll, ...(!isPaused && mustRestart(state, database, now) ? { restart: true } : {}) };
-  if (promotion?.hasEnded === true) {
-    const followers =
-      promoter !== undefined && acceptsLoss(promoter, asker) ? [] : followersOf(state, database, asker, now);
-    return { poll, detach: true, ...(asker !== subject.owner && { followers }), ...refusalFor(subject, asker) };
-  }
+  const followers = followersShown(subject, asker);
+  if (promotion?.hasEnded === true)
+    return { poll, detach: true, ...(followers && { followers }), ...refusalFor(subject, asker) };
   const stale = isPaused ? [] : instanceNodes(state, database).filter((node) => members[node]?.standing === 'stale');
   const isPrimary = primaryOf(database.roles) === asker;
   const catchUp = isPrimary ? catchUpOf(state, database, now) : undefined;
   return {
     poll,
     ...(handover !== undefined || promotion?.demotion !== undefined ? { isWatching: true } : {}),
+    // an empty list would release a former primary before its promotion has ended
+    ...(followers?.length ? { followers } : {}),
     ...(stale.length === 0 ? {} : { stale }),
     ...(isPrimary && promoter !== undefined && hasFailedNeed(state, promoter) ? { isUrgent: true } : {}),
     ...(catchUp === undefined ? {} : { catchUp: catchUp === 'wait' ? 'wait' : 'done' }),
     ...refusalFor(subject, asker),
   };
+}
+
+function followersShown({ state, database, promoter, owner, now }: Subject, asker: string): string[] | undefined {
+  if (asker === owner) return undefined;
+  return promoter !== undefined && acceptsLoss(promoter, asker) ? [] : followersOf(state, database, asker, now);
 }
 
 function refusalFor(subject: Subject, asker: string): Pick<ReplicationView, 'refusal'> {

@@ -48,7 +48,7 @@ export function causeText(objection: Objection): string {
     case 'stopped':
       return objection.heldFor.length === 0
         ? 'its instance does not run'
-        : `its instance was the primary and may have lost data, so it does not start while ${namesText(objection.heldFor)} may still replicate from it`;
+        : `its instance may have lost data, so it does not start while ${namesText(objection.heldFor)} may still replicate from it`;
     case 'pending':
       return `the position of the instance on ${objection.node} is not known yet`;
     case 'restored':

@@ -298,9 +298,10 @@ export class ClusterWithDatabase extends ClusterWithOperations {
   }
 
   #isHeld(node: string, { view, wasPromoted }: Server): boolean {
-    if (!wasPromoted || this.#persistence === 'crash' || !this.#probes(node)) return false;
+    if (this.#persistence === 'crash' || !this.#probes(node)) return false;
     const isSuperseded = view?.instances.some((one) => one.node !== node && one.role === 'promoted') === true;
-    return !isSuperseded && view?.replication?.followers?.length !== 0;
+    const followers = view?.replication?.followers;
+    return !isSuperseded && (followers === undefined ? wasPromoted === true : followers.length > 0);
   }
 
   #followLease(node: string, server: Server): void {

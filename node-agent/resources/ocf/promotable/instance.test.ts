@@ -50,7 +50,9 @@ class FakeCgroup extends Cgroup {
   }
 }
 
-function agentFor(server: Server, type: 'redis' | 'galera'): Agent {
+type AgentType = 'redis' | 'galera' | 'unprobed';
+
+function agentFor(server: Server, type: AgentType): Agent {
   const cgroup = new FakeCgroup('db', server);
   async function run(action: Action['action'], abort: AbortSignal): Promise<Outcome> {
     if (server.hangsIn === action) return aborted(abort).then(() => fail('aborted'));
@@ -77,7 +79,8 @@ function agentFor(server: Server, type: 'redis' | 'galera'): Agent {
     },
   };
   return {
-    ...{ id: 'db', ocf, driver, cgroup, all: type === 'galera', group: { operate: (work) => work(cgroup) } },
+    ...{ id: 'db', ocf, cgroup, all: type === 'galera', group: { operate: (work) => work(cgroup) } },
+    driver: type === 'unprobed' ? undefined : driver,
     ...{ promoteMs: TIMEOUT_MS, demoteMs: TIMEOUT_MS, notifyMs: undefined },
     ...{ pidFile: undefined, isHarmless: true, withPlannedDemote: {} },
   };
@@ -95,7 +98,7 @@ class Alice {
   readonly #texts = { runtime: '', durable: '' };
   #version = 0;
 
-  constructor(type: 'redis' | 'galera' = 'redis') {
+  constructor(type: AgentType = 'redis') {
     this.#agent = agentFor(this.server, type);
     this.instance = this.#newInstance();
   }
@@ -217,6 +220,14 @@ test('without a primary, a Redis standby is held while a node may still follow i
   await alice.clock.pass(TIMEOUT_MS);
   equal(alice.server.role, 'stopped');
   await alice.view('stopped', 'unpromoted', { followers: [] });
+  equal(alice.server.role, 'unpromoted');
+});
+
+test('a standby without a probe is not held for a lost node', async () => {
+  const alice = new Alice('unprobed');
+  await alice.view('stopped', 'stopped', { followers: ['bob'] });
+  void alice.instance.start(signal);
+  await alice.clock.pass(TIMEOUT_MS);
   equal(alice.server.role, 'unpromoted');
 });
 

@@ -34,7 +34,7 @@ export async function awaitStart(
     memory.change({ view: { ...stored, session: memory.now.session } });
   }
   const isFree = (now: Remembered) => {
-    const hold = agent.driver?.startsAsStandby === true ? undefined : startHold(now, node, agent.id);
+    const hold = agent.driver?.startsAsStandby === true ? undefined : startHold(now, node, agent);
     onHold(hold ?? '');
     return hold === undefined;
   };
@@ -81,15 +81,15 @@ export function isAnotherPromoted(view: RoleView | null, node: string): boolean 
 function startHold(
   { view, wasPromoted, lastSample, demotion }: Remembered,
   node: string,
-  resource: string,
+  { id: resource, driver }: Agent,
 ): string | undefined {
   // after an orderly stop it has all its data, but its node may still have the address to which clients write
   const mayBeReached = lastSample !== null && demotion !== null && view?.replication !== undefined;
   if (isAnotherPromoted(view, node)) return undefined;
   const followers = view?.replication?.followers;
-  // a node that is cut off may still follow an earlier primary
+  // a node that is cut off may still follow an earlier primary; without a probe nobody knows whom a node follows
   if (!wasPromoted && !mayBeReached)
-    return lastSample === null && followers?.length
+    return driver !== undefined && lastSample === null && followers?.length
       ? `waits until it is no longer followed by ${namesText(followers)}`
       : undefined;
   // any other view may be from before its promotion
