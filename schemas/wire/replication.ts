@@ -99,7 +99,7 @@ export const replicationViewSchema = z.object({
   isWatching: z.boolean().optional(),
   /** There is no primary: standbys stop following the last one. */
   detach: z.boolean().optional(),
-  /** Instances that may still follow this one as a former primary. Until there are none, it does not start. Left out while its node has the lease. */
+  /** Instances that may still follow this one as a former primary. Until there are none, it does not start. Left out while its node has the lease, or a primary reports. */
   followers: nodes.optional(),
   /** Standbys that do not replicate. Left out while the database is paused. */
   stale: nodes.optional(),

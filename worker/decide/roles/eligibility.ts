@@ -7,8 +7,16 @@ import { allowsPromotion, scoreOf } from '../../../schemas/wire/roles.ts';
 import { instanceOn } from '../everywhere/instances.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { compareCopies, positionIn, withoutPosition } from './copies.ts';
-import { attributeOf, type Database, scoreAttribute } from './databases.ts';
-import { canDetach, droppedCopies, instanceNodes, isReporting, isRunning, otherCopies } from './presence.ts';
+import { attributeOf, type Database, primaryOf, scoreAttribute } from './databases.ts';
+import {
+  canDetach,
+  droppedCopies,
+  instanceNodes,
+  isPrimaryGone,
+  isReporting,
+  isRunning,
+  otherCopies,
+} from './presence.ts';
 import type { Copy, Member, Promotion } from './state.ts';
 
 export type Objection =
@@ -228,12 +236,11 @@ function lacksHandedOver(candidate: Candidate, promotion: Promotion): Objection 
  * they would take over whatever data it has come back with.
  */
 export function followersOf(state: ClusterState, database: Database, node: string, now: number): string[] {
-  const { members, promotion, poll = 0, writer = node } = database.roles;
-  // the promotion of a lost primary stays open until it has a successor
-  if (promotion === undefined || (!promotion.hasEnded && isReporting(state, database, writer, now))) return [];
+  const { members, poll = 0, writer = node } = database.roles;
+  if (!isPrimaryGone(state, database, now)) return [];
   return otherCopies(state, database, node).filter((other) => {
     const { detached, role, probe, mayFollow } = members[other] ?? {};
-    if (detached === poll) return false;
+    if (detached === poll || other === primaryOf(database.roles)) return false;
     const isReported = isReporting(state, database, other, now);
     // an older agent does not report `detached`
     if (isReported && role === 'stopped' && probe === undefined) return false;

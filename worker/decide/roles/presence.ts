@@ -19,9 +19,16 @@ export function isRunning(state: ClusterState, database: Database, node: string,
   return database.roles.members[node]?.role !== 'stopped' && isReporting(state, database, node, now);
 }
 
+/** True if the last primary has stopped or is lost. The promotion of a lost one stays open until it has a successor. */
+export function isPrimaryGone(state: ClusterState, database: Database, now: number): boolean {
+  const primary = primaryOf(database.roles);
+  return primary === undefined ? database.roles.promotion !== undefined : !isReporting(state, database, primary, now);
+}
+
 /** True if the node can be expected to detach its instance from a primary in a moment. */
 export function canDetach(state: ClusterState, database: Database, node: string, now: number): boolean {
-  const { members, poll } = database.roles;
+  const { members, promotion, poll } = database.roles;
+  if (promotion?.hasEnded !== true) return false;
   const { error, polled } = members[node]?.probe ?? {};
   return isReporting(state, database, node, now) && (error === undefined || polled !== poll);
 }

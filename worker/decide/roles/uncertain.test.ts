@@ -135,25 +135,6 @@ for (const synchronous of [STANDBYS, ['bob']])
     deepEqual(cluster.history, ['alice bob', 0]);
   });
 
-test('while the last primary is lost, an earlier one is held for a cut-off node that still follows it', () => {
-  const cluster = new ClusterWithDatabase({ persistence: 'none' });
-  cluster.runSeconds(10);
-  cluster.kill('carol');
-  cluster.runSeconds(20);
-  cluster.crash('alice');
-  cluster.untilPromotions(2);
-  cluster.reboot('alice');
-  cluster.runSeconds(20);
-  for (const node of ['alice', 'bob']) cluster.crash(node);
-  cluster.runSeconds(120);
-  cluster.reboot('alice');
-  assertNeedsPerson(cluster, 'alice');
-  const { role, view } = cluster.server('alice');
-  deepEqual([role, view?.replication?.followers], ['stopped', ['carol']]);
-  equal(cluster.move('alice', { acceptsLoss: true }), '');
-  match(cluster.finish(), /^succeeded: runs on alice/);
-});
-
 test('a suspect whose followers cannot be detached is promoted by the command of status', () => {
   const cluster = new ClusterWithDatabase();
   for (const node of STANDBYS) cluster.server(node).error = 'NOAUTH';

@@ -10,7 +10,7 @@ import { inForce, maintenance } from '../operations/pause.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { type Database, isDatabase, isMultiPrimary, primaryOf, promoterOf } from './databases.ts';
 import { acceptsLoss, followersOf, type Objection, objectionToPromotion } from './eligibility.ts';
-import { instanceNodes, isReporting } from './presence.ts';
+import { instanceNodes, isPrimaryGone, isReporting } from './presence.ts';
 import { mustRestart } from './quorum.ts';
 import { catchUpOf, hasFailedNeed } from './succession.ts';
 import { causeText } from './words.ts';
@@ -117,8 +117,7 @@ function replicationFor(subject: Subject, asker: string): ReplicationView {
   return {
     poll,
     ...(handover !== undefined || promotion?.demotion !== undefined ? { isWatching: true } : {}),
-    // an empty list would release a former primary before its promotion has ended
-    ...(followers?.length ? { followers } : {}),
+    ...(followers && { followers }),
     ...(stale.length === 0 ? {} : { stale }),
     ...(isPrimary && promoter !== undefined && hasFailedNeed(state, promoter) ? { isUrgent: true } : {}),
     ...(catchUp === undefined ? {} : { catchUp: catchUp === 'wait' ? 'wait' : 'done' }),
@@ -127,7 +126,7 @@ function replicationFor(subject: Subject, asker: string): ReplicationView {
 }
 
 function followersShown({ state, database, promoter, owner, now }: Subject, asker: string): string[] | undefined {
-  if (asker === owner) return undefined;
+  if (asker === owner || asker === primaryOf(database.roles) || !isPrimaryGone(state, database, now)) return undefined;
   return promoter !== undefined && acceptsLoss(promoter, asker) ? [] : followersOf(state, database, asker, now);
 }
 

@@ -301,7 +301,7 @@ export class ClusterWithDatabase extends ClusterWithOperations {
     if (this.#persistence === 'crash' || !this.#probes(node)) return false;
     const isSuperseded = view?.instances.some((one) => one.node !== node && one.role === 'promoted') === true;
     const followers = view?.replication?.followers;
-    return !isSuperseded && (followers === undefined ? wasPromoted === true : followers.length > 0);
+    return followers === undefined ? wasPromoted === true && !isSuperseded : followers.length > 0;
   }
 
   #followLease(node: string, server: Server): void {

@@ -219,6 +219,9 @@ test('without a primary, a Redis standby is held while a node may still follow i
   void alice.instance.start(signal);
   await alice.clock.pass(TIMEOUT_MS);
   equal(alice.server.role, 'stopped');
+  // a lost primary is shown so after a restart of the coordinator
+  await alice.view('stopped', 'promoted', { followers: ['carol'] });
+  equal(alice.server.role, 'stopped');
   await alice.view('stopped', 'unpromoted', { followers: [] });
   equal(alice.server.role, 'unpromoted');
 });

@@ -1,0 +1,78 @@
+/** An earlier primary boots while the last one is lost, whose promotion is therefore still open. */
+import { deepEqual, equal, match } from 'node:assert/strict';
+import { test } from 'node:test';
+import { ClusterWithDatabase } from '../testing/database.ts';
+import { assertNeedsPerson } from '../testing/failover.ts';
+
+/** carol is cut off while she follows alice; bob succeeds alice; then both are down. */
+function withBothPrimariesDown({ hasRejoined = true } = {}) {
+  const cluster = new ClusterWithDatabase({ persistence: 'stop' });
+  cluster.runSeconds(10);
+  cluster.kill('carol');
+  cluster.runSeconds(20);
+  cluster.crash('alice', 1);
+  cluster.untilPromotions(2);
+  if (hasRejoined) cluster.reboot('alice');
+  cluster.runSeconds(20);
+  if (hasRejoined) cluster.crash('alice', 1);
+  cluster.crash('bob');
+  cluster.runSeconds(120);
+  return cluster;
+}
+
+function assertPromotedByCommand(cluster) {
+  assertNeedsPerson(cluster, 'alice');
+  equal(cluster.move('alice', { acceptsLoss: true }), '');
+  match(cluster.finish(), /^succeeded: runs on alice/);
+}
+
+for (const hasRejoined of [true, false])
+  test(`it is held for a cut-off node that still follows it, ${hasRejoined ? 'after' : 'without'} a time as a standby`, () => {
+    const cluster = withBothPrimariesDown({ hasRejoined });
+    cluster.reboot('alice');
+    cluster.runSeconds(30);
+    const { role, view } = cluster.server('alice');
+    deepEqual([role, view?.replication?.followers], ['stopped', ['carol']]);
+    assertPromotedByCommand(cluster);
+  });
+
+test('a restart of the coordinator does not end the hold', () => {
+  const cluster = withBothPrimariesDown();
+  cluster.reboot('alice');
+  cluster.runSeconds(30);
+  cluster.restart();
+  cluster.runSeconds(30);
+  equal(cluster.server('alice').role, 'stopped');
+});
+
+test('status fails when the follower is back, since nothing detaches it', () => {
+  const cluster = withBothPrimariesDown();
+  cluster.crash('carol', 1);
+  cluster.reboot('carol');
+  cluster.runSeconds(10);
+  cluster.reboot('alice');
+  assertPromotedByCommand(cluster);
+});
+
+test('without a follower it starts, and status gives the command that promotes it', () => {
+  const cluster = new ClusterWithDatabase();
+  cluster.runSeconds(10);
+  cluster.crash('alice', 1);
+  cluster.untilPromotions(2);
+  cluster.runSeconds(20);
+  for (const node of ['bob', 'carol']) cluster.crash(node);
+  cluster.runSeconds(120);
+  cluster.reboot('alice');
+  assertPromotedByCommand(cluster);
+});
+
+test('a lost primary with a released agent holds none of its standbys', () => {
+  const cluster = new ClusterWithDatabase({ released: ['alice'] });
+  cluster.runSeconds(10);
+  cluster.crash('alice');
+  for (const node of ['bob', 'carol']) cluster.crash(node, 1);
+  cluster.runSeconds(120);
+  for (const node of ['bob', 'carol']) cluster.reboot(node);
+  cluster.untilPromotions(2);
+  deepEqual(cluster.history, ['alice bob', 0]);
+});
