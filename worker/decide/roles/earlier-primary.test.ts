@@ -67,12 +67,27 @@ test('without a follower it starts, and status gives the command that promotes i
 });
 
 test('a lost primary with a released agent holds none of its standbys', () => {
-  const cluster = new ClusterWithDatabase({ released: ['alice'] });
+  const cluster = new ClusterWithDatabase({ released: ['alice', 'carol'] });
   cluster.runSeconds(10);
   cluster.crash('alice');
   for (const node of ['bob', 'carol']) cluster.crash(node, 1);
   cluster.runSeconds(120);
-  for (const node of ['bob', 'carol']) cluster.reboot(node);
+  cluster.reboot('bob');
   cluster.untilPromotions(2);
   deepEqual(cluster.history, ['alice bob', 0]);
+});
+
+test('it stays held when a follower with a released agent reports again', () => {
+  const cluster = new ClusterWithDatabase({ released: ['carol'], db: { on: ['alice', 'bob'] } });
+  cluster.runSeconds(10);
+  cluster.kill('carol');
+  cluster.runSeconds(20);
+  cluster.crash('alice');
+  cluster.untilPromotions(2);
+  cluster.runSeconds(20);
+  cluster.crash('bob');
+  cluster.runSeconds(120);
+  for (const node of ['alice', 'carol']) cluster.reboot(node);
+  assertNeedsPerson(cluster, 'alice');
+  equal(cluster.server('alice').role, 'stopped');
 });

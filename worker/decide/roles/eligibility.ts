@@ -236,7 +236,7 @@ function lacksHandedOver(candidate: Candidate, promotion: Promotion): Objection 
  * they would take over whatever data it has come back with.
  */
 export function followersOf(state: ClusterState, database: Database, node: string, now: number): string[] {
-  const { members, poll = 0, writer = node } = database.roles;
+  const { members, promotion, poll = 0, writer = node } = database.roles;
   if (!isPrimaryGone(state, database, now)) return [];
   return otherCopies(state, database, node).filter((other) => {
     const { detached, role, probe, mayFollow } = members[other] ?? {};
@@ -244,7 +244,8 @@ export function followersOf(state: ClusterState, database: Database, node: strin
     const isReported = isReporting(state, database, other, now);
     // an older agent does not report `detached`
     if (isReported && role === 'stopped' && probe === undefined) return false;
-    return isReported ? node === writer || mayFollow?.includes(node) === true : mayFollow?.includes(node) !== false;
+    const isDetaching = isReported && promotion?.hasEnded === true;
+    return isDetaching ? node === writer || mayFollow?.includes(node) === true : mayFollow?.includes(node) !== false;
   });
 }
 
