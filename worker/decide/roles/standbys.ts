@@ -34,7 +34,7 @@ export function healthOf(state: ClusterState, instances: GroupRecord, primary: s
 
 export function withStandings(state: ClusterState, instances: GroupRecord, before: Roles, now: number): Roles {
   const primary = primaryOf(before);
-  if (primary === undefined) return withLateEvidence(state, instances, before, now);
+  if (primary === undefined) return withLateEvidence(state, instances, withLateMembers(before), now);
   const isProbed = before.members[primary]?.probe !== undefined;
   const isProbeFailing = before.members[primary]?.probe?.error !== undefined;
   const healthy = isCutOff(state, instances, primary) ? undefined : healthOf(state, instances, primary);
@@ -64,6 +64,16 @@ function withUnobservedPrimary(roles: Roles, primary: string): Roles {
   const { nodes = [] } = roles.promotion?.synchronous ?? {};
   const hasOther = Object.keys(roles.members).some((node) => node !== primary && !nodes.includes(node));
   return hasOther ? nodes.reduce(withoutSynchronous, roles) : roles;
+}
+
+/** An instance that is first probed after the primary's end has not been seen to replicate from it. */
+function withLateMembers(before: Roles): Roles {
+  const { members, promotion, writer = '' } = before;
+  const wasProbed = promotion?.timeline !== undefined || members[writer]?.probe !== undefined;
+  if (promotion === undefined || !wasProbed) return before;
+  return Object.entries(members)
+    .filter(([node, { standing, probe }]) => node !== writer && standing === undefined && probe !== undefined)
+    .reduce((roles, [node]) => withMember(roles, node, { standing: 'unconfirmed' }), before);
 }
 
 /** When the coordinator was away, it learns only after the primary's failure that a standby had stopped replicating before it. */

@@ -1,6 +1,7 @@
 /** Failovers of a replicated database when a copy is uncertain: its probe fails, it has changed between two probes, or its node was dropped. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
+import { withGroup } from '../records.ts';
 import { ClusterWithDatabase, PROBING_ABILITIES } from '../testing/database.ts';
 import { assertNeedsPerson, FAILOVER_SECONDS, STANDBYS } from '../testing/failover.ts';
 import { copyBy } from './copies.ts';
@@ -143,4 +144,19 @@ test('a suspect whose followers cannot be detached is promoted by the command of
   assertNeedsPerson(cluster, 'alice');
   equal(cluster.move('alice', { acceptsLoss: true }), '');
   match(cluster.finish(), /^succeeded: runs on alice/);
+});
+
+test('an instance that first reports after the end of the primary is not promoted by its score', () => {
+  const cluster = new ClusterWithDatabase({ links: { bob: 'down' } });
+  cluster.crash('carol');
+  cluster.handle({ type: 'group-stop', group: 'db', operation: 'stop' });
+  cluster.finish('stop');
+  cluster.crash('alice', 1);
+  const group = cluster.group('pg');
+  const { carol: _carol, ...members } = group.roles.members;
+  cluster.state = withGroup(cluster.state, { ...group, roles: { ...group.roles, members } });
+  cluster.reboot('carol');
+  cluster.runSeconds(30);
+  cluster.handle({ type: 'group-start', group: 'db', operation: 'start' });
+  assertNeedsPerson(cluster, 'carol');
 });
