@@ -111,9 +111,10 @@ export class Ledger {
     const lost = this.#inNoCopy();
     const { agent, refuses } = server.host;
     const hasFailed = [...(agent?.runs.values() ?? [])].some((run) => whyStops(run) === 'failure');
-    const { nodes } = this.#database.cluster.coordinator.state?.durable ?? {};
-    const isTakenOut =
-      (nodes?.[server.name]?.mode !== 'ready' || !this.#isListed(server)) && this.#last?.server !== server;
+    const { nodes, groups } = this.#database.cluster.coordinator.state?.durable ?? {};
+    // the last primary keeps its copy unless a person has stopped its group
+    const mayGo = this.#last?.server !== server || groups?.db?.desired === 'stopped';
+    const isTakenOut = (nodes?.[server.name]?.mode !== 'ready' || !this.#isListed(server)) && mayGo;
     if (agent?.ending !== false || hasFailed || refuses.size > 0 || isTakenOut) this.#excusedAt = this.#world.now;
     if (lost.length > 0 && this.#world.now - this.#excusedAt > STOP_ORDER_MS && this.accepted === undefined)
       this.#violated(`${server.name} is stopped with the last copy of`, lost);

@@ -1,6 +1,6 @@
 /**
- * Changes of the document that would get round the promotion scores, or round the lease of a promoted instance. They have to wait for a stop, however
- * the document comes into force: by `apply`, a rollback, the end of a trial, or the confirmation of restored data.
+ * Changes of the document that would get round the promotion scores or the lease of a promoted instance, or end the last copy of the data. They have to
+ * wait for a stop, however the document comes into force: by `apply`, a rollback, the end of a trial, or the confirmation of restored data.
  */
 import type { Config } from '../../../schemas/document/config.ts';
 import { promotableOf, promotedBy } from '../../../schemas/document/promotion.ts';
@@ -15,7 +15,9 @@ import { declaredThings } from '../leases/things.ts';
 import { event } from '../outcome.ts';
 import { withDurable } from '../records.ts';
 import type { ClusterState } from '../state.ts';
-import { promoterOf } from './databases.ts';
+import { isDatabase, promoterOf } from './databases.ts';
+import { lastCopyAmong } from './rolling.ts';
+import { lastCopyText } from './words.ts';
 
 /** @returns why this document cannot follow the one in force now, and what to do. */
 export function obstacleToPromotion(state: ClusterState, next: Config, now: number): string | undefined {
@@ -53,8 +55,25 @@ export function obstacleToPromotion(state: ClusterState, next: Config, now: numb
   }
 
   return groups
-    .flatMap((group) => [ofInstances(group.name), ...promotedBy(group).map((one) => ofPromoter(group.name, one))])
+    .flatMap((group) => [
+      ofInstances(group.name),
+      ofDroppedNodes(state, former.get(group.name), group.on, now),
+      ...promotedBy(group).map((one) => ofPromoter(group.name, one)),
+    ])
     .find((obstacle) => obstacle !== undefined);
+}
+
+/** The instance on a node that the document drops is stopped, which ends data that is only in its memory. */
+function ofDroppedNodes(state: ClusterState, was: string | undefined, on: readonly string[], now: number) {
+  const { groups, nodes, config } = state.durable;
+  const database = was === undefined ? undefined : groups[was];
+  if (database === undefined || !isDatabase(database)) return undefined;
+  const promoter = promoterOf(state, database.name) ?? database;
+  if (database.desired === 'stopped' || promoter.desired === 'stopped') return undefined;
+  const listed = config?.groups[database.name]?.on ?? [];
+  const dropped = listed.filter((node) => !on.includes(node) && nodes[node]?.removed === false);
+  const node = lastCopyAmong(state, database, dropped, now);
+  return node && `keep ${node} in \`on\` until there is a primary: ${lastCopyText(database.name, node, promoter.name)}`;
 }
 
 /** True if the group promotes these instances now. C7: what its owner reports counts before a document that may be old. */

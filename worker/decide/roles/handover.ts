@@ -23,7 +23,7 @@ import { awaitsSuccessor, drainedLastCopy, hasLastCopy, promoterInMemory, scoreD
 import { probedOn } from './standbys.ts';
 import type { Handover } from './state.ts';
 import { catchUpOf, needsHandover, successorsOf } from './succession.ts';
-import { causeText } from './words.ts';
+import { causeText, lastCopyText } from './words.ts';
 
 interface Subject {
   readonly state: ClusterState;
@@ -52,8 +52,7 @@ function lastCopyFailure({ state, promoter, database, now }: Subject): Handover 
   const node =
     isWanted && database.roles.handover?.phase !== 'demoting' ? drainedLastCopy(state, database, now) : undefined;
   if (node === undefined) return undefined;
-  const problem = `the newest data of ${database.name} may be only in the memory of ${node}; \`holdfast group stop ${promoter.name}\` gives it up`;
-  return { phase: 'failed', node, problem };
+  return { phase: 'failed', node, problem: lastCopyText(database.name, node, promoter.name) };
 }
 
 function nextPhase(subject: Subject): Handover | undefined {

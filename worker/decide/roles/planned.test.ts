@@ -6,6 +6,7 @@ import type { CoordinatorEvent } from '../events.ts';
 import { declaredThings } from '../leases/things.ts';
 import { withDurable } from '../records.ts';
 import { ClusterWithDatabase, type DatabaseOptions, databaseDocument } from '../testing/database.ts';
+import { obstacleToPromotion } from './changes.ts';
 
 /** Both standbys replicate, three seconds behind the primary. */
 function lagging(options: DatabaseOptions = {}): ClusterWithDatabase {
@@ -205,6 +206,20 @@ test('without a primary a drain spares the last copy that is only in memory', ()
   cluster.untilPromotions(2);
   deepEqual(cluster.history, ['alice bob', 0]);
 });
+
+for (const isLost of [false, true])
+  test(`without a primary a document cannot drop ${isLost ? 'a lost' : 'the'} node with the last copy in memory`, () => {
+    const cluster = new ClusterWithDatabase({ persistence: 'none', db: { failover: 'manual' } });
+    cluster.crash('alice');
+    cluster.runSeconds(15);
+    if (isLost) cluster.kill('bob');
+    cluster.runSeconds(15);
+    const on = ['alice', 'carol'];
+    const obstacle = () => obstacleToPromotion(cluster.state, databaseDocument({ on }, { on }), cluster.now);
+    match(obstacle(), /^keep bob in `on`.*only in the memory of bob; `holdfast group stop db`/);
+    cluster.handle({ type: 'group-stop', group: 'db', operation: 'stop' });
+    equal(obstacle(), undefined);
+  });
 
 test('a handover outlasts a restart of the coordinator', () => {
   const cluster = lagging();

@@ -1,4 +1,4 @@
-/** When a rolling change may take down the primary, and when it or a drain may take down an instance whose data is only in memory. */
+/** When a rolling change may take down the primary, and when it, a drain or a document may take down an instance whose data is only in memory. */
 import { CATCH_UP_MS } from '../../../schemas/limits.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { handsOff } from '../operations/pause.ts';
@@ -52,25 +52,41 @@ export function scoreDeadline({ everywhere, roles }: GroupRecord): number | unde
 
 /** True if the instance has data only in its memory, and there is no primary from which it would get that back. */
 export function hasLastCopy(state: ClusterState, database: Database, node: string, now: number): boolean {
+  return mayHaveLastCopy(state, database, node, now) && isRunning(state, database, node, now);
+}
+
+/** By its last report, so also of a node that is lost. */
+function mayHaveLastCopy(state: ClusterState, database: Database, node: string, now: number): boolean {
   const { roles } = database;
   const primary = primaryOf(roles);
   if (primary !== undefined && isRunning(state, database, primary, now)) return false;
-  const hasData = (roles.members[node]?.probe?.copy?.is ?? 'empty') !== 'empty';
-  return hasData && isOnlyInMemory(roles, node) && isRunning(state, database, node, now);
+  const { role, probe } = roles.members[node] ?? {};
+  return role !== 'stopped' && (probe?.copy?.is ?? 'empty') !== 'empty' && isOnlyInMemory(roles, node);
 }
 
-/** A drained node whose instance is about to be stopped with writes that no other one has. */
-export function drainedLastCopy(state: ClusterState, database: Database, now: number): string | undefined {
+/** Of the nodes whose instances are to be stopped, one that may have writes in its memory that no other instance has. */
+export function lastCopyAmong(
+  state: ClusterState,
+  database: Database,
+  leaving: readonly string[],
+  now: number,
+): string | undefined {
   const { members } = database.roles;
-  const isDrained = (node: string) => state.durable.nodes[node]?.mode === 'standby';
   const staying = () =>
-    Object.keys(members).filter((node) => !isDrained(node) && isRunning(state, database, node, now));
+    Object.keys(members).filter((node) => !leaving.includes(node) && isRunning(state, database, node, now));
   const hasAllOf = (node: string, other: string) => {
     const { probe } = members[other] ?? {};
     return probe === undefined || compareCopies(probe.copy, members[node]?.probe?.copy) === 'newest';
   };
-  return Object.keys(members).find(
-    (node) =>
-      isDrained(node) && hasLastCopy(state, database, node, now) && !staying().some((other) => hasAllOf(node, other)),
+  return leaving.find(
+    (node) => mayHaveLastCopy(state, database, node, now) && !staying().some((other) => hasAllOf(node, other)),
   );
+}
+
+/** A drained node whose instance is about to be stopped with writes that no other one has. */
+export function drainedLastCopy(state: ClusterState, database: Database, now: number): string | undefined {
+  const drained = Object.keys(database.roles.members).filter(
+    (node) => state.durable.nodes[node]?.mode === 'standby' && isRunning(state, database, node, now),
+  );
+  return lastCopyAmong(state, database, drained, now);
 }

@@ -69,3 +69,8 @@ export function causeText(objection: Objection): string {
       return objection satisfies never;
   }
 }
+
+/** @param group the one whose stop gives the data up. */
+export function lastCopyText(database: string, node: string, group: string): string {
+  return `the newest data of ${database} may be only in the memory of ${node}; \`holdfast group stop ${group}\` gives it up`;
+}
