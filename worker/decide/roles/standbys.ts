@@ -54,6 +54,18 @@ export function withStandings(state: ClusterState, instances: GroupRecord, befor
   );
 }
 
+/** Records which nodes the document has dropped, and whether a primary has gone on without them. */
+export function withDropped(state: ClusterState, instances: GroupRecord, before: Roles, now: number): Roles {
+  const { on = [] } = state.durable.config?.groups[instances.name] ?? {};
+  const primary = primaryOf(before);
+  const healthy = primary === undefined ? undefined : healthOf(state, instances, primary);
+  return Object.entries(before.members).reduce((roles, [node, { dropped = { at: now } }]) => {
+    if (on.includes(node)) return withMember(roles, node, { dropped: undefined });
+    const isOutdated = healthy !== undefined && healthy.until > dropped.at;
+    return withMember(roles, node, { dropped: isOutdated ? { ...dropped, isOutdated } : dropped });
+  }, before);
+}
+
 const markAgeMs = ({ since, until, mark }: Healthy) => until - (mark?.at ?? since - STANDBY_LAG_MS);
 
 /** True if the primary has gone on for so long without a successful probe that no lag would be noticed. */

@@ -23,7 +23,7 @@ import type { ClusterState, GroupRecord } from '../state.ts';
 import { attributeOf, isMultiPrimary, promoterOf, scoreAttribute } from './databases.ts';
 import { trustedRoles, withRoles } from './life.ts';
 import { withoutSynchronous, withPromotionReported } from './promotions.ts';
-import { withStandings } from './standbys.ts';
+import { withDropped, withStandings } from './standbys.ts';
 import type { Member, Probed, Roles } from './state.ts';
 
 export function onRoles(before: ClusterState, report: Report, now: number): Outcome {
@@ -32,7 +32,8 @@ export function onRoles(before: ClusterState, report: Report, now: number): Outc
   for (const instance of report.roles ?? []) {
     const group = groupOfLease(state.durable, instance.group);
     if (group === undefined) continue;
-    const roles = withStandings(state, group, withReport(state, group, report, instance), now);
+    const reported = withReport(state, group, report, instance);
+    const roles = withDropped(state, group, withStandings(state, group, reported, now), now);
     const stored = withRoles(state, group, roles, report.node);
     state = stored.state;
     effects.push(...stored.effects);

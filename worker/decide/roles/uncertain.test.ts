@@ -2,7 +2,7 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { withGroup } from '../records.ts';
-import { ClusterWithDatabase, PROBING_ABILITIES } from '../testing/database.ts';
+import { ClusterWithDatabase, databaseDocument, PROBING_ABILITIES } from '../testing/database.ts';
 import { assertNeedsPerson, FAILOVER_SECONDS, STANDBYS } from '../testing/failover.ts';
 import { copyBy } from './copies.ts';
 
@@ -91,6 +91,17 @@ for (const isJustDropped of [true, false])
       cluster.untilPromotions(2);
     }
   });
+
+test('a stale copy that was dropped after the crash of the primary counts against it', () => {
+  const cluster = new ClusterWithDatabase();
+  cluster.standbys({ link: 'down' });
+  cluster.runSeconds(FAILOVER_SECONDS);
+  cluster.crashAndReboot('alice', 0);
+  cluster.runSeconds(FAILOVER_SECONDS);
+  cluster.handle({ type: 'apply', config: databaseDocument({ on: ['alice'] }, { on: ['alice'] }) });
+  assertNeedsPerson(cluster, 'alice');
+  match(cluster.summary(), /to keep them, add bob to `on`/);
+});
 
 test('where promotions share a timeline, a restarted copy gets to the last one only by replicating', () => {
   const before = { is: 'unknown', promotion: 2, was: { promotion: 1, timeline: 'none' } } as const;
