@@ -5,8 +5,8 @@ import { ClusterWithDatabase } from '../testing/database.ts';
 import { assertNeedsPerson } from '../testing/failover.ts';
 
 /** carol is cut off while she follows alice; bob succeeds alice; then both are down. */
-function withBothPrimariesDown({ hasRejoined = true } = {}) {
-  const cluster = new ClusterWithDatabase({ persistence: 'stop' });
+function withBothPrimariesDown({ hasRejoined = true, released = [] } = {}) {
+  const cluster = new ClusterWithDatabase({ released });
   cluster.runSeconds(10);
   cluster.kill('carol');
   cluster.runSeconds(20);
@@ -88,6 +88,13 @@ test('it stays held when a follower with a released agent reports again', () => 
   cluster.crash('bob');
   cluster.runSeconds(120);
   for (const node of ['alice', 'carol']) cluster.reboot(node);
+  assertNeedsPerson(cluster, 'alice');
+  equal(cluster.server('alice').role, 'stopped');
+});
+
+test('it is held for a follower on record when the lost primary has a released agent', () => {
+  const cluster = withBothPrimariesDown({ released: ['bob'] });
+  cluster.reboot('alice');
   assertNeedsPerson(cluster, 'alice');
   equal(cluster.server('alice').role, 'stopped');
 });

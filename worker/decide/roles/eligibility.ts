@@ -244,8 +244,9 @@ export function followersOf(state: ClusterState, database: Database, node: strin
     const isReported = isReporting(state, database, other, now);
     // an older agent does not report `detached`
     if (isReported && role === 'stopped' && probe === undefined) return false;
-    const isDetaching = isReported && promotion?.hasEnded === true;
-    return isDetaching ? node === writer || mayFollow?.includes(node) === true : mayFollow?.includes(node) !== false;
+    if (isReported && promotion?.hasEnded === true) return node === writer || mayFollow?.includes(node) === true;
+    // after the loss of a primary without a probe the scores decide, so only a follower on record counts
+    return mayFollow?.includes(node) ?? (promotion?.hasEnded === true || promotion?.isProbed === true);
   });
 }
 

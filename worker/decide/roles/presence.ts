@@ -19,14 +19,10 @@ export function isRunning(state: ClusterState, database: Database, node: string,
   return database.roles.members[node]?.role !== 'stopped' && isReporting(state, database, node, now);
 }
 
-/**
- * True if the last primary has stopped or is lost. The promotion of a lost one stays open until it has a successor; if it had no probe, it counts
- * only then, and the scores decide meanwhile.
- */
+/** True if the last primary has stopped or is lost. The promotion of a lost one stays open until it has a successor. */
 export function isPrimaryGone(state: ClusterState, database: Database, now: number): boolean {
   const primary = primaryOf(database.roles);
-  if (primary === undefined) return database.roles.promotion !== undefined;
-  return database.roles.members[primary]?.probe !== undefined && !isReporting(state, database, primary, now);
+  return primary === undefined ? database.roles.promotion !== undefined : !isReporting(state, database, primary, now);
 }
 
 /** True if the node can be expected to detach its instance from a primary in a moment. */

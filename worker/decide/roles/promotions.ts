@@ -79,8 +79,10 @@ function withPromotion(roles: Roles, change: Partial<Promotion>): Roles {
   return isEqual(promotion, roles.promotion) ? roles : { ...roles, promotion };
 }
 
-function withPrimarySample(roles: Roles, { replication, demotion }: RoleReport): Roles {
-  const sample = replication?.sample;
+function withPrimarySample(before: Roles, { replication, demotion }: RoleReport): Roles {
+  if (replication === undefined) return before;
+  const roles = withPromotion(before, { isProbed: true });
+  const { sample } = replication;
   if (sample === undefined) return roles;
   const { timeline } = sample;
   if (demotion !== undefined) return withPromotion(roles, { timeline });

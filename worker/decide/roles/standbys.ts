@@ -80,9 +80,8 @@ function withUnobservedPrimary(roles: Roles, primary: string): Roles {
 
 /** An instance that is first probed after the primary's end has not been seen to replicate from it. */
 function withLateMembers(before: Roles): Roles {
-  const { members, promotion, writer = '' } = before;
-  const wasProbed = promotion?.timeline !== undefined || members[writer]?.probe !== undefined;
-  if (promotion === undefined || !wasProbed) return before;
+  const { members, promotion, writer } = before;
+  if (promotion?.isProbed !== true) return before;
   return Object.entries(members)
     .filter(([node, { standing, probe }]) => node !== writer && standing === undefined && probe !== undefined)
     .reduce((roles, [node]) => withMember(roles, node, { standing: 'unconfirmed' }), before);

@@ -68,6 +68,8 @@ export interface Probed extends ReplicationReport {
 export interface Promotion {
   /** Rises with each one within a life. */
   readonly count: number;
+  /** The primary had a probe. */
+  readonly isProbed?: true;
   readonly timeline?: string | undefined;
   /** No write is acknowledged unless one of `nodes` has it. Writes up to `position` may have been acknowledged without them. Left out: asynchronous. */
   readonly synchronous?: { readonly nodes: readonly string[]; readonly position: number } | undefined;

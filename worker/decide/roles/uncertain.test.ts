@@ -171,3 +171,12 @@ test('an instance that first reports after the end of the primary is not promote
   cluster.handle({ type: 'group-start', group: 'db', operation: 'start' });
   assertNeedsPerson(cluster, 'carol');
 });
+
+test('the scores still decide when a primary without a probe boots with a newer agent', () => {
+  const cluster = new ClusterWithDatabase({ released: ['alice'], persistence: 'crash' });
+  cluster.runSeconds(20);
+  cluster.crashAndReboot('alice', 1);
+  cluster.agent('alice').told = { abilities: PROBING_ABILITIES };
+  cluster.untilPromotions(2);
+  deepEqual(cluster.history, ['alice bob', 0]);
+});
