@@ -98,3 +98,19 @@ test('it is held for a follower on record when the lost primary has a released a
   assertNeedsPerson(cluster, 'alice');
   equal(cluster.server('alice').role, 'stopped');
 });
+
+test('as a standby it is sent the cut-off nodes that may still follow it', () => {
+  const cluster = new ClusterWithDatabase();
+  cluster.runSeconds(10);
+  cluster.kill('carol');
+  cluster.runSeconds(20);
+  cluster.crash('alice');
+  cluster.untilPromotions(2);
+  cluster.reboot('alice');
+  cluster.runSeconds(20);
+  const followedBy = () => cluster.server('alice').view?.replication?.followedBy;
+  deepEqual([cluster.server('alice').role, followedBy()], ['unpromoted', ['carol']]);
+  cluster.reboot('carol');
+  cluster.runSeconds(20);
+  equal(followedBy(), undefined);
+});

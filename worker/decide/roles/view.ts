@@ -10,7 +10,7 @@ import { inForce, maintenance } from '../operations/pause.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { type Database, isDatabase, isMultiPrimary, primaryOf, promoterOf } from './databases.ts';
 import { acceptsLoss, followersOf, type Objection, objectionToPromotion } from './eligibility.ts';
-import { instanceNodes, isPrimaryGone, isReporting } from './presence.ts';
+import { instanceNodes, isPrimaryGone, isReporting, otherCopies } from './presence.ts';
 import { mustRestart } from './quorum.ts';
 import { catchUpOf, hasFailedNeed } from './succession.ts';
 import { causeText } from './words.ts';
@@ -113,11 +113,13 @@ function replicationFor(subject: Subject, asker: string): ReplicationView {
     return { poll, detach: true, ...(followers && { followers }), ...refusalFor(subject, asker) };
   const stale = isPaused ? [] : instanceNodes(state, database).filter((node) => members[node]?.standing === 'stale');
   const isPrimary = primaryOf(database.roles) === asker;
+  const followedBy = isPrimary ? [] : followersOfStandby(subject, asker);
   const catchUp = isPrimary ? catchUpOf(state, database, now) : undefined;
   return {
     poll,
     ...(handover !== undefined || promotion?.demotion !== undefined ? { isWatching: true } : {}),
     ...(followers && { followers }),
+    ...(followedBy.length === 0 ? {} : { followedBy }),
     ...(stale.length === 0 ? {} : { stale }),
     ...(isPrimary && promoter !== undefined && hasFailedNeed(state, promoter) ? { isUrgent: true } : {}),
     ...(catchUp === undefined ? {} : { catchUp: catchUp === 'wait' ? 'wait' : 'done' }),
@@ -128,6 +130,15 @@ function replicationFor(subject: Subject, asker: string): ReplicationView {
 function followersShown({ state, database, promoter, owner, now }: Subject, asker: string): string[] | undefined {
   if (asker === owner || asker === primaryOf(database.roles) || !isPrimaryGone(state, database, now)) return undefined;
   return promoter !== undefined && acceptsLoss(promoter, asker) ? [] : followersOf(state, database, asker, now);
+}
+
+/** Followers lose nothing to a server that comes back from a crash with all its data. */
+function followersOfStandby({ state, database }: Subject, asker: string): string[] {
+  const { members } = database.roles;
+  if (members[asker]?.probe?.persistence === 'crash') return [];
+  return otherCopies(state, database, asker).filter(
+    (other) => other !== primaryOf(database.roles) && members[other]?.mayFollow?.includes(asker) === true,
+  );
 }
 
 function refusalFor(subject: Subject, asker: string): Pick<ReplicationView, 'refusal'> {

@@ -111,6 +111,12 @@ class Alice {
     this.instance = this.#newInstance();
   }
 
+  reboot(): void {
+    this.server.role = 'stopped';
+    this.#texts.runtime = '';
+    this.restartAgent();
+  }
+
   /** Delivers a view in which all of alice's writes are stored, and lets the instance react. */
   async view(alice: Role, bob: Role, replication: Partial<ReplicationView> = {}): Promise<void> {
     this.#version += 1;
@@ -225,6 +231,19 @@ test('without a primary, a Redis standby is held while a node may still follow i
   await alice.view('stopped', 'unpromoted', { followers: [] });
   equal(alice.server.role, 'unpromoted');
 });
+
+for (const followedBy of [undefined, ['carol']])
+  test(`a Redis standby that boots without a coordinator ${followedBy ? 'is held for a follower' : 'starts'}`, async () => {
+    const alice = new Alice();
+    await alice.start('promoted');
+    await alice.view('unpromoted', 'promoted', followedBy && { followedBy });
+    alice.reboot();
+    void alice.instance.start(signal);
+    await alice.clock.pass(2 * TIMEOUT_MS);
+    equal(alice.server.role, followedBy ? 'stopped' : 'unpromoted');
+    await alice.view('stopped', 'promoted', followedBy && { followedBy });
+    equal(alice.server.role, 'unpromoted');
+  });
 
 test('a standby without a probe is not held for a lost node', async () => {
   const alice = new Alice('unprobed');
