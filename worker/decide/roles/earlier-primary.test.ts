@@ -110,7 +110,9 @@ test('as a standby it is sent the cut-off nodes that may still follow it', () =>
   cluster.runSeconds(20);
   const followedBy = () => cluster.server('alice').view?.replication?.followedBy;
   deepEqual([cluster.server('alice').role, followedBy()], ['unpromoted', ['carol']]);
+  cluster.crash('carol');
+  cluster.standby('carol');
   cluster.reboot('carol');
   cluster.runSeconds(20);
-  equal(followedBy(), undefined);
+  deepEqual([cluster.server('carol').role, followedBy()], ['stopped', undefined]);
 });

@@ -133,12 +133,14 @@ function followersShown({ state, database, promoter, owner, now }: Subject, aske
 }
 
 /** Followers lose nothing to a server that comes back from a crash with all its data. */
-function followersOfStandby({ state, database }: Subject, asker: string): string[] {
+function followersOfStandby({ state, database, now }: Subject, asker: string): string[] {
   const { members } = database.roles;
   if (members[asker]?.probe?.persistence === 'crash') return [];
-  return otherCopies(state, database, asker).filter(
-    (other) => other !== primaryOf(database.roles) && members[other]?.mayFollow?.includes(asker) === true,
-  );
+  return otherCopies(state, database, asker).filter((other) => {
+    const { role, mayFollow } = members[other] ?? {};
+    const isStopped = role === 'stopped' && isReporting(state, database, other, now);
+    return other !== primaryOf(database.roles) && !isStopped && mayFollow?.includes(asker) === true;
+  });
 }
 
 function refusalFor(subject: Subject, asker: string): Pick<ReplicationView, 'refusal'> {

@@ -51,11 +51,11 @@ export class DurableState {
 /** With version 0, so that the coordinator refuses a score that the agent raises by it. */
 function lasting({ group, life, instances, attributes, replication }: RoleView): RoleView {
   // after a boot the primary may be gone, and their copies the last ones
-  const followers = replication?.followedBy;
+  const followedBy = replication?.followedBy;
   return {
     ...{ group, life, version: 0, session: '-', stored: 0, refused: 0 },
     instances: instances.map((one) => ({ ...one, prepared: 0 })),
     attributes: attributes.filter(({ forever }) => forever),
-    ...(followers && { replication: { poll: 0, followers } }),
+    ...(followedBy && { replication: { poll: 0, followedBy, followers: followedBy } }),
   };
 }

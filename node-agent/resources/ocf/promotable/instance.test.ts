@@ -237,10 +237,12 @@ for (const followedBy of [undefined, ['carol']])
     const alice = new Alice();
     await alice.start('promoted');
     await alice.view('unpromoted', 'promoted', followedBy && { followedBy });
-    alice.reboot();
-    void alice.instance.start(signal);
-    await alice.clock.pass(2 * TIMEOUT_MS);
-    equal(alice.server.role, followedBy ? 'stopped' : 'unpromoted');
+    for (const boot of ['first boot', 'second boot']) {
+      alice.reboot();
+      void alice.instance.start(signal);
+      await alice.clock.pass(2 * TIMEOUT_MS);
+      equal(alice.server.role, followedBy ? 'stopped' : 'unpromoted', boot);
+    }
     await alice.view('stopped', 'promoted', followedBy && { followedBy });
     equal(alice.server.role, 'unpromoted');
   });
