@@ -27,8 +27,10 @@ export class Database {
     this.#tick();
   }
 
+  /** Not an earlier one whose host is suspended: its guard kills it when that wakes. */
   get primary(): Server | undefined {
-    return this.servers.find(({ isPrimary, promotedIn }) => isPrimary && promotedIn !== undefined);
+    const last = this.ledger.lastPromoted;
+    return last?.isPrimary === true && last.promotedIn !== undefined ? last : undefined;
   }
 
   /** The standbys that a server believes to be connected. */

@@ -46,6 +46,10 @@ export class Ledger {
     return this.#database.cluster.world;
   }
 
+  get lastPromoted(): Server | undefined {
+    return this.#last?.server;
+  }
+
   get lastWriteAt(): number {
     return this.#writes.at(-1)?.at ?? Number.NEGATIVE_INFINITY;
   }
