@@ -47,8 +47,8 @@ function copyFrom(primary: Server, server: Server): void {
 /** Moves the primary where `status` asks for that. */
 export function moveIfAsked(database: Database): void {
   const { cluster } = database;
-  const [, group] = /`holdfast move ([\w-]+)`/.exec(reasons(database)) ?? [];
-  if (group !== undefined) cluster.coordinator.act({ type: 'move', group, to: null, operation: cluster.operation() });
+  const [, group, to = null] = /`holdfast move ([\w-]+)(?: --to (\w+))?`/.exec(reasons(database)) ?? [];
+  if (group !== undefined) cluster.coordinator.act({ type: 'move', group, to, operation: cluster.operation() });
 }
 
 /** Gives up writes where `status` offers that. */
