@@ -101,7 +101,7 @@ export const replicationViewSchema = z.object({
   detach: z.boolean().optional(),
   /** Instances that may still follow this one as a former primary. Until there are none, it does not start. Left out while its node has the lease, or a primary reports. */
   followers: nodes.optional(),
-  /** To a standby: instances that may still follow it from its time as the primary. After a boot it does not start by this view. */
+  /** To a standby: instances that may still follow it from its time as the primary. It does not start by this view, unless `followers` says so. */
   followedBy: nodes.optional(),
   /** Standbys that do not replicate. Left out while the database is paused. */
   stale: nodes.optional(),

@@ -116,3 +116,19 @@ test('as a standby it is sent the cut-off nodes that may still follow it', () =>
   cluster.runSeconds(20);
   deepEqual([cluster.server('carol').role, followedBy()], ['stopped', undefined]);
 });
+
+for (const isPrimaryDown of [true, false])
+  test(`with a follower it ${isPrimaryDown ? 'is held while the primary is down but not yet lost' : 'starts once the primary is probed'}`, () => {
+    const cluster = new ClusterWithDatabase();
+    cluster.runSeconds(10);
+    cluster.kill('carol');
+    cluster.runSeconds(20);
+    cluster.crash('alice');
+    cluster.untilPromotions(2);
+    cluster.reboot('alice');
+    cluster.runSeconds(20);
+    if (isPrimaryDown) cluster.crash('bob');
+    cluster.crashAndReboot('alice');
+    cluster.runSeconds(30);
+    equal(cluster.server('alice').role, isPrimaryDown ? 'stopped' : 'unpromoted');
+  });

@@ -11,7 +11,9 @@ import type { ClusterState, GroupRecord } from '../state.ts';
 import { type Database, isDatabase, isMultiPrimary, primaryOf, promoterOf } from './databases.ts';
 import { acceptsLoss, followersOf, type Objection, objectionToPromotion } from './eligibility.ts';
 import { instanceNodes, isPrimaryGone, isReporting, otherCopies } from './presence.ts';
+import { versionSeen } from './promotions.ts';
 import { mustRestart } from './quorum.ts';
+import { probedOn } from './standbys.ts';
 import { catchUpOf, hasFailedNeed } from './succession.ts';
 import { causeText } from './words.ts';
 
@@ -135,12 +137,21 @@ function followersShown({ state, database, promoter, owner, now }: Subject, aske
 /** Followers lose nothing to a server that comes back from a crash with all its data. */
 function followersOfStandby({ state, database, now }: Subject, asker: string): string[] {
   const { members } = database.roles;
-  if (members[asker]?.probe?.persistence === 'crash') return [];
+  if (members[asker]?.probe?.persistence === 'crash' || hasPrimaryOutlived(state, database, asker)) return [];
   return otherCopies(state, database, asker).filter((other) => {
     const { role, mayFollow } = members[other] ?? {};
     const isStopped = role === 'stopped' && isReporting(state, database, other, now);
     return other !== primaryOf(database.roles) && !isStopped && mayFollow?.includes(asker) === true;
   });
+}
+
+/** True if this instance has stopped, and the primary has been probed since or has no probe. Until then it may be down without being known as lost. */
+function hasPrimaryOutlived(state: ClusterState, database: Database, node: string): boolean {
+  const { roles } = database;
+  const { role, since = 0 } = roles.members[node] ?? {};
+  if (role !== 'stopped') return false;
+  const probed = probedOn(state, database, primaryOf(roles) ?? '');
+  return roles.promotion?.isProbed !== true || versionSeen(roles, probed) >= since;
 }
 
 function refusalFor(subject: Subject, asker: string): Pick<ReplicationView, 'refusal'> {

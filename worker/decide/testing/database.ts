@@ -300,7 +300,7 @@ export class ClusterWithDatabase extends ClusterWithOperations {
   #isHeld(node: string, { view, wasPromoted }: Server): boolean {
     if (this.#persistence === 'crash' || !this.#probes(node)) return false;
     const isSuperseded = view?.instances.some((one) => one.node !== node && one.role === 'promoted') === true;
-    const followers = view?.replication?.followers;
+    const followers = view?.replication?.followers ?? view?.replication?.followedBy;
     return followers === undefined ? wasPromoted === true && !isSuperseded : followers.length > 0;
   }
 

@@ -56,6 +56,6 @@ function lasting({ group, life, instances, attributes, replication }: RoleView):
     ...{ group, life, version: 0, session: '-', stored: 0, refused: 0 },
     instances: instances.map((one) => ({ ...one, prepared: 0 })),
     attributes: attributes.filter(({ forever }) => forever),
-    ...(followedBy && { replication: { poll: 0, followedBy, followers: followedBy } }),
+    ...(followedBy && { replication: { poll: 0, followedBy } }),
   };
 }

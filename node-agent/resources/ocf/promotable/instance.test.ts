@@ -243,7 +243,7 @@ for (const followedBy of [undefined, ['carol']])
       await alice.clock.pass(2 * TIMEOUT_MS);
       equal(alice.server.role, followedBy ? 'stopped' : 'unpromoted', boot);
     }
-    await alice.view('stopped', 'promoted', followedBy && { followedBy });
+    await alice.view('stopped', 'promoted');
     equal(alice.server.role, 'unpromoted');
   });
 

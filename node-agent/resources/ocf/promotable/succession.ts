@@ -85,7 +85,7 @@ function startHold(
 ): string | undefined {
   // after an orderly stop it has all its data, but its node may still have the address to which clients write
   const mayBeReached = lastSample !== null && demotion !== null && view?.replication !== undefined;
-  const followers = view?.replication?.followers;
+  const followers = view?.replication?.followers ?? view?.replication?.followedBy;
   // a lost primary is shown as promoted while it may have the lease
   if (isAnotherPromoted(view, node) && !followers?.length) return undefined;
   // a node that is cut off may still follow an earlier primary; without a probe nobody knows whom a node follows
