@@ -99,9 +99,9 @@ export const replicationViewSchema = z.object({
   isWatching: z.boolean().optional(),
   /** There is no primary: standbys stop following the last one. */
   detach: z.boolean().optional(),
-  /** Instances that may still follow this one as a former primary. Until there are none, it does not start. Left out while its node has the lease, or a primary reports. */
+  /** Instances that may still follow this one as a former primary. Until there are none, it does not start. Left out while its node has the lease; while a primary reports, left out or empty. */
   followers: nodes.optional(),
-  /** To a standby: instances that may still follow it from its time as the primary. It does not start by this view, unless `followers` says so. */
+  /** To a standby: instances that may still follow it from its time as the primary. Its node stores them. They hold its start where `followers` is left out. */
   followedBy: nodes.optional(),
   /** Standbys that do not replicate. Left out while the database is paused. */
   stale: nodes.optional(),

@@ -132,3 +132,17 @@ for (const isPrimaryDown of [true, false])
     cluster.runSeconds(30);
     equal(cluster.server('alice').role, isPrimaryDown ? 'stopped' : 'unpromoted');
   });
+
+test('permission to start does not take away the followers that its node stores', () => {
+  const cluster = new ClusterWithDatabase();
+  cluster.runSeconds(10);
+  cluster.kill('carol');
+  cluster.runSeconds(20);
+  cluster.crash('alice');
+  cluster.untilPromotions(2);
+  cluster.server('alice').crashed = { kind: 'crashed' };
+  cluster.reboot('alice');
+  cluster.runSeconds(20);
+  const { followers, followedBy } = cluster.server('alice').view.replication;
+  deepEqual([followers, followedBy], [[], ['carol']]);
+});

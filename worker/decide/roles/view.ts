@@ -116,11 +116,12 @@ function replicationFor(subject: Subject, asker: string): ReplicationView {
   const stale = isPaused ? [] : instanceNodes(state, database).filter((node) => members[node]?.standing === 'stale');
   const isPrimary = primaryOf(database.roles) === asker;
   const followedBy = isPrimary ? [] : followersOfStandby(subject, asker);
+  const mayStart = followedBy.length > 0 && hasPrimaryOutlived(state, database, asker);
   const catchUp = isPrimary ? catchUpOf(state, database, now) : undefined;
   return {
     poll,
     ...(handover !== undefined || promotion?.demotion !== undefined ? { isWatching: true } : {}),
-    ...(followers && { followers }),
+    ...((followers || mayStart) && { followers: followers ?? [] }),
     ...(followedBy.length === 0 ? {} : { followedBy }),
     ...(stale.length === 0 ? {} : { stale }),
     ...(isPrimary && promoter !== undefined && hasFailedNeed(state, promoter) ? { isUrgent: true } : {}),
@@ -137,7 +138,7 @@ function followersShown({ state, database, promoter, owner, now }: Subject, aske
 /** Followers lose nothing to a server that comes back from a crash with all its data. */
 function followersOfStandby({ state, database, now }: Subject, asker: string): string[] {
   const { members } = database.roles;
-  if (members[asker]?.probe?.persistence === 'crash' || hasPrimaryOutlived(state, database, asker)) return [];
+  if (members[asker]?.probe?.persistence === 'crash') return [];
   return otherCopies(state, database, asker).filter((other) => {
     const { role, mayFollow } = members[other] ?? {};
     const isStopped = role === 'stopped' && isReporting(state, database, other, now);
