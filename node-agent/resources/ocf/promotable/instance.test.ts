@@ -25,6 +25,7 @@ interface Server {
   /** This action has no effect, and ends only when it is aborted. */
   hangsIn?: Action['action'] | undefined;
   probeError?: string;
+  persistence?: 'none' | 'stop';
 }
 
 /** Has the server's process while that runs. */
@@ -75,7 +76,10 @@ function agentFor(server: Server, type: AgentType): Agent {
     startsAsStandby: type === 'galera',
     async probe() {
       if (server.probeError !== undefined) throw new Error(server.probeError);
-      return { follows: null, sample: { link: 'up', timeline: 't', position: 7, persistence: 'stop' } };
+      return {
+        follows: null,
+        sample: { link: 'up', timeline: 't', position: 7, persistence: server.persistence ?? 'stop' },
+      };
     },
   };
   return {
@@ -245,6 +249,20 @@ for (const followedBy of [undefined, ['carol']])
     }
     await alice.view('stopped', 'promoted');
     equal(alice.server.role, 'unpromoted');
+  });
+
+for (const [persistence, probeError, state] of [
+  ['none', undefined, 'running'],
+  ['none', 'refused', 'failed'],
+  ['stop', undefined, 'failed'],
+])
+  test(`a standby whose monitor times out is ${state} with persistence ${persistence} and ${probeError ? 'no' : 'an'} answer to its probe`, async () => {
+    const alice = new Alice();
+    await alice.start();
+    Object.assign(alice.server, { persistence, probeError, hangsIn: 'monitor' });
+    const probed = alice.instance.probe(alice.clock.limit(TIMEOUT_MS));
+    await alice.clock.pass(2 * TIMEOUT_MS);
+    equal((await probed).state, state);
   });
 
 test('a standby without a probe is not held for a lost node', async () => {

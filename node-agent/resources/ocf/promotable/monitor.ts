@@ -53,6 +53,9 @@ export async function monitor(subject: Subject, signal: AbortSignal, mayLinger: 
     // the server may have recovered between the two
     ({ result, cut } = await run(subject, isProbe, patienceMs, signal));
   }
+  const hasNoAnswer = cut === undefined && !('code' in result);
+  if (hasNoAnswer && was === 'unpromoted' && processes.exist && (await servesFromMemory(subject)))
+    return { state: 'running', note: 'its monitor did not end, but the server answers' };
   // among instances with a lease only a promoted one writes about the others
   const role = cut === undefined ? roleBy(result) : agent.all ? was : 'promoted';
   // heartbeat:redis starts its server as a primary
@@ -84,6 +87,14 @@ async function excuse({ agent, memory, prober }: Subject): Promise<string | unde
   // an older coordinator would count it as taking writes
   const order = memory.now.view?.replication;
   return kind === 'partitioned' && order !== undefined && order.restart !== true ? 'it has no quorum' : undefined;
+}
+
+/** True if the server answers, and a restart would end its data. A monitor also times out when this agent has been stalled. */
+async function servesFromMemory({ agent, prober }: Subject): Promise<boolean> {
+  if (agent.driver === undefined) return false;
+  await prober.probe();
+  const { sample } = prober.reading;
+  return sample?.persistence === 'none' && sample.isEmpty !== true;
 }
 
 function run({ agent, memory, actions }: Subject, isProbe: boolean, patienceMs: number, signal: AbortSignal) {
