@@ -55,7 +55,7 @@ describe('P3: an agent that starts', () => {
     await until('the fired lease is being disarmed', () => guard.asked('disarm').length > 0);
     writeFileSync(join(dir, 'policy.yaml'), '{}');
     await until('the change is noticed', () => lines.some((line) => line.startsWith('policy.yaml has changed')));
-    await pause();
+    await pause(); // what must not happen has no condition
     answerDisarm();
     await started;
     const report = await firstReport(coordinator, 'it reports', () => true);
