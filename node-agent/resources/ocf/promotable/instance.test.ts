@@ -77,7 +77,7 @@ function agentFor(server: Server, type: AgentType): Agent {
     async probe() {
       if (server.probeError !== undefined) throw new Error(server.probeError);
       return {
-        follows: null,
+        ...(server.role !== 'promoted' && { follows: null }),
         sample: { link: 'up', timeline: 't', position: 7, persistence: server.persistence ?? 'stop' },
       };
     },
@@ -251,6 +251,12 @@ for (const followedBy of [undefined, ['carol']])
     equal(alice.server.role, 'unpromoted');
   });
 
+async function stateAfterTimeout(alice: Alice) {
+  const probed = alice.instance.probe(alice.clock.limit(TIMEOUT_MS));
+  await alice.clock.pass(2 * TIMEOUT_MS);
+  return (await probed).state;
+}
+
 for (const [persistence, probeError, state] of [
   ['none', undefined, 'running'],
   ['none', 'refused', 'failed'],
@@ -260,9 +266,42 @@ for (const [persistence, probeError, state] of [
     const alice = new Alice();
     await alice.start();
     Object.assign(alice.server, { persistence, probeError, hangsIn: 'monitor' });
-    const probed = alice.instance.probe(alice.clock.limit(TIMEOUT_MS));
+    equal(await stateAfterTimeout(alice), state);
+  });
+
+test('a standby with data in memory fails when three monitors in a row time out', async () => {
+  const alice = new Alice();
+  await alice.start();
+  alice.server.persistence = 'none';
+  const states = [];
+  for (const hangs of [true, true, false, true, true, true]) {
+    alice.server.hangsIn = hangs ? 'monitor' : undefined;
+    states.push(await stateAfterTimeout(alice));
+  }
+  deepEqual(states, ['running', 'running', 'running', 'running', 'running', 'failed']);
+});
+
+test('a server that was promoted by hand fails when its monitor times out', async () => {
+  const alice = new Alice();
+  await alice.start();
+  Object.assign(alice.server, { role: 'promoted', persistence: 'none', hangsIn: 'monitor' });
+  equal(await stateAfterTimeout(alice), 'failed');
+});
+
+for (const role of ['promoted', 'unpromoted'])
+  test(`a server that is ${role} after a promote is killed if no monitor shows its role`, async () => {
+    const alice = new Alice();
+    await alice.start();
+    Object.assign(alice.server, { persistence: 'none', hangsIn: 'monitor' });
+    const promoted = alice.instance.promote(alice.clock.limit(TIMEOUT_MS), new FakeCgroup('lease', alice.server));
+    await alice.clock.pass(0);
+    await alice.view('promoting', 'unpromoted');
     await alice.clock.pass(2 * TIMEOUT_MS);
-    equal((await probed).state, state);
+    equal((await promoted).ok, false);
+    Object.assign(alice.server, { role });
+    const demoted = alice.instance.demote(alice.clock.limit(TIMEOUT_MS), false);
+    await alice.clock.pass(2 * TIMEOUT_MS);
+    deepEqual([await demoted, alice.server.role], [OK, 'stopped']);
   });
 
 test('a standby without a probe is not held for a lost node', async () => {

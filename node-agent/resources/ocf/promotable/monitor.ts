@@ -12,6 +12,8 @@ import type { Prober } from './replication/prober.ts';
 
 /** How long a monitor waits for the first view of a session. */
 const FIRST_VIEW_MS = 2_000;
+/** Monitors in a row that may end without an exit code on a standby with data in memory. They also time out when this agent is stalled. */
+const TOLERATED_UNANSWERED = 2;
 
 const ROLE_BY_CODE: Readonly<Record<number, Role>> = {
   0: 'unpromoted',
@@ -29,6 +31,8 @@ interface Subject {
   readonly clock: Clock;
   /** The monitor is part of a demote. */
   readonly isDemoting: boolean;
+  /** Counts the monitors in a row that have ended without an exit code. */
+  readonly unanswered: { count: number };
 }
 
 /**
@@ -36,7 +40,7 @@ interface Subject {
  * @param mayLinger processes of a server that was just stopped may still be ending.
  */
 export async function monitor(subject: Subject, signal: AbortSignal, mayLinger: boolean): Promise<Probe> {
-  const { agent, memory, processes, clock } = subject;
+  const { agent, memory, processes, clock, unanswered } = subject;
   const patienceMs = Math.ceil(agent.ocf.times.monitorMs / 4);
   if (memory.now.view === null)
     await memory.until(({ view }) => view !== null, clock.limit(Math.min(FIRST_VIEW_MS, patienceMs)));
@@ -53,9 +57,9 @@ export async function monitor(subject: Subject, signal: AbortSignal, mayLinger: 
     // the server may have recovered between the two
     ({ result, cut } = await run(subject, isProbe, patienceMs, signal));
   }
-  const hasNoAnswer = cut === undefined && !('code' in result);
-  if (hasNoAnswer && was === 'unpromoted' && processes.exist && (await servesFromMemory(subject)))
-    return { state: 'running', note: 'its monitor did not end, but the server answers' };
+  if ('code' in result) unanswered.count = 0;
+  else if (cut === undefined && ++unanswered.count <= TOLERATED_UNANSWERED && (await isStandbyInMemory(subject)))
+    return { state: 'running', note: `${result.reason}, but the server answers` };
   // among instances with a lease only a promoted one writes about the others
   const role = cut === undefined ? roleBy(result) : agent.all ? was : 'promoted';
   // heartbeat:redis starts its server as a primary
@@ -89,12 +93,13 @@ async function excuse({ agent, memory, prober }: Subject): Promise<string | unde
   return kind === 'partitioned' && order !== undefined && order.restart !== true ? 'it has no quorum' : undefined;
 }
 
-/** True if the server answers, and a restart would end its data. A monitor also times out when this agent has been stalled. */
-async function servesFromMemory({ agent, prober }: Subject): Promise<boolean> {
-  if (agent.driver === undefined) return false;
+/** True if the server itself reports that it is a standby, and a restart would end its data. Under the lease a promote may still take effect. */
+async function isStandbyInMemory({ agent, memory, processes, prober }: Subject): Promise<boolean> {
+  const { role, leased } = memory.now;
+  if (agent.driver === undefined || role !== 'unpromoted' || leased !== null || !processes.exist) return false;
   await prober.probe();
-  const { sample } = prober.reading;
-  return sample?.persistence === 'none' && sample.isEmpty !== true;
+  const { sample, follows } = prober.reading;
+  return follows !== undefined && sample?.persistence === 'none' && sample.isEmpty !== true;
 }
 
 function run({ agent, memory, actions }: Subject, isProbe: boolean, patienceMs: number, signal: AbortSignal) {

@@ -24,6 +24,7 @@ export class Runner {
   /** Undefined: no monitor or action has run in this process. */
   lastResult: Probe | undefined;
   readonly #options: RunnerOptions;
+  readonly #unanswered = { count: 0 };
   #failure: string | undefined;
   #transition: Transition | undefined;
 
@@ -66,7 +67,7 @@ export class Runner {
     const { agent, memory, actions, prober, clock } = this.#options;
     const subject = {
       ...{ agent: agent(), memory, actions, clock, prober: prober() },
-      ...{ processes: this.processes, isDemoting: this.#transition === 'demote' },
+      ...{ processes: this.processes, isDemoting: this.#transition === 'demote', unanswered: this.#unanswered },
     };
     const monitored = await monitor(subject, signal, isDemoted);
     const result = this.#failure === undefined ? monitored : failedProbe(this.#failure);
