@@ -279,6 +279,23 @@ test('a standby with data in memory fails when three monitors in a row time out'
     states.push(await stateAfterTimeout(alice));
   }
   deepEqual(states, ['running', 'running', 'running', 'running', 'running', 'failed']);
+  alice.server.hangsIn = undefined;
+  deepEqual(await alice.instance.stop(signal, false), OK);
+  await alice.start();
+  alice.server.hangsIn = 'monitor';
+  equal(await stateAfterTimeout(alice), 'running');
+});
+
+test('a standby whose promote was never confirmed keeps its data in memory when a monitor times out', async () => {
+  const alice = new Alice();
+  await alice.start();
+  Object.assign(alice.server, { persistence: 'none', hangsIn: 'monitor' });
+  const promoted = alice.instance.promote(alice.clock.limit(TIMEOUT_MS), new FakeCgroup('lease', alice.server));
+  await alice.clock.pass(2 * TIMEOUT_MS);
+  equal((await promoted).ok, false);
+  const demoted = alice.instance.demote(alice.clock.limit(TIMEOUT_MS), false);
+  await alice.clock.pass(2 * TIMEOUT_MS);
+  deepEqual([await demoted, alice.server.role], [OK, 'unpromoted']);
 });
 
 test('a server that was promoted by hand fails when its monitor times out', async () => {

@@ -93,10 +93,11 @@ async function excuse({ agent, memory, prober }: Subject): Promise<string | unde
   return kind === 'partitioned' && order !== undefined && order.restart !== true ? 'it has no quorum' : undefined;
 }
 
-/** True if the server itself reports that it is a standby, and a restart would end its data. Under the lease a promote may still take effect. */
+/** True if the server itself reports that it is a standby, and a restart would end its data. */
 async function isStandbyInMemory({ agent, memory, processes, prober }: Subject): Promise<boolean> {
-  const { role, leased } = memory.now;
-  if (agent.driver === undefined || role !== 'unpromoted' || leased !== null || !processes.exist) return false;
+  const { role, leased, wasPromoted } = memory.now;
+  const mayPromoteTakeEffect = leased !== null && wasPromoted;
+  if (agent.driver === undefined || role !== 'unpromoted' || mayPromoteTakeEffect || !processes.exist) return false;
   await prober.probe();
   const { sample, follows } = prober.reading;
   return follows !== undefined && sample?.persistence === 'none' && sample.isEmpty !== true;

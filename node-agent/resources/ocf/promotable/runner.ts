@@ -93,5 +93,6 @@ export class Runner {
 
   clearFailure(): void {
     this.#failure = undefined;
+    this.#unanswered.count = 0;
   }
 }
