@@ -21,7 +21,7 @@ import {
   signalAll,
   until,
 } from '../../index.ts';
-import { RELEASES, type Release, releasedBinary, releaseUnavailable } from '../../product/released.ts';
+import { FIRST_RELEASE, RELEASES, type Release, releasedBinary, releaseUnavailable } from '../../product/released.ts';
 import { nothingLeft, pidsOf, runningOnAlice, webClient } from '../steps.ts';
 
 const names = ['alice', 'bob'];
@@ -104,12 +104,12 @@ async function upgradeUnderLoad(earlier: Release): Promise<void> {
   notEqual(agent, oldAgent);
   notEqual(guard, oldGuard);
   equal(await alice.readFile('/var/lib/holdfast/guard.lock'), `${guard}\n`);
-  equal(
-    (await upgradeTo(old, release.version))[1],
-    guard,
-    `on the way back ${earlier.name} goes on with the new guard`,
-  );
-  equal((await upgradeTo(newer, '0.0.1'))[1], guard, 'which is the same build then');
+  // the agent of every later release replaces a guard of another build, also a newer one
+  const keepsGuard = earlier === FIRST_RELEASE;
+  const [, downgraded] = await upgradeTo(old, release.version);
+  equal(downgraded === guard, keepsGuard, 'only the first release keeps the new guard after a downgrade');
+  const [, upgraded] = await upgradeTo(newer, '0.0.1');
+  equal(upgraded === downgraded, keepsGuard, 'a guard is replaced unless it has the installed build');
 
   // the new guard is one, when no agent comes after this
   await alice.writeFile('/etc/systemd/system/holdfast.service.d/stay-down.conf', '[Service]\nRestart=no\n');

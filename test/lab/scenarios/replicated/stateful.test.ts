@@ -87,12 +87,8 @@ clusterTest(
     const standby = cluster.host(primary.name === 'alice' ? 'bob' : 'alice');
     await primaryOn(cluster, primary.name, 2);
 
-    async function assertNoSuccessor(cause: string): Promise<void> {
-      await says(
-        cluster,
-        ['status'],
-        new RegExp(`copies runs degraded: .*${standby.name} does not replicate.*${cause}`),
-      );
+    async function assertNoSuccessor(reason: string): Promise<void> {
+      await says(cluster, ['status'], new RegExp(`copies runs degraded: .*${reason}`));
       const { code, stderr } = await cluster.product.cli(['move', 'primary', '--to', standby.name]);
       notEqual(code, 0);
       match(stderr, /not seen to replicate/);
@@ -102,17 +98,17 @@ clusterTest(
 
     await step(t, 'a standby that lags is no successor', async () => {
       await print(primary, 'up', 20);
-      await assertNoSuccessor('fallen behind');
+      await assertNoSuccessor(`${standby.name} does not replicate.*fallen behind`);
     });
 
     await step(t, 'a standby without a link is no successor', async () => {
       await print(standby, 'down', 20);
-      await assertNoSuccessor('no link');
+      await assertNoSuccessor(`${standby.name} does not replicate.*no link`);
     });
 
     await step(t, 'a standby whose script prints an invalid value is no successor', async () => {
       await print(standby, 'sideways', 20);
-      await assertNoSuccessor('link must be one of');
+      await assertNoSuccessor(`the replication probe fails on ${standby.name}: .*link must be one of`);
     });
 
     await step(t, 'a standby that has every write takes over', async () => {
