@@ -4,8 +4,20 @@
  */
 import { deepEqual, match } from 'node:assert/strict';
 import type { Host } from '../../index.ts';
-import { pidsOf, step } from '../steps.ts';
-import { asPostgres, copy, create, DATA, prepare, primariesOf, rowsIn, start, stop, writerOf } from './postgres.ts';
+import { step } from '../steps.ts';
+import {
+  asPostgres,
+  copy,
+  create,
+  DATA,
+  prepare,
+  primariesOf,
+  rowsIn,
+  serverOf,
+  start,
+  stop,
+  writerOf,
+} from './postgres.ts';
 import { DEADLINE_MS, primaryOn, replicatedTest } from './replicated.ts';
 
 const TMP = '/srv/postgresql/tmp';
@@ -38,12 +50,12 @@ replicatedTest(
     await copy(bob, alice);
     await stop(alice);
     await runAsAgentLeftIt(alice, bob);
-    const servers = () => [alice, bob].map((host) => pidsOf(host, 'postgres')[0]);
-    const before = servers();
+    const servers = () => Promise.all([alice, bob].map(serverOf));
+    const before = await servers();
     const primaries = await primariesOf(cluster);
     await product.apply(document);
     await primaryOn(cluster, 'alice', 2);
-    deepEqual(servers(), before, 'no server was restarted');
+    deepEqual(await servers(), before, 'no server was restarted');
     const writer = await writerOf(cluster);
     match(await command('simulate', '--down', 'alice'), /primary .*bob/);
 

@@ -5,7 +5,17 @@
 import { deepEqual, ok } from 'node:assert/strict';
 import type { Host } from '../../index.ts';
 import { pidsOf, step } from '../steps.ts';
-import { copy, createForPgsqlms, follow, primariesOf, rowsIn, SYNCHRONOUS, start, writerOf } from './postgres.ts';
+import {
+  copy,
+  createForPgsqlms,
+  follow,
+  primariesOf,
+  rowsIn,
+  SYNCHRONOUS,
+  serverOf,
+  start,
+  writerOf,
+} from './postgres.ts';
 import { DEADLINE_MS, primaryOn, replicatedTest, says } from './replicated.ts';
 
 replicatedTest(
@@ -16,11 +26,11 @@ replicatedTest(
     const [alice, bob, carol] = [cluster.host('alice'), cluster.host('bob'), cluster.host('carol')];
     for (const host of await createForPgsqlms(cluster, bob, SYNCHRONOUS)) await start(host);
     const primaries = await primariesOf(cluster);
-    const servers = () => [alice, bob, carol].map((host) => pidsOf(host, 'postgres')[0]);
-    const before = servers();
+    const servers = () => Promise.all([alice, bob, carol].map(serverOf));
+    const before = await servers();
     await product.apply(document);
     await primaryOn(cluster, 'bob', 3);
-    deepEqual(servers(), before, 'no server was restarted');
+    deepEqual(await servers(), before, 'no server was restarted');
     const writer = await writerOf(cluster);
 
     /** What docs/replicated.md says to do with a primary that has failed. */
