@@ -133,8 +133,7 @@ test('in the grace after a start no failure counts; after it they count from the
 
 test('what was well once has no grace any more', async () => {
   const service = units();
-  // only checks have a grace, and none of those looks at a unit
-  const checked = { ...SERVICE, fall: 1, graceMs: 60_000 } as unknown as Condition;
+  const checked = { ...SERVICE, fall: 1, graceMs: 60_000 } as unknown as Condition; // only checks have a grace period, and none probes a unit
   const { clock, told } = followed(checked, service);
   await clock.pass(1_000);
   service.is('failed');
