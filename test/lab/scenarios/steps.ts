@@ -114,7 +114,18 @@ export async function rememberedEpochs(host: Host): Promise<Record<string, numbe
   return epochsIn(text)?.epochs ?? {};
 }
 
-/** Pids out here of the processes of a host that have this name (`comm`), lowest first. */
+function parentOf(pid: number): number | undefined {
+  try {
+    return Number(/^PPid:\s*(\d+)$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]);
+  } catch {
+    return undefined; // The process has exited.
+  }
+}
+
+/**
+ * The PIDs, as seen from outside the host, of its processes that have this name (`comm`). A server's main process comes before its workers, also
+ * when PIDs have wrapped around.
+ */
 export function pidsOf(host: Host, comm: string): number[] {
   const hasName = (pid: number) => {
     try {
@@ -130,10 +141,12 @@ export function pidsOf(host: Host, comm: string): number[] {
       return false; // It ended while we looked.
     }
   };
-  return host
+  const pids = host
     .processes()
     .filter(hasName)
     .sort((a, b) => a - b);
+  const workers = pids.filter((pid) => pids.includes(parentOf(pid) ?? 0));
+  return [...pids.filter((pid) => !workers.includes(pid)), ...workers];
 }
 
 /** The pid of the guard of a node. */

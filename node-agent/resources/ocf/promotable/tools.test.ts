@@ -1,9 +1,10 @@
 /** Calls of Pacemaker's tools from a real shell, through the real pipes, with a coordinator that the test plays. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
-import { execFile } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text as textOf } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
 import { type Attribute, attributeValueSchema, withWrite } from '../../../../schemas/wire/roles.ts';
 import { silent, systemClock } from '../../../system/index.ts';
@@ -47,11 +48,13 @@ async function alice(t: TestContext) {
     attributes.receive({ group: 'pg', life: 'l', session, ...numbers, instances: [...INSTANCES], attributes: stored });
   };
   store();
-  const sh = (script: string, signal?: AbortSignal) =>
-    new Promise<string>((done) => {
-      const options = { env: answers.environment(), ...(signal === undefined ? {} : { signal }) };
-      execFile('/bin/sh', ['-c', script], options, (_error, stdout, stderr) => done(stdout + stderr));
-    });
+  /** `signal` kills the process group, as the agent does: a waiting tool would outlive its shell. */
+  const sh = async (script: string, signal?: AbortSignal) => {
+    const { pid, stdout, stderr } = spawn('/bin/sh', ['-c', script], { env: answers.environment(), detached: true });
+    ok(pid !== undefined);
+    signal?.addEventListener('abort', () => process.kill(-pid, 'SIGKILL'));
+    return (await Promise.all([textOf(stdout), textOf(stderr)])).join('');
+  };
   const pending = () => memory.until((now) => now.pending.length > 0, AbortSignal.timeout(60_000));
   return { sh, store, pending, actions, file };
 }

@@ -177,9 +177,9 @@ clusterTest(
     await step(t, 'without a coordinator it is restarted in place, and started after a reboot', async () => {
       await cluster.product.stopCoordinator('SIGKILL');
       const alice = cluster.host('alice');
-      const [first] = pidsOf(alice, 'haproxy');
+      const killed = pidsOf(alice, 'haproxy');
       await alice.mustExec(['systemctl', 'kill', '--signal=SIGKILL', 'proxy@two']);
-      const isBack = (host: Host) => () => pidsOf(host, 'haproxy').some((pid) => pid !== first);
+      const isBack = (host: Host) => () => pidsOf(host, 'haproxy').some((pid) => !killed.includes(pid));
       await until(isBack(alice), { deadlineMs: 20_000, what: 'it to be restarted' });
       const bob = cluster.host('bob');
       await bob.powerCut();
