@@ -1,8 +1,11 @@
 /** A node leaves its cluster and stops nothing: what runs there is left for another cluster manager to find. */
+import { randomUUID } from 'node:crypto';
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
+import { LEASE_PROFILES } from '../../schemas/limits.ts';
 import { unitsOf } from '../groups/index.ts';
 import { GuardClient, GuardError, type GuardState } from '../guard/index.ts';
+import { loadIdentity, reportOnce } from '../link/index.ts';
 import { AGENT_UNIT, leaveAddress, leaveUnits } from '../resources/index.ts';
 import { identityFiles, StateFile } from '../state/index.ts';
 import {
@@ -14,19 +17,28 @@ import {
   leaveRunning,
   Systemd,
   syncDirectory,
+  textOf,
 } from '../system/index.ts';
+import { VERSION } from '../version.ts';
+import { abandonmentProblem, abandonmentReport } from './abandonment.ts';
 
-/** Only its pause keeps other nodes from starting a group that was left running. So much of it must remain. */
+/** A group is left running only with so much of its pause ahead: where the coordinator cannot be told, only the pause keeps other nodes from starting it. */
 export const LEAST_PAUSE_MS = 24 * 3_600_000;
+
+const ANSWER_MS = 10_000;
 
 export type Left =
   /** Nothing was taken from the guard. `groups` run here, and another node could get them. */
   | { readonly outcome: 'not-paused'; readonly groups: readonly string[] }
   | { readonly outcome: 'old-guard' }
+  /** Nothing was taken from the guard. The coordinator has not stored that these groups stay here. */
+  | { readonly outcome: 'not-told'; readonly groups: readonly string[]; readonly why: string }
   | {
       readonly outcome: 'left';
       readonly groups: readonly { readonly group: string; readonly pauseLeftMs: number }[];
       readonly addresses: readonly string[];
+      /** Why the coordinator does not know of it, where that risk was accepted. */
+      readonly notTold?: string;
     };
 
 /** @returns the leases, by their names, that the guard must go on protecting. */
@@ -41,14 +53,19 @@ export function notPaused({ groups }: Pick<GuardState, 'groups'>, nowMs: number)
 /**
  * May be repeated after a failure: the configuration, by which it finds addresses and units, goes last.
  * @param agent `stop` ends the agent without a handover; `start` undoes that.
+ * @param mayRunTwice leave also if the coordinator cannot be told.
  */
-export async function leave(stateDir: string, agent: { stop(): Promise<void>; start(): Promise<void> }): Promise<Left> {
+export async function leave(
+  stateDir: string,
+  agent: { stop(): Promise<void>; start(): Promise<void> },
+  mayRunTwice: boolean,
+): Promise<Left> {
   const declared = (await new StateFile(stateDir).config())?.groups ?? [];
   const called = (lease: string) => declared.find(({ name }) => name === lease)?.label ?? lease;
   const before = await withGuard(stateDir, async (guard) => notPaused(await guard.state(), bootMs()));
   if (before !== undefined && before.length > 0) return { outcome: 'not-paused', groups: before.map(called) };
   await agent.stop();
-  const abandoned = await withGuard(stateDir, (guard) => abandonAll(guard, called));
+  const abandoned = await withGuard(stateDir, (guard) => abandonAll(stateDir, guard, called, mayRunTwice));
   if (abandoned !== undefined && abandoned.outcome !== 'left') {
     await agent.start();
     return abandoned;
@@ -61,16 +78,24 @@ export async function leave(stateDir: string, agent: { stop(): Promise<void>; st
     if (resource.type === 'vip') addresses.push(...(await leaveAddress(resource, network)));
   await leaveProcesses(unitsOf(declared));
   await setAside(stateDir, join(stateDir, 'config.json'));
-  return { outcome: 'left', groups: abandoned?.groups ?? [], addresses };
+  return { outcome: 'left', groups: [], ...abandoned, addresses };
 }
 
-async function abandonAll(guard: GuardClient, called: (lease: string) => string): Promise<Left> {
+async function abandonAll(
+  stateDir: string,
+  guard: GuardClient,
+  called: (lease: string) => string,
+  mayRunTwice: boolean,
+): Promise<Left> {
   await guard.hello();
   // the agent may have got a group, or the end of a pause, before it ended
   const state = await guard.state();
   const open = notPaused(state, bootMs());
   if (open.length > 0) return { outcome: 'not-paused', groups: open.map(called) };
   const armed = [...state.groups].filter(([, lease]) => lease.state === 'armed');
+  const why = await tellCoordinator(stateDir, state).catch(textOf);
+  if (why !== undefined && !mayRunTwice)
+    return { outcome: 'not-told', groups: armed.map(([name]) => called(name)), why };
   try {
     for (const [name, { epoch }] of armed) await guard.abandon(name, epoch);
   } catch (error) {
@@ -78,7 +103,30 @@ async function abandonAll(guard: GuardClient, called: (lease: string) => string)
     throw error;
   }
   const groups = armed.map(([name, { fireAtMs }]) => ({ group: called(name), pauseLeftMs: fireAtMs - bootMs() }));
-  return { outcome: 'left', groups, addresses: [] };
+  return { outcome: 'left', groups, addresses: [], ...(why === undefined ? {} : { notTold: why }) };
+}
+
+/** @returns why the coordinator has not stored that the guard's leases are abandoned; undefined: it has, or there are none. */
+async function tellCoordinator(stateDir: string, state: GuardState): Promise<string | undefined> {
+  if (state.groups.size === 0) return undefined;
+  const files = new StateFile(stateDir);
+  const [identity, config, { coordinator }] = await Promise.all([
+    loadIdentity(stateDir),
+    files.config(),
+    files.epochs(),
+  ]);
+  const { leaseMs } = config?.timing ?? LEASE_PROFILES.default;
+  const { node, history } = identity;
+  const sender = {
+    id: randomUUID(),
+    node,
+    history,
+    agentVersion: VERSION,
+    leaseMs,
+    coordinator: coordinator ?? undefined,
+  };
+  const report = abandonmentReport(sender, state, bootMs());
+  return report && abandonmentProblem(report, await reportOnce(identity, report, ANSWER_MS));
 }
 
 /** @returns undefined where no guard runs. */

@@ -15,4 +15,5 @@ export {
 export { Journal, type JournalEntry } from './journal.ts';
 export { joinedSince, membership, removedText } from './membership.ts';
 export { Reader } from './reader.ts';
+export { reportOnce } from './report-once.ts';
 export { Transport, type TransportOptions } from './transport.ts';

@@ -1,6 +1,9 @@
 /** `leave`: this machine stops being a node, and what runs here goes on. */
+
 import { existsSync } from 'node:fs';
+import { Option } from 'commander';
 import { formatDuration } from '../../../schemas/duration.ts';
+import { TWICE_RISK } from '../../../schemas/resources/kind.ts';
 import { DEFAULT_STATE_DIR, identityFiles } from '../../state/index.ts';
 import { textOf } from '../../system/index.ts';
 import { CliError, EXIT } from '../exit.ts';
@@ -22,7 +25,7 @@ function brokenOff(error: unknown): never {
   });
 }
 
-async function leaveCluster(setting: Setting): Promise<void> {
+async function leaveCluster(setting: Setting, { acceptRisk }: { readonly acceptRisk?: string }): Promise<void> {
   const { node } = identityFiles(DEFAULT_STATE_DIR);
   if (process.getuid?.() !== 0) throw new CliError(EXIT.notAllowed, 'leave runs as root');
   if (!existsSync(node) && !existsSync(`${node}.left`))
@@ -30,13 +33,21 @@ async function leaveCluster(setting: Setting): Promise<void> {
   if (!systemdRuns()) throw new CliError(EXIT.refused, `leave needs systemd, with the agent as ${AGENT_UNIT}`);
   const { leave } = await import('../../agent/leave.ts');
   const agent = { stop: () => systemctl('stop', AGENT_UNIT), start: () => systemctl('start', AGENT_UNIT) };
-  const left = await leave(DEFAULT_STATE_DIR, agent).catch(brokenOff);
+  const left = await leave(DEFAULT_STATE_DIR, agent, acceptRisk === TWICE_RISK).catch(brokenOff);
   if (left.outcome === 'not-paused')
     throw new CliError(
       EXIT.refused,
       `this node runs ${left.groups.join(', ')} without a pause of more than a day: another node would start a second copy; nothing was changed`,
       {
         next: 'holdfast group pause --all --for 30d, and leave a few seconds later; if holdfast status says that the guard here is of another version, replace it first (docs/upgrade.md)',
+      },
+    );
+  if (left.outcome === 'not-told')
+    throw new CliError(
+      EXIT.refused,
+      `the coordinator could not be told that ${left.groups.join(', ')} will go on running here (${left.why}): another node would start a second copy when the pause ends; nothing was changed`,
+      {
+        next: `holdfast leave again when the coordinator answers; if it is gone for good, holdfast leave --accept-risk=${TWICE_RISK} on every node`,
       },
     );
   if (left.outcome === 'old-guard')
@@ -54,10 +65,11 @@ async function leaveCluster(setting: Setting): Promise<void> {
 interface Remains {
   readonly groups: readonly { readonly group: string; readonly pauseLeftMs: number }[];
   readonly addresses: readonly string[];
+  readonly notTold?: string;
 }
 
 /** The warning does not depend on `groups`: a run that repeats a broken one finds none, because the guard has forgotten them. */
-export function leftText({ groups, addresses }: Remains): string {
+export function leftText({ groups, addresses, notTold }: Remains): string {
   return [
     'left: agent and guard have ended, and do not start at boot',
     ...groups.map(
@@ -65,20 +77,26 @@ export function leftText({ groups, addresses }: Remains): string {
         `${group} goes on running; its pause ends in ${formatDuration(Math.floor(pauseLeftMs / HOUR_MS) * HOUR_MS)}`,
     ),
     ...addresses.map((address) => `${address} is permanent now`),
-    'warning: the cluster takes this node for lost. Nodes that have not left may start a second copy of what runs here when its pause ends, or earlier if you confirm this node dead or let it join again',
+    notTold === undefined
+      ? 'warning: the cluster takes this node for lost. Nodes that have not left may start a second copy of what runs here if you confirm this node dead or let it join again'
+      : `warning: the coordinator was not told (${notTold}). Nodes that have not left may start a second copy of what runs here when its pause ends`,
   ].join('\n');
 }
 
 export const registerLeave: Register = (program, action) => {
   program
     .command('leave')
+    .addOption(
+      new Option('--accept-risk <risk>', 'leave although the coordinator cannot be told').choices([TWICE_RISK]),
+    )
     .description('Take this machine out of its cluster and leave what it runs, for another cluster manager')
     .addHelpText(
       'after',
       `
-Run it on every node, as root, and then delete the cluster. Groups that run here must be paused for more than a day. Agent and guard end and
-are disabled; addresses become permanent, with the prefix length of the document; units get their own settings back. Nothing is stopped,
-and nothing watches it afterwards. To take one node out of a cluster that goes on: holdfast node drain, then holdfast node remove.
+Run it on every node, as root, and then delete the cluster. Groups that run here must be paused for more than a day. The coordinator is told,
+and grants them to no other node, also after the pause. Agent and guard end and are disabled; addresses become permanent, with the prefix
+length of the document; units get their own settings back. Nothing is stopped, and nothing watches it afterwards.
+To take one node out of a cluster that goes on: holdfast node drain, then holdfast node remove.
 
 Example: holdfast leave`,
     )
