@@ -51,6 +51,7 @@ const clusterEventKinds = [
   'group.start-requested',
   'group.move-requested',
   'operation.finished',
+  'invariant.broken',
   'webhook.created',
   'webhook.removed',
   'webhook.disabled',
@@ -95,6 +96,8 @@ export const agentEventSchema = z.object({
   resource: nameSchema.optional(),
   epoch: z.int().nonnegative().max(MAX_EPOCH).optional(),
   detail: z.string().max(MAX_DETAIL_LENGTH),
+  /** It is stored as `invariant.broken`. Older coordinators would refuse a report with that kind, and store `kind`. */
+  breaksInvariant: z.boolean().optional(),
 });
 export type AgentEvent = z.infer<typeof agentEventSchema>;
 

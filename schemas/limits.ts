@@ -38,7 +38,10 @@ export const MAX_PEER_MESSAGE_BYTES = 1_400;
 /** UDP port on which agents listen for each other, unless `join --lan-address` names another. */
 export const PEER_PORT = 7480;
 /** A voter that is silent for this time is removed from the voters (C3). */
-export const VOTER_LOST_MS = 60_000;
+export const VOTER_LOST_MS = 30_000;
+/** Default and limit of `outage.abstainAfter` (A1). The default outlasts a restart or a deploy of the coordinator. */
+export const ABSTAIN_AFTER_MS = 30_000;
+export const MAX_ABSTAIN_AFTER_MS = 86_400_000;
 
 /** Longest span of time and highest epoch in a message, so that arithmetic and dates stay valid. */
 export const MAX_SPAN_MS = 10 * 365 * 86_400_000;
@@ -172,6 +175,8 @@ export const CONFIRM_MAX_MS = 86_400_000;
 /** After this time a pause of a group or the maintenance of a node ends by itself. */
 export const PAUSE_DEFAULT_MS = 60 * 60_000;
 export const PAUSE_MAX_MS = 30 * 86_400_000;
+/** The rest that a node reports for a group that it leaves running (O6): without an end, and so that T_C of it still fits into a message. */
+export const ABANDONED_MS = MAX_SPAN_MS / 2;
 export const MAX_PAUSE_REASON = 500;
 export const MAX_LABELS = 32;
 /** Names in one `after`, `with` or `apart`. */
@@ -432,6 +437,11 @@ export function timingProblem(t: LeaseTiming): string | undefined {
 for (const [name, timing] of Object.entries(LEASE_PROFILES)) {
   const problem = timingProblem(timing);
   if (problem !== undefined) throw new Error(`lease profile ${name}: ${problem}`);
+}
+
+/** After this time without the coordinator, a renewal and its repetition are unanswered on both owner and voter. No voter abstains sooner (A1). */
+export function noticesOutageMs({ renewMs, retryMs }: Pick<LeaseTiming, 'renewMs' | 'retryMs'>): number {
+  return renewMs + 2 * retryMs;
 }
 
 /** When the guard acts on its own (I2): a pet must come before this instant. */

@@ -36,7 +36,7 @@ const planned = await Promise.all(
     if ('problem' in resource) throw new Error(resource.problem);
     const { id, times } = resource;
     const vip = { repairable: true, secondHarms: 'traffic', dependence: 'independent' } as const;
-    return { resource, declared: { key: id, id, times, policy: DEFAULT_POLICY, ...vip } };
+    return { resource, declaration, declared: { key: id, id, times, policy: DEFAULT_POLICY, ...vip } };
   }),
 );
 let downs = 0;
@@ -50,6 +50,9 @@ const group = new Group(
     },
     onStuck: (reason) => process.stderr.write(`${reason}\n`),
     onChange: () => undefined,
+    onBroken: ({ invariant }) => {
+      throw new Error(invariant);
+    },
   },
   planned,
 );

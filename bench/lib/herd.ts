@@ -37,6 +37,7 @@ export class HerdAgent {
       promises: {},
       abstentions: {},
       frees: false,
+      abstainAfterMs: 0,
       longestPromise: { ms: 0, untilMs: 0 },
     };
     const known = { node, incarnation, timing: LEASE_PROFILES.default, revision: 0, history: null, coordinator: null };

@@ -22,7 +22,7 @@ export interface EffectsOptions {
   readonly lan: Lan;
   readonly telling: Telling;
   readonly log: Log;
-  readonly clock: Pick<Clock, 'sleep'>;
+  readonly clock: Pick<Clock, 'sleep' | 'bootMs'>;
   /** The keeper's state as it is when it is asked for. */
   readonly keep: () => KeepState;
   readonly decide: (event: KeepEvent) => void;
@@ -113,6 +113,9 @@ export class Effects {
         case 'refused':
         case 'reconnected':
           this.#telling.tell(effect);
+          break;
+        case 'invariant-broken':
+          this.#telling.broken(effect, this.#clock.bootMs());
           break;
         default:
           effect satisfies never;

@@ -9,7 +9,7 @@ const lease = (epoch: number, phase = 'active') => ({ db: { ...heldLease({ epoch
 
 async function asked(state = {}, { isDown = true, onDisk = async () => {} } = {}) {
   const keeper = new Keeper({ epochs: { db: 5 }, leases: {}, ...state });
-  const letGo = new LetGo({ keep: () => keeper.state, isDown: () => isDown, seen: { onDisk } });
+  const letGo = new LetGo({ keep: () => keeper.state, isDown: () => isDown, seen: { onDisk }, decide: () => {} });
   await letGo.heard({ awaited });
   return letGo;
 }

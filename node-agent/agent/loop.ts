@@ -2,6 +2,7 @@
  * The agent's shell: turns the clock, the coordinator's answers, the guard and the groups into events of the lease keeper, and has
  * carried out what it answers (effects.ts). No decision is taken here.
  */
+
 import { CLOCK_GRANULARITY_MS, MAX_TIMER_MS } from '../../schemas/limits.ts';
 import type { Reply } from '../../schemas/wire/reply.ts';
 import { type FenceVerdict, type ResourceEvent, unitsOf } from '../groups/index.ts';
@@ -12,21 +13,20 @@ import {
   isToAbstain,
   type KeepEvent,
   type KeepState,
-  mustTellEpochs,
   nextDue,
   reportDue,
   untilSuccessor,
-  withCleanups,
 } from '../leases/index.ts';
 import { joinedSince, type Place } from '../link/index.ts';
-import type { Clock, Timer } from '../system/index.ts';
+import { type Clock, type Timer, textOf } from '../system/index.ts';
 import { AnswerTimes } from './answer-times.ts';
-import { holds } from './drbd-questions.ts';
 import { Drills } from './drills.ts';
 import { GroupStates } from './group-states.ts';
+import { outliveGuard, replaceGuard, waitsForGuard } from './guard-replacement.ts';
 import { localStatus } from './local-status.ts';
 import { type Guard, type Machine, type MachineOptions, thisMachine } from './machine.ts';
 import { type Loop, type Parts, partsOf, type Start } from './parts.ts';
+import { reportContents } from './report-contents.ts';
 import { isYetToStart } from './reporting.ts';
 import { type TakeUpOptions, takeUp } from './take-up.ts';
 
@@ -79,6 +79,8 @@ export class AgentLoop {
   readonly #states: GroupStates;
   #left = false;
   #ending: AgentEnd | undefined;
+  /** Paused groups that go on while the guard is being replaced. */
+  #awaitGuard: readonly string[] = [];
   /** A report has said that nothing runs here any more and that this agent ends. */
   #retired = false;
   readonly #ended = Promise.withResolvers<AgentEnd>();
@@ -281,15 +283,31 @@ export class AgentLoop {
 
   onGuardLost(reason: string): void {
     if (this.#ending?.code === EXIT_GUARD_LOST) return;
-    this.#options.log.warn(`the guard is lost (${reason}): stopping everything`, { event: 'agent.guard-lost' });
-    this.#parts.journal.add({
-      kind: 'agent.guard-lost',
-      severity: 'error',
-      detail: `${reason}; everything is stopped, the agent starts anew as another incarnation`,
-    });
-    this.#ending = { code: EXIT_GUARD_LOST, reason: 'the guard was lost' };
+    const paused = this.#ending === undefined && this.#begun ? outliveGuard(this.#keep, this.#clock.bootMs()) : [];
+    const next =
+      paused.length === 0
+        ? 'everything is stopped, the agent starts anew as another incarnation'
+        : 'paused groups go on under a new guard, and all others are stopped';
+    this.#options.log.warn(`the guard is lost (${reason}): ${next}`, { event: 'agent.guard-lost' });
+    this.#parts.journal.add({ kind: 'agent.guard-lost', severity: 'error', detail: `${reason}; ${next}` });
+    const ending = { code: EXIT_GUARD_LOST, reason: 'the guard was lost' };
+    this.#ending = ending;
+    this.#awaitGuard = paused;
     // nothing more is claimed: what cannot be protected must not be granted
     this.#reconsider();
+    this.#stopUnguarded();
+    if (paused.length === 0) return;
+    replaceGuard({ paused, keep: () => this.#keep, machine: this.#machine, parts: this.#parts }).then(
+      () => this.leave(ending),
+      (error: unknown) => {
+        this.#options.log.warn(`no new guard (${textOf(error)}): the paused groups are stopped as well`);
+        this.#awaitGuard = [];
+        this.#stopUnguarded();
+      },
+    );
+  }
+
+  #stopUnguarded(): void {
     for (const group of Object.keys(this.#keep.leases))
       this.#decide({ type: 'unprotected', group, why: 'the guard was lost' });
     this.#endWhenDown();
@@ -298,7 +316,7 @@ export class AgentLoop {
   /** Everything is down and told: the agent may end. */
   #endWhenDown(): void {
     const ending = this.#ending;
-    if (ending === undefined) return;
+    if (ending === undefined || this.#awaitGuard.length > 0) return;
     const finish = () => void this.#abstain().then(() => this.leave(ending));
     // last: what has a lease may need it
     if (ending.code !== EXIT_GUARD_LOST && this.#holdsNothing()) this.#parts.groups.everywhere.stopOwn();
@@ -313,7 +331,7 @@ export class AgentLoop {
   }
 
   #decide(event: KeepEvent): void {
-    if (this.#left) return;
+    if (this.#left || (this.#awaitGuard.length > 0 && waitsForGuard(this.#awaitGuard, event))) return;
     const outcome = this.#machine.decisions.keep(this.#keep, event, this.#clock.bootMs());
     this.#keep = outcome.state;
     this.#drills.look(this.#keep, this.#clock.bootMs());
@@ -355,63 +373,20 @@ export class AgentLoop {
   }
 
   #report(): void {
-    const { groups, reporting, examinations, link, lan, fencing, abilities, mended, needs } = this.#parts;
+    const { reporting, link } = this.#parts;
     const nowMs = this.#clock.bootMs();
     const id = this.#machine.newId();
-    const running = groups.all().filter((group) => this.#keep.leases[group.name] !== undefined);
-    const told = reporting.next(
-      id,
-      [
-        ...running
-          .map((group) => withCleanups(group.report(), this.#keep.leases[group.name]))
-          .filter((report) => !isYetToStart(report)),
-        // C7: the coordinator does not believe revisions that come with epochs
-        ...(mustTellEpochs(this.#keep) ? [] : groups.everywhere.reports(this.#keep.lastRequest + 1)),
-      ],
-      {
-        refusals: groups.refusals.toTell,
-        endpoint: lan.endpoint(),
-        copies: groups.copies(),
-        fuse: fencing.report(),
-        disks: groups.disks,
-        found: groups.found(),
-        lacks: groups.lacks,
-        standings: needs.told,
-      },
-    );
-    const leftovers = groups.leftovers((group) => holds(this.#keep, group));
-    const hindered = groups.refusals.brief;
-    const roles = this.#parts.instances.reports();
     const attempt = attemptOf(this.#keep, nowMs);
     const retiring = this.#ending !== undefined && this.#isQuiet();
     this.#retired ||= retiring;
     const { usualMs } = this.#answers;
-    const composed = this.#machine.decisions.compose(
-      this.#keep,
-      id,
-      this.#options.version,
-      {
-        ...told,
-        ...examinations.told,
-        ...this.#parts.letGo.take(),
-        ...this.#drills.told(this.#keep, nowMs),
-        ...(mustTellEpochs(this.#keep)
-          ? { things: reporting.things(groups.things(running.map(({ name }) => name))), members: lan.members() }
-          : {}),
-        abilities: abilities,
-        ...link.place(),
-        ...(leftovers.length === 0 ? {} : { leftovers }),
-        ...(roles.length === 0 ? {} : { roles }),
-        ...(hindered.length === 0 ? {} : { hindered }),
-        ...(mended.told.length === 0 ? {} : { mended: mended.told }),
-        peers: lan.version,
-        spare: this.#parts.spare.version,
-        urlOrder: this.#parts.following.standing,
-        ...(usualMs === undefined ? {} : { answersMs: usualMs }),
-        ...(retiring ? { retiring } : {}),
-      },
-      nowMs,
-    );
+    const contents = {
+      ...reportContents(this.#parts, this.#keep, id),
+      ...this.#drills.told(this.#keep, nowMs),
+      ...(usualMs === undefined ? {} : { answersMs: usualMs }),
+      ...(retiring ? { retiring } : {}),
+    };
+    const composed = this.#machine.decisions.compose(this.#keep, id, this.#options.version, contents, nowMs);
     this.#keep = composed.state;
     this.#reportedMs = this.#clock.now();
     this.#answers.sent(id, this.#reportedMs);

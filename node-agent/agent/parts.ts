@@ -98,6 +98,7 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
   const news = () => loop.decide({ type: 'news' });
   const called = (group: string) => groups.calledByPeople(group);
   const journal = new Journal(clock.bootMs);
+  const telling = new Telling(journal, log, called);
   const reporting = new Reporting(journal);
   const seen = new SeenEpochs({ stateDir, identity, files, saveHistory, journal, log });
   // a reset is the watchdog's: where there is none, the guard does what it can
@@ -140,6 +141,7 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     onChange: loop.onGroupChange,
     onReconsider: loop.reconsider,
     onCopies: news,
+    onBroken: (broken) => telling.broken(broken, clock.bootMs()),
     onStateNotWritable: (error) => seen.notWritable(error),
   });
   const drbd = new DrbdQuestions({
@@ -191,7 +193,7 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
   const effects: Effects = new Effects({
     ...{ groups, guardedLeases, seen, lan, log, clock },
     stuck: new Stuck(guard),
-    telling: new Telling(journal, log, called),
+    telling,
     keep: loop.keep,
     decide: loop.decide,
     onSettled: loop.onSettled,
@@ -213,7 +215,12 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
       effects,
     },
     // a stray that is left alone may be what the lease has left running
-    letGo: new LetGo({ keep: loop.keep, isDown: (group) => groups.get(group)?.isReady(undefined) !== false, seen }),
+    letGo: new LetGo({
+      keep: loop.keep,
+      isDown: (group) => groups.get(group)?.isReady(undefined) !== false,
+      seen,
+      decide: loop.decide,
+    }),
     spare: new SpareHere(files, log),
     examinations: new Examinations((question, signal) => groups.examine(question, signal), news),
     notifier: machine.notifier({

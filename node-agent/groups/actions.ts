@@ -1,7 +1,7 @@
 /** Probes, starts, repairs and stops the resources of one group. What is done with one resource never overlaps. */
 import type { GuardClient } from '../guard/index.ts';
 import type { Outcome, Probe, Resource } from '../resources/index.ts';
-import { anySignal, type Clock, type Log, textOf } from '../system/index.ts';
+import { aborted, anySignal, type Clock, type Log, textOf } from '../system/index.ts';
 import { GroupHoldings } from './holdings.ts';
 import { isLeftFailed } from './runner/report.ts';
 import type { RunEffect, RunEvent, RunState } from './runner/runner.ts';
@@ -20,6 +20,8 @@ export interface ActionsOptions {
   readonly log: Log;
   readonly inherit?: (slot: Pick<Planned, 'resource' | 'things'>, key: string, signal: AbortSignal) => Promise<void>;
   readonly isElsewhere?: (things: readonly string[]) => boolean;
+  /** Settles when the resource is named on disk, so that the next agent knows of it. @returns why it is not; undefined: it is. */
+  readonly record?: ((key: string) => Promise<string | undefined>) | undefined;
   /** The runner's state as it is when it is asked for. */
   readonly state: () => RunState;
   /** Told of every outcome. */
@@ -60,10 +62,7 @@ export class Actions {
         this.#act(slot, timeoutMs + OUTER_TIMEOUT_MARGIN_MS, async (resource, signal) => ({
           type: 'started',
           key,
-          ...(await withObstacle(
-            resource,
-            this.#holdings.protect(resource, () => resource.start(signal)),
-          )),
+          ...(await withObstacle(resource, this.#start(key, resource, signal))),
         }));
         return;
       case 'repair':
@@ -95,6 +94,14 @@ export class Actions {
   /** The guard has forgotten what it held for it. */
   hasLetGo(resource: Resource | undefined): boolean {
     return this.#holdings.hasLetGo(resource);
+  }
+
+  async #start(key: string, resource: Resource, signal: AbortSignal): Promise<Outcome> {
+    // a stop does not wait for a disk that hangs
+    const unrecorded = await Promise.race([this.#options.record?.(key), aborted(signal).then(() => 'not in time')]);
+    if (unrecorded !== undefined)
+      return { ok: false, severity: 'soft', reason: `the configuration that names it is not on disk: ${unrecorded}` };
+    return await this.#holdings.protect(resource, () => resource.start(signal));
   }
 
   async #inherit(key: string, slot: Slot, signal: AbortSignal): Promise<void> {

@@ -10,10 +10,10 @@ import type { Restart } from '../../schemas/wire/reply.ts';
 import type { GroupReport, Leftover, Release } from '../../schemas/wire/report.ts';
 import { takenDown } from '../../schemas/wire/restarts.ts';
 import type { GuardClient } from '../guard/index.ts';
-import type { StrayTolerance } from '../leases/index.ts';
-import { AbsentResource, type Resource } from '../resources/index.ts';
+import type { Broken, StrayTolerance } from '../leases/index.ts';
+import { AbsentResource, type Holding, type Resource } from '../resources/index.ts';
 import type { Clock, Log, Timer } from '../system/index.ts';
-import { Actions } from './actions.ts';
+import { Actions, type ActionsOptions } from './actions.ts';
 import type { Frozen } from './drbd-thaw.ts';
 import type { IdleLooks } from './idle-look.ts';
 import type { Part } from './lacks.ts';
@@ -35,6 +35,7 @@ import {
   stopsOf,
 } from './runner/runner.ts';
 import { isElsewhere, isLeaving, whyUnmanaged } from './runner/state.ts';
+import type { GroupInUse } from './saved-config.ts';
 import type { Planned } from './slot.ts';
 import { Slots } from './slots.ts';
 
@@ -54,6 +55,9 @@ export interface GroupOptions {
   /** Everything is verified to be down. */
   readonly onDown: (failure: GiveUp | undefined) => void;
   readonly onStuck: (reason: string) => void;
+  readonly onBroken: (broken: Broken) => void;
+  /** Left out: nothing has to be on disk. */
+  readonly record?: ActionsOptions['record'];
   /** The lease is lost, and nothing is left that the guard could take away: only stop commands go on. */
   readonly onOnlyStops?: () => void;
   /**
@@ -328,6 +332,22 @@ export class Group {
     return this.#slots.things;
   }
 
+  /** For the configuration on disk. */
+  get inUse(): GroupInUse {
+    const declarations = (resources: RunState['resources']) =>
+      resources.flatMap(({ key }) => this.#slots.get(key)?.declaration ?? []);
+    return { name: this.name, declarations: declarations(this.#state.resources), live: declarations(this.#live) };
+  }
+
+  /** What a guard has to know of it. */
+  async holdings(): Promise<Holding[]> {
+    return (await Promise.all(this.#live.map(({ key }) => this.#slots.get(key)?.resource.holdings() ?? []))).flat();
+  }
+
+  get #live(): RunState['resources'] {
+    return this.#state.resources.filter((resource) => resource.state.is !== 'stopped' && !isElsewhere(resource));
+  }
+
   /** Of replicated data, as they were last seen. */
   get copies(): Copy[] {
     return this.#slots.copies;
@@ -408,6 +428,9 @@ export class Group {
         return;
       case 'stuck':
         this.#options.onStuck(`${effect.id}: ${effect.reason}`);
+        return;
+      case 'invariant-broken':
+        this.#options.onBroken(effect);
         return;
       case 'abort':
         this.#slots.get(effect.key)?.calledOff.abort();

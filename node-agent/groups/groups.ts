@@ -72,7 +72,11 @@ export class Groups {
     this.#disks = new Disks(clock, () => around.onCopies());
     const onNotWritable = (error: unknown) => around.onStateNotWritable(error);
     const policy = machine.policy(onNotWritable);
-    this.#saved = new SavedConfig(machine.files, onNotWritable);
+    this.#saved = new SavedConfig({
+      files: machine.files,
+      groups: () => this.all().map(({ inUse }) => inUse),
+      onNotWritable,
+    });
     this.#planner = new Planner({
       ...{ machine, policy, needs: around.needs, log: around.log },
       config: () => this.#config,
@@ -103,9 +107,9 @@ export class Groups {
       groups: () => [...this.all(), ...this.everywhere.all().map(({ group }) => group)],
       config: () => this.#config,
     });
-    const { onNews, onChange } = around;
+    const { onNews, onChange, onBroken } = around;
     this.everywhere = new Everywhere({
-      ...{ clock, log, onNews, onChange, run: machine.run, idleLooks: this.#idleLooks },
+      ...{ clock, log, onNews, onChange, onBroken, run: machine.run, idleLooks: this.#idleLooks },
       plan: (groups) => this.#planner.plan(groups),
       underLease: (name) => this.#underLease(name),
       inherit: (...wanted) => this.#regroup.inherit(...wanted),
@@ -135,7 +139,7 @@ export class Groups {
     this.#endWatch = machine.watchPolicy(() => {
       if (this.#config === undefined) return;
       around.log.info('policy.yaml has changed: read again');
-      this.#enqueue(this.#config, false);
+      this.#enqueue(this.#config);
     });
   }
 
@@ -197,7 +201,7 @@ export class Groups {
   configure(config: NodeConfig): void {
     this.#newest = config;
     for (const group of [...this.all(), ...this.everywhere.all()]) group.forgetRevision(config.revision);
-    this.#enqueue(config, true);
+    this.#enqueue(config);
   }
 
   /**
@@ -276,7 +280,7 @@ export class Groups {
     this.#groups.get(name)?.dispose();
     this.#groups.delete(name);
     this.#idle.delete(name);
-    this.#save();
+    this.#saved.save();
     // it may run everywhere now
     if (this.#config?.groups.some((group) => group.name === name) === true) this.#enqueueAgain();
   }
@@ -334,14 +338,13 @@ export class Groups {
     return this.#planner.examine(question, signal);
   }
 
-  #enqueue(config: NodeConfig, isNew: boolean): void {
+  #enqueue(config: NodeConfig): void {
     this.#busy = this.#busy
       .then(() => this.#configure(config))
       .then(() => {
         this.#inForce = config;
         this.#resume();
-        if (isNew) this.#saved.follow(config);
-        this.#save();
+        this.#saved.save();
         this.#around.onReconsider();
         // what is down here may lack other things now
         if (this.#begun) void this.#obstacles.look();
@@ -351,7 +354,7 @@ export class Groups {
         this.#clock.clear(this.#again);
         this.#again = this.#clock
           .setTimeout(() => {
-            if (config === this.#newest) this.#enqueue(config, isNew);
+            if (config === this.#newest) this.#enqueue(config);
           }, LOOK_AGAIN_MS)
           .unref();
       });
@@ -359,6 +362,7 @@ export class Groups {
 
   async #configure(config: NodeConfig, planned?: Promise<Map<string, GroupPlan>>): Promise<void> {
     this.#config = config;
+    this.#saved.follow(config);
     // before anything of it can be claimed
     await this.#disks.follow(config);
     const all = await (planned ?? this.#planner.plan(config.groups));
@@ -407,7 +411,7 @@ export class Groups {
   }
 
   #add(name: string, planned: readonly Planned[], revision: number): void {
-    const { log, guard, onNews, onDown, onChange, onStuck, onOnlyStops, onCopies } = this.#around;
+    const { log, guard, onNews, onDown, onChange, onStuck, onOnlyStops, onCopies, onBroken } = this.#around;
     const group = new Group(
       {
         name,
@@ -427,12 +431,14 @@ export class Groups {
         },
         onOnlyStops: () => onOnlyStops(name),
         onChange: () => {
-          this.#save();
+          this.#saved.save();
           onChange(name);
           this.#onIdle(name);
           this.#obstacles.onRunning();
         },
         onCopies,
+        onBroken,
+        record: (key) => this.#saved.record(name, key),
       },
       planned,
       revision,
@@ -464,10 +470,6 @@ export class Groups {
     this.#around.onReconsider();
   }
 
-  #save(): void {
-    this.#saved.save(() => this.#leaving.size === 0 && !this.all().some((group) => group.pending));
-  }
-
   #tolerance(name: string): StrayTolerance | undefined {
     return this.everywhere.mustBeDown(name) ? undefined : this.#around.tolerance(name);
   }
@@ -480,6 +482,6 @@ export class Groups {
 
   /** What a group had to wait for is over. */
   #enqueueAgain(): void {
-    if (this.#newest !== undefined) this.#enqueue(this.#newest, false);
+    if (this.#newest !== undefined) this.#enqueue(this.#newest);
   }
 }

@@ -23,10 +23,16 @@ export interface GroupPlan {
   readonly isForbidden: boolean;
 }
 
+const KEYS = new WeakMap<ResourceDeclaration, string>();
+
 /** The same key is the same resource: all that is declared but its times, its failure policy, its patience and its check. */
-function keyOf(declared: ResourceDeclaration): string {
+export function keyOf(declared: ResourceDeclaration): string {
+  const known = KEYS.get(declared);
+  if (known !== undefined) return known;
   const rest = { ...declared, times: undefined, policy: undefined, patienceMs: undefined, check: undefined };
-  return `${declared.id}#${createHash('sha256').update(JSON.stringify(rest)).digest('hex').slice(0, 16)}`;
+  const key = `${declared.id}#${createHash('sha256').update(JSON.stringify(rest)).digest('hex').slice(0, 16)}`;
+  KEYS.set(declared, key);
+  return key;
 }
 
 /** Units of systemd that these groups name. */
@@ -109,6 +115,7 @@ export async function planGroup(
     const dependence = dependenceOf(declared);
     planned.push({
       resource,
+      declaration: declared,
       things: thingNames(declared),
       ...(declared.check === undefined ? {} : { check: { check: declared.check, follow } }),
       declared: {

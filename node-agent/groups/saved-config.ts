@@ -1,43 +1,91 @@
-/** The configuration on disk, for an agent that starts without a coordinator. */
-import type { NodeConfig } from '../../schemas/wire/reply.ts';
+/**
+ * The configuration on disk, for an agent that starts without a coordinator. It names every resource that may run here: a resource starts only when it is
+ * there, and stays there until it is verified to be down or another group has it. So during a change the file is between two revisions, and has the
+ * number of the earlier one.
+ */
+import { type ResourceDeclaration, thingNames } from '../../schemas/resources/index.ts';
+import type { NodeConfig, NodeGroup } from '../../schemas/wire/reply.ts';
 import type { StateFile } from '../state/index.ts';
+import { LatestOnDisk } from './latest-on-disk.ts';
+import { keyOf } from './plan.ts';
+
+/** A group with a lease, as its runner has it. */
+export interface GroupInUse {
+  readonly name: string;
+  readonly declarations: readonly ResourceDeclaration[];
+  /** Those that are not known to be down. */
+  readonly live: readonly ResourceDeclaration[];
+}
+
+export interface SavedConfigOptions {
+  readonly files: Pick<StateFile, 'saveConfig'>;
+  readonly groups: () => readonly GroupInUse[];
+  readonly onNotWritable: (error: unknown) => void;
+}
 
 export class SavedConfig {
-  readonly #files: Pick<StateFile, 'saveConfig'>;
-  readonly #onNotWritable: (error: unknown) => void;
-  /** As it is there, to write it only when it changes. */
-  #saved = '';
-  /** Not on disk yet: what it leaves out is not verified to be down. */
-  #next: NodeConfig | undefined;
+  readonly #options: SavedConfigOptions;
+  readonly #file: LatestOnDisk<NodeConfig | undefined>;
+  #config: NodeConfig | undefined;
+  /** The last declaration of each group that has left the configuration and may still have something here. */
+  #departed: readonly NodeGroup[] = [];
 
-  constructor(files: Pick<StateFile, 'saveConfig'>, onNotWritable: (error: unknown) => void) {
-    this.#files = files;
-    this.#onNotWritable = onNotWritable;
+  constructor(options: SavedConfigOptions) {
+    this.#options = options;
+    this.#file = new LatestOnDisk(undefined, {
+      ...options,
+      latest: () => this.#toSave(),
+      write: async (config) => config && (await options.files.saveConfig(config)),
+    });
   }
 
   /** This is what was read there. */
   restore(config: NodeConfig): void {
-    this.#saved = JSON.stringify(config);
+    this.#file.found(config);
   }
 
-  /** A later one is in force. */
+  /** This one is being put in force. */
   follow(config: NodeConfig): void {
-    this.#next = JSON.stringify(config) === this.#saved ? undefined : config;
+    const leased = (groups: readonly NodeGroup[]) => groups.filter(({ everywhere }) => everywhere !== true);
+    const named = new Set(leased(config.groups).map(({ name }) => name));
+    const used = new Set(this.#options.groups().map(({ name }) => name));
+    const known = [...this.#departed, ...leased(this.#config?.groups ?? [])];
+    this.#departed = known.filter(({ name }) => used.has(name) && !named.has(name));
+    this.#config = config;
   }
 
-  /** @param isAllDown whether everything that it leaves out is down: a host that restarts must know what to verify. */
-  save(isAllDown: () => boolean): void {
-    const config = this.#next;
-    if (config === undefined || !isAllDown()) return;
-    this.#next = undefined;
-    this.#files.saveConfig(config).then(
-      () => {
-        this.#saved = JSON.stringify(config);
-      },
-      (error: unknown) => {
-        this.#next ??= config;
-        this.#onNotWritable(error);
-      },
-    );
+  /** Called whenever a group has changed. */
+  save(): void {
+    if (this.#file.stored !== this.#config) void this.#file.save();
   }
+
+  /** Settles when the file names this resource. @returns why it does not; undefined: it does. */
+  record(group: string, key: string): Promise<string | undefined> {
+    return this.#file.ensure((config) => {
+      const saved = config?.groups.find(({ name, everywhere }) => name === group && everywhere !== true);
+      return saved?.resources.some((resource) => keyOf(resource) === key) === true;
+    });
+  }
+
+  #toSave(): NodeConfig | undefined {
+    const config = this.#config;
+    if (config === undefined) return undefined;
+    const used = new Map(this.#options.groups().map((group) => [group.name, group]));
+    const departed = this.#departed.filter(({ name }) => used.has(name));
+    const declared = config.groups.filter(({ name }) => !departed.some((group) => group.name === name));
+    const live = new Set([...used.values()].flatMap((group) => group.live.flatMap(thingNames)));
+    const groups = [...declared, ...departed].map((group) => asInUse(group, used.get(group.name), live));
+    if (departed.length === 0 && groups.every((group, index) => group === config.groups[index])) return config;
+    return { ...config, revision: Math.min(config.revision, this.#file.stored?.revision ?? 0), groups };
+  }
+}
+
+/** @param live what all groups may have up. A resource that moves between two of them is named by the one that has it. */
+function asInUse(group: NodeGroup, used: GroupInUse | undefined, live: ReadonlySet<string>): NodeGroup {
+  if (group.everywhere === true) return group;
+  const declared = new Set(group.resources.map(keyOf));
+  const own = new Set(used?.live.map(keyOf));
+  const all = used === undefined || [...own].every((key) => declared.has(key)) ? group.resources : used.declarations;
+  const resources = all.filter((one) => own.has(keyOf(one)) || !thingNames(one).some((thing) => live.has(thing)));
+  return all === group.resources && resources.length === all.length ? group : { ...group, resources };
 }

@@ -1,4 +1,5 @@
 /** What a group keeps of each of its resources beside the state of the runner: what is under way there, and who watches it. */
+import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
 import type { Copy } from '../../schemas/wire/copies.ts';
 import type { Attendance, Resource } from '../resources/index.ts';
 import type { CheckUp, PlannedCheck } from './check-up.ts';
@@ -7,6 +8,7 @@ import type { Declared } from './runner/state.ts';
 
 export interface Planned {
   readonly declared: Declared;
+  readonly declaration: ResourceDeclaration;
   readonly resource: Resource;
   /** What identifies it, in whatever group it stands. */
   readonly things?: readonly string[];
@@ -15,6 +17,7 @@ export interface Planned {
 
 export interface Slot {
   readonly id: string;
+  readonly declaration: ResourceDeclaration;
   readonly resource: Resource;
   readonly things: readonly string[];
   /** Ends when the last action queued for this resource has ended. */
@@ -31,9 +34,10 @@ export interface Slot {
   readonly checkUp: CheckUp;
 }
 
-export function newSlot(id: string, resource: Resource, things: readonly string[], checkUp: CheckUp): Slot {
+export function newSlot({ declared, declaration, resource, things = [] }: Planned, checkUp: CheckUp): Slot {
   return {
-    id,
+    id: declared.id,
+    declaration,
     resource,
     things,
     queue: Promise.resolve(),

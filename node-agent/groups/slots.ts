@@ -31,17 +31,17 @@ export class Slots extends Map<string, Slot> {
   /** Makes room for what is new in the plan. */
   adopt(plan: readonly Planned[]): Declared[] {
     const { name, apply, onChange, onCopies } = this.#options;
-    for (const { declared, resource, things = [], check } of plan) {
-      const { key } = declared;
+    for (const planned of plan) {
+      const { key } = planned.declared;
       if (!this.has(key)) {
         const checkUp = new CheckUp((what) => (what === 'verdict' ? apply({ type: 'look', key }) : onChange()));
-        const slot = newSlot(declared.id, resource, things, checkUp);
+        const slot = newSlot(planned, checkUp);
         this.set(key, slot);
         attend(slot, name, () => {
           if (!this.#isOver) onCopies?.();
         });
       }
-      this.get(key)?.checkUp.declare(check);
+      this.get(key)?.checkUp.declare(planned.check);
     }
     return plan.map(({ declared }) => declared);
   }

@@ -1,5 +1,5 @@
 import type { GuardClient } from '../guard/index.ts';
-import type { StrayTolerance } from '../leases/index.ts';
+import type { Broken, StrayTolerance } from '../leases/index.ts';
 import type { Instances } from '../resources/index.ts';
 import type { Log } from '../system/index.ts';
 import type { GroupMachine } from './machine.ts';
@@ -37,4 +37,6 @@ export interface Surroundings {
   /** A copy of replicated data, or a disk, is not any more as it was told. */
   onCopies(): void;
   onStateNotWritable(error: unknown): void;
+  /** A runner has refused an event. */
+  readonly onBroken: (broken: Broken) => void;
 }

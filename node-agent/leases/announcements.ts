@@ -1,10 +1,14 @@
 /** What the lease keeper has to tell a person: at once in the log, and in the cluster's events when the coordinator hears of it. */
 
+import { type BrokenInvariant, brokenText, INVARIANT_REPEAT_MS } from '../../schemas/invariants.ts';
 import type { Journal } from '../link/index.ts';
 import type { Log } from '../system/index.ts';
 import type { KeepEffect } from './keeper/keeper.ts';
 
 export type Told = Extract<KeepEffect, { kind: 'on-promises' | 'lost' | 'refused' | 'reconnected' }>;
+
+/** Of the keeper, or of a runner. */
+export type Broken = BrokenInvariant & { readonly event: string };
 
 export class Telling {
   readonly #journal: Journal;
@@ -12,6 +16,8 @@ export class Telling {
   /** Refusals come with every report; each is told once. */
   #lastProblem = '';
 
+  /** When each broken invariant was last reported. */
+  readonly #brokenMs = new Map<string, number>();
   readonly #called: (group: string) => string;
 
   /** @param called what people call a group. */
@@ -51,6 +57,18 @@ export class Telling {
       default:
         told satisfies never;
     }
+  }
+
+  /** An event that is refused may come again at once. */
+  broken(broken: Broken, nowMs: number): void {
+    const { invariant, group } = broken;
+    const key = `${invariant} ${group}`;
+    if (nowMs - (this.#brokenMs.get(key) ?? Number.NEGATIVE_INFINITY) < INVARIANT_REPEAT_MS) return;
+    this.#brokenMs.set(key, nowMs);
+    const detail = brokenText(broken, broken.event);
+    const about = group === undefined ? {} : { group };
+    this.#log.warn(detail, { ...about, event: 'invariant.broken' });
+    this.#journal.add({ kind: 'agent.events-dropped', breaksInvariant: true, severity: 'error', ...about, detail });
   }
 
   #reconnected(detail: string): void {

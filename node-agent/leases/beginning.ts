@@ -13,6 +13,9 @@ import type { Clock } from '../system/index.ts';
 import { heldBy } from './guarded-leases.ts';
 import { groupsOf, type KeepState, newKeep } from './keeper/keeper.ts';
 
+/** The guard's note of when the quarantine of its incarnation ends. */
+export const QUARANTINE_NOTE = 'quarantine';
+
 export interface Beginning {
   readonly state: KeepState;
   readonly found: GuardState;
@@ -48,16 +51,17 @@ export async function beginning(options: BeginningOptions): Promise<Beginning> {
     // which so always has its quarantine; as long as the longest promise that the one before may have given.
     const sawNothing = Object.keys(saved.epochs).length === 0;
     const endMs = sawNothing ? 0 : clock.bootMs() + Math.max(timing.promiseMs, saved.promiseMs);
-    await guard.note('quarantine', String(endMs));
+    await guard.note(QUARANTINE_NOTE, String(endMs));
     await guard.setIncarnation(incarnation);
   }
-  const quarantineEndMs = Number((await guard.state()).notes.get('quarantine') ?? 0);
+  const quarantineEndMs = Number((await guard.state()).notes.get(QUARANTINE_NOTE) ?? 0);
   const nowMs = clock.bootMs();
   const state = newKeep(
     {
       node: identity.node,
       incarnation,
       timing: timingWith(timing, hostReset),
+      abstainAfterMs: config?.abstainAfterMs ?? 0,
       hostReset,
       guardCanRest,
       revision: 0,

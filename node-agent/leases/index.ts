@@ -1,12 +1,12 @@
 /** The leases of this node: when one may be claimed, how it is renewed, when it is lost, and the guard that ends it. */
-export { Telling } from './announcements.ts';
-export { beginning } from './beginning.ts';
+export { type Broken, Telling } from './announcements.ts';
+export { beginning, QUARANTINE_NOTE } from './beginning.ts';
 export { abilitiesWith, NodeFencing, type NodeFencingOptions } from './fencing.ts';
 export { upgradeGuard } from './guard-upgrade.ts';
 export { endOfProcess, GuardedLeases } from './guarded-leases.ts';
 export { hasEnded, isToAbstain, isUnanswered, type Waiting, waitingForOwner } from './keeper/abstentions.ts';
 export { beginDrill, type Drill, findingsOf, judge } from './keeper/drill.ts';
-export { livesOnPromises } from './keeper/expiry.ts';
+export { guardFireInstant, livesOnPromises } from './keeper/expiry.ts';
 export {
   askDue,
   attemptOf,
@@ -22,7 +22,7 @@ export {
   untilSuccessor,
 } from './keeper/keeper.ts';
 export { withCleanups } from './keeper/orders.ts';
-export { lastsUntil, secondsLeft } from './keeper/paused.ts';
+export { lastsUntil, restsUntil, secondsLeft } from './keeper/paused.ts';
 export { type Question, runningPromise } from './keeper/promises.ts';
 export type { StrayTolerance } from './keeper/state.ts';
 export { isOwnedElsewhere, toleratedStray } from './keeper/strays.ts';

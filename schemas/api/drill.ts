@@ -3,6 +3,7 @@ import * as z from 'zod';
 import { DRILL_MAX_MS, DRILL_STAY_MAX_MS } from '../limits.ts';
 import { nameSchema } from '../names.ts';
 import { dueSchema } from './schedule.ts';
+import { outageWindowsSchema } from './status.ts';
 
 /** `forMs` left out: two minutes. */
 export const drillSchema = z.strictObject({ forMs: z.int().positive().max(DRILL_MAX_MS).optional() });
@@ -12,6 +13,8 @@ export const drilledSchema = z.object({
   forMs: z.int(),
   /** Nodes that have done so for the whole time. */
   done: z.array(nameSchema),
+  /** As they were at the beginning. Left out: no group had another voter than its owner. */
+  windows: outageWindowsSchema.optional(),
   groups: z.record(
     z.string(),
     z.object({

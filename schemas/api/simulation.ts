@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { MAX_GROUPS, MAX_NODES } from '../limits.ts';
 import { nameSchema } from '../names.ts';
 import { candidateSchema } from './decisions.ts';
-import { groupStates } from './status.ts';
+import { groupStates, outageWindowsSchema } from './status.ts';
 import { UNABLE_RISK } from './warnings.ts';
 
 const movedSchema = z.strictObject({ group: nameSchema, to: nameSchema.optional() });
@@ -62,9 +62,16 @@ export const simulationSchema = z.object({
   settled: z.boolean(),
   /**
    * With `coordinatorDown`. Groups in `goesOn` live on by the promises of their voters. What does not: an absence below `unnoticedMs` is
-   * not noticed, after `stoppedMs` at the latest it is stopped, as is a group in `goesOn` one of whose voters is lost meanwhile.
+   * not noticed, after `stoppedMs` at the latest it is stopped, as is a group in `goesOn` one of whose voters is lost within its `windows`.
    */
-  absence: z.object({ unnoticedMs: z.int(), stoppedMs: z.int(), goesOn: z.array(z.string()).optional() }).optional(),
+  absence: z
+    .object({
+      unnoticedMs: z.int(),
+      stoppedMs: z.int(),
+      goesOn: z.array(z.string()).optional(),
+      windows: outageWindowsSchema.optional(),
+    })
+    .optional(),
   groups: z.record(
     z.string(),
     z.object({

@@ -40,12 +40,30 @@ const haltedSchema = z.object({
   since: at,
 });
 
+/** What the loss of a node costs around an outage of the coordinator. */
+export const outageWindowsSchema = z.object({
+  /** A lost node stays a voter for this time. An outage that begins meanwhile stops the group. */
+  voterTimeoutMs: z.int(),
+  /**
+   * After this time of an outage all voters have abstained. Before, a lost voter stops the group; after, a lost owner has to boot or be confirmed dead.
+   * Null: not all of them abstain.
+   */
+  abstainAfterMs: z.int().nullable(),
+  /** Voters whose older agents abstain sooner than the document says. Left out: none. */
+  early: z.object({ nodes: z.array(nameSchema), afterMs: z.int() }).optional(),
+  /** Nodes whose agents are too old for abstentions. Left out: none. */
+  unable: z.array(nameSchema).optional(),
+});
+export type OutageWindows = z.infer<typeof outageWindowsSchema>;
+
 /** What would happen to a group if the coordinator became unreachable now, or its owner failed. */
 const outageSchema = z.object({
   /** It would keep running without the coordinator: every other voter has promised its owner to keep out. */
   survives: z.boolean(),
-  /** It would also outlive the loss of every other node, from the third second on: all voters can abstain. */
+  /** It would also outlive the loss of every other node, after `windows.abstainAfterMs`: all voters abstain. */
   alone: z.literal(true).optional(),
+  /** Left out: it does not run by the promises of other voters. */
+  windows: outageWindowsSchema.optional(),
   /** If its owner is lost, another node may be granted it. False if the owner is the only voter, or all others still abstain. */
   takeover: z.boolean(),
   /** V: the owner needs the promises of these, and only these may take over from it. Empty without an owner. */

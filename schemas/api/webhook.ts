@@ -63,6 +63,7 @@ export const DEFAULT_WEBHOOK_EVENTS = [
   'copy.split-brain',
   'coordinator.limit-near',
   'coordinator.restored',
+  'invariant.broken',
   'agent.fuse-fired',
   'agent.guard-lost',
   'agent.watchdog-taken',

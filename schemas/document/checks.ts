@@ -3,12 +3,14 @@
  * uses. Works on whatever parts of a document are well formed, so that one reading finds every problem.
  */
 import type { ProblemError } from '../api/api.ts';
+import { formatDuration } from '../duration.ts';
 import {
   customTiming,
   DEFAULT_PROFILE,
   isShort,
   LEASE_PROFILES,
   type LeaseTiming,
+  MAX_ABSTAIN_AFTER_MS,
   MAX_GROUPS,
   timingProblem,
 } from '../limits.ts';
@@ -22,7 +24,7 @@ import { fenceOf } from './fence.ts';
 import { scriptsOf } from './group-scripts.ts';
 import type { InParts } from './in-parts.ts';
 import { problem } from './issues.ts';
-import type { Parts, PartsOfGroup, Report, WrittenLease } from './parts.ts';
+import type { Parts, PartsOfGroup, Report, WrittenLease, WrittenOutage } from './parts.ts';
 import { withPromotion } from './promotion.ts';
 import { rulesOf } from './relations.ts';
 import { checkResources, type Taken } from './resources.ts';
@@ -46,6 +48,7 @@ export function* check(parts: Parts, source: Source): InParts<Checked> {
   };
   checkNodes(parts, report);
   const timing = checkLease(parts.lease, report);
+  const outage = checkOutage(parts.outage, report);
   if (parts.groups.length > MAX_GROUPS)
     report.atKey(['groups'], `${parts.groups.length} groups; at most ${MAX_GROUPS} fit into one cluster`);
   const nodes = [...new Set(defined(parts.nodes ?? []))];
@@ -77,7 +80,7 @@ export function* check(parts: Parts, source: Source): InParts<Checked> {
   checkFences(timing, groups, report);
   yield;
   checkRules(parts, new Map(Object.entries(groups)), source, report);
-  return { errors, config: { cluster: parts.cluster ?? '', nodes, labels: parts.labels, timing, groups } };
+  return { errors, config: { cluster: parts.cluster ?? '', nodes, labels: parts.labels, timing, ...outage, groups } };
 }
 
 function needsOf(
@@ -123,6 +126,14 @@ function checkNodes({ nodes = [], labels }: Parts, report: Report): void {
       const path = ['nodes', node, 'labels', index];
       if (given.indexOf(label) !== index) report.atValue(path, `\`${label}\` stands twice in labels`);
     });
+}
+
+function checkOutage({ abstainAfter }: WrittenOutage = {}, report: Report): Pick<Config, 'abstainAfterMs'> {
+  if (abstainAfter === undefined) return {};
+  if (abstainAfter === 'never') return { abstainAfterMs: null };
+  if (abstainAfter > MAX_ABSTAIN_AFTER_MS)
+    report.atValue(['outage', 'abstainAfter'], `at most ${formatDuration(MAX_ABSTAIN_AFTER_MS)}, or never`, 'never');
+  return { abstainAfterMs: abstainAfter };
 }
 
 function checkLease(lease: WrittenLease, report: Report): LeaseTiming {

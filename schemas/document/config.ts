@@ -7,13 +7,15 @@
  * else in a sentence that begins with "Left out:".
  */
 import * as z from 'zod';
-import { formatDuration } from '../duration.ts';
+import { DURATION_HINT, durationPattern, formatDuration, parseDuration } from '../duration.ts';
 import {
+  ABSTAIN_AFTER_MS,
   DEFAULT_PROFILE,
   FAILURE_COUNT,
   FAILURE_WINDOW_MS,
   LEASE_PROFILES,
   type LeaseTiming,
+  MAX_ABSTAIN_AFTER_MS,
   MAX_FAILURE_COUNT,
   MAX_GROUPS,
   MAX_LABELS,
@@ -266,6 +268,8 @@ const nodesSchema = z.union([
     .refine((nodes) => Object.keys(nodes).length <= MAX_NODES, `at most ${MAX_NODES} nodes`),
 ]);
 
+const DELAY_HINT = `${DURATION_HINT}; or never`;
+
 const profileNames = Object.keys(LEASE_PROFILES) as [keyof typeof LEASE_PROFILES];
 const profiles = profileNames.map((name) => `${name} ${formatDuration(LEASE_PROFILES[name].leaseMs)}`).join(', ');
 
@@ -292,6 +296,20 @@ export const documentSchema = z
         description: `Timing of the leases, and with it of takeovers: a profile (${profiles}), or times of one’s own. The shorter, the more it costs: \`lan\` takes 3 % of a core on each machine and 8 syncs a second of the coordinator’s disk, \`default\` 0.5 % and one. \`lan\` needs a coordinator in the same network. See safety.md.`,
         default: DEFAULT_PROFILE,
       }),
+    outage: z
+      .strictObject({
+        abstainAfter: z
+          .string({ error: DELAY_HINT })
+          .regex(new RegExp(`^never$|${durationPattern.source}`), DELAY_HINT)
+          .transform((text) => parseDuration(text) ?? ('never' as const))
+          .optional()
+          .meta({
+            description: `How long the coordinator must be silent, without a break, before voters abstain; at most ${formatDuration(MAX_ABSTAIN_AFTER_MS)}. Until then a lost voter stops the group, and a lost owner is replaced when the coordinator is back. From then on a lost voter costs nothing, and a lost owner has to boot or be confirmed dead. never: nobody abstains. See operations.md.`,
+            default: formatDuration(ABSTAIN_AFTER_MS),
+          }),
+      })
+      .optional()
+      .describe('What the nodes do while the coordinator is away. Left out: the default of each key.'),
     groups: z
       .record(nameSchema, groupSchema)
       .default({})
@@ -373,5 +391,7 @@ export interface Config {
   /** Of each node that has any. */
   readonly labels: Readonly<Record<string, readonly string[]>>;
   readonly timing: LeaseTiming;
+  /** `outage.abstainAfter`. Null: never. Left out: `ABSTAIN_AFTER_MS`. */
+  readonly abstainAfterMs?: number | null;
   readonly groups: Readonly<Record<string, GroupConfig>>;
 }

@@ -108,6 +108,7 @@ function partsOf(value: unknown): Parts {
     nodes: nodeNames(property(value, 'nodes')),
     labels: labelsOf(property(value, 'nodes')),
     lease: lease.data,
+    outage: shape.outage.safeParse(property(value, 'outage')).data,
     groups: isMapping(groups) ? Object.entries(groups).map(([name, group]) => partsOfGroup(name, group)) : [],
   };
 }

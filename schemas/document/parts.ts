@@ -5,6 +5,7 @@ import type { Path } from './source.ts';
 
 export type WrittenResource = z.output<typeof resourceSchema>;
 export type WrittenLease = z.output<typeof documentSchema>['lease'];
+export type WrittenOutage = z.output<typeof documentSchema>['outage'];
 type WrittenGroup = z.output<typeof groupSchema>;
 type WrittenNeed = NonNullable<WrittenGroup['needs']>[number];
 
@@ -22,6 +23,7 @@ export interface Parts {
   readonly nodes: readonly (string | undefined)[] | undefined;
   readonly labels: Config['labels'];
   readonly lease: WrittenLease;
+  readonly outage: WrittenOutage;
   readonly groups: readonly PartsOfGroup[];
 }
 export interface PartsOfGroup {

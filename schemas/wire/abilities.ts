@@ -36,6 +36,10 @@ export const SHORT_LEASES = 'short-leases';
 export const DRILLS = 'drills';
 /** It abstains from the leases of an owner that the coordinator does not answer (A1). */
 export const ABSTAINS = 'abstains';
+/** It abstains only after `outage.abstainAfter`. */
+export const DELAYS_ABSTENTION = 'delays-abstention';
+/** It releases a lease that the coordinator asks about and of which it has nothing (O5). */
+export const RELEASES_ON_REQUEST = 'releases-on-request';
 /** It runs promotable OCF agents, and `promote`. */
 export const PROMOTES = 'promotes';
 /** It probes the replication state of promotable instances, and reports how their promotions end (replication.ts). */

@@ -3,7 +3,7 @@
  * changes what is granted, renewed or stopped.
  */
 import * as z from 'zod';
-import { type LeaseTiming, MAX_GROUPS, MAX_NODES, MAX_SPAN_MS } from '../limits.ts';
+import { MAX_GROUPS, MAX_NODES, MAX_SPAN_MS } from '../limits.ts';
 import { nameSchema } from '../names.ts';
 
 const id = z.string().min(1).max(64);
@@ -14,8 +14,10 @@ export const drillOrderSchema = z.object({
   id,
   /** An agent that hears of the drill judges for so long, by its own clock. */
   leftMs: span,
-  /** Nodes whose agents can abstain: an owner does without them some seconds after the coordinator is gone (protocol.md A1). */
+  /** Nodes that abstain as soon as they notice that the coordinator is gone (protocol.md A1). */
   abstainers: z.array(nameSchema).max(MAX_NODES),
+  /** Nodes that abstain after `afterMs`. Only to an agent that does so itself (`DELAYS_ABSTENTION`). */
+  delayed: z.object({ nodes: z.array(nameSchema).max(MAX_NODES), afterMs: span }).optional(),
 });
 export type DrillOrder = z.infer<typeof drillOrderSchema>;
 
@@ -40,11 +42,3 @@ export const drillFindingsSchema = z.object({
     .max(MAX_GROUPS),
 });
 export type DrillFindings = z.infer<typeof drillFindingsSchema>;
-
-/**
- * After this time without the coordinator, a voter that answers its owner abstains (protocol.md A1): by then a renewal and its repetition are unanswered on both
- * nodes, which do not report at the same moment.
- */
-export function abstainsAfterMs({ renewMs, retryMs }: Pick<LeaseTiming, 'renewMs' | 'retryMs'>): number {
-  return renewMs + 2 * retryMs;
-}

@@ -108,6 +108,8 @@ export function nodeGroups(config: Config, node: string): NodeGroup[] {
 export const nodeConfigSchema = z.object({
   revision: z.int().nonnegative(),
   timing: timingSchema,
+  /** How long the coordinator must be silent before this node abstains (A1). Only to a node with `DELAYS_ABSTENTION`. Left out: 0, as older coordinators expect. */
+  abstainAfterMs: durationMs.optional(),
   // declared twice, once to run everywhere, a group would run without a lease what belongs to one node
   groups: z
     .array(nodeGroupSchema)
@@ -239,12 +241,12 @@ export const replySchema = z.object({
     .array(z.object({ group: nameSchema, incarnation: identifier }))
     .max(MAX_GROUPS)
     .optional(),
-  /** Leases of this incarnation that its report did not name, and from which other nodes abstain (A5): it is to say which are over (`letGo`). */
+  /** Leases of this incarnation that its report did not name, which have expired (O5) or from which other nodes abstain (A5): it is to say which are over (`releases`, `letGo`). */
   awaited: z
     .array(z.object({ group: nameSchema, epoch }))
     .max(MAX_GROUPS)
     .optional(),
-  /** This coordinator says when an abstention is over. Without it no node abstains. Only to a node that can (`ABSTAINS`). */
+  /** This coordinator says when an abstention is over. Without it no node abstains, so it is left out with `abstainAfter: never`. Only to a node that can (`ABSTAINS`). */
   frees: z.boolean().optional(),
   /** Of each group that runs everywhere, this node included, or did. A group that is left out goes on by the last order. Only to a node that can run them (`RUNS_EVERYWHERE`). */
   everywhere: z.array(everywhereOrderSchema).max(MAX_GROUPS).optional(),

@@ -3,12 +3,15 @@
  * which nodes are lost, which leases have expired, the state of each group, which operations have ended, who should report at once.
  */
 
+import { inTurn } from '../../schemas/in-turn.ts';
+import { type BrokenInvariant, brokenText, INVARIANT_REPEAT_MS } from '../../schemas/invariants.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { isServed } from '../../schemas/words/takeover.ts';
-import { asPeopleSay, leaseName, verdictsForNodes } from './documents/group-names.ts';
+import { asPeopleSay, groupOfLease, leaseName, verdictsForNodes } from './documents/group-names.ts';
 import type { CoordinatorEvent, Effect, Outcome } from './events.ts';
 import { nodesWith, updateInstances } from './everywhere/instances.ts';
 import { beginTurns, turnTimes, updateTurns } from './everywhere/turns.ts';
+import { brokenInvariant } from './invariants.ts';
 import { onClock, onLate, suspectAll } from './leases/clock.ts';
 import { endRestore, inDoubt, restoredAgain, restoredUntil } from './leases/history.ts';
 import { currentOwner, freedom, takeoverMs, timingOf } from './leases/lease.ts';
@@ -35,7 +38,7 @@ import { passOver, passOverTimes } from './placement/pass-over.ts';
 import { objectionsByGroups } from './placement/rules.ts';
 import { withWayTold } from './placement/yielding.ts';
 import { iso, withDurable, withGroup, withLease, withoutKeys, withVolatile } from './records.ts';
-import { onReport } from './report.ts';
+import { onRelease, onReport } from './report.ts';
 import { holdRestore } from './roles/changes.ts';
 import { followDatabases } from './roles/follow.ts';
 import { handoverTimes, isPreparingHandover } from './roles/handover.ts';
@@ -103,6 +106,47 @@ export function restart(before: Durable, instance: string, now: number, heldAt?:
 
 export function decide(before: ClusterState, happened: CoordinatorEvent, now: number): Outcome {
   const clock = onClock(before, now);
+  const outcome = decideUnchecked(before, clock, happened, now);
+  const broken = brokenInvariant(clock.state, happened, outcome, now);
+  if (broken === undefined) return outcome;
+  const refused = refuseEvent(clock.state, happened, broken, now);
+  return { ...refused, effects: [...clock.effects, ...refused.effects] };
+}
+
+/** Keeps the state before an event that breaks an invariant. Expiries, releases and an order to stop still count. */
+export function refuseEvent(
+  before: ClusterState,
+  happened: CoordinatorEvent,
+  broken: BrokenInvariant,
+  now: number,
+): Outcome {
+  const detail = brokenText(broken, happened.type);
+  const report = happened.type === 'report' ? asPeopleSay(before.durable, happened.report) : undefined;
+  const steps: ((state: ClusterState) => Outcome)[] = [
+    ...(report?.releases.map((release) => (state: ClusterState) => onRelease(state, report, release, now)) ?? []),
+    ...(happened.type === 'group-stop' ? [(state: ClusterState) => onAction(state, happened, now)] : []),
+    (state) => findLost(state, now),
+    (state) => findExpired(state, now),
+    (state) => raise(state, broken, detail, now),
+  ];
+  const outcome = inTurn(before, steps, (state, step) => step(state));
+  if (report !== undefined)
+    return { ...outcome, verdicts: { problem: { code: 'malformed', detail }, leases: [], grants: [], refused: [] } };
+  return happened.type === 'group-stop' ? outcome : { ...outcome, refused: { code: 'internal', detail } };
+}
+
+/** An event that is refused comes again every second. */
+function raise(state: ClusterState, { invariant, group }: BrokenInvariant, detail: string, now: number): Outcome {
+  const [key, period] = [`invariant/${invariant}/${group}`, String(Math.floor(now / INVARIANT_REPEAT_MS))];
+  if (state.volatile.lastRefusals[key] === period) return { state, effects: [] };
+  const about = group === undefined ? undefined : groupOfLease(state.durable, group)?.name;
+  return {
+    state: withVolatile(state, { lastRefusals: { ...state.volatile.lastRefusals, [key]: period } }),
+    effects: [event(now, { kind: 'invariant.broken', severity: 'error', group: about, detail })],
+  };
+}
+
+function decideUnchecked(before: ClusterState, clock: Outcome, happened: CoordinatorEvent, now: number): Outcome {
   const outcome = handle(clock.state, happened, now);
   if (outcome.refused !== undefined) return { ...outcome, effects: [...clock.effects, ...outcome.effects] };
   const quiet =

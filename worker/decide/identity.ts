@@ -149,6 +149,8 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
     readyAt: newest?.readyAt ?? now + report.quarantineMs,
     revision: newest?.revision ?? report.revision,
     epochsKnown: report.epochs !== undefined || own?.epochsKnown === true,
+    epochs: newest?.epochs ?? report.epochs ?? own?.epochs,
+    deadPredecessors: own?.deadPredecessors,
     hasTold: (newest === undefined && tellsNow(before, report)) || own?.hasTold === true,
     newestOnly:
       (report.newestOnly === true && report.coordinator?.instance === before.volatile.instance) ||

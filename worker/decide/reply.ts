@@ -2,7 +2,7 @@
 import type { Config } from '../../schemas/document/config.ts';
 import { promotableOf } from '../../schemas/document/promotion.ts';
 import { PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../schemas/limits.ts';
-import { ABSTAINS, asKnownBy, knowsType, PROMOTES } from '../../schemas/wire/abilities.ts';
+import { ABSTAINS, asKnownBy, DELAYS_ABSTENTION, knowsType, PROMOTES } from '../../schemas/wire/abilities.ts';
 import {
   type NodeConfig,
   type NodeGroup,
@@ -21,6 +21,7 @@ import { abstentionsOver, leasesAwaited } from './leases/abstentions.ts';
 import { mayClaim } from './leases/grant-conditions.ts';
 import { gathers, inDoubt, mustTellEpochs, unknownMembers } from './leases/history.ts';
 import { isHeldBy, takeoverMs, timingOf, waitOrigin } from './leases/lease.ts';
+import { abstainAfterMs } from './leases/outage-windows.ts';
 import { timingFor } from './leases/short.ts';
 import { isToldByLease, revisionFor, withheldFrom } from './leases/things.ts';
 import { drillFor } from './operations/drill.ts';
@@ -52,7 +53,8 @@ export function buildReply(state: ClusterState, report: Report, verdicts: Verdic
   if (gathers(state)) return { ...reply, tellEpochs: true };
   reply.observed = observations(state, report, now);
   if (report.abilities?.includes(ABSTAINS) === true)
-    Object.assign(reply, { frees: true }, abstentionsOver(state, report, now), leasesAwaited(state, report, now));
+    Object.assign(reply, abstentionsOver(state, report, now), leasesAwaited(state, report, now));
+  if (report.abilities?.includes(ABSTAINS) === true && abstainAfterMs(state) !== null) reply.frees = true;
   const everywhere = ordersFor(state, report.node, now);
   if (everywhere !== undefined) reply.everywhere = everywhere;
   Object.assign(reply, rolesFor(state, report, now));
@@ -109,9 +111,11 @@ function configFor(state: ClusterState, node: string): NodeConfig {
       ? []
       : nodeGroups(withDroppedPrimaries(state, durable.config), node).flatMap(asToldTo(state, node));
   const { abilities = [] } = durable.nodes[node] ?? {};
+  const delayMs = abstainAfterMs(state);
   return {
     revision: revisionFor(state, node),
     timing: timingFor(state, node),
+    ...(delayMs !== null && abilities.includes(DELAYS_ABSTENTION) ? { abstainAfterMs: delayMs } : {}),
     groups: groups.map((group) => {
       const name = asNodesSay(durable, group.name);
       const without = missing.get(group.name);

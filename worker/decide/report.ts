@@ -87,10 +87,11 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
     run(judgeLease(state, report.node, now));
     state = voidMended(state, report);
   }
-  for (const told of report.events ?? []) {
+  for (const { breaksInvariant, ...told } of report.events ?? []) {
     const at = now - told.agoMs;
     if (told.kind === 'agent.lease-lost') state = onLeaseLost(state, report.node, told, at);
-    effects.push(event(at, { ...told, node: report.node, id: `${report.node}/${told.id}` }));
+    const kind = breaksInvariant === true ? 'invariant.broken' : told.kind;
+    effects.push(event(at, { ...told, kind, node: report.node, id: `${report.node}/${told.id}` }));
   }
   if (gathers(state)) {
     const answer = answerGathering(state, report);
@@ -126,7 +127,7 @@ function retired(state: ClusterState, node: string): ClusterState {
 }
 
 /** O5: a release frees the lease at once, whatever the clocks say. */
-function onRelease(state: ClusterState, report: Report, release: Release, now: number): Outcome {
+export function onRelease(state: ClusterState, report: Report, release: Release, now: number): Outcome {
   const group = state.durable.groups[release.group];
   const lease = group?.lease ?? null;
   if (group === undefined || !isHeldBy(lease, report) || lease.epoch !== release.epoch) return { state, effects: [] };

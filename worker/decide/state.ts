@@ -301,6 +301,10 @@ export interface NodeLive {
   readonly revision: number;
   /** C7: it has reported its highest epochs to this instance. */
   readonly epochsKnown: boolean;
+  /** A5: those epochs, by the names of the leases. */
+  readonly epochs?: Report['epochs'] | undefined;
+  /** A5: incarnations of another machine with this name that an operator has confirmed dead while this one reports. */
+  readonly deadPredecessors?: readonly string[] | undefined;
   /** C8: it has told this instance what it has, so it may be sent the configuration. */
   readonly hasTold: boolean;
   /** C7: it has heard this instance, and will not take up a grant of an earlier one. */

@@ -38,6 +38,7 @@ const AFTER_MS: Partial<Record<EventKind, number>> = {
   'copy.split-brain': 0,
   'coordinator.limit-near': 0,
   'coordinator.restored': 0,
+  'invariant.broken': 0,
   'agent.guard-lost': 0,
   'agent.watchdog-taken': MINUTE_MS,
   'agent.state-not-writable': 0,

@@ -2,13 +2,14 @@
 import type { Drilled, Operation, RoundTrip } from '../../../schemas/api/api.ts';
 import { formatDuration } from '../../../schemas/duration.ts';
 import { fateText, untold, wouldStop } from '../../../schemas/words/drill.ts';
+import { outageWindowsText } from '../../../schemas/words/outage.ts';
 import { count } from '../../../schemas/words/phrases.ts';
 import type { Io } from '../io.ts';
 import { oneLine, table, took } from './format.ts';
 import { named } from './simulation.ts';
 
 export function drillText(drilled: Drilled, { paint }: Pick<Io, 'paint'>): string {
-  const { forMs, groups } = drilled;
+  const { forMs, groups, windows } = drilled;
   const [stopped, unknown] = [wouldStop(drilled), untold(drilled)];
   const of = (names: readonly string[]) => `${names.length} of ${count(Object.keys(groups).length, 'group')}`;
   const verdict = [
@@ -25,6 +26,7 @@ export function drillText(drilled: Drilled, { paint }: Pick<Io, 'paint'>): strin
     ...(verdict.length === 0 ? [`${paint('green', 'OK')}: every group that is to go on would have gone on`] : verdict),
     '',
     table(['GROUP', 'ON', 'WITHOUT THE COORDINATOR IT'], rows),
+    ...(windows === undefined ? [] : ['', ...outageWindowsText(windows)]),
   ].join('\n');
 }
 

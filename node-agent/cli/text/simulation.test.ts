@@ -84,10 +84,7 @@ describe('simulate in words', () => {
       simulation({ db: stays, web: down }, { assumed, absence: { ...absence, goesOn: ['db'] } }),
       plain,
     );
-    assert.match(
-      some,
-      /^db goes on while the voters see each other; .* lost meanwhile a group stops within 2\.5s, .*nobody/m,
-    );
+    assert.match(some, /^db goes on while the voters see each other, .*nobody/m);
     assert.match(
       some,
       /^of the others an absence of less than 1\.5s .* after 2\.5s at the latest they have been stopped/m,

@@ -1,6 +1,7 @@
 /** The result of `simulate` as text: whether everything is served, what changes, and warnings. Pure. */
 import type { SimulatedEnd, Simulation } from '../../../schemas/api/api.ts';
 import { lasting } from '../../../schemas/duration.ts';
+import { outageWindowsText } from '../../../schemas/words/outage.ts';
 import { count } from '../../../schemas/words/phrases.ts';
 import type { Io } from '../io.ts';
 import { oneLine, table } from './format.ts';
@@ -66,13 +67,14 @@ function headline(simulation: Simulation, { paint }: Paint): string {
 /** What happens while the coordinator is away: to groups with promises, and to the others. */
 function borne({ absence, down }: Simulation): string[] {
   if (absence === undefined) return [];
-  const { goesOn = [] } = absence;
+  const { goesOn = [], windows } = absence;
   const stopped = lasting(absence.stoppedMs);
   const lines: string[] = [];
   if (goesOn.length > 0)
     lines.push(
-      `${named(goesOn)} ${goesOn.length === 1 ? 'goes' : 'go'} on while the voters see each other; when one of its voters is lost meanwhile a group stops within ${stopped}, and until the coordinator is back nobody takes over`,
+      `${named(goesOn)} ${goesOn.length === 1 ? 'goes' : 'go'} on while the voters see each other, and until the coordinator is back nobody takes over`,
     );
+  if (windows !== undefined) lines.push(...outageWindowsText(windows));
   if (down.length > 0 || goesOn.length === 0)
     lines.push(
       `${goesOn.length === 0 ? 'an' : 'of the others an'} absence of less than ${lasting(absence.unnoticedMs)} is not noticed; after ${stopped} at the latest ${goesOn.length === 0 ? 'everything has' : 'they have'} been stopped`,

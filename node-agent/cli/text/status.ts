@@ -6,6 +6,7 @@ import { lasting } from '../../../schemas/duration.ts';
 import { unwellIn } from '../../../schemas/words/checks.ts';
 import { adviceOf, type Note } from '../../../schemas/words/note.ts';
 import { trialText } from '../../../schemas/words/operations.ts';
+import { outageWindowsText } from '../../../schemas/words/outage.ts';
 import { because, someOf } from '../../../schemas/words/phrases.ts';
 import { onText, servedBy, shareText } from '../../../schemas/words/place.ts';
 import { reasonLines, reasonText } from '../../../schemas/words/reasons.ts';
@@ -256,7 +257,7 @@ function replicationText(instances: readonly (ReplicationShown & { node: string 
 
 /** What would happen if the coordinator or the owner failed. */
 function outageText({ owner, candidates, cutOff }: Group, outage: NonNullable<Group['outage']>): string {
-  const { survives, alone, takeover, settling, reason } = outage;
+  const { survives, alone, windows, takeover, settling, reason } = outage;
   const others = outage.voters.filter((node) => node !== owner);
   const promised = others.length === 0 ? 'it needs nobody’s promise' : `by the promises of ${others.join(', ')}`;
   const by = cutOff === 'runs-on' ? 'its owner leaves it as it is until the pause ends' : promised;
@@ -264,7 +265,10 @@ function outageText({ owner, candidates, cutOff }: Group, outage: NonNullable<Gr
     `voters    ${outage.voters.join(', ') || '-'}`,
     `outage    ${survives ? `if the coordinator fails now, it goes on: ${by}` : `if the coordinator fails now, it stops${oneLine(because(reason))}`}`,
   ];
-  if (alone === true)
+  if (windows !== undefined && owner !== null)
+    lines.push(...outageWindowsText(windows, owner).map((line) => `          ${line}`));
+  // a coordinator that sends no windows has voters abstain at once
+  else if (alone === true)
     lines.push(
       `          from the third second on it needs no other node; if ${owner} is lost then, it waits for ${owner} or \`holdfast confirm-dead ${owner}\``,
     );

@@ -7,11 +7,12 @@ import type { ResourceDeclaration } from '../../../schemas/resources/index.ts';
 import type { EverywhereOrder, NodeConfig, NodeGroup } from '../../../schemas/wire/reply.ts';
 import type { GroupReport } from '../../../schemas/wire/report.ts';
 import type { KeptGroup } from '../../state/index.ts';
-import type { GroupPlan } from '../plan.ts';
+import { LatestOnDisk } from '../latest-on-disk.ts';
+import { type GroupPlan, keyOf } from '../plan.ts';
 import type { ResourceEvent } from '../runner/runner.ts';
 import { type Declaration, Member, type MemberOptions, type Orders } from './member.ts';
 
-export interface EverywhereOptions extends Pick<MemberOptions, 'clock' | 'run' | 'log' | 'idleLooks'> {
+export interface EverywhereOptions extends Pick<MemberOptions, 'clock' | 'run' | 'log' | 'idleLooks' | 'onBroken'> {
   readonly plan: (groups: readonly NodeGroup[]) => Promise<ReadonlyMap<string, GroupPlan>>;
   /** What of the group is here with a lease, or was and is being stopped. */
   readonly underLease: (group: string) => 'nothing' | 'down' | 'something';
@@ -48,17 +49,21 @@ export class Everywhere {
   #revision = 0;
   #begun = false;
   #isEnding = false;
-  #saved = '[]';
-  #saving: Promise<void> = Promise.resolve();
+  readonly #file: LatestOnDisk<readonly KeptGroup[]>;
 
   constructor(options: EverywhereOptions) {
     this.#options = options;
+    this.#file = new LatestOnDisk<readonly KeptGroup[]>([], {
+      latest: () => this.all().map(({ kept }) => kept),
+      write: options.save,
+      onNotWritable: options.onStateNotWritable,
+    });
   }
 
   /** What ran here when the last agent ended, as it was declared then. */
   async restore(kept: readonly KeptGroup[]): Promise<void> {
     if (kept.length === 0) return;
-    this.#saved = JSON.stringify(kept);
+    this.#file.found(kept);
     const plans = await this.#options.plan(kept.map(({ group }) => group));
     for (const one of kept) {
       const plan = plans.get(one.group.name);
@@ -144,7 +149,7 @@ export class Everywhere {
     for (const [name, order] of this.#orders) this.#members.get(name)?.obey(order, sentMs);
     for (const [name, toldBy] of this.#gone)
       if (toldBy !== undefined && number >= toldBy && !this.#orders.has(name)) this.#gone.delete(name);
-    this.#save();
+    void this.#file.save();
   }
 
   /** The coordinator waits for the word that nothing of the group runs here: nothing may. */
@@ -204,9 +209,13 @@ export class Everywhere {
       {
         ...common,
         inherit: (planned, key, signal) => inherit(name, planned, key, signal),
+        record: (key) =>
+          this.#file.ensure((kept) =>
+            kept.some(({ group }) => group.name === name && group.resources.some((one) => keyOf(one) === key)),
+          ),
         onNews: (news) => onNews(name, news),
         onChange: () => {
-          this.#save();
+          void this.#file.save();
           onChange(name);
         },
         onGone: () => this.#onGone(name),
@@ -217,33 +226,15 @@ export class Everywhere {
     );
     this.#members.set(name, member);
     if (this.#begun) member.begin();
-    this.#save();
+    void this.#file.save();
   }
 
   #onGone(name: string): void {
     this.#members.get(name)?.dispose();
     this.#members.delete(name);
     this.#gone.set(name, undefined);
-    this.#save();
+    void this.#file.save();
     this.#options.onChange(name);
     this.#options.onGone();
-  }
-
-  /** One write at a time, of what is so when it begins. */
-  #save(): void {
-    const isSaved = () => JSON.stringify(this.all().map(({ kept }) => kept)) === this.#saved;
-    if (isSaved()) return;
-    this.#saving = this.#saving.then(async () => {
-      if (isSaved()) return;
-      const kept = this.all().map((member) => member.kept);
-      const before = this.#saved;
-      this.#saved = JSON.stringify(kept);
-      try {
-        await this.#options.save(kept);
-      } catch (error) {
-        this.#saved = before;
-        this.#options.onStateNotWritable(error);
-      }
-    });
   }
 }

@@ -34,7 +34,8 @@ export type Orders = Pick<EverywhereOrder, 'order' | 'turn' | 'restart'> & {
   readonly cleanups: number | undefined;
 };
 
-export interface MemberOptions extends Pick<GroupOptions, 'clock' | 'run' | 'log' | 'idleLooks' | 'inherit'> {
+export interface MemberOptions
+  extends Pick<GroupOptions, 'clock' | 'run' | 'log' | 'idleLooks' | 'inherit' | 'record' | 'onBroken'> {
   readonly onNews: (news: ResourceEvent) => void;
   /** What `report` or `kept` say may have changed. */
   readonly onChange: () => void;

@@ -6,10 +6,12 @@
  * follows a failure depends on the resource's policy (failure.ts): usually a restart in place, after everything behind it is stopped; after too many
  * failures the whole group is stopped and given up.
  */
+
 import type { Outcome } from '../../resources/index.ts';
 import { adoptDeclaration } from './declare.ts';
 import { during, type Failure, recovered, resourceEvent } from './events.ts';
 import { backoffMs, failedByObstacle, stopFailed } from './failure.ts';
+import { checked } from './invariants.ts';
 import { arrived, onChanged, onProbed } from './probed.ts';
 import { groupStateOf, isLeftFailed } from './report.ts';
 import { onRestart, takeDown, withRestartDone } from './restart.ts';
@@ -49,7 +51,7 @@ export function run(before: RunState, event: RunEvent, nowMs: number): RunOutcom
   const rest = advance(first.state, nowMs);
   const reported = groupStateOf(rest.state);
   const state = reported === before.reported ? rest.state : { ...rest.state, reported, sinceMs: nowMs };
-  return { state: withRestartDone(state), effects: [...first.effects, ...rest.effects] };
+  return checked(before, event, { state: withRestartDone(state), effects: [...first.effects, ...rest.effects] });
 }
 
 function advance(before: RunState, nowMs: number): RunOutcome {

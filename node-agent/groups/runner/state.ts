@@ -1,5 +1,6 @@
 /** The state of a group's runner, its events, and the effects that it asks the group (group.ts) to carry out. */
 
+import type { BrokenInvariant } from '../../../schemas/invariants.ts';
 import type { Dependence, FailurePolicy } from '../../../schemas/resources/index.ts';
 import type { Restart } from '../../../schemas/wire/reply.ts';
 import type { GroupReport, Release } from '../../../schemas/wire/report.ts';
@@ -188,6 +189,7 @@ export type RunEffect =
   | { readonly kind: 'repair'; readonly key: string; readonly timeoutMs: number }
   | { readonly kind: 'stop'; readonly key: string; readonly method: 'stop' | 'force'; readonly timeoutMs: number }
   /** End the running action. Its outcome still arrives, and is ignored. */
+  | ({ readonly kind: 'invariant-broken'; readonly event: RunEvent['type'] } & BrokenInvariant)
   | { readonly kind: 'abort'; readonly key: string }
   | { readonly kind: 'event'; readonly event: ResourceEvent }
   /** Every resource is verified to be stopped. */

@@ -72,6 +72,7 @@ export class Track {
 
   apply(event: RunEvent): string[] {
     const outcome = run(this.state, event, this.now);
+    for (const effect of outcome.effects) if (effect.kind === 'invariant-broken') throw new Error(effect.invariant);
     this.state = outcome.state;
     for (const effect of outcome.effects) if (effect.kind === 'down') this.failure = effect.failure;
     this.effects = outcome.effects.map(words);

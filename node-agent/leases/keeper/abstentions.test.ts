@@ -243,6 +243,45 @@ describe('a voter', () => {
   };
   const free = { group: 'db', renewal: 'r1', claim: 'now', released: null, waitMs: 0 };
 
+  test('abstains only when the coordinator has been silent for `abstainAfterMs` without a break', () => {
+    const keeper = new Keeper({ frees: true, abstainAfterMs: 30_000 });
+    const silentFor = (ms) => {
+      keeper.sends();
+      keeper.now += ms;
+      keeper.sends();
+      return answerTo(keeper, { abstain: 5 }).abstained;
+    };
+    equal(silentFor(29_990), undefined);
+    keeper.answered(keeper.sends(), { frees: true });
+    equal(silentFor(29_990), undefined, 'one answer begins the wait anew');
+    equal(silentFor(10), 5);
+  });
+
+  test('abstains at once when it leaves in order during an outage, unless nobody may abstain', () => {
+    for (const frees of [true, false]) {
+      const keeper = new Keeper({ frees, abstainAfterMs: 30_000 });
+      keeper.does({ type: 'shutdown' });
+      equal(answerTo(keeper, { abstain: 5 }).abstained, frees ? 5 : undefined);
+    }
+  });
+
+  test('is not taken back just because its agent has started and has no unanswered report yet', () => {
+    const abstentions = { db: { owner: 'bob', incarnation: 'bob-1', epoch: 1, number: 5 } };
+    const keeper = new Keeper({ frees: true, abstentions, instance: null });
+    equal(answerTo(keeper, { abstain: 9 }).hears, undefined);
+    keeper.answered(keeper.sends(), { frees: true });
+    equal(answerTo(keeper, { abstain: 9 }).hears, true);
+  });
+
+  test('takes the delay from the configuration; a coordinator that names none expects none', () => {
+    const keeper = new Keeper();
+    const configured = (revision, delay) => {
+      keeper.answered(keeper.sends(), { config: { revision, timing: T, groups: [], ...delay } });
+      return keeper.state.abstainAfterMs;
+    };
+    deepEqual([configured(2, { abstainAfterMs: 30_000 }), configured(3, {})], [30_000, 0]);
+  });
+
   test('abstains on disk before it says so, and then takes the group from nobody', () => {
     const keeper = cutOff();
     const answer = answerTo(keeper, { abstain: 5 });

@@ -15,6 +15,16 @@ export function isUnanswered({ unanswered }: Pick<KeepState, 'unanswered'>): boo
   return unanswered > 1;
 }
 
+/** A1: whether the coordinator has been silent for `abstainAfterMs` without a break. */
+function isOutage(state: KeepState, nowMs: number): boolean {
+  return isUnanswered(state) && nowMs - state.unansweredSinceMs >= state.abstainAfterMs;
+}
+
+/** True if the coordinator answers this agent. One that has just started has heard nothing yet. */
+function isAnswered(state: KeepState): boolean {
+  return state.instance !== null && !isUnanswered(state);
+}
+
 /** A3: whether an abstention keeps this node out of the group. One from a lease that was released, or from an earlier one, does not. */
 export function abstains({ abstentions }: KeepState, group: string, released: number | null): boolean {
   const abstention = abstentions[group];
@@ -29,9 +39,10 @@ export function abstentionsAfter(
   state: KeepState,
   { from, incarnation, abstain, free = 0 }: Asking,
   promised: readonly Lease[],
+  nowMs: number,
 ): KeepState['abstentions'] {
   const next: Record<string, Abstention> = { ...state.abstentions };
-  const mayAbstain = abstain !== undefined && state.frees && (isUnanswered(state) || isGoing(state));
+  const mayAbstain = abstain !== undefined && state.frees && (isOutage(state, nowMs) || isGoing(state));
   for (const { group, epoch } of promised) {
     const known = next[group];
     // A5: a later epoch has begun. A4: the owner does not count on it
@@ -61,7 +72,7 @@ export function abstentionTold(
   });
   const told = numbers.filter((number) => number !== undefined);
   if (told.length === 0 || told.length < numbers.length) return {};
-  return { abstained: Math.min(...told), ...(isUnanswered(state) || isGoing(state) ? {} : { hears: true }) };
+  return { abstained: Math.min(...told), ...(isAnswered(state) && !isGoing(state) ? { hears: true } : {}) };
 }
 
 /**
@@ -129,12 +140,10 @@ export function votersAfter(
   if (!armed || nextVoters !== undefined || !voters.names.includes(from)) return undefined;
   const { abstaining = [] } = voters;
   const isCounted = abstaining.includes(from);
-  // an agent that has just started has heard nothing yet
-  const isAnswered = state.instance !== null && !isUnanswered(state);
   const isNeeded =
     isCounted && state.groups[group]?.isReplicated === true
-      ? isAnswered && isCopyTold(state, lease)
-      : isAnswered || hears === true;
+      ? isAnswered(state) && isCopyTold(state, lease)
+      : isAnswered(state) || hears === true;
   if (isCounted && isNeeded)
     return withAbstaining(
       voters,

@@ -2,7 +2,8 @@
  * A drill judges the leases of this node as if the coordinator had been away since it began: does every promise that would be needed come in time? It only
  * reads the keeper's state and is no part of it, so nothing that the keeper decides can depend on a drill. Pure, as keeper.ts.
  */
-import { abstainsAfterMs, type DrillFindings, type DrillOrder } from '../../../schemas/wire/drill.ts';
+import { noticesOutageMs } from '../../../schemas/limits.ts';
+import type { DrillFindings, DrillOrder } from '../../../schemas/wire/drill.ts';
 import { lastsUntil } from './paused.ts';
 import type { KeepState, OwnedLease } from './state.ts';
 
@@ -76,7 +77,8 @@ function goesOn(drill: Drill, state: KeepState, { promised, voters }: OwnedLease
 /** Has the voter answered a question that would have asked it to abstain? */
 function wouldAbstain({ order, sinceMs }: Drill, { timing }: KeepState, voter: string, promisedMs: number): boolean {
   const askedMs = promisedMs - timing.leaseMs;
-  return order.abstainers.includes(voter) && askedMs >= sinceMs + abstainsAfterMs(timing);
+  if (order.delayed?.nodes.includes(voter) === true) return askedMs >= sinceMs + order.delayed.afterMs;
+  return order.abstainers.includes(voter) && askedMs >= sinceMs + noticesOutageMs(timing);
 }
 
 /** What the next report says, after `judge` at this time. */

@@ -13,7 +13,7 @@ import { inTurn } from '../../../schemas/in-turn.ts';
 import { activationReserveMs, CLOCK_GRANULARITY_MS, PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../../schemas/limits.ts';
 import { timingWith } from '../../../schemas/wire/fencing.ts';
 import type { Grant, NodeConfig, Reply } from '../../../schemas/wire/reply.ts';
-import type { Release, Report } from '../../../schemas/wire/report.ts';
+import type { Report } from '../../../schemas/wire/report.ts';
 import { isLaterRevision } from '../../../schemas/wire/revisions.ts';
 import { abstains, abstentionsOver, abstentionsToReport, isUnanswered } from './abstentions.ts';
 import {
@@ -44,12 +44,12 @@ import {
   tellOnPromises,
   withLease,
 } from './expiry.ts';
+import { checked } from './invariants.ts';
 import { awaitsAnswers, onLostReport, onTransportChanged, reportSoon } from './pace.ts';
 import { onRested, restToReport } from './paused.ts';
 import {
   askDue,
   isBacked,
-  isClean,
   isVoid,
   onAsk,
   onPromised,
@@ -58,7 +58,8 @@ import {
   soleVoterExtensions,
 } from './promises.ts';
 import { onGathering, onProblem } from './refusals.ts';
-import { onShutdown, shutdownProgressed, shutdownStopDue, stopForShutdown } from './shutdown.ts';
+import { forfeit, giveBack, onEnded, onStopped, releasesAfter } from './releases.ts';
+import { onShutdown, shutdownStopDue, stopForShutdown } from './shutdown.ts';
 import {
   groupsOf,
   type KeepEffect,
@@ -82,6 +83,10 @@ const AWAY_MS = 500;
 const REQUEST_MEMORY_LEASES = 2;
 
 export function keep(state: KeepState, event: KeepEvent, nowMs: number): KeepOutcome {
+  return checked(state, event, react(state, event, nowMs), nowMs);
+}
+
+function react(state: KeepState, event: KeepEvent, nowMs: number): KeepOutcome {
   switch (event.type) {
     case 'tick':
       return onTick(state, nowMs);
@@ -115,6 +120,8 @@ export function keep(state: KeepState, event: KeepEvent, nowMs: number): KeepOut
       return nothing(onClosing(state, event.group));
     case 'stopped':
       return onStopped(state, event, nowMs);
+    case 'ended':
+      return nothing(onEnded(state, event.leases, nowMs));
     case 'stuck':
       return onStuck(state, event.group, nowMs);
     case 'unprotected':
@@ -331,14 +338,15 @@ function onReply(before: KeepState, reply: Reply, nowMs: number): KeepOutcome {
     if (answer.verdict === 'renewed') step(onRenewed(state, answer, request, nowMs));
     else if (!outdated) step(onRefused(state, answer, nowMs));
   if (!outdated) for (const grant of reply.grants) step(onGrant(state, grant, request, nowMs));
+  if (!outdated) step(forfeit(state, reply, nowMs));
   if (config !== undefined) {
-    const { revision } = config;
+    const { revision, abstainAfterMs = 0 } = config;
     const timing = timingWith(config.timing, state.hostReset ?? { kind: 'none' });
     // nothing is claimed before the groups of the new configuration are declared here
     const claimable = new Set<string>();
     const configuredAt = generation;
     const groups = groupsOf(config);
-    state = reportSoon({ ...state, timing, revision, configuredAt, claimable, groups }, nowMs);
+    state = reportSoon({ ...state, timing, abstainAfterMs, revision, configuredAt, claimable, groups }, nowMs);
     effects.push(...onTiming(before, state, nowMs));
   }
   state = observe(state, reply, nowMs);
@@ -374,14 +382,8 @@ function onGrant(state: KeepState, grant: Grant, request: Request, nowMs: number
   const { group, epoch } = grant;
   if (grant.incarnation !== state.incarnation || !request.groups.includes(group) || state.leases[group] !== undefined)
     return nothing(state);
-  if (epoch <= (state.epochs[group] ?? 0)) {
-    // its release waits to be reported
-    if ((state.releases[group]?.epoch ?? 0) >= epoch) return nothing(state);
-    // granted before and never accepted, or ended (O5): nothing of it runs here, so it is given back
-    if (!isClean(state, group, nowMs)) return nothing(state);
-    const release: Release = { group, epoch };
-    return nothing(reportSoon({ ...state, releases: { ...state.releases, [group]: release } }, nowMs));
-  }
+  // granted before and never accepted, or ended (O5): nothing of it runs here
+  if (epoch <= (state.epochs[group] ?? 0)) return nothing(giveBack(state, { group, epoch }, nowMs));
   const deadlineMs = deadlineFrom(state, request);
   const inQuarantine = nowMs < state.quarantineEndMs;
   const tooLate = deadlineMs - nowMs <= activationReserveMs(state.timing) + CLOCK_GRANULARITY_MS;
@@ -413,31 +415,6 @@ function onGrant(state: KeepState, grant: Grant, request: Request, nowMs: number
   };
 }
 
-/** Drops the releases that the answer acknowledges. Another instance of the coordinator may not know them, and is told again (O5). */
-function releasesAfter(
-  { releases, released, leases, instance }: KeepState,
-  request: Request,
-  reply: Reply,
-): Pick<KeepState, 'releases' | 'released'> {
-  const acknowledged = request.releases.map(({ group, epoch }) => [group, { group, epoch }] as const);
-  const over = { ...released, ...Object.fromEntries(acknowledged) };
-  const pending = acknowledge(releases, request.releases);
-  if (instance === null || reply.instance === instance) return { releases: pending, released: over };
-  const again = Object.entries(over).filter(([group]) => leases[group] === undefined);
-  return { releases: { ...Object.fromEntries(again), ...pending }, released: {} };
-}
-
-function acknowledge(
-  pending: Readonly<Record<string, Release>>,
-  told: readonly Release[],
-): Readonly<Record<string, Release>> {
-  return Object.fromEntries(
-    Object.entries(pending).filter(
-      ([group, release]) => !told.some((sent) => sent.group === group && sent.epoch === release.epoch),
-    ),
-  );
-}
-
 function onTick(before: KeepState, nowMs: number): KeepOutcome {
   return inTurn(
     before,
@@ -454,24 +431,4 @@ function extendBySoleVoter(state: KeepState, nowMs: number): KeepOutcome {
 function onClosing(state: KeepState, group: string): KeepState {
   const lease = state.leases[group];
   return lease?.phase === 'active' ? withLease(state, group, { ...lease, phase: 'draining', paused: false }) : state;
-}
-
-/** Everything is stopped, so the lease is given back, unless an older lease may still rely on a promise of this node (O5). */
-function onStopped(
-  state: KeepState,
-  { group, failure, stops = [] }: Extract<KeepEvent, { type: 'stopped' }>,
-  nowMs: number,
-): KeepOutcome {
-  const lease = state.leases[group];
-  if (lease === undefined) return nothing(state);
-  const { [group]: _ended, ...leases } = state.leases;
-  const forced = lease.phase === 'lost' || lease.phase === 'stuck' ? { forced: true } : {};
-  const release: Release = {
-    ...{ group, epoch: lease.epoch, ...forced },
-    ...(failure === undefined ? {} : { failure }),
-    ...(stops.length === 0 ? {} : { stops }),
-  };
-  const clean = isClean(state, group, nowMs);
-  const releases = clean ? { ...state.releases, [group]: release } : state.releases;
-  return nothing(reportSoon({ ...shutdownProgressed(state, nowMs), leases, releases }, nowMs));
 }

@@ -69,7 +69,7 @@ export function onAsk(before: KeepState, ask: Asking, nowMs: number): KeepOutcom
     promises[group] = { owner: from, epoch, untilMs: until, ...isAlone };
   }
   const longest = promised.length === 0 ? before.longestPromise : longestWith(before, lengthMs, untilMs, nowMs);
-  const abstentions = abstentionsAfter(before, ask, promised);
+  const abstentions = abstentionsAfter(before, ask, promised, nowMs);
   const state: KeepState = { ...before, epochs, promises, abstentions, longestPromise: longest };
   const grew = promised.some(({ group, epoch }) => epoch > (before.epochs[group] ?? 0));
   const effects: KeepEffect[] = [];

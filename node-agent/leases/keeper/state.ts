@@ -1,4 +1,5 @@
 /** The lease keeper's state, its events, and the effects that it asks the loop to carry out. Times are ms of this host's CLOCK_BOOTTIME. */
+import type { BrokenInvariant } from '../../../schemas/invariants.ts';
 import type { LeaseTiming } from '../../../schemas/limits.ts';
 import type { HostReset } from '../../../schemas/wire/fencing.ts';
 import type { PeerAnswer, PeerAsk } from '../../../schemas/wire/peer.ts';
@@ -129,6 +130,8 @@ export interface KeepState {
   readonly incarnation: string;
   /** The cluster's timing, adjusted to this node's fencing. */
   readonly timing: LeaseTiming;
+  /** How long the coordinator must be silent before this node abstains (A1). */
+  readonly abstainAfterMs: number;
   /** How the guard can reset the host. Absent: it cannot. */
   readonly hostReset?: HostReset | undefined;
   /** The guard knows how to let a lease rest. */
@@ -224,6 +227,8 @@ export type KeepEvent =
   | { readonly type: 'closing'; readonly group: string }
   /** Everything is stopped, and the guard has forgotten the lease. `failure`: why the runner gave the group up. `stops`: left out, or empty: nothing ran. */
   | ({ readonly type: 'stopped'; readonly group: string } & Pick<Release, 'failure' | 'stops'>)
+  /** The coordinator has asked about these leases. Their epochs are on disk, and nothing of them runs here. */
+  | { readonly type: 'ended'; readonly leases: readonly Pick<Release, 'group' | 'epoch'>[] }
   /** Even the forced stop failed. */
   | { readonly type: 'stuck'; readonly group: string }
   /** The guard could not be armed or petted for the group; without it nothing may run (O4). */
@@ -280,6 +285,7 @@ export type KeepEffect =
   | { readonly kind: 'restart'; readonly group: string; readonly restart: Restart }
   | { readonly kind: 'lost'; readonly group: string; readonly epoch: number; readonly why: string }
   | { readonly kind: 'refused'; readonly code: string; readonly detail: string }
+  | ({ readonly kind: 'invariant-broken'; readonly event: KeepEvent['type'] } & BrokenInvariant)
   | { readonly kind: 'reconnected'; readonly awayMs: number };
 
 export interface KeepOutcome {
@@ -292,7 +298,8 @@ export const nothing = (state: KeepState): KeepOutcome => ({ state, effects: [] 
 
 type Known =
   | ('node' | 'incarnation' | 'timing' | 'revision' | 'groups' | 'history' | 'epochs' | 'quarantineEndMs' | 'leases')
-  | ('promises' | 'abstentions' | 'longestPromise' | 'coordinator' | 'frees' | 'hostReset' | 'guardCanRest');
+  | ('promises' | 'abstentions' | 'longestPromise' | 'coordinator' | 'frees' | 'hostReset' | 'guardCanRest')
+  | 'abstainAfterMs';
 
 /** What the keeper has to know about each group of a configuration. */
 export function groupsOf(config: NodeConfig | undefined): KeepState['groups'] {

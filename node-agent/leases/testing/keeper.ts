@@ -34,6 +34,7 @@ export class Keeper {
       promises: {},
       abstentions: {},
       frees: false,
+      abstainAfterMs: 0,
       coordinator: { generation: 1, instance: 'i1' },
       longestPromise: { ms: 0, untilMs: 0 },
       quarantineEndMs: 0,
@@ -45,6 +46,8 @@ export class Keeper {
 
   does(event: KeepEvent): readonly KeepEffect[] {
     const outcome = keep(this.state, event, this.now);
+    // a refused event would hide the bug from a test that expects nothing to start
+    for (const effect of outcome.effects) if (effect.kind === 'invariant-broken') throw new Error(effect.invariant);
     this.state = outcome.state;
     this.effects = outcome.effects;
     return outcome.effects;

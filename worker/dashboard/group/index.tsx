@@ -1,6 +1,8 @@
 /** One group: where it runs and why, what it is made of, who else may have it, and how two nodes are kept from running it at once. */
 import type { Why } from '../../../schemas/api/api.ts';
 import type { IncidentStory } from '../../../schemas/api/incident.ts';
+import { outageWindowsText } from '../../../schemas/words/outage.ts';
+import { because } from '../../../schemas/words/phrases.ts';
 import { whatWouldChange } from '../../../schemas/words/remedies.ts';
 import { isServed, successor } from '../../../schemas/words/takeover.ts';
 import { Ask } from '../actions/ask.tsx';
@@ -16,6 +18,7 @@ import { Verdict } from '../parts/verdict.tsx';
 import type { Group as Shown, View } from '../view.ts';
 import { groupHeadline } from '../words/group.ts';
 import { beganAt } from '../words/incidents.ts';
+import { sentence } from '../words/names.ts';
 import { objections } from '../words/objections.ts';
 import { ownTimes, seconds } from '../words/times.ts';
 import { Instances } from './instances.tsx';
@@ -48,6 +51,7 @@ export function Group({ view, name }: { view: View; name: string }) {
         </div>
         <div class="column">
           <Parts group={group} />
+          <WithoutCoordinator group={group} />
           {group.everywhere === undefined ? <Assurance view={view} name={name} group={group} /> : null}
         </div>
       </div>
@@ -151,6 +155,20 @@ function LastOutage({ view, name }: { view: View; name: string }) {
         </Link>
         , <Time at={beganAt(incident)} withDay />
       </p>
+    </Card>
+  );
+}
+
+function WithoutCoordinator({ group: { owner, outage } }: Pick<Props, 'group'>) {
+  if (owner === null || outage?.windows === undefined) return null;
+  return (
+    <Card title="If the coordinator is away">
+      <p>{outage.survives ? `It goes on running on ${owner}.` : `It would stop${because(outage.reason)}.`}</p>
+      {outageWindowsText(outage.windows, owner).map((line) => (
+        <p class="soft" key={line}>
+          <Rich text={sentence(line)} />
+        </p>
+      ))}
     </Card>
   );
 }

@@ -93,6 +93,12 @@ export function planChange(
       effect: 'settings',
       detail: 'lease timing changes at each node’s next renewal; no restart',
     });
+  if (before !== null && before.abstainAfterMs !== config.abstainAfterMs)
+    effects.push({
+      group: '*',
+      effect: 'settings',
+      detail: '`outage.abstainAfter` changes at each node’s next renewal; no restart',
+    });
   const unchecked = uncheckedNodes(state, config);
   effects.sort((a, b) => order.indexOf(a.effect) - order.indexOf(b.effect));
   return {

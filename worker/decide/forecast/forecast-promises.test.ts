@@ -2,7 +2,7 @@ import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Config } from '../../../schemas/document/config.ts';
 import { LEASE_PROFILES } from '../../../schemas/limits.ts';
-import { ABSTAINS } from '../../../schemas/wire/abilities.ts';
+import { ABSTAINS, DELAYS_ABSTENTION } from '../../../schemas/wire/abilities.ts';
 import { config } from '../testing/cluster.ts';
 import { db, endpoint, measured, promised, running, simulate } from '../testing/forecast.ts';
 
@@ -14,18 +14,20 @@ const requiring = (of: Config): Config => {
   return { ...of, groups: { ...of.groups, db: { ...group, requires: 'uplink' } } };
 };
 
+const windows = { voterTimeoutMs: 30_000, abstainAfterMs: null, unable: ['alice', 'bob', 'carol'] };
+
 describe('the coordinator goes away', () => {
   test('what its voters have promised to keep out of goes on, and that is said', () => {
     const simulation = simulate(promised(true), { coordinatorDown: true });
     const { before, after, how, interruptedMs } = db(simulation);
     deepEqual([how, interruptedMs, after], ['stays', 0, before]);
-    deepEqual(simulation.absence, { unnoticedMs: 1_500, stoppedMs: 2_500, goesOn: ['db'] });
+    deepEqual(simulation.absence, { unnoticedMs: 1_500, stoppedMs: 2_500, goesOn: ['db'], windows });
     deepEqual([simulation.down, simulation.warnings], [[], []]);
   });
 
   test('what they have not promised stops when its lease has run out, with the reason', () => {
     const simulation = simulate(promised(false), { coordinatorDown: true });
-    deepEqual(simulation.absence, { unnoticedMs: 1_500, stoppedMs: 2_500, goesOn: [] });
+    deepEqual(simulation.absence, { unnoticedMs: 1_500, stoppedMs: 2_500, goesOn: [], windows });
     deepEqual([simulation.down, db(simulation).after?.owner], [['db'], null]);
     match(
       db(simulation).after?.reason ?? '',
@@ -188,7 +190,7 @@ describe('a node that is no voter', () => {
 });
 
 describe('where all agents can abstain', () => {
-  const abilities = [ABSTAINS];
+  const abilities = [ABSTAINS, DELAYS_ABSTENTION];
   const able = () => {
     const cluster = promised(true, config({ db: ['alice', 'bob'] }));
     for (const node of ['alice', 'bob']) {
@@ -203,12 +205,15 @@ describe('where all agents can abstain', () => {
     const simulation = simulate(able(), { down: ['bob'], coordinatorDown: true });
     deepEqual([db(simulation).how, simulation.down], ['stays', []]);
     deepEqual(simulation.warnings, [
-      'bob is taken to be lost at least 2 s after the coordinator; any earlier, db may stop',
+      'bob is taken to be lost at least 30s after the coordinator; any earlier, db may stop',
     ]);
   });
 
   test('without its owner the group waits for that, or for a word about it', () => {
     const { interruption } = db(simulate(able(), { down: ['alice'], coordinatorDown: true }));
-    equal(interruption, 'until the coordinator is back, and alice boots or is confirmed dead');
+    equal(
+      interruption,
+      'until the coordinator is back; if alice is lost after the first 30s, also until it boots or is confirmed dead',
+    );
   });
 });

@@ -13,7 +13,6 @@
 
 import type { Simulation } from '../../../schemas/api/api.ts';
 import type { Config } from '../../../schemas/document/config.ts';
-import { ABSTAINS } from '../../../schemas/wire/abilities.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { isServed } from '../../../schemas/words/takeover.ts';
 import { decide, nextTick } from '../decide.ts';
@@ -22,6 +21,7 @@ import type { Effect, Outcome, Verdicts } from '../events.ts';
 import { runsEverywhere, servingNodes } from '../everywhere/instances.ts';
 import { restoredUntil } from '../leases/history.ts';
 import { currentOwner, freedom, timingOf } from '../leases/lease.ts';
+import { abstentionDelayMs } from '../leases/outage-windows.ts';
 import { promisingNodes } from '../leases/voters.ts';
 import { startBlocker } from '../operations/pause.ts';
 import { giveWayTimes } from '../placement/giving-way.ts';
@@ -255,11 +255,11 @@ export class Forecast {
     return others.length === 0 || (listens(owner) && others.every(answers));
   }
 
-  /** A1: a voter that dies with the coordinator away has abstained before, unless that is within the first two seconds. */
+  /** A1: a voter that dies with the coordinator away has abstained before, as it is taken to be lost after its delay. */
   #abstains(owner: string, voter: string): boolean {
     const { down, coordinatorDown } = this.#whatIf;
     if (!coordinatorDown || !down.includes(voter) || this.#alive.get(voter) !== 'alive') return false;
-    return [owner, voter].every((node) => this.#state.durable.nodes[node]?.abilities?.includes(ABSTAINS) === true);
+    return [owner, voter].every((node) => abstentionDelayMs(this.#state, node) !== null);
   }
 
   /** @returns why the group does not outlive the coordinator; undefined if it does. */

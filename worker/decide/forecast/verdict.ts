@@ -1,11 +1,12 @@
 /** The result of a forecast, as the API gives it. */
 import type { SimulatedEnd, Simulation, Status } from '../../../schemas/api/api.ts';
+import { formatDuration } from '../../../schemas/duration.ts';
 import { isServed, lacksSuccessor } from '../../../schemas/words/takeover.ts';
 import { changedMembers } from '../documents/members.ts';
 import { timingOf } from '../leases/lease.ts';
+import { abstentionDelayMs, windowsOfGroups } from '../leases/outage-windows.ts';
 import { iso } from '../records.ts';
 import type { ClusterState } from '../state.ts';
-import { canGoOnAlone } from '../status/outage.ts';
 import { statusOf } from '../status/status.ts';
 import type { Liveliness, WhatIf } from './assume.ts';
 import type { Entry, Interruptions } from './interruptions.ts';
@@ -59,7 +60,7 @@ export function simulationOf(ending: Ending): Simulation {
     },
     simulatedMs: endedAt - beganAt,
     settled: ending.how === 'settled',
-    ...(ending.outage === undefined ? {} : { absence: absenceOf(after, ending.outage) }),
+    ...(ending.outage === undefined ? {} : { absence: absenceOf(ending, ending.outage) }),
     groups,
     down: Object.keys(groups).filter((name) => groups[name]?.how === 'down'),
     warnings: warningsOf(ending, groups, shownAfter),
@@ -67,12 +68,19 @@ export function simulationOf(ending: Ending): Simulation {
 }
 
 /** `unnoticedMs` is for an owner that was about to renew, `stoppedMs` for one that has just renewed. */
-function absenceOf(state: ClusterState, { goesOn }: NonNullable<Ending['outage']>): NonNullable<Simulation['absence']> {
-  const { leaseMs, stopMs, renewMs } = timingOf(state);
+function absenceOf(
+  { before, after }: Ending,
+  { goesOn }: NonNullable<Ending['outage']>,
+): NonNullable<Simulation['absence']> {
+  const { leaseMs, stopMs, renewMs } = timingOf(after);
+  const promised = Object.keys(before.durable.groups).filter(
+    (name) => after.durable.config?.groups[name]?.requires === null,
+  );
   return {
     unnoticedMs: Math.max(0, leaseMs - stopMs - renewMs),
     stoppedMs: leaseMs - stopMs,
     goesOn: [...goesOn.keys()],
+    ...windowsOfGroups(after, promised),
   };
 }
 
@@ -166,7 +174,7 @@ function stopAndStarts(entry: Entry): Pick<SimulatedGroup, 'interruptedMs' | 'in
 }
 
 function interruptionOf(
-  { whatIf, before }: Ending,
+  { whatIf, before, after }: Ending,
   name: string,
   how: SimulatedEnd,
   entry: Entry,
@@ -190,9 +198,12 @@ function interruptionOf(
     case 'down': {
       const lease = before.durable.groups[name]?.lease;
       if (!whatIf.coordinatorDown) return notKnown('until something is done, or a wait has ended');
-      if (lease == null || !whatIf.down.includes(lease.owner) || !canGoOnAlone(before, lease))
+      const afterMs = windowsOfGroups(after, [name]).windows?.abstainAfterMs ?? null;
+      if (lease == null || !whatIf.down.includes(lease.owner) || afterMs === null)
         return notKnown('until the coordinator is back');
-      return notKnown(`until the coordinator is back, and ${lease.owner} boots or is confirmed dead`);
+      return notKnown(
+        `until the coordinator is back; if ${lease.owner} is lost after the first ${formatDuration(afterMs)}, also until it boots or is confirmed dead`,
+      );
     }
     default:
       return how satisfies never;
@@ -225,13 +236,13 @@ function warningsOf(ending: Ending, groups: Simulation['groups'], after: Status[
 
 /** A1: warns where a group goes on only because a lost voter had the time to abstain. */
 function lostLater({ whatIf, after, outage }: Ending): string[] {
-  const { renewMs } = timingOf(after);
   const goOn = Object.values(after.durable.groups).filter(({ name }) => outage?.goesOn.has(name) === true);
   return whatIf.down.flatMap((node) => {
     const names = goOn.filter(({ lease }) => lease?.voters.names.includes(node) === true).map(({ name }) => name);
-    if (names.length === 0) return [];
+    const delayMs = abstentionDelayMs(after, node);
+    if (names.length === 0 || delayMs === null) return [];
     return [
-      `${node} is taken to be lost at least ${(2 * renewMs) / 1_000} s after the coordinator; any earlier, ${names.join(', ')} may stop`,
+      `${node} is taken to be lost at least ${formatDuration(delayMs)} after the coordinator; any earlier, ${names.join(', ')} may stop`,
     ];
   });
 }

@@ -1,11 +1,11 @@
 /** A3, A5: what the coordinator makes of nodes that abstain. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { ABSTAINS } from '../../../schemas/wire/abilities.ts';
+import { ABSTAINS, RELEASES_ON_REQUEST } from '../../../schemas/wire/abilities.ts';
 import { successor } from '../../../schemas/words/takeover.ts';
 import { verdictOf } from '../../../schemas/words/verdict.ts';
 import { statusOf } from '../status/status.ts';
-import { config } from '../testing/cluster.ts';
+import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { promised } from '../testing/forecast.ts';
 
 const abilities = [ABSTAINS];
@@ -167,5 +167,55 @@ describe('a node that still abstains although the owner reports', () => {
   test('raises no note in the first seconds', () => {
     const { cluster } = renewed(['bob', 'carol'], 3);
     deepEqual(verdictOf(statusOf(cluster.state, cluster.now)).notes, []);
+  });
+});
+
+describe('an abstention from a lease that the data does not know', () => {
+  const abstained = [{ group: 'db', owner: 'alice', incarnation: 'alice-1', epoch: 1 }];
+  /** alice reports as another incarnation, with these epochs on its disk. */
+  function afterStart(epochs) {
+    const cluster = new TestCluster(config({ db: ['alice', 'bob'] }));
+    cluster.restart();
+    const alice = () => cluster.report('alice', { incarnation: 'alice-2', epochs });
+    alice();
+    return { cluster, alice, over: () => cluster.report('bob', { abilities, abstained }).over };
+  }
+
+  test('ends when the machine that has the epoch on its disk has started anew', () => {
+    deepEqual(afterStart({ db: 1 }).over(), [{ group: 'db', incarnation: 'alice-1' }]);
+  });
+
+  test('outlasts another machine with the owner’s name, until an operator confirms that the first is off', () => {
+    const { cluster, alice, over } = afterStart({});
+    equal(over(), undefined);
+    equal(cluster.handle({ type: 'confirm-dead', node: 'alice' }).refused, undefined);
+    equal(alice().problem, undefined);
+    deepEqual(over(), [{ group: 'db', incarnation: 'alice-1' }]);
+  });
+});
+
+describe('an expired lease whose owner reports without it', () => {
+  function removedWhileCutOff(told) {
+    const cluster = TestCluster.running('alice', config({ db: ['alice'] }));
+    cluster.handle({ type: 'apply', config: config({}) });
+    equal(cluster.report('alice', told).awaited, undefined, 'not while it may be a grant on its way');
+    cluster.tickAfter(2 * TAKEOVER_MS);
+    const { awaited } = cluster.report('alice', told);
+    return { cluster, awaited, reason: statusOf(cluster.state, cluster.now).groups.db.reason };
+  }
+
+  test('is asked about, and its release ends a removed group', () => {
+    const told = { abilities: [ABSTAINS, RELEASES_ON_REQUEST] };
+    const { cluster, awaited, reason } = removedWhileCutOff(told);
+    deepEqual(awaited, [{ group: 'db', epoch: 1 }]);
+    equal(reason, 'removed from the configuration; alice has not released it yet');
+    cluster.report('alice', { ...told, releases: [{ group: 'db', epoch: 1, forced: true }] });
+    deepEqual(cluster.state.durable.groups, {});
+  });
+
+  test('of an older agent is not asked about, and status does not call that node lost', () => {
+    const { awaited, reason } = removedWhileCutOff({ abilities });
+    equal(awaited, undefined);
+    match(reason, /alice has not released it, and its agent is too old to be asked/);
   });
 });

@@ -2,14 +2,17 @@
  * Abstentions (A3, A5): a node that could not reach the coordinator has written down that it keeps out of a lease, so its owner may have run the group without any
  * other voter since. The node may take the group when that incarnation of the owner is known to be over.
  */
+
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import { MAX_GROUPS } from '../../../schemas/limits.ts';
+import { RELEASES_ON_REQUEST } from '../../../schemas/wire/abilities.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { asNodesSay, groupOfLease, leaseName } from '../documents/group-names.ts';
 import { computedOnce } from '../memo.ts';
 import { isDeclaredDead, withGroup, withLive } from '../records.ts';
 import type { ClusterState, GroupRecord, NodeLive } from '../state.ts';
+import { isHeldBy } from './lease.ts';
 import { liveNode, ownerReports } from './liveness.ts';
 
 type Abstained = NonNullable<Report['abstained']>[number];
@@ -25,15 +28,21 @@ const abstentionsOf = computedOnce((nodes: ClusterState['volatile']['nodes']) =>
 function isOver(state: ClusterState, group: GroupRecord | undefined, told: Abstained, now: number): boolean {
   const { owner, incarnation, epoch } = told;
   if (isDeclaredDead(state.durable.nodes[owner], incarnation)) return true;
-  if (isLetGo(state, group === undefined ? told.group : leaseName(group), told)) return true;
+  if (liveNode(state, owner)?.deadPredecessors?.includes(incarnation) === true) return true;
+  const name = group === undefined ? told.group : leaseName(group);
+  if (isLetGo(state, name, told)) return true;
+  // another machine may have joined under the owner's name; the same one has the epoch on its disk
+  const hasEpoch = (liveNode(state, owner)?.epochs?.[name] ?? 0) >= epoch;
   // that the data has no such lease proves nothing: it may be older than the lease (C7)
-  if (group === undefined || group.lease === null) return isReplaced(state, group?.name ?? told.group, told, now);
+  if (group === undefined || group.lease === null)
+    return hasEpoch && isReplaced(state, group?.name ?? told.group, told, now);
   const { lease } = group;
   if (lease.released && lease.epoch >= epoch) return true;
   // an owner of a later epoch ends it by its own ask, together with the promise
   if (lease.provenDeadAt !== null && (lease.epoch === epoch || (lease.epoch > epoch && lease.confirmedAt !== null)))
     return true;
-  return lease.barred[owner] === undefined && isReplaced(state, group.name, told, now);
+  const isSameMachine = lease.incarnation === incarnation ? lease.barred[owner] === undefined : hasEpoch;
+  return isSameMachine && isReplaced(state, group.name, told, now);
 }
 
 /** Has this incarnation of the owner said that the lease is over? */
@@ -62,16 +71,27 @@ function abstentionsFor({ durable, volatile }: ClusterState, { node, incarnation
 
 /**
  * A5: asks an owner about leases that it does not name any more, while others still abstain from them. It could not give them back, or the record of that is
- * gone: with a removed group, or with a lost coordinator.
+ * gone: with a removed group, or with a lost coordinator. O5: asks about its expired leases as well, whose release may have ended with an earlier agent.
  * @param report it names groups by their leases.
  */
 export function leasesAwaited(state: ClusterState, report: Report, now: number): Pick<Reply, 'awaited'> {
-  const awaited = abstentionsFor(state, report)
+  const abstainedFrom = abstentionsFor(state, report).filter(
+    (told) => !isOver(state, groupOfLease(state.durable, told.group), told, now),
+  );
+  const expired = expiredLeases(state, report).filter(({ group, epoch }) => !abstainedFrom.some(isLease(group, epoch)));
+  const awaited = [...abstainedFrom, ...expired]
     .filter(({ group, epoch }) => !report.leases.some(isLease(group, epoch)))
-    .filter((told) => !isOver(state, groupOfLease(state.durable, told.group), told, now))
     .slice(0, MAX_GROUPS)
     .map(({ group, epoch }) => ({ group, epoch }));
   return awaited.length === 0 ? {} : { awaited };
+}
+
+function expiredLeases({ durable, volatile }: ClusterState, report: Report): { group: string; epoch: number }[] {
+  if (report.abilities?.includes(RELEASES_ON_REQUEST) !== true) return [];
+  return Object.entries(volatile.expired).flatMap(([name, epoch]) => {
+    const lease = durable.groups[name]?.lease ?? null;
+    return isHeldBy(lease, report) && lease.epoch === epoch ? [{ group: asNodesSay(durable, name), epoch }] : [];
+  });
 }
 
 /** Notes the owner's answer to `leasesAwaited`, for the leases from which somebody still abstains. */

@@ -3,7 +3,9 @@
  * may; that is stored before the answer allows it, and T_C is as long. So after the pause nobody gets the group before the owner has heard of its end, or
  * that time has passed.
  */
+
 import type { Status } from '../../../schemas/api/api.ts';
+import { ABANDONED_MS } from '../../../schemas/limits.ts';
 import { RESTS_PAUSED } from '../../../schemas/wire/abilities.ts';
 import type { HeldLease, Report } from '../../../schemas/wire/report.ts';
 import { leaseName } from '../documents/group-names.ts';
@@ -30,6 +32,11 @@ export function withRest(lease: Lease, told: HeldLease['rest'], isOld: boolean):
 /** C7: does the owner rely on the lease for longer than an older copy of the data would know? Then the nodes must be able to recognise that copy. */
 export function isLonger({ rest }: Lease, told: HeldLease['rest']): boolean {
   return told !== undefined && told.forMs > (rest?.forMs ?? 0);
+}
+
+/** True if the owner has left the cluster with the group running (`holdfast leave`), and nobody has confirmed that it is gone. */
+export function isAbandoned(lease: Lease | null): boolean {
+  return lease?.rest?.forMs === ABANDONED_MS && lease.provenDeadAt === null && !lease.released;
 }
 
 /** What the owner is told with its renewal: for how long the pause lasts. */

@@ -2,7 +2,6 @@
  * The voters of a lease (C3, C6). By their promises the owner may outlive an outage of the coordinator, so only they may take over from it. One change is
  * made at a time. It is complete when the owner's report names the new voters; until then only nodes in both sets may take over.
  */
-import { VOTER_LOST_MS } from '../../../schemas/limits.ts';
 import type { Voters } from '../../../schemas/wire/report.ts';
 import type { Outcome } from '../events.ts';
 import { withDurable, withLease } from '../records.ts';
@@ -10,6 +9,7 @@ import type { ClusterState, GroupRecord, Lease } from '../state.ts';
 import { inDoubt } from './history.ts';
 import { unknownVoters } from './lease.ts';
 import { lostSince, ownerReports } from './liveness.ts';
+import { voterTimeoutMs } from './outage-windows.ts';
 
 /** C2, C3, C6: the voters that may take over the lease; null: any node may. */
 export function eligibleVoters(lease: Lease | null): readonly string[] | null {
@@ -61,7 +61,7 @@ export function firstVoters(state: ClusterState, group: GroupRecord, owner: stri
 
 /**
  * The owner, and the nodes of `on` that are there: also those in standby, or where the group has failed. A node that is lost or refuses the group stays a
- * voter for a minute: a cable that is out when the owner dies may be in again a moment later.
+ * voter for a while: a cable that is out when the owner dies may be in again a moment later.
  */
 function wantedVoters(state: ClusterState, group: GroupRecord, owner: string, now: number): string[] {
   const { on = [], everywhere } = state.durable.config?.groups[group.name] ?? {};
@@ -73,11 +73,12 @@ function wantedVoters(state: ClusterState, group: GroupRecord, owner: string, no
 function mayVote(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
   const record = state.durable.nodes[node];
   if (record === undefined || record.removed || record.declaredDead !== null) return false;
+  const timeoutMs = voterTimeoutMs(state);
   const refusesSince = refusalSince(state, group, node);
-  if (refusesSince !== undefined && !(votes(group, node) && now < refusesSince + VOTER_LOST_MS)) return false;
+  if (refusesSince !== undefined && !(votes(group, node) && now < refusesSince + timeoutMs)) return false;
   const live = state.volatile.nodes[node];
-  if (live === undefined) return record.agentVersion !== null && now < state.volatile.startedAt + VOTER_LOST_MS;
-  return live.ended === null && !live.leaving && now < live.lastSeenAt + VOTER_LOST_MS;
+  if (live === undefined) return record.agentVersion !== null && now < state.volatile.startedAt + timeoutMs;
+  return live.ended === null && !live.leaving && now < live.lastSeenAt + timeoutMs;
 }
 
 function votes({ lease }: GroupRecord, node: string): boolean {
@@ -136,7 +137,7 @@ export function voterTimes(state: ClusterState, now: number): number[] {
       if (refuses !== undefined) since.add(refuses);
     }
   }
-  return [...since].map((at) => at + VOTER_LOST_MS).filter((at) => at > now);
+  return [...since].map((at) => at + voterTimeoutMs(state)).filter((at) => at > now);
 }
 
 /** Nodes that report a promise to the group's owner: it runs the group on, and does not reach the coordinator. */

@@ -6,14 +6,16 @@ import type { Operation } from '../../../schemas/api/api.ts';
 import type { Drilled, DrilledGroup } from '../../../schemas/api/drill.ts';
 import type { GroupConfig } from '../../../schemas/document/config.ts';
 import { formatDuration, lasting } from '../../../schemas/duration.ts';
-import { ABSTAINS, DRILLS } from '../../../schemas/wire/abilities.ts';
-import { abstainsAfterMs, type DrillOrder } from '../../../schemas/wire/drill.ts';
+import { noticesOutageMs } from '../../../schemas/limits.ts';
+import { ABSTAINS, DELAYS_ABSTENTION, DRILLS } from '../../../schemas/wire/abilities.ts';
+import type { DrillOrder } from '../../../schemas/wire/drill.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { drilledText, untold, wouldStop } from '../../../schemas/words/drill.ts';
 import { namesText } from '../../../schemas/words/phrases.ts';
 import { asPeopleSay } from '../documents/group-names.ts';
 import type { Outcome } from '../events.ts';
 import { currentOwner, isHeldBy, timingOf } from '../leases/lease.ts';
+import { abstainAfterMs, abstentionDelayMs, windowsOfGroups } from '../leases/outage-windows.ts';
 import { refuse } from '../outcome.ts';
 import { iso, withChanged, withOperation } from '../records.ts';
 import type { ClusterState, Durable } from '../state.ts';
@@ -57,7 +59,8 @@ export function onDrill(
     return refused('nobody runs a group whose lease an outage could end, so there is nothing to find out');
   if (!owners.some((node) => can(state, node, DRILLS)))
     return refused(`the agents of ${namesText([...new Set(owners)])} are too old to tell; upgrade them`);
-  const drill: Drilled = { forMs, done: [], groups };
+  const judged = configs.flatMap(({ name }) => (groups[name]?.verdict === 'unknown' ? [name] : []));
+  const drill: Drilled = { forMs, done: [], ...windowsOfGroups(state, judged), groups };
   const progress = progressText(drill, now);
   return {
     state: withOperation(state, { id, kind: 'start', group: null, node: null, progress, drill }, now),
@@ -93,8 +96,13 @@ export function drillFor(state: ClusterState, node: string, now: number): DrillO
   const { forMs } = operation.drill;
   // the clock may have stepped since the beginning
   const leftMs = Math.min(forMs, Math.max(0, startOf(operation) + forMs - now));
-  const abstainers = Object.keys(state.durable.nodes).filter((one) => can(state, one, ABSTAINS));
-  return { id: operation.id, leftMs, abstainers };
+  const after = (ms: number) => Object.keys(state.durable.nodes).filter((one) => abstentionDelayMs(state, one) === ms);
+  const noticedMs = noticesOutageMs(timingOf(state));
+  const afterMs = abstainAfterMs(state) ?? 0;
+  // an older agent knows no delay, and judges as if such voters did not abstain
+  const isDelayed = afterMs > noticedMs && can(state, node, DELAYS_ABSTENTION);
+  const delayed = isDelayed ? { delayed: { nodes: after(afterMs), afterMs } } : {};
+  return { id: operation.id, leftMs, abstainers: after(noticedMs), ...delayed };
 }
 
 /**
@@ -168,8 +176,7 @@ function frozenBy(
       const lost = Object.values(state.durable.nodes).find((one) =>
         one.copies?.some((copy) => copy.name === name && copy.host === host),
       );
-      if (lost !== undefined && can(state, lost.name, ABSTAINS) && afterMs >= abstainsAfterMs(timingOf(state)))
-        continue;
+      if (lost !== undefined && afterMs >= (abstentionDelayMs(state, lost.name) ?? Infinity)) continue;
       return { afterMs, reason: `DRBD freezes the writes to ${name}, which has lost ${lost?.name ?? host}` };
     }
   }

@@ -1,10 +1,12 @@
 /** Actions on nodes: join, standby, ready, remove, confirm-dead. */
+
 import { MAX_NODES } from '../../../schemas/limits.ts';
 import type { Outcome } from '../events.ts';
 import { groupsOn, instancesOn, withoutInstances } from '../everywhere/instances.ts';
 import { incarnationsAlone, unknownLeasesOf } from '../leases/abstentions.ts';
 import { currentOwner, freeAtOnce, remainingMs, timingOf } from '../leases/lease.ts';
 import { lostSince } from '../leases/liveness.ts';
+import { isAbandoned } from '../leases/paused.ts';
 import { eligibleVoters, excludeVoter, newestVoters } from '../leases/voters.ts';
 import { event, refuse, unknownNode } from '../outcome.ts';
 import {
@@ -116,6 +118,8 @@ function ofPaused(state: ClusterState, owned: readonly string[], now: number): s
     ({ name, lease }) => owned.includes(name) && lease?.rest !== undefined,
   );
   if (paused.length === 0) return '';
+  if (paused.some(({ lease }) => isAbandoned(lease)))
+    return '; what it left running, only after `holdfast confirm-dead`';
   const until = now + Math.max(...paused.map((group) => remainingMs(state, group, now)));
   return `; ${paused.map(({ name }) => name).join(', ')} not before ${iso(until)}, because of a pause: end that first`;
 }
@@ -165,9 +169,9 @@ export function onConfirmDead(before: ClusterState, record: NodeRecord, now: num
     ({ lease }) => lease?.owner === name && !lease.released && !(alive && lease.incarnation === live.incarnation),
   );
   const unleased = alive ? [] : groupsOn(before, name);
-  const alone = alive ? [] : incarnationsAlone(before, name);
+  const alone = incarnationsAlone(before, name).filter((one) => !alive || one !== live.incarnation);
   if (record.removed && owned.length + unleased.length + alone.length === 0) return unknownNode(before, name);
-  if (alive && owned.length === 0)
+  if (alive && owned.length + alone.length === 0)
     return refuse(
       before,
       'node-alive',
@@ -181,7 +185,8 @@ export function onConfirmDead(before: ClusterState, record: NodeRecord, now: num
       continue;
     state = withLease(state, group, { provenDeadAt: now });
   }
-  if (!alive) state = withDead(state, record, [live?.incarnation, owned[0]?.lease?.incarnation, ...alone], now);
+  if (alive) state = withLive(state, name, { ...live, deadPredecessors: alone });
+  else state = withDead(state, record, [live?.incarnation, owned[0]?.lease?.incarnation, ...alone], now);
   const said = alive || record.removed ? 'what held its leases before' : 'it';
   const names = owned.map((group) => group.name);
   const detail = [`an operator confirms that ${said} is powered off`, ...freedText(state, names, now)].join('; ');

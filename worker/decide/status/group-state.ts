@@ -1,7 +1,9 @@
 /** The state of each group as `status` and `why` show it, with the reason; and what a group waits for. */
+
 import type { GroupState } from '../../../schemas/api/api.ts';
 import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
 import { MAX_LEASE_MS, NEEDS_STEADY_MS } from '../../../schemas/limits.ts';
+import { RELEASES_ON_REQUEST } from '../../../schemas/wire/abilities.ts';
 import { unwellText } from '../../../schemas/words/checks.ts';
 import { because, namesText, stateText } from '../../../schemas/words/phrases.ts';
 import { reasonText } from '../../../schemas/words/reasons.ts';
@@ -10,6 +12,7 @@ import { everywhereState } from '../everywhere/state.ts';
 import { missingSinceRestore, oldDataBlocker } from '../leases/history.ts';
 import { currentOwner, freeAtOnce, remainingMs, timingOf } from '../leases/lease.ts';
 import { isGone, liveNode, lostSince, ownerReports, unheardYet } from '../leases/liveness.ts';
+import { isAbandoned } from '../leases/paused.ts';
 import { awaitsStandby, leavingFirst, reasonToLeave } from '../leases/release.ts';
 import { type CoveredThing, coveredElsewhere, isIncomplete, withheld } from '../leases/things.ts';
 import { promisingNodes } from '../leases/voters.ts';
@@ -24,7 +27,7 @@ import { notReady } from '../placement/relations.ts';
 import { objectionByStray } from '../placement/strays.ts';
 import { iso } from '../records.ts';
 import { handoverProblem } from '../roles/handover.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
+import type { ClusterState, GroupRecord, Lease } from '../state.ts';
 import { mayLiveOn } from './outage.ts';
 import { needsPerson, withReplicationState } from './roles.ts';
 
@@ -50,7 +53,7 @@ export function groupState(
   if (owner !== undefined && reports) return ownedGroupState(state, group, now);
   const last = owner === undefined ? undefined : lastOwner(state, group, owner, now);
   if (state.durable.config?.groups[group.name] === undefined && group.lease !== null) {
-    const ending = last?.ending ?? `${gone(state, group.lease.owner)}${unlessUnheard(state, group)}`;
+    const ending = last?.ending ?? unreleased(state, group, group.lease, now);
     return { state: 'stopping', reason: `removed from the configuration; ${ending}` };
   }
   if (group.desired === 'stopped') {
@@ -125,6 +128,11 @@ function lastOwner(
   owner: string,
   now: number,
 ): { readonly is: string; readonly ending: string; readonly after: string } {
+  if (isAbandoned(group.lease)) {
+    const is = `${owner} has left the cluster and may still run it`;
+    const ending = `${is}; when it is stopped there, \`holdfast confirm-dead ${owner}\``;
+    return { is, ending, after: `${ending}; then` };
+  }
   const lost = gone(state, owner);
   // an older agent reports the rest of a pause as the length of its leases
   const isLong = group.lease?.rest !== undefined || (group.lease?.leaseMs ?? 0) > MAX_LEASE_MS;
@@ -225,6 +233,14 @@ const shownOf = memoized((state, name, now): Shown => {
   const group = state.durable.groups[name];
   return group === undefined ? { state: 'stopped' } : groupState(state, group, now);
 });
+
+/** Why an expired lease of a removed group is still on record. */
+function unreleased(state: ClusterState, group: GroupRecord, lease: Lease, now: number): string {
+  const { owner } = lease;
+  if (!ownerReports(state, lease, now)) return `${gone(state, owner)}${unlessUnheard(state, group)}`;
+  const isAsked = state.durable.nodes[owner]?.abilities?.includes(RELEASES_ON_REQUEST) === true;
+  return `${owner} has not released it${isAsked ? ' yet' : ', and its agent is too old to be asked: upgrade that, or reboot the node'}`;
+}
 
 function gone(state: ClusterState, owner: string): string {
   if (isDeclaredDead(state, owner)) return `${owner} was declared dead`;

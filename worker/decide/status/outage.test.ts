@@ -41,7 +41,9 @@ function running(
 
 test('a group whose voters have all promised would survive, and any of them may take over', () => {
   const cluster = running(TestCluster.running('alice'), true);
-  deepEqual(outage(cluster), { survives: true, takeover: true, voters: ['alice', 'bob', 'carol'] });
+  const voters = ['alice', 'bob', 'carol'];
+  const windows = { voterTimeoutMs: 30_000, abstainAfterMs: null, unable: voters };
+  deepEqual(outage(cluster), { survives: true, takeover: true, voters, windows });
 });
 
 test('one whose voters have not: the nodes are named that listen for no peers, and those that are lost', () => {
@@ -55,7 +57,7 @@ test('one whose voters have not: the nodes are named that listen for no peers, a
     /^not all of bob and carol have promised alice to keep out: do they reach each other/,
   );
   running(cluster, false, 6, ['carol']);
-  match(outage(cluster).reason ?? '', /^bob is lost \(after a minute the group does without it\)$/);
+  match(outage(cluster).reason ?? '', /^bob is lost \(after 30s the group does without it\)$/);
   deepEqual([outage(cluster).survives, outage(cluster).settling], [false, undefined]);
 });
 

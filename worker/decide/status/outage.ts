@@ -2,10 +2,11 @@
  * Would a group outlive an outage of the coordinator that begins now (O2), and could another node take it over (C3)? For people and forecasts only.
  */
 import type { Outage } from '../../../schemas/api/api.ts';
-import { ABSTAINS } from '../../../schemas/wire/abilities.ts';
+import { formatDuration } from '../../../schemas/duration.ts';
 import { abstainingNodes } from '../leases/abstentions.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { isGone, isSilent, isSucceeded, liveNode, lostSince, ownerReports } from '../leases/liveness.ts';
+import { voterTimeoutMs, windowsOfGroups } from '../leases/outage-windows.ts';
 import { eligibleVoters, promisingNodes } from '../leases/voters.ts';
 import { frozenUntil } from '../operations/pause.ts';
 import type { ClusterState, GroupRecord, Lease } from '../state.ts';
@@ -47,9 +48,11 @@ export function outageOf(state: ClusterState, group: GroupRecord, now: number): 
   const reasons = [missing, takeover ? undefined : whyNoTakeover(state, group, lease, abstaining, now)];
   const settling = young || isSettling(state, group, lease) || isTakenBackSoon(state, abstaining, now);
   const reason = reasons.filter((one) => one !== undefined).join('; ');
+  const { windows } = requires === null && !isLeftAlone(state, group, now) ? windowsOfGroups(state, [group.name]) : {};
   return {
     survives: missing === undefined,
-    ...(missing === undefined && canGoOnAlone(state, lease) ? { alone: true } : {}),
+    ...(missing === undefined && typeof windows?.abstainAfterMs === 'number' ? { alone: true } : {}),
+    ...(windows === undefined ? {} : { windows }),
     takeover,
     voters: [...lease.voters.names],
     ...(abstaining.length === 0 ? {} : { abstaining }),
@@ -57,11 +60,6 @@ export function outageOf(state: ClusterState, group: GroupRecord, now: number): 
     ...(settling ? { settling } : {}),
     ...(reason === '' ? {} : { reason }),
   };
-}
-
-/** A1: do the owner and all of its voters know how to abstain? */
-export function canGoOnAlone({ durable }: ClusterState, { voters }: Lease): boolean {
-  return voters.names.length > 1 && voters.names.every((node) => durable.nodes[node]?.abilities?.includes(ABSTAINS));
 }
 
 /** O6: the group is paused, and its owner has confirmed that it goes on without coordinator and voters. */
@@ -125,7 +123,7 @@ function whyUnbacked(state: ClusterState, lease: Lease, now: number): string {
     ...(lost.length === 0
       ? []
       : [
-          `${list(lost)} ${lost.length === 1 ? 'is' : 'are'} lost (after a minute the group does without ${lost.length === 1 ? 'it' : 'them'})`,
+          `${list(lost)} ${lost.length === 1 ? 'is' : 'are'} lost (after ${formatDuration(voterTimeoutMs(state))} the group does without ${lost.length === 1 ? 'it' : 'them'})`,
         ]),
     ...(deaf.length === 0 ? [] : [`${list(deaf)} ${deaf.length === 1 ? 'listens' : 'listen'} for no peers`]),
   ];

@@ -62,6 +62,9 @@ export class TestCluster {
     const outcome = decide(this.state, event, this.now);
     this.state = outcome.state;
     this.effects = outcome.effects;
+    // a refused event would hide the bug from a test that expects no grant
+    const broken = this.events.find(({ kind, id }) => kind === 'invariant.broken' && id === undefined);
+    if (broken !== undefined) throw new Error(broken.detail);
     return outcome;
   }
 

@@ -30,6 +30,7 @@ const PHRASES: Readonly<Record<string, Phrase>> = {
   'agent.guard-lost': ({ where }) => `${where} has lost its guard`,
   'coordinator.limit-near': () => 'Cloudflare’s free plan is running out',
   'coordinator.restored': () => 'the coordinator was restored',
+  'invariant.broken': () => 'Holdfast has met a bug of its own',
   'copy.current': ({ what, where }) => `the copy of ${what} on ${where} is complete again`,
   'agent.watchdog-free': ({ where }) => `${where} has its watchdog again`,
   'copy.split-brain': ({ what }) => `${what}: split brain`,

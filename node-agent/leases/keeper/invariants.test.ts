@@ -1,0 +1,86 @@
+/** Steps of the keeper that a bug could produce: each is refused, and no stop is. */
+import { deepEqual, equal } from 'node:assert/strict';
+import { test } from 'node:test';
+import { free, grant, heldLease, Keeper, START } from '../testing/keeper.ts';
+import { checked } from './invariants.ts';
+import { keep } from './keeper.ts';
+
+const db = heldLease({ epoch: 1, deadlineMs: START + 4_000 });
+const { state: idle } = new Keeper({ epochs: { db: 1 } });
+const owner = (lease = db) => ({ ...idle, leases: { db: lease } });
+const promises = { db: { owner: 'bob', epoch: 1, untilMs: START + 1_000 } };
+const abstentions = { db: { owner: 'bob', incarnation: 'bob-1', epoch: 1, number: 1 } };
+const news = { type: 'news' };
+const brokenBy = ({ effects }) => effects.find(({ kind }) => kind === 'invariant-broken')?.invariant;
+
+/** A right step that takes up a grant. */
+function granted() {
+  const keeper = new Keeper();
+  keeper.answered(keeper.sends(), { observed: [free] });
+  const { id } = keeper.sends();
+  const reply = { id, instance: 'i1', generation: 1, leases: [], grants: [grant(2)], refused: [], observed: [] };
+  const event = { type: 'reply', reply };
+  return { before: keeper.state, event, outcome: keep(keeper.state, event, START) };
+}
+
+for (const [invariant, before, change] of [
+  ['epochs-rise', owner(), { epochs: {} }],
+  ['stores-before-answering', owner(), { epochs: { db: 2 } }],
+  ['stores-before-answering', owner(), { abstentions }],
+  ['promises-not-its-own', owner(), { promises }],
+  ['counts-from-sending', owner(), { leases: { db: { ...db, deadlineMs: START + 4_001 } } }],
+  ['lost-is-final', owner({ ...db, phase: 'lost' }), { leases: { db } }],
+  ['starts-a-new-epoch', new Keeper().state, { leases: { db } }],
+  ['releases-when-down', owner(), { releases: { db: { group: 'db', epoch: 1 } } }],
+  ['releases-when-down', new Keeper({ promises }).state, { releases: { db: { group: 'db', epoch: 1 } } }],
+])
+  test(`${invariant}: a step that changes ${Object.keys(change)} wrongly keeps the state before`, () => {
+    const outcome = checked(before, news, { state: { ...before, ...change }, effects: [] }, START);
+    deepEqual([brokenBy(outcome), outcome.effects.length], [invariant, 1]);
+    equal(outcome.state, before);
+  });
+
+for (const [invariant, change] of [
+  [undefined, {}],
+  ['starts-a-new-epoch', { epochs: { db: 2 } }],
+  ['waits-out-quarantine', { quarantineEndMs: START + 1 }],
+  ['keeps-its-word', { promises }],
+  ['keeps-its-word', { abstentions }],
+])
+  test(`a grant that is taken up with ${JSON.stringify(change)} breaks ${invariant ?? 'nothing'}`, () => {
+    const { before, event, outcome } = granted();
+    equal(brokenBy(checked({ ...before, ...change }, event, outcome, START)), invariant);
+  });
+
+test('a start before the disk or the guard is refused', () => {
+  const { before, event, outcome } = granted();
+  const refused = checked(before, event, { ...outcome, effects: outcome.effects.toReversed() }, START);
+  deepEqual([brokenBy(refused), refused.state.leases], ['disk-then-guard', {}]);
+});
+
+test('a refused tick still ends an expired lease', () => {
+  const outcome = checked(owner(), { type: 'tick' }, { state: owner(), effects: [] }, START + 2_500);
+  deepEqual([brokenBy(outcome), outcome.state.leases.db.phase], ['stops-in-time', 'lost']);
+});
+
+for (const [how, phase] of [
+  ['graceful', 'draining'],
+  ['forced', 'lost'],
+])
+  test(`a refused reply still has its ${how} stop`, () => {
+    const stop = { kind: 'stop', group: 'db', how, why: 'ordered' };
+    const { state, effects } = checked(
+      owner(),
+      granted().event,
+      { state: { ...owner(), epochs: {} }, effects: [stop] },
+      START,
+    );
+    deepEqual([state.epochs, state.leases.db.phase], [{ db: 1 }, phase]);
+    equal(effects.filter(({ kind }) => kind === 'stop').length, 1);
+  });
+
+test('a release is reported, and not refused', () => {
+  const state = { ...owner(), releases: { db: { group: 'db', epoch: 1 } } };
+  const outcome = checked(owner(), { type: 'stopped', group: 'db' }, { state, effects: [] }, START);
+  deepEqual([brokenBy(outcome), outcome.state], ['releases-when-down', state]);
+});

@@ -1,0 +1,105 @@
+/** A1, C3: `outage.abstainAfter` from the document to the agents and to `status`, also in a cluster of several versions. */
+import { deepEqual, equal } from 'node:assert/strict';
+import { test } from 'node:test';
+import { parseDocument } from '../../../schemas/document/document.ts';
+import { customTiming } from '../../../schemas/limits.ts';
+import { ABSTAINS, DELAYS_ABSTENTION, DRILLS } from '../../../schemas/wire/abilities.ts';
+import { outageWindowsText } from '../../../schemas/words/outage.ts';
+import { drillFor } from '../operations/drill.ts';
+import { statusOf } from '../status/status.ts';
+import { config, TestCluster } from '../testing/cluster.ts';
+import { voterTimeoutMs } from './outage-windows.ts';
+
+const FIRST = undefined;
+const SECOND = [ABSTAINS, DRILLS];
+const NEW = [...SECOND, DELAYS_ABSTENTION];
+
+const parsed = (outage) => parseDocument(`cluster: shop\nnodes: [alice]\n${outage}\n`);
+
+/** alice runs db. */
+function clusterWith(agents, abstainAfter) {
+  const { abstainAfterMs } = parsed(abstainAfter ? `outage: { abstainAfter: ${abstainAfter} }` : '').config;
+  const cluster = TestCluster.running('alice', { ...config({ db: Object.keys(agents) }), abstainAfterMs });
+  const leases = (node) => (node === 'alice' ? [{ group: 'db', epoch: 1, voters: 1, backed: true }] : []);
+  const replies = Object.entries(agents).map(([node, abilities]) => [
+    node,
+    cluster.report(node, { abilities, leases: leases(node) }),
+  ]);
+  return { cluster, replies: Object.fromEntries(replies), ...statusOf(cluster.state, cluster.now).groups.db.outage };
+}
+
+test('an agent is told the delay only if it knows one', () => {
+  const { replies } = clusterWith({ alice: NEW, bob: SECOND, carol: FIRST });
+  deepEqual(
+    Object.values(replies).map(({ frees, config: told }) => [frees, told.abstainAfterMs]),
+    [
+      [true, 30_000],
+      [true, undefined],
+      [undefined, undefined],
+    ],
+  );
+  equal(clusterWith({ alice: NEW }, '0s').replies.alice.config.abstainAfterMs, 0);
+});
+
+test('with `never` no agent may abstain, also one of the second release', () => {
+  const { replies, alone, windows } = clusterWith({ alice: NEW, bob: SECOND }, 'never');
+  deepEqual([replies.alice.frees, replies.bob.frees, alone], [undefined, undefined, undefined]);
+  deepEqual(outageWindowsText(windows, 'alice'), [
+    'a voter that is lost in the 30s before the outage, or during it, stops the group until the coordinator is back',
+    'if alice is lost during the outage, another node takes over when the coordinator is back',
+  ]);
+});
+
+test('status names both windows', () => {
+  const { alone, windows } = clusterWith({ alice: NEW, bob: NEW });
+  equal(alone, true);
+  deepEqual(outageWindowsText(windows, 'alice'), [
+    'a voter that is lost in the 30s before the outage, or in its first 30s, stops the group until the coordinator is back',
+    'if alice is lost in the first 30s, another node takes over when the coordinator is back; if later, it has to boot, or `holdfast confirm-dead alice`',
+  ]);
+});
+
+for (const [name, agents, abstainAfter, expected] of [
+  ['0s is as soon as the outage is noticed', { alice: NEW, bob: NEW }, '0s', { abstainAfterMs: 2_000 }],
+  ['an older owner changes nothing', { alice: SECOND, bob: NEW }, '5m', { abstainAfterMs: 300_000 }],
+  [
+    'an older voter abstains at once',
+    { alice: NEW, bob: SECOND },
+    undefined,
+    { abstainAfterMs: 2_000, early: { nodes: ['bob'], afterMs: 2_000 } },
+  ],
+  [
+    'the last voter counts',
+    { alice: NEW, bob: SECOND, carol: NEW },
+    undefined,
+    { abstainAfterMs: 30_000, early: { nodes: ['bob'], afterMs: 2_000 } },
+  ],
+  ['the first release asks nobody', { alice: FIRST, bob: NEW }, undefined, { abstainAfterMs: null, unable: ['alice'] }],
+])
+  test(`the windows: ${name}`, () => {
+    deepEqual(clusterWith(agents, abstainAfter).windows, { voterTimeoutMs: 30_000, ...expected });
+  });
+
+test('a drill tells each owner who abstains when, in the form that it knows', () => {
+  const { cluster } = clusterWith({ alice: NEW, bob: SECOND, carol: NEW });
+  cluster.handle({ type: 'drill', forMs: 60_000, operation: 'op-1' });
+  const order = { id: 'op-1', leftMs: 60_000, abstainers: ['bob'] };
+  deepEqual(drillFor(cluster.state, 'bob', cluster.now), order);
+  deepEqual(drillFor(cluster.state, 'alice', cluster.now), {
+    ...order,
+    delayed: { nodes: ['alice', 'carol'], afterMs: 30_000 },
+  });
+});
+
+test('a node that renews less often than every 30 s is not dropped between two reports', () => {
+  equal(voterTimeoutMs(new TestCluster(config({}, customTiming(120_000, 35_000))).state), 120_000);
+});
+
+test('a delay that is none, or too long, is refused at its place', () => {
+  for (const written of ['30', 'soon', 'false', '2d', '-1s'])
+    deepEqual(
+      parsed(`outage: { abstainAfter: ${written} }`).errors.map(({ path, line }) => [path, line]),
+      [['outage.abstainAfter', 3]],
+      written,
+    );
+});

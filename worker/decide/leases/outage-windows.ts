@@ -1,0 +1,53 @@
+/** The two times that decide what the loss of a node costs around an outage of the coordinator (A1, C3). */
+import type { OutageWindows } from '../../../schemas/api/status.ts';
+import { ABSTAIN_AFTER_MS, noticesOutageMs, VOTER_LOST_MS } from '../../../schemas/limits.ts';
+import { ABSTAINS, DELAYS_ABSTENTION } from '../../../schemas/wire/abilities.ts';
+import type { ClusterState, Lease } from '../state.ts';
+import { timingOf } from './lease.ts';
+
+/** `outage.abstainAfter` of the document; null: `never`. */
+export function abstainAfterMs({ durable }: ClusterState): number | null {
+  const { abstainAfterMs: configured = ABSTAIN_AFTER_MS } = durable.config ?? {};
+  return configured;
+}
+
+/** How long a silent node stays a voter. A node is never dropped before it counts as lost. */
+export function voterTimeoutMs(state: ClusterState): number {
+  return Math.max(VOTER_LOST_MS, timingOf(state).leaseMs);
+}
+
+const can = ({ durable }: ClusterState, node: string, ability: string) =>
+  durable.nodes[node]?.abilities?.includes(ability) === true;
+
+/** How long after the beginning of an outage the node has abstained; null: it does not. */
+export function abstentionDelayMs(state: ClusterState, node: string): number | null {
+  const configured = abstainAfterMs(state);
+  if (configured === null || !can(state, node, ABSTAINS)) return null;
+  return Math.max(noticesOutageMs(timingOf(state)), can(state, node, DELAYS_ABSTENTION) ? configured : 0);
+}
+
+/** What holds for all of these leases. */
+export function outageWindows(state: ClusterState, leases: readonly Lease[]): OutageWindows {
+  const configured = abstainAfterMs(state);
+  const noticedMs = noticesOutageMs(timingOf(state));
+  const nodes = [...new Set(leases.flatMap(({ voters }) => voters.names))].toSorted();
+  const voters = nodes.filter((node) => leases.some((one) => one.owner !== node && one.voters.names.includes(node)));
+  const unable = configured === null ? [] : nodes.filter((node) => !can(state, node, ABSTAINS));
+  const early = voters.filter((node) => (abstentionDelayMs(state, node) ?? Infinity) < (configured ?? 0));
+  const delays = voters.map((node) => abstentionDelayMs(state, node) ?? 0);
+  return {
+    voterTimeoutMs: voterTimeoutMs(state),
+    abstainAfterMs: configured === null || unable.length > 0 ? null : Math.max(noticedMs, ...delays),
+    ...(early.length === 0 ? {} : { early: { nodes: early, afterMs: noticedMs } }),
+    ...(unable.length === 0 ? {} : { unable }),
+  };
+}
+
+/** The same for the leases of these groups that have another voter than their owner; nothing if there is none. */
+export function windowsOfGroups(state: ClusterState, groups: Iterable<string>): { readonly windows?: OutageWindows } {
+  const leases = [...groups].flatMap((name) => {
+    const lease = state.durable.groups[name]?.lease;
+    return lease == null || lease.released || lease.voters.names.length < 2 ? [] : [lease];
+  });
+  return leases.length === 0 ? {} : { windows: outageWindows(state, leases) };
+}
