@@ -19,12 +19,13 @@ export interface DrbdQuestionsOptions {
 
 export class DrbdQuestions {
   readonly #options: DrbdQuestionsOptions;
-  readonly #fences = new Fences();
+  readonly #fences: Fences;
   readonly #thaw: Thaw;
 
   constructor(options: DrbdQuestionsOptions) {
     this.#options = options;
     const { groups, log, clock } = options;
+    this.#fences = new Fences(clock);
     this.#thaw = new Thaw({ frozen: () => groups.frozen(), ask: (resource) => this.#verdictOn(resource), log, clock });
   }
 

@@ -17,7 +17,7 @@ import {
   reportDue,
   untilSuccessor,
 } from '../leases/index.ts';
-import { joinedSince, type Place } from '../link/index.ts';
+import type { Place } from '../link/index.ts';
 import { type Clock, type Timer, textOf } from '../system/index.ts';
 import { AnswerTimes } from './answer-times.ts';
 import { Drills } from './drills.ts';
@@ -235,8 +235,7 @@ export class AgentLoop {
 
   /** Who is refused may have joined anew meanwhile: the next agent is the one that this machine is now. */
   async #followJoin(): Promise<void> {
-    const { stateDir, identity } = this.#options;
-    const reason = await joinedSince(stateDir, identity);
+    const reason = await this.#machine.joinedSince();
     if (reason !== undefined && !this.#left) this.leave({ code: 0, reason });
   }
 

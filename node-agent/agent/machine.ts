@@ -15,7 +15,14 @@ import {
   type ResetChoice,
   upgradeGuard,
 } from '../leases/index.ts';
-import { findElsewhere, type Identity, Transport, type TransportOptions, updateNodeFile } from '../link/index.ts';
+import {
+  findElsewhere,
+  type Identity,
+  joinedSince,
+  Transport,
+  type TransportOptions,
+  updateNodeFile,
+} from '../link/index.ts';
 import { loadPeerKey, type PeerSocket, type PeersOptions, udpSocket } from '../peers/index.ts';
 import { mayFollowCoordinator } from '../policy/index.ts';
 import { type InstanceMachine, instanceMachine } from '../resources/index.ts';
@@ -63,6 +70,8 @@ export interface Machine {
   >;
   /** Notes of which history of its cluster this node is. */
   saveHistory(history: string | null): Promise<void>;
+  /** @returns in words, as whom this machine has joined again since the agent started; undefined: it has not. */
+  joinedSince(): Promise<string | undefined>;
   peerKey(): Promise<KeyObject>;
   /** Replaces a guard of another version. @returns why that goes on; undefined: none does. */
   upgradeGuard(): Promise<string | undefined>;
@@ -109,6 +118,7 @@ export function thisMachine(options: MachineOptions): Machine {
     decisions: { keep, compose, composeAsks },
     newId: randomUUID,
     saveHistory: (history) => updateNodeFile(stateDir, { history }),
+    joinedSince: () => joinedSince(stateDir, options.identity),
     peerKey: () => loadPeerKey(stateDir),
     upgradeGuard: () => upgradeGuard({ stateDir, guardPath, reset, log }),
     connectGuard: (onLost) =>

@@ -110,7 +110,7 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     onNotArmed: (why) => fencing.notArmed(why),
   });
   const fencing = new NodeFencing({
-    ...{ guard, asked, log, journal },
+    ...{ guard, asked, log, journal, clock },
     reset: hello.reset,
     isIdle: () => Object.keys(loop.keep().leases).length === 0,
     seen: machine.watchdog(hello.pid),

@@ -3,8 +3,10 @@
  * node has seen after the question was asked, in a report that also renewed the lease: from then on that peer is not granted the
  * group. Nothing of it is decided by a peer or by time.
  */
+
 import { FENCE_ANSWER_MS } from '../../schemas/limits.ts';
 import type { Reply } from '../../schemas/wire/reply.ts';
+import { type Clock, systemClock } from '../system/index.ts';
 
 /**
  * outdated: the coordinator keeps the peer out. pending: it has not answered; ask again. owned: another node has the lease. none: nobody
@@ -25,6 +27,11 @@ interface Question {
 
 export class Fences {
   readonly #open = new Set<Question>();
+  readonly #clock: Clock;
+
+  constructor(clock = systemClock) {
+    this.#clock = clock;
+  }
 
   /**
    * Waits for the answer to a report that was composed later. What was seen has to be ready to be reported before.
@@ -35,12 +42,12 @@ export class Fences {
     const { promise, resolve } = Promise.withResolvers<boolean>();
     const question: Question = { group, after, answered: () => resolve(true) };
     this.#open.add(question);
-    const timer = setTimeout(() => resolve(false), FENCE_ANSWER_MS);
+    const timer = this.#clock.setTimeout(() => resolve(false), FENCE_ANSWER_MS);
     timer.unref();
     try {
       return await promise;
     } finally {
-      clearTimeout(timer);
+      this.#clock.clear(timer);
       this.#open.delete(question);
     }
   }

@@ -30,7 +30,7 @@ import {
 import { type Fencing as FuseReport, fencingProblem, timingWith } from '../../schemas/wire/fencing.ts';
 import { type GuardClient, GuardError, type GuardReset } from '../guard/index.ts';
 import type { Journal } from '../link/index.ts';
-import { type Log, textOf } from '../system/index.ts';
+import { type Clock, type Log, systemClock, type Timer, textOf } from '../system/index.ts';
 
 /** What an agent with this guard tells that it can do beyond what every agent can. */
 export function abilitiesWith(
@@ -73,6 +73,8 @@ export interface NodeFencingOptions {
   /** What the administrator has asked of this agent: `--reset`. */
   readonly asked: string;
   readonly log: Log;
+  /** Left out: that of the system. */
+  readonly clock?: Clock;
   /** This node holds no lease. With one the device is the guard's. */
   readonly isIdle: () => boolean;
   /** What can be seen of a device without opening it: whether it runs, who has it that is not the guard, and why it is none for a guard, if that can be found. */
@@ -88,6 +90,7 @@ export interface NodeFencingOptions {
 
 export class NodeFencing {
   readonly #options: NodeFencingOptions;
+  readonly #clock: Clock;
   /** Why the guard refuses its watchdog with the first lease. */
   readonly #flaw: string | undefined;
   #timing: LeaseTiming | undefined;
@@ -95,13 +98,14 @@ export class NodeFencing {
   #unfit: string | undefined;
   /** Why the watchdog could not be armed, for a while. */
   #unarmed: string | undefined;
-  #again: NodeJS.Timeout | undefined;
+  #again: Timer | undefined;
   /** That something else has the watchdog, and what. */
   #taken: string | undefined;
-  readonly #looking: NodeJS.Timeout | undefined;
+  readonly #looking: Timer | undefined;
 
   constructor(options: NodeFencingOptions) {
     this.#options = options;
+    this.#clock = options.clock ?? systemClock;
     const { reset, asked, log, seen } = options;
     const flaw = reset.kind === 'watchdog' ? seen.flaw(reset.device) : undefined;
     if (reset.kind === 'watchdog' && flaw !== undefined) {
@@ -116,7 +120,7 @@ export class NodeFencing {
       log.warn(
         `${reset.device} cannot be stopped once it is armed (nowayout): from the first lease on the machine is reset where its guard ends`,
       );
-    if (reset.kind === 'watchdog') this.#looking = setInterval(() => void this.look(), LOOK_MS).unref();
+    if (reset.kind === 'watchdog') this.#looking = this.#clock.setInterval(() => void this.look(), LOOK_MS).unref();
   }
 
   /** Looks whether something else has taken the watchdog; says so when that has changed. */
@@ -152,7 +156,7 @@ export class NodeFencing {
     const { log, journal } = this.#options;
     this.#taken = undefined;
     this.#unarmed = undefined;
-    clearTimeout(this.#again);
+    this.#clock.clear(this.#again);
     log.info(`${device} is free again`, { event: 'agent.watchdog-free' });
     journal.add({ kind: 'agent.watchdog-free', severity: 'info', detail: `${device} is free again` });
   }
@@ -184,8 +188,8 @@ export class NodeFencing {
   /** The watchdog could not be armed: nothing is claimed for a while. */
   notArmed(why: string): void {
     this.#unarmed = why;
-    clearTimeout(this.#again);
-    this.#again = setTimeout(() => {
+    this.#clock.clear(this.#again);
+    this.#again = this.#clock.setTimeout(() => {
       this.#unarmed = undefined;
       this.#options.onChange();
     }, TRY_AGAIN_MS);
@@ -194,8 +198,8 @@ export class NodeFencing {
   }
 
   dispose(): void {
-    clearTimeout(this.#again);
-    clearInterval(this.#looking);
+    this.#clock.clear(this.#again);
+    this.#clock.clear(this.#looking);
   }
 
   report(): FuseReport {

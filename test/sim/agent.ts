@@ -1,16 +1,17 @@
 /** The agent of a simulated host: the product's own loop, with a machine that is made of chance (machine.ts). */
 import { AgentLoop } from '../../node-agent/agent/loop.ts';
 import type { Link, Machine } from '../../node-agent/agent/machine.ts';
+import type { FenceVerdict } from '../../node-agent/groups/index.ts';
 import type { RunState } from '../../node-agent/groups/runner/runner.ts';
 import { GuardError } from '../../node-agent/guard/index.ts';
 import type { KeepState } from '../../node-agent/leases/keeper/keeper.ts';
-import type { Identity, TransportOptions } from '../../node-agent/link/index.ts';
+import type { Identity, Place, TransportOptions } from '../../node-agent/link/index.ts';
 import type { Call, Said } from '../../node-agent/resources/ocf/promotable/calls.ts';
-import type { DownMessage } from '../../schemas/wire/reply.ts';
+import { DELAYS_ABSTENTION, RELEASES_ON_REQUEST } from '../../schemas/wire/abilities.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { ProcessDisk } from './disk.ts';
 import type { Guard } from './guard.ts';
-import type { Host } from './host.ts';
+import type { Host, Received, Version } from './host.ts';
 import { identityOf, machineOf } from './machine.ts';
 import type { LanMessage, SimulatedPeers } from './peers.ts';
 import { Process } from './process.ts';
@@ -35,10 +36,15 @@ export class Agent {
   answerCall: ((call: Call) => Promise<Said>) | undefined;
   /** It goes down on purpose. */
   ending = false;
+  /** True time of its start, or of the last reply that its keeper took. */
+  answeredAt: number;
+  /** Questions of DRBD's handler that end with it. */
+  readonly #questions = new Set<() => void>();
 
   constructor(host: Host, guard: Guard) {
     this.host = host;
     this.guard = guard;
+    this.answeredAt = host.world.now;
     this.process = new Process(host);
     this.disk = new ProcessDisk(host.disk, this.process, host.troubles);
   }
@@ -75,6 +81,7 @@ export class Agent {
   die(): void {
     this.process.dead = true;
     this.disk.abandon();
+    for (const end of this.#questions) end();
   }
 
   /** What carries its reports. By WebSocket, and by HTTP as well when they are repeated. */
@@ -83,19 +90,21 @@ export class Agent {
     const { host, process } = this;
     const send = (report: Report, attempt: number) =>
       process.soon(() => {
-        const sent = host.version === 'older' ? asOlder(report) : report;
-        host.wires.report(host, sent);
-        if (attempt > 0) host.wires.report(host, sent);
+        const sent = asSentBy(host.version, report);
+        host.wires.report(host, sent, options.identity.url);
+        if (attempt > 0) host.wires.report(host, sent, options.identity.url);
       });
     return { start() {}, close() {}, send, place: () => ({}), way: 'websocket', trouble: undefined, removed: false };
   }
 
-  receive(message: DownMessage): void {
+  receive(message: Received, url: string): void {
     const link = this.#link;
+    if (link?.identity.url !== url) return;
     this.process.act(() => {
-      if (message.type === 'nudge') link?.onNudge();
-      else if (message.type === 'renewals') link?.onRenewals(message.renewals);
-      else link?.onReply(message);
+      if (message.type === 'not-a-member') link.onRefused({ code: 'node-removed', detail: 'it is no member' });
+      else if (message.type === 'nudge') link.onNudge();
+      else if (message.type === 'renewals') link.onRenewals(message.renewals);
+      else link.onReply(message);
     });
   }
 
@@ -117,6 +126,27 @@ export class Agent {
     });
   }
 
+  /** SIGTERM, with another agent to follow. */
+  restart(): void {
+    this.process.act(() => void this.#loop?.leaveRenewed());
+  }
+
+  /** `holdfast coordinator adopt`. */
+  goOver(place: Place): void {
+    this.process.act(() => void this.#loop?.goOver(place));
+  }
+
+  fencePeer(resource: string): Promise<Pick<FenceVerdict, 'verdict'>> {
+    return new Promise((resolve) => {
+      const end = (verdict: Pick<FenceVerdict, 'verdict'> = { verdict: 'pending' }) => {
+        this.#questions.delete(end);
+        resolve(verdict);
+      };
+      this.#questions.add(end);
+      this.process.act(() => void (this.#loop?.fencePeer(resource) ?? Promise.resolve(undefined)).then(end));
+    });
+  }
+
   guardLost(): void {
     this.ending = true;
     this.process.act(() => this.onGuardLost?.(new GuardError('lost', 'it is gone')));
@@ -128,7 +158,9 @@ export class Agent {
   }
 }
 
-/** Without what agents did not tell at first. */
-function asOlder({ abilities: _can, things: _has, newestOnly: _takes, ...report }: Report): Report {
-  return report;
+/** Without what agents of that version did not tell. */
+function asSentBy(version: Version, report: Report): Report {
+  const { abilities = [], things: _has, newestOnly: _takes, ...first } = report;
+  if (version !== 'second release') return version === 'older' ? first : report;
+  return { ...report, abilities: abilities.filter((one) => one !== DELAYS_ABSTENTION && one !== RELEASES_ON_REQUEST) };
 }

@@ -20,8 +20,8 @@ export class Availability {
 
   /** The coordinator is about to be away. Groups that run, by a lease that has nothing else in its way, are to run on. */
   watch(): void {
-    const { world, kind } = this.#cluster;
-    for (const group of kind.groups) {
+    const { world, groups } = this.#cluster;
+    for (const group of groups) {
       const lease = this.#cluster.leaseOf(group);
       const [place, ...others] = world.referee.where(lease);
       if (place === undefined || others.length > 0 || !this.#mayOutlive(group, lease, place.host)) continue;

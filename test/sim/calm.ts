@@ -1,197 +1,182 @@
-/** How a cluster is healed; and outages of the coordinator that find everything else in order, for which no group may pay. */
-import type { Lease } from '../../worker/decide/index.ts';
-import { eligibleVoters } from '../../worker/decide/leases/voters.ts';
-import type { Availability } from './availability.ts';
-import { acceptLoss, moveIfAsked, repairInstances } from './databases/operator.ts';
-import { EditedKind } from './editor.ts';
+/** How a cluster is healed; and what is played on a healed one, with nothing else wrong, to see that it costs what `status` says and no more. */
+import { TAKE_PATIENCE_MS } from '../../schemas/limits.ts';
+import { successor } from '../../schemas/words/takeover.ts';
+import { Availability } from './availability.ts';
 import type { Faults } from './faults/faults.ts';
 import { wanCuts } from './faults/network.ts';
+import type { Host } from './host.ts';
+import { statusNow } from './liveness.ts';
+import { Operator } from './operator.ts';
 
 /** In the calm everything comes up before the coordinator goes away. */
 const SETTLE_MS = 30_000;
-/** What is not up this long, and so many leases, after everything was healed does not come up by itself. */
-const STRANDED_MS = 15_000;
-const STRANDED_LEASES = 1.5;
-/** How long a person waits for a primary before giving up writes. */
-const PATIENCE_MS = 45_000;
 const OUTAGE_LONGEST_MS = 3_600_000;
 /** How old a copy of the coordinator's data is, on average. */
 const RESTORED_AGO_MS = 120_000;
+/** No outage of a failover is longer: it is what `abstainAfter: never` is tried with. */
+const SHORT_OUTAGE_MS = 60_000;
+
+/** What `status` has said before an owner died. */
+interface Takeover {
+  readonly owner: Host;
+  /** By group that has yet to start elsewhere, its successor. */
+  readonly named: Map<string, string | undefined>;
+  /** False: an outage stops and moves other groups as well, so any node will do. */
+  readonly isExact: boolean;
+  readonly until: number;
+}
 
 export class Calm {
   readonly #faults: Faults;
   readonly #availability: Availability;
-  #healedAt = 0;
-  #mends = false;
+  readonly #operator: Operator;
+  /** Counts the outages that are over. */
+  #outages = 0;
 
-  constructor(faults: Faults, availability: Availability) {
+  constructor(faults: Faults) {
     this.#faults = faults;
-    this.#availability = availability;
+    this.#availability = new Availability(faults.cluster);
+    this.#operator = new Operator(faults.cluster, () => this.#availability.lift());
   }
 
-  /** Every fault ends, whatever its own time. */
-  heal(): void {
+  /** Every fault ends, whatever its own time. @param dead this machine loses power, or does not get it back. */
+  endFaults(dead?: Host): void {
     const { cluster } = this.#faults;
-    const { world, coordinator } = cluster;
-    world.note('FAULT', () => 'all faults end');
-    this.#healedAt = world.now;
+    cluster.world.note('FAULT', () => `all faults end${dead === undefined ? '' : `, and ${dead.name} stays dead`}`);
+    this.#operator.go();
+    this.#availability.lift();
     this.#faults.endAll();
     cluster.wan.clear();
     cluster.lan.clear();
     cluster.grantsLost = 0;
+    const { coordinator } = cluster;
+    for (const lost of cluster.coordinators) if (lost !== coordinator) lost.retire();
     coordinator.timersLateMs = 0;
     coordinator.disk.slowMs = 0;
     coordinator.disk.failsNext = false;
     coordinator.begin();
-    if (cluster.kind.isToApply(coordinator.state?.durable.config ?? null))
-      coordinator.act({ type: 'apply', config: cluster.kind.config() });
-    for (const clone of cluster.clones) clone.powerOff();
-    for (const host of cluster.hosts) {
-      host.heal();
-      coordinator.act({ type: 'node-ready', node: host.node });
+    for (const off of [...cluster.clones, ...(dead === undefined ? [] : [dead])]) {
+      off.powerOff();
+      off.staysOff = true;
     }
-    coordinator.act({ type: 'resume', group: null });
-    for (const group of cluster.kind.groups)
-      coordinator.act({ type: 'group-start', group, operation: cluster.operation() });
-    if (!this.#mends) {
-      this.#mends = true;
-      this.#cleanUp();
-    }
+    for (const host of cluster.hosts) host.heal();
   }
 
-  /** Also in the quiet a start takes too long now and then; what is on hold or ignored waits for somebody to clean up. */
-  #cleanUp(): void {
-    const { cluster } = this.#faults;
-    const { kind, world, coordinator } = cluster;
-    // with a cleanup owners tell everything anew: after edits it has to come right without
-    if (world.now === this.#healedAt || !(kind instanceof EditedKind))
-      for (const group of kind.groups) coordinator.act({ type: 'cleanup', group });
-    this.#freeStranded();
-    this.#applyNewest();
-    this.#attendDatabase();
-    world.after(10_000, () => {
-      if (this.#mends) this.#cleanUp();
-    });
-  }
-
-  /** A document may have been refused, or rolled back, since the faults ended. */
-  #attendDatabase(): void {
-    const { database, coordinator, kind, world } = this.#faults.cluster;
-    if (database === undefined) return;
-    if (kind.isToApply(coordinator.state?.durable.config ?? null))
-      coordinator.act({ type: 'apply', config: kind.config() });
-    for (const group of kind.groups)
-      if (coordinator.state?.durable.groups[group]?.desired === 'stopped')
-        coordinator.act({ type: 'group-start', group, operation: this.#faults.cluster.operation() });
-    repairInstances(database);
-    moveIfAsked(database);
-    if (world.now - this.#healedAt > PATIENCE_MS) acceptLoss(database);
-  }
-
-  /** After a restore somebody has to, once a node has told of a later document. */
-  #applyNewest(): void {
-    const { coordinator, kind } = this.#faults.cluster;
-    const { restored, revision } = coordinator.state?.durable ?? {};
-    if ((restored?.revision ?? 0) > (revision ?? 0)) coordinator.act({ type: 'apply', config: kind.config() });
-  }
-
-  /**
-   * A group whose owner never gave it back may be taken by the voters of then alone, and where rules keep those away, by nobody
-   * (docs/handbook.md). A removed one is taken by nobody, and keeps its resources from other groups. What helps is that its last owner is
-   * switched off, and said to be.
-   */
-  #freeStranded(): void {
-    const { cluster } = this.#faults;
-    const { world, coordinator, kind } = cluster;
-    if (world.now - this.#healedAt < STRANDED_MS + STRANDED_LEASES * kind.timing.leaseMs) return;
-    for (const { name, shown, lease } of Object.values(coordinator.state?.durable.groups ?? {})) {
-      const owner = cluster.hosts.find(({ node }) => node === lease?.owner);
-      if ((shown !== 'waiting' && kind.groups.includes(name)) || lease?.expired !== true || lease.released) continue;
-      if (lease.provenDeadAt !== null) this.#openToVoters(name, lease);
-      else if (owner?.powered === true) {
-        world.count('stranded');
-        this.#availability.lift();
-        owner.powerOff();
-        world.after(1.5 * lease.leaseMs, () => {
-          coordinator.act({ type: 'confirm-dead', node: owner.node });
-          owner.powerOn();
-        });
-      }
-    }
-  }
-
-  /**
-   * C6: where the owner had not confirmed its lease, even then only its voters may take the group. The operator moves the groups that it runs
-   * `with` to one of them, and puts them back into `on`.
-   */
-  #openToVoters(group: string, lease: Lease): void {
-    const { coordinator, kind, world } = this.#faults.cluster;
-    if (coordinator.wall() - (lease.provenDeadAt ?? 0) < 2 * lease.leaseMs) return;
-    this.#moveLeaders(group, eligibleVoters(lease) ?? []);
-    if (!(kind instanceof EditedKind)) return;
-    world.count('opened to voters');
-    kind.openToAll(group);
-    coordinator.act({ type: 'apply', config: kind.config() });
-  }
-
-  /** Moves the groups that this one runs `with` to one of these nodes. */
-  #moveLeaders(group: string, nodes: readonly string[]): void {
-    const { cluster } = this.#faults;
-    const { groups } = cluster.kind.config();
-    for (const leader of groups[group]?.with ?? []) {
-      const to = nodes.find((node) => groups[leader]?.on.includes(node));
-      if (to === undefined) continue;
-      cluster.world.count('leader moved to a voter');
-      cluster.coordinator.act({ type: 'move', group: leader, to, operation: cluster.operation() });
-    }
+  /** The same, and a person comes. */
+  heal(): void {
+    this.endFaults();
+    this.#operator.come();
   }
 
   /** Calm, then the coordinator is away, by one way or another. Nothing else is wrong, or the nodes that own nothing fail one after the other. */
   outage(): void {
-    this.#disturbed('outages', () => {
-      const back = this.#away();
-      if (this.#faults.random.chance(0.5)) this.#loseStandbys();
-      return back;
+    this.#inCalm('outages', () => {
+      const windows = Object.values(statusNow(this.#faults.cluster)?.groups ?? {}).flatMap(
+        ({ outage }) => outage?.windows ?? [],
+      );
+      const delays = windows.map(({ abstainAfterMs }) => abstainAfterMs ?? Number.POSITIVE_INFINITY);
+      this.#awayForAWhile(() => this.#away());
+      if (this.#faults.random.chance(0.5)) this.#loseStandbys(Math.max(0, ...delays));
     });
   }
 
-  /** A1: a while after the coordinator, when their owners do without them. Some stay away until everything is healed. */
-  #loseStandbys(): void {
+  /** A1: when `status` has said that their owners do without them. Some stay away until everything is healed. */
+  #loseStandbys(abstainAfterMs: number): void {
     const { cluster, random } = this.#faults;
-    const { hosts, world, kind } = cluster;
-    if (hosts.some(({ version }) => version === 'older')) return;
+    const { hosts, world, timing } = cluster;
+    if (!Number.isFinite(abstainAfterMs)) return;
     // by what the nodes have: the coordinator, which knows the groups by their newest names, is away
     const owners = hosts.filter(({ agent }) =>
       Object.values(agent?.keep?.leases ?? {}).some(({ phase }) => phase !== 'lost' && phase !== 'stuck'),
     );
-    let after = 1.2 * kind.timing.leaseMs;
+    const outage = this.#outages;
+    let after = abstainAfterMs + timing.leaseMs;
     for (const host of hosts.filter((one) => !owners.includes(one))) {
       world.after(after, () => {
-        if (!this.#faults.calm || cluster.coordinator.state !== undefined) return;
+        if (world.quiet || outage !== this.#outages) return;
         world.count('standby lost in an outage');
         host.powerOff();
         if (random.chance(0.7)) world.after(random.between(100, 20_000), () => host.powerOn());
       });
-      after += random.between(0, 2 * kind.timing.leaseMs);
+      after += random.between(0, 2 * timing.leaseMs);
     }
   }
 
   /** The same, and it comes back with an older copy of its data; after a while somebody applies the newest configuration. */
   restore(): void {
     const { cluster, random } = this.#faults;
-    const { world, coordinator } = cluster;
-    this.#disturbed('restores', () => {
-      coordinator.crash();
-      return () => {
-        coordinator.restore(random.exponential(RESTORED_AGO_MS));
-        coordinator.begin();
-        const { timing } = cluster.kind;
-        world.after(3 * timing.takeoverMs, () => coordinator.act({ type: 'apply', config: cluster.kind.config() }));
-      };
+    this.#inCalm('restores', () =>
+      this.#awayForAWhile(() => {
+        const { world, coordinator, timing } = cluster;
+        coordinator.crash();
+        return () => {
+          coordinator.restore(random.exponential(RESTORED_AGO_MS));
+          world.after(3 * timing.takeoverMs, () => cluster.apply());
+        };
+      }),
+    );
+  }
+
+  /**
+   * Calm, then an owner loses power: by itself, or around an outage of the coordinator that is shorter than the wait of its voters. Each of its groups has to
+   * start on the node that `status` has named, without a person.
+   */
+  failover(): void {
+    const { cluster, random } = this.#faults;
+    const { world, timing } = cluster;
+    this.#inCalm('failovers', () => {
+      const owner = random.pick(cluster.hosts);
+      const all = Object.entries(statusNow(cluster)?.groups ?? {});
+      const isSettled = all.every(([, { state, outage }]) => state === 'running' && outage?.settling !== true);
+      const owned = isSettled ? all.filter(([, group]) => group.owner === owner.node) : [];
+      const named = new Map(owned.map(([name, group]) => [name, successor(group)]));
+      for (const [name, node] of named) if (node === undefined) named.delete(name);
+      const waits = owned.map(
+        ([, { outage }]) => outage?.windows?.early?.afterMs ?? outage?.windows?.abstainAfterMs ?? SHORT_OUTAGE_MS,
+      );
+      const outageMs = random.chance(0.3)
+        ? 0
+        : Math.max(0, random.next() * Math.min(...waits, SHORT_OUTAGE_MS) - timing.leaseMs);
+      if (named.size === 0) return this.#over();
+      world.note(
+        'FAULT',
+        () => `${owner.name} dies around an outage of ${Math.round(outageMs)} ms; status names ${[...named].join(' ')}`,
+      );
+      world.count(outageMs === 0 ? 'failover as status says' : 'failover around a short outage');
+      const back = outageMs === 0 ? () => undefined : this.#away();
+      world.after(outageMs, back);
+      const diesInMs = random.between(0, outageMs + timing.renewMs);
+      world.after(diesInMs, () => world.quiet || owner.powerOff());
+      const withinMs =
+        Math.max(outageMs, diesInMs) + 3 * timing.leaseMs + TAKE_PATIENCE_MS * (cluster.database === undefined ? 1 : 3);
+      this.#expect({ owner, named, isExact: outageMs === 0, until: world.now + withinMs });
     });
   }
 
-  #disturbed(kind: string, begin: () => () => void): void {
+  #expect(takeover: Takeover): void {
+    const { cluster } = this.#faults;
+    const { world } = cluster;
+    const { owner, named, isExact, until } = takeover;
+    if (world.quiet) return;
+    const groups = statusNow(cluster)?.groups ?? {};
+    for (const [name, node] of named) {
+      const host = cluster.hosts.find((one) => one !== owner && one.holdsAny(cluster.leaseOf(name)));
+      if (host !== undefined && isExact && host.node !== node)
+        throw world.violated(`status has named ${node} to take ${name} over, and ${host.node} does`);
+      if (host !== undefined) named.delete(name);
+      else if (world.now > until)
+        throw world.violated(`status has named ${node} to take ${name} over, and nobody does: ${groups[name]?.reason}`);
+    }
+    if (named.size > 0) world.after(1_000, () => this.#expect(takeover));
+    else this.#faults.later(5_000, () => this.#revive(owner));
+  }
+
+  #revive(host: Host): void {
+    host.powerOn();
+    this.#over();
+  }
+
+  #inCalm(kind: string, play: () => void): void {
     const { cluster, random } = this.#faults;
     const { world } = cluster;
     if (this.#faults.calm) return;
@@ -199,19 +184,28 @@ export class Calm {
     this.heal();
     world.after(SETTLE_MS * Math.max(1, this.#faults.scale) + random.between(0, 10_000), () => {
       if (world.quiet) return;
-      this.#mends = false;
+      this.#operator.go();
       world.count('fault');
       world.count(`fault: ${kind}`);
-      const lengthMs = random.chance(0.02) ? random.between(600_000, OUTAGE_LONGEST_MS) : random.exponential(40_000);
-      this.#availability.watch();
-      world.note('FAULT', () => `the coordinator is away for ${Math.round(lengthMs / 1_000)} s`);
-      const back = begin();
-      world.after(lengthMs, () => {
-        back();
-        world.note('FAULT', () => 'the coordinator is back');
-        world.after(random.between(5_000, 20_000), () => this.#over());
-      });
+      play();
     });
+  }
+
+  /** @param begin returns what ends it. */
+  #awayForAWhile(begin: () => () => void): void {
+    const { cluster, random } = this.#faults;
+    const { world } = cluster;
+    const lengthMs = random.chance(0.02) ? random.between(600_000, OUTAGE_LONGEST_MS) : random.exponential(50_000);
+    this.#availability.watch();
+    world.note('FAULT', () => `the coordinator is away for ${Math.round(lengthMs / 1_000)} s`);
+    const back = begin();
+    const end = () => {
+      back();
+      this.#outages += 1;
+      world.note('FAULT', () => 'the coordinator is back');
+      world.after(random.between(5_000, 20_000), () => this.#over());
+    };
+    this.#faults.lastingFor(lengthMs, () => undefined, end);
   }
 
   #away(): () => void {

@@ -1,15 +1,23 @@
 /** A cluster of the simulator: its hosts and its coordinator, and the wires between them. */
 
+import type { Place } from '../../node-agent/link/index.ts';
+import type { Config } from '../../schemas/document/config.ts';
+import type { LeaseTiming } from '../../schemas/limits.ts';
 import type { DownMessage } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { type ClusterKind, VariedKind } from './clusters.ts';
 import { Coordinator } from './coordinator.ts';
 import { Database } from './databases/database.ts';
 import { DatabaseKind } from './databases/kind.ts';
+import { configOf, type Document, keysOf } from './document.ts';
+import { Device } from './drbd/device.ts';
 import { EditedKind } from './editor.ts';
-import { Host } from './host.ts';
+import { Features } from './features.ts';
+import { FIRST_PLACE, Host, type Received, type Wires } from './host.ts';
+import { authenticate } from './membership.ts';
 import { COORDINATOR, Network } from './network.ts';
 import type { LanMessage } from './peers.ts';
+import { Random } from './random.ts';
 import { World, type WorldOptions } from './world.ts';
 
 export interface ClusterOptions extends WorldOptions {
@@ -19,17 +27,29 @@ export interface ClusterOptions extends WorldOptions {
   readonly database?: boolean;
   /** The coordinator sleeps and is hibernated, as on Cloudflare. Left out: in every other seed. */
   readonly sleeps?: boolean;
+  /** Without the features that a seed draws (features.ts). */
+  readonly plain?: boolean;
 }
+
+/** Features are drawn by a chance of their own, so that a new one changes nothing else of a seed. */
+const FEATURES_SEED = 2 ** 30;
 
 export class Cluster {
   readonly world: World;
   readonly kind: ClusterKind;
-  readonly coordinator: Coordinator;
+  readonly features: Features;
+  /** Of the document that it begins with. */
+  readonly timing: LeaseTiming;
+  /** The one that people talk to. */
+  coordinator: Coordinator;
+  /** With those that it has replaced. */
+  readonly coordinators: Coordinator[] = [];
   readonly wan: Network;
   readonly lan: Network;
-  readonly hosts: readonly Host[];
+  readonly hosts: Host[];
   readonly database: Database | undefined;
-  /** Machines that came out of a copy of another's disk. */
+  readonly drbd: Device | undefined;
+  /** Other machines with the name of a node: copies of its disk, and those whose name another machine has taken. */
   readonly clones: Host[] = [];
   /** Hosts whose reports still reach an instance that was replaced. */
   readonly staleFor = new Set<string>();
@@ -41,49 +61,117 @@ export class Cluster {
   grantsLost = 0;
   /** What an incarnation said that is over may arrive long after it. */
   lateIncarnations = false;
+  /** The coordinator is lost, or about to be, and the next one is not there yet. */
+  isReplacing = false;
   #operations = 0;
+  readonly #sleeps: boolean;
 
   constructor(options: ClusterOptions) {
     this.world = new World(options);
     const Kind = options.database === true ? DatabaseKind : options.edited === true ? EditedKind : VariedKind;
     this.kind = new Kind(this.world.random);
-    if (this.kind.ruleName.includes('apart')) this.world.referee.apart = this.kind.groups;
-    if (this.kind.ruleName !== '') this.world.count(`rule: ${this.kind.ruleName}`);
+    const { hosts, ruleName } = this.kind;
+    const isCurrent = options.plain !== true && hosts.every((host) => this.kind.versionOf(host) !== 'older');
+    this.features = new Features(new Random(options.seed + FEATURES_SEED), hosts, isCurrent);
+    this.timing = this.config.timing;
+    if (ruleName.includes('apart')) this.world.referee.apart = ['db', 'log'];
+    if (ruleName !== '') this.world.count(`rule: ${ruleName}`);
     this.wan = new Network(this.world, 1, 25);
     this.lan = new Network(this.world, 0.1, 2);
+    this.#sleeps = options.sleeps ?? options.seed % 2 === 1;
+    this.coordinator = this.newCoordinator(FIRST_PLACE, this.config);
+    this.#played(this.kind.document());
+    this.hosts = hosts.map((name) => this.#host(name));
+    this.database = this.kind instanceof DatabaseKind ? new Database(this, this.kind) : undefined;
+    const [first, second] = this.hosts.filter(({ node }) => this.features.replicas.includes(node));
+    this.drbd = first && second && new Device(this, [first, second]);
+  }
+
+  /** Of the document that is wanted. */
+  get config(): Config {
+    return configOf(this.features.addTo(this.kind.document()));
+  }
+
+  get groups(): readonly string[] {
+    return Object.keys(this.config.groups);
+  }
+
+  /** @param trialMs it is rolled back unless somebody confirms it within this time. */
+  apply(document = this.kind.document(), trialMs?: number): void {
+    const config = configOf(this.features.addTo(document));
+    const trial = trialMs === undefined ? {} : { trial: { forMs: trialMs, operation: this.operation() } };
+    if (this.coordinator.act({ type: 'apply', config, ...trial })) this.#played(document);
+  }
+
+  #played(document: Document): void {
+    for (const key of new Set(keysOf(this.features.addTo(document)))) this.world.count(`key: ${key}`);
+  }
+
+  /** Whether no machine with this name has power. */
+  isOff(node: string): boolean {
+    return [...this.hosts, ...this.clones].every((host) => host.node !== node || !host.powered);
+  }
+
+  /** Only if it is true. */
+  confirmDead(node: string): void {
+    if (this.isOff(node)) this.coordinator.act({ type: 'confirm-dead', node });
+  }
+
+  /** @param config left out: it has no cluster. */
+  newCoordinator(place: Place, config?: Config): Coordinator {
     const tell = (node: string, message: DownMessage) => {
       const host = this.#sockets.get(node);
-      if (host !== undefined) this.#toHost(host, message);
+      if (host !== undefined) this.#toHost(host, message, place.url);
     };
-    this.coordinator = new Coordinator(this.world, this.kind.config(), tell, {
-      sleeps: options.sleeps ?? options.seed % 2 === 1,
-    });
-    this.hosts = this.kind.hosts.map((name) => this.#host(name));
-    this.database = this.kind instanceof DatabaseKind ? new Database(this, this.kind) : undefined;
+    const coordinator = new Coordinator(this.world, config, tell, { sleeps: this.#sleeps, place });
+    this.coordinators.push(coordinator);
+    return coordinator;
   }
 
-  #host(name: string, original?: Host): Host {
-    const wires = {
-      report: (from: Host, report: Report) => this.#toCoordinator(from, report),
-      lan: (from: Host, address: string, message: LanMessage) => this.#overLan(from, address, message),
+  #host(name: string, node = name, original?: Host): Host {
+    const wires: Wires = {
+      report: (from, report, url) => this.send(from, report, url),
+      find: (from, url) => this.#find(from, url),
+      lan: (from, address, message) => this.#overLan(from, address, message),
     };
-    return new Host(this.world, name, this.kind.versionOf(name), wires, original);
+    const host = new Host(this.world, name, this.kind.versionOf(node), wires, original, node);
+    host.hasWatchdog = this.features.watchdogs.includes(node);
+    host.isLeader = node === this.features.dataOn[0];
+    return host;
   }
 
-  #toCoordinator(from: Host, report: Report): void {
+  #at(url: string): Coordinator | undefined {
+    return this.coordinators.find(({ place }) => place.url === url);
+  }
+
+  /** @param receive who gets the answer in place of the agent. */
+  send(from: Host, report: Report, url: string, receive?: (message: Received) => void): void {
     const sentAt = this.world.now;
+    const answer = (message: Received) => this.#toHost(from, message, url, receive);
     this.wan.carry(from.name, COORDINATOR, () => {
-      if (!this.lateIncarnations && this.#isOutlived(from, report, sentAt)) return;
+      const coordinator = this.#at(url);
+      if (coordinator === undefined || (!this.lateIncarnations && this.#isOutlived(from, report, sentAt))) return;
+      const verdict = authenticate(from, coordinator);
+      if (verdict === 'removed') answer({ type: 'not-a-member' });
+      if (verdict !== 'member' && (verdict !== 'absent' || !this.staleFor.has(from.name))) return;
       this.#sockets.set(from.node, from);
-      this.#opensSession(from);
-      const answer = (message: DownMessage) => this.#toHost(from, message);
-      this.coordinator.receive(report, answer, this.staleFor.has(from.name));
+      this.#opensSession(from, coordinator);
+      coordinator.receive(report, answer, this.staleFor.has(from.name));
     });
+  }
+
+  #find(from: Host, url: string): ReturnType<NonNullable<Wires['find']>> {
+    const coordinator = this.#at(url);
+    const isReached = !this.wan.isCut(from.name, COORDINATOR) && !this.wan.isCut(COORDINATOR, from.name);
+    const isMember = isReached && coordinator !== undefined && authenticate(from, coordinator) === 'member';
+    const state = isMember ? coordinator.state : undefined;
+    if (state === undefined) return { problem: 'it does not answer this node' };
+    return { generation: state.durable.generation, instance: state.volatile.instance };
   }
 
   /** A coordinator that began anew knows no session of before: the host opens one, and what is under way no longer counts. */
-  #opensSession(host: Host): void {
-    const instance = this.coordinator.state?.volatile.instance;
+  #opensSession(host: Host, coordinator: Coordinator): void {
+    const instance = coordinator.state?.volatile.instance;
     if (instance === undefined || this.#sessions.get(host) === instance) return;
     this.#sessions.set(host, instance);
     host.changesWay();
@@ -95,7 +183,7 @@ export class Cluster {
     return this.world.now - sentAt > leaseMs / 2;
   }
 
-  #toHost(host: Host, message: DownMessage): void {
+  #toHost(host: Host, message: Received, url: string, receive = (one: Received) => host.receive(one, url)): void {
     if (
       this.grantsLost > 0 &&
       message.type === 'reply' &&
@@ -106,7 +194,7 @@ export class Cluster {
       this.world.note(host.name, () => 'the answer with its grant gets lost');
       return;
     }
-    this.wan.carry(COORDINATOR, host.name, () => host.receive(message));
+    this.wan.carry(COORDINATOR, host.name, () => receive(message));
   }
 
   #overLan(from: Host, address: string, message: LanMessage): void {
@@ -116,9 +204,18 @@ export class Cluster {
 
   /** Another machine with a copy of this one's disk. */
   clone(original: Host): Host {
-    const clone = this.#host(`${original.name}${this.clones.length + 2}`, original);
+    const clone = this.#host(`${original.node}${this.clones.length + 2}`, original.node, original);
     this.clones.push(clone);
     return clone;
+  }
+
+  /** A new machine takes the place of this one, which goes on as it is. It has yet to join. */
+  replace(old: Host): Host {
+    const host = this.#host(`${old.node}${this.clones.length + 2}`, old.node);
+    Object.assign(host, { hasLeft: true, isLeader: old.isLeader });
+    this.hosts[this.hosts.indexOf(old)] = host;
+    this.clones.push(old);
+    return host;
   }
 
   /** Of an action of an operator. */
@@ -127,12 +224,12 @@ export class Cluster {
     return `op-${this.#operations}`;
   }
 
-  /** Who has the group now, by its own word. */
   /** What hosts call a group that the document calls so. */
   leaseOf(group: string): string {
     return this.coordinator.state?.durable.groups[group]?.id ?? group;
   }
 
+  /** Who has the group now, by its own word. */
   ownerOf(group: string): Host | undefined {
     const lease = this.leaseOf(group);
     return this.hosts.find(({ agent }) => {

@@ -1,76 +1,57 @@
 /** What clusters the simulator runs: each seed draws its hosts, its timing, its groups with their rules, and their failure policies. */
-import { type Config, type GroupConfig, NO_RULES } from '../../schemas/document/config.ts';
-import { customTiming, LEASE_PROFILES, type LeaseTiming } from '../../schemas/limits.ts';
-import { DEFAULT_POLICY, type FailurePolicy, ON_FAIL } from '../../schemas/resources/index.ts';
+import { ON_FAIL } from '../../schemas/resources/index.ts';
+import { type Document, LEASES, type WrittenGroup, type WrittenLease, type WrittenResource } from './document.ts';
 import type { Version } from './host.ts';
 import type { Random } from './random.ts';
 
 const GROUPS = ['db', 'log'] as const;
-type Rules = Readonly<Record<(typeof GROUPS)[number], Partial<GroupConfig>>>;
+type Rules = Readonly<Record<(typeof GROUPS)[number], Partial<WrittenGroup>>>;
 
 const NONE: Rules = { db: {}, log: {} };
 /** What the two groups may have to do with each other. `log` may not run everywhere, so `db` can follow it and not the reverse. */
 const RULES: Readonly<Record<string, Rules>> = {
   'log after db': { db: {}, log: { after: ['db'] } },
   'db with log': { db: { with: ['log'] }, log: {} },
-  'db after and with log': { db: { with: ['log'], after: ['log'] }, log: { failbackMs: 5_000 } },
+  'db after and with log': { db: { with: ['log'], after: ['log'] }, log: { failback: '5s' } },
   'log apart from db': { db: {}, log: { apart: ['db'] } },
   'db apart from log, log after db': { db: { apart: ['log'], prefer: ['fast=yes'] }, log: { after: ['db'] } },
-  failback: { db: { prefer: ['fast=yes', 'b'], failbackMs: 3_000 }, log: { failbackMs: 5_000, after: ['db'] } },
+  failback: { db: { prefer: ['fast=yes', 'b'], failback: '3s' }, log: { failback: '5s', after: ['db'] } },
   'manual failover': { db: { failover: 'manual' }, log: { failover: 'manual', after: ['db'] } },
-  'log optionally after db': { db: {}, log: { looselyAfter: [{ group: 'db', optional: true }] } },
-  'log apart from db, giving way': { db: { prefer: ['b'] }, log: { apart: ['db'], givesWayTo: ['db'] } },
+  'log optionally after db': { db: {}, log: { after: [{ group: 'db', optional: true }] } },
+  'log apart from db, giving way': { db: { prefer: ['b'] }, log: { apart: [{ group: 'db', givesWay: true }] } },
   'db apart from log, giving way; log after db': {
-    db: { apart: ['log'], givesWayTo: ['log'], prefer: ['b'] },
-    log: { looselyAfter: [{ group: 'db', only: 'start' }], failbackMs: 5_000 },
+    db: { apart: [{ group: 'log', givesWay: true }], prefer: ['b'] },
+    log: { after: [{ group: 'db', only: 'start' }], failback: '5s' },
   },
-  'near each other': {
-    db: { near: [{ group: 'log' }], failbackMs: 3_000 },
-    log: { near: [{ group: 'db' }], failbackMs: 3_000 },
-  },
+  'near each other': { db: { near: ['log'], failback: '3s' }, log: { near: ['db'], failback: '3s' } },
+  'db avoids log': { db: { near: [{ not: 'log' }], failback: '3s' }, log: {} },
 };
 /** By how often they are drawn. The seeds of seeds.ts depend on these places. */
 const RULES_DRAWN: readonly string[] = [
   ...['log after db', 'log optionally after db'],
   ...['db with log', 'db with log'],
-  ...['db after and with log', 'db after and with log'],
+  ...['db after and with log', 'db avoids log'],
   ...['log apart from db', 'log apart from db, giving way'],
   ...['db apart from log, log after db', 'db apart from log, giving way; log after db'],
   ...['near each other', 'failback'],
-  ...['manual failover', 'manual failover'],
-];
-
-const { fast, lan, wan } = LEASE_PROFILES;
-const slow = customTiming(30_000, 6_000);
-/** By how often they are drawn. A storm is as many leases long with each, and its faults as many leases apart. */
-export const TIMINGS: readonly LeaseTiming[] = [
-  ...new Array<LeaseTiming>(8).fill(LEASE_PROFILES.default),
-  ...new Array<LeaseTiming>(7).fill(wan),
-  ...new Array<LeaseTiming>(3).fill(slow),
-  fast,
-  lan,
+  ...['manual failover', 'db after and with log'],
 ];
 
 /** What a seed draws of a cluster before anything runs, and what its document says by now. */
 export interface ClusterKind {
   readonly hosts: readonly string[];
-  readonly timing: LeaseTiming;
   /** '' for none. */
   readonly ruleName: string;
-  /** Their names in the document that is wanted. */
-  readonly groups: readonly string[];
   versionOf(host: string): Version;
-  /** The document that is wanted. */
-  config(): Config;
-  /** Whether somebody applies it when the faults end. */
-  isToApply(inForce: Config | null): boolean;
-  /** Two others, one after the other. */
-  changes(): readonly [Config, Config];
+  /** The one that is wanted. */
+  document(): Document;
+  /** Another one, for a while. */
+  otherDocument(): Document;
 }
 
 /** What of its configuration changes while a cluster runs. */
 export interface Variant {
-  readonly timing: LeaseTiming;
+  readonly lease: WrittenLease;
   /** `db` has other resources. */
   readonly other: boolean;
   readonly withoutLog: boolean;
@@ -95,12 +76,14 @@ export const LOOSE: readonly string[] = ['r1', 'r2', 'r3', 'r4', 'r5', 'r6'];
 /** Resources that go from one group to another. */
 export const MOVING: readonly string[] = ['web', ...LOOSE];
 
+type Policy = Pick<WrittenResource, 'onFail' | 'critical' | 'fall' | 'rise'>;
+
 /** Two groups, whose document has a few variants. */
 export class VariedKind implements ClusterKind {
   readonly hosts: readonly string[];
   readonly ruleName: string;
   readonly first: Variant;
-  readonly #policies = new Map<string, FailurePolicy>();
+  readonly #policies = new Map<string, Policy>();
   readonly #random: Random;
 
   constructor(random: Random) {
@@ -114,7 +97,7 @@ export class VariedKind implements ClusterKind {
     ]);
     this.ruleName = this.hosts.length > 2 && random.chance(0.4) ? random.pick(RULES_DRAWN) : '';
     this.first = {
-      timing: random.pick(TIMINGS),
+      lease: random.pick(LEASES),
       other: false,
       withoutLog: false,
       requiresUplink: random.chance(0.1),
@@ -124,83 +107,52 @@ export class VariedKind implements ClusterKind {
     };
   }
 
-  get groups(): readonly string[] {
-    return GROUPS;
-  }
-
-  get timing(): LeaseTiming {
-    return this.first.timing;
-  }
-
   versionOf(host: string): Version {
-    return host === 'b' ? 'older guard' : 'new';
+    return host === 'b' ? 'older guard' : host === 'd' ? 'second release' : 'new';
   }
 
-  isToApply(): boolean {
-    return true;
-  }
-
-  changes(): readonly [Config, Config] {
+  otherDocument(): Document {
     const { first } = this;
-    return [this.config({ ...first, requiresUplink: !first.requiresUplink }), this.config({ ...first, moved: true })];
+    const changes = [{ requiresUplink: !first.requiresUplink }, { moved: true }, { other: true }];
+    return this.document({ ...first, ...this.#random.pick(changes) });
   }
 
-  config(variant: Variant = this.first): Config {
-    const { timing, other, withoutLog, requiresUplink, fewer, moved, renamed } = variant;
+  document(variant: Variant = this.first): Document {
+    const { lease, other, withoutLog, requiresUplink, fewer, moved, renamed } = variant;
     const rules = RULES[this.ruleName] ?? NONE;
-    const vip = (id: string, address = ADDRESSES[id] ?? '') =>
-      ({ type: 'vip', id, address, times: {}, policy: this.#policyOf(id) }) as const;
+    const vip = (id: string, address = ADDRESSES[id] ?? '') => ({ vip: address, id, ...this.#policyOf(id) });
     const ip = (group: string) => vip('ip', ADDRESSES[`${group}/ip`]);
-    const { hosts } = this;
-    const logOn = hosts.length > 2 ? hosts.slice(1, 3) : hosts;
-    const log: GroupConfig = {
-      name: 'log',
-      on: logOn,
+    const hosts = [...this.hosts];
+    const log: WrittenGroup = {
+      on: hosts.length > 2 ? hosts.slice(1, 3) : hosts,
       resources: [ip('log'), ...(moved ? [vip('web')] : [])],
-      ...NO_RULES,
       ...rules.log,
     };
-    const db: GroupConfig = {
-      name: 'db',
-      on: fewer ? hosts.slice(0, -1) : hosts,
+    const db: WrittenGroup = {
+      on: fewer && rules.db.prefer === undefined ? hosts.slice(0, -1) : hosts,
       resources: [ip('db'), ...(moved ? [] : [vip(other ? 'mail' : 'web')])],
-      ...NO_RULES,
       ...rules.db,
-      requires: requiresUplink ? 'uplink' : null,
+      ...(requiresUplink ? { requires: 'uplink' } : {}),
     };
+    const { after: _after, with: _with, apart: _apart, near: _near, ...unrelated } = db;
     return {
       cluster: 'storm',
-      nodes: hosts,
-      labels: { c: ['fast=yes'] },
-      timing,
-      groups: withoutLog
-        ? { db: withoutNames(db, 'log') }
-        : renamed
-          ? { db: withoutNames(db, 'log'), logs: { ...log, name: 'logs' } }
-          : { db, log },
+      nodes: Object.fromEntries(hosts.map((host) => [host, host === 'c' ? { labels: ['fast=yes'] } : null])),
+      lease,
+      groups: withoutLog ? { db: unrelated } : renamed ? { db: unrelated, logs: log } : { db, log },
     };
   }
 
   /** Most often the default, else one drawn for each resource. */
-  #policyOf(id: string): FailurePolicy {
+  #policyOf(id: string): Policy {
     const random = this.#random;
     const known = this.#policies.get(id);
     if (known !== undefined) return known;
     const critical = !random.chance(0.2);
     const onFail = random.chance(0.5) ? 'restart' : random.pick(critical ? ON_FAIL : (['restart', 'ignore'] as const));
     const inARow = () => (random.chance(0.5) ? 1 : 3);
-    const policy = random.chance(0.5)
-      ? DEFAULT_POLICY
-      : { ...DEFAULT_POLICY, onFail, critical, fall: inARow(), rise: inARow() };
+    const policy = random.chance(0.5) ? {} : { onFail, critical, fall: inARow(), rise: inARow() };
     this.#policies.set(id, policy);
     return policy;
   }
-}
-
-function withoutNames(group: GroupConfig, name: string): GroupConfig {
-  const others = (names: readonly string[]) => names.filter((other) => other !== name);
-  const { near = [], ...rest } = group;
-  const kept = near.filter((entry) => entry.group !== name);
-  const lists = { after: others(group.after), with: others(group.with), apart: others(group.apart) };
-  return { ...rest, ...lists, ...(kept.length === 0 ? {} : { near: kept }) };
 }

@@ -2,14 +2,21 @@
  * The coordinator's disk: the product's own tables on Node's SQLite. A write takes its time, may fail, and may be lost with whoever wrote it;
  * the data may be put back to an older copy.
  */
+import type { CopyPage } from '../../schemas/api/copy.ts';
+import type { Config } from '../../schemas/document/config.ts';
+import { CopySource } from '../../worker/cluster/copy/source.ts';
 import type { Surroundings } from '../../worker/cluster/engine.ts';
-import type { Change, ClusterStorage } from '../../worker/cluster/storage.ts';
+import type { Database } from '../../worker/cluster/sql.ts';
+import { type Change, ClusterStorage } from '../../worker/cluster/storage.ts';
 import { newDatabase, store } from '../../worker/cluster/testing/storage.ts';
 import type { Durable } from '../../worker/decide/index.ts';
 import type { World } from './world.ts';
 
 /** Copies of the data that a restore may go back to. */
 const COPIES = 64;
+
+/** Stands for the text of a document: what reads it again needs no parser. */
+export const textOf = (config: Config | null) => JSON.stringify(config);
 
 export class StorageError extends Error {}
 
@@ -30,8 +37,8 @@ interface Write {
 export class CoordinatorDisk {
   readonly #world: World;
   #database = newDatabase();
-  #rows: ClusterStorage;
-  #durable: Durable;
+  #rows = new ClusterStorage(this.#database);
+  #durable: Durable | undefined;
   #copies: { readonly at: number; readonly durable: Durable }[] = [];
   #writer: Writer | undefined;
   #writing: Write[] = [];
@@ -42,10 +49,43 @@ export class CoordinatorDisk {
   /** Told how many rows each write has changed, without those of indexes. */
   onRows: ((rows: number) => void) | undefined;
 
-  constructor(world: World, durable: Durable) {
+  /** An empty one. */
+  constructor(world: World) {
     this.#world = world;
+  }
+
+  /** For what the Durable Object reads and writes past the engine. */
+  get database(): Database {
+    return this.#database;
+  }
+
+  /** As it was last stored. */
+  get durable(): Durable | undefined {
+    return this.#durable;
+  }
+
+  get rows(): ClusterStorage {
+    return this.#rows;
+  }
+
+  /** No write is under way, so the tables are as the engine has them. */
+  get isSettled(): boolean {
+    return this.#writing.length === 0;
+  }
+
+  /** Puts this cluster in the place of whatever is there. */
+  fill(durable: Durable): void {
     this.#durable = durable;
-    this.#rows = store(durable, 0, this.#database);
+    this.#database = newDatabase();
+    this.#rows = store(durable, 0, this.#database, textOf(durable.config));
+  }
+
+  /** All rows, as a backup or a standby reads them. */
+  pages(): CopyPage[] {
+    const source = new CopySource(this.#database);
+    const pages = [source.page(null)];
+    for (let last = pages[0]; last?.whole === false; last = pages.at(-1)) pages.push(source.page(last.next));
+    return pages;
   }
 
   /** Only this one writes from now on. @returns what it finds. */
@@ -58,6 +98,11 @@ export class CoordinatorDisk {
 
   heldAt(): number | undefined {
     return this.#rows.heldAt();
+  }
+
+  /** Every write that is under way ends now. */
+  flush(): void {
+    for (const write of this.#writing) this.#end(write);
   }
 
   /** The writer is gone: the first of what it was writing are there, the others not. */
@@ -74,9 +119,7 @@ export class CoordinatorDisk {
   restore(agoMs: number): number | undefined {
     const older = this.#copies.findLast(({ at }) => at <= this.#world.now - agoMs) ?? this.#copies[0];
     if (older === undefined) return undefined;
-    this.#durable = older.durable;
-    this.#database = newDatabase();
-    this.#rows = store(older.durable, 0, this.#database);
+    this.fill(older.durable);
     this.#copies = this.#copies.filter(({ at }) => at <= older.at);
     return older.at;
   }
@@ -132,9 +175,10 @@ export class CoordinatorDisk {
     this.onRows?.(this.#changedRows() - before);
     const { after } = change;
     if (after === this.#durable) return;
-    const { groups } = this.#durable;
+    const { groups } = this.#durable ?? {};
     this.#durable = after;
-    this.#copies.push({ at: this.#world.now, durable: after });
+    // a copy has one revision, and a trial needs two
+    if (after.fallback === undefined) this.#copies.push({ at: this.#world.now, durable: after });
     if (this.#copies.length > COPIES) this.#copies.shift();
     if (after.groups === groups) return;
     for (const { name, id = name, lease } of Object.values(after.groups))

@@ -3,17 +3,25 @@
  * are late, and a disk of its own. There is one instance at a time, which may end at any moment; one that was replaced may not know it for a
  * while. On Cloudflare the engine sleeps, and an instance with no timer is hibernated when nothing has happened for ten seconds.
  */
+import type { Place } from '../../node-agent/link/index.ts';
+import type { CopyPage } from '../../schemas/api/copy.ts';
 import { HIBERNATES_AFTER_MS } from '../../schemas/cloudflare.ts';
 import type { Config } from '../../schemas/document/config.ts';
 import { BACKSTOP_ALARM_MS, RENEWAL_GATHER_MS } from '../../schemas/limits.ts';
-import type { DownMessage } from '../../schemas/wire/reply.ts';
+import type { DownMessage, Reply } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
+import type { Adoption } from '../../schemas/wire/spare.ts';
 import type { Time } from '../../worker/cluster/clock.ts';
+import { planRestore, writeBackup } from '../../worker/cluster/copy/restore.ts';
 import { type Decisions, Engine, type Surroundings } from '../../worker/cluster/engine.ts';
+import { done } from '../../worker/cluster/result.ts';
+import { Spares } from '../../worker/cluster/spares.ts';
 import type { Reporter } from '../../worker/cluster/usage/reporter.ts';
-import { type ClusterState, type CoordinatorEvent, emptyState } from '../../worker/decide/index.ts';
-import { CoordinatorDisk, StorageError, type Writer } from './coordinator-disk.ts';
+import { type ClusterState, type CoordinatorEvent, emptyState, takesSpare } from '../../worker/decide/index.ts';
+import { CoordinatorDisk, StorageError, textOf, type Writer } from './coordinator-disk.ts';
 import { watchedDecisions } from './decisions.ts';
+import { FIRST_PLACE } from './host.ts';
+import { operationsOf } from './played.ts';
 import { Timer, type World } from './world.ts';
 
 /** An alarm for which no instance is there comes again after so long. */
@@ -25,6 +33,7 @@ interface Instance extends Writer {
   engine: Engine | undefined;
   /** How many of its timers are pending. */
   timers: number;
+  readonly spares: Spares;
   reporter?: Reporter | undefined;
 }
 
@@ -33,6 +42,8 @@ export interface Platform {
   readonly sleeps?: boolean;
   /** Its wall clock when the world begins. */
   readonly beginsAt?: number;
+  /** Left out: the first coordinator of its cluster. */
+  readonly place?: Place;
   /** Makes what counts the use of an instance. */
   readonly reporter?: (time: Time) => Reporter;
 }
@@ -51,14 +62,16 @@ export class Coordinator {
   #alarmAt = 0;
   #current: Instance | undefined;
   #stale: Instance | undefined;
-  #instances = 0;
+  /** It is switched off for good. */
+  isRetired = false;
   /** There is no instance, and the next event begins one. */
   #isHibernated = false;
   timersLateMs = 0;
 
+  /** @param config left out: it has no cluster yet, and begins when it is given one. */
   constructor(
     world: World,
-    config: Config,
+    config: Config | undefined,
     tell: (node: string, message: DownMessage) => void,
     platform: Platform = {},
   ) {
@@ -70,13 +83,22 @@ export class Coordinator {
     this.#decisions = watchedDecisions(world);
     this.#rate = world.random.between(1 - 1e-3, 1 + 1e-3);
     this.#alarm = new Timer(world, () => this.alarm());
+    this.disk = new CoordinatorDisk(world);
+    if (platform.reporter !== undefined) this.disk.onRows = (rows) => this.#current?.reporter?.meter.wrote(rows);
+    if (config === undefined) return;
     const { decide } = world.product;
     let state = emptyState(config.cluster, 'h1', 'i0', this.wall());
     for (const node of config.nodes) state = decide(state, { type: 'enrol', node, publicKey: node }, this.wall()).state;
-    state = decide(state, { type: 'apply', config }, this.wall()).state;
-    this.disk = new CoordinatorDisk(world, state.durable);
-    if (platform.reporter !== undefined) this.disk.onRows = (rows) => this.#current?.reporter?.meter.wrote(rows);
+    this.disk.fill(decide(state, { type: 'apply', config }, this.wall()).state.durable);
     this.begin();
+  }
+
+  get place(): Place {
+    return this.#platform.place ?? FIRST_PLACE;
+  }
+
+  get clusterKey(): string {
+    return this.place.clusterKey;
   }
 
   wall(): number {
@@ -98,12 +120,17 @@ export class Coordinator {
   }
 
   begin(): void {
-    if (this.#current !== undefined) return;
+    if (this.#current !== undefined || this.isRetired) return;
     this.#isHibernated = false;
-    this.#instances += 1;
-    const name = `i${this.#instances}`;
+    const name = `i${this.#world.newId()}`;
     this.#world.note('coordinator', () => `begins as instance ${name}`);
-    const instance: Instance = { ended: false, engine: undefined, timers: 0, fails: () => this.#fails(instance) };
+    const instance: Instance = {
+      ended: false,
+      engine: undefined,
+      timers: 0,
+      spares: new Spares(this.disk.database.sql),
+      fails: () => this.#fails(instance),
+    };
     instance.reporter = this.#platform.reporter?.(this.#timeOf(instance));
     this.#current = instance;
     const stored = this.disk.open(instance);
@@ -188,6 +215,11 @@ export class Coordinator {
     return this.#current;
   }
 
+  /** The state, as a request finds it. */
+  wake(): ClusterState | undefined {
+    return this.#woken()?.engine?.state;
+  }
+
   /** An error means unknown, not undone: the next instance reads what is there. */
   #fails(instance: Instance): void {
     instance.ended = true;
@@ -209,6 +241,42 @@ export class Coordinator {
     if (this.#current === undefined) return;
     this.#end();
     this.#world.note('coordinator', () => 'ends');
+  }
+
+  retire(): void {
+    this.crash();
+    this.endStale();
+    this.isRetired = true;
+  }
+
+  /** `holdfast cluster restore`, also where there is no cluster yet. @returns whether it was done. */
+  restoreBackup(pages: readonly CopyPage[]): boolean {
+    this.crash();
+    const { database } = this.disk;
+    const plan = planRestore(database, 'storm', pages);
+    if (plan.ok) writeBackup(database, pages, plan.value, this.wall());
+    this.#world.note('operator', () => `restores a backup: ${plan.ok ? 'done' : plan.problem.detail}`);
+    if (plan.ok) this.#world.count('operation: restoreBackup');
+    this.begin();
+    return plan.ok;
+  }
+
+  /** `holdfast coordinator adopt`, as the Durable Object does it: with an empty disk, a standby's copy or a cluster. @returns whether it was done. */
+  adopt(adoption: Adoption): boolean {
+    const { rows } = this.disk;
+    const { kind } = rows.open();
+    const kept = kind === 'copy' ? rows.endCopy(adoption.spare, this.wall()) : done(adoption.spare);
+    if (!kept.ok) return false;
+    if (kind === 'absent') this.disk.fill(emptyState('storm', `h${this.#world.newId()}`, '', this.wall()).durable);
+    if (kind !== 'open') this.begin();
+    const adopted = { ...adoption, spare: kept.value };
+    const state = this.wake();
+    const document = state !== undefined && takesSpare(state, adopted).document ? kept.value.document : undefined;
+    const config = JSON.parse(adoption.spare.document || 'null');
+    const isAccepted = this.act({ type: 'adopt', adoption: adopted, config }, document);
+    // the command goes on only with the answer
+    this.disk.flush();
+    return isAccepted && this.state !== undefined;
   }
 
   /** Another instance begins elsewhere; the one that is replaced is not told, and goes on hearing what is sent to it. */
@@ -241,25 +309,37 @@ export class Coordinator {
     const engine = instance?.engine;
     if (instance === undefined || engine === undefined) return;
     instance.reporter?.meter.message();
-    this.#run(instance, () => engine.report(report, (reply) => this.disk.gate(instance, () => answer(reply))));
+    const withSpare = (reply: Reply): Reply => {
+      // the document is read from the tables; a spare is repeated until the node has it
+      const isReadable = reply.problem === undefined && instance === this.#current && this.disk.isSettled;
+      const spare = isReadable ? instance.spares.for(engine.state, report, this.wall()) : undefined;
+      return spare === undefined ? reply : { ...reply, spare };
+    };
+    this.#run(instance, () =>
+      engine.report(report, (reply) => this.disk.gate(instance, () => answer(withSpare(reply)))),
+    );
   }
 
-  /** What people ask for. */
-  act(event: CoordinatorEvent): void {
+  /** What people ask for. @returns whether it was accepted; the write may still fail. */
+  act(event: CoordinatorEvent, document = event.type === 'apply' ? textOf(event.config) : undefined): boolean {
     const instance = this.#woken();
     const engine = instance?.engine;
-    if (instance === undefined || engine === undefined) return;
+    if (instance === undefined || engine === undefined) return false;
+    let isAccepted = false;
     this.#run(instance, () => {
-      const { refused } = engine.perform(event, event.type === 'apply' ? { document: 'its text' } : {});
+      const { refused } = engine.perform(event, document === undefined ? {} : { document });
       this.#world.note('operator', () => `${JSON.stringify(event).slice(0, 120)}: ${refused?.detail ?? 'done'}`);
+      isAccepted = refused === undefined;
     });
+    if (isAccepted) for (const operation of operationsOf(event)) this.#world.count(`operation: ${operation}`);
+    return isAccepted;
   }
 
   /** The stored alarm fires: in time, late, or once more. */
   alarm(): void {
     const instance = this.#woken();
     instance?.reporter?.meter.request();
-    if (instance === undefined) this.#alarm.set(this.#world.now + ALARM_AGAIN_MS);
-    else this.#run(instance, () => instance.engine?.alarm());
+    if (instance === undefined && !this.isRetired) this.#alarm.set(this.#world.now + ALARM_AGAIN_MS);
+    if (instance !== undefined) this.#run(instance, () => instance.engine?.alarm());
   }
 }

@@ -21,6 +21,7 @@ function observe(world: World, effect: Effect): void {
   if (effect.kind === 'decision' && effect.decision.cause !== undefined) world.count(`grant: ${effect.decision.cause}`);
   if (effect.kind !== 'event') return;
   const { kind, node, group, epoch, detail } = effect.event;
+  if (kind === 'invariant.broken') throw world.violated(`${group}: ${detail}`);
   if (kind === 'coordinator.restored' && group !== undefined) world.count('owner entered after a restore');
   world.note('coordinator', () => [kind, node, group, epoch, detail].join(' '));
 }
@@ -35,7 +36,9 @@ function judgePauses(world: World, before: ClusterState, { state, verdicts }: Ou
     const { name, id = name } = group;
     const after = Object.values(state.durable.groups).find((one) => (one.id ?? one.name) === id);
     const owner = after?.lease?.owner ?? '';
-    const given = after?.lease != null && after.lease.epoch !== group.lease?.epoch;
+    // an owner that restored data did not know is entered, not granted
+    const given =
+      after?.lease?.epoch !== group.lease?.epoch && verdicts?.grants.some((grant) => grant.group === id) === true;
     // a step of the clock back brings the end nearer, and is seen with the event itself
     if (given && rests(before.durable.nodes[owner]?.maintenance) && rests(state.durable.nodes[owner]?.maintenance))
       throw world.violated(`${name} is given to ${owner} although that is in maintenance`);

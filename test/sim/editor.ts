@@ -1,9 +1,12 @@
 /** A cluster whose document an operator edits at random: what its groups are called, what they consist of and where they may run. */
-import { isDeepStrictEqual } from 'node:util';
-import { type Config, type GroupConfig, NO_RULES } from '../../schemas/document/config.ts';
-import type { LeaseTiming } from '../../schemas/limits.ts';
-import { DEFAULT_POLICY } from '../../schemas/resources/index.ts';
-import { type ClusterKind, LOOSE, TIMINGS } from './clusters.ts';
+import { type ClusterKind, LOOSE } from './clusters.ts';
+import {
+  LEASES,
+  type Document as Written,
+  type WrittenGroup,
+  type WrittenLease,
+  type WrittenResource,
+} from './document.ts';
 import type { Version } from './host.ts';
 import type { Random } from './random.ts';
 
@@ -60,17 +63,17 @@ const EDITS: Readonly<Record<string, Edit>> = {
 };
 
 /** Of each group, by the others. */
-const RULES: Readonly<Record<string, (group: Group, document: Document) => Partial<GroupConfig>>> = {
+const RULES: Readonly<Record<string, (group: Group, document: Document) => Partial<WrittenGroup>>> = {
   // in the order of their resources, so that none waits for itself
   'one after the other': (group, document) => ({
     after: document.filter(({ resources }) => String(resources) < String(group.resources)).map(({ name }) => name),
   }),
-  failback: ({ on }) => ({ prefer: on.slice(-1), failbackMs: 3_000 }),
+  failback: ({ on }) => ({ prefer: on.slice(-1), failback: '3s' }),
 };
 
 export class EditedKind implements ClusterKind {
   readonly hosts: readonly string[];
-  readonly timing: LeaseTiming;
+  readonly #lease: WrittenLease;
   readonly ruleName: string;
   readonly #random: Random;
   readonly #versions: ReadonlyMap<string, Version>;
@@ -85,9 +88,11 @@ export class EditedKind implements ClusterKind {
       ['a', 'b', 'c'],
       ['a', 'b', 'c'],
     ]);
-    this.timing = random.pick(TIMINGS);
+    this.#lease = random.pick(LEASES);
     this.ruleName = random.chance(0.3) ? random.pick(Object.keys(RULES)) : '';
-    const versions: readonly Version[] = random.chance(0.5) ? ['new'] : ['new', 'older guard', 'older'];
+    const versions: readonly Version[] = random.chance(0.5)
+      ? ['new']
+      : ['new', 'older guard', 'second release', 'older'];
     this.#versions = new Map(this.hosts.map((host) => [host, random.pick(versions)]));
     this.#document = [
       { name: 'db', on: this.#nodes(), resources: LOOSE.slice(0, 2) },
@@ -97,39 +102,25 @@ export class EditedKind implements ClusterKind {
     this.#documents = [this.#document];
   }
 
-  get groups(): readonly string[] {
-    return this.#document.map(({ name }) => name);
-  }
-
   versionOf(host: string): Version {
     return this.#versions.get(host) ?? 'new';
   }
 
-  /** Not once more when it is in force: what the documents before have left behind has to come right without a new one. */
-  isToApply(inForce: Config | null): boolean {
-    return !isDeepStrictEqual(inForce, this.config());
-  }
-
-  config(): Config {
+  document(): Written {
     const rules = RULES[this.ruleName];
-    const groups = this.#document.map((group): GroupConfig => {
-      const { name, on, resources } = group;
-      return { name, on, resources: resources.map(vip), ...NO_RULES, ...rules?.(group, this.#document) };
-    });
-    return {
-      cluster: 'storm',
-      nodes: this.hosts,
-      labels: {},
-      timing: this.timing,
-      groups: Object.fromEntries(groups.map((group) => [group.name, group])),
-    };
+    const groups = this.#document.map((group) => [
+      group.name,
+      { on: group.on, resources: group.resources.map(vip), ...rules?.(group, this.#document) },
+    ]);
+    return { cluster: 'storm', nodes: [...this.hosts], lease: this.#lease, groups: Object.fromEntries(groups) };
   }
 
-  changes(): readonly [Config, Config] {
+  otherDocument(): Written {
+    const wanted = this.#document;
     this.edit();
-    const first = this.config();
-    this.edit();
-    return [first, this.config()];
+    const other = this.document();
+    this.#document = wanted;
+    return other;
   }
 
   /** For the timeline. */
@@ -162,7 +153,7 @@ export class EditedKind implements ClusterKind {
   #edited(edit: Edit | undefined): Document {
     const random = this.#random;
     const groups = this.#document.map((group) => ({ ...group, resources: [...group.resources] }));
-    const names = NAMES.filter((name) => !this.groups.includes(name)).slice(0, NAMES_TRIED);
+    const names = NAMES.filter((name) => groups.every((group) => group.name !== name)).slice(0, NAMES_TRIED);
     const group = random.pick(groups);
     groups.push({ name: random.pick(names), on: this.#nodes(), resources: [] });
     const other = random.pick(groups.filter((one) => one !== group));
@@ -184,7 +175,6 @@ export class EditedKind implements ClusterKind {
   }
 }
 
-function vip(id: string): GroupConfig['resources'][number] {
-  const address = `192.0.2.${20 + LOOSE.indexOf(id)}/24`;
-  return { type: 'vip', id, address, times: {}, policy: DEFAULT_POLICY };
+function vip(id: string): WrittenResource {
+  return { vip: `192.0.2.${20 + LOOSE.indexOf(id)}/24`, id };
 }

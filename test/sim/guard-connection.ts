@@ -6,6 +6,7 @@ import { type Guard, resourceOf } from './guard.ts';
 import { type Process, Stream } from './process.ts';
 
 const NO_RESET = { kind: 'none' } as const;
+const WATCHDOG = { kind: 'watchdog', device: '/dev/watchdog', leastS: 1, mostS: 60, noWayOut: false } as const;
 
 export class GuardConnection implements GuardPort {
   readonly #guard: Guard;
@@ -34,11 +35,15 @@ export class GuardConnection implements GuardPort {
     );
   }
 
+  get #reset() {
+    return this.#guard.watchdog === undefined ? NO_RESET : WATCHDOG;
+  }
+
   hello() {
     const { passes } = this.#process.host;
     return this.#ask(() => ({
-      ...{ pid: 1, startedAtMs: 0, weaknesses: [], reset: NO_RESET },
-      ...{ resets: false, passes, rests: passes },
+      ...{ pid: 1, startedAtMs: 0, weaknesses: [], reset: this.#reset },
+      ...{ resets: this.#reset !== NO_RESET, passes, rests: passes },
     }));
   }
 
@@ -87,16 +92,27 @@ export class GuardConnection implements GuardPort {
   }
 
   async resetReport() {
-    return { reset: NO_RESET, open: false, timeoutS: 0, latencyMs: 0, pettedAtMs: undefined };
+    return { reset: this.#reset, open: this.#guard.groups.size > 0, timeoutS: 0, latencyMs: 0, pettedAtMs: undefined };
   }
 
   async probe() {
     return { taken: false } as const;
   }
 
-  async setReset(): Promise<void> {}
-  async end(): Promise<void> {}
-  async fire(): Promise<void> {}
+  setReset(timeoutSeconds: number, latencyMs: number) {
+    return this.#ask(
+      ({ watchdog }) => void Object.assign(watchdog ?? {}, { timeoutMs: 1_000 * timeoutSeconds, latencyMs }),
+    );
+  }
+
+  end(group: string, epoch: number, how: 'sweep' | 'reset') {
+    return this.#ask((guard) => guard.end(group, epoch, how));
+  }
+
+  fire(group: string, epoch: number) {
+    return this.#ask((guard) => guard.fireNow(group, epoch));
+  }
+
   async announce(): Promise<void> {}
 
   close(): void {}

@@ -1,4 +1,5 @@
 /** The guard of a host, as dist/holdfast-guard behaves: same refusals, same memory, same order when it fires. */
+
 import {
   GuardError,
   type GuardErrorCode,
@@ -12,6 +13,7 @@ import type { Holding } from '../../node-agent/resources/index.ts';
 import { GUARD_LATENESS_MS } from '../../schemas/limits.ts';
 import type { Voters } from '../../schemas/wire/report.ts';
 import type { Host } from './host.ts';
+import { Watchdog, type Watched } from './watchdog.ts';
 import { Timer } from './world.ts';
 
 /** What the forced release takes at most: below the smallest δ of the profiles. */
@@ -30,6 +32,8 @@ interface Guarded extends Term {
   rest: Term;
   voters: Voters;
   firedAtMs: number | undefined;
+  /** Only a reset ends it. */
+  byReset: boolean;
   readonly watch: Timer;
 }
 
@@ -52,10 +56,42 @@ export class Guard {
   readonly promises = new Map<string, GuardPromise>();
   incarnation: string | undefined;
   readonly notes = new Map<string, string>();
+  readonly watchdog: Watchdog | undefined;
   alive = true;
 
   constructor(host: Host) {
     this.#host = host;
+    this.watchdog = host.hasWatchdog ? new Watchdog(host, () => this.#watched()) : undefined;
+  }
+
+  #watched(): Watched[] {
+    return [...this.groups].flatMap(([group, { deadlineMs, firedAtMs, byReset }]) =>
+      firedAtMs === undefined || byReset || this.#host.holdsAny(group)
+        ? [{ deadlineMs, abandonedAtMs: firedAtMs }]
+        : [],
+    );
+  }
+
+  /** It is killed, or hangs for good. */
+  die(): void {
+    this.alive = false;
+    this.watchdog?.starve();
+  }
+
+  end(group: string, epoch: number, how: 'sweep' | 'reset'): void {
+    this.#guarded(group, epoch).byReset = how === 'reset';
+  }
+
+  fireNow(group: string, epoch: number): void {
+    const lease = this.#guarded(group, epoch);
+    this.#host.afterOwn(0, () => this.#fire(group, lease, RELEASE_MS));
+  }
+
+  /** Forgets a paused group, and takes nothing away. */
+  abandon(group: string): void {
+    this.#guarded(group).watch.set(Number.POSITIVE_INFINITY);
+    this.groups.delete(group);
+    this.watchdog?.follow();
   }
 
   /** A promise for the group is over with it. @throws GuardError, as all that follow. */
@@ -73,7 +109,16 @@ export class Guard {
     known?.watch.set(Number.POSITIVE_INFINITY);
     const watch = new Timer(this.#host.world, () => this.#host.whenAwake(() => this.#due(group, lease)));
     const none = { deadlineMs: 0, fireAtMs: 0 };
-    const lease: Guarded = { ...none, epoch, renewed: { ...none }, rest: none, voters, firedAtMs: undefined, watch };
+    const lease: Guarded = {
+      ...none,
+      epoch,
+      renewed: { ...none },
+      rest: none,
+      voters,
+      firedAtMs: undefined,
+      byReset: false,
+      watch,
+    };
     this.groups.set(group, lease);
     this.#extend(lease, deadlineMs, fireAtMs);
   }
@@ -117,10 +162,9 @@ export class Guard {
 
   /** It goes on while something of it is still held. */
   disarm(group: string, epoch: number): void {
-    const known = this.#guarded(group, epoch);
+    this.#guarded(group, epoch);
     if (this.#host.holdsAny(group)) refuse('held');
-    known.watch.set(Number.POSITIVE_INFINITY);
-    this.groups.delete(group);
+    this.abandon(group);
   }
 
   /** What an agent finds that starts. */
@@ -178,6 +222,7 @@ export class Guard {
 
   /** A timer on the instant, as late as the machine lets it be, W at the most. */
   #watch(lease: Guarded): void {
+    this.watchdog?.follow();
     if (lease.firedAtMs !== undefined) return;
     const { world, clock, troubles } = this.#host;
     const latenessMs = world.random.between(0, troubles.guardLate ? GUARD_LATENESS_MS : 3);
@@ -218,6 +263,7 @@ export class Guard {
     if (world.product.without.has('guard')) return;
     this.#judge(group, lease);
     lease.firedAtMs = this.#host.clock.exactMs();
+    this.watchdog?.follow();
     world.count('guard fired');
     world.note(name, () => `the guard fires for ${group} epoch ${lease.epoch}`);
     this.#host.killAgent('the guard fired', true);

@@ -4,6 +4,8 @@
  * A resource counts as up from the first moment its start script runs until its stop has succeeded: that is when it could do harm.
  */
 
+import type { FenceVerdict } from '../../node-agent/groups/index.ts';
+import type { Elsewhere, Place } from '../../node-agent/link/index.ts';
 import type { DownMessage } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { Agent } from './agent.ts';
@@ -11,9 +13,13 @@ import { HostClock } from './clock.ts';
 import { ProcessTable } from './databases/cgroups.ts';
 import type { Server } from './databases/server.ts';
 import { HostDisk } from './disk.ts';
+import type { Device, Replica } from './drbd/device.ts';
+import { VOLUME } from './features.ts';
 import { Guard } from './guard.ts';
+import type { Credentials } from './membership.ts';
 import { runMicrotasks } from './microtasks.ts';
 import type { LanMessage } from './peers.ts';
+import type { Watchdog } from './watchdog.ts';
 import type { World } from './world.ts';
 
 /** An action of a resource, as a process on this host. */
@@ -43,14 +49,30 @@ const NO_TROUBLES = {
   crashes: 0,
   /** The guard is as late as it may be. */
   guardLate: false,
+  /** It meets none of the `needs` of groups. */
+  needsFail: false,
+  checksFail: false,
 };
 
-/** Of its agent and its guard. An older guard cannot pass things from one group to another; an older agent does not tell what it can do, nor what it has. */
-export type Version = 'new' | 'older guard' | 'older';
+/**
+ * Of its agent and its guard. An older guard cannot pass things from one group to another; an agent of the second release abstains at once, and is not asked to
+ * release; an older agent does not tell what it can do, nor what it has.
+ */
+export type Version = 'new' | 'older guard' | 'second release' | 'older';
+
+type Found = Omit<Extract<Elsewhere, { generation: number }>, 'identity'>;
+
+/** From the coordinator: a message, or its refusal of a node that is no member. */
+export type Received = DownMessage | { readonly type: 'not-a-member' };
+
+/** Of the coordinator that a cluster begins with. */
+export const FIRST_PLACE: Place = { url: 'http://first.invalid/', clusterKey: 'first' };
 
 /** How the host reaches others. */
 export interface Wires {
-  readonly report: (from: Host, report: Report) => void;
+  readonly report: (from: Host, report: Report, url: string) => void;
+  /** What answers at this URL, as `findElsewhere` says it. Left out: there is one coordinator. */
+  readonly find?: (from: Host, url: string) => Found | { readonly problem: string };
   /** To whoever has this address. */
   readonly lan: (from: Host, address: string, message: LanMessage) => void;
 }
@@ -73,19 +95,43 @@ export class Host {
   readonly processes = new ProcessTable();
   readonly #operations = new Set<Operation>();
   #held: (() => void)[] = [];
+  /** Of each guard since the boot. */
+  readonly #watchdogs: Watchdog[] = [];
   #boots = 0;
   #sequence = 0;
   /** Only in a cluster with a database. */
   server: Server | undefined;
+  /** Only where it has a copy of a DRBD resource. */
+  drbd: { readonly device: Device; readonly replica: Replica } | undefined;
+  hasWatchdog = false;
+  /** It meets what only one node at a time does. */
+  isLeader = false;
+  /** On its disk: who it is, where its coordinator is, and whether it has left the cluster. */
+  credentials: Credentials;
+  place = FIRST_PLACE;
+  hasLeft = false;
+  /** By this its peers know it. */
+  readonly peerKey: string;
   guard: Guard | undefined;
   agent: Agent | undefined;
   powered = false;
+  /** It is broken, or thrown away: nothing switches it on. */
+  staysOff = false;
   asleep = false;
 
-  constructor(world: World, name: string, version: Version, wires: Wires, original?: Host) {
+  constructor(
+    world: World,
+    name: string,
+    version: Version,
+    wires: Wires,
+    original?: Host,
+    node = original?.node ?? name,
+  ) {
     this.world = world;
     this.name = name;
-    this.node = original?.node ?? name;
+    this.node = node;
+    this.credentials = { ...(original?.credentials ?? { keys: [name] }) };
+    this.peerKey = original?.peerKey ?? name.padEnd(43, '_');
     this.version = version;
     this.wires = wires;
     this.clock = new HostClock(world);
@@ -99,7 +145,7 @@ export class Host {
 
   /** Whether its guard can pass things from one group to another. */
   get passes(): boolean {
-    return this.version === 'new';
+    return this.version === 'new' || this.version === 'second release';
   }
 
   /** Grows with every message to a peer, also over a restart of the agent (peers/sessions.ts). */
@@ -123,7 +169,7 @@ export class Host {
   }
 
   powerOn(): void {
-    if (this.powered) return;
+    if (this.powered || this.staysOff) return;
     this.powered = true;
     this.#boots += 1;
     this.clock.boot();
@@ -142,8 +188,21 @@ export class Host {
     for (const process of this.processes.below('')) process.kill();
     this.runtime.clear();
     this.#loseGuard();
+    for (const watchdog of this.#watchdogs.splice(0)) watchdog.end();
+    this.drbd?.replica.powerOff();
     this.#allDown();
     this.world.referee.wakes(this.name);
+  }
+
+  /** By its watchdog. */
+  reset(): void {
+    this.world.count('watchdog reset');
+    this.world.note(this.name, () => 'is reset by its watchdog');
+    this.powerOff();
+    const boot = this.#boots;
+    this.world.after(this.world.random.between(500, 10_000), () => {
+      if (this.#boots === boot) this.powerOn();
+    });
   }
 
   /** To memory: nothing runs, and the clock goes on. */
@@ -171,16 +230,24 @@ export class Host {
   /** May it be suspended? Not while something is up that no guard answers for: after waking it would be up for a while. */
   get guarded(): boolean {
     const { guard, agent } = this;
-    if (!this.powered || guard === undefined || agent?.ending === true) return false;
+    if (!this.powered || guard === undefined || agent?.ending === true || this.hasWatchdog) return false;
     return this.world.referee.groups.every((group) => guard.groups.has(group) || !this.holdsAny(group));
   }
 
   /** The unit starts the agent again. */
   startAgent(): void {
-    if (!this.powered || this.agent !== undefined) return;
-    this.guard ??= new Guard(this);
-    this.agent = this.newAgent(this.guard);
+    if (!this.powered || this.agent !== undefined || this.hasLeft) return;
+    this.agent = this.newAgent(this.startGuard());
     this.agent.start();
+  }
+
+  /** The one that runs, or a new one. */
+  startGuard(): Guard {
+    if (this.guard === undefined) {
+      this.guard = new Guard(this);
+      this.#watchdogs.push(...(this.guard.watchdog === undefined ? [] : [this.guard.watchdog]));
+    }
+    return this.guard;
   }
 
   protected newAgent(guard: Guard): Agent {
@@ -208,12 +275,18 @@ export class Host {
   }
 
   #loseGuard(): void {
-    if (this.guard !== undefined) this.guard.alive = false;
+    this.guard?.die();
     this.guard = undefined;
   }
 
-  receive(message: DownMessage): void {
-    if (!this.asleep) this.agent?.receive(message);
+  /** @param url of the coordinator that has sent it. */
+  receive(message: Received, url = FIRST_PLACE.url): void {
+    if (!this.asleep) this.agent?.receive(message, url);
+  }
+
+  /** The question of DRBD's fence-peer handler. */
+  fencePeer(resource: string): Promise<Pick<FenceVerdict, 'verdict'>> {
+    return this.agent?.fencePeer(resource) ?? Promise.resolve({ verdict: 'pending' });
   }
 
   changesWay(): void {
@@ -228,11 +301,12 @@ export class Host {
     return this.world.referee.on(group, this.name).length > 0;
   }
 
-  /** The guard's own system calls. */
+  /** The guard's own system calls, which take everything away but a volume group. */
   forceDown(group: string): void {
     for (const operation of [...this.#operations]) if (operation.group === group) operation.kill();
     for (const process of this.processes.below(`/${group}`)) process.kill();
-    for (const resource of this.world.referee.on(group, this.name)) this.world.referee.down(group, resource, this.name);
+    for (const resource of this.world.referee.on(group, this.name))
+      if (resource !== VOLUME || !this.powered) this.world.referee.down(group, resource, this.name);
   }
 
   #allDown(): void {
@@ -265,7 +339,7 @@ export class Host {
     this.refuses.clear();
     this.powerOn();
     this.wake();
-    this.agent?.process.resume();
+    if (this.guard?.alive !== false) this.agent?.process.resume();
     if (this.agent?.ending === true) {
       // a shutdown that has begun comes to its end
       this.powerOff();

@@ -1,15 +1,22 @@
 /** The machine of a simulated host, as the agent on it is given it: what the product's loop would else reach by system calls. */
+
 import { generateKeyPairSync } from 'node:crypto';
 import type { Machine } from '../../node-agent/agent/machine.ts';
+import { bad, WELL } from '../../node-agent/conditions/look.ts';
 import type { GroupMachine } from '../../node-agent/groups/index.ts';
+import type { GroupContext } from '../../node-agent/groups/machine.ts';
 import type { Identity } from '../../node-agent/link/index.ts';
 import { Policy } from '../../node-agent/policy/index.ts';
+import type { Created } from '../../node-agent/resources/index.ts';
 import { StateFile } from '../../node-agent/state/index.ts';
+import type { Condition, Need, ResourceDeclaration } from '../../schemas/resources/index.ts';
 import type { Agent } from './agent.ts';
 import { SimulatedCgroups } from './databases/cgroups.ts';
 import { instanceMachineOf } from './databases/instance-machine.ts';
 import { INSTANCE } from './databases/kind.ts';
 import { databaseResource } from './databases/resources.ts';
+import { SimulatedDrbd } from './drbd/resource.ts';
+import { DRBD_RESOURCE, SCRIPTS, VOLUME_AGENT } from './features.ts';
 import { GuardConnection } from './guard-connection.ts';
 import type { Host } from './host.ts';
 import { SimulatedPeers } from './peers.ts';
@@ -23,9 +30,9 @@ const ADDRESSES = Array.from({ length: 30 }, (_, index) => `${SUBNET}.${index + 
 const KEY = generateKeyPairSync('x25519').privateKey;
 const nothing = () => undefined;
 
-export function identityOf({ node, disk }: Host): Identity {
+export function identityOf({ node, disk, place }: Host): Identity {
   const history = disk.read(HISTORY) ?? null;
-  return { url: 'http://storm.invalid/', cluster: 'storm', node, clusterKey: '', history, key: KEY };
+  return { ...place, cluster: 'storm', node, history, key: KEY };
 }
 
 export function machineOf(agent: Agent): Machine {
@@ -37,11 +44,15 @@ export function machineOf(agent: Agent): Machine {
     cgroups: host.server && new SimulatedCgroups(process),
     newId: () => host.world.newId(),
     saveHistory: (history) => disk.write(HISTORY, history ?? ''),
+    // whoever joins restarts the agent
+    joinedSince: async () => undefined,
     peerKey: async () => KEY,
     upgradeGuard: async () => undefined,
     connectGuard: async (onLost) => {
+      const isFirst = agent.onGuardLost === undefined;
       agent.onGuardLost = onLost;
-      return new GuardConnection(guard, process);
+      if (!isFirst) host.world.count('guard replaced in a pause');
+      return new GuardConnection(isFirst ? guard : host.startGuard(), process);
     },
     guardIsDead: () => () => !guard.alive,
     watchdog: () => ({ flaw: nothing, runs: () => false, holder: nothing }),
@@ -61,9 +72,16 @@ export function machineOf(agent: Agent): Machine {
     instances: instanceMachineOf(agent),
     link: (options) => agent.link(options),
     moves: {
-      find: async () => ({ problem: 'there is one alone' }),
-      save: async () => undefined,
-      mayFollow: async () => false,
+      find: (place) =>
+        process.answer(() => {
+          const found = host.wires.find?.(host, place.url) ?? { problem: 'there is one alone' };
+          return 'problem' in found ? found : { ...found, identity: { ...identityOf(host), ...place } };
+        }),
+      save: async ({ url, clusterKey = host.place.clusterKey }) => {
+        await disk.write('node.json', url);
+        host.place = { url, clusterKey };
+      },
+      mayFollow: async () => true,
     },
     peers: (options) => {
       agent.peers = new SimulatedPeers(agent, options);
@@ -96,25 +114,47 @@ function groupMachineOf(agent: Agent, files: StateFile): GroupMachine {
         watch: () => nothing,
       },
       cgroup: undefined,
+      looker: (condition) => () => process.answer(() => (isMet(host, condition) ? WELL : bad('it fails'))),
     },
     noRoom: () => process.answer(() => (host.troubles.diskFails ? 'the disk is full' : undefined)),
     releaseUnits: async () => true,
-    create: async (declared, group) =>
-      declared.type === 'ocf' || declared.type === 'promote'
-        ? databaseResource(agent, declared, group)
-        : new (declared.id === 'ip' ? RepairableResource : SimulatedResource)(agent, declared.id, group),
+    create: async (declared, group) => resourceOf(agent, declared, group),
     alternatives: async () => undefined,
   };
+}
+
+function resourceOf(agent: Agent, declared: ResourceDeclaration, group: GroupContext): Created {
+  const { drbd } = agent.host;
+  if (declared.type === 'drbd')
+    return drbd === undefined ? { problem: 'it has no DRBD' } : new SimulatedDrbd(agent, group, drbd);
+  if (declared.type === 'promote' || (declared.type === 'ocf' && declared.id === INSTANCE))
+    return databaseResource(agent, declared, group);
+  return new (declared.id === 'ip' ? RepairableResource : SimulatedResource)(agent, declared, group);
+}
+
+/** Only the check of a resource has a time of grace. */
+function isMet({ troubles, isLeader }: Host, condition: Condition | Need): boolean {
+  if ('graceMs' in condition) return !troubles.checksFail;
+  return !troubles.needsFail && (isLeader || !('leader' in condition));
 }
 
 /** Every address and agent of the cluster but those that are refused here. */
 function policyOf({ refuses }: Host): Policy {
   const allowed = refuses.size === 0 ? [`${SUBNET}.0/24`] : ADDRESSES.filter((address) => !refuses.has(address));
-  const vip = allowed.map((value) => ({ value, line: 1 }));
-  const entry = { line: 1, params: new Map([['tuned', { line: 1, values: [{ value: 'true', line: 1 }] }]]) };
-  const agents = refuses.has(INSTANCE) ? [] : ['heartbeat:pgsql', 'heartbeat:redis'];
+  const entry = (value: string) => ({ value, line: 1 });
+  const params = new Map(
+    Object.entries({ tuned: 'true', vgname: 'vg0' }).map(([name, value]) => [
+      name,
+      { line: 1, values: [entry(value)] },
+    ]),
+  );
+  const agents = [VOLUME_AGENT, ...(refuses.has(INSTANCE) ? [] : ['heartbeat:pgsql', 'heartbeat:redis'])];
   return new Policy(
-    { isSaid: true, lists: { vip }, agents: new Map(agents.map((name) => [name, entry])), scripts: new Map() },
+    {
+      ...{ isSaid: true, lists: { vip: allowed.map(entry), drbd: [entry(DRBD_RESOURCE)] } },
+      agents: new Map(agents.map((name) => [name, { line: 1, params }])),
+      scripts: new Map(SCRIPTS.map((name) => [name, entry(`/usr/local/bin/${name}`)])),
+    },
     { vip: [`${SUBNET}.0/24`] },
   );
 }

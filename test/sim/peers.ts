@@ -1,17 +1,17 @@
 /**
- * What carries messages between the agents of the simulator, in the place of node-agent/peers/socket.ts. What makes a message authentic is not
- * simulated, what makes it new is: an old question is heard only where its sender has not been heard since. Answers come late and twice.
+ * What carries messages between the agents of the simulator, in the place of node-agent/peers/socket.ts. A message is authentic if both sides
+ * know each other's key; an old question is heard only where its sender has not been heard since. Answers come late and twice.
  */
 import type { PeerSocket, PeersOptions } from '../../node-agent/peers/index.ts';
-import type { Peer, PeerAnswer, PeerAsk } from '../../schemas/wire/peer.ts';
+import type { KnownCoordinator, Peer, PeerAnswer, PeerAsk, PeerThere, PeerWhere } from '../../schemas/wire/peer.ts';
 import type { Agent } from './agent.ts';
-
-const KEY = 'k'.repeat(43);
 
 type Ask = Pick<PeerAsk, 'type' | 'id' | 'from' | 'to' | 'incarnation' | 'sequence' | 'session' | 'leaseMs' | 'leases'>;
 
-/** With the address that an answer goes to. */
-export type LanMessage = (Ask | PeerAnswer) & { readonly source: string };
+type Message = Ask | PeerAnswer | Omit<PeerWhere, 'id'> | Omit<PeerThere, 'id'>;
+
+/** With the address that an answer goes to, and the two keys that make it authentic. */
+export type LanMessage = Message & { readonly source: string; readonly keys: readonly [string, string | undefined] };
 
 export class SimulatedPeers implements PeerSocket {
   readonly #agent: Agent;
@@ -29,7 +29,7 @@ export class SimulatedPeers implements PeerSocket {
   close(): void {}
 
   endpoint() {
-    return { addresses: [this.#agent.host.address], port: 7480, key: KEY };
+    return { addresses: [this.#agent.host.address], port: 7480, key: this.#agent.host.peerKey };
   }
 
   lastHeard(): undefined {
@@ -55,18 +55,36 @@ export class SimulatedPeers implements PeerSocket {
     this.#send(address, { type: 'ask', from: node, to, incarnation, sequence, session: null, ...asked });
   }
 
-  /** No coordinator is replaced here. */
-  where(): void {}
-
-  #send(address: string, message: Ask | PeerAnswer): void {
-    const { host, process } = this.#agent;
-    // the process may lose the processor before the first byte leaves
-    process.soon(() => host.wires.lan(host, address, { ...message, source: host.address }));
+  where(knows: KnownCoordinator): void {
+    for (const {
+      node: to,
+      addresses: [address = ''],
+    } of this.#known)
+      this.#send(address, { type: 'where', from: this.#options.node, to, knows });
   }
 
-  receive({ source, ...message }: LanMessage): void {
-    // from no node that this one knows as a peer
-    if (this.#addressOf(message.from) === undefined) return;
+  #keyOf(node: string): string | undefined {
+    return this.#known.find((peer) => peer.node === node)?.key;
+  }
+
+  #send(address: string, message: Message): void {
+    const { host, process } = this.#agent;
+    const keys = [host.peerKey, this.#keyOf(message.to)] as const;
+    // the process may lose the processor before the first byte leaves
+    process.soon(() => host.wires.lan(host, address, { ...message, source: host.address, keys }));
+  }
+
+  receive({ source, keys: [theirs, own], ...message }: LanMessage): void {
+    if (theirs !== this.#keyOf(message.from) || own !== this.#agent.host.peerKey) return;
+    if (message.type === 'where') {
+      const knows = this.#options.onWhere(message.knows);
+      if (knows !== undefined) this.#send(source, { type: 'there', from: message.to, to: message.from, knows });
+      return;
+    }
+    if (message.type === 'there') {
+      this.#options.onThere(message.from, message.knows);
+      return;
+    }
     if (message.type === 'answer') {
       this.#options.onAnswer(message);
       return;

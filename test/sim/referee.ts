@@ -49,6 +49,11 @@ export class Referee {
     this.#granted.add(`${group} ${epoch} ${node}`);
   }
 
+  /** An operator has vouched for nodes that are off: an epoch that only they know may be granted again. */
+  forgetEpochs(): void {
+    this.#activations.clear();
+  }
+
   /** Something of the group is up from now on. */
   up(group: string, resource: string, now: Activation): void {
     const { epoch, host } = now;

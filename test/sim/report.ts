@@ -15,6 +15,8 @@ const FIRST = [
   'grant: declared-dead',
 ];
 const FAULT = 'fault: ';
+/** Only `--json` lists these (played.ts). */
+const PLAYED = ['key: ', 'operation: '];
 
 export class Tally {
   readonly #counts = new Map<string, number>();
@@ -61,7 +63,9 @@ export class Tally {
   text(): string {
     const { wall, core } = this.#speed;
     const row = (what: string, value: string | number) => `  ${what.padEnd(28)} ${value}`;
-    const others = [...this.#counts].filter(([what]) => !FIRST.includes(what) && !what.startsWith(FAULT));
+    const others = [...this.#counts].filter(
+      ([what]) => !FIRST.includes(what) && ![FAULT, ...PLAYED].some((kind) => what.startsWith(kind)),
+    );
     const faults = [...this.#counts].filter(([what]) => what.startsWith(FAULT));
     return [
       row('simulated cluster-hours', this.hours.toFixed(1)),

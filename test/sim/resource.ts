@@ -1,6 +1,10 @@
 /** A resource of the simulator: an address that takes chance's time to come up and to go, fails, hangs and dies. */
+
 import type { GroupContext } from '../../node-agent/groups/machine.ts';
 import type { Holding, Outcome, Probe, Resource } from '../../node-agent/resources/index.ts';
+import { timesWith } from '../../node-agent/resources/resource.ts';
+import type { OperationTimes } from '../../schemas/limits.ts';
+import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
 import type { Agent } from './agent.ts';
 import { MOVING } from './clusters.ts';
 import { holdingOf } from './guard.ts';
@@ -20,17 +24,18 @@ export function comesUp({ host: { world, name: host, node, disk }, guard, keep }
 export class SimulatedResource implements Resource {
   readonly id: string;
   readonly type = 'vip';
-  readonly times = TIMES;
+  readonly times: OperationTimes;
   readonly #agent: Agent;
   readonly #group: string;
 
-  constructor(agent: Agent, id: string, { group }: GroupContext) {
+  constructor(agent: Agent, { id, times }: Pick<ResourceDeclaration, 'id' | 'times'>, { group }: GroupContext) {
     this.#agent = agent;
+    this.times = timesWith(TIMES, times);
     this.id = id;
     this.#group = group;
   }
 
-  get #isUp(): boolean {
+  protected get isUp(): boolean {
     const { world, name } = this.#agent.host;
     return world.referee.isUp(this.#group, this.id, name);
   }
@@ -49,7 +54,7 @@ export class SimulatedResource implements Resource {
     const ended = this.#operate(5 + 30 * random.next(), signal);
     if (recurring && random.chance(troubles.dies)) referee.down(this.#group, this.id, name);
     if (!(await ended)) return { state: 'failed', severity: 'soft', reason: 'monitor' };
-    return { state: this.#isUp ? 'running' : 'stopped' };
+    return { state: this.isUp ? 'running' : 'stopped' };
   }
 
   async start(signal: AbortSignal): Promise<Outcome> {
@@ -74,7 +79,7 @@ export class SimulatedResource implements Resource {
 
   async #stop(ms: number, signal: AbortSignal): Promise<Outcome> {
     const { world, troubles } = this.#agent.host;
-    const hangs = this.#agent.guard.alive && this.#isUp && world.random.chance(troubles.stopHangs);
+    const hangs = this.#agent.guard.alive && this.isUp && world.random.chance(troubles.stopHangs);
     if (!(await this.#operate(hangs ? Number.POSITIVE_INFINITY : ms, signal, () => this.#ends()))) return FAILED;
     return { ok: true };
   }

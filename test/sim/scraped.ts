@@ -16,7 +16,7 @@ export interface Series {
 }
 
 export class Scraped {
-  readonly cluster = new Cluster({ seed: SEED, sleeps: false });
+  readonly cluster = new Cluster({ seed: SEED, sleeps: false, plain: true });
   readonly #samples = new Map<string, string[]>();
   #scrapes = 0;
 

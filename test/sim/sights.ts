@@ -1,10 +1,14 @@
 /**
  * What agents decide, watched: some of it must never be, and some is worth counting, because a storm that never reaches it proves nothing about it.
  */
+
 import type { Decisions } from '../../node-agent/agent/machine.ts';
-import { type RunEffect, run } from '../../node-agent/groups/runner/runner.ts';
+import { run } from '../../node-agent/groups/runner/runner.ts';
 import { whyUnmanaged } from '../../node-agent/groups/runner/state.ts';
+import type { Broken } from '../../node-agent/leases/index.ts';
 import type { KeepEffect, KeepState } from '../../node-agent/leases/keeper/keeper.ts';
+import { brokenText } from '../../schemas/invariants.ts';
+import { CLOCK_GRANULARITY_MS, CLOCK_RATE_ERROR } from '../../schemas/limits.ts';
 import type { Reply } from '../../schemas/wire/reply.ts';
 import type { Agent } from './agent.ts';
 import type { Host } from './host.ts';
@@ -17,6 +21,9 @@ export function watchedKeeper(agent: Agent): Decisions {
     keep: (before, event, nowMs) => {
       const outcome = keep(before, event, nowMs);
       agent.keep = outcome.state;
+      if (outcome.state.unanswered < before.unanswered) agent.answeredAt = host.world.now;
+      if (event.type === 'ask' && outcome.state.abstentions !== before.abstentions)
+        judgeAbstention(agent, before, outcome.state);
       for (const effect of outcome.effects) observeEffect(host, outcome.state, effect);
       if (event.type === 'reply' && event.reply.grants.length > 0)
         observeGrant(host, before, outcome.state, event.reply);
@@ -38,29 +45,44 @@ export function watchedKeeper(agent: Agent): Decisions {
   };
 }
 
-const ACTS: readonly RunEffect['kind'][] = ['start', 'stop', 'repair'];
-
-/** The runner of this agent's groups. One that is paused or on hold is only looked at, from one moment to the next in which it still is. */
+/** The runner of this agent's groups. */
 export function watchedRunner({ host, runs }: Agent): typeof run {
   const { world, name } = host;
   return (before, event, nowMs) => {
     const outcome = run(before, event, nowMs);
     const { state, effects } = outcome;
     runs.set(state.group, state);
-    for (const effect of effects)
+    for (const effect of effects) {
+      if (effect.kind === 'invariant-broken') throw broken(host, effect);
       if (effect.kind === 'event')
         world.note(name, () => `${state.group}: ${effect.event.kind} ${effect.event.detail}`);
-    if (whyUnmanaged(before) === undefined || whyUnmanaged(state) === undefined) return outcome;
-    world.count('hands off');
-    for (const { kind } of effects)
-      if (ACTS.includes(kind))
-        throw world.violated(`${state.group} is ${whyUnmanaged(before)} on ${name}, and asks for a ${kind}`);
+    }
+    if (whyUnmanaged(before) !== undefined && whyUnmanaged(state) !== undefined) world.count('hands off');
     return outcome;
   };
 }
 
-function observeEffect({ world, name }: Host, state: KeepState, effect: KeepEffect): void {
+function broken({ world, name }: Host, effect: Broken): Error {
+  return world.violated(`${effect.group} on ${name}: ${brokenText(effect, effect.event)}`);
+}
+
+/** A1, by true time. */
+function judgeAbstention({ host, answeredAt }: Agent, before: KeepState, state: KeepState): void {
+  const { world, name } = host;
+  if (Object.entries(state.abstentions).every(([group, one]) => one === before.abstentions[group])) return;
+  const isGoing = state.shutdown !== undefined || state.isLeaving === true;
+  world.count(isGoing ? 'abstention of a leaving node' : 'abstention');
+  world.note(name, () => `abstains from ${Object.keys(state.abstentions)}`);
+  const silentMs = (world.now - answeredAt) * (1 + CLOCK_RATE_ERROR) + CLOCK_GRANULARITY_MS;
+  if (!isGoing && silentMs < state.abstainAfterMs)
+    throw world.violated(`${name} abstains ${Math.round(silentMs)} ms after the coordinator has answered it`);
+}
+
+function observeEffect(host: Host, state: KeepState, effect: KeepEffect): void {
+  const { world, name } = host;
   switch (effect.kind) {
+    case 'invariant-broken':
+      throw broken(host, effect);
     case 'on-promises':
       world.count(effect.by.length === 0 ? 'continuation alone' : 'continuation on promises');
       world.continued.set(effect.group, effect.epoch);

@@ -2,14 +2,15 @@
  * One seed of the simulator: a cluster, faults of a few kinds that the seed chooses, and the referee who looks at every event; then quiet,
  * in which every group has to come up somewhere again.
  */
+
 import type { ClusterState } from '../../worker/decide/index.ts';
-import { Availability } from './availability.ts';
 import { Calm } from './calm.ts';
 import { Cluster, type ClusterOptions } from './cluster.ts';
 import { problemOf } from './databases/operator.ts';
 import { Director } from './faults/director.ts';
 import { edits } from './faults/documents.ts';
 import { COVERED, COVERED_WITH_DATABASE, COVERED_WITH_EDITS, Faults, UNCOVERED } from './faults/index.ts';
+import { reasonOf, unattendedMs, unattendedProblem } from './liveness.ts';
 import { outsideOfMicrotasks } from './microtasks.ts';
 import { Violation } from './referee.ts';
 
@@ -20,12 +21,14 @@ const GRACE = 10;
 /** With a database: its agent's time-outs are minutes, and a person has to act. */
 const DATABASE_GRACE = 240;
 const GRACE_MS = 2_000;
+const UNATTENDED_STEP_MS = 10_000;
 /** A database takes longer to come up than an address. */
 const DATABASE_PACE = 3;
 /** Beside the kinds of fault: what `--only` knows as well. */
 export const CHAINS = 'chains';
 export const OUTAGES = 'outages';
 export const RESTORES = 'restores';
+export const FAILOVERS = 'failovers';
 /** One seed of so many. */
 const RESTORES_IN = 4;
 
@@ -36,7 +39,7 @@ const coveredIn = ({ edited, database }: Layout) =>
 
 /** All that there is, the uncovered ones last. */
 export function kindsOf(layout: Layout): readonly string[] {
-  return [...Object.keys(coveredIn(layout)), CHAINS, OUTAGES, RESTORES, ...Object.keys(UNCOVERED)];
+  return [...Object.keys(coveredIn(layout)), CHAINS, OUTAGES, RESTORES, FAILOVERS, ...Object.keys(UNCOVERED)];
 }
 
 export interface StormOptions extends ClusterOptions {
@@ -65,11 +68,11 @@ export class Storm {
     this.#options = options;
     this.cluster = new Cluster(options);
     this.#faults = new Faults(this.cluster);
-    this.#calm = new Calm(this.#faults, new Availability(this.cluster));
+    this.#calm = new Calm(this.#faults);
     const { random } = this.cluster.world;
     const { scale } = this.#faults;
     this.#stormMs = options.stormMs ?? random.pick([3, 5, 5, 8]) * 60_000 * scale * (options.database === true ? 2 : 1);
-    this.#quietMs = QUIET_MS + QUIET_LEASES * this.cluster.kind.timing.leaseMs;
+    this.#quietMs = QUIET_MS + QUIET_LEASES * this.cluster.timing.leaseMs;
   }
 
   /** Each seed draws its own few kinds: rare combinations come up that a mixture of everything would drown. */
@@ -95,6 +98,8 @@ export class Storm {
     if (directed) new Director(this.#faults).begin();
     const outages = only === undefined ? random.chance(0.3) : only.includes(OUTAGES);
     if (outages) this.#again(120_000 * this.#faults.scale, () => this.#calm.outage());
+    const failovers = only === undefined ? random.chance(0.3) : only.includes(FAILOVERS);
+    if (failovers) this.#again(120_000 * this.#faults.scale, () => this.#calm.failover());
     const restores = only === undefined ? this.#options.seed % RESTORES_IN === 0 : only.includes(RESTORES);
     // what a lost document has given to an agent that does not tell what it has, nobody knows
     const known = this.cluster.hosts.every(({ version }) => version !== 'older');
@@ -138,8 +143,10 @@ export class Storm {
       world.run(this.#stormMs);
       this.#editOnceMore();
       world.quiet = true;
+      const unattended = this.#unattended();
+      if (unattended !== undefined) return unattended;
       this.#calm.heal();
-      const end = this.#stormMs + this.#quietMs;
+      const end = world.now + this.#quietMs;
       world.run(end);
       // something may be starting just now
       const grace = this.cluster.database === undefined ? GRACE : DATABASE_GRACE;
@@ -151,6 +158,21 @@ export class Storm {
     }
   }
 
+  /** The faults end, but in every other seed for one machine that stays dead; and nobody comes. @returns what is wrong after the time that this may take. */
+  #unattended(): string | undefined {
+    const { world, hosts, timing, database } = this.cluster;
+    const dead = world.random.chance(0.5) ? world.random.pick(hosts) : undefined;
+    this.#calm.endFaults(dead);
+    const end = world.now + unattendedMs(timing) * (database === undefined ? 1 : DATABASE_PACE);
+    let problem: string | undefined;
+    do {
+      world.run(world.now + UNATTENDED_STEP_MS + timing.leaseMs);
+      problem = unattendedProblem(this.cluster);
+    } while (problem !== undefined && world.now < end);
+    if (dead !== undefined) dead.staysOff = false;
+    return problem;
+  }
+
   /** The last documents come just before the faults end. */
   #editOnceMore(): void {
     const { world } = this.cluster;
@@ -160,20 +182,21 @@ export class Storm {
   }
 
   #unhealed(): string | undefined {
-    const { world, coordinator, database } = this.cluster;
+    const { world, coordinator, database, drbd } = this.cluster;
     const problem = database && problemOf(database);
     if (problem !== undefined) return problem;
-    for (const [group, { resources, everywhere }] of Object.entries(this.cluster.kind.config().groups)) {
+    for (const [group, { resources, everywhere }] of Object.entries(this.cluster.config.groups)) {
       const [place] = world.referee.where(this.cluster.leaseOf(group));
       const shown = coordinator.state?.durable.groups[group]?.shown;
       if (everywhere !== true && place?.resources.length !== resources.length)
-        return `${group} is not up ${this.#quietMs / 1_000} s after the last fault (${JSON.stringify(place ?? 'nowhere')}, shown as ${shown})`;
-      if (shown !== 'running') return `${group} runs on ${place?.host ?? 'every host'} and is shown as ${shown}`;
+        return `${group} is not up ${this.#quietMs / 1_000} s after the last fault (${JSON.stringify(place ?? 'nowhere')}, shown as ${shown}: ${reasonOf(this.cluster, group)})`;
+      if (shown !== 'running')
+        return `${group} runs on ${place?.host ?? 'every host'} and is shown as ${shown}: ${reasonOf(this.cluster, group)}`;
     }
     for (const { node } of this.cluster.hosts)
       if (coordinator.state?.volatile.nodes[node]?.epochsKnown !== true)
         return `${node} can take nothing over: the coordinator has not heard which epochs it knows`;
-    return undefined;
+    return drbd?.problem;
   }
 }
 
@@ -189,9 +212,10 @@ export function watchStorm(
 ): Promise<void> {
   return outsideOfMicrotasks(() => {
     const weather = new Storm(options);
-    const { world, coordinator } = weather.cluster;
+    const { world } = weather.cluster;
     const next = () =>
       world.after(everyMs, () => {
+        const { coordinator } = weather.cluster;
         if (coordinator.state !== undefined) look(coordinator.state, coordinator.wall());
         next();
       });

@@ -1,9 +1,6 @@
 /** A cluster with a replicated database: `store` runs its instances, `db` promotes one and has the address, and `log` is any other group. */
-import { isDeepStrictEqual } from 'node:util';
-import { type Config, type GroupConfig, NO_RULES } from '../../../schemas/document/config.ts';
-import type { LeaseTiming } from '../../../schemas/limits.ts';
-import { declarationSchema, declare } from '../../../schemas/resources/index.ts';
-import { type ClusterKind, TIMINGS } from '../clusters.ts';
+import type { ClusterKind } from '../clusters.ts';
+import { type Document, LEASES, type WrittenGroup, type WrittenLease } from '../document.ts';
 import type { Version } from '../host.ts';
 import type { Random } from '../random.ts';
 
@@ -25,17 +22,17 @@ const STORES: readonly Store[] = [
   { agent: 'redis', isSynchronous: true, disk: 'snapshot' },
 ];
 
-const RULES: Readonly<Record<string, { db?: Partial<GroupConfig>; log?: Partial<GroupConfig> }>> = {
+const RULES: Readonly<Record<string, { db?: Partial<WrittenGroup>; log?: Partial<WrittenGroup> }>> = {
   '': {},
   'manual failover': { db: { failover: 'manual' } },
-  failback: { db: { prefer: ['b'], failbackMs: 5_000 } },
+  failback: { db: { prefer: ['b'], failback: '5s' } },
   'log after and with db': { log: { with: ['db'], after: ['db'] } },
   'log with store': { log: { with: ['store'] } },
 };
 
 /** What of the document changes while the cluster runs. */
 export interface Variant {
-  readonly timing?: LeaseTiming;
+  readonly lease?: WrittenLease;
   /** The instances have another parameter, so they restart one after the other. */
   readonly tuned?: boolean;
   /** This node is in neither `on`. */
@@ -51,9 +48,8 @@ export const INSTANCE = 'server';
 export const ADDRESS = 'ip';
 
 export class DatabaseKind implements ClusterKind {
-  readonly groups = ['store', 'db', 'log'];
   readonly hosts: readonly string[];
-  readonly timing: LeaseTiming;
+  readonly lease: WrittenLease;
   readonly ruleName: string;
   readonly store: Store;
   /** `wait_last_known_master` of heartbeat:redis. */
@@ -62,9 +58,12 @@ export class DatabaseKind implements ClusterKind {
   /** The instances get another name or other parameters. With both at once they would be another group (docs/replicated.md). */
   readonly #storeChanges: 'name' | 'parameters';
 
+  readonly #random: Random;
+
   constructor(random: Random) {
+    this.#random = random;
     this.hosts = random.chance(0.5) ? ['a', 'b'] : ['a', 'b', 'c'];
-    this.timing = random.pick(TIMINGS);
+    this.lease = random.pick(LEASES);
     this.ruleName = random.chance(0.5) ? '' : random.pick(Object.keys(RULES));
     this.store = random.pick(STORES);
     this.waitsForLastPrimary = random.chance(0.5);
@@ -73,53 +72,52 @@ export class DatabaseKind implements ClusterKind {
 
   /** For the timeline. */
   get text(): string {
-    return `${JSON.stringify(this.store)} on ${this.hosts}, lease ${this.timing.leaseMs} ms ${this.ruleName}`;
+    return `${JSON.stringify(this.store)} on ${this.hosts}, lease ${JSON.stringify(this.lease)} ${this.ruleName}`;
   }
 
   versionOf(): Version {
     return 'new';
   }
 
-  isToApply(inForce: Config | null): boolean {
-    return !isDeepStrictEqual(inForce, this.config());
+  otherDocument(): Document {
+    return this.document(this.anyChange());
   }
 
-  changes(): readonly [Config, Config] {
-    return [this.config({ removed: 'log' }), this.config({ tuned: true })];
+  anyChange(): Variant {
+    const random = this.#random;
+    const node = random.pick(this.hosts);
+    return random.pick<Variant>([
+      { tuned: true },
+      { tuned: true, lease: random.pick(LEASES) },
+      { barred: node },
+      this.hosts.length > 2 ? { without: node } : { barred: node },
+    ]);
   }
 
-  config({ timing = this.timing, tuned, without, barred, renamed, removed }: Variant = {}): Config {
+  document({ lease = this.lease, tuned, without, barred, renamed, removed }: Variant = {}): Document {
     const called = (name: string) =>
       name === renamed && (name === 'db' || this.#storeChanges === 'name') ? `${name}-2` : name;
     const rules = RULES[this.ruleName];
     const on = this.hosts.filter((host) => host !== without);
     const params = tuned === true && this.#storeChanges === 'parameters' ? { tuned: 'true' } : {};
-    const server = declare({
-      type: 'ocf',
-      id: INSTANCE,
-      agent: `heartbeat:${this.store.agent}`,
-      params,
-      promotable: true,
-    });
-    const vip = (id: string, last: number) => declare({ type: 'vip', id, address: `192.0.2.${last}/24` });
-    const promote = declare({ type: 'promote', id: 'primary', group: called('store') });
-    // with their keys in the order of the wire, as an agent that has restarted reads them from its disk
-    const parsed = (resources: readonly unknown[]) => resources.map((one) => declarationSchema.parse(one));
-    const all: GroupConfig[] = [
-      { name: 'store', on, ...NO_RULES, resources: parsed([server]), everywhere: true },
-      {
-        ...{ name: 'db', ...NO_RULES, ...rules?.db, with: ['store'], resources: parsed([promote, vip(ADDRESS, 10)]) },
+    const server = { ocf: { agent: `heartbeat:${this.store.agent}`, params, promotable: true }, id: INSTANCE };
+    const vip = (id: string, last: number) => ({ vip: `192.0.2.${last}/24`, id });
+    const all: Record<string, WrittenGroup> = {
+      store: { on, resources: [server], everywhere: true },
+      db: {
+        ...{ ...rules?.db, resources: [{ promote: called('store'), id: 'primary' }, vip(ADDRESS, 10)] },
         on: on.filter((host) => host !== barred),
       },
-      { name: 'log', on: this.hosts, ...NO_RULES, ...rules?.log, resources: parsed([vip('mail', 11)]) },
-    ];
-    const named = (names: readonly string[]) => names.filter((name) => name !== removed).map(called);
-    const groups = all
-      .filter(({ name }) => name !== removed)
-      .map((group) => ({ ...group, name: called(group.name), with: named(group.with), after: named(group.after) }));
-    return {
-      ...{ cluster: 'storm', nodes: this.hosts, labels: {}, timing },
-      groups: Object.fromEntries(groups.map((group) => [group.name, group])),
+      log: { ...rules?.log, resources: [vip('mail', 11)] },
     };
+    const named = (names: unknown) =>
+      (Array.isArray(names) ? names : []).filter((name) => name !== removed).map(called);
+    const groups = Object.entries(all)
+      .filter(([name]) => name !== removed)
+      .map(([name, group]) => [
+        called(name),
+        name === 'log' ? { ...group, with: named(group.with), after: named(group.after) } : group,
+      ]);
+    return { cluster: 'storm', nodes: [...this.hosts], lease, groups: Object.fromEntries(groups) };
   }
 }

@@ -60,7 +60,7 @@ export class Ledger {
   }
 
   tick(): void {
-    const { cluster, servers, primary, kind } = this.#database;
+    const { cluster, servers, primary } = this.#database;
     const { now } = this.#world;
     const [state, wall] = [cluster.coordinator.state, cluster.coordinator.wall()];
     for (const server of servers) {
@@ -74,7 +74,7 @@ export class Ledger {
     const last = this.#last;
     const phase = last?.server.host.agent?.keep?.leases[last.lease]?.phase;
     if (last?.handsOver === true && phase === 'lost') last.handsOver = false;
-    const { renewMs } = state?.durable.config?.timing ?? kind.timing;
+    const { renewMs } = state?.durable.config?.timing ?? cluster.timing;
     const { at = 0, health } = Object.values(state?.volatile.nodes[primary?.name ?? '']?.replication ?? {})[0] ?? {};
     const isHeard =
       health !== undefined && Math.abs(wall - at) < 2 * renewMs && health.forMs >= now - this.#heardSince - NOTICED_MS;

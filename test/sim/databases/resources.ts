@@ -33,7 +33,7 @@ export function databaseResource(
     return new PromoteResource(declared, promotion.instances, promotion.nameOf(declared.group), cgroup);
   const isPgsql = server.database.kind.store.agent === 'pgsql';
   // with the default lease, the interval that docs/replicated.md recommends
-  const times = { ...TIMES, monitorIntervalMs: Math.max(2_000, server.database.kind.timing.leaseMs / 2) };
+  const times = { ...TIMES, monitorIntervalMs: Math.max(2_000, server.database.cluster.timing.leaseMs / 2) };
   const behaviour = isPgsql ? PGSQL : REDIS;
 
   function act(action: Action) {

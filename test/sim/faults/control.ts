@@ -11,11 +11,11 @@ export const CONTROL: Kinds = {
     faults.act({
       type: 'move',
       group: faults.group(),
-      to: faults.random.chance(0.5) ? null : faults.host().name,
+      to: faults.random.chance(0.5) ? null : faults.host().node,
       operation: faults.cluster.operation(),
     }),
   standby: (faults) => {
-    const node = faults.host().name;
+    const node = faults.host().node;
     forAWhile(
       faults,
       8_000,
@@ -34,14 +34,14 @@ export const CONTROL: Kinds = {
   cleanup: (faults) => faults.act({ type: 'cleanup', group: faults.group() }),
   // half of them end by themselves
   'hands-off': (faults) => {
-    const group = faults.random.pick([...faults.cluster.kind.groups, null]);
+    const group = faults.random.pick([...faults.cluster.groups, null]);
     const forMs = Math.ceil(faults.random.exponential(30_000));
     faults.act({ type: 'pause', group, forMs, reason: 'storm' });
     if (faults.random.chance(0.5))
       faults.later(10_000, () => faults.act({ type: 'resume', group: faults.random.pick([group, null]) }));
   },
   maintenance: (faults) => {
-    const node = faults.host().name;
+    const node = faults.host().node;
     const forMs = Math.ceil(faults.random.exponential(30_000));
     faults.act({ type: 'node-maintenance', node, forMs, reason: 'storm' });
     if (faults.random.chance(0.5)) faults.later(10_000, () => faults.act({ type: 'node-ready', node }));
@@ -55,7 +55,7 @@ export const CONTROL: Kinds = {
       () => host.powerOn(),
     );
     faults.cluster.world.after(faults.random.between(500, 6_000), () => {
-      if (!host.powered) faults.act({ type: 'confirm-dead', node: host.node });
+      faults.cluster.confirmDead(host.node);
     });
   },
 };

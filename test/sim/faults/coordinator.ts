@@ -87,12 +87,11 @@ export const UNCOVERED_COORDINATOR_FAULTS: Kinds = {
   'restore-and-apply': (faults) => {
     const { coordinator, kind, world } = faults.cluster;
     const copiedAt = world.now;
-    const [lost, next] = kind.changes();
-    faults.act({ type: 'apply', config: lost });
+    faults.cluster.apply(kind.otherDocument());
     faults.later(2_000, () => {
       coordinator.restore(world.now - copiedAt + 1);
-      faults.act({ type: 'apply', config: next });
-      faults.later(8_000, () => faults.act({ type: 'apply', config: kind.config() }));
+      faults.cluster.apply(kind.otherDocument());
+      faults.later(8_000, () => faults.cluster.apply());
     });
   },
 };

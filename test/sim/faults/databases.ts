@@ -1,5 +1,4 @@
 /** What goes wrong with a replicated database, and what people do to it. */
-import { TIMINGS } from '../clusters.ts';
 import type { Database } from '../databases/database.ts';
 import { INSTANCE, type Variant } from '../databases/kind.ts';
 import { acceptLoss, repairInstances } from '../databases/operator.ts';
@@ -27,24 +26,9 @@ function trouble(faults: Faults, key: keyof Server['troubles'], meanMs: number):
   );
 }
 
-function anyChange({ random, cluster: { hosts } }: Faults): Variant {
-  const node = random.pick(hosts).name;
-  return random.pick<Variant>([
-    { tuned: true },
-    { tuned: true, timing: random.pick(TIMINGS) },
-    { barred: node },
-    hosts.length > 2 ? { without: node } : { barred: node },
-  ]);
-}
-
 /** The document says something else for a while. */
 function variant(faults: Faults, changed: Variant): void {
-  const { kind } = databaseOf(faults);
-  faults.lasting(
-    30_000,
-    () => faults.act({ type: 'apply', config: kind.config(changed) }),
-    () => faults.act({ type: 'apply', config: kind.config() }),
-  );
+  faults.applyForAWhile(30_000, databaseOf(faults).kind.document(changed));
 }
 
 export const DATABASE: Kinds = {
@@ -65,22 +49,9 @@ export const DATABASE: Kinds = {
     };
     faults.lasting(15_000, review('add'), review('delete'));
   },
-  'rolling-restart': (faults) =>
-    faults.act({
-      type: 'group-restart',
-      group: faults.random.pick(['store', 'store', 'db']),
-      operation: faults.cluster.operation(),
-    }),
-  drill: (faults) =>
-    faults.act({ type: 'group-drill', group: 'db', to: null, stayMs: 5_000, operation: faults.cluster.operation() }),
-  'config-change': (faults) => variant(faults, anyChange(faults)),
+  'config-change': (faults) => variant(faults, databaseOf(faults).kind.anyChange()),
   'group-renamed': (faults) => variant(faults, { renamed: faults.random.pick(['db', 'store']) }),
   'group-removed': (faults) => variant(faults, { removed: faults.random.pick(['db', 'log']) }),
-  // nobody confirms it
-  trial: (faults) => {
-    const trial = { forMs: Math.ceil(faults.random.between(10_000, 40_000)), operation: faults.cluster.operation() };
-    faults.act({ type: 'apply', config: databaseOf(faults).kind.config(anyChange(faults)), trial });
-  },
   repair: (faults) => repairInstances(databaseOf(faults)),
   'accept-risk': (faults) => acceptLoss(databaseOf(faults)),
 };

@@ -87,7 +87,7 @@ const ACTS: Readonly<Record<string, Act>> = {
       () => host.powerOn(),
     );
     faults.cluster.world.after(faults.random.between(1_000, 5_000), () => {
-      if (!host.powered) faults.act({ type: 'confirm-dead', node: host.node });
+      faults.cluster.confirmDead(host.node);
     });
   },
   'the coordinator restarts': ({ faults: { cluster } }) => {
@@ -98,7 +98,7 @@ const ACTS: Readonly<Record<string, Act>> = {
     cluster.coordinator.stepClock(random.pick([-20_000, 5_000, 60_000])),
   'the owner is alone in the LAN': ({ faults, owner }) => faults.allLasting(5_000, lanCuts(faults, owner)),
   'the group is to move': ({ faults, group, other }) =>
-    faults.act({ type: 'move', group, to: other.name, operation: faults.cluster.operation() }),
+    faults.act({ type: 'move', group, to: other.node, operation: faults.cluster.operation() }),
 };
 
 const WAYS = [['up', 'down'], ['up', 'down'], ['up'], ['down']] as const;
@@ -162,7 +162,7 @@ export class Director {
 
   #next(chain: Chain, left: number): void {
     const { cluster, random } = this.#faults;
-    const { leaseMs } = cluster.kind.timing;
+    const { leaseMs } = cluster.timing;
     if (left === 0) {
       this.#after(3 * leaseMs, () => this.#chain());
       return;

@@ -1,5 +1,6 @@
 /** What people do to the document, while some of the nodes hear of it late, or not at all. */
-import { TIMINGS, type Variant, VariedKind } from '../clusters.ts';
+import { type Variant, VariedKind } from '../clusters.ts';
+import { LEASES } from '../document.ts';
 import { EditedKind } from '../editor.ts';
 import type { Faults, Kinds } from './faults.ts';
 
@@ -8,19 +9,14 @@ function variant(faults: Faults, meanMs: number, change: (kind: VariedKind) => P
   const { kind } = faults.cluster;
   if (!(kind instanceof VariedKind)) return;
   const changed = change(kind);
-  if (changed === undefined) return;
-  faults.lasting(
-    meanMs,
-    () => faults.act({ type: 'apply', config: kind.config({ ...kind.first, ...changed }) }),
-    () => faults.act({ type: 'apply', config: kind.config() }),
-  );
+  if (changed !== undefined) faults.applyForAWhile(meanMs, kind.document({ ...kind.first, ...changed }));
 }
 
 /** Of a document that has variants. */
 export const VARIANTS: Kinds = {
   'config-change': (faults) =>
     variant(faults, 20_000, ({ first, hosts }) => ({
-      timing: faults.random.chance(0.5) ? first.timing : faults.random.pick(TIMINGS),
+      lease: faults.random.chance(0.5) ? first.lease : faults.random.pick(LEASES),
       other: faults.random.chance(0.5),
       requiresUplink: faults.random.chance(0.2),
       fewer: hosts.length > 2 && faults.random.chance(0.2),
@@ -48,7 +44,7 @@ export function edits({ cluster, random }: Faults): void {
       const what = kind.edit();
       for (const edit of what) world.count(`edit: ${edit}`);
       world.note('EDITOR', () => `${what.join(', ')}: ${kind.text}`);
-      coordinator.act({ type: 'apply', config: kind.config() });
+      cluster.apply();
     });
   if (random.chance(0.2))
     world.after(documents * gapMs * random.next(), () => {

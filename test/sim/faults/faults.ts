@@ -1,6 +1,8 @@
 /** What every kind of fault works with: the cluster that it strikes, chance, and faults that last for a while and can all be ended. */
+
 import { LEASE_PROFILES } from '../../../schemas/limits.ts';
 import type { Cluster } from '../cluster.ts';
+import type { Document } from '../document.ts';
 import type { Host } from '../host.ts';
 import type { Random } from '../random.ts';
 
@@ -28,7 +30,7 @@ export class Faults {
 
   /** How much longer everything takes than with leases of four seconds, for which the times of the faults are made. */
   get scale(): number {
-    return this.cluster.kind.timing.leaseMs / LEASE_PROFILES.default.leaseMs;
+    return this.cluster.timing.leaseMs / LEASE_PROFILES.default.leaseMs;
   }
 
   lastingFor(ms: number, begin: () => void, end: () => void): void {
@@ -60,7 +62,8 @@ export class Faults {
 
   /** Every fault ends now. */
   endAll(): void {
-    for (const over of [...this.#lasting]) over();
+    // the end of one step may begin the next
+    for (const over of this.#lasting) over();
   }
 
   host(): Host {
@@ -74,11 +77,20 @@ export class Faults {
   }
 
   group(): string {
-    return this.random.pick(this.cluster.kind.groups);
+    return this.random.pick(this.cluster.groups);
   }
 
-  act(event: Parameters<Cluster['coordinator']['act']>[0]): void {
-    this.cluster.coordinator.act(event);
+  act(event: Parameters<Cluster['coordinator']['act']>[0]): boolean {
+    return this.cluster.coordinator.act(event);
+  }
+
+  /** The document says something else for a while. */
+  applyForAWhile(meanMs: number, document: Document): void {
+    this.lasting(
+      meanMs,
+      () => this.cluster.apply(document),
+      () => this.cluster.apply(),
+    );
   }
 
   later(meanMs: number, act: () => void): void {

@@ -1,18 +1,31 @@
 /** The kinds of fault, by name. */
+
 import { CONTROL } from './control.ts';
 import { COORDINATOR_FAULTS, UNCOVERED_COORDINATOR_FAULTS } from './coordinator.ts';
 import { DATABASE } from './databases.ts';
 import { edits, VARIANTS } from './documents.ts';
 import type { Kinds } from './faults.ts';
+import { MEMBERS } from './members.ts';
 import { BROKEN_NETWORK, NETWORK } from './network.ts';
 import { NODE, UNCOVERED_NODE_FAULTS } from './node.ts';
+import { OPERATIONS } from './operations.ts';
+import { REPLACEMENT } from './replacement.ts';
 
+const EVERYWHERE: Kinds = {
+  ...NETWORK,
+  ...COORDINATOR_FAULTS,
+  ...REPLACEMENT,
+  ...NODE,
+  ...MEMBERS,
+  ...CONTROL,
+  ...OPERATIONS,
+};
 /** Against all of these the protocol holds. */
-export const COVERED: Kinds = { ...NETWORK, ...COORDINATOR_FAULTS, ...NODE, ...CONTROL, ...VARIANTS };
+export const COVERED: Kinds = { ...EVERYWHERE, ...VARIANTS };
 /** The same where the document is edited at random. */
-export const COVERED_WITH_EDITS: Kinds = { ...NETWORK, ...COORDINATOR_FAULTS, ...NODE, ...CONTROL, edits };
+export const COVERED_WITH_EDITS: Kinds = { ...EVERYWHERE, edits };
 /** The same with a replicated database. */
-export const COVERED_WITH_DATABASE: Kinds = { ...NETWORK, ...COORDINATOR_FAULTS, ...NODE, ...CONTROL, ...DATABASE };
+export const COVERED_WITH_DATABASE: Kinds = { ...EVERYWHERE, ...DATABASE };
 /** Against these it does not, or not always: they strike only when they are asked for. */
 export const UNCOVERED: Kinds = {
   ...UNCOVERED_COORDINATOR_FAULTS,

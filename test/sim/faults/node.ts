@@ -68,6 +68,8 @@ export const NODE: Kinds = {
   'pauses-between-steps': (faults) => trouble(faults, 'freezes', 0.02),
   'crashes-between-steps': (faults) => trouble(faults, 'crashes', 0.01),
   'agent-crash': (faults) => faults.hostWithAgent()?.killAgent('crash', false),
+  // as for an upgrade
+  'agent-restart': (faults) => faults.hostWithAgent()?.agent?.restart(),
   reboot: (faults) => {
     off(faults, faults.random.pick([500, 8_000]));
   },
@@ -84,6 +86,13 @@ export const NODE: Kinds = {
     if (agent?.process.paused === true || troubles.stopHangs > 0 || troubles.freezes > 0 || troubles.crashes > 0)
       return;
     host.loseGuard();
+  },
+  // agent and guard stand still, and what runs goes on: only a watchdog covers that
+  'kernel-hangs': (faults) => {
+    const { guard, agent } = faults.hostWithAgent() ?? {};
+    if (guard?.watchdog === undefined || guard.groups.size === 0) return;
+    agent?.process.pause();
+    guard.die();
   },
   'guard-late': (faults) => trouble(faults, 'guardLate', true, 60_000),
   'clock-rate': (faults) => {
@@ -106,9 +115,15 @@ export const NODE: Kinds = {
   'failing-starts': (faults) => trouble(faults, 'startFails', 0.5),
   'hanging-stops': (faults) => trouble(faults, 'stopHangs', 0.4),
   'dying-resources': (faults) => trouble(faults, 'dies', 0.5),
+  'needs-unmet': (faults) => trouble(faults, 'needsFail', true),
+  'failing-checks': (faults) => trouble(faults, 'checksFail', true, 30_000),
+  'leader-changes': ({ cluster, random }) => {
+    const leader = random.pick(cluster.features.dataOn.length === 0 ? [''] : cluster.features.dataOn);
+    for (const host of cluster.hosts) host.isLeader = host.node === leader;
+  },
   'policy-forbids': (faults) => {
     const host = faults.host();
-    const resource = faults.cluster.kind.config().groups[faults.group()]?.resources.find(({ type }) => type === 'vip');
+    const resource = faults.cluster.config.groups[faults.group()]?.resources.find(({ type }) => type === 'vip');
     const address = resource?.type === 'vip' ? (resource.address.split('/')[0] ?? '') : '';
     faults.lasting(
       15_000,

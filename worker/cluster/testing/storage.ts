@@ -26,16 +26,16 @@ export function newDatabase(): Database {
 const CREATED = { kind: 'cluster.created', severity: 'info', detail: 'created' } as const;
 
 /** Stores a whole cluster in an empty database. */
-export function store(durable: Durable, now: number, database = newDatabase()): ClusterStorage {
+export function store(durable: Durable, now: number, database = newDatabase(), text = ''): ClusterStorage {
   const storage = new ClusterStorage(database);
   storage.create({ ...durable, revision: 0 }, now, { ...CREATED, at: now });
   const before = { ...durable, revision: 0, nodes: {}, groups: {}, operations: {}, highestEpochs: {} };
-  storage.save(changeOf(before, durable, [], now));
+  storage.save(changeOf(before, durable, [], now, text));
   return storage;
 }
 
-function changeOf(before: Durable, after: Durable, effects: readonly Effect[], at: number): Change {
-  const document = before.revision === after.revision ? {} : { document: { text: '', at } };
+function changeOf(before: Durable, after: Durable, effects: readonly Effect[], at: number, text = ''): Change {
+  const document = before.revision === after.revision ? {} : { document: { text, at } };
   return { before, after, effects, tick: false, ...document };
 }
 

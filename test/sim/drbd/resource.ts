@@ -1,0 +1,96 @@
+/** The `drbd` resource of a simulated host, in the place of node-agent/resources/drbd: it promotes as DRBD lets it, and reports its copy. */
+
+import type { GroupContext } from '../../../node-agent/groups/machine.ts';
+import type { Attendance, CopyFacts, Outcome, Probe } from '../../../node-agent/resources/index.ts';
+import { aborted } from '../../../node-agent/system/index.ts';
+import { OPERATION_TIMES } from '../../../schemas/limits.ts';
+import type { Agent } from '../agent.ts';
+import { DISK, DRBD_RESOURCE } from '../features.ts';
+import { SimulatedResource } from '../resource.ts';
+import type { Device, Replica } from './device.ts';
+
+const AGAIN_MS = 300;
+const NO_VERDICT = { verdict: 'none' } as const;
+
+export class SimulatedDrbd extends SimulatedResource {
+  readonly #agent: Agent;
+  readonly #device: Device;
+  readonly #replica: Replica;
+
+  constructor(agent: Agent, group: GroupContext, { device, replica }: { device: Device; replica: Replica }) {
+    super(agent, { id: DISK, times: { startMs: OPERATION_TIMES.drbd.startMs } }, group);
+    this.#agent = agent;
+    this.#device = device;
+    this.#replica = replica;
+  }
+
+  /** A promotion that ended with its agent has left it Secondary. */
+  override async probe(how: Parameters<SimulatedResource['probe']>[0]): Promise<Probe> {
+    const found = await super.probe(how);
+    if (found.state !== 'running' || this.#replica.isPrimary) return found;
+    return await this.forceStop(how.signal).then(() => ({ state: 'stopped' }) as const);
+  }
+
+  override async start(signal: AbortSignal): Promise<Outcome> {
+    const replica = this.#replica;
+    if (replica.isPrimary) return { ok: true };
+    Object.assign(replica, { isPromoting: true, wasPromoted: false });
+    try {
+      const begun = await super.start(signal);
+      return begun.ok ? await this.#promote(signal) : begun;
+    } finally {
+      replica.isPromoting = false;
+    }
+  }
+
+  async #promote(signal: AbortSignal): Promise<Outcome> {
+    const { host, process } = this.#agent;
+    const replica = this.#replica;
+    const isCalledOff = () => signal.aborted || !this.isUp;
+    while (!isCalledOff()) {
+      if (replica.disk === 'Inconsistent') return { ok: false, severity: 'hard', reason: 'its copy is Inconsistent' };
+      if (!replica.isConnected && !replica.isPeerOutdated) {
+        const { verdict } = await Promise.race([host.fencePeer(DRBD_RESOURCE), aborted(signal).then(() => NO_VERDICT)]);
+        if (verdict === 'outdated' && !isCalledOff()) replica.outdatePeer();
+      }
+      // over a connection DRBD asks the peer, which has to answer, and not be Primary
+      const isAgreed = this.#device.isWhole && !this.#device.peerOf(replica).isPrimary;
+      if (isCalledOff()) break;
+      if (replica.disk === 'UpToDate' && (replica.isConnected ? isAgreed : replica.isPeerOutdated)) {
+        this.#device.promote(replica);
+        return { ok: true };
+      }
+      await process.clock.sleep(AGAIN_MS);
+    }
+    return { ok: false, severity: 'soft', reason: 'it was not promoted' };
+  }
+
+  attend(tell: (copy: CopyFacts) => void): Attendance {
+    const { process } = this.#agent;
+    const replica = this.#replica;
+    let seen: CopyFacts | undefined;
+    const look = () => {
+      const facts = this.#device.factsOf(replica);
+      if (JSON.stringify(facts) !== JSON.stringify(seen)) tell(facts);
+      seen = facts;
+      return true;
+    };
+    const onChange = () => process.act(look);
+    Object.assign(replica, { isConfigured: true, isPromoting: false, onChange });
+    return {
+      look: () => process.answer(look),
+      get frozen() {
+        return seen?.frozen === true;
+      },
+      thaw: () =>
+        process.answer(() => {
+          const { isFrozen } = replica;
+          if (isFrozen) replica.outdatePeer();
+          return isFrozen;
+        }),
+      end: () => {
+        if (replica.onChange === onChange) replica.onChange = undefined;
+      },
+    };
+  }
+}

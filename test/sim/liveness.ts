@@ -1,0 +1,134 @@
+/**
+ * The referee's judgement of a cluster that nobody attends to: when the faults have ended, every group that could run does so within `unattendedMs`, and
+ * `status` shows where. Only the reasons listed here excuse one that does not, and each is held against what is really so.
+ */
+import type { Status } from '../../schemas/api/api.ts';
+import type { Reason } from '../../schemas/api/decisions.ts';
+import { type LeaseTiming, TAKE_PATIENCE_MS } from '../../schemas/limits.ts';
+import { isObjection } from '../../schemas/words/reasons.ts';
+import { isServed } from '../../schemas/words/takeover.ts';
+import { missingSinceRestore } from '../../worker/decide/leases/history.ts';
+import { startBlocker } from '../../worker/decide/operations/pause.ts';
+import { waitReasons } from '../../worker/decide/status/group-state.ts';
+import { statusOf } from '../../worker/decide/status/status.ts';
+import type { Cluster } from './cluster.ts';
+import { isMember } from './membership.ts';
+
+/** A node that does not claim is passed over after `TAKE_PATIENCE_MS`; leases run out, quarantines end, and groups start one after the other. */
+export function unattendedMs({ leaseMs }: LeaseTiming): number {
+  return 2 * TAKE_PATIENCE_MS + 5 * leaseMs;
+}
+
+export function statusNow({ coordinator }: Cluster): Status | undefined {
+  const state = coordinator.wake();
+  return state && statusOf(state, coordinator.wall());
+}
+
+export function reasonOf(cluster: Cluster, group: string): string | undefined {
+  return statusNow(cluster)?.groups[group]?.reason;
+}
+
+/** True if no machine is there that the coordinator could hear under this name. */
+function isAbsent({ hosts, coordinator }: Cluster, node: string): boolean {
+  const host = hosts.find((one) => one.node === node);
+  return (
+    host === undefined ||
+    !host.powered ||
+    host.hasLeft ||
+    !isMember(host, coordinator.state?.durable) ||
+    host.place.url !== coordinator.place.url
+  );
+}
+
+/** True if nobody can tell the coordinator that a lease of this node is over: the machine that had it is absent, or its agent is too old to be asked. */
+function isMute(cluster: Cluster, node: string): boolean {
+  const isOlder = cluster.hosts.some(
+    (host) => host.node === node && (host.version === 'older' || host.version === 'second release'),
+  );
+  return isAbsent(cluster, node) || isOlder || cluster.clones.some((host) => host.node === node);
+}
+
+/** Whether this objection keeps a group from a node for good reason. @param owner who had it last. */
+function excuses(cluster: Cluster, node: string, owner: string | undefined, reason: Reason): boolean {
+  switch (reason.rule) {
+    case 'lost':
+    case 'not-joined':
+    case 'not-started':
+    case 'removed':
+    case 'agent-ended':
+    case 'declared-dead':
+      return isAbsent(cluster, node);
+    case 'not-voter':
+      return owner !== undefined;
+    case 'refuses':
+      if (reason.abstains !== undefined) return isMute(cluster, reason.abstains);
+      // a database judges its copies itself (databases/ledger.ts)
+      return (
+        reason.promotion === true ||
+        (reason.leader === true && !cluster.hosts.some((host) => host.node === node && host.isLeader))
+      );
+    // by the document or by an operator
+    case 'not-listed':
+    case 'standby':
+    case 'maintenance':
+    case 'manual-failover':
+    case 'not-with':
+    case 'not-apart':
+    case 'no-watchdog':
+    // it is tried again after a time that doubles
+    case 'failed-here':
+    // newer data is elsewhere
+    case 'copy-behind':
+    case 'copy-unfit':
+    case 'instance-new':
+      return true;
+    default:
+      return false;
+  }
+}
+
+/** @returns what is wrong with one group; undefined: it runs, or may not. */
+function problemOf(cluster: Cluster, name: string, shown: Status['groups'][string]): string | undefined {
+  const { coordinator, world, hosts } = cluster;
+  const state = coordinator.state;
+  const group = state?.durable.groups[name];
+  if (state === undefined || group === undefined || shown.everywhere !== undefined) return undefined;
+  const owner = group.lease?.released === false ? group.lease.owner : undefined;
+  const places = world.referee
+    .where(cluster.leaseOf(name))
+    .map(({ host }) => hosts.find((one) => one.name === host)?.node);
+  const now = coordinator.wall();
+  // paused, held, stopped, or waiting for a restore to end, which is judged by itself
+  if (startBlocker(state, group, now) !== undefined || group.halt !== null || state.durable.restored !== null)
+    return undefined;
+  if (isServed(shown.state)) {
+    const isTrue = shown.state === 'degraded' || (shown.owner !== null && places.includes(shown.owner));
+    return isTrue ? undefined : `status shows it on ${shown.owner}, and it is on ${places.join() || 'no node'}`;
+  }
+  if (state.durable.config?.groups[name] === undefined)
+    return owner !== undefined && isMute(cluster, owner) ? undefined : 'it was removed, and is still on record';
+  if (waitReasons(state, name, now).length > 0) return undefined;
+  if (group.lease?.rest !== undefined && owner !== undefined && isMute(cluster, owner)) return undefined;
+  const able = shown.candidates.filter(
+    ({ node, reasons }) => !reasons.some((reason) => isObjection(reason) && excuses(cluster, node, owner, reason)),
+  );
+  return able.length === 0 ? undefined : `${able.map(({ node }) => node)} could run it`;
+}
+
+/** @returns what still needs a person, and should not; undefined: nothing does. */
+export function unattendedProblem(cluster: Cluster): string | undefined {
+  const status = statusNow(cluster);
+  const { state } = cluster.coordinator;
+  if (status === undefined || state === undefined) return 'the coordinator does not run';
+  if (state.durable.restored !== null) {
+    const { waitingFor, revision, gathers } = missingSinceRestore(state);
+    const needsPerson =
+      revision !== undefined || gathers?.later !== undefined || waitingFor.some((node) => isAbsent(cluster, node));
+    if (!needsPerson) return `without a person the restore does not end: it waits for ${waitingFor}`;
+  }
+  for (const [name, shown] of Object.entries(status.groups)) {
+    const problem = problemOf(cluster, name, shown);
+    if (problem !== undefined) return `without a person ${name} stays ${shown.state} (${shown.reason}): ${problem}`;
+  }
+  return undefined;
+}

@@ -1,0 +1,62 @@
+/** The watchdog of a host, as its guard pets it (node-agent/guard/reset.c): only while the reset that would follow is over by the deadline of every lease. */
+import type { Host } from './host.ts';
+import { Timer } from './world.ts';
+
+/** A lease as the watchdog sees it; times are those of the host's clock. */
+export interface Watched {
+  readonly deadlineMs: number;
+  /** When the guard fired for it and left something, or left it to a reset. */
+  readonly abandonedAtMs: number | undefined;
+}
+
+export class Watchdog {
+  readonly #host: Host;
+  readonly #leases: () => readonly Watched[];
+  readonly #timer: Timer;
+  #starvedAtMs: number | undefined;
+  /** W and δ. */
+  timeoutMs = 1_000;
+  latencyMs = 500;
+
+  constructor(host: Host, leases: () => readonly Watched[]) {
+    this.#host = host;
+    this.#leases = leases;
+    this.#timer = new Timer(host.world, () => this.#expire());
+  }
+
+  /** To be called whenever a lease has changed. */
+  follow(): void {
+    const { world, clock } = this.#host;
+    const atMs = this.#expiresAtMs();
+    this.#timer.set(Number.isFinite(atMs) ? world.now + clock.trueMs(Math.max(0, atMs - clock.exactMs())) : atMs);
+  }
+
+  /** Nobody pets it any more. Without a lease it is not armed. */
+  starve(): void {
+    if (this.#leases().length > 0) this.#starvedAtMs ??= this.#host.clock.exactMs();
+    this.follow();
+  }
+
+  /** The machine has no power. */
+  end(): void {
+    this.#timer.set(Number.POSITIVE_INFINITY);
+  }
+
+  #expiresAtMs(): number {
+    const afterLastPet = (atMs = Number.POSITIVE_INFINITY) => atMs + this.timeoutMs;
+    return Math.min(
+      afterLastPet(this.#starvedAtMs),
+      ...this.#leases().flatMap(({ deadlineMs, abandonedAtMs }) => [
+        deadlineMs - this.latencyMs,
+        afterLastPet(abandonedAtMs),
+      ]),
+    );
+  }
+
+  #expire(): void {
+    const host = this.#host;
+    // a fraction of a millisecond is lost between the two clocks
+    if (this.#expiresAtMs() > host.clock.exactMs() + 0.5) this.follow();
+    else host.afterOwn(host.world.random.between(0, 0.9 * this.latencyMs), () => host.reset());
+  }
+}
