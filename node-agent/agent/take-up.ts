@@ -4,7 +4,7 @@ import type { NodeConfig } from '../../schemas/wire/reply.ts';
 import type { Release } from '../../schemas/wire/report.ts';
 import { markAddresses } from '../groups/index.ts';
 import type { GuardState } from '../guard/index.ts';
-import { failureOf, type KeepState } from '../leases/index.ts';
+import { failureOf, type KeepState, onAdopted } from '../leases/index.ts';
 import type { KeptGroup } from '../state/index.ts';
 import type { Log } from '../system/index.ts';
 import type { Machine } from './machine.ts';
@@ -33,6 +33,7 @@ export async function takeUp(options: TakeUpOptions): Promise<void> {
     : `new incarnation ${loop.keep().incarnation}`;
   journal.add({ kind: 'agent.started', severity: 'info', detail });
   tellOfFired(options);
+  parts.effects.carryOut(onAdopted(loop.keep(), found.groups, machine.clock.bootMs()));
   await markAddresses(found, machine.addresses, log);
   if (config !== undefined) await groups.restore(config, options.everywhere);
   if (!adopted) await endForbidden(options);

@@ -6,7 +6,7 @@ export { upgradeGuard } from './guard-upgrade.ts';
 export { endOfProcess, GuardedLeases } from './guarded-leases.ts';
 export { hasEnded, isToAbstain, isUnanswered, type Waiting, waitingForOwner } from './keeper/abstentions.ts';
 export { beginDrill, type Drill, findingsOf, judge } from './keeper/drill.ts';
-export { guardFireInstant, livesOnPromises } from './keeper/expiry.ts';
+export { guardFireInstant, livesOnPromises, onAdopted } from './keeper/expiry.ts';
 export {
   askDue,
   attemptOf,

@@ -62,6 +62,20 @@ export function onTiming(before: KeepState, state: KeepState, nowMs: number): Ke
   });
 }
 
+/** As `onTiming`, for an agent that adopts leases: its predecessor may have saved the timing and ended before it petted the guard. */
+export function onAdopted(
+  state: KeepState,
+  guarded: ReadonlyMap<string, { readonly fireAtMs: number }>,
+  nowMs: number,
+): KeepEffect[] {
+  return Object.entries(state.leases).flatMap(([group, lease]) => {
+    const deadlineMs = lease.rest?.askedMs ?? lease.deadlineMs;
+    const fireMs = guardFireInstant(state, lease, deadlineMs);
+    if (lease.phase !== 'active' || nowMs >= fireMs || fireMs <= (guarded.get(group)?.fireAtMs ?? 0)) return [];
+    return [{ kind: lease.rest === undefined ? 'pet' : 'rest', group, epoch: lease.epoch, deadlineMs, fireMs }];
+  });
+}
+
 export function onRenewed(
   state: KeepState,
   answer: Extract<LeaseAnswer, { verdict: 'renewed' }>,

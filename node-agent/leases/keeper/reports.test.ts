@@ -4,6 +4,7 @@ import { LEASE_PROFILES, type LeaseTiming, PREPARE_MS } from '../../../schemas/l
 import type { NodeConfig, Observation } from '../../../schemas/wire/reply.ts';
 import { toldRevision } from '../../../schemas/wire/revisions.ts';
 import { free, grant, heldLease, Keeper, renewed, START } from '../testing/keeper.ts';
+import { guardFireInstant, onAdopted } from './expiry.ts';
 import { attemptOf, nextDue, reportDue } from './keeper.ts';
 
 const T = LEASE_PROFILES.default;
@@ -333,6 +334,27 @@ describe('a change of the lease’s length', () => {
     ok(last?.kind === 'pet');
     ok(last.fireMs >= (keeper.lease?.deadlineMs ?? 0) - T.stopMs, 'not before the agent itself would stop by force');
     ok(last.deadlineMs >= deadlineMs);
+  });
+
+  test('an agent that adopts a lease postpones a guard that still fires by the longer timing, also at the end of a pause', () => {
+    const keeper = new Keeper({ timing: LEASE_PROFILES.wan });
+    keeper.acquires();
+    const { lease } = keeper;
+    ok(lease !== undefined);
+    const guarded = (fireAtMs: number) => new Map([['db', { fireAtMs }]]);
+    const pauseEndMs = START + 600_000;
+    const rest = { pausedUntilMs: pauseEndMs, askedMs: pauseEndMs, guardMs: pauseEndMs, toldByRequest: 0 };
+    for (const [kind, db, deadlineMs] of [
+      ['pet', lease, lease.deadlineMs],
+      ['rest', { ...lease, rest: { ...rest, isConfirmed: true } }, pauseEndMs],
+    ] as const) {
+      const adopted = { ...keeper.state, timing: T, leases: { db } };
+      const fireMs = guardFireInstant(adopted, db, deadlineMs);
+      const early = guarded(guardFireInstant(keeper.state, db, deadlineMs));
+      deepEqual(onAdopted(adopted, early, keeper.now), [{ kind, group: 'db', epoch: 1, deadlineMs, fireMs }]);
+      deepEqual(onAdopted(adopted, guarded(fireMs), keeper.now), []);
+      deepEqual(onAdopted(adopted, early, fireMs), []);
+    }
   });
 
   test('a lease counted by a short timing is not lost because the new one has a larger stop budget', () => {
