@@ -238,6 +238,8 @@ export const statusSchema = z.object({
       resources: z.array(resourceReportSchema),
       /** Who would take over. */
       candidates: z.array(candidateSchema),
+      /** The candidate that takes over if the owner is lost with all its groups. Left out: the first eligible one. */
+      successor: nameSchema.optional(),
     }),
   ),
   nodes: z.record(

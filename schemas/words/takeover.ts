@@ -38,8 +38,10 @@ export function serviceOf({ state, down, unheardMs }: Pick<Group, 'state' | 'dow
 }
 
 export function successor(group: Group): string | undefined {
-  return group.candidates.find(({ node, eligible }) => eligible && node !== group.owner && mayTakeOver(group, node))
-    ?.node;
+  const able = group.candidates.filter(
+    ({ node, eligible }) => eligible && node !== group.owner && mayTakeOver(group, node),
+  );
+  return (able.find(({ node }) => node === group.successor) ?? able[0])?.node;
 }
 
 /** @returns the resources that would not start on nodes that could take the group over. */

@@ -98,9 +98,9 @@ function problemOf(cluster: Cluster, name: string, shown: Status['groups'][strin
     .where(cluster.leaseOf(name))
     .map(({ host }) => hosts.find((one) => one.name === host)?.node);
   const now = coordinator.wall();
-  // paused, held, stopped, or waiting for a restore to end, which is judged by itself
-  if (startBlocker(state, group, now) !== undefined || group.halt !== null || state.durable.restored !== null)
-    return undefined;
+  const isOrdered = startBlocker(state, group, now) !== undefined || group.halt !== null || group.desired === 'stopped';
+  // a restore is judged by itself
+  if (isOrdered || state.durable.restored !== null) return undefined;
   if (isServed(shown.state)) {
     const isTrue = shown.state === 'degraded' || (shown.owner !== null && places.includes(shown.owner));
     return isTrue ? undefined : `status shows it on ${shown.owner}, and it is on ${places.join() || 'no node'}`;

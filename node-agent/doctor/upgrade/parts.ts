@@ -38,6 +38,8 @@ const GUARD_ABILITIES = ALL_ABILITIES.filter((ability) => !AGENT_ABILITIES.inclu
 /** What users miss while a node lacks an ability. */
 const FEATURES: Readonly<Record<string, string>> = {
   [can.ABSTAINS]: 'outliving a lost node while the coordinator is away',
+  [can.DELAYS_ABSTENTION]: '`outage.abstainAfter`',
+  [can.RELEASES_ON_REQUEST]: 'releasing a removed group after a restart of the agent',
   [can.KEEPS_SPARE]: '`coordinator adopt`',
   [can.CHECKS]: '`check` of a resource',
   [can.TELLS_NEEDS]: '`needs` of a group',

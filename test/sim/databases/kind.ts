@@ -22,10 +22,12 @@ const STORES: readonly Store[] = [
   { agent: 'redis', isSynchronous: true, disk: 'snapshot' },
 ];
 
+const PREFERRED = 'b';
+
 const RULES: Readonly<Record<string, { db?: Partial<WrittenGroup>; log?: Partial<WrittenGroup> }>> = {
   '': {},
   'manual failover': { db: { failover: 'manual' } },
-  failback: { db: { prefer: ['b'], failback: '5s' } },
+  failback: { db: { prefer: [PREFERRED], failback: '5s' } },
   'log after and with db': { log: { with: ['db'], after: ['db'] } },
   'log with store': { log: { with: ['store'] } },
 };
@@ -107,6 +109,7 @@ export class DatabaseKind implements ClusterKind {
       db: {
         ...{ ...rules?.db, resources: [{ promote: called('store'), id: 'primary' }, vip(ADDRESS, 10)] },
         on: on.filter((host) => host !== barred),
+        ...((without ?? barred) === PREFERRED ? { prefer: [] } : {}),
       },
       log: { ...rules?.log, resources: [vip('mail', 11)] },
     };

@@ -1,5 +1,7 @@
 /** A person who looks after the database, and does for it only what `status` says. */
+
 import { statusOf } from '../../../worker/decide/status/status.ts';
+import { DATA } from '../features.ts';
 import type { Database } from './database.ts';
 import { contains } from './history.ts';
 import { LOCK } from './pgsql.ts';
@@ -55,7 +57,8 @@ export function moveIfAsked(database: Database): void {
 export function acceptLoss(database: Database): void {
   const { cluster, ledger } = database;
   const [, group, to] = /holdfast move ([\w-]+) --to (\w+) --accept-risk/.exec(reasons(database)) ?? [];
-  if (group === undefined || to === undefined) return;
+  // DRBD's newer copy comes back
+  if (group === undefined || to === undefined || group === DATA) return;
   if (cluster.coordinator.state?.durable.groups[group]?.target != null) return;
   cluster.world.count('loss accepted by a person');
   ledger.accepted = to;

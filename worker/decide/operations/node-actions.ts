@@ -9,6 +9,7 @@ import { lostSince } from '../leases/liveness.ts';
 import { isAbandoned } from '../leases/paused.ts';
 import { eligibleVoters, excludeVoter, newestVoters } from '../leases/voters.ts';
 import { event, refuse, unknownNode } from '../outcome.ts';
+import { withWriterCopies } from '../placement/copies.ts';
 import {
   iso,
   memberSince,
@@ -53,7 +54,7 @@ export function onEnrol(state: ClusterState, name: string, publicKey: string, no
   const again = known !== undefined;
   const barred = again && known.publicKey !== publicKey ? withBarred(state, name) : state;
   const changedAt = again ? { memberChangedAt: changedAfter(known, now) } : {};
-  const joined = withNode(barred, { ...newNode(name, publicKey, now), ...changedAt });
+  const joined = withNode(withWriterCopies(barred, name), { ...newNode(name, publicKey, now), ...changedAt });
   return {
     state: withVolatile(joined, {
       nodes: withoutKeys(joined.volatile.nodes, [name]),
@@ -140,7 +141,7 @@ export function onRemove(state: ClusterState, record: NodeRecord, force: boolean
   // what it has stopped needs no proof of its death
   const stopped = Object.keys(state.durable.groups).filter((group) => !unleased.includes(group));
   return {
-    state: withNode(withoutInstances(state, name, stopped), {
+    state: withNode(withoutInstances(withWriterCopies(state, name), name, stopped), {
       ...{ ...record, ...forgotten },
       removed: true,
       memberChangedAt: changedAfter(record, now),

@@ -133,6 +133,34 @@ describe('a group is granted where its data is complete', () => {
     deepEqual(rules(cluster, 'bob'), ['copy-behind'], 'it is kept');
   });
 
+  const departures: Record<string, (cluster: TestCluster) => void> = {
+    'is removed': (cluster) => cluster.handle({ type: 'node-remove', node: 'alice', force: true }),
+    'is replaced': (cluster) => cluster.handle({ type: 'enrol', node: 'alice', publicKey: 'another' }),
+    'reports its copy no more': (cluster) => cluster.report('alice', { copies: [] }),
+  };
+  for (const [how, depart] of Object.entries(departures))
+    for (const [seen, expected] of [
+      [lost('bob'), ['copy-behind']],
+      [peer('bob'), []],
+    ] as const)
+      it(`by the last report of a Primary that ${how}, in which the peer is ${seen.connection}`, () => {
+        const cluster = running();
+        cluster.renew('alice', 1, { copies: [copy('alice', [seen], { role: 'Primary' })] });
+        aliceDies(cluster);
+        depart(cluster);
+        deepEqual(cluster.state.durable.nodes.alice?.copies ?? [], []);
+        deepEqual(rules(cluster, 'bob'), expected);
+      });
+
+  it('not to a peer that DRBD has outdated while the device was in another group', () => {
+    const cluster = pair();
+    cluster.report('alice', { copies: [copy('alice', [{ ...lost('bob'), disk: 'Outdated' }], { group: 'former' })] });
+    cluster.report('bob', { copies: [copy('bob', [lost('alice')])] });
+    deepEqual(rules(cluster, 'bob'), ['copy-behind']);
+    cluster.report('alice', { copies: [copy('alice', [peer('bob')])] });
+    deepEqual(rules(cluster, 'bob'), []);
+  });
+
   it('to that peer again as soon as the Primary has it back: nothing has to be removed', () => {
     const cluster = running();
     cluster.renew('alice', 1, { copies: [copy('alice', [lost('bob')], { role: 'Primary' })] });

@@ -51,7 +51,7 @@ export function objectionsByCopy(
 
 function objection(
   state: ClusterState,
-  { name: group, writer, alone, writerLost: isWriterLost }: GroupRecord,
+  { name: group, writer, writerCopies, alone, writerLost: isWriterLost }: GroupRecord,
   node: string,
   replicated: Replicated,
   accepted: boolean,
@@ -69,7 +69,8 @@ function objection(
       'the coordinator that knew who wrote last is lost, so a copy counts only while all its peers are connected and up to date';
     return { rule: 'copy-unfit', resource, disk, detail };
   }
-  const last = writer == null || writer === node ? undefined : copyOf(state, writer, group, replicated);
+  const kept = writerCopies?.find((one) => isSameDevice(one, copy));
+  const last = writer == null || writer === node ? undefined : (copyOf(state, writer, group, replicated) ?? kept);
   if (last !== undefined && writer != null && haveDiverged(copy, last))
     return {
       rule: 'split-brain',
@@ -83,11 +84,21 @@ function objection(
     const { connection, disk: seenAs } = seen ?? { connection: 'not configured', disk: 'DUnknown' };
     return { rule: 'copy-behind', resource, owner: writer, connection, disk: seenAs };
   }
+  const ahead = writer == null ? outdatedBy(state, node, copy) : undefined;
+  if (ahead !== undefined)
+    return { rule: 'copy-behind', resource, owner: ahead, connection: 'Unknown', disk: 'Outdated' };
   if (alone?.without.includes(node) === true)
     return { rule: 'copy-behind', resource, owner: alone.owner, connection: 'Unknown', disk: 'DUnknown' };
   if (disk === 'UpToDate' || writer === node || last?.guarded === true) return undefined;
   const detail = 'it is complete if no peer has gone on without it, which shows when a peer is connected';
   return { rule: 'copy-unfit', resource, disk, ...withDetail(copy.problem ?? detail) };
+}
+
+/** The node whose DRBD has written without this copy. It counts while the group has no writer, as when the device comes from another group. */
+function outdatedBy(state: ClusterState, node: string, copy: Copy): string | undefined {
+  const isAhead = (one: Copy, other: Copy) => peerOf(one, other.host)?.disk === 'Outdated';
+  const outdates = (theirs: Copy) => theirs.name === copy.name && isAhead(theirs, copy) && !isAhead(copy, theirs);
+  return Object.values(state.durable.nodes).find(({ name, copies }) => name !== node && copies?.some(outdates))?.name;
 }
 
 const withDetail = (detail: string | undefined) => (detail === undefined ? {} : { detail });
@@ -125,19 +136,39 @@ export function copiesStored(state: ClusterState, group: string, node: string): 
   return replicated.length > 0 && replicated.every((one) => copyOf(state, node, group, one) !== undefined);
 }
 
+const isSameDevice = (one: Copy, other: Copy): boolean => one.resource === other.resource && one.name === other.name;
+
+/** Call before a node's copies are replaced by `remaining`: its groups keep the reports that show a peer to be behind. */
+export function withWriterCopies(before: ClusterState, node: string, remaining: readonly Copy[] = []): ClusterState {
+  let state = before;
+  for (const copy of before.durable.nodes[node]?.copies ?? []) {
+    const group = state.durable.groups[copy.group];
+    if (group?.writer !== node || remaining.some((one) => one.group === copy.group && isSameDevice(one, copy)))
+      continue;
+    const { writerCopies = [], ...rest } = group;
+    const kept = [
+      ...writerCopies.filter((one) => !isSameDevice(one, copy)),
+      ...(copy.peers.every(isCurrent) ? [] : [copy]),
+    ];
+    if (kept.length + writerCopies.length > 0)
+      state = withGroup(state, kept.length === 0 ? rest : { ...rest, writerCopies: kept });
+  }
+  return state;
+}
+
 /** Stores what a node reports of its copies, and who is Primary. */
 export function onCopies(before: ClusterState, report: Report, now: number): Outcome {
   const record = before.durable.nodes[report.node];
   if (report.copies === undefined || record === undefined) return { state: before, effects: [] };
   const was = record.copies ?? [];
   const copies = JSON.stringify(was) === JSON.stringify(report.copies) ? was : report.copies;
-  let state = copies === was ? before : withNode(before, { ...record, copies });
+  let state = copies === was ? before : withNode(withWriterCopies(before, report.node, copies), { ...record, copies });
   const effects: Effect[] = [];
   for (const copy of copies) {
     const group = state.durable.groups[copy.group];
     const owns = isHeldBy(group?.lease ?? null, report);
     if (group !== undefined && owns && writes(copy) && !isKnownWriter(group, report.node)) {
-      const { writerLost: _known, alone: _before, ...rest } = group;
+      const { writerLost: _known, writerCopies: _last, alone: _before, ...rest } = group;
       state = withGroup(state, { ...rest, writer: report.node });
     }
     if (copies !== was) effects.push(...news(before, state, report.node, copy, now));

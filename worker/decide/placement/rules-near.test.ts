@@ -1,6 +1,8 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { reasonsText } from '../../../schemas/words/reasons.ts';
+import { successor } from '../../../schemas/words/takeover.ts';
+import { statusOf } from '../status/status.ts';
 import { TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { ruled, SOON_MS, settled, settledEverywhere, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
 import { rank } from './ranking.ts';
@@ -27,6 +29,7 @@ describe('near', () => {
 
   test('two that lose their node together go to the node of the one without the rule', () => {
     const cluster = settled({ app: near('db'), db: { on: ['alice', 'carol', 'bob'] } });
+    deepEqual(Object.values(statusOf(cluster.state, cluster.now).groups).map(successor), ['carol', 'carol']);
     cluster.kill('alice');
     cluster.runFor(TAKEOVERS_MS);
     deepEqual(cluster.places, { app: 'carol', db: 'carol' });

@@ -1,4 +1,5 @@
 /** The answers to `status` and `why`, made of the decisions themselves. The sentences for their reasons are in schemas/words/reasons.ts. */
+
 import type { NodeState, Part, Status, Why } from '../../../schemas/api/api.ts';
 import type { Candidate, Decision } from '../../../schemas/api/decisions.ts';
 import type { GroupConfig } from '../../../schemas/document/config.ts';
@@ -26,6 +27,7 @@ import { groupState, isDeclaredDead } from './group-state.ts';
 import { outageOf, ownerOf } from './outage.ts';
 import { withRolesShown } from './roles.ts';
 import { doubtsOf, unservedOf } from './served.ts';
+import { successorOf } from './successor.ts';
 import { uncheckedNodes } from './unchecked.ts';
 
 type Shown = Status['groups'][string];
@@ -41,6 +43,7 @@ export function statusOf(state: ClusterState, now: number, failedAt?: ReadonlyMa
     const group = durable.groups[groupName];
     if (group === undefined) continue;
     const shown = groupState(state, group, now);
+    const candidates = candidatesOf(state, group, now);
     const config = durable.config?.groups[group.name];
     groups[group.name] = {
       state: shown.state,
@@ -56,7 +59,8 @@ export function statusOf(state: ClusterState, now: number, failedAt?: ReadonlyMa
       ...everywhereOf(state, group, now),
       ...(config === undefined ? {} : { parts: partsOf(config) }),
       resources: [...resourcesOf(group)],
-      candidates: candidatesOf(state, group, now),
+      candidates,
+      ...successorOf(state, group, candidates, now),
     };
   }
   const nodes: Status['nodes'] = {};
