@@ -18,8 +18,8 @@ export interface LabOptions {
   hosts: readonly string[];
   /** Packages beside those of `labPackages`. */
   packages?: readonly string[];
-  /** What runs as PID 1 of the machines of the cluster; a program that only reaps when left out. */
-  init?: 'reaper' | 'systemd';
+  /** What runs as PID 1 of the machines of the cluster; a program that only reaps when left out. `{ systemd }`: on these machines alone. */
+  init?: 'reaper' | 'systemd' | { readonly systemd: readonly string[] };
   /** A directory that the machines of the cluster have as their root file system; this machine's when left out. */
   image?: string;
 }
@@ -30,6 +30,11 @@ interface Plan {
   name: string;
   number: number;
   links: readonly LinkName[];
+}
+
+function systemdHosts({ hosts, init }: LabOptions): readonly string[] {
+  if (typeof init === 'object') return init.systemd;
+  return init === 'systemd' ? hosts : [];
 }
 
 /** Hosts, a coordinator's machine and a client on two networks. Everything it makes ends with `close`, or with this process. */
@@ -72,7 +77,8 @@ export class Lab {
     const reason = labUnavailable();
     if (reason !== undefined) throw new Error(reason);
     await sweep();
-    const wanted = [...(options.packages ?? []), ...(options.init === 'systemd' ? systemdPackages : [])];
+    const withSystemd = systemdHosts(options);
+    const wanted = [...(options.packages ?? []), ...(withSystemd.length > 0 ? systemdPackages : [])];
     const packagesRoot = await preparePackages([...labPackages, ...wanted]);
     const labHost = await nativeProgram('lab-host');
     const id = ownedName();
@@ -92,7 +98,7 @@ export class Lab {
     try {
       const boots = await Promise.allSettled(
         plans.map(async ({ name, number, links }) => {
-          const init = options.hosts.includes(name) ? (options.init ?? 'reaper') : 'reaper';
+          const init = withSystemd.includes(name) ? 'systemd' : 'reaper';
           const own = {
             dir: join(dir, name),
             cgroup: join(cgroup, name),

@@ -2,7 +2,7 @@
 import type { Status, Why } from '../../../schemas/api/api.ts';
 import type { ClusterEvent } from '../../../schemas/events.ts';
 import type { Host } from '../hosts/host.ts';
-import { Lab } from '../hosts/lab.ts';
+import { Lab, type LabOptions } from '../hosts/lab.ts';
 import { slowDisk } from '../hosts/slow-disk.ts';
 import type { Observer, ObserverOptions } from '../observers/observer.ts';
 import { installMariadb, installNginx, installTestAgents, mariadb, nginx } from '../services/services.ts';
@@ -26,7 +26,7 @@ export interface ClusterOptions {
   /** More of `holdfast join --allow`. */
   allow?: readonly string[];
   /** What runs as PID 1 of the nodes. */
-  init?: 'reaper' | 'systemd';
+  init?: LabOptions['init'];
   /** Debian packages that the machines have beside the usual ones. */
   packages?: readonly string[];
   observe?: ObserverOptions;
@@ -54,11 +54,12 @@ export const resources = {
 export function documentOf(
   hosts: readonly string[],
   lines: readonly string[],
-  options: { lease?: string; group?: string; requires?: 'uplink' } = {},
+  options: { lease?: string; abstainAfter?: string; group?: string; requires?: 'uplink' } = {},
 ): string {
   const lease = options.lease === undefined ? '' : `lease: ${options.lease}\n`;
+  const outage = options.abstainAfter === undefined ? '' : `outage: { abstainAfter: ${options.abstainAfter} }\n`;
   const requires = options.requires === undefined ? '' : `    requires: ${options.requires}\n`;
-  return `cluster: lab\nnodes: [${hosts.join(', ')}]\n${lease}groups:\n  ${options.group ?? 'web'}:\n    on: [${hosts.join(', ')}]\n${requires}    resources:\n${lines.join('\n')}\n`;
+  return `cluster: lab\nnodes: [${hosts.join(', ')}]\n${lease}${outage}groups:\n  ${options.group ?? 'web'}:\n    on: [${hosts.join(', ')}]\n${requires}    resources:\n${lines.join('\n')}\n`;
 }
 
 export class Cluster {

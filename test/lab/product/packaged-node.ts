@@ -5,8 +5,9 @@ import { currentRelease } from '../../../scripts/package.ts';
 import { coordinatorPackage, nodePackage } from '../../../scripts/packaging/contents.ts';
 import { writeDeb } from '../../../scripts/packaging/deb.ts';
 import type { Host } from '../hosts/host.ts';
+import { installNginx, installTestAgents } from '../services/services.ts';
 import { repoRoot } from '../tools/paths.ts';
-import type { Product } from './product.ts';
+import type { EnrolOptions, Product } from './product.ts';
 
 const LIB = '/usr/lib/holdfast';
 /** dpkg knows nothing of the packages that the laboratory has unpacked; their triggers are of no use here. */
@@ -57,15 +58,38 @@ export async function offerPackages(host: Host, dir: string, names: readonly Pac
 }
 
 /** Installs the package on a host with systemd, and makes it a node whose agent is the package's unit. */
-export async function installNode(host: Host, deb: string, product: Product, allow: readonly string[]): Promise<void> {
+export async function installNode(
+  host: Host,
+  deb: string,
+  product: Product,
+  allow: readonly string[],
+  options: EnrolOptions = {},
+): Promise<void> {
   await copyFile(deb, await host.path('/var/tmp/holdfast.deb'));
-  const options = DPKG_OPTIONS.map((option) => `--${option}`);
-  await host.mustExec(['dpkg', ...options, '--install', '/var/tmp/holdfast.deb']);
+  await host.mustExec(['dpkg', ...DPKG_OPTIONS.map((option) => `--${option}`), '--install', '/var/tmp/holdfast.deb']);
   // the laboratory's hosts have no journal
   await host.writeFile('/etc/systemd/system/holdfast.service.d/log.conf', `[Service]\nStandardError=append:${LOG}\n`);
   await host.mustExec(['systemctl', 'daemon-reload']);
-  await product.enrol(host, { allow });
+  await product.enrol(host, { ...options, allow });
   await host.mustExec(['systemctl', 'enable', '--quiet', '--now', 'holdfast.service']);
+}
+
+/** What a node must allow to run addresses and the service `server`. */
+export const SERVER_POLICY = ['vip=192.0.2.0/24', 'ocf=holdfast-test:server'];
+
+/** `installNode` on each host, with the service `server`. @param dir where the package is written. */
+export async function installServerNodes(
+  hosts: readonly Host[],
+  dir: string,
+  product: Product,
+  options: EnrolOptions = {},
+): Promise<void> {
+  const deb = await quickPackage(dir);
+  for (const host of hosts) {
+    await installNginx(host);
+    await installTestAgents(host);
+    await installNode(host, deb, product, SERVER_POLICY, options);
+  }
 }
 
 export async function removeNode(host: Host): Promise<void> {
@@ -78,10 +102,10 @@ export async function agentLog(host: Host): Promise<string> {
 }
 
 /** Stops the agent dead, and keeps systemd from starting another when the guard has killed it. */
-export async function freezeAgent(host: Host): Promise<void> {
+export async function freezeAgent(host: Host, signal: 'SIGSTOP' | 'SIGKILL' = 'SIGSTOP'): Promise<void> {
   await host.writeFile('/run/systemd/system/holdfast.service.d/alone.conf', '[Service]\nRestart=no\n');
   await host.mustExec(['systemctl', 'daemon-reload']);
-  await host.mustExec(['systemctl', 'kill', '--kill-whom=main', '--signal=SIGSTOP', 'holdfast.service']);
+  await host.mustExec(['systemctl', 'kill', '--kill-whom=main', `--signal=${signal}`, 'holdfast.service']);
 }
 
 /** The agent again, as systemd would have started it. */

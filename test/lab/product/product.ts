@@ -42,6 +42,9 @@ export interface EnrolOptions {
   allow?: readonly string[];
   /** Whether to name the host's own LAN address with `--lan-address`; false when left out. */
   lanAddress?: boolean;
+  /** More arguments of `holdfast join`, and more of its environment. */
+  args?: readonly string[];
+  env?: Readonly<Record<string, string>>;
 }
 
 export interface AgentOptions {
@@ -210,8 +213,8 @@ export class Product {
     await host.writeFile(file, token, 0o600);
     const allow = (options.allow ?? []).flatMap((value) => ['--allow', value]);
     const lan = (options.lanAddress ?? false) ? ['--lan-address', host.address('lan')] : [];
-    const own = ['--name', host.name, ...lan, '--state-dir', stateDir];
-    const env = { ...this.#env, HOLDFAST_CLUSTER: this.cluster };
+    const own = ['--name', host.name, ...lan, '--state-dir', stateDir, ...(options.args ?? [])];
+    const env = { ...this.#env, ...options.env, HOLDFAST_CLUSTER: this.cluster };
     await host.mustExec([this.binary, 'join', `${this.url}/${this.cluster}`, '--token-file', file, ...own, ...allow], {
       env,
     });

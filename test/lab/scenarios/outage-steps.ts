@@ -3,7 +3,7 @@ import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import type { TestContext } from 'node:test';
 import type { Status } from '../../../schemas/api/api.ts';
-import { LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { ABSTAIN_AFTER_MS, LEASE_PROFILES } from '../../../schemas/limits.ts';
 import type { Host } from '../hosts/host.ts';
 import type { Client } from '../observers/client.ts';
 import { type Cluster, documentOf, resources, VIP } from '../product/cluster.ts';
@@ -17,8 +17,11 @@ export const SETTLED_MS = 2 * takeoverMs;
 /** What a client sees before a fault is compared with what it sees after it. */
 const REFERENCE_MS = 5_000;
 
+/** For scenarios that need abstentions often, and whose subject is not their delay. */
+export const NO_DELAY = { abstainAfter: '0s' } as const;
+
 /** One group `web` on these nodes: the address, and nginx by an agent that takes no time. */
-export function served(hosts: readonly string[] = names, options: { lease?: string } = {}) {
+export function served(hosts: readonly string[] = names, options: { lease?: string; abstainAfter?: string } = {}) {
   return {
     hosts,
     services: ['server'] as const,
@@ -61,7 +64,7 @@ export async function guardState(host: Host): Promise<string> {
   return await host.mustExec([process.execPath, '-e', script]);
 }
 
-/** Waits until these have written down that they keep out, and the owner does without them: from then on their loss costs nothing. */
+/** Waits until these voters abstain and the owner has recorded it: from then on their loss costs nothing. Allows for the default delay. */
 export async function goesOnWithout(owner: Host, names: readonly string[], group = 'web'): Promise<void> {
   let state = '';
   const without = async () => {
@@ -70,7 +73,7 @@ export async function goesOnWithout(owner: Host, names: readonly string[], group
     return names.every((name) => voters.includes(`~${name}`));
   };
   const what = `${group} on ${owner.name} to need neither the coordinator nor ${names.join(' nor ')}`;
-  await until(without, { deadlineMs: 15_000, everyMs: 50, what }).catch((error) => {
+  await until(without, { deadlineMs: ABSTAIN_AFTER_MS + 15_000, everyMs: 100, what }).catch((error) => {
     throw new Error(`${String(error)}; its guard says\n${state}`, { cause: error });
   });
 }

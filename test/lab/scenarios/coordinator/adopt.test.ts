@@ -17,7 +17,7 @@ import {
   unnoticed,
   urlOf,
 } from '../adopt-steps.ts';
-import { goesOnWithout, guardState, livesOnPromises, localStatus, runsAbove, safe } from '../outage-steps.ts';
+import { goesOnWithout, guardState, localStatus, runsAbove, safe } from '../outage-steps.ts';
 import { clusterTest, names, nothingLeft, pidsOf, runningOnAlice } from '../steps.ts';
 
 clusterTest(
@@ -65,7 +65,7 @@ clusterTest(
     await safe(cluster);
     await unnoticed(cluster, t, async () => {
       await cluster.product.stopCoordinator('SIGKILL');
-      await livesOnPromises(alice);
+      await goesOnWithout(alice, ['carol']);
       await cluster.host('carol').powerCut();
       const url = await freshCoordinator(cluster);
       const done = await adopt(cluster, alice, url, '20s');

@@ -8,6 +8,7 @@ import { type Cluster, type Host, monotonicMs, until } from '../../index.ts';
 import {
   goesOnWithout,
   livesOnPromises,
+  NO_DELAY,
   nobodyStarts,
   runsAbove,
   runsOnlyOn,
@@ -68,7 +69,7 @@ async function waitsFor(cluster: Cluster, owner: string, others: readonly string
 for (const hosts of [['alice', 'bob'], names])
   clusterTest(
     `${hosts.length} nodes: the owner dies while the coordinator is away; the group waits and says for what; its boot or confirm-dead brings it back`,
-    { ...served(hosts), timeoutMs: 400_000 },
+    { ...served(hosts, NO_DELAY), timeoutMs: 400_000 },
     async (cluster, t) => {
       await runningOnAlice(cluster);
       const watch = await Watch.start(cluster);

@@ -1,13 +1,19 @@
 /**
  * Agents of the first release among new ones, while the coordinator is away: they promise as ever and abstain from nothing, so their loss costs what it
- * did; nobody owns the group twice, also when a node that keeps out goes back to the old version.
+ * did; nobody owns the group twice, also when a node that keeps out goes back to the old version. Agents of the second release abstain without a delay.
  * Covers: node-agent/leases/keeper/abstentions worker/decide/leases/abstentions schemas/wire node-agent/state
  */
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { assertNeverTwo, Cluster, labUnavailable, monotonicMs, repoRoot, VIP } from '../../index.ts';
-import { releasedBinary, releaseUnavailable } from '../../product/released.ts';
+import {
+  FIRST_RELEASE,
+  type Release,
+  releasedBinary,
+  releaseUnavailable,
+  SECOND_RELEASE,
+} from '../../product/released.ts';
 import {
   backAsBefore,
   goesOnWithout,
@@ -27,11 +33,11 @@ import { backAndReady, lasting, names, runningOnAlice, step } from '../steps.ts'
 const skip = labUnavailable() ?? releaseUnavailable() ?? false;
 const binary = join(repoRoot, 'dist/holdfast');
 
-/** The coordinator and these nodes are of this version, the others of the first release; the group runs on alice. */
-async function mixed(upgraded: readonly string[]): Promise<Cluster> {
+/** The coordinator and these nodes are of this version, the others of the release; the group runs on alice. */
+async function mixed(upgraded: readonly string[], release: Release = FIRST_RELEASE): Promise<Cluster> {
   const cluster = await Cluster.start({
     ...served(),
-    binary: await releasedBinary(),
+    binary: await releasedBinary(release),
     observe: { processes: ['nginx'] },
   });
   await runningOnAlice(cluster);
@@ -126,6 +132,32 @@ test('a node that keeps out goes back to the first release: it takes nothing fro
   await cluster.healthy('web', 40_000);
   deepEqual(cluster.observer.holders(VIP), ['alice']);
   ok((await cluster.status()).groups.web?.state === 'running');
+  await watch.stop();
+  await assertNeverTwo(cluster);
+});
+
+test('one standby is of the second release: it abstains early, as the status says, and the new one takes over after a short outage', {
+  skip: labUnavailable() ?? releaseUnavailable(SECOND_RELEASE) ?? false,
+  timeout: 300_000,
+}, async (t) => {
+  await using cluster = await mixed(['alice', 'bob'], SECOND_RELEASE);
+  const { product } = cluster;
+  const [alice, carol] = [cluster.host('alice'), cluster.host('carol')];
+  // the command line of this cluster is the release's, which knows no windows
+  const { body } = await product.api('GET', `/v1/clusters/${product.cluster}/status`);
+  deepEqual(body.groups.web.outage.windows.early.nodes, ['carol']);
+  const watch = await Watch.start(cluster);
+  await watch.unnoticed(t, 'the loss of the old standby', 'alice', async () => {
+    await product.stopCoordinator('SIGKILL');
+    await goesOnWithout(alice, ['carol']);
+    await carol.powerCut();
+    await lasting(takeoverMs + 1_000, 'more than a takeover');
+  });
+  await carol.boot();
+  await alice.powerCut();
+  await product.startCoordinator();
+  equal(await runsAbove(cluster, 1), 'bob');
+  equal((await watch.client.nextAnswer(10_000)).text, 'bob');
   await watch.stop();
   await assertNeverTwo(cluster);
 });

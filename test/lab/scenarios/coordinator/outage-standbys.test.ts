@@ -10,6 +10,7 @@ import {
   goesOnWithout,
   livesOnPromises,
   localStatus,
+  NO_DELAY,
   runsAbove,
   runsOnlyOn,
   SETTLED_MS,
@@ -60,7 +61,7 @@ const faults: Readonly<Record<string, (cluster: Cluster, host: Host) => Promise<
 for (const hosts of [['alice', 'bob'], names])
   clusterTest(
     `${hosts.length} nodes without the coordinator: standbys are rebooted, lose power, agent, guard and cable, at last all of them for good: no client notices; then everything is as before`,
-    { ...served(hosts), timeoutMs: 500_000 },
+    { ...served(hosts, hosts === names ? NO_DELAY : {}), timeoutMs: 500_000 },
     async (cluster, t) => {
       const alice = await runningOnAlice(cluster);
       const { product } = cluster;

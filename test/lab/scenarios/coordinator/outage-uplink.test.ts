@@ -1,6 +1,6 @@
 /**
  * Uplinks that come and go, an owner that alone has lost the coordinator, and a voter that is lost together with it: what costs nothing, what
- * costs a takeover, and that it is never two owners (A1, A4, I7).
+ * costs a takeover, and that it is never two owners (A1, A4, I7). Voters abstain without a delay, so that every short outage begins and ends abstentions.
  * Covers: node-agent/leases/keeper/abstentions worker/decide/leases/abstentions node-agent/leases/keeper/promises node-agent/link/transport
  */
 import { deepEqual, equal, ok } from 'node:assert/strict';
@@ -11,6 +11,7 @@ import {
   guardState,
   leaseMs,
   livesOnPromises,
+  NO_DELAY,
   runsAbove,
   runsOnlyOn,
   SETTLED_MS,
@@ -33,7 +34,7 @@ const whose: Readonly<Record<string, readonly string[]>> = {
 
 clusterTest(
   'uplinks come and go: nobody notices, whoever has them, and a standby that is rebooted while they are away costs nothing',
-  { ...served(), timeoutMs: 500_000 },
+  { ...served(names, NO_DELAY), timeoutMs: 500_000 },
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);
     const watch = await Watch.start(cluster);
@@ -81,7 +82,7 @@ clusterTest(
 
 clusterTest(
   'the owner alone has lost the coordinator: nobody abstains, so its death is a takeover as ever; a standby whose agent is upgraded then costs nothing',
-  { ...served(), timeoutMs: 300_000 },
+  { ...served(names, NO_DELAY), timeoutMs: 300_000 },
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);
     await safe(cluster);
@@ -146,7 +147,7 @@ async function outlivedOrStopped(
 
 clusterTest(
   'a voter is lost within the first seconds of an outage: its owner goes on, or stops in time; later it goes on',
-  { ...served(), timeoutMs: 400_000 },
+  { ...served(names, NO_DELAY), timeoutMs: 400_000 },
   async (cluster, t) => {
     await runningOnAlice(cluster);
     const watch = await Watch.start(cluster);
@@ -192,7 +193,7 @@ clusterTest(
 
 clusterTest(
   'the coordinator is back for a moment only, and a voter is lost in it: its owner goes on, or stops in time, and nobody else starts',
-  { ...served(), timeoutMs: 400_000 },
+  { ...served(names, NO_DELAY), timeoutMs: 400_000 },
   async (cluster, t) => {
     await runningOnAlice(cluster);
     const watch = await Watch.start(cluster);

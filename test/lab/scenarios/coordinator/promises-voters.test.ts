@@ -48,7 +48,7 @@ async function said(cluster: Cluster, what: RegExp): Promise<void> {
 }
 
 clusterTest(
-  'a voter dies a moment before the coordinator: the owner stops in time and nobody starts the group; if it was lost a minute before, nothing happens',
+  'a voter dies a moment before the coordinator: the owner stops in time and nobody starts the group; if it was dropped before, nothing happens',
   { ...served(), timeoutMs: 300_000 },
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);
@@ -81,7 +81,7 @@ clusterTest(
 
     await step(t, 'until it is dropped the status warns; then an outage costs nothing', async (t) => {
       const lostMs = monotonicMs();
-      await foretold(cluster, ({ reason = '' }) => /carol is lost \(after a minute/.test(reason), 'the warning');
+      await foretold(cluster, ({ reason = '' }) => /carol is lost \(after 30s /.test(reason), 'the warning');
       await said(cluster, /an outage of the coordinator would stop web: .*carol is lost/);
       equal((await checked(cluster)).code, 1);
       await safeWith(cluster, ['alice', 'bob'], DROPPED_MS);
@@ -106,7 +106,7 @@ clusterTest(
 const two = ['alice', 'bob'];
 
 clusterTest(
-  'of two nodes one dies: an outage right after that stops the owner, one a minute later does not; then only confirm-dead lets the other take over',
+  'of two nodes one dies: an outage right after that stops the owner, one after it was dropped does not; then only confirm-dead lets the other take over',
   { ...served(two), timeoutMs: 300_000 },
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);
@@ -127,7 +127,7 @@ clusterTest(
 
     await step(
       t,
-      'alone for a minute, it is its only voter: the status says so, and an outage costs nothing',
+      'once the other is dropped, it is its only voter: the status says so, and an outage costs nothing',
       async (t) => {
         const outage = await safeWith(cluster, ['alice'], DROPPED_MS);
         equal(outage.takeover, false);

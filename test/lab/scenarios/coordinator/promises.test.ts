@@ -4,6 +4,7 @@
  * Covers: node-agent/leases/keeper/promises node-agent/peers worker/decide/leases/voters worker/decide/status/outage node-agent/peers/lan
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
+import { ABSTAIN_AFTER_MS } from '../../../../schemas/limits.ts';
 import { Client, type Cluster, type Host, signalAll, until, VIP } from '../../index.ts';
 import {
   backAsBefore,
@@ -69,7 +70,7 @@ clusterTest(
         });
         equal(told.code, 69, told.stderr);
         match(told.stdout, /web goes on alone, whatever becomes of bob, carol/);
-        await lasting(AWAY_MS, 'the outage');
+        await lasting(AWAY_MS - ABSTAIN_AFTER_MS, 'the rest of the outage');
         await backAsBefore(cluster, 'alice', 1);
         await cluster.healthy();
       });

@@ -153,7 +153,7 @@ clusterTest(
       await lab.host('bob').writeFile('/var/lib/holdfast/notify.yaml', file);
       await product.stopCoordinator();
       const stoppedMs = Date.now();
-      // alone it goes on, or gives up: it depends on whether it has been without the other voter for a minute
+      // alone it goes on, or gives up: it depends on whether the other voter has been dropped yet
       const kinds = ['agent.lives-on-promises', 'agent.lease-lost'];
       const call = await until(() => own.calls.find(({ data }) => kinds.includes(data.kind)), {
         deadlineMs: 40_000,

@@ -4,18 +4,29 @@
  */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import type { Operation } from '../../../../schemas/api/api.ts';
-import { PEER_PORT } from '../../../../schemas/limits.ts';
+import { ABSTAIN_AFTER_MS, PEER_PORT } from '../../../../schemas/limits.ts';
 import { type Cluster, type Host, monotonicMs } from '../../index.ts';
-import { backAsBefore, leaseMs, renewMs, SETTLED_MS, safe, served, stopsInTime, Watch } from '../outage-steps.ts';
+import {
+  backAsBefore,
+  goesOnWithout,
+  leaseMs,
+  renewMs,
+  SETTLED_MS,
+  safe,
+  served,
+  stopsInTime,
+  Watch,
+} from '../outage-steps.ts';
 import { clusterTest, lasting, restartAgent, runningOnAlice, stateDir } from '../steps.ts';
 
-const FOR = '15s';
+/** A drill that ends before voters would abstain. */
+const SHORT_MS = 15_000;
 
 /** Begins a drill, does `meanwhile` when it is under way, and waits for the result. */
-async function drill(cluster: Cluster, meanwhile: (begun: Operation) => Promise<void>) {
+async function drill(cluster: Cluster, meanwhile: (begun: Operation) => Promise<void>, forMs = SHORT_MS) {
   const { product } = cluster;
   const begun = JSON.parse(
-    await product.mustCli(['drill', 'coordinator', '--for', FOR, '--wait', '0s', '--json']),
+    await product.mustCli(['drill', 'coordinator', '--for', `${forMs}ms`, '--wait', '0s', '--json']),
   ) as Operation;
   await meanwhile(begun);
   const { code, stdout } = await product.cli(['op', 'wait', begun.id, '--wait', '60s', '--json'], {
@@ -38,7 +49,7 @@ async function onlyByLan(cluster: Cluster, host: Host): Promise<void> {
 
 clusterTest(
   'a drill finds what an outage of the coordinator would stop, no client notices it, and then a real outage does just that',
-  { ...served(), timeoutMs: 300_000 },
+  { ...served(), timeoutMs: 400_000 },
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);
     const carol = cluster.host('carol');
@@ -46,8 +57,12 @@ clusterTest(
     await safe(cluster);
     const watch = await Watch.start(cluster);
     const { epoch } = (await cluster.status()).groups.web ?? {};
+    const cutAfter = async (ms: number) => {
+      await lasting(ms, 'the time until the fault');
+      await carol.cut('lan');
+    };
 
-    await watch.unnoticed(t, 'a drill while all is well', 'alice', async () => {
+    await watch.unnoticed(t, 'a drill of a healthy cluster', 'alice', async () => {
       const { code, operation } = await drill(cluster, async ({ id }) => {
         const another = await cluster.product.cli(['drill', 'coordinator']);
         equal(another.code, 1);
@@ -56,11 +71,16 @@ clusterTest(
       deepEqual([code, operation.state, operation.drill?.groups.web?.verdict], [0, 'succeeded', 'goes-on']);
     });
 
-    await watch.unnoticed(t, 'a drill in which a voter is cut off after some seconds', 'alice', async () => {
-      const { code, operation } = await drill(cluster, async () => {
-        await lasting(5 * renewMs, 'the time in which it would have abstained');
-        await carol.cut('lan');
-      });
+    await watch.unnoticed(t, 'a drill in which a voter is cut off before it would abstain', 'alice', async () => {
+      const { code, operation } = await drill(cluster, () => cutAfter(5 * renewMs));
+      deepEqual([code, operation.drill?.groups.web?.verdict], [3, 'stops'], operation.progress);
+    });
+    await carol.mend('lan');
+    await safe(cluster);
+
+    await watch.unnoticed(t, 'a drill in which a voter is cut off after it would abstain', 'alice', async () => {
+      const cutMs = ABSTAIN_AFTER_MS + 5 * renewMs;
+      const { code, operation } = await drill(cluster, () => cutAfter(cutMs), cutMs + 2 * leaseMs);
       deepEqual([code, operation.drill?.groups.web?.verdict], [0, 'goes-on'], operation.progress);
     });
 
@@ -71,6 +91,7 @@ clusterTest(
       t.diagnostic(operation.progress);
       const shown = await cluster.product.mustCli(['op', 'show', operation.id]);
       match(shown, /STOPS: 1 of 1 group would have stopped: web/);
+      match(shown, /a voter that is lost in the 30s before the outage, or in its first 30s, stops its groups/);
       match(
         await cluster.product.cli(['doctor']).then(({ stdout }) => stdout),
         /the last one, .*web would have stopped/,
@@ -95,9 +116,9 @@ clusterTest(
 
     // and now without the coordinator
     await safe(cluster);
-    await watch.unnoticed(t, 'an outage in which a voter is cut off after some seconds', 'alice', async () => {
+    await watch.unnoticed(t, 'an outage in which a voter is cut off after it has abstained', 'alice', async () => {
       await cluster.product.stopCoordinator('SIGKILL');
-      await lasting(5 * renewMs, 'the time in which it abstains');
+      await goesOnWithout(alice, ['carol']);
       await carol.cut('lan');
       await lasting(SETTLED_MS, 'two takeovers');
       await backAsBefore(cluster, 'alice', epoch ?? 0);

@@ -16,16 +16,12 @@ import {
   until,
 } from '../../index.ts';
 import { agentLog, offerPackages } from '../../product/packaged-node.ts';
+import { installWatchdog, WATCHDOG_LOG, watchdogEnvironment } from '../../product/watchdog.ts';
 import { allOnline, pacemakerPackages } from '../../services/pacemaker.ts';
-import { fakeWatchdogLibrary } from '../../tools/native.ts';
 import { type Step, stepsOf } from '../walk.ts';
 
 const PAGE = 'docs/pacemaker.md';
-const WATCHDOG = '/dev/watchdog';
 export const CLUSTER = 'shop';
-
-/** What a process needs to see the watchdog of its host. */
-const watchdogEnvironment = async () => ({ LD_PRELOAD: await fakeWatchdogLibrary(), FAKE_WATCHDOG: WATCHDOG });
 
 export class Changeover {
   readonly lab: Lab;
@@ -95,18 +91,9 @@ export class Changeover {
 export async function installHoldfast(host: Host, lab: Lab): Promise<void> {
   await offerPackages(host, lab.dir, ['holdfast']);
   await host.mustExec(['apt-get', 'install', '/root/holdfast_quick.deb']);
-  const environment = Object.entries(await watchdogEnvironment()).map(
-    ([name, value]) => `Environment=${name}=${value}\n`,
-  );
-  const device = `ln -sf null ${WATCHDOG}; mkdir -p ${WATCHDOG}.sys; echo 0 >${WATCHDOG}.sys/nowayout`;
-  await host.mustExec(['sh', '-ec', device]);
-  const units = '/etc/systemd/system';
+  await installWatchdog(host);
   await host.writeFile(
-    `${units}/holdfast-guard.service.d/lab.conf`,
-    `[Service]\nExecStartPre=+/bin/sh -ec '${device}'\n${environment.join('')}`,
-  );
-  await host.writeFile(
-    `${units}/holdfast.service.d/lab.conf`,
+    '/etc/systemd/system/holdfast.service.d/lab.conf',
     '[Service]\nStandardError=append:/var/log/holdfast.log\n',
   );
   await host.mustExec(['systemctl', 'daemon-reload']);
@@ -114,7 +101,7 @@ export async function installHoldfast(host: Host, lab: Lab): Promise<void> {
 
 /** What the watchdog of a host has seen since its boot, each kind once: `open`, `pet`, `magic`; `left` would be a reset. */
 export async function watchdogSaw(host: Host): Promise<Set<string>> {
-  return new Set((await host.readFile(`${WATCHDOG}.log`)).match(/^\w+/gm));
+  return new Set((await host.readFile(WATCHDOG_LOG)).match(/^\w+/gm));
 }
 
 /** The steps from a heading to the next one. */
