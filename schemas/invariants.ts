@@ -21,7 +21,7 @@ export const INVARIANTS = {
   'epochs-rise': 'P2: the highest epoch that a node has seen never goes back',
   'starts-a-new-epoch': 'P2: a node takes up only a grant above every epoch that it has seen',
   'waits-out-quarantine': 'P3: a node takes up no grant in its quarantine',
-  'keeps-its-word': 'P4, A3: a node takes up no grant against its promise or abstention',
+  'honours-promises': 'P4, A3: a node takes up no grant against its promise or abstention',
   'disk-then-guard': 'P2, O4: an epoch is on disk, then the guard is armed, then the group starts',
   'stores-before-answering': 'P1, A1: epochs and abstentions are stored before a promise is answered',
   'promises-not-its-own': 'P1: a node promises nothing about a group that it has',

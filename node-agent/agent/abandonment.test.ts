@@ -1,6 +1,8 @@
-/** O6: what `holdfast leave` tells the coordinator, against its decisions. */
+/** O6: what `holdfast leave` reports to the coordinator, against its decisions. */
+
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
+import { RESTS_PAUSED } from '../../schemas/wire/abilities.ts';
 import { replySchema } from '../../schemas/wire/reply.ts';
 import { reportSchema } from '../../schemas/wire/report.ts';
 import { statusOf } from '../../worker/decide/status/status.ts';
@@ -8,7 +10,14 @@ import { TestCluster } from '../../worker/decide/testing/cluster.ts';
 import { abandonmentProblem, abandonmentReport } from './abandonment.ts';
 
 const DAY_MS = 86_400_000;
-const sender = { id: 'r', node: 'alice', history: 'h1', agentVersion: '0.1.0', leaseMs: 4_000 };
+const sender = {
+  id: 'r',
+  node: 'alice',
+  history: 'h1',
+  agentVersion: '0.1.0',
+  leaseMs: 4_000,
+  abilities: [RESTS_PAUSED],
+};
 const guard = (epoch = 1) => ({ incarnation: 'alice-1', groups: new Map([['db', { state: 'armed', epoch }]]) });
 
 function leaves(cluster, state = guard()) {
@@ -25,6 +34,8 @@ function paused() {
 test('a group that was left running is granted to nobody after its pause, until its node is confirmed dead', () => {
   const cluster = paused();
   equal(leaves(cluster), undefined);
+  cluster.tickAfter(60_000, ['bob']);
+  match(statusOf(cluster.state, cluster.now).groups.db.reason, /confirm-dead alice`; .*paused/);
   cluster.tickAfter(400 * DAY_MS, ['bob']);
   const reply = replySchema.parse(cluster.claim('bob', { seenForMs: 400 * DAY_MS }));
   deepEqual(reply.grants, []);
@@ -49,6 +60,6 @@ test('a reply that does not renew a paused lease proves nothing', () => {
   match(leaves(paused(), { ...guard(), incarnation: 'alice-2' }), /another incarnation/);
 });
 
-test('a node without leases has nothing to tell', () => {
+test('a node without leases has nothing to report', () => {
   equal(abandonmentReport(sender, { ...guard(), groups: new Map() }, 1), undefined);
 });

@@ -3,12 +3,11 @@
  * so it grants these groups to nobody until an operator confirms that they are gone. Pure.
  */
 import { ABANDONED_MS, PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../schemas/limits.ts';
-import { RESTS_PAUSED } from '../../schemas/wire/abilities.ts';
 import type { Reply } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import type { GuardState } from '../guard/index.ts';
 
-type Sender = Pick<Report, 'id' | 'node' | 'history' | 'agentVersion' | 'leaseMs' | 'coordinator'>;
+type Sender = Pick<Report, 'id' | 'node' | 'history' | 'agentVersion' | 'leaseMs' | 'abilities' | 'coordinator'>;
 
 /** To be sent when the agent has ended: a later report of it would shorten the rest. @returns undefined if the guard has no lease to abandon. */
 export function abandonmentReport(
@@ -23,7 +22,7 @@ export function abandonmentReport(
   if (incarnation === undefined || leases.length === 0) return undefined;
   return {
     ...{ type: 'report', version: [PROTOCOL_MAJOR, PROTOCOL_MINOR], ...sender, incarnation, sentMs: Math.ceil(nowMs) },
-    ...{ revision: 0, quarantineMs: 0, leases, claims: [], releases: [], abilities: [RESTS_PAUSED] },
+    ...{ revision: 0, quarantineMs: 0, leases, claims: [], releases: [] },
   };
 }
 

@@ -7,8 +7,11 @@ import { guardFireInstant, type KeepEvent, type KeepState, QUARANTINE_NOTE, rest
 import type { Machine } from './machine.ts';
 import type { Parts } from './parts.ts';
 
-/** So much of a pause must remain: the start of a guard, and its answers, may each take seconds before they count as failed. */
-const LEAST_REST_MS = 30_000;
+/** So much of a pause must remain: other groups stop first, and the start of a guard may take seconds before it counts as failed. */
+const LEAST_REST_MS = 60_000;
+
+/** How long the other groups may take to go down. Meanwhile the paused ones have no guard. */
+const OTHERS_DOWN_MS = 20_000;
 
 /** The paused groups that go on. None where a watchdog resets the machine, as it does when its guard is gone. */
 export function outliveGuard({ leases, hostReset }: KeepState, nowMs: number): string[] {
@@ -20,7 +23,7 @@ export function outliveGuard({ leases, hostReset }: KeepState, nowMs: number): s
     .map(([group]) => group);
 }
 
-/** True for an event that needs the guard, or would change what the next one is told, while these groups wait for it. */
+/** True for an event that needs the guard, or would change what the new guard is given, while these groups wait for it. */
 export function waitsForGuard(paused: readonly string[], event: KeepEvent): boolean {
   if (event.type === 'unprotected') return paused.includes(event.group);
   return event.type === 'reply' || event.type === 'ask' || event.type === 'promised';
@@ -37,9 +40,13 @@ export interface Replacement {
 export async function replaceGuard({ paused, keep, machine, parts }: Replacement): Promise<void> {
   const { clock } = machine;
   const isAlone = () => Object.keys(keep().leases).every((group) => paused.includes(group));
-  const untilMs = clock.bootMs() + keep().timing.stopMs;
+  const waitFor = async (isMet: () => boolean, withinMs: number) => {
+    const untilMs = clock.bootMs() + withinMs;
+    while (!isMet() && clock.bootMs() < untilMs) await clock.sleep(CLOCK_GRANULARITY_MS);
+  };
+  await waitFor(isAlone, OTHERS_DOWN_MS);
   // the journal ends with this agent
-  while ((!isAlone() || parts.journal.pending > 0) && clock.bootMs() < untilMs) await clock.sleep(CLOCK_GRANULARITY_MS);
+  await waitFor(() => parts.journal.pending === 0, keep().timing.stopMs);
   if (!isAlone()) throw new Error('other groups are not down in time');
   const guard = await machine.connectGuard(() => undefined);
   try {
@@ -47,11 +54,10 @@ export async function replaceGuard({ paused, keep, machine, parts }: Replacement
     const state = keep();
     if ((await guard.state()).incarnation !== undefined) throw new Error('the guard that was lost still runs');
     await guard.note(QUARANTINE_NOTE, String(state.quarantineEndMs));
-    // it may not end before it is told
+    // longer by S: the guard refuses a promise that has ended by the time that it arrives
     for (const [group, promise] of Object.entries(state.promises))
       if (promise.untilMs > clock.bootMs())
         await guard.promise({ ...promise, group, untilMs: promise.untilMs + state.timing.stopMs });
-    await guard.setIncarnation(state.incarnation);
     for (const [group, lease] of Object.entries(state.leases)) {
       const until = (deadlineMs: number) => {
         return { group, epoch: lease.epoch, deadlineMs, fireAtMs: guardFireInstant(state, lease, deadlineMs) };
@@ -64,6 +70,8 @@ export async function replaceGuard({ paused, keep, machine, parts }: Replacement
       // last: it renews the lifetime of the addresses that the guard knows
       await guard.rest(until(restsUntil(lease)));
     }
+    // only now: after a failure these leases are released, and the next agent must not renew them
+    await guard.setIncarnation(state.incarnation);
   } finally {
     guard.close();
   }

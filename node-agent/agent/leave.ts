@@ -1,10 +1,12 @@
 /** A node leaves its cluster and stops nothing: what runs there is left for another cluster manager to find. */
+
 import { randomUUID } from 'node:crypto';
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { LEASE_PROFILES } from '../../schemas/limits.ts';
 import { unitsOf } from '../groups/index.ts';
 import { GuardClient, GuardError, type GuardState } from '../guard/index.ts';
+import { abilitiesWith } from '../leases/index.ts';
 import { loadIdentity, reportOnce } from '../link/index.ts';
 import { AGENT_UNIT, leaveAddress, leaveUnits } from '../resources/index.ts';
 import { identityFiles, StateFile } from '../state/index.ts';
@@ -22,7 +24,7 @@ import {
 import { VERSION } from '../version.ts';
 import { abandonmentProblem, abandonmentReport } from './abandonment.ts';
 
-/** A group is left running only with so much of its pause ahead: where the coordinator cannot be told, only the pause keeps other nodes from starting it. */
+/** A group is left running only with so much of its pause ahead: where the coordinator does not acknowledge the report, only the pause keeps other nodes from starting it. */
 export const LEAST_PAUSE_MS = 24 * 3_600_000;
 
 const ANSWER_MS = 10_000;
@@ -32,13 +34,13 @@ export type Left =
   | { readonly outcome: 'not-paused'; readonly groups: readonly string[] }
   | { readonly outcome: 'old-guard' }
   /** Nothing was taken from the guard. The coordinator has not stored that these groups stay here. */
-  | { readonly outcome: 'not-told'; readonly groups: readonly string[]; readonly why: string }
+  | { readonly outcome: 'not-reported'; readonly groups: readonly string[]; readonly why: string }
   | {
       readonly outcome: 'left';
       readonly groups: readonly { readonly group: string; readonly pauseLeftMs: number }[];
       readonly addresses: readonly string[];
-      /** Why the coordinator does not know of it, where that risk was accepted. */
-      readonly notTold?: string;
+      /** Why the coordinator has not stored `groups`, where that risk was accepted. */
+      readonly reportError?: string;
     };
 
 /** @returns the leases, by their names, that the guard must go on protecting. */
@@ -53,7 +55,7 @@ export function notPaused({ groups }: Pick<GuardState, 'groups'>, nowMs: number)
 /**
  * May be repeated after a failure: the configuration, by which it finds addresses and units, goes last.
  * @param agent `stop` ends the agent without a handover; `start` undoes that.
- * @param mayRunTwice leave also if the coordinator cannot be told.
+ * @param mayRunTwice leave also if the coordinator does not acknowledge the report.
  */
 export async function leave(
   stateDir: string,
@@ -87,15 +89,15 @@ async function abandonAll(
   called: (lease: string) => string,
   mayRunTwice: boolean,
 ): Promise<Left> {
-  await guard.hello();
+  const abilities = abilitiesWith(await guard.hello(), false);
   // the agent may have got a group, or the end of a pause, before it ended
   const state = await guard.state();
   const open = notPaused(state, bootMs());
   if (open.length > 0) return { outcome: 'not-paused', groups: open.map(called) };
   const armed = [...state.groups].filter(([, lease]) => lease.state === 'armed');
-  const why = await tellCoordinator(stateDir, state).catch(textOf);
+  const why = await reportAbandonment(stateDir, state, abilities).catch(textOf);
   if (why !== undefined && !mayRunTwice)
-    return { outcome: 'not-told', groups: armed.map(([name]) => called(name)), why };
+    return { outcome: 'not-reported', groups: armed.map(([name]) => called(name)), why };
   try {
     for (const [name, { epoch }] of armed) await guard.abandon(name, epoch);
   } catch (error) {
@@ -103,11 +105,15 @@ async function abandonAll(
     throw error;
   }
   const groups = armed.map(([name, { fireAtMs }]) => ({ group: called(name), pauseLeftMs: fireAtMs - bootMs() }));
-  return { outcome: 'left', groups, addresses: [], ...(why === undefined ? {} : { notTold: why }) };
+  return { outcome: 'left', groups, addresses: [], ...(why === undefined ? {} : { reportError: why }) };
 }
 
 /** @returns why the coordinator has not stored that the guard's leases are abandoned; undefined: it has, or there are none. */
-async function tellCoordinator(stateDir: string, state: GuardState): Promise<string | undefined> {
+async function reportAbandonment(
+  stateDir: string,
+  state: GuardState,
+  abilities: string[],
+): Promise<string | undefined> {
   if (state.groups.size === 0) return undefined;
   const files = new StateFile(stateDir);
   const [identity, config, { coordinator }] = await Promise.all([
@@ -123,6 +129,7 @@ async function tellCoordinator(stateDir: string, state: GuardState): Promise<str
     history,
     agentVersion: VERSION,
     leaseMs,
+    abilities,
     coordinator: coordinator ?? undefined,
   };
   const report = abandonmentReport(sender, state, bootMs());

@@ -299,7 +299,9 @@ export class AgentLoop {
     replaceGuard({ paused, keep: () => this.#keep, machine: this.#machine, parts: this.#parts }).then(
       () => this.leave(ending),
       (error: unknown) => {
-        this.#options.log.warn(`no new guard (${textOf(error)}): the paused groups are stopped as well`);
+        const detail = `no new guard (${textOf(error)}): the paused groups are stopped as well`;
+        this.#options.log.warn(detail, { event: 'agent.guard-lost' });
+        this.#parts.journal.add({ kind: 'agent.guard-lost', severity: 'error', detail });
         this.#awaitGuard = [];
         this.#stopUnguarded();
       },

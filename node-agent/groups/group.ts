@@ -39,6 +39,9 @@ import type { GroupInUse } from './saved-config.ts';
 import type { Planned } from './slot.ts';
 import { Slots } from './slots.ts';
 
+/** A refused event leaves nothing scheduled, so monitoring resumes with a tick after this time. */
+const AFTER_REFUSAL_MS = 1_000;
+
 /** What is stopped sooner than this is told of by its event alone. */
 const TOLD_AFTER_MS = 2_000;
 
@@ -339,7 +342,7 @@ export class Group {
     return { name: this.name, declarations: declarations(this.#state.resources), live: declarations(this.#live) };
   }
 
-  /** What a guard has to know of it. */
+  /** The holdings to register with a new guard. */
   async holdings(): Promise<Holding[]> {
     return (await Promise.all(this.#live.map(({ key }) => this.#slots.get(key)?.resource.holdings() ?? []))).flat();
   }
@@ -414,7 +417,8 @@ export class Group {
     for (const effect of outcome.effects) this.#carryOut(effect);
     this.#slots.forget(this.#state);
     if (event.type === 'stopped') this.#tellOnlyStops();
-    this.#schedule(nowMs);
+    const isRefused = outcome.effects.some(({ kind }) => kind === 'invariant-broken');
+    this.#schedule(Math.min(runDue(this.#state, nowMs) ?? Infinity, isRefused ? nowMs + AFTER_REFUSAL_MS : Infinity));
     if (outcome.state !== before) this.#options.onChange();
   }
 
@@ -457,10 +461,9 @@ export class Group {
     if (done) this.#options.onOnlyStops?.();
   }
 
-  #schedule(nowMs: number): void {
+  #schedule(due: number): void {
     this.#clock.clear(this.#timer);
-    const due = runDue(this.#state, nowMs);
-    if (due === undefined) return;
+    if (due === Infinity) return;
     const waitMs = Math.min(Math.max(1, due - this.#clock.bootMs() + 1), MAX_TIMER_MS);
     this.#timer = this.#clock.setTimeout(() => this.#apply({ type: 'tick' }), waitMs);
   }

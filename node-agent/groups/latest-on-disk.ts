@@ -41,14 +41,14 @@ export class LatestOnDisk<T> {
   /** As `save`, but writes only if the condition does not hold for what is on disk, or on its way there. */
   async ensure(holds: (value: T) => boolean): Promise<string | undefined> {
     if (holds(this.#stored) && (this.#writing === undefined || holds(this.#writing.value))) return undefined;
-    return await this.save();
+    return (await this.save()) ?? (holds(this.#stored) ? undefined : 'it was changed meanwhile');
   }
 
   async #write(): Promise<string | undefined> {
     const { latest, write, onNotWritable } = this.#options;
     this.#next = undefined;
-    const value = latest();
     try {
+      const value = latest();
       this.#writing = { value };
       if (JSON.stringify(value) !== JSON.stringify(this.#stored)) await write(value);
       this.#stored = value;

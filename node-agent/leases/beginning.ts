@@ -41,7 +41,10 @@ export async function beginning(options: BeginningOptions): Promise<Beginning> {
   // before the coordinator has said anything
   const timing = config?.timing ?? LEASE_PROFILES.default;
   // Epochs of another life of the cluster, from before this node joined again, say nothing about this one.
-  const otherLife = identity.history !== null && saved.history !== null && saved.history !== identity.history;
+  // Under another name they would make this machine pass for the one that had that name (A5).
+  const otherLife =
+    (identity.history !== null && saved.history !== null && saved.history !== identity.history) ||
+    (saved.node ?? identity.node) !== identity.node;
   const epochs = otherLife ? {} : saved.epochs;
   const found = await guard.state();
   const adopted = found.incarnation !== undefined;

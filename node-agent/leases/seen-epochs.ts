@@ -68,7 +68,7 @@ export class SeenEpochs {
   async #write({ kind: _, ...seen }: Persist): Promise<void> {
     const { history } = seen;
     const { files, saveHistory, stateDir, identity, log } = this.#options;
-    await files.saveEpochs(seen);
+    await files.saveEpochs({ ...seen, node: identity.node });
     if (history !== identity.history) await saveHistory(history);
     if (this.#told.size === 0) return;
     this.#told.clear();

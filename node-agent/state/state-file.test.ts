@@ -3,9 +3,9 @@ import { mkdtemp, readFile, rm, watch } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { LEASE_PROFILES } from '../../schemas/limits.ts';
+import { LEASE_PROFILES, MAX_GROUPS, MAX_RESOURCES_PER_GROUP } from '../../schemas/limits.ts';
 import { declare } from '../../schemas/resources/index.ts';
-import type { NodeGroup } from '../../schemas/wire/reply.ts';
+import { type NodeGroup, nodeConfigSchema } from '../../schemas/wire/reply.ts';
 import { StateFile } from './state-file.ts';
 
 test('two hundred epochs that come at once are on disk after two writes, each before whoever asked is told', async () => {
@@ -117,3 +117,26 @@ test('while a node abstains, its epochs are not where an agent looks that knows 
     await rm(dir, { recursive: true });
   }
 });
+
+const vip = (id, number) => declare({ type: 'vip', id, address: `10.0.${number >> 8}.${number & 255}/16` });
+const groupOf = (name, resources) => ({ name, on: ['alice'], requiresUplink: false, fence: 'guard', resources });
+const numbered = (length, make) => Array.from({ length }, (_, number) => make(`n${number}`, number));
+
+for (const [what, groups] of Object.entries({
+  'more groups than a document': numbered(MAX_GROUPS + 1, (name, number) => groupOf(name, [vip('ip', number)])),
+  'more resources than a group': [groupOf('db', numbered(MAX_RESOURCES_PER_GROUP + 1, vip))],
+  'one id twice': [groupOf('db', [vip('ip', 1), vip('ip', 2)])],
+}))
+  test(`a configuration with ${what}, as during a change, is read back whole, and older agents can read the file`, async () => {
+    let text = '';
+    const files = new StateFile('/', {
+      read: async () => text,
+      write: async (_, written) => {
+        text = written;
+      },
+    });
+    const config = { revision: 1, timing: LEASE_PROFILES.default, groups };
+    await files.saveConfig(config);
+    deepEqual(await files.config(), config);
+    equal(nodeConfigSchema.safeParse(JSON.parse(text)).success, true);
+  });

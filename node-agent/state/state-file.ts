@@ -2,9 +2,11 @@
  * What must survive the agent and the host: the highest epochs it has seen, on disk before the agent acts on one; and its last configuration, so
  * that after a restart without a coordinator it can still verify that everything is stopped.
  */
+
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import * as z from 'zod';
+import { MAX_GROUPS, MAX_RESOURCES_PER_GROUP } from '../../schemas/limits.ts';
 import { nameSchema } from '../../schemas/names.ts';
 import { declarationSchema, type ResourceDeclaration } from '../../schemas/resources/index.ts';
 import { asKnownBy, knowsType } from '../../schemas/wire/abilities.ts';
@@ -20,6 +22,8 @@ import { parseJson, readIfThere, writeFileDurably } from '../system/index.ts';
 
 const epochsSchema = z.object({
   history: z.string().nullable(),
+  /** The name under which this machine has seen them. Left out by older agents. */
+  node: z.string().optional(),
   epochs: z.record(z.string(), z.int().nonnegative()),
   /** The longest promise that this node has given and that may still run, ms (P3). */
   promiseMs: z.int().nonnegative().default(0),
@@ -76,6 +80,8 @@ const savedSchema = nodeConfigSchema.extend({
     .optional(),
   /** Groups that run everywhere, which an agent that does not know them would stop: they have no lease. */
   everywhere: z.array(nodeGroupSchema).optional(),
+  /** All groups, where a change has them exceed the limits of a document or repeat an id for a while. The keys above then have the part that fits. */
+  inChange: z.array(nodeGroupSchema.extend({ resources: z.array(declarationSchema) })).optional(),
 });
 type Saved = z.infer<typeof savedSchema>;
 
@@ -97,6 +103,15 @@ export type KeptGroup = z.infer<typeof keptSchema>;
 const asFirstKnown = (resource: ResourceDeclaration) => asKnownBy([], resource);
 
 function toSave(config: NodeConfig): Saved {
+  const fitting = config.groups.slice(0, MAX_GROUPS).map((group) => {
+    const unique = group.resources.filter(({ id }, at, all) => all.findIndex((one) => one.id === id) === at);
+    return { ...group, resources: unique.slice(0, MAX_RESOURCES_PER_GROUP) };
+  });
+  const fits = config.groups.every(({ resources }, at) => resources.length === fitting[at]?.resources.length);
+  return { ...forOlderAgents({ ...config, groups: fitting }), ...(fits ? {} : { inChange: config.groups }) };
+}
+
+function forOlderAgents(config: NodeConfig): Saved {
   const everywhere = config.groups.filter((group) => group.everywhere === true);
   const leased = config.groups.filter((group) => group.everywhere !== true);
   const newer = leased.flatMap(({ name, resources }) =>
@@ -115,7 +130,8 @@ function toSave(config: NodeConfig): Saved {
   };
 }
 
-function fromSaved({ newer = [], everywhere = [], ...config }: Saved): NodeConfig {
+function fromSaved({ newer = [], everywhere = [], inChange, ...config }: Saved): NodeConfig {
+  if (inChange !== undefined) return { ...config, groups: inChange };
   const groups = config.groups.map((group) => {
     const whole = (known: ResourceDeclaration) =>
       newer.find((one) => one.group === group.name && one.resource.id === known.id)?.resource ?? known;

@@ -44,13 +44,12 @@ const haltedSchema = z.object({
 export const outageWindowsSchema = z.object({
   /** A lost node stays a voter for this time. An outage that begins meanwhile stops the group. */
   voterTimeoutMs: z.int(),
-  /**
-   * After this time of an outage all voters have abstained. Before, a lost voter stops the group; after, a lost owner has to boot or be confirmed dead.
-   * Null: not all of them abstain.
-   */
+  /** After this time of an outage all voters have abstained; before, a lost voter stops the group. Null: not all of them abstain. */
   abstainAfterMs: z.int().nullable(),
+  /** After this time the first voter has abstained, and a lost owner may have to boot or be confirmed dead. Null: none abstains. */
+  failoverWithinMs: z.int().nullable(),
   /** Voters whose older agents abstain sooner than the document says. Left out: none. */
-  early: z.object({ nodes: z.array(nameSchema), afterMs: z.int() }).optional(),
+  early: z.array(nameSchema).optional(),
   /** Nodes whose agents are too old for abstentions. Left out: none. */
   unable: z.array(nameSchema).optional(),
 });
@@ -60,7 +59,7 @@ export type OutageWindows = z.infer<typeof outageWindowsSchema>;
 const outageSchema = z.object({
   /** It would keep running without the coordinator: every other voter has promised its owner to keep out. */
   survives: z.boolean(),
-  /** It would also outlive the loss of every other node, after `windows.abstainAfterMs`: all voters abstain. */
+  /** It would also outlive the loss of every other node as soon as the outage is noticed. With a later abstention only `windows` is set. */
   alone: z.literal(true).optional(),
   /** Left out: it does not run by the promises of other voters. */
   windows: outageWindowsSchema.optional(),

@@ -5,22 +5,20 @@ import { namesText } from './phrases.ts';
 
 /** @param owner of the one group that is meant. Left out: any group. */
 export function outageWindowsText(windows: OutageWindows, owner?: string): string[] {
-  const { voterTimeoutMs, abstainAfterMs, early, unable } = windows;
-  const first = abstainAfterMs === null ? undefined : `first ${formatDuration(abstainAfterMs)}`;
+  const { voterTimeoutMs, abstainAfterMs, failoverWithinMs, early, unable } = windows;
   const [group, who, name] = owner === undefined ? ['its groups', 'an owner', 'NODE'] : ['the group', owner, owner];
-  const before = `the ${formatDuration(voterTimeoutMs)} before the outage`;
-  const takeover = 'another node takes over when the coordinator is back';
+  const during = abstainAfterMs === null ? 'during it' : `in its first ${formatDuration(abstainAfterMs)}`;
+  const failover = 'failover works as usual when the coordinator is back';
   return [
-    `a voter that is lost in ${before}, or ${first === undefined ? 'during it' : `in its ${first}`}, stops ${group} until the coordinator is back`,
-    first === undefined
-      ? `if ${who} is lost during the outage, ${takeover}`
-      : `if ${who} is lost in the ${first}, ${takeover}; if later, it has to boot, or \`holdfast confirm-dead ${name}\``,
-    ...(early === undefined ? [] : [olderAgents(early.nodes, `after ${formatDuration(early.afterMs)} already`)]),
-    ...(unable === undefined ? [] : [olderAgents(unable, 'not at all')]),
+    `a voter that is lost in the ${formatDuration(voterTimeoutMs)} before the outage, or ${during}, stops ${group} until the coordinator is back`,
+    failoverWithinMs === null
+      ? `if ${who} is lost during the outage, ${failover}`
+      : `if ${who} is lost in the first ${formatDuration(failoverWithinMs)}, ${failover}; if later, or after its voters have shut down, it has to boot, or \`holdfast confirm-dead ${name}\``,
+    ...(early === undefined ? [] : [olderAgents(early, 'without `outage.abstainAfter`')]),
+    ...(unable === undefined ? [] : [olderAgents(unable, 'without abstentions')]),
   ];
 }
 
-function olderAgents(nodes: readonly string[], when: string): string {
-  const agents = nodes.length === 1 ? 'an older agent, which abstains' : 'older agents, which abstain';
-  return `${namesText(nodes)} ${nodes.length === 1 ? 'has' : 'have'} ${agents} ${when}`;
+function olderAgents(nodes: readonly string[], lacking: string): string {
+  return `${namesText(nodes)} ${nodes.length === 1 ? 'has an older agent' : 'have older agents'}, ${lacking}`;
 }

@@ -131,9 +131,7 @@ export class Calm {
       const owned = isSettled ? all.filter(([, group]) => group.owner === owner.node) : [];
       const named = new Map(owned.map(([name, group]) => [name, successor(group)]));
       for (const [name, node] of named) if (node === undefined) named.delete(name);
-      const waits = owned.map(
-        ([, { outage }]) => outage?.windows?.early?.afterMs ?? outage?.windows?.abstainAfterMs ?? SHORT_OUTAGE_MS,
-      );
+      const waits = owned.map(([, { outage }]) => outage?.windows?.failoverWithinMs ?? SHORT_OUTAGE_MS);
       const outageMs = random.chance(0.3)
         ? 0
         : Math.max(0, random.next() * Math.min(...waits, SHORT_OUTAGE_MS) - timing.leaseMs);

@@ -88,6 +88,11 @@ test('the timeline has the events of the group and of its nodes', () => {
   deepEqual(timelineOf(incident, [grant], events), [nodeLost]);
 });
 
+test('the timeline has no kind that released clients reject', () => {
+  const opening = event(4, 'group.failed');
+  deepEqual(timelineOf(incidentOf(spanOf(opening, null), []), [], [opening, event(5, 'invariant.broken')]), [opening]);
+});
+
 test('the timeline follows a group whose name changes meanwhile', () => {
   const renamed = (seq: number, group: string, from: string) =>
     event(seq, 'config.applied', { at: time(5), group, detail: `revision 2: renamed from ${from}` });

@@ -89,6 +89,8 @@ export function timelineOf(
   let renamedAt = '';
   return events.filter((event) => {
     const { at, group, node } = event;
+    // released clients reject an incident with a kind that they do not know
+    if (event.kind === 'invariant.broken') return false;
     // groups may have swapped names in one document: follow only one step
     if (at !== renamedAt && group !== undefined && isRenamed(event, called)) [called, renamedAt] = [group, at];
     const isOwn = node === undefined ? event.kind === 'config.applied' : nodes.has(node);

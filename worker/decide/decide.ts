@@ -109,6 +109,12 @@ export function decide(before: ClusterState, happened: CoordinatorEvent, now: nu
   const outcome = decideUnchecked(before, clock, happened, now);
   const broken = brokenInvariant(clock.state, happened, outcome, now);
   if (broken === undefined) return outcome;
+  if (happened.type === 'report' && happened.report.claims.length > 0) {
+    // a grant that is refused does not cost the node's other leases their renewals
+    const rest = decide(before, { ...happened, report: { ...happened.report, claims: [] } }, now);
+    const raised = raise(rest.state, broken, brokenText(broken, happened.type), now);
+    return { ...rest, state: raised.state, effects: [...rest.effects, ...raised.effects] };
+  }
   const refused = refuseEvent(clock.state, happened, broken, now);
   return { ...refused, effects: [...clock.effects, ...refused.effects] };
 }
@@ -130,8 +136,14 @@ export function refuseEvent(
     (state) => raise(state, broken, detail, now),
   ];
   const outcome = inTurn(before, steps, (state, step) => step(state));
-  if (report !== undefined)
-    return { ...outcome, verdicts: { problem: { code: 'malformed', detail }, leases: [], grants: [], refused: [] } };
+  if (happened.type === 'report') {
+    const leases = happened.report.leases
+      .filter(({ group }) => groupOfLease(before.durable, group)?.desired === 'stopped')
+      .map(({ group, epoch }) => ({ verdict: 'refused', group, epoch, reason: 'stopped by an operator' }) as const);
+    // an agent ignores the rest of a reply that has a problem
+    const problem = leases.length === 0 ? ({ code: 'malformed', detail } as const) : undefined;
+    return { ...outcome, verdicts: { problem, leases, grants: [], refused: [] } };
+  }
   return happened.type === 'group-stop' ? outcome : { ...outcome, refused: { code: 'internal', detail } };
 }
 

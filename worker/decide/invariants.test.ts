@@ -89,6 +89,33 @@ describe('a refused event', () => {
     equal(db({ type: 'tick' }, now + TAKEOVER_MS).lease.expired, true);
   });
 
+  test('still takes the lease of a stopped group from its owner', () => {
+    const cluster = TestCluster.running('alice');
+    cluster.handle({ type: 'group-stop', group: 'db', operation: 'op-1' });
+    const report = reportOf('alice', { leases: [{ group: 'db', epoch: 1 }] });
+    const { verdicts } = refuseEvent(cluster.state, { type: 'report', report }, broken, cluster.now);
+    deepEqual([verdicts.problem, verdicts.leases.map(({ verdict }) => verdict)], [undefined, ['refused']]);
+  });
+
+  test('is only the claims of a report, if the rest breaks nothing', () => {
+    const { state, now } = TestCluster.running('alice');
+    // stands in for a bug of the first attempt
+    const values = [1, 0];
+    const generation = { valueOf: () => values.pop() ?? 0 };
+    const claims = [{ group: 'web', renewal: null, seenForMs: 0 }];
+    const sender = {
+      version: [1, 0],
+      history: 'h1',
+      revision: 1,
+      quarantineMs: 0,
+      leaseMs: 4_000,
+      agentVersion: '0.1.0',
+    };
+    const report = reportOf('alice', { ...sender, leases: [{ group: 'db', epoch: 1 }], claims });
+    const outcome = decide(withDurable(state, { generation }), { type: 'report', report }, now);
+    deepEqual([outcome.verdicts.leases[0].verdict, kinds(outcome).at(-1)], ['renewed', 'invariant.broken error']);
+  });
+
   test('of an agent is stored under the same kind', () => {
     const cluster = TestCluster.running('alice');
     const told = {

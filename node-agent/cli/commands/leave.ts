@@ -42,10 +42,10 @@ async function leaveCluster(setting: Setting, { acceptRisk }: { readonly acceptR
         next: 'holdfast group pause --all --for 30d, and leave a few seconds later; if holdfast status says that the guard here is of another version, replace it first (docs/upgrade.md)',
       },
     );
-  if (left.outcome === 'not-told')
+  if (left.outcome === 'not-reported')
     throw new CliError(
       EXIT.refused,
-      `the coordinator could not be told that ${left.groups.join(', ')} will go on running here (${left.why}): another node would start a second copy when the pause ends; nothing was changed`,
+      `the coordinator has not acknowledged that ${left.groups.join(', ')} will go on running here (${left.why}): another node would start a second copy when the pause ends; nothing was changed`,
       {
         next: `holdfast leave again when the coordinator answers; if it is gone for good, holdfast leave --accept-risk=${TWICE_RISK} on every node`,
       },
@@ -65,11 +65,12 @@ async function leaveCluster(setting: Setting, { acceptRisk }: { readonly acceptR
 interface Remains {
   readonly groups: readonly { readonly group: string; readonly pauseLeftMs: number }[];
   readonly addresses: readonly string[];
-  readonly notTold?: string;
+  readonly reportError?: string;
 }
 
-/** The warning does not depend on `groups`: a run that repeats a broken one finds none, because the guard has forgotten them. */
-export function leftText({ groups, addresses, notTold }: Remains): string {
+/** Without `groups` nothing was reported, although something may run: the guard is gone, or has forgotten them in an earlier run. */
+export function leftText({ groups, addresses, reportError }: Remains): string {
+  const why = reportError === undefined ? '' : `the coordinator has not acknowledged this (${reportError}). `;
   return [
     'left: agent and guard have ended, and do not start at boot',
     ...groups.map(
@@ -77,9 +78,9 @@ export function leftText({ groups, addresses, notTold }: Remains): string {
         `${group} goes on running; its pause ends in ${formatDuration(Math.floor(pauseLeftMs / HOUR_MS) * HOUR_MS)}`,
     ),
     ...addresses.map((address) => `${address} is permanent now`),
-    notTold === undefined
+    groups.length > 0 && reportError === undefined
       ? 'warning: the cluster takes this node for lost. Nodes that have not left may start a second copy of what runs here if you confirm this node dead or let it join again'
-      : `warning: the coordinator was not told (${notTold}). Nodes that have not left may start a second copy of what runs here when its pause ends`,
+      : `warning: ${why}Nodes that have not left may start a second copy of what runs here when its pause ends`,
   ].join('\n');
 }
 
@@ -87,14 +88,16 @@ export const registerLeave: Register = (program, action) => {
   program
     .command('leave')
     .addOption(
-      new Option('--accept-risk <risk>', 'leave although the coordinator cannot be told').choices([TWICE_RISK]),
+      new Option('--accept-risk <risk>', 'leave although the coordinator does not acknowledge it').choices([
+        TWICE_RISK,
+      ]),
     )
     .description('Take this machine out of its cluster and leave what it runs, for another cluster manager')
     .addHelpText(
       'after',
       `
-Run it on every node, as root, and then delete the cluster. Groups that run here must be paused for more than a day. The coordinator is told,
-and grants them to no other node, also after the pause. Agent and guard end and are disabled; addresses become permanent, with the prefix
+Run it on every node, as root, and then delete the cluster. Groups that run here must be paused for more than a day. They are reported to the
+coordinator, which grants them to no other node, also after the pause. Agent and guard end and are disabled; addresses become permanent, with the prefix
 length of the document; units get their own settings back. Nothing is stopped, and nothing watches it afterwards.
 To take one node out of a cluster that goes on: holdfast node drain, then holdfast node remove.
 

@@ -75,6 +75,8 @@ function borne({ absence, down }: Simulation): string[] {
       `${named(goesOn)} ${goesOn.length === 1 ? 'goes' : 'go'} on while the voters see each other, and until the coordinator is back nobody takes over`,
     );
   if (windows !== undefined) lines.push(...outageWindowsText(windows));
+  // an older coordinator sends no windows
+  else if (goesOn.length > 0) lines.push(`when one of its voters is lost meanwhile a group stops within ${stopped}`);
   if (down.length > 0 || goesOn.length === 0)
     lines.push(
       `${goesOn.length === 0 ? 'an' : 'of the others an'} absence of less than ${lasting(absence.unnoticedMs)} is not noticed; after ${stopped} at the latest ${goesOn.length === 0 ? 'everything has' : 'they have'} been stopped`,

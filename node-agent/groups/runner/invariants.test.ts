@@ -26,6 +26,12 @@ test('after a refused result the group can still be stopped', () => {
   deepEqual([...kinds(ordered), ...kinds(run(ordered.state, probed, 0))], ['probe', 'down']);
 });
 
+test('after a refused result the next tick probes again', () => {
+  const probed = { type: 'probed', key: 'ip', probe: { state: 'stopped' } };
+  const { state } = checked(paused, probed, { state: starting(paused), effects: [start] });
+  deepEqual(kinds(run(state, { type: 'tick' }, 1_000)), ['probe']);
+});
+
 test('a stop goes on without the start that it would have brought', () => {
   const stop = { kind: 'stop', key: 'other', method: 'force', timeoutMs: 1_000 };
   const order = { type: 'want', want: 'down-now', epoch: 1 };

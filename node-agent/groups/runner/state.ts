@@ -188,8 +188,8 @@ export type RunEffect =
   | { readonly kind: 'start'; readonly key: string; readonly timeoutMs: number }
   | { readonly kind: 'repair'; readonly key: string; readonly timeoutMs: number }
   | { readonly kind: 'stop'; readonly key: string; readonly method: 'stop' | 'force'; readonly timeoutMs: number }
-  /** End the running action. Its outcome still arrives, and is ignored. */
   | ({ readonly kind: 'invariant-broken'; readonly event: RunEvent['type'] } & BrokenInvariant)
+  /** End the running action. Its outcome still arrives, and is ignored. */
   | { readonly kind: 'abort'; readonly key: string }
   | { readonly kind: 'event'; readonly event: ResourceEvent }
   /** Every resource is verified to be stopped. */

@@ -2,7 +2,7 @@
 import { deepEqual, equal } from 'node:assert/strict';
 import { test } from 'node:test';
 import { free, grant, heldLease, Keeper, START } from '../testing/keeper.ts';
-import { checked } from './invariants.ts';
+import { checked as checkedStep } from './invariants.ts';
 import { keep } from './keeper.ts';
 
 const db = heldLease({ epoch: 1, deadlineMs: START + 4_000 });
@@ -11,6 +11,7 @@ const owner = (lease = db) => ({ ...idle, leases: { db: lease } });
 const promises = { db: { owner: 'bob', epoch: 1, untilMs: START + 1_000 } };
 const abstentions = { db: { owner: 'bob', incarnation: 'bob-1', epoch: 1, number: 1 } };
 const news = { type: 'news' };
+const checked = (before, event, outcome, nowMs) => checkedStep(before, event, () => outcome, nowMs);
 const brokenBy = ({ effects }) => effects.find(({ kind }) => kind === 'invariant-broken')?.invariant;
 
 /** A right step that takes up a grant. */
@@ -44,8 +45,8 @@ for (const [invariant, change] of [
   [undefined, {}],
   ['starts-a-new-epoch', { epochs: { db: 2 } }],
   ['waits-out-quarantine', { quarantineEndMs: START + 1 }],
-  ['keeps-its-word', { promises }],
-  ['keeps-its-word', { abstentions }],
+  ['honours-promises', { promises }],
+  ['honours-promises', { abstentions }],
 ])
   test(`a grant that is taken up with ${JSON.stringify(change)} breaks ${invariant ?? 'nothing'}`, () => {
     const { before, event, outcome } = granted();
@@ -56,6 +57,21 @@ test('a start before the disk or the guard is refused', () => {
   const { before, event, outcome } = granted();
   const refused = checked(before, event, { ...outcome, effects: outcome.effects.toReversed() }, START);
   deepEqual([brokenBy(refused), refused.state.leases], ['disk-then-guard', {}]);
+});
+
+test('the rest of a reply counts when only its grant is refused', () => {
+  const { before, event, outcome } = granted();
+  const react = (state, step, nowMs) =>
+    step.reply.grants.length === 0 ? keep(state, step, nowMs) : { ...outcome, effects: [] };
+  const { state, effects } = checkedStep(before, event, react, START);
+  deepEqual([brokenBy({ effects }), state.leases], ['stores-before-answering', {}]);
+  equal(state.lastAnswered, outcome.state.lastAnswered);
+});
+
+test('a promise that was counted under a longer timing may extend the lease', () => {
+  const lease = { ...db, promised: { bob: START + 15_000 } };
+  const state = owner({ ...lease, deadlineMs: START + 15_000 });
+  equal(brokenBy(checked(owner(lease), news, { state, effects: [] }, START)), undefined);
 });
 
 test('a refused tick still ends an expired lease', () => {

@@ -22,12 +22,23 @@ interface Step extends KeepOutcome {
   readonly nowMs: number;
 }
 
-/** @returns the outcome, or what is left of it if it breaks an invariant. */
-export function checked(before: KeepState, event: KeepEvent, outcome: KeepOutcome, nowMs: number): KeepOutcome {
+type React = (state: KeepState, event: KeepEvent, nowMs: number) => KeepOutcome;
+
+/** @returns the outcome of the event, or what is left of it if it breaks an invariant. */
+export function checked(before: KeepState, event: KeepEvent, react: React, nowMs: number): KeepOutcome {
+  const outcome = react(before, event, nowMs);
   const broken = brokenInvariant(before, event, outcome, nowMs);
   if (broken === undefined) return outcome;
-  const { state, effects } = onlyStops(before, event, outcome, nowMs);
+  const { state, effects } = withoutGrants(before, event, react, nowMs) ?? onlyStops(before, event, outcome, nowMs);
   return { state, effects: [...effects, { kind: 'invariant-broken', ...broken, event: event.type }] };
+}
+
+/** A grant that is refused does not cost the other leases their renewals. */
+function withoutGrants(before: KeepState, event: KeepEvent, react: React, nowMs: number): KeepOutcome | undefined {
+  if (event.type !== 'reply' || event.reply.grants.length === 0) return undefined;
+  const rest = { ...event, reply: { ...event.reply, grants: [] } };
+  const outcome = react(before, rest, nowMs);
+  return brokenInvariant(before, rest, outcome, nowMs) === undefined ? outcome : undefined;
 }
 
 /** An expiry, a stop or a release is never refused. */
@@ -115,7 +126,9 @@ function brokenByLease(step: Step, group: string, lease: OwnedLease): Invariant 
   if (!isRunning(lease)) return undefined;
   if (event.type === 'tick' && nowMs >= stopInstant(state, lease)) return 'stops-in-time';
   const longestMs = Math.max(before.timing.leaseMs, state.timing.leaseMs);
-  if (lease.deadlineMs > Math.max(was?.deadlineMs ?? 0, nowMs + longestMs)) return 'counts-from-sending';
+  // a promise that was counted under a longer timing extends the lease once it is the only one needed
+  const countedMs = Math.max(was?.deadlineMs ?? 0, ...Object.values(was?.promised ?? {}));
+  if (lease.deadlineMs > Math.max(countedMs, nowMs + longestMs)) return 'counts-from-sending';
   if (was?.epoch !== lease.epoch) return brokenByGrant(step, group, lease.epoch);
   return isRunning(was) ? undefined : 'lost-is-final';
 }
@@ -127,7 +140,7 @@ function brokenByGrant({ before, event, effects, nowMs }: Step, group: string, e
   const promise = before.promises[group];
   const isOver = event.type === 'reply' && event.reply.over?.some((one) => one.group === group) === true;
   const given = [nowMs < (promise?.untilMs ?? 0) ? promise : undefined, isOver ? undefined : before.abstentions[group]];
-  if (given.some((word) => word !== undefined && word.epoch > (grant.released ?? -1))) return 'keeps-its-word';
+  if (given.some((one) => one !== undefined && one.epoch > (grant.released ?? -1))) return 'honours-promises';
   const stored = effects.findIndex((effect) => effect.kind === 'persist' && effect.epochs[group] === epoch);
   const [armed = -1, started = -1] = (['arm', 'run'] as const).map((kind) =>
     effects.findIndex((effect) => effect.kind === kind && effect.group === group),
@@ -141,12 +154,12 @@ function brokenByPromise({ before, state }: Step, group: string, promise: KeepSt
 
 function brokenByRelease({ before, state, nowMs }: Step, group: string, { epoch }: KeepState['releases'][string]) {
   // a release that is repeated to another instance of the coordinator was judged before
-  const told = [
+  const reported = [
     before.releases[group],
     before.released[group],
     ...[...before.requests.values()].flatMap(({ releases }) => releases),
   ];
-  if (told.some((release) => release?.group === group && release.epoch === epoch)) return undefined;
+  if (reported.some((release) => release?.group === group && release.epoch === epoch)) return undefined;
   const isBound = nowMs < (state.promises[group]?.untilMs ?? 0) || state.abstentions[group] !== undefined;
   return isBound || state.leases[group]?.epoch === epoch ? 'releases-when-down' : undefined;
 }

@@ -83,7 +83,7 @@ const AWAY_MS = 500;
 const REQUEST_MEMORY_LEASES = 2;
 
 export function keep(state: KeepState, event: KeepEvent, nowMs: number): KeepOutcome {
-  return checked(state, event, react(state, event, nowMs), nowMs);
+  return checked(state, event, react, nowMs);
 }
 
 function react(state: KeepState, event: KeepEvent, nowMs: number): KeepOutcome {

@@ -3,6 +3,7 @@
 import { abandonmentProblem, abandonmentReport } from '../../../node-agent/agent/abandonment.ts';
 import { notPaused } from '../../../node-agent/agent/leave.ts';
 import { PAUSE_MAX_MS } from '../../../schemas/limits.ts';
+import { RESTS_PAUSED } from '../../../schemas/wire/abilities.ts';
 import type { Cluster } from '../cluster.ts';
 import type { Host } from '../host.ts';
 import { join, rekey } from '../membership.ts';
@@ -30,7 +31,14 @@ function leave({ cluster }: Faults, host: Host, left: () => void): void {
   const { world, guard, clock, node, place } = host;
   if (guard === undefined || host.agent?.keep === undefined || host.agent.ending || host.asleep) return;
   const { history, coordinator, timing } = host.agent.keep;
-  const sender = { id: world.newId(), node, history, agentVersion: '0.1.0', leaseMs: timing.leaseMs };
+  const sender = {
+    id: world.newId(),
+    node,
+    history,
+    agentVersion: '0.1.0',
+    leaseMs: timing.leaseMs,
+    abilities: [RESTS_PAUSED],
+  };
   const report = abandonmentReport(
     { ...sender, coordinator: coordinator ?? undefined },
     guard.state(),

@@ -14,7 +14,12 @@ const requiring = (of: Config): Config => {
   return { ...of, groups: { ...of.groups, db: { ...group, requires: 'uplink' } } };
 };
 
-const windows = { voterTimeoutMs: 30_000, abstainAfterMs: null, unable: ['alice', 'bob', 'carol'] };
+const windows = {
+  voterTimeoutMs: 30_000,
+  abstainAfterMs: null,
+  failoverWithinMs: null,
+  unable: ['alice', 'bob', 'carol'],
+};
 
 describe('the coordinator goes away', () => {
   test('what its voters have promised to keep out of goes on, and that is said', () => {

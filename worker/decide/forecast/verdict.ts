@@ -198,7 +198,7 @@ function interruptionOf(
     case 'down': {
       const lease = before.durable.groups[name]?.lease;
       if (!whatIf.coordinatorDown) return notKnown('until something is done, or a wait has ended');
-      const afterMs = windowsOfGroups(after, [name]).windows?.abstainAfterMs ?? null;
+      const afterMs = windowsOfGroups(after, [name]).windows?.failoverWithinMs ?? null;
       if (lease == null || !whatIf.down.includes(lease.owner) || afterMs === null)
         return notKnown('until the coordinator is back');
       return notKnown(

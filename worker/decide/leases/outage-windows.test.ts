@@ -46,35 +46,57 @@ test('with `never` no agent may abstain, also one of the second release', () => 
   deepEqual([replies.alice.frees, replies.bob.frees, alone], [undefined, undefined, undefined]);
   deepEqual(outageWindowsText(windows, 'alice'), [
     'a voter that is lost in the 30s before the outage, or during it, stops the group until the coordinator is back',
-    'if alice is lost during the outage, another node takes over when the coordinator is back',
+    'if alice is lost during the outage, failover works as usual when the coordinator is back',
   ]);
 });
 
 test('status names both windows', () => {
   const { alone, windows } = clusterWith({ alice: NEW, bob: NEW });
-  equal(alone, true);
+  // released clients take `alone` to hold from the third second on
+  deepEqual([alone, clusterWith({ alice: NEW, bob: NEW }, '0s').alone], [undefined, true]);
   deepEqual(outageWindowsText(windows, 'alice'), [
     'a voter that is lost in the 30s before the outage, or in its first 30s, stops the group until the coordinator is back',
-    'if alice is lost in the first 30s, another node takes over when the coordinator is back; if later, it has to boot, or `holdfast confirm-dead alice`',
+    'if alice is lost in the first 30s, failover works as usual when the coordinator is back; if later, or after its voters have shut down, it has to boot, or `holdfast confirm-dead alice`',
   ]);
 });
 
 for (const [name, agents, abstainAfter, expected] of [
-  ['0s is as soon as the outage is noticed', { alice: NEW, bob: NEW }, '0s', { abstainAfterMs: 2_000 }],
-  ['an older owner changes nothing', { alice: SECOND, bob: NEW }, '5m', { abstainAfterMs: 300_000 }],
+  [
+    '0s is as soon as the outage is noticed',
+    { alice: NEW, bob: NEW },
+    '0s',
+    { abstainAfterMs: 2_000, failoverWithinMs: 2_000 },
+  ],
+  [
+    'an older owner changes nothing',
+    { alice: SECOND, bob: NEW },
+    '5m',
+    { abstainAfterMs: 300_000, failoverWithinMs: 300_000 },
+  ],
   [
     'an older voter abstains at once',
     { alice: NEW, bob: SECOND },
     undefined,
-    { abstainAfterMs: 2_000, early: { nodes: ['bob'], afterMs: 2_000 } },
+    { abstainAfterMs: 2_000, failoverWithinMs: 2_000, early: ['bob'] },
   ],
   [
     'the last voter counts',
     { alice: NEW, bob: SECOND, carol: NEW },
     undefined,
-    { abstainAfterMs: 30_000, early: { nodes: ['bob'], afterMs: 2_000 } },
+    { abstainAfterMs: 30_000, failoverWithinMs: 2_000, early: ['bob'] },
   ],
-  ['the first release asks nobody', { alice: FIRST, bob: NEW }, undefined, { abstainAfterMs: null, unable: ['alice'] }],
+  [
+    'the first release asks nobody',
+    { alice: FIRST, bob: SECOND },
+    undefined,
+    { abstainAfterMs: null, failoverWithinMs: null, unable: ['alice'] },
+  ],
+  [
+    'a voter of the first release does not keep the others from abstaining',
+    { alice: NEW, bob: FIRST, carol: NEW },
+    undefined,
+    { abstainAfterMs: null, failoverWithinMs: 30_000, unable: ['bob'] },
+  ],
 ])
   test(`the windows: ${name}`, () => {
     deepEqual(clusterWith(agents, abstainAfter).windows, { voterTimeoutMs: 30_000, ...expected });

@@ -26,19 +26,23 @@ export function abstentionDelayMs(state: ClusterState, node: string): number | n
   return Math.max(noticesOutageMs(timingOf(state)), can(state, node, DELAYS_ABSTENTION) ? configured : 0);
 }
 
-/** What holds for all of these leases. */
-export function outageWindows(state: ClusterState, leases: readonly Lease[]): OutageWindows {
+/** The worst case among these leases, for each window. */
+function outageWindows(state: ClusterState, leases: readonly Lease[]): OutageWindows {
   const configured = abstainAfterMs(state);
-  const noticedMs = noticesOutageMs(timingOf(state));
-  const nodes = [...new Set(leases.flatMap(({ voters }) => voters.names))].toSorted();
-  const voters = nodes.filter((node) => leases.some((one) => one.owner !== node && one.voters.names.includes(node)));
-  const unable = configured === null ? [] : nodes.filter((node) => !can(state, node, ABSTAINS));
-  const early = voters.filter((node) => (abstentionDelayMs(state, node) ?? Infinity) < (configured ?? 0));
-  const delays = voters.map((node) => abstentionDelayMs(state, node) ?? 0);
+  const nodes = new Set(leases.flatMap(({ voters }) => voters.names));
+  const unable = configured === null ? [] : [...nodes].filter((node) => !can(state, node, ABSTAINS)).toSorted();
+  // a voter abstains only if its owner asks for that
+  const asked = leases.flatMap(({ owner, voters }) =>
+    unable.includes(owner) ? [] : voters.names.filter((node) => node !== owner),
+  );
+  const delayOf = (node: string) => abstentionDelayMs(state, node) ?? Number.POSITIVE_INFINITY;
+  const early = [...new Set(asked)].filter((node) => delayOf(node) < (configured ?? 0)).toSorted();
+  const finite = (ms: number) => (Number.isFinite(ms) ? ms : null);
   return {
     voterTimeoutMs: voterTimeoutMs(state),
-    abstainAfterMs: configured === null || unable.length > 0 ? null : Math.max(noticedMs, ...delays),
-    ...(early.length === 0 ? {} : { early: { nodes: early, afterMs: noticedMs } }),
+    abstainAfterMs: unable.length > 0 ? null : finite(Math.max(...asked.map(delayOf))),
+    failoverWithinMs: finite(Math.min(...asked.map(delayOf))),
+    ...(early.length === 0 ? {} : { early }),
     ...(unable.length === 0 ? {} : { unable }),
   };
 }

@@ -62,7 +62,7 @@ export function groupState(
   }
   const bar = startBlocker(state, group, now) ?? firstOwnerBlocker(state, group, now);
   if (bar !== undefined) {
-    const lost = last === undefined ? '' : `${last.is}; `;
+    const lost = last === undefined ? '' : `${isAbandoned(group.lease) ? last.ending : last.is}; `;
     return {
       state: bar.rule === 'group-halted' ? 'failed' : 'waiting',
       reason: `${lost}${reasonText(bar, { group: group.name })}`,

@@ -42,7 +42,7 @@ function running(
 test('a group whose voters have all promised would survive, and any of them may take over', () => {
   const cluster = running(TestCluster.running('alice'), true);
   const voters = ['alice', 'bob', 'carol'];
-  const windows = { voterTimeoutMs: 30_000, abstainAfterMs: null, unable: voters };
+  const windows = { voterTimeoutMs: 30_000, abstainAfterMs: null, failoverWithinMs: null, unable: voters };
   deepEqual(outage(cluster), { survives: true, takeover: true, voters, windows });
 });
 

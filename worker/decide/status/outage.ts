@@ -1,10 +1,12 @@
 /**
  * Would a group outlive an outage of the coordinator that begins now (O2), and could another node take it over (C3)? For people and forecasts only.
  */
+
 import type { Outage } from '../../../schemas/api/api.ts';
 import { formatDuration } from '../../../schemas/duration.ts';
+import { noticesOutageMs } from '../../../schemas/limits.ts';
 import { abstainingNodes } from '../leases/abstentions.ts';
-import { currentOwner } from '../leases/lease.ts';
+import { currentOwner, timingOf } from '../leases/lease.ts';
 import { isGone, isSilent, isSucceeded, liveNode, lostSince, ownerReports } from '../leases/liveness.ts';
 import { voterTimeoutMs, windowsOfGroups } from '../leases/outage-windows.ts';
 import { eligibleVoters, promisingNodes } from '../leases/voters.ts';
@@ -51,7 +53,7 @@ export function outageOf(state: ClusterState, group: GroupRecord, now: number): 
   const { windows } = requires === null && !isLeftAlone(state, group, now) ? windowsOfGroups(state, [group.name]) : {};
   return {
     survives: missing === undefined,
-    ...(missing === undefined && typeof windows?.abstainAfterMs === 'number' ? { alone: true } : {}),
+    ...(missing === undefined && windows?.abstainAfterMs === noticesOutageMs(timingOf(state)) ? { alone: true } : {}),
     ...(windows === undefined ? {} : { windows }),
     takeover,
     voters: [...lease.voters.names],
