@@ -1,7 +1,7 @@
 /**
  * The faults of the storm: how each begins, and what ends it. All of them are of the kinds that the protocol promises to be safe from.
  *
- * Left out, because docs/safety.md says that they are not covered: guard and agent of one host gone at the same time for good, and
+ * Left out, because docs/safety.md says that they are not covered: guard and agent of a host without a watchdog gone at the same time for good, and
  * `confirm-dead` of a node that is not off. So at any moment a host has one fault of its own.
  */
 import type { Random } from '../../sim/random.ts';
@@ -11,13 +11,8 @@ import type { Cluster } from '../product/cluster.ts';
 import { pidsOf } from '../scenarios/steps.ts';
 import { signalAll } from '../tools/signals.ts';
 import { until } from '../tools/until.ts';
-
-/** Where the storm happens. */
-export interface Field {
-  readonly cluster: Cluster;
-  /** Group → its address. */
-  readonly addresses: ReadonlyMap<string, string>;
-}
+import { Refused } from './commands.ts';
+import { type Field, isOn } from './field.ts';
 
 /** Ends a fault. */
 export type End = () => Promise<void>;
@@ -28,10 +23,17 @@ interface Kind {
   readonly weight: number;
   /** How long it lasts, in times of T_C; left out: it is over at once. */
   readonly lasts?: readonly [low: number, high: number];
+  /**
+   * Changes the members or replaces the coordinator's data. An episode has at most one such fault, and ends at rest: the guarantees cover neither
+   * the loss of that data while a removed machine still runs, nor a removal while a restore or an adoption waits.
+   */
+  readonly exclusive?: true;
 }
 
 interface HostFault extends Kind {
   readonly on: 'host';
+  /** The name of the only host that it can strike now. Left out: any host. */
+  readonly target?: (field: Field) => string | undefined;
   readonly begin: (field: Field, host: Host) => Promise<End | undefined>;
 }
 
@@ -43,8 +45,6 @@ interface OtherFault extends Kind {
 }
 
 export type Fault = HostFault | OtherFault;
-
-export const isOn = (host: Host): boolean => host.state.is === 'on';
 
 /** Starts the coordinator; the lock of one that was killed may need a moment to be free. */
 export async function startCoordinator({ product }: Cluster): Promise<void> {
@@ -82,16 +82,16 @@ const cuts: HostFault[] = links.flatMap(([name, link, weight]) =>
   ),
 );
 
-const hostFaults: HostFault[] = [
+export const hostFaults: HostFault[] = [
   ...cuts,
   {
     kind: 'power-cut',
     on: 'host',
     weight: 14,
     lasts: [0, 2],
-    begin: async (_field, host) => {
+    begin: async (field, host) => {
       await host.powerCut();
-      return () => host.boot();
+      return () => field.switchOn(host);
     },
   },
   {
@@ -99,22 +99,23 @@ const hostFaults: HostFault[] = [
     on: 'host',
     weight: 3,
     lasts: [0.5, 1.5],
-    begin: async ({ cluster }, host) => {
+    begin: async (field, host) => {
+      const { cluster } = field;
       await host.powerCut();
       const said = async () =>
         (await cluster.product.cli(['confirm-dead', host.name, '--accept-risk=not-really-off'])).code === 0;
       // while nothing is known of it by the coordinator, or the coordinator is away, the word is not taken
       await until(said, { deadlineMs: 4_000, everyMs: 300, what: 'the word to be taken' }).catch(() => undefined);
-      return () => host.boot();
+      return () => field.switchOn(host);
     },
   },
   {
     kind: 'reboot',
     on: 'host',
     weight: 2,
-    begin: async (_field, host) => {
-      await host.shutdown(4_000);
-      return () => host.boot();
+    begin: async (field, host) => {
+      await field.shutDown(host);
+      return () => field.switchOn(host);
     },
   },
   {
@@ -122,17 +123,17 @@ const hostFaults: HostFault[] = [
     on: 'host',
     weight: 6,
     lasts: [0.1, 2],
-    begin: async ({ cluster }, host) => {
-      cluster.product.agent(host).kill('SIGSTOP');
-      return async () => cluster.product.agent(host).kill('SIGCONT');
+    begin: async (field, host) => {
+      await field.signalAgent(host, 'SIGSTOP');
+      return () => field.signalAgent(host, 'SIGCONT');
     },
   },
   {
     kind: 'agent-killed',
     on: 'host',
     weight: 3,
-    begin: async ({ cluster }, host) => {
-      cluster.product.agent(host).kill('SIGKILL');
+    begin: async (field, host) => {
+      await field.signalAgent(host, 'SIGKILL');
       return undefined;
     },
   },
@@ -140,8 +141,8 @@ const hostFaults: HostFault[] = [
     kind: 'agent-upgraded',
     on: 'host',
     weight: 2,
-    begin: async ({ cluster }, host) => {
-      cluster.product.agent(host).kill('SIGTERM');
+    begin: async (field, host) => {
+      await field.signalAgent(host, 'SIGTERM');
       return undefined;
     },
   },
@@ -150,11 +151,7 @@ const hostFaults: HostFault[] = [
     on: 'host',
     weight: 4,
     lasts: [0.2, 2],
-    begin: async ({ cluster }, host) => {
-      const agent = cluster.product.agent(host);
-      await agent.stop('SIGKILL');
-      return () => agent.start();
-    },
+    begin: (field, host) => field.holdAgent(host),
   },
   {
     kind: 'guard-killed',
@@ -175,6 +172,25 @@ const hostFaults: HostFault[] = [
       signalAll(pids, 'SIGSTOP');
       return async () => {
         signalAll(pids, 'SIGCONT');
+      };
+    },
+  },
+  {
+    // only the watchdog can end what the host runs
+    kind: 'agent-and-guard-stopped',
+    on: 'host',
+    weight: 3,
+    lasts: [1, 2],
+    target: ({ watchdog }) => watchdog?.host.name,
+    begin: async (field, host) => {
+      await field.cluster.product.cli(['move', 'web', '--to', host.name, '--wait', '5s']);
+      const pids = pidsOf(host, 'holdfast-guard');
+      if (pids.length === 0) throw new Refused('no guard runs');
+      signalAll(pids, 'SIGSTOP');
+      await field.signalAgent(host, 'SIGSTOP');
+      return async () => {
+        signalAll(pidsOf(host, 'holdfast-guard'), 'SIGCONT');
+        if (isOn(host)) await field.signalAgent(host, 'SIGCONT');
       };
     },
   },
@@ -210,7 +226,7 @@ const hostFaults: HostFault[] = [
   },
 ];
 
-const otherFaults: OtherFault[] = [
+export const otherFaults: OtherFault[] = [
   {
     kind: 'coordinator-killed',
     on: 'coordinator',
@@ -261,8 +277,8 @@ const otherFaults: OtherFault[] = [
     kind: 'move',
     on: 'operator',
     weight: 6,
-    begin: async ({ cluster, addresses }, draw) => {
-      const [group, to] = [draw.pick([...addresses.keys()]), draw.pick(cluster.names)];
+    begin: async ({ cluster, addresses, names }, draw) => {
+      const [group, to] = [draw.pick([...addresses.keys()]), draw.pick(names)];
       await cluster.product.cli(['move', group, '--to', to, '--wait', '0s']);
       return undefined;
     },
@@ -272,8 +288,8 @@ const otherFaults: OtherFault[] = [
     on: 'operator',
     weight: 3,
     lasts: [0.2, 2],
-    begin: async ({ cluster }, draw) => {
-      const node = draw.pick(cluster.names);
+    begin: async ({ cluster, names }, draw) => {
+      const node = draw.pick(names);
       await cluster.product.cli(['node', 'standby', node, '--wait', '0s']);
       return async () => {
         await cluster.product.cli(['node', 'ready', node]);
@@ -281,68 +297,3 @@ const otherFaults: OtherFault[] = [
     },
   },
 ];
-
-const catalog: readonly Fault[] = [...hostFaults, ...otherFaults];
-
-/** The kinds that a storm may be limited to. */
-export const kinds: readonly string[] = catalog.map(({ kind }) => kind);
-
-/** One fault of an episode, with everything that chance has to say about it, drawn before it begins. */
-export interface Planned {
-  readonly fault: Fault;
-  /** 0 ≤ n < 1: which host, see `hostFor`. */
-  readonly place: number;
-  readonly delayMs: number;
-  readonly lastsMs: number;
-  readonly draw: Random;
-}
-
-export interface Episode {
-  readonly planned: readonly Planned[];
-  /** The next one does not wait until everything is well again. */
-  readonly hasty: boolean;
-}
-
-/** Chance alone decides here, never what happens: the same seed plans the same episodes. */
-export function nextEpisode(random: Random, newRandom: (seed: number) => Random, takeoverMs: number): Episode {
-  const outage = random.chance(0.25) ? [pickKind(random, 'coordinator-away')] : [];
-  const count = outage.length > 0 ? 1 : random.chance(0.5) ? 1 : random.chance(0.7) ? 2 : 3;
-  const faults = [...outage, ...Array.from({ length: count }, () => pickFault(random))];
-  const planned = faults.map((fault, index): Planned => {
-    const [low, high] = fault.lasts ?? [0, 0];
-    const delay = index === 0 ? 0 : outage.length > 0 ? random.between(0.3, 2.5) : random.between(0, 1.5);
-    const lasts = random.between(low, high);
-    return {
-      fault,
-      place: random.next(),
-      delayMs: delay * takeoverMs,
-      lastsMs: lasts * takeoverMs,
-      draw: newRandom(Math.floor(random.next() * 2 ** 31)),
-    };
-  });
-  return { planned, hasty: random.chance(0.3) };
-}
-
-function pickFault(random: Random): Fault {
-  let left = random.next() * catalog.reduce((sum, { weight }) => sum + weight, 0);
-  for (const fault of catalog) {
-    left -= fault.weight;
-    if (left < 0) return fault;
-  }
-  return random.pick(catalog);
-}
-
-function pickKind(random: Random, wanted: string): Fault {
-  return catalog.find(({ kind }) => kind === wanted) ?? pickFault(random);
-}
-
-/** Mostly the owner of the web server, else another owner, or any host. */
-export function hostFor({ cluster, addresses }: Field, place: number, taken: ReadonlySet<string>): Host | undefined {
-  const owners = [...addresses.values()].flatMap((address) => cluster.observer.holders(address));
-  const candidates = (place < 0.6 ? owners.slice(0, 1) : place < 0.8 ? owners : [...cluster.names]).filter(
-    (name) => !taken.has(name),
-  );
-  const free = candidates.length > 0 ? candidates : cluster.names.filter((name) => !taken.has(name));
-  const name = free[Math.floor(((place * 997) % 1) * free.length)];
-  return name === undefined ? undefined : cluster.host(name);
-}

@@ -4,13 +4,21 @@
  *
  * The seed decides which faults come, in which order, how long they last and where they strike; when a process gets the processor is
  * its own affair, so a repeated run meets the same faults and not the same microseconds. Ends with 1 if two hosts ever had an address or ran nginx at
- * the same time, or if the cluster does not come to rest after its faults were mended.
+ * the same time, if an invariant is reported as broken, or if the cluster does not come to rest after its faults have ended.
+ *
+ * An operator's actions are mixed with the faults: see operations.ts, members.ts and replacement.ts. Watchdog resets need `--lease default`, as a
+ * shorter lease leaves no room for a watchdog; the device is a fake, and the storm is its timer. DRBD is not played: its resources belong to the
+ * kernel, which all hosts share, so none of them could have a copy of its own or lose it by a power cut. test/vm and the simulator play it.
  */
 import { parseArgs } from 'node:util';
 import { LEASE_PROFILES, MAX_NODES } from '../../../schemas/limits.ts';
 import { Random } from '../../sim/random.ts';
-import { Client, Cluster, labUnavailable, monotonicMs, resources, until, VIP } from '../index.ts';
-import { type End, type Fault, type Field, hostFor, isOn, kinds, nextEpisode } from './faults.ts';
+import { Client, type Cluster, labUnavailable, monotonicMs, until, VIP } from '../index.ts';
+import { agentLog } from '../product/packaged-node.ts';
+import { Refused } from './commands.ts';
+import { hostFor, kinds, nextEpisode, type Planned } from './episodes.ts';
+import type { End, Fault } from './faults.ts';
+import { Field, isOn, type Lease } from './field.ts';
 import { type Struck, Tally } from './tally.ts';
 
 const NAMES = ['alice', 'bob', 'carol', 'dora', 'erik', 'frida', 'gustav', 'hanna'].slice(0, MAX_NODES);
@@ -19,14 +27,17 @@ const REST_MS = 90_000;
 /** A group that does not run so long after that is given to an operator's cleanup: a node with a bad cable has given it up. */
 const CLEANUP_AFTER_MS = 4_000;
 
+/** A host counts as on for at most this time after its watchdog has expired. */
+const RESET_MS = 1_000;
+
 const USAGE = `npm run storm [-- OPTION…]
   --minutes N       how long faults go on (5); the cluster comes to rest after that
   --seed S          the faults of this seed; another one at every run when left out, told at the end
   --hosts N         nodes, 2 to ${NAMES.length} (3)
-  --lease PROFILE   fast (the default here), lan or default
+  --lease PROFILE   fast (the default here), lan or default; with default the last node has a watchdog
   --only KIND,…     these kinds of fault: ${kinds.join(', ')}
   --json            the report as JSON
-Ends with 1 if two hosts ever had an address or ran the web server at once, or if the cluster did not come to rest.`;
+Ends with 1 if two hosts ever had an address or ran the web server at once, if an invariant was broken, or if the cluster did not come to rest.`;
 
 class UsageError extends Error {}
 
@@ -34,7 +45,7 @@ interface Options {
   readonly minutes: number;
   readonly seed: number;
   readonly hosts: readonly string[];
-  readonly lease: 'lan' | 'fast' | 'default';
+  readonly lease: Lease;
   readonly only: readonly string[] | undefined;
   readonly json: boolean;
 }
@@ -68,24 +79,6 @@ function optionsOf(argv: readonly string[]): Options | undefined {
   return { minutes, seed, hosts: NAMES.slice(0, hosts), lease, only, json: values.json };
 }
 
-/** The web server, and groups of one address each that begin on every node in turn; the last one requires its uplink. */
-function fieldOf(hosts: readonly string[], lease: string): { document: string; addresses: Map<string, string> } {
-  const addresses = new Map([['web', VIP]]);
-  const patience = '        failures: { count: 20, window: 1m }';
-  const lines = [
-    `cluster: lab\nnodes: [${hosts.join(', ')}]\nlease: ${lease}\ngroups:`,
-    `  web:\n    resources:\n${resources.vip}\n${patience}\n${resources.server}\n${patience}`,
-  ];
-  for (let index = 0; index < 4; index++) {
-    const [name, address] = [`g${index}`, `192.0.2.${20 + index}`];
-    addresses.set(name, address);
-    const on = [...hosts.slice(index % hosts.length), ...hosts.slice(0, index % hosts.length)].join(', ');
-    const requires = index === 3 ? '    requires: uplink\n' : '';
-    lines.push(`  ${name}:\n    on: [${on}]\n${requires}    resources:\n      - vip: ${address}/24\n${patience}`);
-  }
-  return { document: `${lines.join('\n')}\n`, addresses };
-}
-
 class Storm {
   readonly #options: Options;
   readonly #field: Field;
@@ -93,6 +86,8 @@ class Storm {
   readonly #tally: Tally;
   readonly #beganMs = monotonicMs();
   #episodes = 0;
+  /** `Field.replacements` when the document was last applied. */
+  #replacements = 0;
 
   constructor(options: Options, field: Field, client: Client) {
     this.#options = options;
@@ -120,7 +115,7 @@ class Storm {
     return await this.#rest();
   }
 
-  async #episode(planned: ReturnType<typeof nextEpisode>['planned'], hasty: boolean): Promise<string | undefined> {
+  async #episode(planned: readonly Planned[], hasty: boolean): Promise<string | undefined> {
     const number = ++this.#episodes;
     const sinceMs = monotonicMs();
     const taken = new Set<string>();
@@ -133,18 +128,21 @@ class Storm {
         struck.push(begun.struck);
         this.#tally.struck(begun.struck);
         await sleep(lastsMs);
-        await begun.end();
+        await this.#unlessReset(fault, begun.struck, begun.end);
         begun.struck.endMs = monotonicMs();
       }),
     );
+    await this.#field.switchOn(this.#field.packaged);
     const mendedMs = monotonicMs();
     const problem = hasty ? await this.#served() : await this.#rest();
     const restMs = monotonicMs() - mendedMs;
     const found = await this.#tally.since(sinceMs);
-    const names = struck.map(({ kind, where, beganMs, endMs = beganMs }) => {
+    const names = struck.map(({ kind, where, refused, beganMs, endMs = beganMs }) => {
+      if (refused !== undefined) return `${kind} ${where} (refused: ${refused})`;
       const ms = endMs - beganMs;
       return `${kind} ${where}${ms < 100 ? '' : ` ${(ms / 1_000).toFixed(1)} s`}`;
     });
+    for (const atMs of this.#field.watchdog?.resets ?? []) if (atMs >= sinceMs) names.push('watchdog reset');
     this.#say(
       `#${number} ${names.join(' + ') || 'nothing struck'}: ${found.changes} changes of owner, ${found.downtimeMs.toFixed(0)} ms without the web server, ${hasty ? 'served' : 'at rest'} ${(restMs / 1_000).toFixed(1)} s after`,
     );
@@ -161,16 +159,37 @@ class Storm {
     let where: string = fault.on;
     let begin: () => Promise<End | undefined>;
     if (fault.on === 'host') {
-      const host = hostFor(this.#field, place, taken);
+      const host =
+        fault.target === undefined
+          ? hostFor(this.#field, place, taken)
+          : this.#field.cluster.lab.hosts.get(fault.target(this.#field) ?? '');
       if (host === undefined || !isOn(host)) return undefined;
       where = host.name;
       begin = () => fault.begin(this.#field, host);
     } else begin = () => fault.begin(this.#field, draw);
-    if (taken.has(where)) return undefined;
-    taken.add(where);
+    const locks = fault.exclusive ? [where, 'exclusive'] : [where];
+    if (locks.some((lock) => taken.has(lock))) return undefined;
+    for (const lock of locks) taken.add(lock);
     const struck: Struck = { kind: fault.kind, where, beganMs: monotonicMs(), endMs: undefined };
-    const end = await begin();
+    const end = await this.#unlessReset(fault, struck, begin).catch((error: unknown) => {
+      if (!(error instanceof Refused)) throw error;
+      struck.refused = error.message;
+      return undefined;
+    });
     return { struck, end: end ?? (async () => undefined) };
+  }
+
+  /** Begins or ends a fault. That may fail on a host that its watchdog has reset meanwhile, which has ended the fault too. */
+  async #unlessReset<T>(fault: Fault, { where, beganMs }: Struck, step: () => Promise<T>): Promise<T | undefined> {
+    const { watchdog } = this.#field;
+    await watchdog?.idle();
+    try {
+      return await step();
+    } catch (error) {
+      const wasReset = watchdog?.host.name === where && watchdog.resets.some((atMs) => atMs >= beganMs - RESET_MS);
+      if (wasReset && fault.exclusive !== true) return undefined;
+      throw error;
+    }
   }
 
   /** The web server answers, or nobody can be expected to answer so soon. */
@@ -183,31 +202,38 @@ class Storm {
 
   /** Everything runs, on nodes that are all there. @returns what does not. */
   async #rest(): Promise<string | undefined> {
-    const { cluster, addresses } = this.#field;
+    const { cluster, addresses, packaged } = this.#field;
     const { product } = cluster;
     const sinceMs = monotonicMs();
     let last = '';
     let cleanedMs = sinceMs;
-    const well = async () => {
+    const isAtRest = async () => {
+      await this.#field.switchOn(packaged);
       const unheld = [...addresses].filter(([, address]) => cluster.observer.holders(address).length !== 1);
       const soon = monotonicMs() - sinceMs < 2_000;
       if (unheld.length > 0 && soon) return false;
       const asked = await product.cli(['status', '--json']);
       if (asked.code !== 0) return false;
-      const { groups, nodes } = JSON.parse(asked.stdout) as Awaited<ReturnType<Cluster['status']>>;
+      const { groups, nodes, restored } = JSON.parse(asked.stdout) as Awaited<ReturnType<Cluster['status']>>;
+      // new data may lack the latest revision, and cancels the rollback of a trial
+      if (restored?.revision !== undefined || this.#replacements !== this.#field.replacements) {
+        await product.apply(this.#field.document);
+        this.#replacements = this.#field.replacements;
+        return false;
+      }
       for (const [node, { state }] of Object.entries(nodes))
         if (state === 'standby') await product.cli(['node', 'ready', node]);
       const down = Object.entries(groups).filter(([, { state }]) => state !== 'running');
       const absent = Object.entries(nodes).filter(([, { state }]) => state !== 'ready');
-      last = JSON.stringify({ down, absent: absent.map(([node, { state }]) => [node, state]), unheld });
+      last = JSON.stringify({ down, absent: absent.map(([node, { state }]) => [node, state]), unheld, restored });
       if (down.length > 0 && monotonicMs() - cleanedMs > CLEANUP_AFTER_MS) {
         cleanedMs = monotonicMs();
         for (const [group] of down) await product.cli(['group', 'cleanup', group, '--wait', '0s']);
       }
-      return down.length + absent.length + unheld.length === 0;
+      return down.length + absent.length + unheld.length === 0 && restored === undefined;
     };
     try {
-      await until(well, { deadlineMs: REST_MS, everyMs: 200, what: 'everything to run again' });
+      await until(isAtRest, { deadlineMs: REST_MS, everyMs: 200, what: 'everything to run again' });
       await this.#client.nextAnswer(10_000);
       return undefined;
     } catch (error) {
@@ -245,19 +271,20 @@ async function main(): Promise<number> {
     process.stderr.write(`No storm on this machine: ${missing}.\n`);
     return 1;
   }
-  const { document, addresses } = fieldOf(options.hosts, options.lease);
-  await using cluster = await Cluster.start({ hosts: options.hosts, services: ['server'], document });
+  await using field = await Field.start(options.hosts, options.lease);
+  const { cluster, addresses } = field;
   await until(async () => Object.values((await cluster.status()).groups).every(({ state }) => state === 'running'), {
     deadlineMs: 40_000,
     everyMs: 200,
     what: 'everything to run before the storm',
   });
-  await cluster.healthy();
+  await cluster.healthy('web', 20_000, options.hosts.length);
   const client = await Client.start(cluster.lab.client, { kind: 'http', address: VIP });
   await client.nextAnswer(10_000);
-  const storm = new Storm(options, { cluster, addresses }, client);
+  const storm = new Storm(options, field, client);
   let problem = await storm.run().catch((error: unknown) => String(error));
   problem ??= await storm.tally.epochsOutOfOrder();
+  problem ??= storm.tally.brokenInvariant();
   const report = await storm.tally.report(options.seed, options.hosts.length, options.lease);
   process.stdout.write(options.json ? `${JSON.stringify(report)}\n` : `\n${storm.tally.text(report)}\n`);
   await client.stop();
@@ -265,7 +292,9 @@ async function main(): Promise<number> {
   process.stderr.write(`${problem ?? 'two owners'}\n`);
   for (const [group, address] of addresses)
     process.stderr.write(`${group}: ${(await cluster.observer.history(address)).slice(-8).join('; ')}\n`);
-  process.stderr.write(`${await cluster.lab.logs()}\n`);
+  process.stderr.write(`${await cluster.lab.logs()}\n=== ${field.packaged.name}\n${await agentLog(field.packaged)}\n`);
+  const { stdout } = await cluster.product.cli(['events']);
+  process.stderr.write(stdout);
   return 1;
 }
 

@@ -10,7 +10,7 @@ import type { Overlap } from '../observers/timeline.ts';
 import { VIP } from '../product/cluster.ts';
 import { rememberedEpochs } from '../scenarios/steps.ts';
 import { monotonicMs } from '../tools/until.ts';
-import type { Field } from './faults.ts';
+import type { Field } from './field.ts';
 
 /** A fault that came. */
 export interface Struck {
@@ -19,6 +19,8 @@ export interface Struck {
   readonly beganMs: number;
   /** Undefined while it lasts. */
   endMs: number | undefined;
+  /** Why the action has not taken place. */
+  refused?: string;
 }
 
 interface Found {
@@ -35,6 +37,9 @@ export interface StormReport {
   readonly minutes: number;
   /** How often each kind came. */
   readonly faults: Readonly<Record<string, number>>;
+  /** How often each kind of action was refused; not counted in `faults`. */
+  readonly refused: Readonly<Record<string, number>>;
+  readonly watchdogResets: number;
   /** How often an address came up on another host than before. */
   readonly changes: number;
   /** Changes of owner that nobody asked for: leases that ran out, groups given up or stopped by force. And those in order. */
@@ -70,7 +75,10 @@ export class Tally {
   readonly #client: Client;
   readonly #struck: Struck[] = [];
   readonly #events: ClusterEvent[] = [];
+  /** Restored data repeats events that are known. */
+  readonly #known = new Set<string>();
   #lastSeq = 0;
+  #replacements = 0;
   readonly #beganMs = monotonicMs();
 
   constructor(field: Field, client: Client) {
@@ -111,12 +119,18 @@ export class Tally {
   /** Takes up what the cluster has told since the last time; nothing while the coordinator is away. */
   async #listen(): Promise<void> {
     const { product } = this.#field.cluster;
+    if (this.#replacements !== this.#field.replacements) this.#lastSeq = 0;
+    this.#replacements = this.#field.replacements;
     for (;;) {
       const path = `/v1/clusters/${product.cluster}/events?after=${this.#lastSeq}&limit=${MAX_EVENTS_PER_PAGE}`;
       const asked = await product.api('GET', path).catch(() => undefined);
       if (asked?.status !== 200) return;
       const { events, next } = eventPageSchema.parse(asked.body);
-      this.#events.push(...events);
+      for (const event of events) {
+        const key = `${event.seq} ${event.at}`;
+        if (!this.#known.has(key)) this.#events.push(event);
+        this.#known.add(key);
+      }
       this.#lastSeq = next;
       if (events.length < MAX_EVENTS_PER_PAGE) return;
     }
@@ -132,11 +146,22 @@ export class Tally {
       if (epoch <= before) return `event ${seq}: epoch ${epoch} of ${group} was granted after ${before}`;
       highest.set(group, epoch);
     }
-    for (const host of this.#field.cluster.lab.hosts.values())
-      for (const [group, epoch] of Object.entries(await rememberedEpochs(host)))
-        if (epoch > (highest.get(group) ?? 0))
+    const { cluster } = this.#field;
+    for (const host of cluster.lab.hosts.values()) {
+      const remembered = await rememberedEpochs(host);
+      // the event of a grant may be lost with the coordinator's data
+      const { groups } = await cluster.status();
+      for (const [group, epoch] of Object.entries(remembered))
+        if (epoch > Math.max(highest.get(group) ?? 0, groups[group]?.epoch ?? 0))
           return `${host.name} remembers epoch ${epoch} of ${group}, never granted`;
+    }
     return undefined;
+  }
+
+  /** @returns the first invariant that a node or the coordinator has reported as broken. */
+  brokenInvariant(): string | undefined {
+    const event = this.#events.find(({ kind }) => kind === 'invariant.broken');
+    return event && `broken invariant: ${event.detail}`;
   }
 
   /** Grants to another node than before, by whether the one before gave the group back in order. */
@@ -144,9 +169,7 @@ export class Tally {
     const owners = new Map<string, string>();
     const inOrder = new Map<string, boolean>();
     const found = { failovers: 0, moves: 0 };
-    for (const { kind, group = '', node = '', detail } of [...this.#events.values()].toSorted(
-      (a, b) => a.seq - b.seq,
-    )) {
+    for (const { kind, group = '', node = '', detail } of this.#events) {
       if (kind === 'group.released') inOrder.set(group, detail === 'stopped and released');
       if (kind !== 'group.granted') continue;
       const before = owners.get(group);
@@ -201,7 +224,11 @@ export class Tally {
     const { begun, lost } = this.#continuations();
     const downtime = this.#downtime();
     const faults: Record<string, number> = {};
-    for (const { kind } of this.#struck) faults[kind] = (faults[kind] ?? 0) + 1;
+    const refused: Record<string, number> = {};
+    for (const struck of this.#struck) {
+      const counts = struck.refused === undefined ? faults : refused;
+      counts[struck.kind] = (counts[struck.kind] ?? 0) + 1;
+    }
     const { answers, failures } = this.#client;
     return {
       schema: 'holdfast/storm/v1',
@@ -210,6 +237,8 @@ export class Tally {
       lease,
       minutes: Math.round(minutes * 100) / 100,
       faults,
+      refused,
+      watchdogResets: this.#field.watchdog?.resets.length ?? 0,
       changes: await this.#changes(0),
       failovers,
       moves,
@@ -227,8 +256,12 @@ export class Tally {
   }
 
   text(report: StormReport): string {
-    const { faults, downtime } = report;
-    const struck = Object.entries(faults).toSorted(([, a], [, b]) => b - a);
+    const { faults, refused, downtime } = report;
+    const listed = (counts: StormReport['faults']) =>
+      Object.entries(counts)
+        .toSorted(([, a], [, b]) => b - a)
+        .map(([kind, times]) => `${times} ${kind}`)
+        .join(', ') || 'none';
     const seconds = (ms: number) => `${(ms / 1_000).toFixed(2)} s`;
     return [
       `${report.minutes} min, seed ${report.seed}, ${report.hosts} hosts, lease ${report.lease}`,
@@ -236,7 +269,9 @@ export class Tally {
       `overlap       ${report.overlapMs} ms`,
       `continuations ${report.continuations} on promises, of which ${report.continuationsLost} ended with the lease`,
       `client        ${report.questions} questions, ${report.unanswered} unanswered; without ${VIP} for ${seconds(report.downtimeMs)}`,
-      `faults        ${struck.map(([kind, times]) => `${times} ${kind}`).join(', ')}`,
+      `faults        ${listed(faults)}`,
+      `refused       ${listed(refused)}`,
+      `resets        ${report.watchdogResets} by the watchdog`,
       'downtime by cause (times, longest, all):',
       ...downtime.map(
         ({ cause, times, longestMs, totalMs }) =>
