@@ -32,6 +32,10 @@ export const FAULTS = [
   'replace',
   /** The coordinator answers neither owner nor voters, who may abstain: not a budget, once allowed it happens at any time and as often as it likes. */
   'abstain',
+  /** With `abstain`: `outage.abstainAfter` in ticks, and no budget. Without it voters abstain at any time, which includes every delay. */
+  'delay',
+  /** The owner gives up a grant that never reached it, when the coordinator asks. */
+  'forfeit',
   /** A clock is off by a tick: a lease ends that much sooner by the owner's, or a wait later by the waiter's. */
   'drift',
 ] as const;
@@ -68,6 +72,8 @@ const NO_FAULTS: Bounds['faults'] = {
   restore: 0,
   replace: 0,
   abstain: 0,
+  delay: 0,
+  forfeit: 0,
   drift: 0,
 };
 

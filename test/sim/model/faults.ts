@@ -67,7 +67,7 @@ export function blow(m: Machine, node: number): void {
 }
 
 /** The process is gone; what it had sent may still arrive, but nobody knows the ids any more. */
-function die(m: Machine, node: number): void {
+export function die(m: Machine, node: number): void {
   const { at } = m;
   m.put(at.agent + node, AGENT.dead);
   m.put(at.ask + node, NONE);

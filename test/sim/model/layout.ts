@@ -65,6 +65,8 @@ export class Layout {
   /** Epoch that this node abstains from, and how that stands. */
   readonly abstained: number;
   readonly abstention: number;
+  /** Only with a delay: for how many ticks the coordinator has not answered this agent. */
+  readonly silence: number;
 
   // by epoch
   readonly owner: number;
@@ -146,6 +148,7 @@ export class Layout {
     this.without = abstainers === 0 ? -1 : this.#take(n * n);
     this.abstained = this.#take(abstainers);
     this.abstention = this.#take(abstainers);
+    this.silence = this.#take(bounds.faults.delay > 0 ? n : 0);
     this.owner = this.#take(byEpoch);
     this.cause = this.#take(byEpoch);
     this.voters = this.#take(byEpoch * this.versions);

@@ -13,6 +13,7 @@ const STARTS = moveOf('starts');
 const FORGETS = moveOf('stops and forgets');
 const RELEASES = moveOf('releases');
 const GIVES_BACK = moveOf('gives back');
+const FORFEITS = moveOf('forfeits');
 
 /** O1, P2: an answer of the coordinator arrives. */
 export const hearAnswer: Rule = (m) => {
@@ -179,4 +180,17 @@ export const giveBack: Rule = (m) => {
   m.spend('release');
   m.put(at.releaseTold, 1);
   m.take(GIVES_BACK, node, 0, current);
+};
+
+/** O5: asked about a grant that it has never seen, it stores the epoch, and can then give it back. */
+export const forfeit: Rule = (m) => {
+  const { at } = m;
+  const current = m.get(at.current);
+  const node = m.get(at.owner + current);
+  if (m.left('forfeit') === 0 || m.get(at.living) === 0 || !m.runs(node)) return;
+  if (m.get(at.held + node) !== 0 || m.get(at.highest + node) >= 2 * current || !clean(m, node)) return;
+  m.begin();
+  m.spend('forfeit');
+  m.put(at.highest + node, 2 * current);
+  m.take(FORFEITS, node, 0, current);
 };

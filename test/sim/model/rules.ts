@@ -19,10 +19,10 @@ import {
   startsAgain,
 } from './faults.ts';
 import type { Machine, Rule } from './machine.ts';
-import { decide, giveBack, hearAnswer, hearPromise, release, start, stopAndForget } from './owner.ts';
+import { decide, forfeit, giveBack, hearAnswer, hearPromise, release, start, stopAndForget } from './owner.ts';
 import { goesOver, replaces, restores, tells } from './restore.ts';
 import { tick } from './time.ts';
-import { promise } from './voter.ts';
+import { isAnswered, promise } from './voter.ts';
 
 const RULES: readonly Rule[] = [
   hearAnswer,
@@ -34,7 +34,9 @@ const RULES: readonly Rule[] = [
   stopAndForget,
   release,
   giveBack,
+  forfeit,
   promise,
+  isAnswered,
   hearEnd,
   renew,
   hearClaim,

@@ -31,6 +31,11 @@ export const STANDARD: readonly Bounds[] = [
   boundsOf(2, { abstain: 1, crash: 1, restore: 1 }),
   boundsOf(3, { abstain: 1, release: 1 }, third),
   boundsOf(3, { abstain: 1, restore: 1 }, third),
+  boundsOf(2, { abstain: 1, delay: 3, crash: 1, coordinator: 1 }),
+  boundsOf(2, { abstain: 1, delay: 1, power: 1, proof: 1 }),
+  // a release on request
+  boundsOf(2, { abstain: 1, forfeit: 1, release: 1, restore: 1 }),
+  boundsOf(3, { forfeit: 1, release: 1 }, third),
 ];
 
 /** Part of `npm test`. */
@@ -40,6 +45,7 @@ export const SMOKE: readonly Bounds[] = [
   boundsOf(3, {}, third),
   boundsOf(2, { restore: 1, release: 1 }),
   boundsOf(2, { abstain: 1, crash: 1 }),
+  boundsOf(2, { abstain: 1, delay: 2, forfeit: 1, release: 1 }),
 ];
 
 /**
@@ -105,6 +111,7 @@ export const LONG: readonly Bounds[] = [
   boundsOf(3, { abstain: 1, guard: 1 }, third),
   boundsOf(3, { abstain: 1, coordinator: 1 }, third),
   boundsOf(3, { abstain: 1, release: 1, restore: 1 }, third),
+  boundsOf(3, { abstain: 1, delay: 1 }, third),
   boundsOf(3, { replace: 1 }),
   boundsOf(3, { abstain: 1, replace: 1 }, third),
   boundsOf(3, { abstain: 1 }, { lease: 3 }),

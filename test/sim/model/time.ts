@@ -22,6 +22,7 @@ export const tick: Rule = (m) => {
     }
     age(m, at.claim + node);
     age(m, at.ask + node);
+    if (m.bounds.faults.delay > 0) countSilence(m, node);
   }
   let stopped = 0;
   for (let node = 0; node < at.nodes; node++) if (expire(m, node)) stopped |= 1 << node;
@@ -31,6 +32,13 @@ export const tick: Rule = (m) => {
 function countDown(m: Machine, place: number): void {
   const value = m.next(place);
   if (value !== NONE && value > 0) m.put(place, value - 1);
+}
+
+/** A1: an agent counts from its own start. */
+function countSilence(m: Machine, node: number): void {
+  const place = m.at.silence + node;
+  const isAlive = m.next(m.at.agent + node) < AGENT.dead;
+  m.put(place, isAlive ? Math.min(m.next(place) + 1, m.bounds.faults.delay) : 0);
 }
 
 function age(m: Machine, place: number): void {

@@ -52,6 +52,12 @@ export function words(step: Step): string {
       return `${who}, granted ${epoch} again after it was lost, releases it`;
     case 'promises':
       return `${who} promises ${name(step.other)} to keep out of ${epoch}`;
+    case 'forfeits':
+      return `${who} stores ${epoch}, whose grant has not reached it`;
+    case 'is answered':
+      return `${who} is answered by the coordinator`;
+    case 'abstains and leaves':
+      return `${who} abstains from ${epoch}, and its agent ends`;
     case 'abstains':
       return `${who} promises ${name(step.other)} and ABSTAINS from ${epoch}`;
     case 'counts on an abstention':

@@ -1,11 +1,15 @@
 /** What a node promises to the owner of a lease (P1). */
+
 import { abstain, hearAsk } from './abstentions.ts';
+import { die } from './faults.ts';
 import { ABSTENTION, GROUP, NONE } from './layout.ts';
 import type { Machine, Rule } from './machine.ts';
 import { moveOf } from './moves.ts';
 
 const PROMISES = moveOf('promises');
 const ABSTAINS = moveOf('abstains');
+const LEAVES = moveOf('abstains and leaves');
+const IS_ANSWERED = moveOf('is answered');
 
 /**
  * P1. Only voters are asked. A promise to an owner who can no longer use it binds the voter alone, so such requests are not modelled.
@@ -23,18 +27,35 @@ export const promise: Rule = (m) => {
   }
 };
 
-/** A1: who could promise may abstain as well. */
+/** A1: who could promise may abstain as well: after the delay, or as its agent ends in order. */
 function answer(m: Machine, voter: number, owner: number, epoch: number, age: number): void {
   const { at } = m;
   give(m, voter, owner, epoch, age);
   m.take(PROMISES, voter, owner, epoch, m.next(at.promise + voter));
   if (!m.abstains) return;
   const stands = m.get(at.abstained + voter) === epoch && m.get(at.abstention + voter) === ABSTENTION.stands;
-  if (stands) return;
+  const { delay } = m.bounds.faults;
+  const isDue = delay === 0 || m.get(at.silence + voter) === delay;
+  if (stands || !(isDue || m.left('crash') > 0)) return;
   give(m, voter, owner, epoch, age);
   abstain(m, voter, epoch);
-  m.take(ABSTAINS, voter, owner, epoch);
+  if (!isDue) {
+    m.spend('crash');
+    die(m, voter);
+  }
+  m.take(isDue ? ABSTAINS : LEAVES, voter, owner, epoch);
 }
+
+/** A1: one answer of the coordinator ends the silence. */
+export const isAnswered: Rule = (m) => {
+  if (m.bounds.faults.delay === 0) return;
+  for (let node = 0; node < m.at.nodes; node++) {
+    if (!m.runs(node) || m.get(m.at.silence + node) === 0) continue;
+    m.begin();
+    m.put(m.at.silence + node, 0);
+    m.take(IS_ANSWERED, node);
+  }
+};
 
 /** The voters that the owner lives by, and those of whom it has heard and that are not in its guard yet. */
 function asked(m: Machine, owner: number, epoch: number): number {

@@ -98,6 +98,7 @@ export class Agent {
           node: this.name,
           incarnation: this.incarnation,
           timing: this.timing,
+          abstainAfterMs: 0,
           revision: 1,
           groups: { [GROUP]: { on: this.on, requiresUplink: false } },
           history,
