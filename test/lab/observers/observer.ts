@@ -33,6 +33,7 @@ type Report =
       change: 'add' | 'remove';
       address: string;
       link: number;
+      prefixLength: number;
       usable: boolean;
       t: number;
       after: number;
@@ -51,8 +52,8 @@ export class Observer {
   readonly #events = new Timeline('events');
   readonly #samples = new Timeline('samples');
   readonly #watchers: ChildProcess[] = [];
-  /** host, address → interfaces that have it; a host may have one address on two. */
-  readonly #links = new Map<string, Set<number>>();
+  /** host, address → interface and prefix length of each entry; a host may have one address on two interfaces, or with two prefix lengths. */
+  readonly #links = new Map<string, Set<string>>();
   /** host → how often each watcher was told of it and has taken it up. */
   readonly #known = new Map<string, number>();
   readonly #synced = new Map<ChildProcess, number>();
@@ -120,12 +121,21 @@ export class Observer {
     }
   }
 
-  #takeAddress({ host, address, change, link, usable, t, after }: Extract<Report, { kind: 'address' }>): void {
+  #takeAddress({
+    host,
+    address,
+    change,
+    link,
+    prefixLength,
+    usable,
+    t,
+    after,
+  }: Extract<Report, { kind: 'address' }>): void {
     const key = `${host} ${address}`;
-    const links = this.#links.get(key) ?? new Set<number>();
+    const links = this.#links.get(key) ?? new Set<string>();
     this.#links.set(key, links);
-    if (change === 'add' && usable) links.add(link);
-    else links.delete(link);
+    if (change === 'add' && usable) links.add(`${link}/${prefixLength}`);
+    else links.delete(`${link}/${prefixLength}`);
     if (links.size > 0) this.#events.began(`address ${address}`, host, t, after);
     else this.#events.ended(`address ${address}`, host, t, after);
   }

@@ -145,7 +145,7 @@ test('one standby is of the second release: it abstains early, as the status say
   const [alice, carol] = [cluster.host('alice'), cluster.host('carol')];
   // the command line of this cluster is the release's, which knows no windows
   const { body } = await product.api('GET', `/v1/clusters/${product.cluster}/status`);
-  deepEqual(body.groups.web.outage.windows.early.nodes, ['carol']);
+  deepEqual(body.groups.web.outage.windows.early, ['carol']);
   const watch = await Watch.start(cluster);
   await watch.unnoticed(t, 'the loss of the old standby', 'alice', async () => {
     await product.stopCoordinator('SIGKILL');

@@ -35,7 +35,10 @@ clusterTest(
     const { product } = cluster;
     const [alice, bob] = [await runningOnAlice(cluster), cluster.host('bob')];
     await safe(cluster);
-    match(await product.mustCli(['status', 'web']), /if alice is lost in the first 30s, another node takes over/);
+    match(
+      await product.mustCli(['status', 'web']),
+      /if alice is lost in the first \S+, .* when the coordinator is back/,
+    );
     const watch = await Watch.start(cluster);
 
     await step(t, 'just after a restart of the coordinator', async () => {

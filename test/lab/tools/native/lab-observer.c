@@ -115,9 +115,11 @@ static void report_change(struct host *host, struct nlmsghdr *message, double t)
   unsigned flags;
   struct ifaddrmsg *info;
   if (!parse_address(message, text, &flags, &info)) return;
-  printf("{\"kind\":\"address\",\"host\":\"%s\",\"change\":\"%s\",\"address\":\"%s\",\"link\":%u,\"usable\":%s,"
+  printf("{\"kind\":\"address\",\"host\":\"%s\",\"change\":\"%s\",\"address\":\"%s\",\"link\":%u,"
+         "\"prefixLength\":%u,\"usable\":%s,"
          "\"t\":%.4f,\"after\":%.4f}\n",
-         host->name, message->nlmsg_type == RTM_NEWADDR ? "add" : "remove", text, info->ifa_index, usable(flags), t,
+         host->name, message->nlmsg_type == RTM_NEWADDR ? "add" : "remove", text, info->ifa_index,
+         info->ifa_prefixlen, usable(flags), t,
          host->empty_at);
 }
 
