@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import { RESTS_PAUSED } from '../../schemas/wire/abilities.ts';
 import { replySchema } from '../../schemas/wire/reply.ts';
 import { reportSchema } from '../../schemas/wire/report.ts';
+import { successor } from '../../schemas/words/takeover.ts';
 import { statusOf } from '../../worker/decide/status/status.ts';
 import { TestCluster } from '../../worker/decide/testing/cluster.ts';
 import { abandonmentProblem, abandonmentReport } from './abandonment.ts';
@@ -36,6 +37,7 @@ test('a group that was left running is granted to nobody after its pause, until 
   equal(leaves(cluster), undefined);
   cluster.tickAfter(60_000, ['bob']);
   match(statusOf(cluster.state, cluster.now).groups.db.reason, /confirm-dead alice`; .*paused/);
+  equal(successor(statusOf(cluster.state, cluster.now).groups.db), undefined);
   cluster.tickAfter(400 * DAY_MS, ['bob']);
   const reply = replySchema.parse(cluster.claim('bob', { seenForMs: 400 * DAY_MS }));
   deepEqual(reply.grants, []);

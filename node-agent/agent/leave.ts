@@ -89,15 +89,16 @@ async function abandonAll(
   called: (lease: string) => string,
   mayRunTwice: boolean,
 ): Promise<Left> {
-  const abilities = abilitiesWith(await guard.hello(), false);
   // the agent may have got a group, or the end of a pause, before it ended
   const state = await guard.state();
   const open = notPaused(state, bootMs());
   if (open.length > 0) return { outcome: 'not-paused', groups: open.map(called) };
   const armed = [...state.groups].filter(([, lease]) => lease.state === 'armed');
-  const why = await reportAbandonment(stateDir, state, abilities).catch(textOf);
+  const why = await reportAbandonment(stateDir, state).catch(textOf);
   if (why !== undefined && !mayRunTwice)
     return { outcome: 'not-reported', groups: armed.map(([name]) => called(name)), why };
+  // not before a refusal: the guard kills whoever has said hello when the next agent does
+  await guard.hello();
   try {
     for (const [name, { epoch }] of armed) await guard.abandon(name, epoch);
   } catch (error) {
@@ -109,11 +110,7 @@ async function abandonAll(
 }
 
 /** @returns why the coordinator has not stored that the guard's leases are abandoned; undefined: it has, or there are none. */
-async function reportAbandonment(
-  stateDir: string,
-  state: GuardState,
-  abilities: string[],
-): Promise<string | undefined> {
+async function reportAbandonment(stateDir: string, state: GuardState): Promise<string | undefined> {
   if (state.groups.size === 0) return undefined;
   const files = new StateFile(stateDir);
   const [identity, config, { coordinator }] = await Promise.all([
@@ -129,7 +126,8 @@ async function reportAbandonment(
     history,
     agentVersion: VERSION,
     leaseMs,
-    abilities,
+    // a guard that lets leases rest has the earlier abilities as well
+    abilities: abilitiesWith({ resets: true, passes: true, rests: true }, false),
     coordinator: coordinator ?? undefined,
   };
   const report = abandonmentReport(sender, state, bootMs());

@@ -38,10 +38,9 @@ export function serviceOf({ state, down, unheardMs }: Pick<Group, 'state' | 'dow
 }
 
 export function successor(group: Group): string | undefined {
-  const able = group.candidates.filter(
-    ({ node, eligible }) => eligible && node !== group.owner && mayTakeOver(group, node),
-  );
-  return (able.find(({ node }) => node === group.successor) ?? able[0])?.node;
+  if (group.successor !== undefined && mayTakeOver(group, group.successor)) return group.successor;
+  return group.candidates.find(({ node, eligible }) => eligible && node !== group.owner && mayTakeOver(group, node))
+    ?.node;
 }
 
 /** @returns the resources that would not start on nodes that could take the group over. */

@@ -83,9 +83,9 @@ export const PROMISES: readonly Mutant[] = [
     guard: 'promises do not revive a lease that would have to be stopped by now',
     file: LEASE,
     find: `    if (nowMs >= stopInstant(state, lease))
-      return lose(state, group, 'the promises`,
+      return lose(state, group, whyExpired(state, group, state.leases`,
     replace: `    if (nowMs < 0)
-      return lose(state, group, 'the promises`,
+      return lose(state, group, whyExpired(state, group, state.leases`,
     why: 'the new owner’s own promise revives the lease of the old',
     check: [TEST, 'do not revive a lease that is lost, nor one that would have to be stopped by now'],
   },

@@ -15,10 +15,10 @@ export const RESTART: readonly Mutant[] = [
     rule: 'P3',
     guard: 'a new guard is told of the quarantine before it has an incarnation',
     file: BEGINNING,
-    find: `    await guard.note('quarantine', String(endMs));
+    find: `    await guard.note(QUARANTINE_NOTE, String(endMs));
     await guard.setIncarnation(incarnation);`,
     replace: `    await guard.setIncarnation(incarnation);
-    await guard.note('quarantine', String(endMs));`,
+    await guard.note(QUARANTINE_NOTE, String(endMs));`,
     why: 'an agent that is killed between the two begins without a quarantine',
     check: [
       RESTART_TEST,
@@ -53,8 +53,8 @@ export const RESTART: readonly Mutant[] = [
     rule: 'P3',
     guard: 'an agent that is started again waits out the quarantine of its incarnation',
     file: BEGINNING,
-    find: "const quarantineEndMs = Number((await guard.state()).notes.get('quarantine') ?? 0);",
-    replace: "const quarantineEndMs = adopted ? 0 : Number((await guard.state()).notes.get('quarantine') ?? 0);",
+    find: 'const quarantineEndMs = Number((await guard.state()).notes.get(QUARANTINE_NOTE) ?? 0);',
+    replace: 'const quarantineEndMs = adopted ? 0 : Number((await guard.state()).notes.get(QUARANTINE_NOTE) ?? 0);',
     why: 'to kill the agent ends the quarantine',
     check: [RESTART_TEST, 'with a guard that remembers its quarantine waits it out'],
   },
@@ -140,9 +140,9 @@ export const RESTART: readonly Mutant[] = [
     name: 'restart-stops/known',
     rule: 'P3',
     guard: 'the configuration on disk names everything that is not verified to be down',
-    file: 'node-agent/groups/groups.ts',
-    find: 'this.#saved.save(() => this.#leaving.size === 0 && ',
-    replace: 'this.#saved.save(() => ',
+    file: 'node-agent/groups/saved-config.ts',
+    find: '[...declared, ...departed].map(',
+    replace: 'declared.map(',
     why: 'after a power cut a node does not know what it has to look for',
     check: [RESTART_TEST, 'that leaves the configuration is known on disk until it is down'],
   },

@@ -127,11 +127,17 @@ export class Calm {
     this.#inCalm('failovers', () => {
       const owner = random.pick(cluster.hosts);
       const all = Object.entries(statusNow(cluster)?.groups ?? {});
-      const isSettled = all.every(([, { state, outage }]) => state === 'running' && outage?.settling !== true);
+      const isSettled = all.every(
+        ([, { state, outage }]) => state === 'running' && outage?.settling !== true && outage?.abstaining === undefined,
+      );
       const owned = isSettled ? all.filter(([, group]) => group.owner === owner.node) : [];
       const named = new Map(owned.map(([name, group]) => [name, successor(group)]));
       for (const [name, node] of named) if (node === undefined) named.delete(name);
-      const waits = owned.map(([, { outage }]) => outage?.windows?.failoverWithinMs ?? SHORT_OUTAGE_MS);
+      // a voter whose own uplink is down for longer is dropped
+      const waits = owned.flatMap(([, { outage }]) => [
+        outage?.windows?.failoverWithinMs ?? SHORT_OUTAGE_MS,
+        outage?.windows?.voterTimeoutMs ?? SHORT_OUTAGE_MS,
+      ]);
       const outageMs = random.chance(0.3)
         ? 0
         : Math.max(0, random.next() * Math.min(...waits, SHORT_OUTAGE_MS) - timing.leaseMs);

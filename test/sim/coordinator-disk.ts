@@ -117,7 +117,9 @@ export class CoordinatorDisk {
 
   /** Data from before: what was written since is lost. @returns of which time it is. */
   restore(agoMs: number): number | undefined {
-    const older = this.#copies.findLast(({ at }) => at <= this.#world.now - agoMs) ?? this.#copies[0];
+    // what a coordinator had before it adopted the cluster is no copy of this cluster's data
+    const copies = this.#copies.filter(({ durable }) => durable.history === this.durable?.history);
+    const older = copies.findLast(({ at }) => at <= this.#world.now - agoMs) ?? copies[0];
     if (older === undefined) return undefined;
     this.fill(older.durable);
     this.#copies = this.#copies.filter(({ at }) => at <= older.at);

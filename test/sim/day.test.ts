@@ -62,7 +62,9 @@ test('a failover takes as long with a coordinator that sleeps as with one that d
     const lostMs = await day.until(() => isLost(day, owner?.name), MINUTE_MS);
     return [lostMs, await day.until(() => day.owner !== undefined, MINUTE_MS)];
   };
-  deepEqual(await took(true), await took(false));
+  const [asleep, awake] = [await took(true), await took(false)];
+  // timers drift against the coordinator's clock
+  for (const [step, ms] of asleep.entries()) about(ms, awake[step], 0.01);
 });
 
 for (const groups of [1, 0])

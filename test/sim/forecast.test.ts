@@ -17,7 +17,8 @@ const seeds = Number(process.env.HOLDFAST_FORECAST_SEEDS ?? 12);
 
 function someWhatIf(random: Random, state: ClusterState): WhatIf {
   const { config, nodes } = state.durable;
-  const some = (chance: number) => Object.keys(nodes).filter(() => random.chance(chance));
+  const some = (chance: number) =>
+    Object.values(nodes).flatMap(({ name, removed }) => (!removed && random.chance(chance) ? [name] : []));
   const groups = Object.entries(config?.groups ?? {});
   const fewer = groups.filter(() => random.chance(0.7)).map(([name, group]) => [name, moved(random, group)] as const);
   return {

@@ -106,7 +106,9 @@ function problemOf(cluster: Cluster, name: string, shown: Status['groups'][strin
     return isTrue ? undefined : `status shows it on ${shown.owner}, and it is on ${places.join() || 'no node'}`;
   }
   if (state.durable.config?.groups[name] === undefined)
-    return owner !== undefined && isMute(cluster, owner) ? undefined : 'it was removed, and is still on record';
+    return owner !== undefined && (isMute(cluster, owner) || group.lease?.barred[owner] !== undefined)
+      ? undefined
+      : 'it was removed, and is still on record';
   if (waitReasons(state, name, now).length > 0) return undefined;
   if (group.lease?.rest !== undefined && owner !== undefined && isMute(cluster, owner)) return undefined;
   const able = shown.candidates.filter(

@@ -81,4 +81,13 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 7_200_084,
     edited: true,
   },
+  { bug: 'an agent restarted after a change to a shorter lease, and its guard fired by the longer one', seed: 105_058 },
+  {
+    bug: 'the node that had written last to DRBD was removed, and a copy that lacked its writes was promoted',
+    seed: 105_079,
+    database: true,
+  },
+  { bug: 'a late report undid, after a restart of the coordinator, that a copy of DRBD was behind', seed: 115_125 },
+  { bug: 'status named a successor as if the owner’s other groups stayed where they were', seed: 105_123 },
+  { bug: 'every voter of an unconfirmed lease had joined again, and confirm-dead freed it for nobody', seed: 115_135 },
 ];

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MUTANTS } from './mutants.ts';
+import { staleExemptions, toPlay } from './played.ts';
 import { Tally } from './report.ts';
 import { FAILED } from './seeds.ts';
 import { type StormOptions, storm } from './storm.ts';
@@ -32,7 +33,26 @@ const REACHED = [
   'move past a promise',
   'grant lost',
   'outage watched',
+  'abstention',
+  'abstention of a leaving node',
+  'failover as status says',
+  'failover around a short outage',
+  'joined',
+  'joined under the name of another machine',
+  'coordinator replaced',
+  'DRBD goes on without its peer',
 ];
+/** What has to come up at least once, with the faults that bring it about. */
+const RARE = {
+  'left with groups running': ['leave'],
+  'guard replaced in a pause': ['hands-off', 'guard-lost'],
+  'watchdog reset': ['kernel-hangs', 'agent-pause', 'hanging-stops', 'isolation'],
+};
+/** For what only the documents of a few seeds have. */
+const SHORT_STORMS = { seeds: 200, stormMs: 20_000 };
+
+/** The sum of all storms that `play` has run. */
+const played = new Tally();
 
 async function explain(options: StormOptions): Promise<string> {
   const { violation, timeline } = await storm({ ...options, record: true });
@@ -41,22 +61,25 @@ async function explain(options: StormOptions): Promise<string> {
   return `${timeline}\nseed ${options.seed}: ${violation ?? 'no violation'}\nreplay it: npm run sim -- --seed ${options.seed}${layout}${only}`;
 }
 
+async function play(tally: Tally, options: StormOptions): Promise<void> {
+  const result = await storm(options);
+  if (result.violation !== undefined) assert.fail(await explain(options));
+  for (const one of new Set([tally, played])) one.add(options, result);
+}
+
 /** Some things are so rare that a few seeds miss them by chance. This adds storms that aim at one, until it has come up so often. */
 async function aimAt(tally: Tally, what: string, times: number, aim: Omit<StormOptions, 'seed'>): Promise<void> {
-  for (let seed = 1; seed <= AIMED_SEEDS && tally.count(what) < times; seed++) {
-    const options = { ...aim, seed };
-    tally.add(options, await storm(options));
-    if (tally.failed !== undefined) assert.fail(await explain(options));
-  }
+  for (let seed = 1; seed <= AIMED_SEEDS && tally.count(what) < times; seed++) await play(tally, { ...aim, seed });
 }
 
 test('no storm makes two hosts run a group at once, lets an outage of the coordinator cost anything, or leaves a group down after it', async (t) => {
   const tally = new Tally();
-  for (let seed = 1; seed <= SEEDS; seed++) {
-    tally.add({ seed }, await storm({ seed }));
-    if (tally.failed !== undefined) assert.fail(await explain({ seed }));
-  }
+  for (let seed = 1; seed <= SEEDS; seed++) await play(tally, { seed });
   await aimAt(tally, 'stuck', SEEDS / 10, { only: ['hanging-stops', 'move', 'dying-resources', 'group-stop'] });
+  for (const [what, only] of Object.entries(RARE)) {
+    await aimAt(tally, what, 1, { only });
+    assert.ok(tally.count(what) > 0, `no “${what}”`);
+  }
   t.diagnostic(tally.text());
   for (const what of REACHED)
     assert.ok(tally.count(what) >= SEEDS / 10, `hardly any “${what}”: these storms blow past the protocol`);
@@ -64,11 +87,7 @@ test('no storm makes two hosts run a group at once, lets an outage of the coordi
 
 test('the same holds where an operator edits the document at random, beside agents of an older version', async (t) => {
   const tally = new Tally();
-  for (let seed = 1; seed <= SEEDS_OF_EDITED; seed++) {
-    const options = { seed, edited: true };
-    tally.add(options, await storm(options));
-    if (tally.failed !== undefined) assert.fail(await explain(options));
-  }
+  for (let seed = 1; seed <= SEEDS_OF_EDITED; seed++) await play(tally, { seed, edited: true });
   await aimAt(tally, 'passed on', SEEDS_OF_EDITED / 8, { edited: true, only: ['edits'] });
   t.diagnostic(tally.text());
   for (const what of ['fault: edits', 'change of host', 'passed on'])
@@ -77,14 +96,19 @@ test('the same holds where an operator edits the document at random, beside agen
 
 test('a replicated database loses no write that it may not lose, and has a primary again after the faults', async (t) => {
   const tally = new Tally();
-  for (const seed of SEEDS_OF_DATABASES) {
-    const options = { seed, database: true };
-    tally.add(options, await storm(options));
-    if (tally.failed !== undefined) assert.fail(await explain(options));
-  }
+  for (const seed of SEEDS_OF_DATABASES) await play(tally, { seed, database: true });
   t.diagnostic(tally.text());
   for (const what of ['write acknowledged', 'planned promotion', 'promotion after a failure'])
     assert.ok(tally.count(what) >= 1, `no “${what}”`);
+});
+
+test('every operation of the API and every key of the document is played, or exempt with a reason', async () => {
+  const wanted = toPlay();
+  const missing = () => wanted.filter((what) => played.count(what) === 0);
+  for (let seed = SEEDS + 1; seed <= SHORT_STORMS.seeds && missing().length > 0; seed++)
+    await play(played, { seed, stormMs: SHORT_STORMS.stormMs });
+  assert.deepEqual(missing(), [], 'play these in test/sim, or name them in played.ts');
+  assert.deepEqual(staleExemptions(), []);
 });
 
 for (const { bug, ...options } of FAILED)

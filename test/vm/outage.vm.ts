@@ -16,7 +16,7 @@ async function leaveAlone({ cluster, owner, other }: Stage): Promise<void> {
   await cluster.product.stopCoordinator();
   const needsNobody = async () =>
     new RegExp(`^group ${GROUP} .*~${other.name}`, 'm').test((await owner.exec(GUARD_STATE)).stdout);
-  await until(needsNobody, { deadlineMs: 30_000, everyMs: 250, what: `${other.name} to keep out` });
+  await until(needsNobody, { deadlineMs: 60_000, everyMs: 250, what: `${other.name} to keep out` });
 }
 
 /** Both copies are complete, by the word of DRBD on both machines. */

@@ -321,7 +321,8 @@ export class Engine {
     this.#due = nextTick(this.#state, now);
     if (this.#around.sleeps === true) this.#considerSleep(this.#due, now);
     const at = this.#isAsleep ? null : this.#due;
-    if (at === this.#tick?.at) return;
+    // a report that arrives just before an overdue timer fires must not postpone the tick by the pause
+    if (at !== null && this.#tick !== null && (at === this.#tick.at || (this.#tick.at <= now && at <= now + 1))) return;
     this.#tick?.cancel();
     this.#tick = null;
     if (at === null) return;

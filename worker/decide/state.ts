@@ -216,6 +216,8 @@ export interface NodeRecord {
   readonly unkept?: true;
   /** Its copies of replicated data. Left out: it has reported none. */
   readonly copies?: readonly Copy[];
+  /** The last report in which a peer was behind. An earlier one that arrives after a restart of the coordinator must not undo it. */
+  readonly behindAt?: { readonly incarnation: string; readonly sentMs: number };
   /** The UUIDs and WWNs of the disks that the document names. Left out: it has reported none. */
   readonly disks?: readonly Disk[];
   readonly agentVersion: string | null;

@@ -145,7 +145,7 @@ export function extendAll(before: KeepState, extensions: readonly Extension[], n
   return inTurn(before, extensions, (state, extension) => {
     const { group, lease } = extension;
     if (nowMs >= stopInstant(state, lease))
-      return lose(state, group, 'the promises of its voters came too late', nowMs);
+      return lose(state, group, whyExpired(state, group, state.leases[group] ?? lease, nowMs), nowMs);
     const longer = extend(state, extension, nowMs);
     return { state: withLease(state, group, longer.lease), effects: longer.effects };
   });

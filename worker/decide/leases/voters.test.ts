@@ -421,6 +421,14 @@ describe('a machine that is joined anew under the name of a voter', () => {
     deepEqual(eligibleVoters(rejoined('alice').lease()), ['bob', 'carol']);
   });
 
+  test('takes an unconfirmed lease of which it was the only voter, once the machine before is confirmed dead', () => {
+    const voters = { version: 1, names: ['alice'] };
+    const lease = { ...rejoined('alice').lease(), voters, pendingVoters: null, confirmedAt: null };
+    deepEqual(eligibleVoters(lease), []);
+    equal(eligibleVoters({ ...lease, provenDeadAt: 1 }), null);
+    deepEqual(eligibleVoters({ ...lease, provenDeadAt: 1, eligibleBase: ['alice'] }), [], 'an earlier owner may live');
+  });
+
   test('votes again when the owner has let go of the one before and taken up this one', () => {
     const cluster = rejoined('bob');
     for (const [voters, eligible] of [

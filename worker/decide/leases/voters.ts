@@ -18,12 +18,14 @@ export function eligibleVoters(lease: Lease | null): readonly string[] | null {
   // a dead owner relies on no promise; and it had confirmed the lease, so no earlier owner does either (decision 0015)
   if (lease.provenDeadAt !== null && confirmed) return null;
   const { pendingVoters, eligibleBase } = lease;
-  return lease.voters.names.filter(
+  const eligible = lease.voters.names.filter(
     (node) =>
       !isExcluded(lease, node, lease.voters.version) &&
       (pendingVoters === null || pendingVoters.includes(node)) &&
       (confirmed || eligibleBase === null || eligibleBase.includes(node)),
   );
+  // every voter was replaced; the owner is dead, and the epoch before was over when this one was granted
+  return eligible.length === 0 && lease.provenDeadAt !== null && eligibleBase === null ? null : eligible;
 }
 
 /** The voters that the owner is to use: those of a change under way, if there is one. */

@@ -161,6 +161,19 @@ describe('a group is granted where its data is complete', () => {
     deepEqual(rules(cluster, 'bob'), []);
   });
 
+  it('not to that peer because an earlier report arrives after a restart of the coordinator', () => {
+    const cluster = running();
+    const reports = (sentMs: number, seen: Peer) =>
+      cluster.renew('alice', 1, { sentMs, copies: [copy('alice', [seen], { role: 'Primary' })] });
+    reports(10, lost('bob'));
+    reports(30, lost('bob'));
+    cluster.restart();
+    reports(20, peer('bob'));
+    deepEqual(rules(cluster, 'bob'), ['copy-behind']);
+    reports(40, peer('bob'));
+    deepEqual(rules(cluster, 'bob'), []);
+  });
+
   it('to that peer again as soon as the Primary has it back: nothing has to be removed', () => {
     const cluster = running();
     cluster.renew('alice', 1, { copies: [copy('alice', [lost('bob')], { role: 'Primary' })] });

@@ -160,9 +160,14 @@ export function withWriterCopies(before: ClusterState, node: string, remaining: 
 export function onCopies(before: ClusterState, report: Report, now: number): Outcome {
   const record = before.durable.nodes[report.node];
   if (report.copies === undefined || record === undefined) return { state: before, effects: [] };
+  const { incarnation, sentMs } = report;
+  const newestMs = record.behindAt?.incarnation === incarnation ? record.behindAt.sentMs : 0;
+  if (sentMs !== undefined && sentMs < newestMs) return { state: before, effects: [] };
   const was = record.copies ?? [];
   const copies = JSON.stringify(was) === JSON.stringify(report.copies) ? was : report.copies;
-  let state = copies === was ? before : withNode(withWriterCopies(before, report.node, copies), { ...record, copies });
+  const isBehind = sentMs !== undefined && copies.some((copy) => writes(copy) && !copy.peers.every(isCurrent));
+  const next = { ...record, copies, ...(isBehind ? { behindAt: { incarnation, sentMs } } : {}) };
+  let state = copies === was && !isBehind ? before : withNode(withWriterCopies(before, report.node, copies), next);
   const effects: Effect[] = [];
   for (const copy of copies) {
     const group = state.durable.groups[copy.group];

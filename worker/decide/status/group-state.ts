@@ -237,6 +237,12 @@ const shownOf = memoized((state, name, now): Shown => {
 /** Why an expired lease of a removed group is still on record. */
 function unreleased(state: ClusterState, group: GroupRecord, lease: Lease, now: number): string {
   const { owner } = lease;
+  if (
+    lease.barred[owner] !== undefined &&
+    lostSince(state, owner, now) === undefined &&
+    !ownerReports(state, lease, now)
+  )
+    return `${owner} has joined again, and the machine that had that name may still run it; if that is off, \`holdfast confirm-dead ${owner}\``;
   if (!ownerReports(state, lease, now)) return `${gone(state, owner)}${unlessUnheard(state, group)}`;
   const isAsked = state.durable.nodes[owner]?.abilities?.includes(RELEASES_ON_REQUEST) === true;
   return `${owner} has not released it${isAsked ? ' yet' : ', and its agent is too old to be asked: upgrade that, or reboot the node'}`;

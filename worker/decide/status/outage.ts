@@ -9,6 +9,7 @@ import { abstainingNodes } from '../leases/abstentions.ts';
 import { currentOwner, timingOf } from '../leases/lease.ts';
 import { isGone, isSilent, isSucceeded, liveNode, lostSince, ownerReports } from '../leases/liveness.ts';
 import { voterTimeoutMs, windowsOfGroups } from '../leases/outage-windows.ts';
+import { isAbandoned } from '../leases/paused.ts';
 import { eligibleVoters, promisingNodes } from '../leases/voters.ts';
 import { frozenUntil } from '../operations/pause.ts';
 import type { ClusterState, GroupRecord, Lease } from '../state.ts';
@@ -44,7 +45,7 @@ export function outageOf(state: ClusterState, group: GroupRecord, now: number): 
       : 'it is to stop with the contact to the coordinator (`requires: uplink`)';
   const takers = (eligibleVoters(lease) ?? on).filter((node) => node !== lease.owner);
   const abstaining = abstainingNodes(state, group, now).filter((node) => takers.includes(node));
-  const takeover = takers.length > abstaining.length;
+  const takeover = takers.length > abstaining.length && !isAbandoned(lease);
   const young =
     missing !== undefined && requires === null && (isYoung(state, group, lease, now) || hasNewsSoon(state, lease, now));
   const reasons = [missing, takeover ? undefined : whyNoTakeover(state, group, lease, abstaining, now)];
@@ -147,6 +148,8 @@ function whyNoTakeover(
   abstaining: readonly string[],
   now: number,
 ): string {
+  if (isAbandoned(lease))
+    return `${lease.owner} has left the cluster; only \`holdfast confirm-dead ${lease.owner}\` frees the group`;
   if (abstaining.length === 0) return whyAlone(state, group, lease, now);
   const [keep, them] = abstaining.length === 1 ? ['keeps', 'it'] : ['keep', 'them'];
   // such an owner asks no voter for anything

@@ -4,12 +4,18 @@ import { currentOwner } from '../leases/lease.ts';
 import { memoized } from '../memo.ts';
 import { precedenceOf } from '../placement/precedence.ts';
 import { chosen, rank } from '../placement/ranking.ts';
-import { withLive } from '../records.ts';
+import { withVolatile } from '../records.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 
-const withLostNode = memoized((state, node): ClusterState => {
-  const live = state.volatile.nodes[node];
-  return live === undefined ? state : withLive(state, node, { ...live, lastSeenAt: 0 });
+/** The state once the node is lost and the promises to it have expired. */
+const withLostNode = memoized((state, lost): ClusterState => {
+  const nodes = Object.entries(state.volatile.nodes).map(([name, live]) => [
+    name,
+    name === lost
+      ? { ...live, lastSeenAt: 0 }
+      : { ...live, promised: live.promised.filter(({ group }) => state.durable.groups[group]?.lease?.owner !== lost) },
+  ]);
+  return withVolatile(state, { nodes: Object.fromEntries(nodes) });
 });
 
 /** @returns nothing if the successor is the first eligible one of `candidates`. */
@@ -21,8 +27,7 @@ export function successorOf(
 ): { successor?: string } {
   const owner = currentOwner(state, group, now);
   if (owner === undefined || !precedenceOf(state).order.includes(group.name)) return {};
-  const [first, second] = candidates.filter(({ node, eligible }) => eligible && node !== owner);
-  if (second === undefined) return {};
+  const first = candidates.find(({ node, eligible }) => eligible && node !== owner);
   const successor = chosen(rank(withLostNode(state, owner, now), group, now, { exceptOwner: true }));
   return successor === undefined || successor === first?.node ? {} : { successor };
 }
