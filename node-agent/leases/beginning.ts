@@ -78,7 +78,8 @@ export async function beginning(options: BeginningOptions): Promise<Beginning> {
       // how long those run that the incarnation gave before is not known any more; at most so long
       longestPromise: { ms: saved.promiseMs, untilMs: nowMs + saved.promiseMs },
       quarantineEndMs,
-      leases: heldBy(found, nowMs, timing.stopMs),
+      // leases in a guard without an incarnation are those of a replacement that was broken off (O6): all are lost
+      leases: heldBy(found, adopted ? nowMs : Number.POSITIVE_INFINITY, timing.stopMs),
     },
     nowMs,
   );

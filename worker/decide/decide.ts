@@ -24,7 +24,7 @@ import { onAction } from './operations/actions.ts';
 import { followDrill } from './operations/drill.ts';
 import { followGroupDrills, groupDrillTimes } from './operations/group-drill.ts';
 import { endOperations } from './operations/operations.ts';
-import { endPauses, maintenance, pauseTimes, shiftTimes } from './operations/pause.ts';
+import { endPauses, maintenance, pauseTimes, shiftTimes, staysAsItIs } from './operations/pause.ts';
 import { beginScheduled, dropScheduled, scheduleTimes } from './operations/schedule.ts';
 import { shiftOperations } from './operations/shift.ts';
 import { followTrial, trialTimes } from './operations/trial.ts';
@@ -43,7 +43,7 @@ import { holdRestore } from './roles/changes.ts';
 import { followDatabases } from './roles/follow.ts';
 import { handoverTimes, isPreparingHandover } from './roles/handover.ts';
 import { isTargetUnfit } from './roles/scores.ts';
-import type { ClusterState, Durable } from './state.ts';
+import type { ClusterState, Durable, GroupRecord } from './state.ts';
 import { updateGroupStates } from './status/group-changes.ts';
 
 export function emptyState(cluster: string, history: string, instance: string, now: number): ClusterState {
@@ -110,8 +110,11 @@ export function decide(before: ClusterState, happened: CoordinatorEvent, now: nu
   const broken = brokenInvariant(clock.state, happened, outcome, now);
   if (broken === undefined) return outcome;
   if (happened.type === 'report' && happened.report.claims.length > 0) {
-    // a grant that is refused does not cost the node's other leases their renewals
-    const rest = decide(before, { ...happened, report: { ...happened.report, claims: [] } }, now);
+    // a grant that is refused does not cost the node its renewals and its other claims
+    const { report } = happened;
+    const others = report.claims.filter(({ group }) => group !== broken.group);
+    const claims = others.length < report.claims.length ? others : [];
+    const rest = decide(before, { ...happened, report: { ...report, claims } }, now);
     const raised = raise(rest.state, broken, brokenText(broken, happened.type), now);
     return { ...rest, state: raised.state, effects: [...rest.effects, ...raised.effects] };
   }
@@ -137,12 +140,12 @@ export function refuseEvent(
   ];
   const outcome = inTurn(before, steps, (state, step) => step(state));
   if (happened.type === 'report') {
+    const isToStop = (group: GroupRecord | undefined) =>
+      group?.desired === 'stopped' && !staysAsItIs(before, group, now);
     const leases = happened.report.leases
-      .filter(({ group }) => groupOfLease(before.durable, group)?.desired === 'stopped')
+      .filter(({ group }) => isToStop(groupOfLease(before.durable, group)))
       .map(({ group, epoch }) => ({ verdict: 'refused', group, epoch, reason: 'stopped by an operator' }) as const);
-    // an agent ignores the rest of a reply that has a problem
-    const problem = leases.length === 0 ? ({ code: 'malformed', detail } as const) : undefined;
-    return { ...outcome, verdicts: { problem, leases, grants: [], refused: [] } };
+    return { ...outcome, verdicts: { problem: { code: 'malformed', detail }, leases, grants: [], refused: [] } };
   }
   return happened.type === 'group-stop' ? outcome : { ...outcome, refused: { code: 'internal', detail } };
 }

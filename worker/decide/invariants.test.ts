@@ -1,10 +1,12 @@
 /** Steps of the coordinator that a bug could produce: each is found, and a refused event loses no expiry, stop or release. */
+
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { INVARIANT_REPEAT_MS } from '../../schemas/invariants.ts';
 import { decide, refuseEvent } from './decide.ts';
 import { brokenInvariant } from './invariants.ts';
 import { withDurable, withGroup, withLease } from './records.ts';
+import { buildReply } from './reply.ts';
 import { config, TAKEOVER_MS, TestCluster } from './testing/cluster.ts';
 
 const reportOf = (node, told = {}) => ({
@@ -94,7 +96,8 @@ describe('a refused event', () => {
     cluster.handle({ type: 'group-stop', group: 'db', operation: 'op-1' });
     const report = reportOf('alice', { leases: [{ group: 'db', epoch: 1 }] });
     const { verdicts } = refuseEvent(cluster.state, { type: 'report', report }, broken, cluster.now);
-    deepEqual([verdicts.problem, verdicts.leases.map(({ verdict }) => verdict)], [undefined, ['refused']]);
+    const reply = buildReply(cluster.state, report, verdicts, cluster.now);
+    deepEqual([reply.problem.code, reply.leases.map(({ verdict }) => verdict)], ['malformed', ['refused']]);
   });
 
   test('is only the claims of a report, if the rest breaks nothing', () => {

@@ -158,7 +158,7 @@ export interface GroupRecord {
   readonly alone?: { readonly owner: string; readonly incarnation: string; readonly without: readonly string[] };
   /** The node that was last Primary for the group's data. Left out: none was yet. */
   readonly writer?: string;
-  /** The writer's last report on copies that it reports no more, because it was removed, replaced or taken out of `on`, while a peer was behind. */
+  /** The writer's last report on copies that it reports no more, because it was removed, replaced or taken out of `on`. */
   readonly writerCopies?: readonly Copy[];
   /** This data comes from a spare, and no node has been Primary since: nobody knows who has every write. */
   readonly writerLost?: true;

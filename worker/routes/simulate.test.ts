@@ -83,6 +83,7 @@ test('a simulation changes and stores nothing', async () => {
     unnoticedMs: 7_000,
     stoppedMs: 10_000,
     goesOn: [],
+    windows: { voterTimeoutMs: 30_000, abstainAfterMs: null, failoverWithinMs: null, unable: ['alice', 'bob'] },
   });
   const document = documentOf('asked', ['bob']);
   assert.equal((await simulated('asked', { document })).groups.web?.after?.owner, 'bob');

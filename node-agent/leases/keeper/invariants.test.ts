@@ -12,7 +12,7 @@ const promises = { db: { owner: 'bob', epoch: 1, untilMs: START + 1_000 } };
 const abstentions = { db: { owner: 'bob', incarnation: 'bob-1', epoch: 1, number: 1 } };
 const news = { type: 'news' };
 const checked = (before, event, outcome, nowMs) => checkedStep(before, event, () => outcome, nowMs);
-const brokenBy = ({ effects }) => effects.find(({ kind }) => kind === 'invariant-broken')?.invariant;
+const brokenBy = ({ effects }) => effects.findLast(({ kind }) => kind === 'invariant-broken')?.invariant;
 
 /** A right step that takes up a grant. */
 function granted() {
@@ -99,4 +99,12 @@ test('a release is reported, and not refused', () => {
   const state = { ...owner(), releases: { db: { group: 'db', epoch: 1 } } };
   const outcome = checked(owner(), { type: 'stopped', group: 'db' }, { state, effects: [] }, START);
   deepEqual([brokenBy(outcome), outcome.state], ['releases-when-down', state]);
+});
+
+test('a stop arrives with the answer to a report that the coordinator has refused', () => {
+  const keeper = new Keeper();
+  keeper.acquires();
+  const leases = [{ verdict: 'refused', group: 'db', epoch: 1, reason: 'stopped by an operator' }];
+  keeper.answered(keeper.sends(), { problem: { code: 'malformed', detail: 'a bug' }, leases });
+  equal(keeper.lease.phase, 'lost');
 });

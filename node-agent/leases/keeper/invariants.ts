@@ -29,16 +29,23 @@ export function checked(before: KeepState, event: KeepEvent, react: React, nowMs
   const outcome = react(before, event, nowMs);
   const broken = brokenInvariant(before, event, outcome, nowMs);
   if (broken === undefined) return outcome;
-  const { state, effects } = withoutGrants(before, event, react, nowMs) ?? onlyStops(before, event, outcome, nowMs);
+  const { state, effects } =
+    withoutGrant(before, event, broken, react, nowMs) ?? onlyStops(before, event, outcome, nowMs);
   return { state, effects: [...effects, { kind: 'invariant-broken', ...broken, event: event.type }] };
 }
 
-/** A grant that is refused does not cost the other leases their renewals. */
-function withoutGrants(before: KeepState, event: KeepEvent, react: React, nowMs: number): KeepOutcome | undefined {
+/** A grant that is refused does not cost the node its renewals and its other grants. */
+function withoutGrant(
+  before: KeepState,
+  event: KeepEvent,
+  broken: BrokenInvariant,
+  react: React,
+  nowMs: number,
+): KeepOutcome | undefined {
   if (event.type !== 'reply' || event.reply.grants.length === 0) return undefined;
-  const rest = { ...event, reply: { ...event.reply, grants: [] } };
-  const outcome = react(before, rest, nowMs);
-  return brokenInvariant(before, rest, outcome, nowMs) === undefined ? outcome : undefined;
+  const others = event.reply.grants.filter(({ group }) => group !== broken.group);
+  const grants = others.length < event.reply.grants.length ? others : [];
+  return checked(before, { ...event, reply: { ...event.reply, grants } }, react, nowMs);
 }
 
 /** An expiry, a stop or a release is never refused. */

@@ -57,7 +57,7 @@ import {
   runningPromise,
   soleVoterExtensions,
 } from './promises.ts';
-import { onGathering, onProblem } from './refusals.ts';
+import { loseRefused, onGathering, onProblem } from './refusals.ts';
 import { forfeit, giveBack, onEnded, onStopped, releasesAfter } from './releases.ts';
 import { onShutdown, shutdownStopDue, stopForShutdown } from './shutdown.ts';
 import {
@@ -298,8 +298,10 @@ function onReply(before: KeepState, reply: Reply, nowMs: number): KeepOutcome {
   const answered = Math.max(before.lastAnswered, request.number);
   if (reply.problem?.code === 'gathering') return onGathering({ ...before, lastAnswered: answered }, reply, nowMs);
   const outdated = isOutdated(before, reply);
-  if (reply.problem !== undefined)
-    return onProblem({ ...before, lastAnswered: answered }, reply.problem, nowMs, outdated);
+  if (reply.problem !== undefined) {
+    const refused = onProblem({ ...before, lastAnswered: answered }, reply.problem, nowMs, outdated);
+    return outdated ? refused : loseRefused(refused, reply, nowMs);
+  }
 
   const effects: KeepEffect[] = [];
   if (wasAway(before, nowMs)) effects.push({ kind: 'reconnected', awayMs: nowMs - before.lastAnswerMs });

@@ -28,6 +28,16 @@ const revoking = new Set<string>([
   'history-mismatch',
 ]);
 
+/** A reply with a problem may still take single leases away. */
+export function loseRefused({ state, effects }: KeepOutcome, { leases }: Reply, nowMs: number): KeepOutcome {
+  const lost = inTurn(state, leases, (next, answer) =>
+    answer.verdict === 'refused' && next.leases[answer.group]?.epoch === answer.epoch
+      ? lose(next, answer.group, answer.reason, nowMs)
+      : { state: next, effects: [] },
+  );
+  return { state: lost.state, effects: [...effects, ...lost.effects] };
+}
+
 /** A refusal renews nothing, so the coordinator counts as away all the same. One that is outdated revokes nothing either. */
 export function onProblem(
   before: KeepState,

@@ -2,6 +2,7 @@ import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { LEASE_PROFILES, VOTER_LOST_MS } from '../../../schemas/limits.ts';
 import { nextTick, restart } from '../decide.ts';
+import { withLease } from '../records.ts';
 import { statusOf } from '../status/status.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { eligibleVoters } from './voters.ts';
@@ -427,6 +428,16 @@ describe('a machine that is joined anew under the name of a voter', () => {
     deepEqual(eligibleVoters(lease), []);
     equal(eligibleVoters({ ...lease, provenDeadAt: 1 }), null);
     deepEqual(eligibleVoters({ ...lease, provenDeadAt: 1, eligibleBase: ['alice'] }), [], 'an earlier owner may live');
+  });
+
+  test('leaves such a lease to a node that was no voter', () => {
+    const cluster = rejoined('alice');
+    const alone = { voters: { version: 1, names: ['alice'] }, pendingVoters: null, confirmedAt: null };
+    cluster.state = withLease(cluster.state, cluster.group(), alone);
+    cluster.handle({ type: 'confirm-dead', node: 'alice' });
+    cluster.handle({ type: 'node-standby', node: 'alice', operation: 'op-1' });
+    cluster.wait(2 * TAKEOVER_MS, ['bob']);
+    equal(cluster.claim('bob').grants.length, 1);
   });
 
   test('votes again when the owner has let go of the one before and taken up this one', () => {

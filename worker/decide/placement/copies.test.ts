@@ -174,6 +174,33 @@ describe('a group is granted where its data is complete', () => {
     deepEqual(rules(cluster, 'bob'), []);
   });
 
+  it('not to a peer of a removed writer whose DRBD was down', () => {
+    const cluster = running();
+    cluster.renew('alice', 1, { copies: [copy('alice', [], { disk: 'Unconfigured' })] });
+    aliceDies(cluster);
+    cluster.handle({ type: 'node-remove', node: 'alice', force: true });
+    deepEqual(rules(cluster, 'bob'), ['copy-behind']);
+  });
+
+  it('by the writer’s report on the same device under an earlier id', () => {
+    const cluster = running();
+    cluster.renew('alice', 1, { copies: [copy('alice', [lost('bob')], { role: 'Primary', resource: 'former' })] });
+    aliceDies(cluster);
+    deepEqual(rules(cluster, 'bob'), ['copy-behind']);
+  });
+
+  it('to a peer that finishes synchronising after the writer was removed', () => {
+    const cluster = running();
+    cluster.renew('alice', 1, {
+      copies: [copy('alice', [peer('bob', { disk: 'Inconsistent' })], { role: 'Primary' })],
+    });
+    cluster.handle({ type: 'node-remove', node: 'alice', force: true });
+    cluster.report('bob', { copies: [copy('bob', [lost('alice')])] });
+    deepEqual(rules(cluster, 'bob'), ['copy-behind']);
+    cluster.report('bob', { copies: [copy('bob', [peer('alice')])] });
+    deepEqual(rules(cluster, 'bob'), []);
+  });
+
   it('to that peer again as soon as the Primary has it back: nothing has to be removed', () => {
     const cluster = running();
     cluster.renew('alice', 1, { copies: [copy('alice', [lost('bob')], { role: 'Primary' })] });

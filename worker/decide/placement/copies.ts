@@ -69,8 +69,10 @@ function objection(
       'the coordinator that knew who wrote last is lost, so a copy counts only while all its peers are connected and up to date';
     return { rule: 'copy-unfit', resource, disk, detail };
   }
-  const kept = writerCopies?.find((one) => isSameDevice(one, copy));
-  const last = writer == null || writer === node ? undefined : (copyOf(state, writer, group, replicated) ?? kept);
+  const last =
+    writer == null || writer === node
+      ? undefined
+      : writersReport(state.durable.nodes[writer]?.copies, writerCopies, copy);
   if (last !== undefined && writer != null && haveDiverged(copy, last))
     return {
       rule: 'split-brain',
@@ -84,7 +86,7 @@ function objection(
     const { connection, disk: seenAs } = seen ?? { connection: 'not configured', disk: 'DUnknown' };
     return { rule: 'copy-behind', resource, owner: writer, connection, disk: seenAs };
   }
-  const ahead = writer == null ? outdatedBy(state, node, copy) : undefined;
+  const ahead = last === undefined ? outdatedBy(state, node, copy) : undefined;
   if (ahead !== undefined)
     return { rule: 'copy-behind', resource, owner: ahead, connection: 'Unknown', disk: 'Outdated' };
   if (alone?.without.includes(node) === true)
@@ -94,7 +96,7 @@ function objection(
   return { rule: 'copy-unfit', resource, disk, ...withDetail(copy.problem ?? detail) };
 }
 
-/** The node whose DRBD has written without this copy. It counts while the group has no writer, as when the device comes from another group. */
+/** The node whose DRBD has written without this copy. It counts where the group's writer has no report on the device, as when that comes from another group. */
 function outdatedBy(state: ClusterState, node: string, copy: Copy): string | undefined {
   const isAhead = (one: Copy, other: Copy) => peerOf(one, other.host)?.disk === 'Outdated';
   const outdates = (theirs: Copy) => theirs.name === copy.name && isAhead(theirs, copy) && !isAhead(copy, theirs);
@@ -136,22 +138,30 @@ export function copiesStored(state: ClusterState, group: string, node: string): 
   return replicated.length > 0 && replicated.every((one) => copyOf(state, node, group, one) !== undefined);
 }
 
-const isSameDevice = (one: Copy, other: Copy): boolean => one.resource === other.resource && one.name === other.name;
+/** The writer's report on this device, whatever group and id it had then. */
+function writersReport(
+  reported: readonly Copy[] | undefined,
+  kept: readonly Copy[] | undefined,
+  own: Copy,
+): Copy | undefined {
+  const isSameDevice = ({ name }: Copy) => name === own.name;
+  const last = kept?.find(isSameDevice);
+  // the writer wrote nothing without a connected peer, and that one has finished synchronising since
+  const hasCaughtUp =
+    last !== undefined &&
+    peerOf(last, own.host)?.connection === 'Connected' &&
+    own.peers.some((peer) => peer.host === last.host && isCurrent(peer));
+  return reported?.find(isSameDevice) ?? (hasCaughtUp ? undefined : last);
+}
 
-/** Call before a node's copies are replaced by `remaining`: its groups keep the reports that show a peer to be behind. */
+/** Call before a node's copies are replaced by `remaining`: the groups that it wrote last keep the reports that go. */
 export function withWriterCopies(before: ClusterState, node: string, remaining: readonly Copy[] = []): ClusterState {
   let state = before;
   for (const copy of before.durable.nodes[node]?.copies ?? []) {
     const group = state.durable.groups[copy.group];
-    if (group?.writer !== node || remaining.some((one) => one.group === copy.group && isSameDevice(one, copy)))
-      continue;
-    const { writerCopies = [], ...rest } = group;
-    const kept = [
-      ...writerCopies.filter((one) => !isSameDevice(one, copy)),
-      ...(copy.peers.every(isCurrent) ? [] : [copy]),
-    ];
-    if (kept.length + writerCopies.length > 0)
-      state = withGroup(state, kept.length === 0 ? rest : { ...rest, writerCopies: kept });
+    if (group?.writer !== node || remaining.some(({ name }) => name === copy.name)) continue;
+    const others = group.writerCopies?.filter(({ name }) => name !== copy.name) ?? [];
+    state = withGroup(state, { ...group, writerCopies: [...others, copy] });
   }
   return state;
 }
@@ -165,6 +175,7 @@ export function onCopies(before: ClusterState, report: Report, now: number): Out
   if (sentMs !== undefined && sentMs < newestMs) return { state: before, effects: [] };
   const was = record.copies ?? [];
   const copies = JSON.stringify(was) === JSON.stringify(report.copies) ? was : report.copies;
+  // stored also if nothing else has changed; agents send copies only with a change, a retry or a question of DRBD
   const isBehind = sentMs !== undefined && copies.some((copy) => writes(copy) && !copy.peers.every(isCurrent));
   const next = { ...record, copies, ...(isBehind ? { behindAt: { incarnation, sentMs } } : {}) };
   let state = copies === was && !isBehind ? before : withNode(withWriterCopies(before, report.node, copies), next);
