@@ -100,7 +100,7 @@ testRefusals('fields', {
   'a mistyped top-level key': [
     'cluster: shop\nnodes: [a]\ngruops: {}\n',
     '3:1 gruops',
-    /unknown key `gruops`.*cluster, nodes, lease and groups/,
+    /unknown key `gruops`.*cluster, nodes, lease, outage and groups/,
     'groups',
   ],
   'a number as a node': [
