@@ -422,19 +422,13 @@ describe('a machine that is joined anew under the name of a voter', () => {
     deepEqual(eligibleVoters(rejoined('alice').lease()), ['bob', 'carol']);
   });
 
-  test('takes an unconfirmed lease of which it was the only voter, once the machine before is confirmed dead', () => {
-    const voters = { version: 1, names: ['alice'] };
-    const lease = { ...rejoined('alice').lease(), voters, pendingVoters: null, confirmedAt: null };
-    deepEqual(eligibleVoters(lease), []);
-    equal(eligibleVoters({ ...lease, provenDeadAt: 1 }), null);
-    deepEqual(eligibleVoters({ ...lease, provenDeadAt: 1, eligibleBase: ['alice'] }), [], 'an earlier owner may live');
-  });
-
-  test('leaves such a lease to a node that was no voter', () => {
+  test('leaves an unconfirmed lease without other voters to any node, once the machine before is confirmed dead', () => {
     const cluster = rejoined('alice');
     const alone = { voters: { version: 1, names: ['alice'] }, pendingVoters: null, confirmedAt: null };
     cluster.state = withLease(cluster.state, cluster.group(), alone);
+    deepEqual(eligibleVoters(cluster.lease()), []);
     cluster.handle({ type: 'confirm-dead', node: 'alice' });
+    deepEqual(eligibleVoters({ ...cluster.lease(), eligibleBase: ['alice'] }), [], 'an earlier owner may live');
     cluster.handle({ type: 'node-standby', node: 'alice', operation: 'op-1' });
     cluster.wait(2 * TAKEOVER_MS, ['bob']);
     equal(cluster.claim('bob').grants.length, 1);
