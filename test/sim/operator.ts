@@ -51,7 +51,7 @@ export class Operator {
     coordinator.wake();
     this.#gatherNodes();
     this.#undoOrders();
-    // Also in the quiet a start takes too long now and then. With a cleanup owners tell everything anew: after edits it has to come right without.
+    // A start can time out without a fault too. A cleanup makes owners report everything again, so edited clusters must recover without repeated ones.
     if (world.now === this.#cameAt || !(kind instanceof EditedKind))
       for (const group of groups) coordinator.act({ type: 'cleanup', group });
     if (world.now - this.#cameAt >= STRANDED_MS + STRANDED_LEASES * this.#cluster.timing.leaseMs) this.#freeStranded();

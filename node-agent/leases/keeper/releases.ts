@@ -55,7 +55,7 @@ export function onEnded(
     .reduce((state, { group, epoch }) => giveBack(state, { group, epoch, forced: true }, nowMs), before);
 }
 
-/** Drops the releases that the answer acknowledges. Another instance of the coordinator may not know them, and is told again. */
+/** Drops the releases that the answer acknowledges. They are reported again to a new instance of the coordinator, which may lack them. */
 export function releasesAfter(
   { releases, released, leases, instance }: KeepState,
   request: Request,

@@ -122,12 +122,12 @@ class Storm {
     const struck: Struck[] = [];
     await Promise.all(
       planned.map(async ({ fault, place, delayMs, lastsMs, draw }) => {
-        await sleep(delayMs);
+        await sleep(delayMs); // the seed schedules the fault
         const begun = await this.#begin(fault, place, draw, taken);
         if (begun === undefined) return;
         struck.push(begun.struck);
         this.#tally.struck(begun.struck);
-        await sleep(lastsMs);
+        await sleep(lastsMs); // the duration is the fault
         await this.#unlessReset(fault, begun.struck, begun.end);
         begun.struck.endMs = monotonicMs();
       }),

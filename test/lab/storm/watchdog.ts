@@ -31,7 +31,7 @@ export class WatchdogTimer {
   async #run(): Promise<void> {
     let [known, changedMs] = ['', 0];
     while (!this.#isStopped) {
-      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+      await new Promise((resolve) => setTimeout(resolve, POLL_MS)); // polls the device, as its timer
       const readMs = monotonicMs();
       // a host that is off, or whose guard has not started, has no log
       const log = await this.host.readFile(WATCHDOG_LOG).catch(() => '');

@@ -28,7 +28,7 @@ function clusterWith(agents, abstainAfter) {
   return { cluster, replies: Object.fromEntries(replies), ...statusOf(cluster.state, cluster.now).groups.db.outage };
 }
 
-test('an agent is told the delay only if it knows one', () => {
+test('the delay is sent only to agents that support it', () => {
   const { replies } = clusterWith({ alice: NEW, bob: SECOND, carol: FIRST });
   deepEqual(
     Object.values(replies).map(({ frees, config: told }) => [frees, told.abstainAfterMs]),
@@ -102,7 +102,7 @@ for (const [name, agents, abstainAfter, expected] of [
     deepEqual(clusterWith(agents, abstainAfter).windows, { voterTimeoutMs: 30_000, ...expected });
   });
 
-test('a drill tells each owner who abstains when, in the form that it knows', () => {
+test('a drill order lists the abstention delays in the form that each owner supports', () => {
   const { cluster } = clusterWith({ alice: NEW, bob: SECOND, carol: NEW });
   cluster.handle({ type: 'drill', forMs: 60_000, operation: 'op-1' });
   const order = { id: 'op-1', leftMs: 60_000, abstainers: ['bob'] };
