@@ -152,12 +152,22 @@ test('a suspect does not start before a standby that was cut off has detached', 
   deepEqual(cluster.history, ['alice bob', 0]);
 });
 
-test('a suspect is promoted when the nodes with the other copies are removed', () => {
+test('the removal of the nodes with the other copies does not give up their writes', () => {
   const cluster = new ClusterWithDatabase();
   for (const node of STANDBYS) cluster.crash(node);
   cluster.crashAndReboot('alice', 0.5);
   assertNeedsPerson(cluster, 'alice');
   for (const node of STANDBYS) remove(cluster, node);
+  assertNeedsPerson(cluster, 'alice');
+  match(cluster.summary(), /to keep them, join bob again/);
+});
+
+test('a suspect does not wait for nodes that were removed before its crash', () => {
+  const cluster = new ClusterWithDatabase();
+  for (const node of STANDBYS) cluster.crash(node);
+  for (const node of STANDBYS) remove(cluster, node);
+  cluster.runSeconds(FAILOVER_SECONDS);
+  cluster.crashAndReboot('alice', 0.5);
   cluster.untilPromotions(2);
   equal(cluster.primary, 'alice');
 });

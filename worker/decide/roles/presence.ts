@@ -49,12 +49,12 @@ export function otherCopies(state: ClusterState, database: Database, except: str
   });
 }
 
-/** The nodes that the document has dropped since the primary was last healthy. Their copies may be the newest. */
+/** The nodes that were removed, or dropped by the document, since the primary was last healthy. Their copies may be the newest. */
 export function droppedCopies(state: ClusterState, database: Database): string[] {
   const listed = instanceNodes(state, database);
   return Object.entries(database.roles.members).flatMap(([node, { standing, probe, dropped }]) => {
     const mayBeNewest = standing === 'current' || standing === 'suspect' || dropped?.isOutdated !== true;
     const counted = standing !== undefined && mayBeNewest && probe?.persistence !== 'none';
-    return counted && !listed.includes(node) && state.durable.nodes[node]?.removed === false ? [node] : [];
+    return counted && (!listed.includes(node) || state.durable.nodes[node]?.removed !== false) ? [node] : [];
   });
 }

@@ -48,9 +48,18 @@ export function objectionsByScore(
     const isVacant = promoter.lease === null || currentOwner(state, promoter, now) === undefined;
     const drained = config.on.filter((one) => state.durable.nodes[one]?.mode === 'standby');
     const drainedFit = drained.filter((one) => database.roles.members[one]?.standing === 'current');
+    const removed = Object.keys(database.roles.members).filter((one) => state.durable.nodes[one]?.removed !== false);
     const mayAcceptRisk = isVacant && isReporting(state, database, node, now);
     return against(
-      objectionText(objection, { promoter: promoter.name, on: config.on, drained, drainedFit, node, mayAcceptRisk }),
+      objectionText(objection, {
+        promoter: promoter.name,
+        on: config.on,
+        removed,
+        drained,
+        drainedFit,
+        node,
+        mayAcceptRisk,
+      }),
     );
   });
 }

@@ -54,13 +54,14 @@ export function withStandings(state: ClusterState, instances: GroupRecord, befor
   );
 }
 
-/** Records which nodes the document has dropped, and whether a primary has gone on without them. */
+/** Records which nodes were removed or dropped by the document, and whether a primary has gone on without them. */
 export function withDropped(state: ClusterState, instances: GroupRecord, before: Roles, now: number): Roles {
   const { on = [] } = state.durable.config?.groups[instances.name] ?? {};
   const primary = primaryOf(before);
   const healthy = primary === undefined ? undefined : healthOf(state, instances, primary);
   return Object.entries(before.members).reduce((roles, [node, { dropped = { at: now } }]) => {
-    if (on.includes(node)) return withMember(roles, node, { dropped: undefined });
+    if (on.includes(node) && state.durable.nodes[node]?.removed === false)
+      return withMember(roles, node, { dropped: undefined });
     const isOutdated = healthy !== undefined && healthy.until > dropped.at;
     return withMember(roles, node, { dropped: isOutdated ? { ...dropped, isOutdated } : dropped });
   }, before);

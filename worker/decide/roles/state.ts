@@ -40,7 +40,7 @@ export interface Member extends Omit<InstanceRole, 'node'> {
   readonly mayFollow?: readonly string[] | undefined;
   /** Left out: its promotion score decides alone. */
   readonly standing?: Standing | undefined;
-  /** The document no longer lists its node. `isOutdated`: a primary has been healthy since. */
+  /** Its node was removed, or the document no longer lists it. `isOutdated`: a primary has been healthy since. */
   readonly dropped?: { readonly at: number; readonly isOutdated?: true } | undefined;
   /** Left out: there is no probe. */
   readonly probe?: MemberProbe | undefined;

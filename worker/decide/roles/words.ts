@@ -12,6 +12,7 @@ export function objectionText(
   about: {
     readonly promoter: string;
     readonly on: readonly string[];
+    readonly removed: readonly string[];
     /** The drained nodes, and those of them that still replicated when the primary was last healthy. */
     readonly drained: readonly string[];
     readonly drainedFit: readonly string[];
@@ -24,6 +25,7 @@ export function objectionText(
   const drained = about.drained.find((one) => one === rival) ?? about.drainedFit.find((one) => one !== about.node);
   let lossless = '';
   if (drained !== undefined) lossless = `; try the copy on ${drained} first: \`holdfast node ready ${drained}\``;
+  else if (rival !== undefined && about.removed.includes(rival)) lossless = `; to keep them, join ${rival} again`;
   else if (rival !== undefined && !about.on.includes(rival)) lossless = `; to keep them, add ${rival} to \`on\``;
   return `${causeText(objection)}${about.mayAcceptRisk && isLasting(objection) ? lossless + anyway : ''}`;
 }
