@@ -31,6 +31,8 @@ export const reasonSchema = z.discriminatedUnion('rule', [
     detail: z.string(),
     holder: nameSchema.optional(),
     abstains: nameSchema.optional(),
+    /** With `abstains`: that node has joined again since, so its reports may be those of another machine. */
+    rejoined: z.boolean().optional(),
     ofNode: z.boolean().optional(),
     needs: z.enum(['unmet', 'unknown']).optional(),
     /** Its instance may not be promoted, as by its promotion score. */
@@ -61,7 +63,12 @@ export const reasonSchema = z.discriminatedUnion('rule', [
   z.object({ rule: z.literal('not-apart'), group: nameSchema, givesWay: z.enum(['runs', 'comes']).optional() }),
   z.object({ rule: z.literal('manual-failover') }),
   /** The owner may keep running by the promises of these, so only these may take over. */
-  z.object({ rule: z.literal('not-voter'), voters: z.array(nameSchema) }),
+  z.object({
+    rule: z.literal('not-voter'),
+    voters: z.array(nameSchema),
+    /** The owner is proven dead, but had not confirmed its lease: these may still run the group. Empty: they are not on record. */
+    earlierOwners: z.array(nameSchema).optional(),
+  }),
   /** The node has promised the owner, which the coordinator does not hear, to keep out of this epoch. Only shown; placement does not use it. */
   z.object({ rule: z.literal('promised'), owner: nameSchema, epoch: z.int() }),
   /** Of the group: it is granted to nobody while voters report promises to its owner. */

@@ -21,6 +21,17 @@ function leftoverText(
   return `${still} (${detail}); stop it there; or switch ${holder} off, and \`holdfast confirm-dead ${holder}\``;
 }
 
+/** C6: what keeps a group whose dead owner had not confirmed its lease. */
+export function unconfirmedText(voters: readonly string[], earlierOwners: readonly string[]): string {
+  const earlier = earlierOwners.length === 0 ? 'an earlier owner' : earlierOwners.join(' or ');
+  const proofs = earlierOwners.map((node) => `\`holdfast confirm-dead ${node}\``).join(' and ');
+  const remedies = [
+    ...(voters.length === 0 ? [] : [`${voters.join(' or ')} can take over`]),
+    ...(proofs === '' ? [] : [`${proofs}, if the machine that ran the group is off, frees it for any node`]),
+  ];
+  return [`the last owner had not confirmed its lease, so ${earlier} may still run the group`, ...remedies].join('; ');
+}
+
 /** @returns the command that removes the reason, to type as it stands; undefined if no single one does. */
 export function commandAgainst(reason: Reason, { group = 'GROUP', node = 'NODE' }: About = {}): string | undefined {
   switch (reason.rule) {
@@ -82,6 +93,8 @@ export function reasonText(reason: Reason, about: About = {}): string {
       return `has no agent: it ended ${reason.since} (its guard was lost) and has not started again`;
     case 'refuses':
       if (reason.holder !== undefined) return leftoverText(reason.holder, reason, about);
+      if (reason.rejoined === true)
+        return `keeps out, as ${reason.detail}, and has joined again: if the machine that ran the group is off or has rebooted, ${command}`;
       if (reason.abstains !== undefined)
         return `keeps out, as ${reason.detail}: boot ${reason.abstains}, or, if it is off, ${command}`;
       if (reason.promotion === true) return `cannot be promoted: ${reason.detail}`;
@@ -115,6 +128,8 @@ export function reasonText(reason: Reason, about: About = {}): string {
     case 'manual-failover':
       return `takes it only by ${command} (failover: manual)`;
     case 'not-voter':
+      if (reason.earlierOwners !== undefined)
+        return `may not take over: ${unconfirmedText(reason.voters, reason.earlierOwners)}`;
       return reason.voters.length === 0
         ? 'was no voter when the owner was last heard of, nor was any machine that is here now: `holdfast confirm-dead` of the owner, if the machine that ran the group is off, frees it'
         : `was no voter when the owner was last heard of (${reason.voters.join(', ')}), so only these may take over: \`holdfast confirm-dead\` of the owner, if it is off, frees the group; so does a document with one of them in \`on\`, which takes it first`;

@@ -2,7 +2,7 @@
 import type { Why } from '../api/api.ts';
 import type { Candidate, Reason } from '../api/decisions.ts';
 import type { Note } from './note.ts';
-import { commandAgainst } from './reasons.ts';
+import { commandAgainst, unconfirmedText } from './reasons.ts';
 
 /** @returns a note for each condition that is missing; none if the node has the group, or is next. */
 export function whatWouldChange(why: Why, node: string): Note[] {
@@ -68,6 +68,7 @@ function remedy(reason: Reason, group: string, node: string): string | undefined
     case 'refuses':
       if (reason.holder !== undefined)
         return `${reason.resource} has to be gone from ${reason.holder}: stop it there; or switch that node off, and \`holdfast confirm-dead ${reason.holder}\``;
+      if (reason.rejoined === true) return `the machine that ran the group has to be off or rebooted; then ${command}`;
       if (reason.abstains !== undefined) return `${reason.abstains} has to report again; or, if it is off, ${command}`;
       if (reason.promotion === true) return 'its instance has to run, and to catch up with the promoted one';
       if (reason.needs === 'unknown')
@@ -89,6 +90,7 @@ function remedy(reason: Reason, group: string, node: string): string | undefined
       if (reason.givesWay === 'comes') return `${reason.group} has to go to another node: it chooses first`;
       return `${reason.group} has to leave: ${command}`;
     case 'not-voter':
+      if (reason.earlierOwners !== undefined) return unconfirmedText(reason.voters, reason.earlierOwners);
       return 'its owner has to report again, or an operator to say that it is off: `holdfast confirm-dead OWNER`';
     case 'promised':
       return `${reason.owner} has to stop asking it to keep out: when it is down, or hears from the coordinator that it is to give the group back`;

@@ -130,11 +130,6 @@ export class EditedKind implements ClusterKind {
       .join(', ');
   }
 
-  /** Every node may run this group. */
-  openToAll(name: string): void {
-    this.#document = this.#document.map((group) => (group.name === name ? { ...group, on: this.hosts } : group));
-  }
-
   /** @returns what was done. */
   edit(): readonly string[] {
     const random = this.#random;

@@ -61,7 +61,7 @@ function excuses(cluster: Cluster, node: string, owner: string | undefined, reas
     case 'not-voter':
       return owner !== undefined;
     case 'refuses':
-      if (reason.abstains !== undefined) return isMute(cluster, reason.abstains);
+      if (reason.abstains !== undefined) return reason.rejoined === true || isMute(cluster, reason.abstains);
       // a database judges its copies itself (databases/ledger.ts)
       return (
         reason.promotion === true ||

@@ -1,9 +1,7 @@
 /** A person who comes when the faults have ended, and does what the manual says until everything runs. */
 import { isDeepStrictEqual } from 'node:util';
-import type { Lease } from '../../worker/decide/index.ts';
 import { incarnationsAlone } from '../../worker/decide/leases/abstentions.ts';
 import { missingSinceRestore } from '../../worker/decide/leases/history.ts';
-import { eligibleVoters } from '../../worker/decide/leases/voters.ts';
 import type { Cluster } from './cluster.ts';
 import { VariedKind } from './clusters.ts';
 import { acceptLoss, moveIfAsked, repairInstances } from './databases/operator.ts';
@@ -123,7 +121,9 @@ export class Operator {
       if (lease === null || lease.released || lease.expired !== true) {
         for (const { node } of hosts) if (incarnationsAlone(state, node).length > 0) this.#powerCycle(node);
       } else if (lease.provenDeadAt === null) this.#powerCycle(lease.owner);
-      else this.#openToVoters(name, lease);
+      // C6: the owner had not confirmed its lease; the nodes that could have been granted it get their chance first
+      else if (coordinator.wall() - lease.provenDeadAt > 2 * lease.leaseMs)
+        for (const node of lease.earlierOwners ?? []) this.#powerCycle(node);
     }
   }
 
@@ -138,25 +138,5 @@ export class Operator {
       cluster.confirmDead(node);
       host.powerOn();
     });
-  }
-
-  /**
-   * C6: where the owner had not confirmed its lease, even then only its voters may take the group. The operator moves the groups that it runs
-   * `with` to one of them, and puts them back into `on`.
-   */
-  #openToVoters(group: string, lease: Lease): void {
-    const cluster = this.#cluster;
-    const { coordinator, kind, world, config } = cluster;
-    if (coordinator.wall() - (lease.provenDeadAt ?? 0) < 2 * lease.leaseMs) return;
-    for (const leader of config.groups[group]?.with ?? []) {
-      const to = eligibleVoters(lease)?.find((node) => config.groups[leader]?.on.includes(node));
-      if (to === undefined) continue;
-      world.count('leader moved to a voter');
-      coordinator.act({ type: 'move', group: leader, to, operation: cluster.operation() });
-    }
-    if (!(kind instanceof EditedKind)) return;
-    world.count('opened to voters');
-    kind.openToAll(group);
-    cluster.apply();
   }
 }

@@ -90,4 +90,14 @@ export const FAILED: readonly FailedSeed[] = [
   { bug: 'a late report undid, after a restart of the coordinator, that a copy of DRBD was behind', seed: 115_125 },
   { bug: 'status named a successor as if the owner’s other groups stayed where they were', seed: 105_123 },
   { bug: 'every voter of an unconfirmed lease had joined again, and confirm-dead freed it for nobody', seed: 115_135 },
+  {
+    bug: 'the owners of an unconfirmed lease and of the one before had joined again, and nothing freed it',
+    seed: 120_123,
+  },
+  { bug: 'status said that a boot ends an abstention for an owner that had joined again', seed: 120_125 },
+  {
+    bug: 'the node with the newest copy of Redis was removed, and a crashed primary was promoted',
+    seed: 125_034,
+    database: true,
+  },
 ];

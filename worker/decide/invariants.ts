@@ -64,10 +64,11 @@ function brokenByTakeover(
   if (lease.provenDeadAt !== null && lease.confirmedAt !== null) return undefined;
   const reliedOnMs = Math.max(lease.leaseMs, lease.provenDeadAt === null ? (lease.rest?.forMs ?? 0) : 0);
   if (now - (waitOrigin(lease, volatile.renewals[name])?.at ?? now) <= reliedOnMs) return 'lease-is-free';
-  // neither this owner nor an earlier one relies on a promise
-  if (lease.provenDeadAt !== null && lease.eligibleBase === null) return undefined;
-  const votes = lease.voters.names.includes(claimant) && lease.pendingVoters?.includes(claimant) !== false;
-  return votes ? undefined : 'claimant-votes';
+  const reliedOn = [
+    ...(lease.provenDeadAt === null ? [lease.voters.names, lease.pendingVoters] : []),
+    lease.confirmedAt === null ? lease.eligibleBase : null,
+  ];
+  return reliedOn.every((voters) => voters?.includes(claimant) !== false) ? undefined : 'claimant-votes';
 }
 
 function brokenByRecords(

@@ -66,6 +66,7 @@ function groupConcerns(old: GroupRecord | undefined, group: GroupRecord): boolea
   return (
     old.lease?.released !== lease?.released ||
     old.lease?.provenDeadAt !== lease?.provenDeadAt ||
+    old.lease?.earlierOwners !== lease?.earlierOwners ||
     old.lease?.things !== lease?.things
   );
 }

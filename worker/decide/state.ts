@@ -64,6 +64,8 @@ export interface Lease {
   readonly pendingVoters: readonly string[] | null;
   /** C6: until the owner confirms this epoch, only these may take over: the nodes that could have been granted it. Null: every node. */
   readonly eligibleBase: readonly string[] | null;
+  /** The owners of earlier epochs that may still rely on the promises of `eligibleBase`. Left out: an older version did not record them. */
+  readonly earlierOwners?: readonly string[];
   /**
    * By voter: another machine has joined under its name, and knows nothing of the promises of the one before. It may not take over until the owner has
    * confirmed a later version of the voters than this.

@@ -72,7 +72,7 @@ export function eligible(m: Machine): number {
   const { at } = m;
   if (!m.guards.eligible || m.get(at.released) !== 0) return m.all;
   const confirmed = m.get(at.confirmed) !== 0 || !m.guards.confirm;
-  if (m.get(at.proven) !== 0 && (confirmed || !m.guards['proof-base'])) return m.all;
+  if (m.get(at.proven) !== 0) return confirmed || !m.guards['proof-base'] ? m.all : m.get(at.base);
   const epoch = m.get(at.current);
   const known = m.votersOf(m.from, epoch, m.get(at.inForce));
   const inForce = m.get(at.alone) === 0 ? known : m.get(at.alone) === 1 ? 1 << m.get(at.owner + epoch) : m.all;

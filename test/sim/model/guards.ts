@@ -58,7 +58,7 @@ export const GUARDS = {
   },
   'proof-base': {
     rule: 'proof',
-    text: 'a proof of death does not widen the eligible of an epoch that was never confirmed',
+    text: 'a proof of death leaves an epoch that was never confirmed to the nodes that could have been granted it',
   },
   'told-late': {
     rule: 'C7',

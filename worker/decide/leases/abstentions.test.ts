@@ -49,6 +49,19 @@ describe('a node that abstains from the lease of a lost owner', () => {
     );
   });
 
+  test('is not freed by a boot of an owner that has joined again, and status says so', () => {
+    const { cluster, told } = afterOutage();
+    cluster.handle({ type: 'enrol', node: 'alice', publicKey: 'another key' });
+    cluster.report('alice', { incarnation: 'alice-2' });
+    equal(told().over, undefined);
+    match(
+      statusOf(cluster.state, cluster.now).groups.db?.reason ?? '',
+      /has joined again: if the machine that ran the group is off or has rebooted, `holdfast confirm-dead alice`/,
+    );
+    cluster.handle({ type: 'confirm-dead', node: 'alice' });
+    equal(told().over?.length, 1);
+  });
+
   test('is free when the owner of a later epoch is dead, unless that one never said that it had begun', () => {
     for (const begins of [true, false]) {
       const { cluster, told } = afterOutage(['alice', 'bob', 'carol']);

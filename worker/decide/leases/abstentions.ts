@@ -163,7 +163,8 @@ export function objectionByAbstention(
   if (group.lease !== null && ownerReports(state, group.lease, now)) return undefined;
   const { owner } = told;
   const detail = `${owner} may run it alone since the coordinator was away`;
-  return { rule: 'refuses', resource: group.name, detail, abstains: owner };
+  const isRejoined = group.lease?.incarnation === told.incarnation && group.lease.barred[owner] !== undefined;
+  return { rule: 'refuses', resource: group.name, detail, abstains: owner, ...(isRejoined ? { rejoined: true } : {}) };
 }
 
 /**

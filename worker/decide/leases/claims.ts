@@ -11,7 +11,7 @@ import { withGroup, withLease, withRenewal } from '../records.ts';
 import type { ClusterState, GroupRecord, Lease } from '../state.ts';
 import { claimRefusal, isRepeated, successors } from './grant-conditions.ts';
 import { countedLeaseMs, freedom, lastHeldAt, nextEpoch, timingOf } from './lease.ts';
-import { eligibleVoters, firstVoters, newestVoters } from './voters.ts';
+import { baseAfter, firstVoters, newestVoters } from './voters.ts';
 
 type ClaimAnswer = Outcome & {
   readonly grant?: Grant;
@@ -58,7 +58,7 @@ export function onClaim(
     epoch: nextEpoch(before, group),
     voters: firstVoters(before, group, report.node, now),
     pendingVoters: null,
-    eligibleBase: eligibleVoters(lease),
+    ...baseAfter(lease),
     barred: {},
     followsRelease: lease?.released === true ? lease.epoch : null,
     grantedAt: now,

@@ -18,7 +18,7 @@ import type { ClusterState, GroupRecord, Lease } from '../state.ts';
 import { waitReasons } from '../status/group-state.ts';
 import { missingSinceRestore, unheardInDoubt } from './history.ts';
 import { claimProblem, currentOwner, freeAtOnce, isSuperseded, timingOf } from './lease.ts';
-import { eligibleVoters, promisingNodes } from './voters.ts';
+import { objectionByVoters, promisingNodes } from './voters.ts';
 
 interface Claimant {
   readonly state: ClusterState;
@@ -183,8 +183,8 @@ function runsOnPromises({ state, group, now }: Claimant): Reason[] {
 
 /** C3, C6. */
 function isNoVoter({ group, node }: Claimant): Reason[] {
-  const voters = eligibleVoters(group.lease);
-  return voters === null || voters.includes(node) ? [] : [{ rule: 'not-voter', voters: [...voters] }];
+  const objection = objectionByVoters(group.lease, node);
+  return objection === undefined ? [] : [objection];
 }
 
 function isNotBest({ node, candidates }: Claimant): readonly Reason[] {

@@ -2,10 +2,10 @@ import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { LEASE_PROFILES, VOTER_LOST_MS } from '../../../schemas/limits.ts';
 import { nextTick, restart } from '../decide.ts';
-import { withLease } from '../records.ts';
+import { withGroup, withLease } from '../records.ts';
 import { statusOf } from '../status/status.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
-import { eligibleVoters } from './voters.ts';
+import { baseAfter, eligibleVoters } from './voters.ts';
 
 const { renewMs, leaseMs } = LEASE_PROFILES.default;
 const ALL = ['alice', 'bob', 'carol'];
@@ -171,7 +171,7 @@ describe('C2, C3: a takeover', () => {
     cluster.claim('bob');
     cluster.wait(2_100, ['carol']);
     cluster.handle({ type: 'confirm-dead', node: 'bob' });
-    deepEqual(eligibleVoters(cluster.lease()), ['bob', 'alice']);
+    deepEqual(eligibleVoters(cluster.lease()), ['alice', 'bob']);
     const confirmed = dropping();
     confirmed.wait(leaseMs + 1, ['carol']);
     confirmed.handle({ type: 'confirm-dead', node: 'alice' });
@@ -219,21 +219,64 @@ describe('an operator’s word about what ran before', () => {
     equal(cluster.claim('alice', {}, told).grants[0]?.epoch, 2);
     equal(cluster.handle({ type: 'confirm-dead', node: 'alice' }).refused?.code, 'node-alive');
   });
+});
 
-  test('says who is left where an epoch was not confirmed: one of them has to come back', () => {
+describe('C6: a dead owner that had not confirmed its lease', () => {
+  /** alice had dropped carol, and was cut off; bob was granted the group, and died. */
+  const unconfirmed = () => {
     const cluster = dropping();
     cluster.renew('alice', 1, { leases: [{ group: 'db', epoch: 1, voters: 2 }] });
-    cluster.wait(TAKEOVER_MS + leaseMs, ['bob', 'carol']);
+    cluster.wait(VOTER_LOST_MS + leaseMs, ['bob', 'carol']);
     cluster.claim('bob');
+    deepEqual(cluster.lease().voters.names, ['bob', 'carol']);
     cluster.wait(TAKEOVER_MS + leaseMs, ['carol']);
-    for (const node of ['bob', 'alice']) cluster.handle({ type: 'confirm-dead', node });
+    cluster.handle({ type: 'confirm-dead', node: 'bob' });
+    return cluster;
+  };
+  const replace = (cluster: TestCluster, node: string) => {
+    cluster.handle({ type: 'enrol', node, publicKey: 'another key' });
+    cluster.report(node, { incarnation: `${node}-2` });
+  };
+
+  test('is followed only by a node that could have been granted that lease, even if it is no voter', () => {
+    const cluster = unconfirmed();
+    match(
+      cluster.events[0]?.detail ?? '',
+      /so alice may still run the group; alice or bob can take over; `holdfast confirm-dead alice`/,
+    );
     cluster.wait(TAKEOVER_MS, ['carol']);
     deepEqual(cluster.claim('carol').grants, []);
-    cluster.handle({ type: 'confirm-dead', node: 'bob' });
-    match(cluster.events[0]?.detail ?? '', /db may be taken over by bob, alice alone.*one of them has to come back/);
     const told = { incarnation: 'alice-2' };
     cluster.report('alice', told);
+    equal(cluster.handle({ type: 'confirm-dead', node: 'alice' }).refused?.code, 'node-alive');
     equal(cluster.claim('alice', {}, told).grants[0]?.epoch, 3);
+    deepEqual(cluster.lease().earlierOwners, ['alice']);
+  });
+
+  test('is followed by any node when the owner before it is proven dead as well', () => {
+    const cluster = unconfirmed();
+    cluster.wait(TAKEOVER_MS, ['carol']);
+    cluster.handle({ type: 'confirm-dead', node: 'alice' });
+    match(cluster.events[0]?.detail ?? '', /freed: db/);
+    equal(cluster.claim('carol').grants[0]?.epoch, 3);
+  });
+
+  test('is not followed by other machines under those names, until the owner before it is proven dead', () => {
+    const cluster = unconfirmed();
+    for (const node of ['alice', 'bob']) replace(cluster, node);
+    deepEqual(eligibleVoters(cluster.lease()), []);
+    match(statusOf(cluster.state, cluster.now).groups.db?.reason ?? '', /`holdfast confirm-dead alice`/);
+    cluster.handle({ type: 'confirm-dead', node: 'alice' });
+    equal(eligibleVoters(cluster.lease()), null);
+    equal(cluster.state.durable.nodes.alice?.declaredDead, null, 'the new machine lives');
+  });
+
+  test('keeps its base where an older version has not recorded the earlier owners', () => {
+    const cluster = unconfirmed();
+    const { earlierOwners: _, ...lease } = cluster.lease();
+    cluster.state = withGroup(cluster.state, { ...cluster.group(), lease });
+    cluster.handle({ type: 'confirm-dead', node: 'alice' });
+    deepEqual(baseAfter(cluster.lease()), { eligibleBase: ['alice', 'bob'] });
   });
 });
 

@@ -2,6 +2,7 @@
  * The voters of a lease (C3, C6). By their promises the owner may outlive an outage of the coordinator, so only they may take over from it. One change is
  * made at a time. It is complete when the owner's report names the new voters; until then only nodes in both sets may take over.
  */
+import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Voters } from '../../../schemas/wire/report.ts';
 import type { Outcome } from '../events.ts';
 import { withDurable, withLease } from '../records.ts';
@@ -11,21 +12,48 @@ import { unknownVoters } from './lease.ts';
 import { lostSince, ownerReports } from './liveness.ts';
 import { voterTimeoutMs } from './outage-windows.ts';
 
-/** C2, C3, C6: the voters that may take over the lease; null: any node may. */
+/** C2, C3, C6: the nodes that may take over the lease; null: any node may. */
 export function eligibleVoters(lease: Lease | null): readonly string[] | null {
   if (lease === null || lease.released) return null;
-  const confirmed = lease.confirmedAt !== null;
-  // a dead owner relies on no promise; and it had confirmed the lease, so no earlier owner does either (decision 0015)
-  if (lease.provenDeadAt !== null && confirmed) return null;
-  const { pendingVoters, eligibleBase } = lease;
-  const eligible = lease.voters.names.filter(
-    (node) =>
-      !isExcluded(lease, node, lease.voters.version) &&
-      (pendingVoters === null || pendingVoters.includes(node)) &&
-      (confirmed || eligibleBase === null || eligibleBase.includes(node)),
+  const { voters, pendingVoters } = lease;
+  // once the lease is confirmed, no earlier owner relies on a promise (decision 0015)
+  const base = lease.confirmedAt === null ? lease.eligibleBase : null;
+  const isPresent = (node: string) => !isExcluded(lease, node, voters.version);
+  // nor does a dead owner
+  if (lease.provenDeadAt !== null) return base?.filter(isPresent) ?? null;
+  return voters.names.filter(
+    (node) => isPresent(node) && pendingVoters?.includes(node) !== false && base?.includes(node) !== false,
   );
-  // every voter was replaced; the owner is dead, and the epoch before was over when this one was granted
-  return eligible.length === 0 && lease.provenDeadAt !== null && eligibleBase === null ? null : eligible;
+}
+
+/** C3, C6: why the node may not take over the lease; undefined: it may. */
+export function objectionByVoters(lease: Lease | null, node: string): Reason | undefined {
+  const voters = eligibleVoters(lease);
+  if (lease === null || voters === null || voters.includes(node)) return undefined;
+  const earlierOwners = lease.provenDeadAt === null ? {} : { earlierOwners: [...(lease.earlierOwners ?? [])] };
+  return { rule: 'not-voter', voters: [...voters], ...earlierOwners };
+}
+
+/** C6: what a new lease keeps of this one until it is confirmed. */
+export function baseAfter(lease: Lease | null): Pick<Lease, 'eligibleBase' | 'earlierOwners'> {
+  const eligibleBase = eligibleVoters(lease);
+  if (lease === null || eligibleBase === null) return { eligibleBase };
+  const inherited = lease.confirmedAt !== null || lease.eligibleBase === null ? [] : lease.earlierOwners;
+  if (inherited === undefined) return { eligibleBase };
+  return {
+    eligibleBase,
+    earlierOwners: [...new Set([...inherited, ...(lease.provenDeadAt === null ? [lease.owner] : [])])],
+  };
+}
+
+export function hasEarlierOwner(lease: Lease | null, node: string): lease is Lease {
+  return lease?.confirmedAt === null && !lease.released && lease.earlierOwners?.includes(node) === true;
+}
+
+/** C6: an earlier owner is proven dead. Without the last of them, nobody relies on the base. */
+export function withoutEarlierOwner(lease: Lease, node: string): Pick<Lease, 'eligibleBase' | 'earlierOwners'> {
+  const earlierOwners = (lease.earlierOwners ?? []).filter((one) => one !== node);
+  return { earlierOwners, eligibleBase: earlierOwners.length === 0 ? null : lease.eligibleBase };
 }
 
 /** The voters that the owner is to use: those of a change under way, if there is one. */

@@ -1,13 +1,14 @@
 /** Actions on nodes: join, standby, ready, remove, confirm-dead. */
 
 import { MAX_NODES } from '../../../schemas/limits.ts';
+import { unconfirmedText } from '../../../schemas/words/reasons.ts';
 import type { Outcome } from '../events.ts';
 import { groupsOn, instancesOn, withoutInstances } from '../everywhere/instances.ts';
 import { incarnationsAlone, unknownLeasesOf } from '../leases/abstentions.ts';
 import { currentOwner, freeAtOnce, remainingMs, timingOf } from '../leases/lease.ts';
 import { lostSince } from '../leases/liveness.ts';
 import { isAbandoned } from '../leases/paused.ts';
-import { eligibleVoters, excludeVoter, newestVoters } from '../leases/voters.ts';
+import { eligibleVoters, excludeVoter, hasEarlierOwner, newestVoters, withoutEarlierOwner } from '../leases/voters.ts';
 import { event, refuse, unknownNode } from '../outcome.ts';
 import { withWriterCopies } from '../placement/copies.ts';
 import {
@@ -21,7 +22,7 @@ import {
   withoutKeys,
   withVolatile,
 } from '../records.ts';
-import type { ClusterState, NodeLive, NodeRecord } from '../state.ts';
+import type { ClusterState, Lease, NodeLive, NodeRecord } from '../state.ts';
 import { requiredFirst, startBlocker } from './pause.ts';
 
 export function onEnrol(state: ClusterState, name: string, publicKey: string, now: number): Outcome {
@@ -87,9 +88,10 @@ export function withBarred(before: ClusterState, name: string): ClusterState {
   let state = before;
   for (const group of Object.values(before.durable.groups)) {
     const { lease } = group;
-    if (lease === null || lease.released || !newestVoters(lease).names.concat(lease.voters.names).includes(name))
-      continue;
-    state = withLease(state, group, { barred: excludeVoter(lease, name) });
+    if (lease === null || lease.released) continue;
+    const base = lease.confirmedAt === null ? (lease.eligibleBase ?? []) : [];
+    if ([...newestVoters(lease).names, ...lease.voters.names, ...base].includes(name))
+      state = withLease(state, group, { barred: excludeVoter(lease, name) });
   }
   return state;
 }
@@ -171,8 +173,12 @@ export function onConfirmDead(before: ClusterState, record: NodeRecord, now: num
   );
   const unleased = alive ? [] : groupsOn(before, name);
   const alone = incarnationsAlone(before, name).filter((one) => !alive || one !== live.incarnation);
-  if (record.removed && owned.length + unleased.length + alone.length === 0) return unknownNode(before, name);
-  if (alive && owned.length + alone.length === 0)
+  const formerly = Object.values(before.durable.groups).filter(
+    ({ lease }) => hasEarlierOwner(lease, name) && (!alive || isOrphaned(lease)),
+  );
+  const hadLease = owned.length + alone.length + formerly.length > 0;
+  if (record.removed && !hadLease && unleased.length === 0) return unknownNode(before, name);
+  if (alive && !hadLease)
     return refuse(
       before,
       'node-alive',
@@ -186,12 +192,22 @@ export function onConfirmDead(before: ClusterState, record: NodeRecord, now: num
       continue;
     state = withLease(state, group, { provenDeadAt: now });
   }
+  for (const { name: its } of formerly) {
+    const group = state.durable.groups[its];
+    if (group?.lease != null) state = withLease(state, group, withoutEarlierOwner(group.lease, name));
+  }
   if (alive) state = withLive(state, name, { ...live, deadPredecessors: alone });
   else state = withDead(state, record, [live?.incarnation, owned[0]?.lease?.incarnation, ...alone], now);
   const said = alive || record.removed ? 'what held its leases before' : 'it';
-  const names = owned.map((group) => group.name);
+  const affected = new Set([...owned, ...formerly.filter(({ lease }) => lease?.provenDeadAt !== null)]);
+  const names = [...affected].map((group) => group.name);
   const detail = [`an operator confirms that ${said} is powered off`, ...freedText(state, names, now)].join('; ');
   return { state, effects: [event(now, { kind: 'node.declared-dead', severity: 'warning', node: name, detail })] };
+}
+
+/** C6: true if the owner is dead, and other machines have joined under the names of all that could take over. */
+function isOrphaned(lease: Lease): boolean {
+  return lease.provenDeadAt !== null && eligibleVoters(lease)?.length === 0;
 }
 
 /** Stands for a node that this data never knew: a lost coordinator may have removed it while others abstain for it (A5). */
@@ -224,7 +240,7 @@ function withDead(
   return withLive(state, record.name, { ...live, ended: 'declared-dead', epochsKnown: false, rival: null });
 }
 
-/** Which groups are free now, and what keeps the others: a pause, or an unconfirmed lease that only its voters may take over. */
+/** Which groups are free now, and what keeps the others: a pause, or the owner before an unconfirmed lease. */
 function freedText(state: ClusterState, owned: readonly string[], now: number): string[] {
   const freed: string[] = [];
   const kept: string[] = [];
@@ -234,10 +250,7 @@ function freedText(state: ClusterState, owned: readonly string[], now: number): 
     const voters = group === undefined ? null : eligibleVoters(group.lease);
     if (bar !== undefined) kept.push(requiredFirst(name, bar) ?? name);
     else if (voters === null) freed.push(name);
-    else
-      kept.push(
-        `${name} may be taken over by ${voters.join(', ')} alone: its owner had not confirmed its lease, so the one before may have run it on; one of them has to come back`,
-      );
+    else kept.push(`${name} is not free yet: ${unconfirmedText(voters, group?.lease?.earlierOwners ?? [])}`);
   }
   return [...(freed.length === 0 ? [] : [`freed: ${freed.join(', ')}`]), ...kept];
 }

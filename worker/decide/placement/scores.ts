@@ -4,7 +4,7 @@ import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
 import { reasonText } from '../../../schemas/words/reasons.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { liveNode, lostSince } from '../leases/liveness.ts';
-import { eligibleVoters } from '../leases/voters.ts';
+import { objectionByVoters } from '../leases/voters.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { alreadyRunning } from './already-running.ts';
 import { lacksOf } from './lacks.ts';
@@ -25,7 +25,6 @@ export function rankBy(
   const owner = lease?.owner;
   const ownerLives =
     lease !== null && !lease.released && liveNode(state, lease.owner)?.incarnation === lease.incarnation;
-  const voters = eligibleVoters(lease);
   const ruled = hasRules(state, group.name);
   // an owner that is heard of gives the group back before another node takes it, and then anybody may
   const orderly =
@@ -33,7 +32,8 @@ export function rankBy(
   const judged = (state.durable.config?.groups[group.name]?.on ?? []).map((node, index) => {
     const against = objectionsOfNode(state, group, node, now);
     if (ruled) against.push(...objectionsByGroups(state, group, node, now, options));
-    if (voters !== null && !orderly && !voters.includes(node)) against.push({ rule: 'not-voter', voters: [...voters] });
+    const byVoters = orderly ? undefined : objectionByVoters(lease, node);
+    if (byVoters !== undefined) against.push(byVoters);
     if (options.exceptOwner === true && ownerLives && node === owner && against.length === 0) {
       const hasIt = currentOwner(state, group, now) !== undefined;
       against.push({ rule: hasIt ? 'owner-has-it' : 'owner-let-lapse', owner: node });
