@@ -133,9 +133,9 @@ export const PROMOTION: readonly Mutant[] = [
     rule: 'promote',
     guard: 'the copy of a node that is lost, drained or refusing exists',
     file: `${ROLES}/eligibility.ts`,
-    find: 'const rivals = [...others(candidate),',
+    find: 'const rivals = rivalCopies(candidate.state, database, node)',
     replace:
-      'const rivals = [...others(candidate).filter((one) => isRunning(candidate.state, database, one, candidate.now)),',
+      'const rivals = others(candidate).filter((one) => isRunning(candidate.state, database, one, candidate.now))',
     why: 'a suspect is promoted while a better copy is away',
     check: [FAILOVER_TEST, 'a suspect waits for the copy of a drained node until a person accepts the risk'],
   },

@@ -10,12 +10,12 @@ import { compareCopies, positionIn, withoutPosition } from './copies.ts';
 import { attributeOf, type Database, primaryOf, scoreAttribute } from './databases.ts';
 import {
   canDetach,
-  droppedCopies,
   instanceNodes,
   isPrimaryGone,
   isReporting,
   isRunning,
   otherCopies,
+  rivalCopies,
 } from './presence.ts';
 import type { Copy, Member, Promotion } from './state.ts';
 
@@ -167,9 +167,11 @@ function isSuspect({ state, promoter: { lease }, database, node }: Candidate, { 
 
 /** Without positions, only the scores can show that the other copies are behind. */
 function asUnprobedSuspect(candidate: Candidate): Verdict {
-  const { state, database } = candidate;
+  const { state, database, node } = candidate;
   const name = scoreAttribute(state, database.name);
-  const rival = others(candidate).find((one) => (scoreOf(attributeOf(database.roles, one, name)) ?? 0) >= 0);
+  const rival = rivalCopies(state, database, node).find(
+    (one) => (scoreOf(attributeOf(database.roles, one, name)) ?? 0) >= 0,
+  );
   return rival === undefined ? undefined : { kind: 'unverified', node: rival };
 }
 
@@ -180,7 +182,7 @@ function asSuspect(candidate: Candidate, promotion: Promotion): Verdict {
   // no copy has more than the primary had after its last write
   const last = promotion.demotion?.position;
   if (last !== undefined && (positionIn(own, promotion) ?? -1) >= last) return 'verified';
-  const rivals = [...others(candidate), ...droppedCopies(candidate.state, database).filter((one) => one !== node)];
+  const rivals = rivalCopies(candidate.state, database, node);
   const objections = rivals.flatMap((rival): Objection[] => {
     const verdict = compareCopies(own, copyOn(candidate, rival));
     if (verdict === 'newest') return [];
@@ -238,7 +240,7 @@ function lacksHandedOver(candidate: Candidate, promotion: Promotion): Objection 
 export function followersOf(state: ClusterState, database: Database, node: string, now: number): string[] {
   const { members, promotion, poll = 0, writer = node } = database.roles;
   if (!isPrimaryGone(state, database, now)) return [];
-  return otherCopies(state, database, node).filter((other) => {
+  return rivalCopies(state, database, node).filter((other) => {
     const { detached, role, probe, mayFollow } = members[other] ?? {};
     if (detached === poll || other === primaryOf(database.roles)) return false;
     const isReported = isReporting(state, database, other, now);

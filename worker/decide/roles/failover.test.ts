@@ -152,25 +152,40 @@ test('a suspect does not start before a standby that was cut off has detached', 
   deepEqual(cluster.history, ['alice bob', 0]);
 });
 
-test('the removal of the nodes with the other copies does not give up their writes', () => {
+test('a suspect does not start while a removed node may still follow it', () => {
   const cluster = new ClusterWithDatabase();
-  for (const node of STANDBYS) cluster.crash(node);
+  for (const node of STANDBYS) cluster.cutOff(node);
   cluster.crashAndReboot('alice', 0.5);
-  assertNeedsPerson(cluster, 'alice');
-  for (const node of STANDBYS) remove(cluster, node);
-  assertNeedsPerson(cluster, 'alice');
-  match(cluster.summary(), /to keep them, join bob again/);
-});
-
-test('a suspect does not wait for nodes that were removed before its crash', () => {
-  const cluster = new ClusterWithDatabase();
-  for (const node of STANDBYS) cluster.crash(node);
+  cluster.runSeconds(FAILOVER_SECONDS);
+  const kept = structuredClone(cluster.server('bob').data);
   for (const node of STANDBYS) remove(cluster, node);
   cluster.runSeconds(FAILOVER_SECONDS);
-  cluster.crashAndReboot('alice', 0.5);
-  cluster.untilPromotions(2);
-  equal(cluster.primary, 'alice');
+  deepEqual([cluster.server('alice').role, cluster.server('bob').data], ['stopped', kept]);
 });
+
+for (const released of [[], ['alice', ...STANDBYS]]) {
+  const probes = released.length === 0 ? 'with probes' : 'without probes';
+
+  test(`${probes}, the removal of the nodes with the other copies does not give up their writes`, () => {
+    const cluster = new ClusterWithDatabase({ released });
+    for (const node of STANDBYS) cluster.crash(node);
+    cluster.crashAndReboot('alice', 0.5);
+    assertNeedsPerson(cluster, 'alice');
+    for (const node of STANDBYS) remove(cluster, node);
+    assertNeedsPerson(cluster, 'alice');
+    match(cluster.summary(), /to keep them, join bob again/);
+  });
+
+  test(`${probes}, a suspect does not wait for nodes that were removed before its crash`, () => {
+    const cluster = new ClusterWithDatabase({ released });
+    for (const node of STANDBYS) cluster.crash(node);
+    for (const node of STANDBYS) remove(cluster, node);
+    cluster.runSeconds(2 * FAILOVER_SECONDS);
+    cluster.crashAndReboot('alice', 0.5);
+    cluster.untilPromotions(2);
+    equal(cluster.primary, 'alice');
+  });
+}
 
 test('a higher position of an earlier timeline does not beat the latest promotion', () => {
   const cluster = new ClusterWithDatabase({ db: { failover: 'manual' }, persistence: 'crash' });

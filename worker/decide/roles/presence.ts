@@ -50,11 +50,16 @@ export function otherCopies(state: ClusterState, database: Database, except: str
 }
 
 /** The nodes that were removed, or dropped by the document, since the primary was last healthy. Their copies may be the newest. */
-export function droppedCopies(state: ClusterState, database: Database): string[] {
+function droppedCopies(state: ClusterState, database: Database): string[] {
   const listed = instanceNodes(state, database);
   return Object.entries(database.roles.members).flatMap(([node, { standing, probe, dropped }]) => {
     const mayBeNewest = standing === 'current' || standing === 'suspect' || dropped?.isOutdated !== true;
-    const counted = standing !== undefined && mayBeNewest && probe?.persistence !== 'none';
+    const counted = mayBeNewest && probe?.persistence !== 'none';
     return counted && (!listed.includes(node) || state.durable.nodes[node]?.removed !== false) ? [node] : [];
   });
+}
+
+/** The copies that a node's own has to be compared with after a crash. */
+export function rivalCopies(state: ClusterState, database: Database, node: string): string[] {
+  return [...otherCopies(state, database, node), ...droppedCopies(state, database).filter((one) => one !== node)];
 }

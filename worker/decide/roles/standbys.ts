@@ -58,13 +58,20 @@ export function withStandings(state: ClusterState, instances: GroupRecord, befor
 export function withDropped(state: ClusterState, instances: GroupRecord, before: Roles, now: number): Roles {
   const { on = [] } = state.durable.config?.groups[instances.name] ?? {};
   const primary = primaryOf(before);
-  const healthy = primary === undefined ? undefined : healthOf(state, instances, primary);
+  const healthyAt = primary === undefined ? undefined : lastHealthyAt(state, instances, before, primary);
   return Object.entries(before.members).reduce((roles, [node, { dropped = { at: now } }]) => {
     if (on.includes(node) && state.durable.nodes[node]?.removed === false)
       return withMember(roles, node, { dropped: undefined });
-    const isOutdated = healthy !== undefined && healthy.until > dropped.at;
+    const isOutdated = healthyAt !== undefined && healthyAt > dropped.at;
     return withMember(roles, node, { dropped: isOutdated ? { ...dropped, isOutdated } : dropped });
   }, before);
+}
+
+/** Without a probe, a primary counts as healthy up to `STANDBY_CONNECT_MS` before the last report that calls it promoted. */
+function lastHealthyAt(state: ClusterState, instances: GroupRecord, roles: Roles, primary: string): number | undefined {
+  if (roles.members[primary]?.probe !== undefined) return healthOf(state, instances, primary)?.until;
+  const live = state.volatile.nodes[primary];
+  return live === undefined ? undefined : live.lastSeenAt - STANDBY_CONNECT_MS;
 }
 
 const markAgeMs = ({ since, until, mark }: Healthy) => until - (mark?.at ?? since - STANDBY_LAG_MS);

@@ -21,13 +21,19 @@ export function objectionText(
   },
 ): string {
   const anyway = `; if the newest data is lost for good: ${acceptRiskCommand(about.promoter, about.node)}`;
-  const rival = objection.kind === 'behind' || objection.kind === 'unverified' ? objection.node : undefined;
+  const rival = rivalOf(objection);
   const drained = about.drained.find((one) => one === rival) ?? about.drainedFit.find((one) => one !== about.node);
   let lossless = '';
   if (drained !== undefined) lossless = `; try the copy on ${drained} first: \`holdfast node ready ${drained}\``;
   else if (rival !== undefined && about.removed.includes(rival)) lossless = `; to keep them, join ${rival} again`;
   else if (rival !== undefined && !about.on.includes(rival)) lossless = `; to keep them, add ${rival} to \`on\``;
   return `${causeText(objection)}${about.mayAcceptRisk && isLasting(objection) ? lossless + anyway : ''}`;
+}
+
+/** The node whose copy may be newer. */
+function rivalOf(objection: Objection): string | undefined {
+  if (objection.kind === 'stopped') return objection.heldFor[0];
+  return objection.kind === 'behind' || objection.kind === 'unverified' ? objection.node : undefined;
 }
 
 /** True unless the objection passes by itself in a moment. */
