@@ -5,6 +5,7 @@ import type { Config } from '../../../schemas/document/config.ts';
 import { DEFAULT_POLICY } from '../../../schemas/resources/index.ts';
 import type { Copy } from '../../../schemas/wire/copies.ts';
 import { reasonText } from '../../../schemas/words/reasons.ts';
+import { withGroup } from '../records.ts';
 import { statusOf } from '../status/status.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { ruled } from '../testing/cluster-with-agents.ts';
@@ -161,7 +162,16 @@ describe('a group is granted where its data is complete', () => {
     deepEqual(rules(cluster, 'bob'), []);
   });
 
-  it('not to that peer because an earlier report arrives after a restart of the coordinator', () => {
+  it('to the node that wrote last, although a former writer had outdated it', () => {
+    const cluster = pair();
+    cluster.report('alice', { copies: [copy('alice', [{ ...lost('bob'), disk: 'Outdated' }])] });
+    cluster.report('bob', { copies: [copy('bob', [lost('alice')])] });
+    deepEqual(rules(cluster, 'bob'), ['copy-behind']);
+    cluster.state = withGroup(cluster.state, { ...cluster.group(), writer: 'bob' });
+    deepEqual(rules(cluster, 'bob'), []);
+  });
+
+  it('not to the outdated peer because an earlier report arrives after a restart of the coordinator', () => {
     const cluster = running();
     const reports = (sentMs: number, seen: Peer) =>
       cluster.renew('alice', 1, { sentMs, copies: [copy('alice', [seen], { role: 'Primary' })] });

@@ -86,7 +86,7 @@ function objection(
     const { connection, disk: seenAs } = seen ?? { connection: 'not configured', disk: 'DUnknown' };
     return { rule: 'copy-behind', resource, owner: writer, connection, disk: seenAs };
   }
-  const ahead = last === undefined ? outdatedBy(state, node, copy) : undefined;
+  const ahead = last === undefined ? outdatedBy(state, node, copy, writer === node) : undefined;
   if (ahead !== undefined)
     return { rule: 'copy-behind', resource, owner: ahead, connection: 'Unknown', disk: 'Outdated' };
   if (alone?.without.includes(node) === true)
@@ -96,10 +96,17 @@ function objection(
   return { rule: 'copy-unfit', resource, disk, ...withDetail(copy.problem ?? detail) };
 }
 
-/** The node whose DRBD has written without this copy. It counts where the group's writer has no report on the device, as when that comes from another group. */
-function outdatedBy(state: ClusterState, node: string, copy: Copy): string | undefined {
+/**
+ * The node whose DRBD has written without this copy. It counts where the group's writer has no report on the device, as when that comes from another group.
+ * @param isWriter this node has written to the group's devices after all others.
+ */
+function outdatedBy(state: ClusterState, node: string, copy: Copy, isWriter: boolean): string | undefined {
   const isAhead = (one: Copy, other: Copy) => peerOf(one, other.host)?.disk === 'Outdated';
-  const outdates = (theirs: Copy) => theirs.name === copy.name && isAhead(theirs, copy) && !isAhead(copy, theirs);
+  const outdates = (theirs: Copy) =>
+    theirs.name === copy.name &&
+    !(isWriter && theirs.group === copy.group) &&
+    isAhead(theirs, copy) &&
+    !isAhead(copy, theirs);
   return Object.values(state.durable.nodes).find(({ name, copies }) => name !== node && copies?.some(outdates))?.name;
 }
 
