@@ -26,7 +26,7 @@ export function unconfirmedText(voters: readonly string[], earlierOwners: readon
   const earlier = earlierOwners.length === 0 ? 'an earlier owner' : earlierOwners.join(' or ');
   const proofs = earlierOwners.map((node) => `\`holdfast confirm-dead ${node}\``).join(' and ');
   const remedies = [
-    ...(voters.length === 0 ? [] : [`${voters.join(' or ')} can take over`]),
+    ...(voters.length === 0 ? [] : [`only ${voters.join(' or ')} may take over`]),
     ...(proofs === '' ? [] : [`${proofs}, if the machine that ran the group is off, frees it for any node`]),
   ];
   return [`the last owner had not confirmed its lease, so ${earlier} may still run the group`, ...remedies].join('; ');
@@ -129,7 +129,7 @@ export function reasonText(reason: Reason, about: About = {}): string {
       return `takes it only by ${command} (failover: manual)`;
     case 'not-voter':
       if (reason.earlierOwners !== undefined)
-        return `may not take over: ${unconfirmedText(reason.voters, reason.earlierOwners)}`;
+        return `has to wait: ${unconfirmedText(reason.voters, reason.earlierOwners)}`;
       return reason.voters.length === 0
         ? 'was no voter when the owner was last heard of, nor was any machine that is here now: `holdfast confirm-dead` of the owner, if the machine that ran the group is off, frees it'
         : `was no voter when the owner was last heard of (${reason.voters.join(', ')}), so only these may take over: \`holdfast confirm-dead\` of the owner, if it is off, frees the group; so does a document with one of them in \`on\`, which takes it first`;

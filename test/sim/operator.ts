@@ -1,7 +1,9 @@
 /** A person who comes when the faults have ended, and does what the manual says until everything runs. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { incarnationsAlone } from '../../worker/decide/leases/abstentions.ts';
 import { missingSinceRestore } from '../../worker/decide/leases/history.ts';
+import { earlierOwnerNames } from '../../worker/decide/leases/voters.ts';
 import type { Cluster } from './cluster.ts';
 import { VariedKind } from './clusters.ts';
 import { acceptLoss, moveIfAsked, repairInstances } from './databases/operator.ts';
@@ -123,7 +125,7 @@ export class Operator {
       } else if (lease.provenDeadAt === null) this.#powerCycle(lease.owner);
       // C6: the owner had not confirmed its lease; the nodes that could have been granted it get their chance first
       else if (coordinator.wall() - lease.provenDeadAt > 2 * lease.leaseMs)
-        for (const node of lease.earlierOwners ?? []) this.#powerCycle(node);
+        for (const node of earlierOwnerNames(lease)) this.#powerCycle(node);
     }
   }
 

@@ -65,7 +65,7 @@ export interface Lease {
   /** C6: until the owner confirms this epoch, only these may take over: the nodes that could have been granted it. Null: every node. */
   readonly eligibleBase: readonly string[] | null;
   /** The owners of earlier epochs that may still rely on the promises of `eligibleBase`. Left out: an older version did not record them. */
-  readonly earlierOwners?: readonly string[];
+  readonly earlierOwners?: readonly EarlierOwner[];
   /**
    * By voter: another machine has joined under its name, and knows nothing of the promises of the one before. It may not take over until the owner has
    * confirmed a later version of the voters than this.
@@ -101,6 +101,11 @@ export interface Lease {
   readonly things?: Things;
   /** How the lease before this one ended. */
   readonly before?: { readonly owner: string; readonly how: 'released' | 'forced' | 'lease-expired' | 'declared-dead' };
+}
+
+export interface EarlierOwner {
+  readonly owner: string;
+  readonly incarnation: string;
 }
 
 /** How long the start or the stop of a resource took. */

@@ -163,7 +163,10 @@ export function objectionByAbstention(
   if (group.lease !== null && ownerReports(state, group.lease, now)) return undefined;
   const { owner } = told;
   const detail = `${owner} may run it alone since the coordinator was away`;
-  const isRejoined = group.lease?.incarnation === told.incarnation && group.lease.barred[owner] !== undefined;
+  // a boot of the machine that is known to be the owner's would have ended the abstention
+  const isRejoined =
+    isReplaced(state, group.name, told, now) ||
+    (group.lease?.incarnation === told.incarnation && group.lease.barred[owner] !== undefined);
   return { rule: 'refuses', resource: group.name, detail, abstains: owner, ...(isRejoined ? { rejoined: true } : {}) };
 }
 

@@ -5,7 +5,7 @@ import { nextTick, restart } from '../decide.ts';
 import { withGroup, withLease } from '../records.ts';
 import { statusOf } from '../status/status.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
-import { baseAfter, eligibleVoters } from './voters.ts';
+import { baseAfter, earlierOwnerNames, eligibleVoters } from './voters.ts';
 
 const { renewMs, leaseMs } = LEASE_PROFILES.default;
 const ALL = ['alice', 'bob', 'carol'];
@@ -242,15 +242,14 @@ describe('C6: a dead owner that had not confirmed its lease', () => {
     const cluster = unconfirmed();
     match(
       cluster.events[0]?.detail ?? '',
-      /so alice may still run the group; alice or bob can take over; `holdfast confirm-dead alice`/,
+      /so alice may still run the group; only alice or bob may take over; `holdfast confirm-dead alice`/,
     );
     cluster.wait(TAKEOVER_MS, ['carol']);
     deepEqual(cluster.claim('carol').grants, []);
-    const told = { incarnation: 'alice-2' };
-    cluster.report('alice', told);
+    cluster.report('alice');
     equal(cluster.handle({ type: 'confirm-dead', node: 'alice' }).refused?.code, 'node-alive');
-    equal(cluster.claim('alice', {}, told).grants[0]?.epoch, 3);
-    deepEqual(cluster.lease().earlierOwners, ['alice']);
+    equal(cluster.claim('alice').grants[0]?.epoch, 3);
+    deepEqual(earlierOwnerNames(cluster.lease()), ['alice']);
   });
 
   test('is followed by any node when the owner before it is proven dead as well', () => {
@@ -261,10 +260,10 @@ describe('C6: a dead owner that had not confirmed its lease', () => {
     equal(cluster.claim('carol').grants[0]?.epoch, 3);
   });
 
-  test('is not followed by other machines under those names, until the owner before it is proven dead', () => {
+  test('is not followed by another machine under such a name, until the owner before it is proven dead', () => {
     const cluster = unconfirmed();
-    for (const node of ['alice', 'bob']) replace(cluster, node);
-    deepEqual(eligibleVoters(cluster.lease()), []);
+    replace(cluster, 'alice');
+    deepEqual(eligibleVoters(cluster.lease()), ['bob']);
     match(statusOf(cluster.state, cluster.now).groups.db?.reason ?? '', /`holdfast confirm-dead alice`/);
     cluster.handle({ type: 'confirm-dead', node: 'alice' });
     equal(eligibleVoters(cluster.lease()), null);

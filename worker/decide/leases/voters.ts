@@ -6,7 +6,7 @@ import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Voters } from '../../../schemas/wire/report.ts';
 import type { Outcome } from '../events.ts';
 import { withDurable, withLease } from '../records.ts';
-import type { ClusterState, GroupRecord, Lease } from '../state.ts';
+import type { ClusterState, EarlierOwner, GroupRecord, Lease } from '../state.ts';
 import { inDoubt } from './history.ts';
 import { unknownVoters } from './lease.ts';
 import { lostSince, ownerReports } from './liveness.ts';
@@ -30,29 +30,36 @@ export function eligibleVoters(lease: Lease | null): readonly string[] | null {
 export function objectionByVoters(lease: Lease | null, node: string): Reason | undefined {
   const voters = eligibleVoters(lease);
   if (lease === null || voters === null || voters.includes(node)) return undefined;
-  const earlierOwners = lease.provenDeadAt === null ? {} : { earlierOwners: [...(lease.earlierOwners ?? [])] };
+  const earlierOwners = lease.provenDeadAt === null ? {} : { earlierOwners: earlierOwnerNames(lease) };
   return { rule: 'not-voter', voters: [...voters], ...earlierOwners };
+}
+
+/** C6: the owners of earlier epochs that may still rely on the base of this lease. */
+export function earlierOwnersOf(lease: Lease | null): readonly EarlierOwner[] {
+  return lease?.confirmedAt === null && !lease.released ? (lease.earlierOwners ?? []) : [];
+}
+
+export function earlierOwnerNames(lease: Lease | null): string[] {
+  return [...new Set(earlierOwnersOf(lease).map(({ owner }) => owner))];
 }
 
 /** C6: what a new lease keeps of this one until it is confirmed. */
 export function baseAfter(lease: Lease | null): Pick<Lease, 'eligibleBase' | 'earlierOwners'> {
   const eligibleBase = eligibleVoters(lease);
   if (lease === null || eligibleBase === null) return { eligibleBase };
-  const inherited = lease.confirmedAt !== null || lease.eligibleBase === null ? [] : lease.earlierOwners;
-  if (inherited === undefined) return { eligibleBase };
-  return {
-    eligibleBase,
-    earlierOwners: [...new Set([...inherited, ...(lease.provenDeadAt === null ? [lease.owner] : [])])],
-  };
+  const isUnrecorded = lease.confirmedAt === null && lease.eligibleBase !== null && lease.earlierOwners === undefined;
+  if (isUnrecorded) return { eligibleBase };
+  const { owner, incarnation } = lease;
+  const earlier = earlierOwnersOf(lease).filter((one) => one.owner !== owner || one.incarnation !== incarnation);
+  return { eligibleBase, earlierOwners: lease.provenDeadAt === null ? [...earlier, { owner, incarnation }] : earlier };
 }
 
-export function hasEarlierOwner(lease: Lease | null, node: string): lease is Lease {
-  return lease?.confirmedAt === null && !lease.released && lease.earlierOwners?.includes(node) === true;
-}
-
-/** C6: an earlier owner is proven dead. Without the last of them, nobody relies on the base. */
-export function withoutEarlierOwner(lease: Lease, node: string): Pick<Lease, 'eligibleBase' | 'earlierOwners'> {
-  const earlierOwners = (lease.earlierOwners ?? []).filter((one) => one !== node);
+/** C6: earlier owners are proven dead. Without the last of them, nobody relies on the base. */
+export function withoutEarlierOwners(
+  lease: Lease,
+  isDead: (one: EarlierOwner) => boolean,
+): Pick<Lease, 'eligibleBase' | 'earlierOwners'> {
+  const earlierOwners = earlierOwnersOf(lease).filter((one) => !isDead(one));
   return { earlierOwners, eligibleBase: earlierOwners.length === 0 ? null : lease.eligibleBase };
 }
 

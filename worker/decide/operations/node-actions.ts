@@ -8,7 +8,14 @@ import { incarnationsAlone, unknownLeasesOf } from '../leases/abstentions.ts';
 import { currentOwner, freeAtOnce, remainingMs, timingOf } from '../leases/lease.ts';
 import { lostSince } from '../leases/liveness.ts';
 import { isAbandoned } from '../leases/paused.ts';
-import { eligibleVoters, excludeVoter, hasEarlierOwner, newestVoters, withoutEarlierOwner } from '../leases/voters.ts';
+import {
+  earlierOwnerNames,
+  earlierOwnersOf,
+  eligibleVoters,
+  excludeVoter,
+  newestVoters,
+  withoutEarlierOwners,
+} from '../leases/voters.ts';
 import { event, refuse, unknownNode } from '../outcome.ts';
 import { withWriterCopies } from '../placement/copies.ts';
 import {
@@ -22,7 +29,7 @@ import {
   withoutKeys,
   withVolatile,
 } from '../records.ts';
-import type { ClusterState, Lease, NodeLive, NodeRecord } from '../state.ts';
+import type { ClusterState, EarlierOwner, NodeLive, NodeRecord } from '../state.ts';
 import { requiredFirst, startBlocker } from './pause.ts';
 
 export function onEnrol(state: ClusterState, name: string, publicKey: string, now: number): Outcome {
@@ -167,15 +174,14 @@ export function onConfirmDead(before: ClusterState, record: NodeRecord, now: num
   const { name } = record;
   const live = before.volatile.nodes[name];
   const alive = live !== undefined && !record.removed && isHeard(before, live, now);
+  const isDead = ({ owner, incarnation }: EarlierOwner) =>
+    owner === name && !(alive && incarnation === live.incarnation);
+  const groups = Object.values(before.durable.groups);
   // also expired leases: the owner may have gone on by promises
-  const owned = Object.values(before.durable.groups).filter(
-    ({ lease }) => lease?.owner === name && !lease.released && !(alive && lease.incarnation === live.incarnation),
-  );
+  const owned = groups.filter(({ lease }) => lease !== null && !lease.released && isDead(lease));
+  const formerly = groups.filter(({ lease }) => earlierOwnersOf(lease).some(isDead));
   const unleased = alive ? [] : groupsOn(before, name);
   const alone = incarnationsAlone(before, name).filter((one) => !alive || one !== live.incarnation);
-  const formerly = Object.values(before.durable.groups).filter(
-    ({ lease }) => hasEarlierOwner(lease, name) && (!alive || isOrphaned(lease)),
-  );
   const hadLease = owned.length + alone.length + formerly.length > 0;
   if (record.removed && !hadLease && unleased.length === 0) return unknownNode(before, name);
   if (alive && !hadLease)
@@ -194,7 +200,7 @@ export function onConfirmDead(before: ClusterState, record: NodeRecord, now: num
   }
   for (const { name: its } of formerly) {
     const group = state.durable.groups[its];
-    if (group?.lease != null) state = withLease(state, group, withoutEarlierOwner(group.lease, name));
+    if (group?.lease != null) state = withLease(state, group, withoutEarlierOwners(group.lease, isDead));
   }
   if (alive) state = withLive(state, name, { ...live, deadPredecessors: alone });
   else state = withDead(state, record, [live?.incarnation, owned[0]?.lease?.incarnation, ...alone], now);
@@ -203,11 +209,6 @@ export function onConfirmDead(before: ClusterState, record: NodeRecord, now: num
   const names = [...affected].map((group) => group.name);
   const detail = [`an operator confirms that ${said} is powered off`, ...freedText(state, names, now)].join('; ');
   return { state, effects: [event(now, { kind: 'node.declared-dead', severity: 'warning', node: name, detail })] };
-}
-
-/** C6: true if the owner is dead, and other machines have joined under the names of all that could take over. */
-function isOrphaned(lease: Lease): boolean {
-  return lease.provenDeadAt !== null && eligibleVoters(lease)?.length === 0;
 }
 
 /** Stands for a node that this data never knew: a lost coordinator may have removed it while others abstain for it (A5). */
@@ -250,7 +251,7 @@ function freedText(state: ClusterState, owned: readonly string[], now: number): 
     const voters = group === undefined ? null : eligibleVoters(group.lease);
     if (bar !== undefined) kept.push(requiredFirst(name, bar) ?? name);
     else if (voters === null) freed.push(name);
-    else kept.push(`${name} is not free yet: ${unconfirmedText(voters, group?.lease?.earlierOwners ?? [])}`);
+    else kept.push(`${name} is not free yet: ${unconfirmedText(voters, earlierOwnerNames(group?.lease ?? null))}`);
   }
   return [...(freed.length === 0 ? [] : [`freed: ${freed.join(', ')}`]), ...kept];
 }
