@@ -239,6 +239,8 @@ export const statusSchema = z.object({
       candidates: z.array(candidateSchema),
       /** The candidate that takes over if the owner is lost with all its groups. Left out: the first eligible one. */
       successor: nameSchema.optional(),
+      /** No node takes over if the owner is lost: the group is `after` this one, which would not run. */
+      takeoverWaitsFor: nameSchema.optional(),
     }),
   ),
   nodes: z.record(

@@ -38,6 +38,7 @@ export function serviceOf({ state, down, unheardMs }: Pick<Group, 'state' | 'dow
 }
 
 export function successor(group: Group): string | undefined {
+  if (group.takeoverWaitsFor !== undefined) return undefined;
   if (group.successor !== undefined && mayTakeOver(group, group.successor)) return group.successor;
   return group.candidates.find(({ node, eligible }) => eligible && node !== group.owner && mayTakeOver(group, node))
     ?.node;
@@ -109,10 +110,11 @@ export function isExposed(group: Group): boolean {
   return !outage.survives && outage.requires === undefined && outage.settling !== true;
 }
 
-/** @returns `with GROUP`, `the next leader` or `by hand` if its own rules prevent an automatic takeover for now. */
+/** @returns `with GROUP`, `not without GROUP`, `the next leader` or `by hand` if its own rules prevent an automatic takeover for now. */
 export function ruledOut(group: Group): string | undefined {
   // then it cannot be moved by hand either
   if (hasNoTakeover(group)) return undefined;
+  if (group.takeoverWaitsFor !== undefined) return `not without ${group.takeoverWaitsFor}`;
   const waiting = group.candidates.filter((candidate) => candidate.node !== group.owner && meantToWait(candidate));
   if (waiting.length === 0) return undefined;
   const leaders = waiting.flatMap(({ reasons }) =>

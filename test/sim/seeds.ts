@@ -100,4 +100,5 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 125_034,
     database: true,
   },
+  { bug: 'status named a successor of a group that was after one without another node', seed: 201_018, edited: true },
 ];

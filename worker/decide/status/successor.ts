@@ -1,9 +1,14 @@
 /** The successor of a group whose placement depends on other groups: those on the same owner move as well when that is lost. */
+
 import type { Candidate } from '../../../schemas/api/decisions.ts';
+import { isObjection } from '../../../schemas/words/reasons.ts';
+import { runsEverywhere } from '../everywhere/instances.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { memoized } from '../memo.ts';
+import { staysAsItIs } from '../operations/pause.ts';
 import { precedenceOf } from '../placement/precedence.ts';
 import { chosen, rank } from '../placement/ranking.ts';
+import { holderOf, isUpAnyway, leadersOf, relationsOf } from '../placement/related.ts';
 import { withVolatile } from '../records.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 
@@ -24,10 +29,34 @@ export function successorOf(
   group: GroupRecord,
   candidates: readonly Candidate[],
   now: number,
-): { successor?: string } {
+): { successor?: string; takeoverWaitsFor?: string } {
   const owner = currentOwner(state, group, now);
-  if (owner === undefined || !precedenceOf(state).order.includes(group.name)) return {};
+  const isOrdered = precedenceOf(state).order.includes(group.name);
+  if (owner === undefined || !(isOrdered || relationsOf(state, group.name).startsAfter.length > 0)) return {};
+  const lost = withLostNode(state, owner, now);
   const first = candidates.find(({ node, eligible }) => eligible && node !== owner);
-  const successor = chosen(rank(withLostNode(state, owner, now), group, now, { exceptOwner: true }));
+  const takeoverWaitsFor = first && missingPrerequisite(lost, group.name, now);
+  if (takeoverWaitsFor !== undefined) return { takeoverWaitsFor };
+  if (!isOrdered) return {};
+  const successor = chosen(rank(lost, group, now, { exceptOwner: true }));
   return successor === undefined || successor === first?.node ? {} : { successor };
 }
+
+/** A group that this one is `after`, and that is not going to run. */
+function missingPrerequisite(state: ClusterState, name: string, now: number): string | undefined {
+  const { startsAfter } = relationsOf(state, name);
+  return startsAfter.find(({ group, optional }) => optional !== true && !isGoingToRun(state, group, now))?.group;
+}
+
+/** True if the group stays on its node, or another one can take it over without a person. */
+const isGoingToRun = memoized((state, name, now): boolean => {
+  const group = state.durable.groups[name];
+  if (group === undefined || group.desired === 'stopped') return false;
+  if (runsEverywhere(state, name)) return isUpAnyway(state, name, now);
+  if (holderOf(state, group, now) !== undefined) return true;
+  if (staysAsItIs(state, group, now) || missingPrerequisite(state, name, now) !== undefined) return false;
+  if (!leadersOf(state, name).every((leader) => isGoingToRun(state, leader, now))) return false;
+  return rank(state, group, now, { exceptOwner: true }).some(({ reasons }) =>
+    reasons.every((reason) => reason.rule === 'not-with' || !isObjection(reason)),
+  );
+});
