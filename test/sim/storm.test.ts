@@ -42,6 +42,15 @@ const REACHED = [
   'coordinator replaced',
   'DRBD goes on without its peer',
 ];
+/** Those of `REACHED` that few seeds draw, with the faults that bring them about. */
+const AIMS = {
+  stuck: ['hanging-stops', 'move', 'dying-resources', 'group-stop'],
+  'failover as status says': ['failovers'],
+  'failover around a short outage': ['failovers'],
+  'joined under the name of another machine': ['node-replaced'],
+  'coordinator replaced': ['coordinator-adopt'],
+  'outage watched': ['outages'],
+};
 /** What has to come up at least once, with the faults that bring it about. */
 const RARE = {
   'left with groups running': ['leave'],
@@ -75,7 +84,7 @@ async function aimAt(tally: Tally, what: string, times: number, aim: Omit<StormO
 test('no storm makes two hosts run a group at once, lets an outage of the coordinator cost anything, or leaves a group down after it', async (t) => {
   const tally = new Tally();
   for (let seed = 1; seed <= SEEDS; seed++) await play(tally, { seed });
-  await aimAt(tally, 'stuck', SEEDS / 10, { only: ['hanging-stops', 'move', 'dying-resources', 'group-stop'] });
+  for (const [what, only] of Object.entries(AIMS)) await aimAt(tally, what, SEEDS / 10, { only });
   for (const [what, only] of Object.entries(RARE)) {
     await aimAt(tally, what, 1, { only });
     assert.ok(tally.count(what) > 0, `no “${what}”`);
