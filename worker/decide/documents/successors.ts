@@ -71,6 +71,15 @@ function toldAfterRestore(state: ClusterState): ReadonlyMap<string, Things> {
 /** @returns by old name: the new one. A removed group gets another name if a new group has its name. */
 function newNames(state: ClusterState, next: Config): ReadonlyMap<string, string> {
   const heirs = new Map([...formerNames(state, next)].map(([heir, name]) => [name, heir]));
+  return namesAfter(state, heirs, next);
+}
+
+/** @param heirs by old name: the group of `next` that has its lease. */
+export function namesAfter(
+  state: ClusterState,
+  heirs: ReadonlyMap<string, string>,
+  next: Config,
+): ReadonlyMap<string, string> {
   const taken = new Set([...Object.keys(state.durable.groups), ...Object.keys(next.groups)]);
   const names = new Map<string, string>();
   for (const name of Object.keys(state.durable.groups)) {
@@ -89,18 +98,18 @@ export function succeed(
   now: number,
 ): { readonly state: ClusterState; readonly renamed: ReadonlyMap<string, string> } {
   const renamed = newNames(before, next);
-  const groups: Record<string, GroupRecord> = {};
-  for (const record of Object.values(before.durable.groups)) {
-    const name = renamed.get(record.name) ?? record.name;
-    const kept = keepThings(before, record, next.groups[name]);
-    groups[name] = name === record.name ? kept : called(kept, name);
-  }
+  const kept = Object.values(before.durable.groups).map((record) => {
+    const heir = next.groups[renamed.get(record.name) ?? record.name];
+    return [record.name, keepThings(before, record, heir)] as const;
+  });
+  const state = withGroupsRenamed(withDurable(before, { groups: Object.fromEntries(kept) }), renamed);
+  const groups = { ...state.durable.groups };
   for (const name of Object.keys(next.groups)) {
     if (groups[name] !== undefined) continue;
     const id = freeLeaseName(name, Object.values(groups));
     groups[name] = id === name ? newGroup(name, now) : { ...newGroup(name, now), id };
   }
-  return { state: withNames(withDurable(before, { groups }), renamed), renamed };
+  return { state: withDurable(state, { groups }), renamed };
 }
 
 /** For a forecast of a document: the same cluster, as if its groups and leases had always had the names of that document. */
@@ -134,6 +143,15 @@ export function calledAnew(state: ClusterState, next: Config | null): ClusterSta
     config: config === null ? null : { ...config, groups: byName(configured) },
   };
   return withNames(withDurable(state, durable), renamed);
+}
+
+/** @param renamed by old name: the new one. Leases keep their names. */
+export function withGroupsRenamed(state: ClusterState, renamed: ReadonlyMap<string, string>): ClusterState {
+  const records = Object.values(state.durable.groups).map((record) => {
+    const name = renamed.get(record.name) ?? record.name;
+    return [name, name === record.name ? record : called(record, name)] as const;
+  });
+  return withNames(withDurable(state, { groups: Object.fromEntries(records) }), renamed);
 }
 
 function called(record: GroupRecord, name: string): GroupRecord {

@@ -5,7 +5,7 @@ import { ABSTAINS, KEEPS_SPARE } from '../../../schemas/wire/abilities.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { type Adoption, eraOf, nextEra, type Spare } from '../../../schemas/wire/spare.ts';
-import { emptyState } from '../decide.ts';
+import { emptyState, nextTick } from '../decide.ts';
 import { statusOf } from '../status/status.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 
@@ -271,6 +271,38 @@ describe('a coordinator that takes the place of a lost one', () => {
     cluster.handle({ type: 'adopt', adoption: adoptionOf({ spare }), config: DOCUMENT });
     equal(cluster.state.durable.groups.db?.desired, 'stopped');
     equal(goesOver(cluster, 'alice', owns(5)).problem, undefined);
+  });
+
+  test('keeps the lease of a group whose name a later spare gives to another lease', () => {
+    const cluster = adopted();
+    goesOver(cluster, 'alice', owns(5));
+    const groups = [{ name: 'db', lease: 'web', desired: 'started' } as const];
+    const spare = spareOf({ version: '7.1700000000999.fedcba9876543210', revision: 5, groups });
+    const adoption = adoptionOf({ spare, epochs: {} });
+    equal(cluster.handle({ type: 'adopt', adoption, config: config({ db: NODES }) }).refused, undefined);
+    const records = Object.values(cluster.state.durable.groups).map(({ name, id, lease }) => [name, id, lease?.epoch]);
+    deepEqual(records.sort(), [
+      ['db', 'web', undefined],
+      ['db-before', 'db', 5],
+    ]);
+  });
+
+  test('has a tick due when the last node goes over after every earlier lease has expired', () => {
+    const cluster = adopted();
+    cluster.wait(10 * TAKEOVER_MS);
+    for (const node of NODES) goesOver(cluster, node);
+    equal(nextTick(cluster.state, cluster.now), cluster.now + 1);
+  });
+
+  test('waits for no spare that a later one with the adopted contents has superseded', () => {
+    const cluster = adopted();
+    const spares = {
+      alice: spareOf().version,
+      bob: '7.1700000000500.fedcba9876543210',
+      carol: '7.1700000000999.0123456789abcdef',
+    };
+    for (const node of NODES) goesOver(cluster, node, { spare: spares[node] });
+    equal(statusOf(cluster.state, cluster.now).restored?.gathers, undefined);
   });
 
   test('keeps a node that it took up again, when a spare from before that node joined is taken', () => {

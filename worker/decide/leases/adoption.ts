@@ -3,16 +3,18 @@
  * from the reports of all nodes, as after a restore (C7). The lost one may live on for some of them, so it renews and grants nothing before every node
  * listens to this one alone, or an operator has vouched for the missing.
  */
+import type { Config } from '../../../schemas/document/config.ts';
 import { KEEPS_SPARE } from '../../../schemas/wire/abilities.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { type Adoption, eraOf, isLaterSpare, nextEra, readVersion, type Spare } from '../../../schemas/wire/spare.ts';
 import { restoredWaitsFor } from '../../../schemas/words/restored.ts';
-import { freeLeaseName, groupOfLease, leaseName } from '../documents/group-names.ts';
+import { freeLeaseName, groupOfLease } from '../documents/group-names.ts';
+import { namesAfter, withGroupsRenamed } from '../documents/successors.ts';
 import type { CoordinatorEvent, Outcome } from '../events.ts';
 import { forgotten } from '../operations/timed.ts';
 import { event, refuse } from '../outcome.ts';
 import { memberSince, newGroup, newNode, withDurable } from '../records.ts';
-import type { ClusterState, Durable, GroupRecord, NodeRecord } from '../state.ts';
+import type { ClusterState, Durable, NodeRecord, Restored } from '../state.ts';
 import { gathers, missingSinceRestore, yetToReport } from './history.ts';
 import { timingOf } from './lease.ts';
 
@@ -87,9 +89,10 @@ export function withWriterLost(state: ClusterState): ClusterState {
 }
 
 /** Puts what the spare says in the place of what is known. What nodes have told of themselves stays. */
-function withSpare(before: ClusterState, spare: Spare, told: Durable['config'], now: number): ClusterState {
+function withSpare(stored: ClusterState, spare: Spare, told: Durable['config'], now: number): ClusterState {
+  const config = spare.revision === stored.durable.revision ? stored.durable.config : told;
+  const before = config === null ? stored : withNamesOf(stored, spare, config);
   const { durable } = before;
-  const config = spare.revision === durable.revision ? durable.config : told;
   const nodes: Record<string, NodeRecord> = {};
   const { at } = readVersion(spare.version);
   // it was removed since, unless it joined later
@@ -99,25 +102,35 @@ function withSpare(before: ClusterState, spare: Spare, told: Durable['config'], 
     const known = durable.nodes[name]?.publicKey === publicKey ? durable.nodes[name] : newNode(name, publicKey, now);
     nodes[name] = { ...known, removed: false, mode, maintenance, endpoint: known.endpoint ?? endpoint ?? null };
   }
-  const groups: GroupRecord[] = [];
+  // the leases of the others end as those of any group that has left the document
+  const groups = { ...durable.groups };
   for (const { name, lease = name, desired, pause = null } of spare.groups) {
     if (config?.groups[name] === undefined) continue;
-    const known = groupOfLease(durable, lease) ?? newGroup(name, now);
-    groups.push({ ...known, name, ...(lease === name ? {} : { id: lease }), desired, pause });
+    groups[name] = {
+      ...(groups[name] ?? newGroup(name, now)),
+      ...(lease === name ? {} : { id: lease }),
+      desired,
+      pause,
+    };
   }
-  const taken = new Set(groups.map(leaseName));
-  // their leases end as those of any group that has left the document
-  for (const group of Object.values(durable.groups))
-    if (!taken.has(leaseName(group)) && groups.every(({ name }) => name !== group.name)) groups.push(group);
   for (const name of Object.keys(config?.groups ?? {})) {
-    if (groups.some((group) => group.name === name)) continue;
-    const id = freeLeaseName(name, groups);
-    groups.push({ ...newGroup(name, now), ...(id === name ? {} : { id }) });
+    if (groups[name] !== undefined) continue;
+    const id = freeLeaseName(name, Object.values(groups));
+    groups[name] = { ...newGroup(name, now), ...(id === name ? {} : { id }) };
   }
-  return withDurable(before, {
-    ...{ config, revision: spare.revision, nodes },
-    groups: Object.fromEntries(groups.map((group) => [group.name, group])),
-  });
+  return withDurable(before, { config, revision: spare.revision, nodes, groups });
+}
+
+/** Gives each stored group the name that the spare has for its lease. A group that the spare does not list keeps its lease. */
+function withNamesOf(state: ClusterState, spare: Spare, config: Config): ClusterState {
+  const heirs = new Map<string, string>();
+  for (const { name, lease = name } of spare.groups) {
+    const known = groupOfLease(state.durable, lease);
+    if (known !== undefined && config.groups[name] !== undefined) heirs.set(known.name, name);
+  }
+  for (const name of Object.keys(state.durable.groups))
+    if (!heirs.has(name) && spare.groups.every((group) => group.name !== name)) heirs.set(name, name);
+  return withGroupsRenamed(state, namesAfter(state, heirs, config));
 }
 
 /** While it gathers: what the report has told is learned, and nothing else done. Agents of earlier versions do not know the problem, and get an answer that says nothing. */
@@ -125,15 +138,20 @@ export function answerGathering(before: ClusterState, { node, spare, abilities }
   let state = before;
   const { restored } = state.durable;
   const known = restored?.gathers;
-  if (
-    restored !== null &&
-    known !== undefined &&
-    spare != null &&
-    isLaterSpare(spare, known.later?.version ?? known.spare)
-  )
-    state = withDurable(state, { restored: { ...restored, gathers: { ...known, later: { node, version: spare } } } });
+  if (restored !== null && known !== undefined && spare != null) {
+    const gathers = withSpareReported(known, node, spare);
+    if (gathers !== known) state = withDurable(state, { restored: { ...restored, gathers } });
+  }
   const waits = restoredWaitsFor(missingSinceRestore(state));
   const detail = `a new coordinator has taken over, and waits for ${waits}`;
   const problem = abilities?.includes(KEEPS_SPARE) === true ? ({ code: 'gathering', detail } as const) : undefined;
   return { state, effects: [], verdicts: { problem, leases: [], grants: [], refused: [] } };
+}
+
+type Gathering = NonNullable<Restored['gathers']>;
+
+/** A node's spare with the adopted contents and a later time supersedes every spare between the two. */
+function withSpareReported(known: Gathering, node: string, version: string): Gathering {
+  if (!isLaterSpare(version, known.later?.version ?? known.spare)) return known;
+  return isLaterSpare(version, known.spare) ? { ...known, later: { node, version } } : { spare: version };
 }
