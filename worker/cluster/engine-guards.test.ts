@@ -249,3 +249,15 @@ describe('a request of an agent', () => {
     equal(readReport(text, { node: 'alice', incarnation: 'alice-2' }).kind, 'malformed');
   });
 });
+
+test('a routine report that comes just before the timer of a tick does not cancel that tick', () => {
+  const { engine, time, hears } = desk();
+  engine.perform({ type: 'node-maintenance', node: 'alice', forMs: 1_000, reason: 'work' });
+  for (const ms of [0, 0, 900]) {
+    time.passes(ms);
+    hears({});
+  }
+  time.stands(200);
+  hears({});
+  equal(engine.state.durable.nodes.alice?.maintenance, null);
+});

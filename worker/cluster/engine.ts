@@ -171,7 +171,10 @@ export class Engine {
   /** Decides a report at once. Calls `answer` after the write that the reply depends on, in the same turn of the event loop. */
   report(report: Report, answer: (reply: Reply) => void): void {
     const at = this.#time.now();
+    const isOverdue = this.#due !== null && this.#due <= at;
     const outcome = this.#decide({ type: 'report', report }, at);
+    // a routine report draws no conclusions, and would cancel the timer of this tick
+    if (isOverdue) this.#decide({ type: 'tick' }, at);
     const verdicts = outcome.verdicts ?? { problem: undefined, leases: [], grants: [], refused: [] };
     if (verdicts.problem !== undefined && !this.#dirty()) {
       // the reply extends no lease, so it depends on no write

@@ -13,7 +13,7 @@ import { nodesWith, updateInstances } from './everywhere/instances.ts';
 import { beginTurns, turnTimes, updateTurns } from './everywhere/turns.ts';
 import { brokenInvariant } from './invariants.ts';
 import { onClock, onLate, suspectAll } from './leases/clock.ts';
-import { endRestore, inDoubt, restoredAgain, restoredUntil } from './leases/history.ts';
+import { endRestore, inDoubt, restoredAgain, restoreTimes } from './leases/history.ts';
 import { currentOwner, freedom, takeoverMs, timingOf } from './leases/lease.ts';
 import { findLost, isGone, liveNode, lostSince, patienceMs } from './leases/liveness.ts';
 import { doubtMs } from './leases/short.ts';
@@ -245,7 +245,7 @@ export function nextTick(state: ClusterState, now: number): number | null {
   if (anyone) times.push(...handoverTimes(state, now));
   times.push(...voterTimes(state, now));
   if (anyone) times.push(...passOverTimes(state));
-  if (state.durable.restored !== null && restoredUntil(state) > now) times.push(restoredUntil(state));
+  times.push(...restoreTimes(state, now));
   if (inDoubt(state, now)) times.push(state.volatile.doubtUntil);
   return times.length === 0 ? null : Math.max(now + 1, Math.min(...times));
 }

@@ -257,6 +257,14 @@ export function restoredUntil(state: ClusterState): number {
   return restored.since + takeoverWaitMs(restored.longestLeaseMs, timingOf(state).coordinatorMarginMs);
 }
 
+/** When `endRestore` has to run. That time may have passed while the coordinator gathered. */
+export function restoreTimes(state: ClusterState, now: number): number[] {
+  const { restored } = state.durable;
+  if (restored === null) return [];
+  const until = restoredUntil(state);
+  return until > now || (restored.asked === undefined && !gathers(state)) ? [until] : [];
+}
+
 /** C7: may a grant of an earlier instance, which this data may lack, still be on its way? */
 export function inDoubt({ volatile }: ClusterState, now: number): boolean {
   return now < volatile.doubtUntil;
