@@ -68,7 +68,7 @@ export const ABSTENTIONS: readonly Mutant[] = [
     rule: 'A1',
     guard: 'a voter abstains only after `outage.abstainAfter`',
     file: FILE,
-    find: ' && nowMs - state.unansweredSinceMs >= state.abstainAfterMs',
+    find: ' && nowMs - state.unansweredSinceMs >= Math.max(state.abstainAfterMs, state.timing.retryMs)',
     replace: ' && nowMs >= 0',
     why: 'an owner that dies just after a restart of the coordinator needs a person',
     check: [TEST, 'abstains only when the coordinator has been silent for `abstainAfterMs` without a break'],

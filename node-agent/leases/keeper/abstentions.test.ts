@@ -232,6 +232,7 @@ describe('a voter', () => {
   const cutOff = () => {
     const keeper = new Keeper({ frees: true });
     keeper.sends();
+    keeper.now += T.retryMs;
     keeper.sends();
     return keeper;
   };
@@ -255,6 +256,13 @@ describe('a voter', () => {
     keeper.answered(keeper.sends(), { frees: true });
     equal(silentFor(29_990), undefined, 'one answer begins the wait anew');
     equal(silentFor(10), 5);
+  });
+
+  test('does not take two reports in one moment for an outage, even with `abstainAfter: 0s`', () => {
+    const keeper = new Keeper({ frees: true, abstainAfterMs: 0 });
+    keeper.sends();
+    keeper.sends();
+    equal(answerTo(keeper, { abstain: 5 }).abstained, undefined);
   });
 
   test('abstains at once when it leaves in order during an outage, unless nobody may abstain', () => {

@@ -10,14 +10,14 @@ import type { Abstention, CountedVoters, KeepState, OwnedLease, Request } from '
 type Lease = PeerAsk['leases'][number];
 type Asking = Pick<PeerAsk, 'from' | 'incarnation' | 'abstain' | 'free'>;
 
-/** Whether the coordinator has left all reports since `renewMs + retryMs` unanswered. */
+/** True if two reports in a row are unanswered. */
 export function isUnanswered({ unanswered }: Pick<KeepState, 'unanswered'>): boolean {
   return unanswered > 1;
 }
 
-/** A1: whether the coordinator has been silent for `abstainAfterMs` without a break. */
+/** A1: whether the coordinator has been silent for `abstainAfterMs` without a break. Two reports of news in one moment are no silence. */
 function isOutage(state: KeepState, nowMs: number): boolean {
-  return isUnanswered(state) && nowMs - state.unansweredSinceMs >= state.abstainAfterMs;
+  return isUnanswered(state) && nowMs - state.unansweredSinceMs >= Math.max(state.abstainAfterMs, state.timing.retryMs);
 }
 
 /** True if the coordinator answers this agent. One that has just started has heard nothing yet. */
