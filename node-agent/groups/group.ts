@@ -210,6 +210,12 @@ export class Group {
     if (keys.size > 0 || leaving.size > 0) this.#apply({ type: 'leave', keys });
   }
 
+  /** The configuration no longer names it. @param leaving as for `declare`. */
+  undeclare(leaving = NOTHING): void {
+    this.leave(leaving);
+    if (this.#state.next !== undefined) this.#apply({ type: 'undeclare' });
+  }
+
   /** What runs well by this key, for another group to take over. */
   lends(key: string): Resource | undefined {
     const resource = this.#state.resources.find((one) => one.key === key);

@@ -373,7 +373,7 @@ export class Groups {
       this.#leaving.delete(name);
       this.#take(name, plan, this.#numberOf(config), moves);
     }
-    for (const group of this.all()) if (!plans.has(group.name)) group.leave(moves.leaving.get(group.name) ?? new Set());
+    for (const group of this.all()) if (!plans.has(group.name)) group.undeclare(moves.leaving.get(group.name));
     this.#regroup.endLater(moves);
     this.#letGo(new Set(plans.keys()));
     this.#clock.clear(this.#again);

@@ -29,6 +29,17 @@ describe('a resource that leaves for another group of the node', () => {
     equal(track.shown, 'running');
   });
 
+  test('is not started again by a declaration that waited for a pause, once its group is removed', () => {
+    const track = up('ip', 'web');
+    track.apply({ type: 'pause', paused: true });
+    track.apply({ type: 'declare', resources: ['web', 'ip', 'log'].map((id) => declared(id)) });
+    track.apply({ type: 'leave', keys: WEB });
+    track.apply({ type: 'undeclare' });
+    track.apply({ type: 'passed', key: 'web' });
+    track.apply({ type: 'pause', paused: false });
+    deepEqual(idsOf(track), ['ip']);
+  });
+
   test('is stopped when nobody takes it over', () => {
     const track = up('ip', 'web');
     leaving(track, 'ip');

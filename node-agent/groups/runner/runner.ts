@@ -107,6 +107,8 @@ function react(state: RunState, event: RunEvent, nowMs: number): RunOutcome {
       return { state: { ...state, next: event.resources, leaving: event.leaving ?? new Set() }, effects: [] };
     case 'leave':
       return { state: onLeave(state, event.keys), effects: [] };
+    case 'undeclare':
+      return { state: onUndeclare(state), effects: [] };
     case 'passed':
       return { state: without(state, ({ key }) => key === event.key), effects: [] };
     case 'arrived':
@@ -301,6 +303,11 @@ function onLeave(state: RunState, keys: ReadonlySet<string>): RunState {
   if (state.next !== undefined || !state.resources.some(isOver)) return { ...state, leaving: keys };
   const staying = state.resources.filter(({ key }) => !state.leaving.has(key) && !keys.has(key));
   return { ...state, next: staying.map(declarationOf), leaving: keys };
+}
+
+function onUndeclare(state: RunState): RunState {
+  const isKept = ({ key }: Declared) => !state.leaving.has(key) && state.resources.some((one) => one.key === key);
+  return state.next === undefined ? state : { ...state, next: state.next.filter(isKept) };
 }
 
 function without(state: RunState, isGone: (resource: RunResource) => boolean): RunState {

@@ -163,6 +163,8 @@ export type RunEvent =
   | { readonly type: 'declare'; readonly resources: readonly Declared[]; readonly leaving?: ReadonlySet<string> }
   /** Replaces `leaving`. What no other group takes over any more is stopped. */
   | { readonly type: 'leave'; readonly keys: ReadonlySet<string> }
+  /** The configuration no longer names the group: a pending declaration adds no resource. */
+  | { readonly type: 'undeclare' }
   /** Another group has taken it over. */
   | { readonly type: 'passed'; readonly key: string }
   /** No other group of this node has it any more; this group has taken it over. */
