@@ -399,14 +399,16 @@ export class AgentLoop {
     this.#answers.answered(reply.id, this.#clock.now());
     if (reply.problem === undefined) this.#parts.reporting.answered(reply.id, reply.instance !== this.#keep.instance);
     if (reply.problem?.code === 'gathering') this.#parts.reporting.tellAnew();
-    if (reply.peers !== undefined) this.#parts.lan.learn(reply.peers);
+    const asked = this.#keep.requests.get(reply.id);
+    // an overtaken reply may list a machine that has been replaced since
+    const isNewest = asked !== undefined && asked.number >= this.#keep.lastAnswered;
+    if (reply.peers !== undefined && isNewest) this.#parts.lan.learn(reply.peers);
     if (reply.spare !== undefined) this.#parts.spare.learn(reply.spare);
     if (reply.urlOrder !== undefined)
       void this.#parts.following.onOrder(reply.urlOrder, reply.instance).then((isNews) => {
         if (isNews) this.#decide({ type: 'news' });
       });
     this.#parts.examinations.heard(reply);
-    const asked = this.#keep.requests.get(reply.id);
     const { coordinator } = this.#keep;
     this.#decide({ type: 'reply', reply });
     this.#drills.heard(reply, asked?.number, this.#keep, this.#clock.bootMs());

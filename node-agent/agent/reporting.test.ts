@@ -26,6 +26,16 @@ test('a group is reported again when a request without it may have overtaken the
   deepEqual(reporting.next('r3', [told('running')], {}).groups, [told('running')]);
 });
 
+test('a late answer confirms no value that a later report has replaced', () => {
+  const reporting = new Reporting(new Journal(() => 0));
+  const copies: Copy[] = [{ group: 'db', resource: 'drbd-r0', ...copyFacts('UpToDate') }];
+  reporting.next('r1', [told('running')], { copies });
+  reporting.next('r2', [told('starting')], { copies: [] });
+  reporting.answered('r2', false);
+  reporting.answered('r1', false);
+  deepEqual(reporting.next('r3', [told('running')], { copies }), { groups: [told('running')], copies });
+});
+
 test('a copy of an old report that reaches a new instance first does not stand for ever', () => {
   const reporting = new Reporting(new Journal(() => 0));
   reporting.next('r1', [told('starting')], {});

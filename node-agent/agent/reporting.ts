@@ -36,14 +36,12 @@ export interface Facts {
 }
 const FACTS = ['endpoint', 'refusals', 'copies', 'disks', 'found', 'lacks', 'fuse', 'standings'] as const;
 type Fact = (typeof FACTS)[number];
-type Known = Partial<Record<Fact, string>>;
 
 /** Who has none of these has nothing to tell. */
-const NOTHING: Known = { copies: '[]', disks: '[]', lacks: '[]', standings: '[]' };
+const NOTHING = Object.entries({ copies: '[]', disks: '[]', lacks: '[]', standings: '[]' });
 
 interface Told {
   readonly groups: readonly GroupReport[];
-  readonly facts: Facts;
   readonly events: readonly string[];
   readonly sent: readonly Sent[];
 }
@@ -60,8 +58,8 @@ export class Reporting {
   readonly #journal: Journal;
   /** By request: what the coordinator knows when it has answered it. */
   readonly #told = new Map<string, Told>();
-  readonly #knownGroups = new Map<string, string>();
-  #known: Known = { ...NOTHING };
+  /** By subject: the value that the coordinator has confirmed. */
+  #known = new Map<string, string>(NOTHING);
   /** By subject. The coordinator may have stored it although its answer was lost, so a return to what it knew before is news too. */
   readonly #unanswered = new Map<string, Sent>();
 
@@ -82,7 +80,7 @@ export class Reporting {
       ...groups.map((report) => this.#send(ofGroup(report), signature(report))),
       ...FACTS.flatMap((fact) => (facts[fact] === undefined ? [] : this.#send(fact, JSON.stringify(facts[fact])))),
     ];
-    this.#told.set(id, { groups, facts, events: events.map((event) => event.id), sent });
+    this.#told.set(id, { groups, events: events.map((event) => event.id), sent });
     return {
       ...(groups.length === 0 ? {} : { groups }),
       ...(events.length === 0 ? {} : { events }),
@@ -123,17 +121,18 @@ export class Reporting {
     const told = this.#told.get(id);
     if (told === undefined) return;
     this.#told.delete(id);
-    for (const report of told.groups) this.#knownGroups.set(report.group, signature(report));
-    for (const fact of FACTS) if (told.facts[fact] !== undefined) this.#known[fact] = JSON.stringify(told.facts[fact]);
-    for (const sent of told.sent)
-      if (this.#unanswered.get(sent.subject) === sent) this.#unanswered.delete(sent.subject);
+    // a late answer confirms no value that a later request has replaced
+    const confirmed = told.sent.filter((sent) => this.#unanswered.get(sent.subject) === sent);
+    for (const { subject, value } of confirmed) {
+      this.#known.set(subject, value);
+      this.#unanswered.delete(subject);
+    }
     this.#journal.acknowledge(told.events);
   }
 
   /** The coordinator may know nothing of what another one was told. */
   tellAnew(): void {
-    this.#knownGroups.clear();
-    this.#known = { ...NOTHING };
+    this.#known = new Map(NOTHING);
   }
 
   /** What it has by its leases, for a coordinator that may have lost it. */
@@ -144,26 +143,26 @@ export class Reporting {
   /** A change of the group's own state, or of what it consists of, is told at once; a resource more or less can wait for the next renewal. */
   isUrgent(report: GroupReport): boolean {
     if (this.#isGroupKnown(report)) return false;
-    return this.#knownGroups.get(report.group)?.startsWith(urgentPart(report)) !== true;
+    return this.#known.get(ofGroup(report))?.startsWith(urgentPart(report)) !== true;
   }
 
   /** The next report bears the copies, known or not: its answer says that they are stored. */
   tellCopies(): void {
-    this.#known.copies = '';
+    this.#known.delete('copies');
   }
 
   /** Is there nothing new to tell of it? */
   isKnown<Of extends Fact>(fact: Of, now: Facts[Of]): boolean {
-    return now === undefined || (!this.#unanswered.has(fact) && this.#known[fact] === JSON.stringify(now));
+    return now === undefined || (!this.#unanswered.has(fact) && this.#known.get(fact) === JSON.stringify(now));
   }
 
   /** Does the coordinator know all of this? That there is less to tell by now can wait for the next renewal. */
   isFoundKnown(found: readonly Found[]): boolean {
-    return found.every((one) => this.#known.found?.includes(JSON.stringify(one)) === true);
+    return found.every((one) => this.#known.get('found')?.includes(JSON.stringify(one)) === true);
   }
 
   #isGroupKnown(report: GroupReport): boolean {
-    return !this.#unanswered.has(ofGroup(report)) && this.#knownGroups.get(report.group) === signature(report);
+    return !this.#unanswered.has(ofGroup(report)) && this.#known.get(ofGroup(report)) === signature(report);
   }
 }
 
@@ -176,10 +175,10 @@ function withinBytes(budget: number): (value: unknown) => boolean {
   };
 }
 
-/** All of a report but the time that passes. */
 /** Of a group with a lease, until the guard is armed for it. To the coordinator epoch 0 means that a group runs without one. */
 export const isYetToStart = ({ epoch }: GroupReport): boolean => epoch === 0;
 
+/** All of a report but the time that passes. */
 function signature(report: GroupReport): string {
   const { forMs: _since, epoch: _epoch, state: _state, revision: _revision, ...rest } = report;
   return `${urgentPart(report)}${JSON.stringify(rest)}`;
