@@ -43,7 +43,7 @@ export const PROMOTION: readonly Mutant[] = [
     rule: 'promote',
     guard: 'the processes of an instance move into a cgroup of the lease before the promote',
     file: `${PROMOTABLE}/instance.ts`,
-    find: '      if (lease !== undefined) this.processes.putUnder(lease);\n',
+    find: '    if (lease !== undefined) this.processes.putUnder(lease);\n',
     replace: '',
     why: 'the guard does not kill the old primary, and two instances take writes',
     check: [`${PROMOTABLE}/promote.test.ts`, 'the server belongs to the lease'],

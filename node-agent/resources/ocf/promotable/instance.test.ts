@@ -223,6 +223,18 @@ for (const [event, release] of Object.entries(RELEASES))
     deepEqual(await started, OK);
   });
 
+for (const isHeldFirst of [true, false])
+  test(`a promotion fails when the start ${isHeldFirst ? 'is held' : 'before it comes to be held'}, so that the lease ends`, async () => {
+    const alice = new Alice();
+    await alice.view('stopped', 'stopped', { followers: ['bob'] });
+    void alice.instance.start(signal);
+    if (isHeldFirst) await alice.clock.pass(0);
+    const outcome = await alice.instance.promote(signal, new FakeCgroup('lease', alice.server));
+    deepEqual(outcome, fail('its instance does not run here', 'hard'));
+    await alice.view('stopped', 'unpromoted', { followers: [] });
+    equal(alice.instance.report().role, 'unpromoted');
+  });
+
 test('without a primary, a Redis standby is held while a node may still follow it', async () => {
   const alice = new Alice();
   await alice.view('stopped', 'stopped', { followers: ['bob'] });

@@ -31,6 +31,7 @@ import { isAnotherPromoted } from './succession.ts';
 import { ToolAnswers } from './tool-answers.ts';
 
 const OK: Outcome = { ok: true };
+const NOT_RUNNING = fail('its instance does not run here', 'hard');
 
 export interface InstanceOptions {
   readonly group: string;
@@ -53,6 +54,8 @@ export class Instance {
   readonly #watchers = new Set<() => void>();
   #probing: Promise<Probe> | undefined;
   #isHeld = false;
+  /** Ends a promotion that is queued behind a start. */
+  #onHeld: (() => void) | undefined;
 
   /** @throws when its files cannot be made. */
   constructor({ group, node, machine, log, agent, onChange }: InstanceOptions) {
@@ -211,16 +214,27 @@ export class Instance {
 
   /** @param lease the cgroup that the guard kills; left out: every instance may be promoted. */
   promote(signal: AbortSignal, lease?: Cgroup): Promise<Outcome> {
-    return this.#change(async () => {
-      if (this.role === 'stopped') return fail('its instance does not run here', 'hard');
-      if (lease !== undefined) this.processes.putUnder(lease);
-      if (this.role === 'promoted') return OK;
-      try {
-        return await (lease === undefined ? join(this.#parts, signal) : promoteAlone(this.#parts, signal));
-      } finally {
-        if (this.role === 'promoting') this.#parts.memory.change({ role: 'unpromoted' });
-      }
+    // a start that is held waits for the end of the lease
+    if (this.#isHeld) return Promise.resolve(NOT_RUNNING);
+    return new Promise((resolve) => {
+      let isAbandoned = false;
+      this.#onHeld = () => {
+        isAbandoned = true;
+        resolve(NOT_RUNNING);
+      };
+      void this.#change(async () => (isAbandoned ? NOT_RUNNING : this.#promote(signal, lease))).then(resolve);
     });
+  }
+
+  async #promote(signal: AbortSignal, lease: Cgroup | undefined): Promise<Outcome> {
+    if (this.role === 'stopped') return NOT_RUNNING;
+    if (lease !== undefined) this.processes.putUnder(lease);
+    if (this.role === 'promoted') return OK;
+    try {
+      return await (lease === undefined ? join(this.#parts, signal) : promoteAlone(this.#parts, signal));
+    } finally {
+      if (this.role === 'promoting') this.#parts.memory.change({ role: 'unpromoted' });
+    }
   }
 
   /** Leaves it running unpromoted where the agent can. Succeeds only if it is not promoted any more. @param isPlanned nothing has failed. */
@@ -270,6 +284,7 @@ export class Instance {
       return await start(this.#parts, signal, (hold) => {
         if (this.#isHeld !== (hold !== '')) queueMicrotask(this.#parts.onChange);
         this.#isHeld = hold !== '';
+        if (this.#isHeld) this.#onHeld?.();
         onHold?.(hold);
       });
     } finally {
