@@ -163,6 +163,24 @@ test('a suspect does not start while a removed node may still follow it', () => 
   deepEqual([cluster.server('alice').role, cluster.server('bob').data], ['stopped', kept]);
 });
 
+test('data in the memory of a removed node is not given up, for its instance goes on', () => {
+  const cluster = new ClusterWithDatabase({ persistence: 'none' });
+  for (const node of STANDBYS) cluster.cutOff(node);
+  cluster.crashAndReboot('alice');
+  for (const node of STANDBYS) remove(cluster, node);
+  assertNeedsPerson(cluster, 'alice');
+});
+
+test('after a restore, the copy on a node that was removed before it still counts', () => {
+  const cluster = new ClusterWithDatabase();
+  for (const node of STANDBYS) cluster.cutOff(node);
+  cluster.crashAndReboot('alice', 0.5);
+  for (const node of STANDBYS) remove(cluster, node);
+  cluster.restore();
+  cluster.runSeconds(2 * FAILOVER_SECONDS);
+  deepEqual([cluster.state.durable.restored, cluster.server('alice').role], [null, 'stopped']);
+});
+
 for (const released of [[], ['alice', ...STANDBYS]]) {
   const probes = released.length === 0 ? 'with probes' : 'without probes';
 
@@ -370,7 +388,7 @@ test('a crashed primary waits for a lost standby that may follow it, although th
   remove(cluster, 'carol');
   cluster.crashAndReboot('bob');
   cluster.runSeconds(FAILOVER_SECONDS);
-  match(cluster.summary(), /^failed: .*does not start while alice may still replicate from it/);
+  match(cluster.summary(), /^failed: .*does not start while alice and carol may still replicate from it/);
 });
 
 test('standbys are not synchronous while a server outside of the cluster may confirm the writes', () => {

@@ -49,14 +49,21 @@ export function otherCopies(state: ClusterState, database: Database, except: str
   });
 }
 
-/** The nodes that were removed, or dropped by the document, since the primary was last healthy. Their copies may be the newest. */
+/**
+ * The nodes that were removed, or dropped by the document, since the primary was last healthy. Their copies may be the newest. A dropped node stops its
+ * instance, which ends data that is only in memory; a removed node hears no such order. After a restore the time of a removal is unknown.
+ */
 function droppedCopies(state: ClusterState, database: Database): string[] {
+  const { members, isDoubted } = database.roles;
   const listed = instanceNodes(state, database);
-  return Object.entries(database.roles.members).flatMap(([node, { standing, probe, dropped }]) => {
+  const isRemoved = (node: string) => state.durable.nodes[node]?.removed !== false;
+  const recorded = Object.entries(members).flatMap(([node, { role, standing, probe, dropped }]) => {
     const mayBeNewest = standing === 'current' || standing === 'suspect' || dropped?.isOutdated !== true;
-    const counted = mayBeNewest && probe?.persistence !== 'none';
-    return counted && (!listed.includes(node) || state.durable.nodes[node]?.removed !== false) ? [node] : [];
+    const keepsData = probe?.persistence !== 'none' || (isRemoved(node) && role !== 'stopped');
+    return mayBeNewest && keepsData && (!listed.includes(node) || isRemoved(node)) ? [node] : [];
   });
+  const isUnrecorded = (node: string) => members[node] === undefined && state.durable.nodes[node]?.removed === true;
+  return isDoubted ? [...recorded, ...listed.filter(isUnrecorded)] : recorded;
 }
 
 /** The copies that a node's own has to be compared with after a crash. */
