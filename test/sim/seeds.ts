@@ -101,4 +101,22 @@ export const FAILED: readonly FailedSeed[] = [
     database: true,
   },
   { bug: 'status named a successor of a group that was after one without another node', seed: 201_018, edited: true },
+  { bug: 'a reply that was a minute late brought back the address of a replaced peer', seed: 228_072 },
+  {
+    bug: 'a late reply confirmed a copy of DRBD that a later report had withdrawn, and it was never reported again',
+    seed: 245_054,
+  },
+  {
+    bug: 'after a restore a removed group started a resource that it had passed on in a pause',
+    seed: 220_059,
+    edited: true,
+  },
+  { bug: 'an adoption dropped the lease of a group whose name the spare gave to another', seed: 210_003, edited: true },
+  { bug: 'two reports in one moment made a voter abstain with abstainAfter 0s', seed: 215_029 },
+  { bug: 'a restore never ended, because its last tick was cancelled', seed: 243_024, edited: true },
+  {
+    bug: 'the node with the only copy of Redis in memory was removed, and an empty primary was promoted',
+    seed: 240_073,
+    database: true,
+  },
 ];

@@ -31,9 +31,13 @@ export class Watchdog {
     this.#timer.set(Number.isFinite(atMs) ? world.now + clock.trueMs(Math.max(0, atMs - clock.exactMs())) : atMs);
   }
 
-  /** Nobody pets it any more. Without a lease it is not armed. */
+  get isArmed(): boolean {
+    return this.#leases().length > 0;
+  }
+
+  /** Nobody pets it any more. */
   starve(): void {
-    if (this.#leases().length > 0) this.#starvedAtMs ??= this.#host.clock.exactMs();
+    if (this.isArmed) this.#starvedAtMs ??= this.#host.clock.exactMs();
     this.follow();
   }
 

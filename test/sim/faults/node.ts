@@ -90,7 +90,7 @@ export const NODE: Kinds = {
   // agent and guard stand still, and what runs goes on: only a watchdog covers that
   'kernel-hangs': (faults) => {
     const { guard, agent } = faults.hostWithAgent() ?? {};
-    if (guard?.watchdog === undefined || guard.groups.size === 0) return;
+    if (guard?.watchdog?.isArmed !== true) return;
     agent?.process.pause();
     guard.die();
   },

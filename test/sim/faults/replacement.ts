@@ -19,8 +19,8 @@ const isPossible = ({ hosts }: Cluster) => hosts.every(({ version }) => version 
 /** What `holdfast coordinator adopt` reads from the disk of this node. */
 function adoptionOn({ powered, asleep, disk }: Host): Adoption | undefined {
   const [spare, seen] = [disk.read('spare.json'), epochsIn(disk.read('epochs.json') ?? '')];
-  if (!powered || asleep || spare === undefined || seen === undefined) return undefined;
-  return { spare: JSON.parse(spare), epochs: seen.epochs, coordinator: seen.coordinator };
+  if (!powered || asleep || spare === undefined) return undefined;
+  return { spare: JSON.parse(spare), epochs: seen?.epochs ?? {}, coordinator: seen?.coordinator };
 }
 
 /** `holdfast coordinator adopt` on this node. @returns whether the coordinator has accepted it. */
