@@ -124,7 +124,7 @@ export class Operator {
         for (const { node } of hosts) if (incarnationsAlone(state, node).length > 0) this.#powerCycle(node);
       } else if (lease.provenDeadAt === null) this.#powerCycle(lease.owner);
       // C6: the owner had not confirmed its lease; the nodes that could have been granted it get their chance first
-      else if (coordinator.wall() - lease.provenDeadAt > 2 * lease.leaseMs)
+      else if (lease.confirmedAt === null && coordinator.wall() - lease.provenDeadAt > 2 * lease.leaseMs)
         for (const node of earlierOwnerNames(lease)) this.#powerCycle(node);
     }
   }
