@@ -5,7 +5,6 @@ import type { Config } from '../../../schemas/document/config.ts';
 import { DEFAULT_POLICY } from '../../../schemas/resources/index.ts';
 import type { Copy } from '../../../schemas/wire/copies.ts';
 import { reasonText } from '../../../schemas/words/reasons.ts';
-import { withGroup } from '../records.ts';
 import { statusOf } from '../status/status.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { ruled } from '../testing/cluster-with-agents.ts';
@@ -162,13 +161,18 @@ describe('a group is granted where its data is complete', () => {
     deepEqual(rules(cluster, 'bob'), []);
   });
 
-  it('to the node that wrote last, although a former writer had outdated it', () => {
-    const cluster = pair();
-    cluster.report('alice', { copies: [copy('alice', [{ ...lost('bob'), disk: 'Outdated' }])] });
-    cluster.report('bob', { copies: [copy('bob', [lost('alice')])] });
-    deepEqual(rules(cluster, 'bob'), ['copy-behind']);
-    cluster.state = withGroup(cluster.state, { ...cluster.group(), writer: 'bob' });
+  it('to the node that wrote last, unless a former writer has reported it outdated since', () => {
+    const cluster = new TestCluster(withDrbd(['bob', 'alice']));
+    cluster.report('bob', { copies: [copy('bob', [peer('alice')])] });
+    const epoch = cluster.runOn('bob');
+    const outdates = { copies: [copy('alice', [{ ...lost('bob'), disk: 'Outdated' }])] };
+    cluster.report('alice', outdates);
+    cluster.renew('bob', epoch, { copies: [copy('bob', [lost('alice')], { role: 'Primary' })] });
+    cluster.report('bob', { releases: [{ group: 'db', epoch }], copies: [copy('bob', [lost('alice')])] });
     deepEqual(rules(cluster, 'bob'), []);
+    // as when the coordinator's data is from before alice's writes
+    cluster.report('alice', outdates);
+    deepEqual(rules(cluster, 'bob'), ['copy-behind']);
   });
 
   it('not to the outdated peer because an earlier report arrives after a restart of the coordinator', () => {

@@ -86,7 +86,7 @@ function objection(
     const { connection, disk: seenAs } = seen ?? { connection: 'not configured', disk: 'DUnknown' };
     return { rule: 'copy-behind', resource, owner: writer, connection, disk: seenAs };
   }
-  const ahead = last === undefined ? outdatedBy(state, node, copy, writer === node) : undefined;
+  const ahead = last === undefined ? outdatedBy(state, node, copy) : undefined;
   if (ahead !== undefined)
     return { rule: 'copy-behind', resource, owner: ahead, connection: 'Unknown', disk: 'Outdated' };
   if (alone?.without.includes(node) === true)
@@ -96,18 +96,30 @@ function objection(
   return { rule: 'copy-unfit', resource, disk, ...withDetail(copy.problem ?? detail) };
 }
 
-/**
- * The node whose DRBD has written without this copy. It counts where the group's writer has no report on the device, as when that comes from another group.
- * @param isWriter this node has written to the group's devices after all others.
- */
-function outdatedBy(state: ClusterState, node: string, copy: Copy, isWriter: boolean): string | undefined {
-  const isAhead = (one: Copy, other: Copy) => peerOf(one, other.host)?.disk === 'Outdated';
-  const outdates = (theirs: Copy) =>
-    theirs.name === copy.name &&
-    !(isWriter && theirs.group === copy.group) &&
-    isAhead(theirs, copy) &&
-    !isAhead(copy, theirs);
+/** The node whose DRBD has written without this copy. It counts where the group's writer has no report on the device, as when that comes from another group. */
+function outdatedBy(state: ClusterState, node: string, copy: Copy): string | undefined {
+  const outdates = (theirs: Copy) => theirs.name === copy.name && isAhead(theirs, copy) && !isAhead(copy, theirs);
   return Object.values(state.durable.nodes).find(({ name, copies }) => name !== node && copies?.some(outdates))?.name;
+}
+
+const isAhead = (one: Copy, other: Copy) => peerOf(one, other.host)?.disk === 'Outdated';
+
+/** This copy is Primary under its lease, so the stored reports of former writers that call it outdated are superseded. */
+function withoutOutdatedMarks(before: ClusterState, node: string, primary: Copy): ClusterState {
+  const isSuperseded = (theirs: Copy) =>
+    theirs.name === primary.name && theirs.group === primary.group && isAhead(theirs, primary);
+  const unmarked = (theirs: Copy): Copy => ({
+    ...theirs,
+    peers: theirs.peers.map((peer) => (peer.host === primary.host ? { ...peer, disk: 'DUnknown' } : peer)),
+  });
+  let state = before;
+  for (const record of Object.values(before.durable.nodes))
+    if (record.name !== node && record.copies?.some(isSuperseded) === true)
+      state = withNode(state, {
+        ...record,
+        copies: record.copies.map((one) => (isSuperseded(one) ? unmarked(one) : one)),
+      });
+  return state;
 }
 
 const withDetail = (detail: string | undefined) => (detail === undefined ? {} : { detail });
@@ -194,6 +206,7 @@ export function onCopies(before: ClusterState, report: Report, now: number): Out
       const { writerLost: _known, writerCopies: _last, alone: _before, ...rest } = group;
       state = withGroup(state, { ...rest, writer: report.node });
     }
+    if (owns && copy.role === 'Primary') state = withoutOutdatedMarks(state, report.node, copy);
     if (copies !== was) effects.push(...news(before, state, report.node, copy, now));
   }
   return { state, effects };
