@@ -64,7 +64,7 @@ const address = { type: 'vip', id: 'ip', address: '192.0.2.10/24', times: {}, po
 /** A cluster of these nodes with the group `web`, and what its engine does, in order. */
 function desk(publicKey = 'key of alice', nodes: readonly string[] = ['alice']) {
   const log: string[] = [];
-  const disk = { full: false };
+  const disk = { full: false, writeMs: 0 };
   const time = new TestTime();
   const state = emptyState('shop', 'h1', 'i1', time.now());
   const around: Surroundings = {
@@ -75,6 +75,7 @@ function desk(publicKey = 'key of alice', nodes: readonly string[] = ['alice']) 
         return write();
       },
       save: ({ tick, effects }) => {
+        time.stands(disk.writeMs);
         log.push(tick ? 'written, a tick' : 'written');
         log.push(...effects.flatMap((effect) => (effect.kind === 'event' ? [effect.event.kind] : [])));
       },
@@ -250,14 +251,35 @@ describe('a request of an agent', () => {
   });
 });
 
-test('a routine report that comes just before the timer of a tick does not cancel that tick', () => {
-  const { engine, time, hears } = desk();
-  engine.perform({ type: 'node-maintenance', node: 'alice', forMs: 1_000, reason: 'work' });
-  for (const ms of [0, 0, 900]) {
-    time.passes(ms);
+const BEFORE_THE_TIMER: Readonly<Record<string, (at: ReturnType<typeof desk>) => void>> = {
+  'a routine report': ({ time, hears }) => {
+    time.stands(200);
     hears({});
-  }
-  time.stands(200);
-  hears({});
-  equal(engine.state.durable.nodes.alice?.maintenance, null);
-});
+  },
+  'a refused command': ({ time, engine }) => {
+    time.stands(200);
+    ok(engine.perform({ type: 'confirm-dead', node: 'alice' }).refused);
+  },
+  'a commit that lasts beyond the deadline': ({ disk, engine }) => {
+    disk.writeMs = 200;
+    engine.perform({ type: 'enrol', node: 'bob', publicKey: 'key of bob' });
+    disk.writeMs = 0;
+  },
+};
+
+for (const [what, happen] of Object.entries(BEFORE_THE_TIMER))
+  test(`${what} does not cancel the tick that ends a trial`, () => {
+    const at = desk();
+    const { engine, time, hears } = at;
+    hears({});
+    time.passes(100);
+    const config = { ...engine.state.durable.config, labels: { alice: { fast: 'yes' } } };
+    engine.perform({ type: 'apply', config, trial: { forMs: 10_000, operation: 'op' } });
+    for (let step = 0; step < 10; step++) {
+      hears({});
+      time.passes(990);
+    }
+    happen(at);
+    time.passes(100);
+    deepEqual(engine.state.durable.config?.labels, {});
+  });

@@ -104,6 +104,7 @@ export class Engine {
   #tick: { readonly cancel: () => void; readonly at: number } | null = null;
   /** When the decisions wanted the next tick, as of the last event. */
   #due: number | null = null;
+  #decidedAt = Number.POSITIVE_INFINITY;
   #tickPauseMs = TICK_PAUSE_FIRST_MS;
   /** A tick is due, and no timer is set for it. */
   #isAsleep = false;
@@ -171,10 +172,7 @@ export class Engine {
   /** Decides a report at once. Calls `answer` after the write that the reply depends on, in the same turn of the event loop. */
   report(report: Report, answer: (reply: Reply) => void): void {
     const at = this.#time.now();
-    const isOverdue = this.#due !== null && this.#due <= at;
     const outcome = this.#decide({ type: 'report', report }, at);
-    // a routine report draws no conclusions, and would cancel the timer of this tick
-    if (isOverdue) this.#decide({ type: 'tick' }, at);
     const verdicts = outcome.verdicts ?? { problem: undefined, leases: [], grants: [], refused: [] };
     if (verdicts.problem !== undefined && !this.#dirty()) {
       // the reply extends no lease, so it depends on no write
@@ -227,12 +225,15 @@ export class Engine {
   }
 
   #decide(event: CoordinatorEvent, at: number): Outcome {
-    const byMs = this.#due === null ? 0 : at - this.#due;
+    const byMs = this.#due === null ? -1 : at - this.#due;
     this.#due = null;
+    this.#decidedAt = at;
     if (byMs > TICK_LATE_MS) this.#decideLate(byMs, at);
     const outcome = this.#decisions.decide(this.#state, event, at);
     this.#state = outcome.state;
     this.#effects.push(...outcome.effects);
+    // a routine report or a refused command draws no conclusions, and would cancel the timer of the tick that is due
+    if (byMs >= 0 && event.type !== 'tick') this.#decide({ type: 'tick' }, at);
     return outcome;
   }
 
@@ -321,7 +322,8 @@ export class Engine {
   /** Sets the timer for the next tick. It is exact, but gone when the object ends. */
   #schedule(): void {
     const now = this.#time.now();
-    this.#due = nextTick(this.#state, now);
+    // a deadline may have passed during the commit
+    this.#due = nextTick(this.#state, Math.min(now, this.#decidedAt));
     if (this.#around.sleeps === true) this.#considerSleep(this.#due, now);
     const at = this.#isAsleep ? null : this.#due;
     // a report that arrives just before an overdue timer fires must not postpone the tick by the pause
