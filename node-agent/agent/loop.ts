@@ -400,10 +400,10 @@ export class AgentLoop {
     if (reply.problem === undefined) this.#parts.reporting.answered(reply.id, reply.instance !== this.#keep.instance);
     if (reply.problem?.code === 'gathering') this.#parts.reporting.tellAnew();
     const asked = this.#keep.requests.get(reply.id);
-    // an overtaken reply may list a machine that has been replaced since
+    // an overtaken reply may describe members that have been replaced since
     const isNewest = asked !== undefined && asked.number >= this.#keep.lastAnswered;
     if (reply.peers !== undefined && isNewest) this.#parts.lan.learn(reply.peers);
-    if (reply.spare !== undefined) this.#parts.spare.learn(reply.spare);
+    if (reply.spare !== undefined && isNewest) this.#parts.spare.learn(reply.spare);
     if (reply.urlOrder !== undefined)
       void this.#parts.following.onOrder(reply.urlOrder, reply.instance).then((isNews) => {
         if (isNews) this.#decide({ type: 'news' });

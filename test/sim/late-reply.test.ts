@@ -1,10 +1,10 @@
 /** The agent's own loop gets a reply after the replies to later reports. */
-import { equal, ok } from 'node:assert/strict';
+import { deepEqual, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import { Cluster } from './cluster.ts';
 import { outsideOfMicrotasks } from './microtasks.ts';
 
-test('an overtaken reply does not replace the list of peers', () =>
+test('an overtaken reply replaces neither the peers, nor the spare, nor the permission to abstain', () =>
   outsideOfMicrotasks(() => {
     const { hosts, world, timing, coordinator } = new Cluster({ seed: 2, plain: true });
     const [host] = hosts;
@@ -16,10 +16,17 @@ test('an overtaken reply does not replace the list of peers', () =>
     };
     for (const one of hosts) one.powerOn();
     world.run(5 * timing.leaseMs);
-    const known = host.disk.read('peers.json');
-    ok(known !== undefined);
+    const stored = () => ['peers.json', 'spare.json', 'epochs.json'].map((file) => host.disk.read(file));
+    const known = stored();
+    ok(!known.includes(undefined));
+    const spare = { ...JSON.parse(host.disk.read('spare.json')), version: '1.1.0000000000000000' };
     coordinator.crash();
-    receive({ ...replies.at(-2), peers: { version: 'earlier', list: [] } });
+    receive({
+      ...replies.at(-2),
+      peers: { version: 'earlier', list: [] },
+      spare,
+      frees: host.agent.keep.frees ? undefined : true,
+    });
     world.run(world.now + timing.renewMs);
-    equal(host.disk.read('peers.json'), known);
+    deepEqual(stored(), known);
   }));

@@ -322,7 +322,7 @@ function onReply(before: KeepState, reply: Reply, nowMs: number): KeepOutcome {
   if (before.reportWaits || state.epochsKnownBy === null) state = reportSoon(state, nowMs);
   const { generation, instance } = reply;
   const isNewStart = generation > (state.coordinator?.generation ?? -1);
-  const frees = reply.frees === true;
+  const frees = request.number < before.lastAnswered ? state.frees : reply.frees === true;
   const abstentions = abstentionsOver(state, reply, request);
   if (isNewStart || state.history === null || frees !== state.frees || abstentions !== state.abstentions) {
     const coordinator = isNewStart ? { generation, instance } : state.coordinator;
