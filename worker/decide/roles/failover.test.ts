@@ -3,9 +3,9 @@ import { deepEqual, doesNotMatch, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { declare } from '../../../schemas/resources/index.ts';
 import type { RoleReport } from '../../../schemas/wire/roles.ts';
-import { withGroup } from '../records.ts';
+import { withDurable, withGroup } from '../records.ts';
 import { reasonOf, ruled, stateOf } from '../testing/cluster-with-agents.ts';
-import { ClusterWithDatabase, PROBING_ABILITIES } from '../testing/database.ts';
+import { ClusterWithDatabase, databaseDocument, PROBING_ABILITIES } from '../testing/database.ts';
 import { assertNeedsPerson, FAILOVER_SECONDS, STANDBYS } from '../testing/failover.ts';
 import { ClusterWithOperations } from '../testing/operations.ts';
 
@@ -171,14 +171,36 @@ test('data in the memory of a removed node is not given up, for its instance goe
   assertNeedsPerson(cluster, 'alice');
 });
 
-test('after a restore, the copy on a node that was removed before it still counts', () => {
+const AFTER_REMOVAL: Readonly<Record<string, (cluster: ClusterWithDatabase) => unknown>> = {
+  'is still in `on`': () => undefined,
+  'was taken out of `on`': (cluster) =>
+    cluster.handle({ type: 'apply', config: databaseDocument({ on: ['alice'] }, { on: ['alice'] }) }),
+  'has no record, as after an adoption': (cluster) => {
+    cluster.state = withDurable(cluster.state, { nodes: { alice: cluster.state.durable.nodes.alice } });
+  },
+};
+
+for (const [what, change] of Object.entries(AFTER_REMOVAL))
+  test(`after a restore, the copy on a removed node that ${what} still counts`, () => {
+    const cluster = new ClusterWithDatabase();
+    for (const node of STANDBYS) cluster.cutOff(node);
+    cluster.crashAndReboot('alice', 0.5);
+    for (const node of STANDBYS) remove(cluster, node);
+    change(cluster);
+    cluster.restore();
+    cluster.runSeconds(2 * FAILOVER_SECONDS);
+    deepEqual([cluster.state.durable.restored, cluster.server('alice').role], [null, 'stopped']);
+  });
+
+test('after a restore, a node that was removed while the primary was healthy holds nothing back', () => {
   const cluster = new ClusterWithDatabase();
-  for (const node of STANDBYS) cluster.cutOff(node);
-  cluster.crashAndReboot('alice', 0.5);
-  for (const node of STANDBYS) remove(cluster, node);
-  cluster.restore();
+  cluster.crash('carol');
+  remove(cluster, 'carol');
   cluster.runSeconds(2 * FAILOVER_SECONDS);
-  deepEqual([cluster.state.durable.restored, cluster.server('alice').role], [null, 'stopped']);
+  cluster.crashAndReboot('alice', 0.5);
+  cluster.restore();
+  cluster.untilPromotions(2);
+  deepEqual(cluster.history, ['alice bob', 0]);
 });
 
 for (const released of [[], ['alice', ...STANDBYS]]) {

@@ -1,9 +1,11 @@
 /** C7 for roles: restored data may call a standby current that has fallen behind since, so it begins a new life, without attributes and standings. */
+
 import { allowsPromotion } from '../../../schemas/wire/roles.ts';
 import type { Outcome } from '../events.ts';
 import { withDurable, withGroup } from '../records.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { attributeOf, isEqual, scoreAttribute } from './databases.ts';
+import { mayBeNewest } from './presence.ts';
 import type { Roles } from './state.ts';
 
 /** The roles of the group, unless they are from before the restore that is under way. */
@@ -17,8 +19,13 @@ export function trustedRoles({ durable, volatile }: ClusterState, { roles }: Gro
     attributes: [],
     judgedAt: {},
     isDoubted: restoredAt !== undefined,
-    ...(restoredAt === undefined ? {} : { restoredAt }),
+    ...(restoredAt === undefined ? {} : { restoredAt, restoredCopies: copiesIn(roles) }),
   };
+}
+
+function copiesIn(roles: Roles | undefined): Record<string, boolean> {
+  const members = Object.entries(roles?.members ?? {}).map(([node, member]) => [node, mayBeNewest(member)]);
+  return { ...(roles?.isDoubted === true ? roles.restoredCopies : {}), ...Object.fromEntries(members) };
 }
 
 /** For the end of a restore, which may come before any instance has reported. */

@@ -1,9 +1,11 @@
 /** Which instances of a database can be asked, and which nodes have a copy of its data. */
+
 import { PROMOTES } from '../../../schemas/wire/abilities.ts';
 import { leaseName } from '../documents/group-names.ts';
 import { isGone } from '../leases/liveness.ts';
 import type { ClusterState } from '../state.ts';
 import { type Database, primaryOf } from './databases.ts';
+import type { Member } from './state.ts';
 
 /** True if the stored role of the node is still being reported. Not of a node that is lost or removed, or that has no instance any more. */
 export function isReporting(state: ClusterState, database: Database, node: string, now: number): boolean {
@@ -49,21 +51,28 @@ export function otherCopies(state: ClusterState, database: Database, except: str
   });
 }
 
+/** False if a primary has been healthy since the node was removed, or dropped by the document. */
+export function mayBeNewest({ standing, dropped }: Member): boolean {
+  return standing === 'current' || standing === 'suspect' || dropped?.isOutdated !== true;
+}
+
 /**
- * The nodes that were removed, or dropped by the document, since the primary was last healthy. Their copies may be the newest. A dropped node stops its
- * instance, which ends data that is only in memory; a removed node hears no such order. After a restore the time of a removal is unknown.
+ * The nodes that were removed or dropped, and may have the newest copy. A dropped node stops its instance, which ends data that is only in memory; a removed
+ * node hears no such order. After a restore or an adoption a node counts unless the data shows that a primary has gone on without it.
  */
 function droppedCopies(state: ClusterState, database: Database): string[] {
-  const { members, isDoubted } = database.roles;
+  const { members, isDoubted, restoredCopies = {} } = database.roles;
   const listed = instanceNodes(state, database);
   const isRemoved = (node: string) => state.durable.nodes[node]?.removed !== false;
-  const recorded = Object.entries(members).flatMap(([node, { role, standing, probe, dropped }]) => {
-    const mayBeNewest = standing === 'current' || standing === 'suspect' || dropped?.isOutdated !== true;
-    const keepsData = probe?.persistence !== 'none' || (isRemoved(node) && role !== 'stopped');
-    return mayBeNewest && keepsData && (!listed.includes(node) || isRemoved(node)) ? [node] : [];
-  });
-  const isUnrecorded = (node: string) => members[node] === undefined && state.durable.nodes[node]?.removed === true;
-  return isDoubted ? [...recorded, ...listed.filter(isUnrecorded)] : recorded;
+  const isCounted = (node: string) => {
+    const member = members[node];
+    if (member === undefined) return isDoubted && restoredCopies[node] !== false;
+    return (
+      mayBeNewest(member) && (member.probe?.persistence !== 'none' || (isRemoved(node) && member.role !== 'stopped'))
+    );
+  };
+  const known = new Set([...Object.keys(members), ...Object.keys(restoredCopies), ...listed]);
+  return [...known].filter((node) => (!listed.includes(node) || isRemoved(node)) && isCounted(node));
 }
 
 /** The copies that a node's own has to be compared with after a crash. */
