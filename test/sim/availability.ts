@@ -2,6 +2,7 @@
  * What an outage of the coordinator may cost: nothing, while the voters of a group are up and hear each other. The watch is set when an
  * outage begins with nothing else wrong, and lifted when it is over.
  */
+import { isSuperseded } from '../../worker/decide/leases/lease.ts';
 import type { Cluster } from './cluster.ts';
 
 interface Watched {
@@ -45,6 +46,8 @@ export class Availability {
     // an order may be on its way: a move, a stop, the end of a group, a rolling change
     if (record === undefined || record.target !== null || record.desired === 'stopped' || record.halt !== null)
       return false;
+    // a person has vouched for a node that knew a later epoch
+    if (coordinator.state !== undefined && isSuperseded(coordinator.state, record)) return false;
     const { groups = {}, config } = coordinator.state?.durable ?? {};
     const hasTurn = Object.values(groups).some(({ everywhere }) => everywhere?.turn?.node === host.node);
     if (hasTurn && config?.groups[group]?.with.length !== 0) return false;

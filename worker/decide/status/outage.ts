@@ -6,7 +6,7 @@ import type { Outage } from '../../../schemas/api/api.ts';
 import { formatDuration } from '../../../schemas/duration.ts';
 import { noticesOutageMs } from '../../../schemas/limits.ts';
 import { abstainingNodes } from '../leases/abstentions.ts';
-import { currentOwner, timingOf } from '../leases/lease.ts';
+import { currentOwner, isSuperseded, timingOf } from '../leases/lease.ts';
 import { isGone, isSilent, isSucceeded, liveNode, lostSince, ownerReports } from '../leases/liveness.ts';
 import { voterTimeoutMs, windowsOfGroups } from '../leases/outage-windows.ts';
 import { isAbandoned } from '../leases/paused.ts';
@@ -112,7 +112,10 @@ function missingFor(state: ClusterState, group: GroupRecord, lease: Lease, now: 
   const renewal = state.volatile.renewals[group.name];
   if (renewal === undefined) return 'not known yet: its owner has not renewed it since the coordinator started';
   if (!ownerReports(state, lease, now)) return `${lease.owner} does not report`;
-  return renewal.backed ? undefined : whyUnbacked(state, lease, now);
+  if (renewal.backed) return undefined;
+  return isSuperseded(state, group)
+    ? `a node has seen a later epoch than ${lease.epoch}, and promises nothing for this one; \`holdfast move ${group.name}\`, or a stop and a start, gives it a new epoch`
+    : whyUnbacked(state, lease, now);
 }
 
 /** Only the owner knows which voter has not promised. This names what is known against each. */
