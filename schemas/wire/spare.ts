@@ -100,10 +100,15 @@ export function readVersion(version: string): Version {
   return { generation: Number(generation) || 0, at: Number(at) || 0, hash };
 }
 
+/** Orders spares by when they were made. */
+export function compareSpares(one: string, other: string): number {
+  const [a, b] = [readVersion(one), readVersion(other)];
+  return a.generation - b.generation || a.at - b.at;
+}
+
 /** @returns whether the first of two spares was made later and says something else. */
 export function isLaterSpare(one: string, other: string): boolean {
-  const [a, b] = [readVersion(one), readVersion(other)];
-  return a.hash !== b.hash && (a.generation - b.generation || a.at - b.at) > 0;
+  return readVersion(one).hash !== readVersion(other).hash && compareSpares(one, other) > 0;
 }
 
 /** A coordinator that takes the place of another begins a new era: its generations are above all that the other one can still reach. */

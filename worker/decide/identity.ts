@@ -11,7 +11,7 @@ import { withRest } from './leases/paused.ts';
 import { event } from './outcome.ts';
 import { foundAfter } from './placement/already-running.ts';
 import { standingsAfter } from './placement/needs.ts';
-import { isDeclaredDead, withLive, withNode } from './records.ts';
+import { deadIncarnations, isDeclaredDead, withLive, withNode } from './records.ts';
 import type { ClusterState, Lease, NodeLive, NodeRecord } from './state.ts';
 
 /** Was a later report handled already? Then only the leases, releases and claims of this one count. */
@@ -150,7 +150,8 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
     revision: newest?.revision ?? report.revision,
     epochsKnown: report.epochs !== undefined || own?.epochsKnown === true,
     epochs: newest?.epochs ?? report.epochs ?? own?.epochs,
-    deadPredecessors: own?.deadPredecessors,
+    deadPredecessors: record.declaredDead === null ? own?.deadPredecessors : deadIncarnations(record),
+    spare: newest === undefined ? (report.spare ?? undefined) : newest.spare,
     hasTold: (newest === undefined && tellsNow(before, report)) || own?.hasTold === true,
     newestOnly:
       (report.newestOnly === true && report.coordinator?.instance === before.volatile.instance) ||

@@ -94,10 +94,14 @@ export function memberSince({ joinedAt, memberChangedAt = joinedAt }: NodeRecord
   return memberChangedAt;
 }
 
-/** Has an operator confirmed that this incarnation is over? */
-export function isDeclaredDead(node: NodeRecord | undefined, incarnation: string): boolean {
+/** The incarnations that an operator has confirmed to be over. */
+export function deadIncarnations(node: NodeRecord | undefined): string[] {
   const dead = node?.declaredDead;
-  return dead != null && (dead.incarnation === incarnation || dead.others?.includes(incarnation) === true);
+  return dead == null ? [] : [dead.incarnation, ...(dead.others ?? [])];
+}
+
+export function isDeclaredDead(node: NodeRecord | undefined, incarnation: string): boolean {
+  return deadIncarnations(node).includes(incarnation);
 }
 
 /** A group that never had an owner. */

@@ -258,9 +258,9 @@ export interface Restored {
   readonly revision?: number;
   /**
    * This coordinator has taken the place of a lost one, which may live on for some nodes: it renews and grants nothing before every node has gone over. `spare`:
-   * the version that it began with. `later`: a node keeps a later one.
+   * the version that it began with.
    */
-  readonly gathers?: { readonly spare: string; readonly later?: { readonly node: string; readonly version: string } };
+  readonly gathers?: { readonly spare: string };
 }
 
 export interface Durable {
@@ -314,8 +314,10 @@ export interface NodeLive {
   readonly epochsKnown: boolean;
   /** A5: those epochs, by the names of the leases. */
   readonly epochs?: Report['epochs'] | undefined;
-  /** A5: incarnations of another machine with this name that an operator has confirmed dead while this one reports. */
+  /** A5: earlier incarnations, also of another machine with this name, that an operator has confirmed dead. */
   readonly deadPredecessors?: readonly string[] | undefined;
+  /** The version of the spare on its disk. */
+  readonly spare?: string | undefined;
   /** C8: it has told this instance what it has, so it may be sent the configuration. */
   readonly hasTold: boolean;
   /** C7: it has heard this instance, and will not take up a grant of an earlier one. */

@@ -98,11 +98,7 @@ export function succeed(
   now: number,
 ): { readonly state: ClusterState; readonly renamed: ReadonlyMap<string, string> } {
   const renamed = newNames(before, next);
-  const kept = Object.values(before.durable.groups).map((record) => {
-    const heir = next.groups[renamed.get(record.name) ?? record.name];
-    return [record.name, keepThings(before, record, heir)] as const;
-  });
-  const state = withGroupsRenamed(withDurable(before, { groups: Object.fromEntries(kept) }), renamed);
+  const state = withGroupsCarriedOver(before, renamed, next);
   const groups = { ...state.durable.groups };
   for (const name of Object.keys(next.groups)) {
     if (groups[name] !== undefined) continue;
@@ -145,11 +141,19 @@ export function calledAnew(state: ClusterState, next: Config | null): ClusterSta
   return withNames(withDurable(state, durable), renamed);
 }
 
-/** @param renamed by old name: the new one. Leases keep their names. */
-export function withGroupsRenamed(state: ClusterState, renamed: ReadonlyMap<string, string>): ClusterState {
+/**
+ * Prepares the stored groups for the next document. Their leases keep their names, and go on covering their resources (C8).
+ * @param renamed by old name: the new one.
+ */
+export function withGroupsCarriedOver(
+  state: ClusterState,
+  renamed: ReadonlyMap<string, string>,
+  next: Config,
+): ClusterState {
   const records = Object.values(state.durable.groups).map((record) => {
     const name = renamed.get(record.name) ?? record.name;
-    return [name, name === record.name ? record : called(record, name)] as const;
+    const kept = keepThings(state, record, next.groups[name]);
+    return [name, name === record.name ? kept : called(kept, name)] as const;
   });
   return withNames(withDurable(state, { groups: Object.fromEntries(records) }), renamed);
 }

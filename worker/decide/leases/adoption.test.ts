@@ -1,4 +1,5 @@
 /** A coordinator that takes the place of a lost one (decision 0028). */
+
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { ABSTAINS, KEEPS_SPARE } from '../../../schemas/wire/abilities.ts';
@@ -8,6 +9,7 @@ import { type Adoption, eraOf, nextEra, type Spare } from '../../../schemas/wire
 import { emptyState, nextTick } from '../decide.ts';
 import { statusOf } from '../status/status.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
+import { coveredElsewhere } from './things.ts';
 
 const NODES = ['alice', 'bob', 'carol'];
 const DOCUMENT = config({ db: NODES, web: NODES });
@@ -119,6 +121,17 @@ describe('a coordinator that takes the place of a lost one', () => {
       equal(cluster.handle({ type: 'confirm-dead', node: 'alice' }).refused, undefined);
       equal(bob().over?.length, 1);
     }
+  });
+
+  test('frees them also when the machine reports again before they have', () => {
+    const abstained = [{ group: 'db', owner: 'alice', incarnation: 'alice-1', epoch: 5 }];
+    const cluster = adopted();
+    const bob = () => goesOver(cluster, 'bob', { abilities: [KEEPS_SPARE, ABSTAINS], abstained });
+    goesOver(cluster, 'carol');
+    bob();
+    cluster.handle({ type: 'confirm-dead', node: 'alice' });
+    goesOver(cluster, 'alice', { incarnation: 'alice-2' });
+    equal(bob().over?.length, 1);
   });
 
   test('grants nobody what its owner may run alone, also when an operator has vouched', () => {
@@ -303,6 +316,30 @@ describe('a coordinator that takes the place of a lost one', () => {
     };
     for (const node of NODES) goesOver(cluster, node, { spare: spares[node] });
     equal(statusOf(cluster.state, cluster.now).restored?.gathers, undefined);
+  });
+
+  test('waits for the newest spare when an earlier one is adopted, or a node with the same one is removed', () => {
+    const [between, newest] = ['7.1700000000500.fedcba9876543210', '7.1700000000999.ffffffffffffffff'];
+    const cluster = adopted();
+    const spares = { alice: between, bob: newest, carol: newest };
+    for (const node of NODES) goesOver(cluster, node, { spare: spares[node] });
+    cluster.handle({ type: 'adopt', adoption: adoptionOf({ spare: spareOf({ version: between }) }), config: DOCUMENT });
+    cluster.handle({ type: 'node-remove', node: 'bob', force: true });
+    deepEqual(statusOf(cluster.state, cluster.now).restored?.gathers, { later: 'carol' });
+  });
+
+  test('C8: a lease goes on covering a resource that a later spare moves to another group', () => {
+    const cluster = adopted();
+    goesOver(cluster, 'alice', owns(5));
+    const { db, web } = DOCUMENT.groups;
+    const groups = { db: { ...db, resources: web.resources }, web: { ...web, resources: db.resources } };
+    const spare = spareOf({ version: '7.1700000000999.fedcba9876543210', revision: 5 });
+    cluster.handle({ type: 'adopt', adoption: adoptionOf({ spare }), config: { ...DOCUMENT, groups } });
+    const covered = coveredElsewhere(cluster.state, cluster.group('web'), cluster.now, 'bob');
+    deepEqual(
+      covered.map(({ group, owner }) => [group, owner]),
+      [['db', 'alice']],
+    );
   });
 
   test('keeps a node that it took up again, when a spare from before that node joined is taken', () => {

@@ -9,12 +9,12 @@ import type { Report } from '../../../schemas/wire/report.ts';
 import { type Adoption, eraOf, isLaterSpare, nextEra, readVersion, type Spare } from '../../../schemas/wire/spare.ts';
 import { restoredWaitsFor } from '../../../schemas/words/restored.ts';
 import { freeLeaseName, groupOfLease } from '../documents/group-names.ts';
-import { namesAfter, withGroupsRenamed } from '../documents/successors.ts';
+import { namesAfter, withGroupsCarriedOver } from '../documents/successors.ts';
 import type { CoordinatorEvent, Outcome } from '../events.ts';
 import { forgotten } from '../operations/timed.ts';
 import { event, refuse } from '../outcome.ts';
 import { memberSince, newGroup, newNode, withDurable } from '../records.ts';
-import type { ClusterState, Durable, NodeRecord, Restored } from '../state.ts';
+import type { ClusterState, Durable, NodeRecord } from '../state.ts';
 import { gathers, missingSinceRestore, yetToReport } from './history.ts';
 import { timingOf } from './lease.ts';
 
@@ -130,28 +130,13 @@ function withNamesOf(state: ClusterState, spare: Spare, config: Config): Cluster
   }
   for (const name of Object.keys(state.durable.groups))
     if (!heirs.has(name) && spare.groups.every((group) => group.name !== name)) heirs.set(name, name);
-  return withGroupsRenamed(state, namesAfter(state, heirs, config));
+  return withGroupsCarriedOver(state, namesAfter(state, heirs, config), config);
 }
 
 /** While it gathers: what the report has told is learned, and nothing else done. Agents of earlier versions do not know the problem, and get an answer that says nothing. */
-export function answerGathering(before: ClusterState, { node, spare, abilities }: Report): Outcome {
-  let state = before;
-  const { restored } = state.durable;
-  const known = restored?.gathers;
-  if (restored !== null && known !== undefined && spare != null) {
-    const gathers = withSpareReported(known, node, spare);
-    if (gathers !== known) state = withDurable(state, { restored: { ...restored, gathers } });
-  }
+export function answerGathering(state: ClusterState, { abilities }: Report): Outcome {
   const waits = restoredWaitsFor(missingSinceRestore(state));
   const detail = `a new coordinator has taken over, and waits for ${waits}`;
   const problem = abilities?.includes(KEEPS_SPARE) === true ? ({ code: 'gathering', detail } as const) : undefined;
   return { state, effects: [], verdicts: { problem, leases: [], grants: [], refused: [] } };
-}
-
-type Gathering = NonNullable<Restored['gathers']>;
-
-/** A node's spare with the adopted contents and a later time supersedes every spare between the two. */
-function withSpareReported(known: Gathering, node: string, version: string): Gathering {
-  if (!isLaterSpare(version, known.later?.version ?? known.spare)) return known;
-  return isLaterSpare(version, known.spare) ? { ...known, later: { node, version } } : { spare: version };
 }

@@ -7,6 +7,7 @@ import type { Reason } from '../../../schemas/api/decisions.ts';
 import { takeoverWaitMs } from '../../../schemas/limits.ts';
 import type { HeldLease, Report } from '../../../schemas/wire/report.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
+import { compareSpares, isLaterSpare } from '../../../schemas/wire/spare.ts';
 import { asNodesSay, groupOfLease, unknownLease } from '../documents/group-names.ts';
 import type { Effect, Outcome } from '../events.ts';
 import { event } from '../outcome.ts';
@@ -239,10 +240,15 @@ export function missingSinceRestore(state: ClusterState): Missing {
   };
 }
 
-/** A member that keeps a later spare than this coordinator began with. */
-function laterSpare({ durable }: ClusterState): string | undefined {
-  const node = durable.restored?.gathers?.later?.node;
-  return node === undefined || durable.nodes[node]?.removed !== false ? undefined : node;
+/** The member with the newest spare, if that is later than the one which this coordinator began with. */
+function laterSpare({ durable, volatile }: ClusterState): string | undefined {
+  const began = durable.restored?.gathers?.spare;
+  const [newest] = Object.entries(volatile.nodes)
+    .flatMap(([node, { spare }]) =>
+      spare === undefined || durable.nodes[node]?.removed !== false ? [] : [{ node, spare }],
+    )
+    .sort((a, b) => compareSpares(b.spare, a.spare));
+  return began !== undefined && newest !== undefined && isLaterSpare(newest.spare, began) ? newest.node : undefined;
 }
 
 /** The next revision of the configuration: later than any that a node works by. */

@@ -19,6 +19,7 @@ import {
 import { event, refuse, unknownNode } from '../outcome.ts';
 import { withWriterCopies } from '../placement/copies.ts';
 import {
+  deadIncarnations,
   iso,
   memberSince,
   newNode,
@@ -227,8 +228,7 @@ function withDead(
   incarnations: readonly (string | undefined)[],
   now: number,
 ): ClusterState {
-  const { declaredDead } = record;
-  const known = [...incarnations, declaredDead?.incarnation, ...(declaredDead?.others ?? [])];
+  const known = [...incarnations, ...deadIncarnations(record)];
   // '': nobody has heard of the node, so any incarnation that reports is a new one
   const [incarnation = '', ...others] = new Set(known.flatMap((one) => one || []));
   const live = before.volatile.nodes[record.name];
