@@ -147,12 +147,16 @@ export class Cluster {
   /** @param receive who gets the answer in place of the agent. */
   send(from: Host, report: Report, url: string, receive?: (message: Received) => void): void {
     const sentAt = this.world.now;
+    const { agent } = from;
     const answer = (message: Received) => this.#toHost(from, message, url, receive);
+    // a refusal ends the connection of the process that has asked, and names no report
+    const refuse = () =>
+      this.#toHost(from, { type: 'not-a-member' }, url, receive ?? ((one) => agent?.receive(one, url)));
     this.wan.carry(from.name, COORDINATOR, () => {
       const coordinator = this.#at(url);
       if (coordinator === undefined || (!this.lateIncarnations && this.#isOutlived(from, report, sentAt))) return;
       const verdict = authenticate(from, coordinator);
-      if (verdict === 'removed') answer({ type: 'not-a-member' });
+      if (verdict === 'removed') refuse();
       if (verdict !== 'member' && (verdict !== 'absent' || !this.staleFor.has(from.name))) return;
       this.#sockets.set(from.node, from);
       this.#opensSession(from, coordinator);
