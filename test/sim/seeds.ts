@@ -119,4 +119,5 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 240_073,
     database: true,
   },
+  { bug: 'Redis crashed just after its demote, was started again at once, and wiped its replica', seed: 308_050, database: true },
 ];

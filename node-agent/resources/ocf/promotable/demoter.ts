@@ -9,7 +9,7 @@ import {
 import type { Demotion } from '../../../../schemas/wire/replication.ts';
 import type { RoleReport } from '../../../../schemas/wire/roles.ts';
 import { anySignal } from '../../../system/index.ts';
-import { fail, type Outcome } from '../../resource.ts';
+import { fail, failedProbe, type Outcome } from '../../resource.ts';
 import type { Remembered } from './memory.ts';
 import { listsOf } from './notices.ts';
 import type { Parts } from './parts.ts';
@@ -87,7 +87,7 @@ export class Demoter {
   /** Kills the instance where the agent leaves it promoted, or failed. */
   async #run(signal: AbortSignal, isPlanned: boolean, timeoutMs: number): Promise<Outcome> {
     const { node, memory, notifier, clock, agent, instances, runner } = this.#parts;
-    const { id, withPlannedDemote } = agent();
+    const { id, withPlannedDemote, driver } = agent();
     const notice = { instances: instances(), changes: { demote: [node] } };
     const inTime = anySignal([signal, clock.limit(timeoutMs)]);
     await notifier.notify({ type: 'pre', operation: 'demote', ...notice }, inTime);
@@ -99,7 +99,10 @@ export class Demoter {
       ...(isPlanned ? withPlannedDemote : {}),
     });
     const warning = 'code' in answer && answer.code === 0 ? undefined : answer.reason;
-    const after = await runner.monitor(signal, warning === undefined);
+    const monitored = await runner.monitor(signal, warning === undefined);
+    // the demote of heartbeat:redis never stops the server, whose standbys still follow it
+    const hasCrashed = monitored.state === 'stopped' && driver?.detach !== undefined;
+    const after = hasCrashed ? failedProbe('it has ended after its demote') : monitored;
     if (!this.#isPromoted && after.state !== 'failed') {
       runner.processes.takeBack();
       return warning === undefined ? { ok: true } : { ok: true, warning };

@@ -24,6 +24,8 @@ interface Server {
   role: keyof typeof MONITOR_CODES;
   /** This action has no effect, and ends only when it is aborted. */
   hangsIn?: Action['action'] | undefined;
+  /** This action succeeds, and the server ends just after it. */
+  crashesIn?: Action['action'];
   probeError?: string;
   persistence?: 'none' | 'stop';
 }
@@ -57,7 +59,8 @@ function agentFor(server: Server, type: AgentType): Agent {
   const cgroup = new FakeCgroup('db', server);
   async function run(action: Action['action'], abort: AbortSignal): Promise<Outcome> {
     if (server.hangsIn === action) return aborted(abort).then(() => fail('aborted'));
-    if (action !== 'monitor' && action !== 'notify') server.role = ROLE_AFTER[action];
+    if (action !== 'monitor' && action !== 'notify')
+      server.role = server.crashesIn === action ? 'stopped' : ROLE_AFTER[action];
     return OK;
   }
   const ocf: Agent['ocf'] = {
@@ -74,6 +77,7 @@ function agentFor(server: Server, type: AgentType): Agent {
   };
   const driver: Driver = {
     startsAsStandby: type === 'galera',
+    ...(type === 'redis' && { detach: async () => undefined }),
     async probe() {
       if (server.probeError !== undefined) throw new Error(server.probeError);
       return {
@@ -222,6 +226,18 @@ for (const [event, release] of Object.entries(RELEASES))
     deepEqual([alice.server.role, alice.isReportedHeld], ['unpromoted', false]);
     deepEqual(await started, OK);
   });
+
+test('a Redis primary that crashes just after its demote is a suspect, and its start is held', async () => {
+  const alice = new Alice();
+  await alice.becomePrimary();
+  await alice.view('promoted', 'unpromoted', { catchUp: 'done' });
+  alice.server.crashesIn = 'demote';
+  ok((await alice.instance.demote(signal, true)).ok);
+  equal(alice.instance.report().demotion?.isClean, false);
+  void alice.instance.start(signal);
+  await alice.view('stopped', 'unpromoted', { followers: ['bob'] });
+  deepEqual([alice.server.role, alice.isReportedHeld], ['stopped', true]);
+});
 
 for (const isHeldFirst of [true, false])
   test(`a promotion fails when the start ${isHeldFirst ? 'is held' : 'before it comes to be held'}, so that the lease ends`, async () => {
