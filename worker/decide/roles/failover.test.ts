@@ -192,13 +192,17 @@ for (const [what, change] of Object.entries(AFTER_REMOVAL))
     deepEqual([cluster.state.durable.restored, cluster.server('alice').role], [null, 'stopped']);
   });
 
-test('after a restore, a node that was removed while the primary was healthy holds nothing back', () => {
+test('after a restore, a node that was removed long ago counts until it is taken out of `on`', () => {
   const cluster = new ClusterWithDatabase();
   cluster.crash('carol');
   remove(cluster, 'carol');
   cluster.runSeconds(2 * FAILOVER_SECONDS);
   cluster.crashAndReboot('alice', 0.5);
   cluster.restore();
+  cluster.runSeconds(2 * FAILOVER_SECONDS);
+  match(cluster.summary(), /^failed: .*join carol again/);
+  const on = ['alice', 'bob'];
+  cluster.handle({ type: 'apply', config: databaseDocument({ on }, { on }) });
   cluster.untilPromotions(2);
   deepEqual(cluster.history, ['alice bob', 0]);
 });

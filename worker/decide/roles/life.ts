@@ -23,9 +23,10 @@ export function trustedRoles({ durable, volatile }: ClusterState, { roles }: Gro
   };
 }
 
-function copiesIn(roles: Roles | undefined): Record<string, boolean> {
-  const members = Object.entries(roles?.members ?? {}).map(([node, member]) => [node, mayBeNewest(member)]);
-  return { ...(roles?.isDoubted === true ? roles.restoredCopies : {}), ...Object.fromEntries(members) };
+function copiesIn(roles: Roles | undefined): string[] {
+  const { members = {}, isDoubted, restoredCopies = [] } = roles ?? {};
+  const recorded = Object.entries(members).flatMap(([node, member]) => (mayBeNewest(member) ? [node] : []));
+  return [...new Set([...recorded, ...(isDoubted === true ? restoredCopies : [])])];
 }
 
 /** For the end of a restore, which may come before any instance has reported. */

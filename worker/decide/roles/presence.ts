@@ -58,20 +58,20 @@ export function mayBeNewest({ standing, dropped }: Member): boolean {
 
 /**
  * The nodes that were removed or dropped, and may have the newest copy. A dropped node stops its instance, which ends data that is only in memory; a removed
- * node hears no such order. After a restore or an adoption a node counts unless the data shows that a primary has gone on without it.
+ * node hears no such order. Restored data does not show who was a member since, so then every node of `on` counts.
  */
 function droppedCopies(state: ClusterState, database: Database): string[] {
-  const { members, isDoubted, restoredCopies = {} } = database.roles;
+  const { members, isDoubted, restoredCopies = [] } = database.roles;
   const listed = instanceNodes(state, database);
   const isRemoved = (node: string) => state.durable.nodes[node]?.removed !== false;
   const isCounted = (node: string) => {
     const member = members[node];
-    if (member === undefined) return isDoubted && restoredCopies[node] !== false;
+    if (member === undefined) return isDoubted;
     return (
       mayBeNewest(member) && (member.probe?.persistence !== 'none' || (isRemoved(node) && member.role !== 'stopped'))
     );
   };
-  const known = new Set([...Object.keys(members), ...Object.keys(restoredCopies), ...listed]);
+  const known = new Set([...Object.keys(members), ...restoredCopies, ...listed]);
   return [...known].filter((node) => (!listed.includes(node) || isRemoved(node)) && isCounted(node));
 }
 

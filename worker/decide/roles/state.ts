@@ -102,8 +102,8 @@ export interface Roles extends Readonly<Stamp> {
   readonly handover?: Handover | undefined;
   /** Earlier attributes are lost, and no promoted instance has judged the others since. */
   readonly isDoubted: boolean;
-  /** By node with an instance in the restored data: whether its copy may be the newest. */
-  readonly restoredCopies?: Readonly<Record<string, boolean>>;
+  /** The nodes whose copy may be the newest by the restored data. */
+  readonly restoredCopies?: readonly string[];
   /** The restore of the coordinator's data with which this life began. */
   readonly restoredAt?: number;
 }
