@@ -150,7 +150,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
     revision: newest?.revision ?? report.revision,
     epochsKnown: report.epochs !== undefined || own?.epochsKnown === true,
     epochs: newest?.epochs ?? report.epochs ?? own?.epochs,
-    deadPredecessors: record.declaredDead === null ? own?.deadPredecessors : deadIncarnations(record),
+    deadPredecessors: record.declaredDead === null ? live?.deadPredecessors : deadIncarnations(record),
     spare: newest === undefined ? (report.spare ?? undefined) : newest.spare,
     hasTold: (newest === undefined && tellsNow(before, report)) || own?.hasTold === true,
     newestOnly:

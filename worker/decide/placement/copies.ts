@@ -104,7 +104,7 @@ function outdatedBy(state: ClusterState, node: string, copy: Copy): string | und
 
 const isAhead = (one: Copy, other: Copy) => peerOf(one, other.host)?.disk === 'Outdated';
 
-/** This copy is Primary under its lease, so the stored reports of former writers that call it outdated are superseded. */
+/** This copy writes under its lease, so the stored reports of former writers that call it outdated are superseded. */
 function withoutOutdatedMarks(before: ClusterState, node: string, primary: Copy): ClusterState {
   const isSuperseded = (theirs: Copy) =>
     theirs.name === primary.name && theirs.group === primary.group && isAhead(theirs, primary);
@@ -206,7 +206,7 @@ export function onCopies(before: ClusterState, report: Report, now: number): Out
       const { writerLost: _known, writerCopies: _last, alone: _before, ...rest } = group;
       state = withGroup(state, { ...rest, writer: report.node });
     }
-    if (owns && copy.role === 'Primary') state = withoutOutdatedMarks(state, report.node, copy);
+    if (owns && writes(copy)) state = withoutOutdatedMarks(state, report.node, copy);
     if (copies !== was) effects.push(...news(before, state, report.node, copy, now));
   }
   return { state, effects };

@@ -112,14 +112,11 @@ function missingFor(state: ClusterState, group: GroupRecord, lease: Lease, now: 
   const renewal = state.volatile.renewals[group.name];
   if (renewal === undefined) return 'not known yet: its owner has not renewed it since the coordinator started';
   if (!ownerReports(state, lease, now)) return `${lease.owner} does not report`;
-  if (renewal.backed) return undefined;
-  return isSuperseded(state, group)
-    ? `a node has seen a later epoch than ${lease.epoch}, and promises nothing for this one; \`holdfast move ${group.name}\`, or a stop and a start, gives it a new epoch`
-    : whyUnbacked(state, lease, now);
+  return renewal.backed ? undefined : whyUnbacked(state, group, lease, now);
 }
 
 /** Only the owner knows which voter has not promised. This names what is known against each. */
-function whyUnbacked(state: ClusterState, lease: Lease, now: number): string {
+function whyUnbacked(state: ClusterState, group: GroupRecord, lease: Lease, now: number): string {
   const others = lease.voters.names.filter((node) => node !== lease.owner);
   const lost = others.filter((node) => isGone(state, node, now));
   const deaf = [lease.owner, ...others].filter(
@@ -141,7 +138,10 @@ function whyUnbacked(state: ClusterState, lease: Lease, now: number): string {
   });
   if (full.length > 0) return full.join('; ');
   const who = others.length === 1 ? `${list(others)} has not promised` : `not all of ${list(others)} have promised`;
-  return `${who} ${lease.owner} to keep out: do they reach each other?`;
+  const superseded = isSuperseded(state, group)
+    ? ` A node that has seen a later epoch than ${lease.epoch} promises nothing for it; \`holdfast move ${group.name}\` begins a new one`
+    : '';
+  return `${who} ${lease.owner} to keep out: do they reach each other?${superseded}`;
 }
 
 function whyNoTakeover(
