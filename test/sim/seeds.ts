@@ -119,5 +119,10 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 240_073,
     database: true,
   },
-  { bug: 'Redis crashed just after its demote, was started again at once, and wiped its replica', seed: 308_050, database: true },
+  {
+    bug: 'Redis crashed just after its demote, was started again at once, and wiped its replica',
+    seed: 308_050,
+    database: true,
+  },
+  { bug: 'after a change to a longer lease, a late answer extended the lease and not the guard', seed: 317_016 },
 ];

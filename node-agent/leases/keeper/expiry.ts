@@ -42,10 +42,11 @@ function stopBefore(state: KeepState, lease: OwnedLease, endMs: number): number 
 
 /**
  * When the guard fires unless this agent has begun the forced stop, because it is gone or hangs. Once that has begun, `lose` gives it the time until
- * `fireInstant`.
+ * `fireInstant`. Never before the forced stop: a lease that is counted by an earlier, shorter timing has that timing's fuse.
  */
 export function guardFireInstant(state: KeepState, lease: OwnedLease, endMs = lease.deadlineMs): number {
-  return Math.min(fireInstant(endMs, state.timing), stopBefore(state, lease, endMs) + GUARD_LATENESS_MS);
+  const stopMs = stopBefore(state, lease, endMs);
+  return Math.max(stopMs, Math.min(fireInstant(endMs, state.timing), stopMs + GUARD_LATENESS_MS));
 }
 
 /** Pets the guard when another timing comes into force: with a shorter S the forced stop begins later than the guard expects, also at the end of a pause. */

@@ -295,6 +295,18 @@ describe('a change of the lease’s length', () => {
     equal(keeper.lease?.deadlineMs, keeper.now - 20 + LEASE_PROFILES.wan.leaseMs);
   });
 
+  test('the guard is petted for a request under way although the longer lease has a longer fuse', () => {
+    const keeper = new Keeper();
+    keeper.acquires();
+    keeper.now += 500;
+    const under = keeper.sends();
+    const deadlineMs = keeper.now + T.leaseMs;
+    keeper.answered(keeper.sends(), { config: configOf({ ...LEASE_PROFILES.wan, fuseMs: T.leaseMs }) });
+    keeper.answered(under, { leases: [renewed(1)] });
+    const pet = keeper.effects.find(({ kind }) => kind === 'pet');
+    deepEqual([pet?.deadlineMs, pet?.fireMs], [deadlineMs, deadlineMs - T.stopMs]);
+  });
+
   test('a shorter lease is counted from requests under way as well', () => {
     const keeper = new Keeper({ timing: LEASE_PROFILES.wan });
     keeper.acquires();
