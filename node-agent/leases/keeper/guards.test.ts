@@ -44,8 +44,9 @@ test('a lease that was lost before its time is not petted by an answer that was 
 });
 
 test('I2: no pet is sent after the instant at which the fuse would act upon it', () => {
-  const keeper = new Keeper({ timing: { ...T, stopMs: 100 } });
+  const keeper = new Keeper();
   keeper.acquires();
+  keeper.state = { ...keeper.state, leases: { db: { ...keeper.lease, stopMs: 100 } } };
   const report = keeper.sends();
   const untilMs = keeper.now + T.leaseMs;
   keeper.now = fireInstant(untilMs, T) + 10;

@@ -30,6 +30,8 @@ export class Ledger {
   /** When each standby was last down, starting, refusing several probes, or out of the coordinator's contact. */
   readonly #absentAt = new Map<Server, number>();
   readonly #probedAt = new Map<Server, number>();
+  /** When each node was last a member. */
+  readonly #memberAt = new Map<Server, number>();
   /** Since when the coordinator has heard a healthy primary without a break; and before when it has had the time to judge every write. */
   #heardSince = 0;
   #judgedBefore = 0;
@@ -64,6 +66,7 @@ export class Ledger {
     const { now } = this.#world;
     const [state, wall] = [cluster.coordinator.state, cluster.coordinator.wall()];
     for (const server of servers) {
+      if (cluster.coordinator.disk.durable?.nodes[server.name]?.removed !== true) this.#memberAt.set(server, now);
       if (!server.troubles.refusesProbes) this.#probedAt.set(server, now);
       const isProbed = now - (this.#probedAt.get(server) ?? 0) < REPLICATION_PROBE_MS;
       const isRunning = server.state === 'up' && !server.isStarting;
@@ -105,10 +108,7 @@ export class Ledger {
   crashed(server: Server): void {
     this.#excusedAt = this.#world.now;
     if (this.#last?.server === server) this.#last.handsOver = false;
-    // a person has given up the copy of a standby that the document had dropped before
-    const counted = this.#database.servers.filter((one) => this.#isListed(one) || one === this.#last?.server);
-    const lostHere = this.#inNoCopy(counted).filter((write) => contains(server.copy, write));
-    this.#forget([...new Set([...this.#inNoCopy(), ...lostHere])], 'write lost with its last copy');
+    this.#forgetLastCopy(server);
   }
 
   stopped(server: Server): void {
@@ -122,7 +122,17 @@ export class Ledger {
     if (agent?.ending !== false || hasFailed || refuses.size > 0 || isTakenOut) this.#excusedAt = this.#world.now;
     if (lost.length > 0 && this.#world.now - this.#excusedAt > STOP_ORDER_MS && this.accepted === undefined)
       this.#violated(`${server.name} is stopped with the last copy of`, lost);
-    this.#forget(lost, 'write lost with its last copy');
+    if (this.#database.kind.store.disk === 'none') this.#forgetLastCopy(server);
+    else this.#forget(lost, 'write lost with its last copy');
+  }
+
+  /** A person has given up the copy of a standby that the document had dropped before, or that was removed while the primary went on. */
+  #forgetLastCopy(server: Server): void {
+    const { server: primary, servedAt = 0 } = this.#last ?? {};
+    const isCounted = (one: Server) => this.#isListed(one) && (this.#memberAt.get(one) ?? 0) >= servedAt;
+    const counted = this.#database.servers.filter((one) => isCounted(one) || one === primary);
+    const lostHere = this.#inNoCopy(counted).filter((write) => contains(server.copy, write));
+    this.#forget([...new Set([...this.#inNoCopy(), ...lostHere])], 'write lost with its last copy');
   }
 
   /** A standby has dropped its own data for that of the source. */
