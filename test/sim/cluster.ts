@@ -202,8 +202,8 @@ export class Cluster {
   }
 
   #overLan(from: Host, address: string, message: LanMessage): void {
-    const to = this.hosts.find(({ name }) => name === address) ?? this.clones.find(({ name }) => name === address);
-    if (to !== undefined && to !== from) this.lan.carry(from.name, address, () => to.hear(message));
+    const to = this.hosts.find((one) => one.address === address) ?? this.clones.find((one) => one.address === address);
+    if (to !== undefined && to !== from) this.lan.carry(from.name, to.name, () => to.hear(message));
   }
 
   /** Another machine with a copy of this one's disk. */

@@ -56,7 +56,8 @@ export class Day {
       (node) =>
         new Host(this.world, node, 'new', {
           report: (from, report) => this.#up(from, report),
-          lan: (_, address, message) => this.world.after(1, () => named(address)?.hear(message)),
+          lan: (_, address, message) =>
+            this.world.after(1, () => this.hosts.find((one) => one.address === address)?.hear(message)),
         }),
     );
     for (const host of this.hosts) host.powerOn();

@@ -138,9 +138,9 @@ export class Host {
     this.disk = original === undefined ? new HostDisk() : original.disk.copy();
   }
 
-  /** In the LAN. */
+  /** In the LAN. The schemas of the state files refuse one of a single letter. */
   get address(): string {
-    return this.name;
+    return `${this.name}.lan`;
   }
 
   /** Whether its guard can pass things from one group to another. */
