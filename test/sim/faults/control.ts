@@ -1,6 +1,8 @@
 /** What people ask for at the worst moment. */
 import type { Faults, Kinds } from './faults.ts';
 
+const LONG_PAUSE_MS = 90_000;
+
 /** Done by an operator, and taken back after a while. */
 function forAWhile(faults: Faults, meanMs: number, act: () => void, back: () => void): void {
   faults.lasting(meanMs, act, back);
@@ -32,13 +34,13 @@ export const CONTROL: Kinds = {
     forAWhile(faults, 5_000, act('group-stop'), act('group-start'));
   },
   cleanup: (faults) => faults.act({ type: 'cleanup', group: faults.group() }),
-  // half of them end by themselves
+  // half of them end by themselves; the others are long enough for their groups to outlive a guard
   'hands-off': (faults) => {
     const group = faults.random.pick([...faults.cluster.groups, null]);
     const forMs = Math.ceil(faults.random.exponential(30_000));
-    faults.act({ type: 'pause', group, forMs, reason: 'storm' });
-    if (faults.random.chance(0.5))
-      faults.later(10_000, () => faults.act({ type: 'resume', group: faults.random.pick([group, null]) }));
+    const isResumed = faults.random.chance(0.5);
+    faults.act({ type: 'pause', group, forMs: isResumed ? forMs + LONG_PAUSE_MS : forMs, reason: 'storm' });
+    if (isResumed) faults.later(10_000, () => faults.act({ type: 'resume', group: faults.random.pick([group, null]) }));
   },
   maintenance: (faults) => {
     const node = faults.host().node;
