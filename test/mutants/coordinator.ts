@@ -10,6 +10,7 @@ const VOTERS = 'worker/decide/leases/voters.ts';
 const DECIDE = 'worker/decide/decide.ts';
 const LEASE_TEST = 'worker/decide/leases/lease.test.ts';
 const VOTERS_TEST = 'worker/decide/leases/voters.test.ts';
+const HISTORY_TEST = 'worker/decide/leases/history.test.ts';
 const REPORT_TEST = 'worker/decide/report.test.ts';
 const GUARDS = 'worker/decide/guards.test.ts';
 
@@ -288,7 +289,7 @@ export const COORDINATOR: readonly Mutant[] = [
     find: '    const learned = learnOfOlder(state, report, now);\n',
     replace: '    const learned = { state, effects: [], with: [learnOfOlder, now] };\n',
     why: 'old data takes the newest owner for a stranger, and grants its epoch again',
-    check: [VOTERS_TEST, 'is betrayed also by a node that it takes for another, and refuses'],
+    check: [HISTORY_TEST, 'is betrayed also by a node that it takes for another, and refuses'],
   },
   {
     name: 'restored/voters',
@@ -298,7 +299,7 @@ export const COORDINATOR: readonly Mutant[] = [
     find: '  if (state !== before) state = withDurable(state, { generation: state.durable.generation + 1 });\n',
     replace: '',
     why: 'a copy that was saved before the change lets a node take over that votes no more',
-    check: [VOTERS_TEST, 'is betrayed by a node that has heard of a change of voters since it was saved'],
+    check: [HISTORY_TEST, 'is betrayed by a node that has heard of a change of voters since it was saved'],
   },
   {
     name: 'kept-out',
@@ -391,7 +392,7 @@ export const COORDINATOR: readonly Mutant[] = [
     replace: ' return { voters: { version, names: [...voters.names] }, pendingVoters: null };',
     why: 'after a restore a node takes over whose promise the owner needs no longer',
     check: [
-      VOTERS_TEST,
+      HISTORY_TEST,
       'does not know the voters that its owner names: those are dropped, as it may do without one that is another machine by now',
     ],
   },

@@ -265,7 +265,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     replace: '  if (coordinator === undefined || generation > 0) return { state: before, effects: [] };',
     why: 'data that is older by a change of voters, and by no epoch, is believed',
     check: [
-      VOTERS_TEST,
+      HISTORY_TEST,
       'is betrayed by a node that has heard a later start of the coordinator, or another one of the same count',
     ],
   },
@@ -278,7 +278,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     replace: '  if (coordinator.generation === generation)\n',
     why: 'a copy that was started as often as the original is believed',
     check: [
-      VOTERS_TEST,
+      HISTORY_TEST,
       'is betrayed by a node that has heard a later start of the coordinator, or another one of the same count',
     ],
   },
@@ -290,7 +290,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     find: 'generation: before.generation + 1,',
     replace: 'generation: before.generation,',
     why: 'a copy cannot be told from what it was made of',
-    check: [VOTERS_TEST, 'is not suspected after an ordinary restart'],
+    check: [HISTORY_TEST, 'is not suspected after an ordinary restart'],
   },
   {
     name: 'told-all',

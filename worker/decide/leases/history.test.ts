@@ -1,13 +1,14 @@
-/** C7: what a coordinator does with owners that its restored data does not know of. */
+/** C7: how a coordinator detects restored data, and what it does with owners that this data does not know of. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES, VOTER_LOST_MS } from '../../../schemas/limits.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { restart } from '../decide.ts';
 import { statusOf } from '../status/status.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { eligibleVoters } from './voters.ts';
 
+const { renewMs } = LEASE_PROFILES.default;
 const ALL = ['alice', 'bob', 'carol'];
 
 /** The data as it was when db ran on alice in epoch 1; since then it has moved. */
@@ -21,6 +22,81 @@ function restored(change: (cluster: TestCluster) => void = () => undefined): Tes
 const holds = (epoch: number, voters = 3): Partial<Report> => ({
   leases: [{ group: 'db', epoch, voters }],
   epochs: { db: epoch },
+});
+
+describe('C7: data that is older than the cluster', () => {
+  test('is betrayed by a node that has heard a later start of the coordinator, or another one of the same count', () => {
+    for (const heard of [
+      { generation: 9, instance: 'i9' },
+      { generation: 2, instance: 'another' },
+    ]) {
+      const cluster = TestCluster.running('alice');
+      cluster.restart('i2');
+      cluster.report('bob', { coordinator: heard });
+      equal(cluster.state.durable.restored === null, false);
+      equal(cluster.state.durable.generation, heard.generation + 1, 'from then on this is the later one');
+      equal(cluster.eventKinds.includes('coordinator.restored'), true);
+    }
+  });
+
+  test('is betrayed by a node that has heard of a change of voters since it was saved', () => {
+    const cluster = TestCluster.running('alice');
+    const saved = cluster.state.durable;
+    for (let passed = 0; passed <= VOTER_LOST_MS; passed += renewMs) {
+      cluster.wait(renewMs, ['bob']);
+      cluster.renew('alice', 1, { leases: [{ group: 'db', epoch: 1, voters: 1 }] });
+      cluster.handle({ type: 'tick' });
+    }
+    const { generation } = cluster.report('bob');
+    cluster.state = restart(saved, 'i2', cluster.now).state;
+    cluster.report('bob', { coordinator: { generation, instance: 'i1' } });
+    equal(cluster.state.durable.restored === null, false);
+  });
+
+  test('is betrayed also by a node that it takes for another, and refuses', () => {
+    const cluster = TestCluster.running('alice');
+    cluster.restart('i2');
+    const refused = cluster.report('alice', { incarnation: 'alice-2', epochs: { db: 2 } });
+    equal(refused.problem?.code, 'identity-conflict');
+    equal(cluster.eventKinds.includes('coordinator.restored'), true);
+    deepEqual(cluster.state.durable.restored?.reported, []);
+    equal(cluster.state.durable.highestEpochs.db, 2);
+  });
+
+  test('a copy that was taken while an earlier restore was waited out does not believe what it says of who has reported', () => {
+    const cluster = TestCluster.running('alice');
+    cluster.report('bob', { epochs: { db: 9 } });
+    cluster.restart('i2');
+    deepEqual(cluster.state.durable.restored?.reported, []);
+    cluster.wait(10 * TAKEOVER_MS, ['bob', 'carol']);
+    cluster.askForEpochs(['bob', 'carol']);
+    equal(cluster.state.durable.restored === null, false);
+    cluster.askForEpochs(['alice']);
+    equal(cluster.state.durable.restored, null);
+  });
+
+  test('is not suspected after an ordinary restart', () => {
+    const cluster = TestCluster.running('alice');
+    cluster.restart('i2');
+    cluster.report('bob', { coordinator: { generation: 1, instance: 'i1' } });
+    cluster.report('carol', { coordinator: { generation: 2, instance: 'i2' } });
+    equal(cluster.state.durable.restored, null);
+    equal(cluster.report('bob').generation, 2);
+  });
+
+  test('does not know the voters that its owner names: those are dropped, as it may do without one that is another machine by now', () => {
+    const cluster = TestCluster.running('alice');
+    for (const [voters, pending] of [
+      [4, ['alice']],
+      [5, ALL],
+    ] as const) {
+      cluster.report('alice', { leases: [{ group: 'db', epoch: 1, voters }] });
+      deepEqual(eligibleVoters(cluster.lease()), ['alice']);
+      deepEqual(cluster.lease().pendingVoters, pending);
+    }
+    cluster.report('alice', { leases: [{ group: 'db', epoch: 1, voters: 6 }] });
+    deepEqual(eligibleVoters(cluster.lease()), ALL);
+  });
 });
 
 describe('C7: an owner of whose epoch restored data does not know', () => {

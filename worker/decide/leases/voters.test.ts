@@ -1,7 +1,7 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { LEASE_PROFILES, VOTER_LOST_MS } from '../../../schemas/limits.ts';
-import { nextTick, restart } from '../decide.ts';
+import { nextTick } from '../decide.ts';
 import { withGroup, withLease } from '../records.ts';
 import { statusOf } from '../status/status.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
@@ -33,7 +33,7 @@ describe('C3: the voters of a lease', () => {
     deepEqual(cluster.lease().voters, { version: 1, names: ['bob', 'alice'] });
   });
 
-  test('keep one that is lost for a minute, and no longer; nothing else has to happen for that', () => {
+  test('keep one that is lost for the voter timeout, and no longer; nothing else has to happen for that', () => {
     const cluster = TestCluster.running('alice');
     lasts(cluster, VOTER_LOST_MS - renewMs, ['bob']);
     deepEqual([cluster.lease().pendingVoters, cluster.lease().voters.names], [null, ALL]);
@@ -68,7 +68,7 @@ describe('C3: the voters of a lease', () => {
     deepEqual(eligibleVoters(cluster.lease()), ['alice', 'bob'], 'alice may not know of carol yet');
   });
 
-  test('keep one that refuses the group for a minute: its cable may be in again when the owner dies', () => {
+  test('keep one that refuses the group for the voter timeout: its cable may be in again when the owner dies', () => {
     const cluster = TestCluster.running('alice');
     const cable = [{ group: 'db', resource: 'ip', reason: 'the link of eth0 is down' }];
     cluster.report('carol', { refusals: cable });
@@ -185,7 +185,7 @@ describe('an operator’s word about what ran before', () => {
     const cluster = TestCluster.running('alice', config({ db: [...on] }));
     lasts(cluster, VOTER_LOST_MS + renewMs, [], 1);
     cluster.renew('alice', 1, { leases: [{ group: 'db', epoch: 1, voters: 2 }] });
-    deepEqual(eligibleVoters(cluster.lease()), ['alice'], 'alone for a minute');
+    deepEqual(eligibleVoters(cluster.lease()), ['alice'], 'alone after the voter timeout');
     cluster.wait(TAKEOVER_MS + leaseMs, on.slice(1));
     return cluster;
   };
@@ -376,77 +376,6 @@ describe('a group whose owner lives on promises', () => {
     cluster.wait(TAKEOVER_MS + 1, ['carol']);
     cluster.report('bob', { promised: [{ group: 'db', epoch: 0 }] });
     equal(statusOf(cluster.state, cluster.now).groups.db?.state === 'degraded', false);
-  });
-});
-
-describe('C7: data that is older than the cluster', () => {
-  test('is betrayed by a node that has heard a later start of the coordinator, or another one of the same count', () => {
-    for (const heard of [
-      { generation: 9, instance: 'i9' },
-      { generation: 2, instance: 'another' },
-    ]) {
-      const cluster = TestCluster.running('alice');
-      cluster.restart('i2');
-      cluster.report('bob', { coordinator: heard });
-      equal(cluster.state.durable.restored === null, false);
-      equal(cluster.state.durable.generation, heard.generation + 1, 'from then on this is the later one');
-      equal(cluster.eventKinds.includes('coordinator.restored'), true);
-    }
-  });
-
-  test('is betrayed by a node that has heard of a change of voters since it was saved', () => {
-    const cluster = TestCluster.running('alice');
-    const saved = cluster.state.durable;
-    lasts(cluster, VOTER_LOST_MS + renewMs, ['bob'], 1);
-    const { generation } = cluster.report('bob');
-    cluster.state = restart(saved, 'i2', cluster.now).state;
-    cluster.report('bob', { coordinator: { generation, instance: 'i1' } });
-    equal(cluster.state.durable.restored === null, false);
-  });
-
-  test('is betrayed also by a node that it takes for another, and refuses', () => {
-    const cluster = TestCluster.running('alice');
-    cluster.restart('i2');
-    const refused = cluster.report('alice', { incarnation: 'alice-2', epochs: { db: 2 } });
-    equal(refused.problem?.code, 'identity-conflict');
-    equal(cluster.eventKinds.includes('coordinator.restored'), true);
-    deepEqual(cluster.state.durable.restored?.reported, []);
-    equal(cluster.state.durable.highestEpochs.db, 2);
-  });
-
-  test('a copy that was taken while an earlier restore was waited out does not believe what it says of who has reported', () => {
-    const cluster = TestCluster.running('alice');
-    cluster.report('bob', { epochs: { db: 9 } });
-    cluster.restart('i2');
-    deepEqual(cluster.state.durable.restored?.reported, []);
-    cluster.wait(10 * TAKEOVER_MS, ['bob', 'carol']);
-    cluster.askForEpochs(['bob', 'carol']);
-    equal(cluster.state.durable.restored === null, false);
-    cluster.askForEpochs(['alice']);
-    equal(cluster.state.durable.restored, null);
-  });
-
-  test('is not suspected after an ordinary restart', () => {
-    const cluster = TestCluster.running('alice');
-    cluster.restart('i2');
-    cluster.report('bob', { coordinator: { generation: 1, instance: 'i1' } });
-    cluster.report('carol', { coordinator: { generation: 2, instance: 'i2' } });
-    equal(cluster.state.durable.restored, null);
-    equal(cluster.report('bob').generation, 2);
-  });
-
-  test('does not know the voters that its owner names: those are dropped, as it may do without one that is another machine by now', () => {
-    const cluster = TestCluster.running('alice');
-    for (const [voters, pending] of [
-      [4, ['alice']],
-      [5, ALL],
-    ] as const) {
-      cluster.report('alice', { leases: [{ group: 'db', epoch: 1, voters }] });
-      deepEqual(eligibleVoters(cluster.lease()), ['alice']);
-      deepEqual(cluster.lease().pendingVoters, pending);
-    }
-    cluster.report('alice', { leases: [{ group: 'db', epoch: 1, voters: 6 }] });
-    deepEqual(eligibleVoters(cluster.lease()), ALL);
   });
 });
 

@@ -1,4 +1,4 @@
-import { deepEqual, equal, match } from 'node:assert/strict';
+import { deepEqual, doesNotMatch, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Outage } from '../../../schemas/api/api.ts';
 import { LEASE_PROFILES, VOTER_LOST_MS } from '../../../schemas/limits.ts';
@@ -46,7 +46,19 @@ test('a group whose voters have all promised would survive, and any of them may 
   deepEqual(outage(cluster), { survives: true, takeover: true, voters, windows });
 });
 
-test('one whose voters have not: the nodes are named that listen for no peers, and those that are lost', () => {
+test('a lease with a superseded epoch gets no promises: the reason names the command that begins a new epoch', () => {
+  const cluster = running(TestCluster.running('alice'), false);
+  doesNotMatch(outage(cluster).reason ?? '', /later epoch/);
+  cluster.report('bob', { endpoint, epochs: { db: 4 } });
+  renews(cluster, false);
+  equal(outage(cluster).survives, false);
+  match(
+    outage(cluster).reason ?? '',
+    /a later epoch than 1 promises nothing for it; `holdfast move db` begins a new one/,
+  );
+});
+
+test('a group whose voters have not promised: the nodes are named that listen for no peers, and those that are lost', () => {
   const cluster = TestCluster.running('alice');
   cluster.wait(leaseMs + 1_000, ['bob', 'carol']);
   renews(cluster, false);
