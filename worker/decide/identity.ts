@@ -72,6 +72,16 @@ function fuseNow(record: NodeRecord, report: Report, incarnation: string | undef
   return another || report.agentVersion !== record.agentVersion ? undefined : record.fuse;
 }
 
+/** An incarnation that was wrongly confirmed dead and reports again can be granted new leases, which that confirmation must not end. */
+function deadPredecessorsOf(
+  record: NodeRecord,
+  live: NodeLive | undefined,
+  report: Report,
+): NodeLive['deadPredecessors'] {
+  if (record.declaredDead !== null) return deadIncarnations(record);
+  return live?.deadPredecessors?.filter((one) => one !== report.incarnation);
+}
+
 export function identify(before: ClusterState, report: Report, now: number): Identified {
   const refuse = (
     code: NonNullable<Reply['problem']>['code'],
@@ -150,7 +160,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
     revision: newest?.revision ?? report.revision,
     epochsKnown: report.epochs !== undefined || own?.epochsKnown === true,
     epochs: newest?.epochs ?? report.epochs ?? own?.epochs,
-    deadPredecessors: record.declaredDead === null ? live?.deadPredecessors : deadIncarnations(record),
+    deadPredecessors: deadPredecessorsOf(record, live, report),
     spare: newest === undefined ? (report.spare ?? undefined) : newest.spare,
     hasTold: (newest === undefined && tellsNow(before, report)) || own?.hasTold === true,
     newestOnly:

@@ -4,6 +4,7 @@ import { describe, test } from 'node:test';
 import { ABSTAINS, RELEASES_ON_REQUEST } from '../../../schemas/wire/abilities.ts';
 import { successor } from '../../../schemas/words/takeover.ts';
 import { verdictOf } from '../../../schemas/words/verdict.ts';
+import { withLease } from '../records.ts';
 import { statusOf } from '../status/status.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { promised } from '../testing/forecast.ts';
@@ -48,6 +49,21 @@ describe('a node that abstains from the lease of a lost owner', () => {
       abstained.map(({ group, incarnation }) => ({ group, incarnation })),
     );
   });
+
+  for (const [incarnation, isFree] of [
+    ['alice-3', true],
+    ['alice-1', false],
+  ] as const)
+    test(`is ${isFree ? '' : 'not '}freed by an old confirm-dead of alice-1 when ${incarnation} follows alice-2`, () => {
+      const { cluster, told } = afterOutage();
+      cluster.handle({ type: 'confirm-dead', node: 'alice' });
+      cluster.report('alice', { incarnation: 'alice-2' });
+      cluster.wait(10_000);
+      // a group without the proof stands for a later lease of that incarnation
+      cluster.state = withLease(cluster.state, cluster.group(), { provenDeadAt: null });
+      equal(cluster.report('alice', { incarnation, quarantineMs: 60_000 }).problem, undefined);
+      equal(told().over !== undefined, isFree);
+    });
 
   test('is not freed by a boot of an owner that has joined again, and status says so', () => {
     const { cluster, told } = afterOutage();
