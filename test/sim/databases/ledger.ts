@@ -30,8 +30,8 @@ export class Ledger {
   /** When each standby was last down, starting, refusing several probes, or out of the coordinator's contact. */
   readonly #absentAt = new Map<Server, number>();
   readonly #probedAt = new Map<Server, number>();
-  /** When each node was last a member. */
-  readonly #memberAt = new Map<Server, number>();
+  /** Since when each removed node is no member. */
+  readonly #removedAt = new Map<Server, number>();
   /** Since when the coordinator has heard a healthy primary without a break; and before when it has had the time to judge every write. */
   #heardSince = 0;
   #judgedBefore = 0;
@@ -66,7 +66,8 @@ export class Ledger {
     const { now } = this.#world;
     const [state, wall] = [cluster.coordinator.state, cluster.coordinator.wall()];
     for (const server of servers) {
-      if (cluster.coordinator.disk.durable?.nodes[server.name]?.removed !== true) this.#memberAt.set(server, now);
+      if (cluster.coordinator.disk.durable?.nodes[server.name]?.removed !== true) this.#removedAt.delete(server);
+      else if (!this.#removedAt.has(server)) this.#removedAt.set(server, now);
       if (!server.troubles.refusesProbes) this.#probedAt.set(server, now);
       const isProbed = now - (this.#probedAt.get(server) ?? 0) < REPLICATION_PROBE_MS;
       const isRunning = server.state === 'up' && !server.isStarting;
@@ -129,7 +130,8 @@ export class Ledger {
   /** A person has given up the copy of a standby that the document had dropped before, or that was removed while the primary went on. */
   #forgetLastCopy(server: Server): void {
     const { server: primary, servedAt = 0 } = this.#last ?? {};
-    const isCounted = (one: Server) => this.#isListed(one) && (this.#memberAt.get(one) ?? 0) >= servedAt;
+    const isCounted = (one: Server) =>
+      this.#isListed(one) && (this.#removedAt.get(one) ?? Number.POSITIVE_INFINITY) > servedAt;
     const counted = this.#database.servers.filter((one) => isCounted(one) || one === primary);
     const lostHere = this.#inNoCopy(counted).filter((write) => contains(server.copy, write));
     this.#forget([...new Set([...this.#inNoCopy(), ...lostHere])], 'write lost with its last copy');
