@@ -42,7 +42,7 @@ function stopBefore(state: KeepState, lease: OwnedLease, endMs: number): number 
 
 /**
  * When the guard fires unless this agent has begun the forced stop, because it is gone or hangs. Once that has begun, `lose` gives it the time until
- * `fireInstant`. Never before the forced stop: a lease that is counted by an earlier, shorter timing has that timing's fuse.
+ * `fireInstant`. Never before the forced stop, which for a lease counted by an earlier, shorter timing can be later than `fireInstant`.
  */
 export function guardFireInstant(state: KeepState, lease: OwnedLease, endMs = lease.deadlineMs): number {
   const stopMs = stopBefore(state, lease, endMs);

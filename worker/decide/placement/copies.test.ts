@@ -161,19 +161,20 @@ describe('a group is granted where its data is complete', () => {
     deepEqual(rules(cluster, 'bob'), []);
   });
 
-  it('to the node that wrote last, unless a former writer has reported it outdated since', () => {
-    const cluster = new TestCluster(withDrbd(['bob', 'alice']));
-    cluster.report('bob', { copies: [copy('bob', [peer('alice')])] });
-    const epoch = cluster.runOn('bob');
-    const outdates = { copies: [copy('alice', [{ ...lost('bob'), disk: 'Outdated' }])] };
-    cluster.report('alice', outdates);
-    cluster.renew('bob', epoch, { copies: [copy('bob', [lost('alice')], { role: 'Primary' })] });
-    cluster.report('bob', { releases: [{ group: 'db', epoch }], copies: [copy('bob', [lost('alice')])] });
-    deepEqual(rules(cluster, 'bob'), []);
-    // as when the coordinator's data is from before alice's writes
-    cluster.report('alice', outdates);
-    deepEqual(rules(cluster, 'bob'), ['copy-behind']);
-  });
+  for (const role of ['Promoting', 'Primary'] as const)
+    it(`to the node that was last ${role}, unless a former writer has reported it outdated since`, () => {
+      const cluster = new TestCluster(withDrbd(['bob', 'alice']));
+      cluster.report('bob', { copies: [copy('bob', [peer('alice')])] });
+      const epoch = cluster.runOn('bob');
+      const outdates = { copies: [copy('alice', [{ ...lost('bob'), disk: 'Outdated' }])] };
+      cluster.report('alice', outdates);
+      cluster.renew('bob', epoch, { copies: [copy('bob', [lost('alice')], { role })] });
+      cluster.report('bob', { releases: [{ group: 'db', epoch }], copies: [copy('bob', [lost('alice')])] });
+      deepEqual(rules(cluster, 'bob'), []);
+      // as when the coordinator's data is from before alice's writes
+      cluster.report('alice', outdates);
+      deepEqual(rules(cluster, 'bob'), ['copy-behind']);
+    });
 
   it('not to the outdated peer because an earlier report arrives after a restart of the coordinator', () => {
     const cluster = running();

@@ -190,7 +190,33 @@ for (const [what, change] of Object.entries(AFTER_REMOVAL))
     cluster.restore();
     cluster.runSeconds(2 * FAILOVER_SECONDS);
     deepEqual([cluster.state.durable.restored, cluster.server('alice').role], [null, 'stopped']);
+    match(cluster.summary(), /to keep them, join bob again/);
   });
+
+test('the copy on a removed node still counts after a second restore', () => {
+  const cluster = new ClusterWithDatabase();
+  for (const node of STANDBYS) cluster.cutOff(node);
+  cluster.crashAndReboot('alice', 0.5);
+  for (const node of STANDBYS) remove(cluster, node);
+  AFTER_REMOVAL['was taken out of `on`']?.(cluster);
+  for (let restores = 0; restores < 2; restores++) {
+    cluster.restore();
+    cluster.runSeconds(2 * FAILOVER_SECONDS);
+  }
+  deepEqual([cluster.state.durable.restored, cluster.server('alice').role], [null, 'stopped']);
+});
+
+test('status says to join a removed synchronous standby again, also if the primary went on', () => {
+  const cluster = new ClusterWithDatabase({ persistence: 'crash' });
+  cluster.synchronous = ['carol'];
+  cluster.server('bob').delayMs = 2_000;
+  cluster.runSeconds(3);
+  remove(cluster, 'carol');
+  cluster.runSeconds(20);
+  cluster.crash('alice');
+  cluster.runSeconds(FAILOVER_SECONDS);
+  match(cluster.summary(), /to keep them, join carol again/);
+});
 
 test('after a restore, a node that was removed long ago counts until it is taken out of `on`', () => {
   const cluster = new ClusterWithDatabase();
@@ -200,7 +226,7 @@ test('after a restore, a node that was removed long ago counts until it is taken
   cluster.crashAndReboot('alice', 0.5);
   cluster.restore();
   cluster.runSeconds(2 * FAILOVER_SECONDS);
-  match(cluster.summary(), /^failed: .*join carol again/);
+  match(cluster.summary(), /^failed: .*join carol again, or take it out of `on` if it has no newer data/);
   const on = ['alice', 'bob'];
   cluster.handle({ type: 'apply', config: databaseDocument({ on }, { on }) });
   cluster.untilPromotions(2);

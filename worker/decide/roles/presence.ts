@@ -75,6 +75,12 @@ function droppedCopies(state: ClusterState, database: Database): string[] {
   return [...known].filter((node) => (!listed.includes(node) || isRemoved(node)) && isCounted(node));
 }
 
+/** The removed or never joined nodes that count as a copy only because `on` lists them after a restore. */
+export function presumedCopies(state: ClusterState, database: Database): string[] {
+  const { members, restoredCopies = [] } = database.roles;
+  return droppedCopies(state, database).filter((node) => members[node] === undefined && !restoredCopies.includes(node));
+}
+
 /** The copies that a node's own has to be compared with after a crash. */
 export function rivalCopies(state: ClusterState, database: Database, node: string): string[] {
   return [...otherCopies(state, database, node), ...droppedCopies(state, database).filter((one) => one !== node)];

@@ -8,7 +8,7 @@ import { computedOnce } from '../memo.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { attributeOf, type Database, databasesOf, isDatabase, scoreAttribute } from './databases.ts';
 import { type Objection, objectionToPromotion } from './eligibility.ts';
-import { isReporting, isRunning, rivalCopies } from './presence.ts';
+import { isReporting, isRunning, presumedCopies, rivalCopies } from './presence.ts';
 import { probedOn } from './standbys.ts';
 import { isLasting, objectionText } from './words.ts';
 
@@ -48,13 +48,15 @@ export function objectionsByScore(
     const isVacant = promoter.lease === null || currentOwner(state, promoter, now) === undefined;
     const drained = config.on.filter((one) => state.durable.nodes[one]?.mode === 'standby');
     const drainedFit = drained.filter((one) => database.roles.members[one]?.standing === 'current');
-    const removed = rivalCopies(state, database, node).filter((one) => state.durable.nodes[one]?.removed !== false);
+    const copies = [...Object.keys(database.roles.members), ...rivalCopies(state, database, node)];
+    const removed = copies.filter((one) => state.durable.nodes[one]?.removed !== false);
     const mayAcceptRisk = isVacant && isReporting(state, database, node, now);
     return against(
       objectionText(objection, {
         promoter: promoter.name,
         on: config.on,
         removed,
+        presumed: presumedCopies(state, database),
         drained,
         drainedFit,
         node,

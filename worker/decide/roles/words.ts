@@ -13,6 +13,8 @@ export function objectionText(
     readonly promoter: string;
     readonly on: readonly string[];
     readonly removed: readonly string[];
+    /** The nodes that count as a copy only while `on` lists them. */
+    readonly presumed: readonly string[];
     /** The drained nodes, and those of them that still replicated when the primary was last healthy. */
     readonly drained: readonly string[];
     readonly drainedFit: readonly string[];
@@ -25,6 +27,8 @@ export function objectionText(
   const drained = about.drained.find((one) => one === rival) ?? about.drainedFit.find((one) => one !== about.node);
   let lossless = '';
   if (drained !== undefined) lossless = `; try the copy on ${drained} first: \`holdfast node ready ${drained}\``;
+  else if (rival !== undefined && about.presumed.includes(rival))
+    lossless = `; join ${rival} again, or take it out of \`on\` if it has no newer data`;
   else if (rival !== undefined && about.removed.includes(rival)) lossless = `; to keep them, join ${rival} again`;
   else if (rival !== undefined && !about.on.includes(rival)) lossless = `; to keep them, add ${rival} to \`on\``;
   return `${causeText(objection)}${about.mayAcceptRisk && isLasting(objection) ? lossless + anyway : ''}`;

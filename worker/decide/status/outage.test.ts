@@ -54,7 +54,7 @@ test('a lease with a superseded epoch gets no promises: the reason names the com
   equal(outage(cluster).survives, false);
   match(
     outage(cluster).reason ?? '',
-    /a later epoch than 1 promises nothing for it; `holdfast move db` begins a new one/,
+    /a later epoch than 1 promises nothing for it; `holdfast move db`, or a stop and a start, begins a new one/,
   );
 });
 

@@ -139,7 +139,7 @@ function whyUnbacked(state: ClusterState, group: GroupRecord, lease: Lease, now:
   if (full.length > 0) return full.join('; ');
   const who = others.length === 1 ? `${list(others)} has not promised` : `not all of ${list(others)} have promised`;
   const superseded = isSuperseded(state, group)
-    ? ` A node that has seen a later epoch than ${lease.epoch} promises nothing for it; \`holdfast move ${group.name}\` begins a new one`
+    ? ` A node that has seen a later epoch than ${lease.epoch} promises nothing for it; \`holdfast move ${group.name}\`, or a stop and a start, begins a new one`
     : '';
   return `${who} ${lease.owner} to keep out: do they reach each other?${superseded}`;
 }
