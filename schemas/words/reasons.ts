@@ -132,7 +132,7 @@ export function reasonText(reason: Reason, about: About = {}): string {
         return `has to wait: ${unconfirmedText(reason.voters, reason.earlierOwners)}`;
       return reason.voters.length === 0
         ? 'was no voter when the owner was last heard of, nor was any machine that is here now: `holdfast confirm-dead` of the owner, if the machine that ran the group is off, frees it'
-        : `was no voter when the owner was last heard of (${reason.voters.join(', ')}), so only these may take over: \`holdfast confirm-dead\` of the owner, if it is off, frees the group; so does a document with one of them in \`on\`, which takes it first`;
+        : `was no voter when the owner was last heard of (${reason.voters.join(', ')}), so only these may take over: \`holdfast confirm-dead\` of the owner, if it is off or has rebooted, frees the group; so does a document with one of them in \`on\`, which takes it first`;
     case 'promised':
       return `has promised ${reason.owner}, which asks it and runs the group, to keep out of epoch ${reason.epoch}; it takes over when that asks no more`;
     case 'lives-on-promises':

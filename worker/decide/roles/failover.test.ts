@@ -3,7 +3,7 @@ import { deepEqual, doesNotMatch, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { declare } from '../../../schemas/resources/index.ts';
 import type { RoleReport } from '../../../schemas/wire/roles.ts';
-import { withDurable, withGroup } from '../records.ts';
+import { withDurable, withGroup, withNode } from '../records.ts';
 import { reasonOf, ruled, stateOf } from '../testing/cluster-with-agents.ts';
 import { ClusterWithDatabase, databaseDocument, PROBING_ABILITIES } from '../testing/database.ts';
 import { assertNeedsPerson, FAILOVER_SECONDS, STANDBYS } from '../testing/failover.ts';
@@ -193,6 +193,24 @@ for (const [what, change] of Object.entries(AFTER_REMOVAL))
     match(cluster.summary(), /to keep them, join bob again/);
   });
 
+test('the advice of status leads from removed copies to a promotion that loses no write', () => {
+  const cluster = new ClusterWithDatabase();
+  for (const node of STANDBYS) cluster.cutOff(node);
+  cluster.crashAndReboot('alice', 0.5);
+  for (const node of STANDBYS) remove(cluster, node);
+  cluster.runSeconds(2 * FAILOVER_SECONDS);
+  match(cluster.summary(), /to keep them, join bob again/);
+  for (const node of STANDBYS) {
+    cluster.handle({ type: 'enrol', node, publicKey: `new key of ${node}` });
+    cluster.cutOff(node, false);
+  }
+  cluster.runSeconds(2 * FAILOVER_SECONDS);
+  match(cluster.summary(), /confirm-dead` of the owner, if it is off or has rebooted/);
+  cluster.handle({ type: 'confirm-dead', node: 'alice' });
+  cluster.untilPromotions(2);
+  deepEqual(cluster.history, ['alice bob', 0]);
+});
+
 test('the copy on a removed node still counts after a second restore', () => {
   const cluster = new ClusterWithDatabase();
   for (const node of STANDBYS) cluster.cutOff(node);
@@ -206,12 +224,14 @@ test('the copy on a removed node still counts after a second restore', () => {
   deepEqual([cluster.state.durable.restored, cluster.server('alice').role], [null, 'stopped']);
 });
 
-test('status says to join a removed synchronous standby again, also if the primary went on', () => {
+test('status says to join a drained and removed synchronous standby again, also if the primary went on', () => {
   const cluster = new ClusterWithDatabase({ persistence: 'crash' });
   cluster.synchronous = ['carol'];
   cluster.server('bob').delayMs = 2_000;
   cluster.runSeconds(3);
   remove(cluster, 'carol');
+  // a removal keeps the mode
+  cluster.state = withNode(cluster.state, { ...cluster.state.durable.nodes.carol, mode: 'standby' });
   cluster.runSeconds(20);
   cluster.crash('alice');
   cluster.runSeconds(FAILOVER_SECONDS);
@@ -226,7 +246,7 @@ test('after a restore, a node that was removed long ago counts until it is taken
   cluster.crashAndReboot('alice', 0.5);
   cluster.restore();
   cluster.runSeconds(2 * FAILOVER_SECONDS);
-  match(cluster.summary(), /^failed: .*join carol again, or take it out of `on` if it has no newer data/);
+  match(cluster.summary(), /^failed: .*join carol, or take it out of `on` if it has no newer data/);
   const on = ['alice', 'bob'];
   cluster.handle({ type: 'apply', config: databaseDocument({ on }, { on }) });
   cluster.untilPromotions(2);

@@ -46,10 +46,11 @@ export function objectionsByScore(
     const objection = objectionToPromotion({ state, promoter, database, node, now });
     if (objection === undefined) return [];
     const isVacant = promoter.lease === null || currentOwner(state, promoter, now) === undefined;
-    const drained = config.on.filter((one) => state.durable.nodes[one]?.mode === 'standby');
+    const isRemoved = (one: string) => state.durable.nodes[one]?.removed !== false;
+    const drained = config.on.filter((one) => !isRemoved(one) && state.durable.nodes[one]?.mode === 'standby');
     const drainedFit = drained.filter((one) => database.roles.members[one]?.standing === 'current');
     const copies = [...Object.keys(database.roles.members), ...rivalCopies(state, database, node)];
-    const removed = copies.filter((one) => state.durable.nodes[one]?.removed !== false);
+    const removed = copies.filter(isRemoved);
     const mayAcceptRisk = isVacant && isReporting(state, database, node, now);
     return against(
       objectionText(objection, {

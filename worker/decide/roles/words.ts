@@ -28,7 +28,7 @@ export function objectionText(
   let lossless = '';
   if (drained !== undefined) lossless = `; try the copy on ${drained} first: \`holdfast node ready ${drained}\``;
   else if (rival !== undefined && about.presumed.includes(rival))
-    lossless = `; join ${rival} again, or take it out of \`on\` if it has no newer data`;
+    lossless = `; join ${rival}, or take it out of \`on\` if it has no newer data`;
   else if (rival !== undefined && about.removed.includes(rival)) lossless = `; to keep them, join ${rival} again`;
   else if (rival !== undefined && !about.on.includes(rival)) lossless = `; to keep them, add ${rival} to \`on\``;
   return `${causeText(objection)}${about.mayAcceptRisk && isLasting(objection) ? lossless + anyway : ''}`;
