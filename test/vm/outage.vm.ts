@@ -69,8 +69,10 @@ scenario(
   },
 );
 
-/** For as long as a takeover would take, the other node serves nothing. */
+/** The other node reports, and for as long as a takeover would take it serves nothing. */
 async function keepsOut({ cluster, other }: Stage): Promise<void> {
+  const reports = async () => typeof (await cluster.product.status()).nodes[other.name]?.lastSeenMs === 'number';
+  await until(reports, { deadlineMs: 180_000, everyMs: 500, what: `${other.name} to report` });
   const sinceMs = monotonicMs();
   const watched = async () => {
     notEqual((await cluster.roles())[other.name], 'Primary', 'what may have old data is not promoted');
