@@ -8,7 +8,7 @@ const running = heldLease({ epoch: 1, deadlineMs: START + 4_000 });
 
 function pausedFor(ms) {
   const endMs = START + ms;
-  const rest = { pausedUntilMs: endMs, askedMs: endMs, guardMs: endMs, isConfirmed: true, toldByRequest: 0 };
+  const rest = { pausedUntilMs: endMs, askedMs: endMs, guardMs: endMs, isConfirmed: true };
   return { ...running, paused: true, rest };
 }
 

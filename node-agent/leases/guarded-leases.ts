@@ -221,7 +221,7 @@ export function heldBy(found: GuardState, nowMs: number, stopMs: number): KeepSt
           phase: lease.state === 'armed' && nowMs < endMs - stopMs ? 'active' : 'lost',
           ...(renewedMs === undefined
             ? {}
-            : { rest: { pausedUntilMs: endMs, askedMs: endMs, guardMs: endMs, isConfirmed: true, toldByRequest: 0 } }),
+            : { rest: { pausedUntilMs: endMs, askedMs: endMs, guardMs: endMs, isConfirmed: true } }),
         } as const,
       ];
     }),

@@ -163,7 +163,7 @@ describe('an owner that the coordinator does not answer', () => {
     const keeper = alone(['alice', 'bob', 'carol']);
     const { now } = keeper;
     const untilMs = now + 600_000;
-    const rest = { pausedUntilMs: untilMs, askedMs: untilMs, guardMs: untilMs, isConfirmed: true, toldByRequest: 1 };
+    const rest = { pausedUntilMs: untilMs, askedMs: untilMs, guardMs: untilMs, isConfirmed: true };
     keeper.state = { ...keeper.state, leases: { db: { ...heldLease({ ...keeper.lease, rest }) } } };
     keeper.now += 2 * T.leaseMs;
     const question = asks(keeper).find(({ to }) => to === 'bob');

@@ -146,7 +146,7 @@ describe('a drill of 20 s, as if the coordinator were away', () => {
   });
 
   test('a paused group needs nobody while the pause lasts', () => {
-    const rest = { pausedUntilMs: 1e9, askedMs: 1e9, guardMs: 1e9, isConfirmed: true, toldByRequest: 1_000 };
+    const rest = { pausedUntilMs: 1e9, askedMs: 1e9, guardMs: 1e9, isConfirmed: true };
     deepEqual(drilled({ lease: { rest }, deaf: { bob: [-FOR_EVER, FOR_EVER] } }).stops, []);
   });
 

@@ -125,6 +125,16 @@ describe('the lease of a paused group', () => {
     equal(keeper.lease?.rest, undefined);
   });
 
+  test('does not rest again by such an answer after the guard has ended the rest', () => {
+    const keeper = owner();
+    paused(keeper);
+    const late = keeper.sends();
+    hears(keeper);
+    guardHas(keeper, 0);
+    hears(keeper, HOUR, late);
+    deepEqual([told(keeper), keeper.lease?.rest], [[], undefined]);
+  });
+
   test('is lost at once when the coordinator refuses it', () => {
     const keeper = owner();
     paused(keeper);

@@ -48,23 +48,23 @@ export interface Rested {
 /** Takes from an answer whether the group is paused, unless a later request was answered before. */
 export function onPauseTold(
   state: KeepState,
-  lease: OwnedLease,
+  before: OwnedLease,
   { group, pausedMs }: Renewed,
   request: Request,
 ): Rested {
+  if (state.guardCanRest !== true || request.number < (before.pauseToldBy ?? 0)) return { lease: before };
+  const lease = { ...before, pauseToldBy: request.number };
   const { rest } = lease;
-  if (state.guardCanRest !== true || request.number < (rest?.toldByRequest ?? 0)) return { lease };
-  const toldByRequest = request.number;
   if (pausedMs === undefined) {
     if (rest === undefined) return { lease };
     return {
-      lease: { ...lease, rest: { ...rest, pausedUntilMs: 0, askedMs: 0, isConfirmed: false, toldByRequest } },
+      lease: { ...lease, rest: { ...rest, pausedUntilMs: 0, askedMs: 0, isConfirmed: false } },
       untilMs: 0,
     };
   }
   const pausedUntilMs = request.sentMs + pausedMs;
   const named = request.rests[group];
-  const next: Rest = { askedMs: 0, guardMs: 0, isConfirmed: false, ...rest, pausedUntilMs, toldByRequest };
+  const next: Rest = { askedMs: 0, guardMs: 0, isConfirmed: false, ...rest, pausedUntilMs };
   if (named === undefined) return { lease: { ...lease, rest: next }, soon: true };
   const untilMs = Math.min(pausedUntilMs, request.sentMs + named);
   if (next.isConfirmed && Math.abs(untilMs - next.guardMs) <= SAME_END_MS) return { lease: { ...lease, rest: next } };

@@ -355,7 +355,7 @@ describe('a change of the lease’s length', () => {
     ok(lease !== undefined);
     const guarded = (fireAtMs: number) => new Map([['db', { fireAtMs }]]);
     const pauseEndMs = START + 600_000;
-    const rest = { pausedUntilMs: pauseEndMs, askedMs: pauseEndMs, guardMs: pauseEndMs, toldByRequest: 0 };
+    const rest = { pausedUntilMs: pauseEndMs, askedMs: pauseEndMs, guardMs: pauseEndMs };
     for (const [kind, db, deadlineMs] of [
       ['pet', lease, lease.deadlineMs],
       ['rest', { ...lease, rest: { ...rest, isConfirmed: true } }, pauseEndMs],

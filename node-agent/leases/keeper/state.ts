@@ -44,6 +44,8 @@ export interface OwnedLease {
   readonly orderedBy?: number;
   /** The group is paused, or was and the guard does not know yet that the pause is over (paused.ts). */
   readonly rest?: Rest;
+  /** `Request.number` of the newest answer about the pause. It outlives `rest`, so that a late answer cannot begin that again. */
+  readonly pauseToldBy?: number;
 }
 
 /** While a group is paused its lease rests: it outlives its deadline, and nobody else is granted the group (O6). */
@@ -56,8 +58,6 @@ export interface Rest {
   readonly guardMs: number;
   /** The guard has confirmed `askedMs`. */
   readonly isConfirmed: boolean;
-  /** `Request.number` whose answer gave `pausedUntilMs`. */
-  readonly toldByRequest: number;
 }
 
 export interface Request {
