@@ -17,10 +17,18 @@ test('a lease that has ended is released, as one that may have been stopped by f
   deepEqual(keeper.sends().releases, [{ group: 'db', epoch: 5, forced: true }]);
 });
 
-test('a lease that a later one has followed is not', () => {
+test('so is an earlier one for which restored data waits', () => {
   const keeper = new Keeper({ epochs: { db: 6 } });
   keeper.does({ type: 'ended', leases });
-  deepEqual(keeper.sends().releases, []);
+  deepEqual(keeper.sends().releases, [{ group: 'db', epoch: 5, forced: true }]);
+});
+
+test('an earlier lease is not released beside a later one, nor in place of its release', () => {
+  const later = { group: 'db', epoch: 6 };
+  const owner = new Keeper({ epochs: { db: 6 }, leases: { db: heldLease({ epoch: 6, deadlineMs: START + 4_000 }) } });
+  const former = new Keeper({ epochs: { db: 6 }, releases: { db: later } });
+  for (const keeper of [owner, former]) keeper.does({ type: 'ended', leases });
+  deepEqual([owner.sends().releases, former.sends().releases], [[], [later]]);
 });
 
 test('a grant that never arrived is forfeited on disk, and not taken up when it arrives after all', () => {

@@ -50,8 +50,10 @@ export function onEnded(
   leases: Extract<KeepEvent, { type: 'ended' }>['leases'],
   nowMs: number,
 ): KeepState {
+  // restored data may wait for an earlier epoch, whose release must not replace that of a later one
+  const isIdle = (group: string) => before.leases[group] === undefined && before.releases[group] === undefined;
   return leases
-    .filter(({ group, epoch }) => before.epochs[group] === epoch)
+    .filter(({ group, epoch }) => before.epochs[group] === epoch || isIdle(group))
     .reduce((state, { group, epoch }) => giveBack(state, { group, epoch, forced: true }, nowMs), before);
 }
 
