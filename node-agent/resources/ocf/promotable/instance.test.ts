@@ -251,6 +251,18 @@ for (const isHeldFirst of [true, false])
     equal(alice.instance.report().role, 'unpromoted');
   });
 
+for (const isHeldFirst of [true, false])
+  test(`the demote of a crashed primary ends when the start ${isHeldFirst ? 'is held' : 'before it comes to be held'}`, async () => {
+    const alice = new Alice();
+    await alice.becomePrimary();
+    alice.server.role = 'stopped';
+    await alice.instance.probe(signal);
+    void alice.instance.start(signal);
+    if (isHeldFirst) await alice.clock.pass(0);
+    deepEqual(await alice.instance.demote(signal, false), OK);
+    deepEqual([alice.instance.isUnderLease, alice.isReportedHeld], [false, true]);
+  });
+
 test('without a primary, a Redis standby is held while a node may still follow it', async () => {
   const alice = new Alice();
   await alice.view('stopped', 'stopped', { followers: ['bob'] });

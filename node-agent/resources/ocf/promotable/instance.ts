@@ -54,8 +54,8 @@ export class Instance {
   readonly #watchers = new Set<() => void>();
   #probing: Promise<Probe> | undefined;
   #isHeld = false;
-  /** Ends a promotion that is queued behind a start. */
-  #onHeld: (() => void) | undefined;
+  /** For each queued action of a lease, the function that ends it when a start before it is held. */
+  readonly #queued = new Set<() => void>();
 
   /** @throws when its files cannot be made. */
   constructor({ group, node, machine, log, agent, onChange }: InstanceOptions) {
@@ -214,16 +214,10 @@ export class Instance {
 
   /** @param lease the cgroup that the guard kills; left out: every instance may be promoted. */
   promote(signal: AbortSignal, lease?: Cgroup): Promise<Outcome> {
-    // a start that is held waits for the end of the lease
-    if (this.#isHeld) return Promise.resolve(NOT_RUNNING);
-    return new Promise((resolve) => {
-      let isAbandoned = false;
-      this.#onHeld = () => {
-        isAbandoned = true;
-        resolve(NOT_RUNNING);
-      };
-      void this.#change(async () => (isAbandoned ? NOT_RUNNING : this.#promote(signal, lease))).then(resolve);
-    });
+    return this.#changeUnlessHeld(
+      () => this.#promote(signal, lease),
+      async () => NOT_RUNNING,
+    );
   }
 
   async #promote(signal: AbortSignal, lease: Cgroup | undefined): Promise<Outcome> {
@@ -240,13 +234,18 @@ export class Instance {
   /** Leaves it running unpromoted where the agent can. Succeeds only if it is not promoted any more. @param isPlanned nothing has failed. */
   async demote(signal: AbortSignal, isPlanned: boolean): Promise<Outcome> {
     if (this.role !== 'promoted' && !this.isUnderLease) return OK;
-    return this.#change(async () => {
-      const outcome = await this.#demoter.demote(signal, isPlanned);
-      // the demote of heartbeat:pgsql stops the server, which is no failure of the instance; the lease need not wait for the start
-      const wasStopped = this.#parts.runner.lastResult?.state === 'running' && this.role === 'stopped';
-      if (outcome.ok && outcome.warning === undefined && wasStopped) void this.#change(() => this.#restart());
-      return outcome;
-    });
+    return this.#changeUnlessHeld(
+      () => this.#demote(signal, isPlanned),
+      () => this.#parts.runner.kill(),
+    );
+  }
+
+  async #demote(signal: AbortSignal, isPlanned: boolean): Promise<Outcome> {
+    const outcome = await this.#demoter.demote(signal, isPlanned);
+    // the demote of heartbeat:pgsql stops the server, which is no failure of the instance; the lease need not wait for the start
+    const wasStopped = this.#parts.runner.lastResult?.state === 'running' && this.role === 'stopped';
+    if (outcome.ok && outcome.warning === undefined && wasStopped) void this.#change(() => this.#restart());
+    return outcome;
   }
 
   /** Kills it if it is promoted or may be. Of one without processes only the agent's demote is left. */
@@ -279,12 +278,25 @@ export class Instance {
     return done.finally(() => this.#parts.notifier.follow());
   }
 
+  /** For the actions of a lease, which must not queue behind a held start: that waits for the end of the lease. */
+  #changeUnlessHeld(work: () => Promise<Outcome>, ifHeld: () => Promise<Outcome>): Promise<Outcome> {
+    if (this.#isHeld) return ifHeld();
+    return new Promise((resolve) => {
+      const abandon = () => resolve(ifHeld());
+      this.#queued.add(abandon);
+      void this.#change(async () => {
+        if (this.#queued.delete(abandon)) resolve(await work().catch((error: unknown) => fail(textOf(error))));
+        return OK;
+      });
+    });
+  }
+
   async #start(signal: AbortSignal, onHold?: (hold: string) => void): Promise<Outcome> {
     try {
       return await start(this.#parts, signal, (hold) => {
         if (this.#isHeld !== (hold !== '')) queueMicrotask(this.#parts.onChange);
         this.#isHeld = hold !== '';
-        if (this.#isHeld) this.#onHeld?.();
+        if (this.#isHeld) for (const abandon of this.#queued) if (this.#queued.delete(abandon)) abandon();
         onHold?.(hold);
       });
     } finally {
