@@ -57,6 +57,8 @@ export class DrbdAttendance implements Attendance {
   #readMs = Number.NEGATIVE_INFINITY;
   #raisedMs = Number.NEGATIVE_INFINITY;
   #raiseProblem: string | undefined;
+  /** A `drbdadm up` has failed, and the resource has not tried to connect since. */
+  #isUpIncomplete = false;
   #meeting: Meeting = 'unknown';
   #connectedMs = Number.NEGATIVE_INFINITY;
   /** Looks run one after the other, so the last report is the newest. */
@@ -91,6 +93,11 @@ export class DrbdAttendance implements Attendance {
     this.#unlisten();
   }
 
+  /** `drbdadm up` attaches the disk and then connects, so a failure can leave the resource StandAlone. */
+  upFailed(): void {
+    this.#isUpIncomplete = true;
+  }
+
   /** Joins a look that is queued, because that one will see the present state. */
   look(): Promise<boolean> {
     if (this.#queued !== undefined) return this.#queued;
@@ -123,8 +130,8 @@ export class DrbdAttendance implements Attendance {
       known = await this.#read();
       seen = await drbd.snapshot(QUICK);
     }
-    if ('state' in seen && this.#isRefused(seen.state.resources[name], known) && (await this.#connect()))
-      seen = await drbd.snapshot(QUICK);
+    const cause = 'state' in seen ? this.#causeToConnect(seen.state.resources[name], known) : undefined;
+    if (cause !== undefined && (await this.#connect(cause))) seen = await drbd.snapshot(QUICK);
     if (this.#ended) return false;
     this.#unseen = 'problem' in seen ? this.#unseen + 1 : 0;
     // one failed look (a command that timed out) says nothing about the copy, so the last report stands
@@ -235,14 +242,24 @@ export class DrbdAttendance implements Attendance {
     );
   }
 
+  #causeToConnect(resource: DrbdResourceState | undefined, known: Known): string | undefined {
+    if (resource === undefined || isHalfUp(resource)) return undefined;
+    this.#isUpIncomplete &&= Object.values(resource.connections).every(
+      ({ connection, splitBrain, diverged }) => connection === 'StandAlone' && !splitBrain && !diverged,
+    );
+    if (this.#isUpIncomplete) return 'drbdadm up has failed before it connected';
+    return this.#isRefused(resource, known) ? 'has refused its peer' : undefined;
+  }
+
   /** @returns whether it succeeded now. */
-  async #connect(): Promise<boolean> {
+  async #connect(cause: string): Promise<boolean> {
     const { drbd, name, log } = this.#options;
     if (performance.now() - this.#connectedMs < COPY_LOOK_MS / 2) return false;
     this.#connectedMs = performance.now();
     const connected = await drbd.adm(['connect', name]);
     const said = connected.code === 0 ? 'connected anew' : drbdTrouble(name, connected).reason;
-    log.info(`drbd ${name}: has refused its peer; ${said}`);
+    log.info(`drbd ${name}: ${cause}; ${said}`);
+    if (connected.code === 0) this.#isUpIncomplete = false;
     return connected.code === 0;
   }
 
@@ -259,6 +276,7 @@ export class DrbdAttendance implements Attendance {
         `drbd ${name}: ${problem === undefined ? 'brought up' : `could not be brought up: ${problem}`}`,
       );
     this.#raiseProblem = problem;
+    this.#isUpIncomplete = problem !== undefined;
     return problem === undefined;
   }
 }

@@ -309,6 +309,21 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
       assert.match(seen()?.problem ?? '', /drbdadm create-md r0/);
     });
 
+    for (const by of ['the agent', 'a start'])
+      it(`connects once after a drbdadm up by ${by} has attached the disk and then failed`, async () => {
+        const fake = fakeDrbd();
+        const alone = { connection: 'StandAlone', peerDisk: 'DUnknown', peerRole: 'Unknown' };
+        fake.obeys(alone);
+        fake.knowsNothing();
+        const attach = `cat > "$1/state" <<'END'\n${events84(alone).join('\n')}\nEND\n`;
+        fake.answers('up', by === 'a start' ? 'exit 0' : `${attach}exit 20`);
+        const { resource, attendance } = await attended(fake);
+        fake.answers('up', `${attach}exit 20`);
+        if (by === 'a start') await resource.start(signal());
+        for (let probes = 0; probes < 2; probes++) await attendance.look();
+        assert.equal(fake.log.filter((line) => line === 'drbdadm connect r0').length, 1);
+      });
+
     it('what was made and then failed is brought up again; what has lost its disk is not', async () => {
       const fake = fakeDrbd();
       fake.shows(events84({ disk: 'Diskless', connection: 'StandAlone', peerDisk: 'DUnknown' }));

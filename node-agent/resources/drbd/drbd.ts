@@ -53,7 +53,7 @@ export class DrbdResource implements Resource {
   readonly #group: GroupCgroup;
   readonly #drbd: Drbd;
   readonly #watch: DrbdWatch;
-  #attendance: Attendance | undefined;
+  #attendance: DrbdAttendance | undefined;
   #promoting = false;
   /** A forced stop has detached its disk: it has to be taken down and up again before it can be used. */
   #apart = false;
@@ -204,6 +204,7 @@ export class DrbdResource implements Resource {
     if (seen.resource !== undefined && !isHalfUp(seen.resource)) return { ok: true, fresh: false };
     const result = await this.#adm(['up', this.#name], signal);
     if (result.code === 0) return { ok: true, fresh: true };
+    this.#attendance?.upFailed();
     // the attendance may have brought it up meanwhile
     const again = await this.#see({ signal });
     if ('resource' in again && again.resource !== undefined && !isHalfUp(again.resource))
