@@ -1,12 +1,15 @@
 /** What an operator does to a replicated database: planned changes of the primary, pauses, and documents. */
-import { deepEqual, equal, match } from 'node:assert/strict';
+import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import { declare } from '../../../schemas/resources/index.ts';
 import type { CoordinatorEvent } from '../events.ts';
 import { declaredThings } from '../leases/things.ts';
 import { withDurable } from '../records.ts';
 import { ClusterWithDatabase, type DatabaseOptions, databaseDocument } from '../testing/database.ts';
+import { FAILOVER_SECONDS } from '../testing/failover.ts';
 import { obstacleToPromotion } from './changes.ts';
+import { isDatabase } from './databases.ts';
+import { awaitsSuccessor } from './rolling.ts';
 
 /** Both standbys replicate, three seconds behind the primary. */
 function lagging(options: DatabaseOptions = {}): ClusterWithDatabase {
@@ -131,6 +134,21 @@ test('under manual failover a restart of the instances waits for a move of a pri
   cluster.until(() => cluster.server('alice').run === 2 && cluster.primary !== '');
   deepEqual(cluster.history, ['alice bob', 0]);
 });
+
+for (const agent of ['heartbeat:redis', 'heartbeat:pgsql'])
+  test(`after a restore and without a primary, a restart spares an instance of ${agent} whose probe fails only if it is Redis`, () => {
+    const cluster = new ClusterWithDatabase({ persistence: 'none' });
+    const resources = [declare({ type: 'ocf', agent, params: {}, promotable: true })];
+    cluster.state = withDurable(cluster.state, { config: databaseDocument({}, { resources }) });
+    cluster.handle({ type: 'group-stop', group: 'db', operation: 'stop' });
+    cluster.finish('stop');
+    cluster.server('alice').error = 'too many connections';
+    cluster.restore();
+    cluster.runSeconds(FAILOVER_SECONDS);
+    const database = cluster.group('pg');
+    ok(isDatabase(database));
+    equal(awaitsSuccessor(cluster.state, database, 'alice', cluster.now), agent === 'heartbeat:redis');
+  });
 
 test('without a primary a restart of the instances spares data that is only in memory', () => {
   const cluster = new ClusterWithDatabase({ persistence: 'none' });

@@ -1,4 +1,5 @@
 /** When a rolling change may take down the primary, and when it, a drain or a document may take down an instance whose data is only in memory. */
+import { promotableOf } from '../../../schemas/document/promotion.ts';
 import { CATCH_UP_MS } from '../../../schemas/limits.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { handsOff } from '../operations/pause.ts';
@@ -61,7 +62,14 @@ function mayHaveLastCopy(state: ClusterState, database: Database, node: string, 
   const primary = primaryOf(roles);
   if (primary !== undefined && isRunning(state, database, primary, now)) return false;
   const { role, probe } = roles.members[node] ?? {};
-  return role !== 'stopped' && (probe?.copy?.is ?? 'empty') !== 'empty' && isOnlyInMemory(roles, node);
+  if (role === 'stopped' || probe === undefined) return false;
+  // after a restore nothing is known of it until a probe succeeds
+  if (probe.persistence === undefined) return isRedis(state, database);
+  return (probe.copy?.is ?? 'empty') !== 'empty' && isOnlyInMemory(roles, node);
+}
+
+function isRedis({ durable }: ClusterState, { name }: Database): boolean {
+  return promotableOf(durable.config?.groups[name])?.agent.endsWith(':redis') === true;
 }
 
 /** Of the nodes whose instances are to be stopped, one that may have writes in its memory that no other instance has. */
