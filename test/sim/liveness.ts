@@ -48,6 +48,12 @@ function isMute(cluster: Cluster, node: string): boolean {
   return isAbsent(cluster, node) || isOlder || cluster.clones.some((host) => host.node === node);
 }
 
+/** True if the instance on this node must not start: it could wipe a replica, or it has crashed and needs the repair that `status` names. */
+function isInstanceBlocked({ coordinator }: Cluster, node: string): boolean {
+  const member = coordinator.state?.durable.groups.store?.roles?.members[node];
+  return member?.isHeld === true || member?.probe?.condition?.kind === 'crashed';
+}
+
 /** Whether this objection keeps a group from a node for good reason. @param owner who had it last. */
 function excuses(cluster: Cluster, node: string, owner: string | undefined, reason: Reason): boolean {
   switch (reason.rule) {
@@ -62,6 +68,7 @@ function excuses(cluster: Cluster, node: string, owner: string | undefined, reas
       return owner !== undefined;
     case 'refuses':
       if (reason.abstains !== undefined) return reason.rejoined === true || isMute(cluster, reason.abstains);
+      if (reason.resource === 'with: store' && isInstanceBlocked(cluster, node)) return true;
       // a database judges its copies itself (databases/ledger.ts)
       return (
         reason.promotion === true ||

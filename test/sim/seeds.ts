@@ -125,4 +125,20 @@ export const FAILED: readonly FailedSeed[] = [
     database: true,
   },
   { bug: 'after a change to a longer lease, a late answer extended the lease and not the guard', seed: 317_016 },
+  {
+    bug: 'a late answer began the rest of a lease again after its pause, and two nodes ran the group',
+    seed: 358_018,
+    database: true,
+  },
+  {
+    bug: 'the demote of a primary that had crashed in a pause waited behind its held start',
+    seed: 381_025,
+    database: true,
+  },
+  {
+    bug: 'after a restore a rolling change stopped the last copy of Redis, whose probe failed',
+    seed: 350_014,
+    database: true,
+  },
+  { bug: 'after a restore nobody released the superseded lease of a removed group', seed: 384_024, edited: true },
 ];
