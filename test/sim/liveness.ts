@@ -9,6 +9,8 @@ import { isObjection } from '../../schemas/words/reasons.ts';
 import { isServed } from '../../schemas/words/takeover.ts';
 import { missingSinceRestore } from '../../worker/decide/leases/history.ts';
 import { startBlocker } from '../../worker/decide/operations/pause.ts';
+import { isDatabase } from '../../worker/decide/roles/databases.ts';
+import { startHeldFor } from '../../worker/decide/roles/eligibility.ts';
 import { waitReasons } from '../../worker/decide/status/group-state.ts';
 import { statusOf } from '../../worker/decide/status/status.ts';
 import type { Cluster } from './cluster.ts';
@@ -50,8 +52,11 @@ function isMute(cluster: Cluster, node: string): boolean {
 
 /** True if the instance on this node must not start: it could wipe a replica, or it has crashed and needs the repair that `status` names. */
 function isInstanceBlocked({ coordinator }: Cluster, node: string): boolean {
-  const member = coordinator.state?.durable.groups.store?.roles?.members[node];
-  return member?.isHeld === true || member?.probe?.condition?.kind === 'crashed';
+  const { state } = coordinator;
+  const store = state?.durable.groups.store;
+  if (state === undefined || !isDatabase(store)) return false;
+  const hasCrashed = store.roles.members[node]?.probe?.condition?.kind === 'crashed';
+  return hasCrashed || startHeldFor(state, store, node, coordinator.wall()).length > 0;
 }
 
 /** Whether this objection keeps a group from a node for good reason. @param owner who had it last. */

@@ -1,6 +1,6 @@
 /**
  * Looks after a DRBD replica on every node: brings it up where the kernel does not know it, and reports its state after each change. Never
- * promotes it, and never reconnects it after a split brain or a manual disconnect.
+ * promotes it. After a split brain or a manual disconnect it stays StandAlone; after a failed `drbdadm up` it is connected once.
  */
 import { COPY_LOOK_MS } from '../../../schemas/limits.ts';
 import type { Log, RunResult } from '../../system/index.ts';
@@ -244,9 +244,7 @@ export class DrbdAttendance implements Attendance {
 
   #causeToConnect(resource: DrbdResourceState | undefined, known: Known): string | undefined {
     if (resource === undefined || isHalfUp(resource)) return undefined;
-    this.#isUpIncomplete &&= Object.values(resource.connections).every(
-      ({ connection, splitBrain, diverged }) => connection === 'StandAlone' && !splitBrain && !diverged,
-    );
+    this.#isUpIncomplete &&= Object.values(resource.connections).every(({ connection }) => connection === 'StandAlone');
     if (this.#isUpIncomplete) return 'drbdadm up has failed before it connected';
     return this.#isRefused(resource, known) ? 'has refused its peer' : undefined;
   }

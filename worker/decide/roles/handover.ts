@@ -188,8 +188,16 @@ export function successorProblem(
   if (failure !== undefined || !isDatabase(instances)) return failure;
   if (!awaitsSuccessor(state, instances, node, now)) return moveProblem(state, instances, node, now);
   const { members } = instances.roles;
-  if (hasLastCopy(state, instances, node, now) && promoterOf(state, instances.name)?.desired !== 'started')
-    return `its data is only in memory, and there is no primary; \`holdfast group stop ${instances.name}\` gives it up`;
+  if (hasLastCopy(state, instances, node, now)) {
+    const { persistence, error } = members[node]?.probe ?? {};
+    const giveUp = `\`holdfast group stop ${instances.name}\` gives it up`;
+    if (persistence === undefined)
+      return (
+        error && `its probe fails (${error}), so its data may be only in memory, and there is no primary; ${giveUp}`
+      );
+    if (promoterOf(state, instances.name)?.desired !== 'started')
+      return `its data is only in memory, and there is no primary; ${giveUp}`;
+  }
   const standbys = Object.keys(members).filter((other) => other !== node && isRunning(state, instances, other, now));
   if (standbys.length === 0)
     return members[node]?.probe?.persistence === 'none'

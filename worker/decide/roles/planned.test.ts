@@ -9,6 +9,7 @@ import { ClusterWithDatabase, type DatabaseOptions, databaseDocument } from '../
 import { FAILOVER_SECONDS } from '../testing/failover.ts';
 import { obstacleToPromotion } from './changes.ts';
 import { isDatabase } from './databases.ts';
+import { successorProblem } from './handover.ts';
 import { awaitsSuccessor } from './rolling.ts';
 
 /** Both standbys replicate, three seconds behind the primary. */
@@ -148,6 +149,8 @@ for (const agent of ['heartbeat:redis', 'heartbeat:pgsql'])
     const database = cluster.group('pg');
     ok(isDatabase(database));
     equal(awaitsSuccessor(cluster.state, database, 'alice', cluster.now), agent === 'heartbeat:redis');
+    const problem = successorProblem(cluster.state, database, 'alice', cluster.now) ?? '';
+    equal(problem.startsWith('its probe fails (too many connections)'), agent === 'heartbeat:redis');
   });
 
 test('without a primary a restart of the instances spares data that is only in memory', () => {
