@@ -24,8 +24,8 @@ export const PAUSED: readonly Mutant[] = [
     rule: 'O6',
     guard: 'a lease rests no longer than the request has named, so than the coordinator has on record',
     file: AGENT,
-    find: '  if (named === undefined) return { lease: { ...lease, rest: next }, soon: true };\n  const untilMs = Math.min(pausedUntilMs, request.sentMs + named);',
-    replace: '  const untilMs = Math.min(pausedUntilMs, request.sentMs + (named ?? pausedMs));',
+    find: '  if (namedMs === undefined) return { lease: { ...lease, rest: next }, soon: true };\n  const untilMs = Math.min(pausedUntilMs, namedMs);',
+    replace: '  const untilMs = Math.min(pausedUntilMs, namedMs ?? pausedUntilMs);',
     why: 'the owner relies on a pause of which a coordinator that restarts knows nothing',
     check: [
       AGENT_TEST,
@@ -51,6 +51,16 @@ export const PAUSED: readonly Mutant[] = [
     replace: 'Math.ceil(rest.pausedUntilMs - nowMs)',
     why: 'the agent dies, its guard leaves the group alone for another hour, and another node starts it',
     check: [AGENT_TEST, 'ends as any other when the pause is over, but is named until the guard knows that'],
+  },
+  {
+    name: 'rest/named-later',
+    rule: 'O6',
+    guard: 'a lease rests no longer than any later request has named',
+    file: AGENT,
+    find: '[request, ...requests.values()]',
+    replace: '[request]',
+    why: 'the owner relies on a rest that its next report has ended or shortened',
+    check: [AGENT_TEST, 'rests for no longer by a late answer when a later request has named a shorter rest'],
   },
   {
     name: 'rest/overtaken',

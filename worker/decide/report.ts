@@ -43,8 +43,8 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
     return { state: identity.state, effects: identity.effects, verdicts: { ...noVerdicts, problem: identity.problem } };
 
   const known = before.volatile.nodes[report.node];
-  // of the first report to this instance nobody knows whether a later one was sent before
-  const isOld = known?.incarnation !== report.incarnation || overtaken(before, report);
+  // until a report answers this instance, an earlier instance may have handled a later one
+  const isOld = known?.incarnation !== report.incarnation || !known.hasTold || overtaken(before, report);
   let state = endRests(identity.state, report, isOld, now);
   const effects: Effect[] = [...identity.effects];
   const grants: Grant[] = [];
@@ -178,7 +178,7 @@ function onRenewal(
   const problem = renewalProblem(group?.lease ?? null, report.node, report.incarnation, held.epoch);
   if (problem !== undefined || group === undefined || group.lease === null)
     return { state: before, problem: problem ?? 'the group is unknown' };
-  const leaseMs = countedLeaseMs(before, group.lease, report);
+  const leaseMs = countedLeaseMs(before, group.lease, report, isOld);
   const { suspectSince, expired } = group.lease;
   // C6: an owner names the voters when the epoch is on its disk
   const confirmedAt = group.lease.confirmedAt ?? (held.voters === undefined ? null : now);

@@ -135,6 +135,24 @@ describe('the lease of a paused group', () => {
     deepEqual([told(keeper), keeper.lease?.rest], [[], undefined]);
   });
 
+  /** @param pausedMs of the answer to the first of two requests, which the coordinator handles last. */
+  function assertNoLongerRest(pausedMs?: number): void {
+    const keeper = owner();
+    paused(keeper);
+    const [first, second] = [keeper.sends(), keeper.sends()];
+    hears(keeper, pausedMs, first);
+    const untilMs = told(keeper)[0]?.deadlineMs ?? 0;
+    guardHas(keeper, untilMs);
+    keeper.sends();
+    hears(keeper, HOUR, second);
+    deepEqual([told(keeper), keeper.lease?.rest?.guardMs], [[], untilMs]);
+  }
+
+  test('does not rest by a late answer when a later request has named no rest', () => assertNoLongerRest());
+
+  test('rests for no longer by a late answer when a later request has named a shorter rest', () =>
+    assertNoLongerRest(60_000));
+
   test('is lost at once when the coordinator refuses it', () => {
     const keeper = owner();
     paused(keeper);

@@ -63,13 +63,28 @@ export function onPauseTold(
     };
   }
   const pausedUntilMs = request.sentMs + pausedMs;
-  const named = request.rests[group];
+  const namedMs = namedUntil(state, request, group);
   const next: Rest = { askedMs: 0, guardMs: 0, isConfirmed: false, ...rest, pausedUntilMs };
-  if (named === undefined) return { lease: { ...lease, rest: next }, soon: true };
-  const untilMs = Math.min(pausedUntilMs, request.sentMs + named);
+  if (namedMs === undefined) return { lease: { ...lease, rest: next }, soon: true };
+  const untilMs = Math.min(pausedUntilMs, namedMs);
   if (next.isConfirmed && Math.abs(untilMs - next.guardMs) <= SAME_END_MS) return { lease: { ...lease, rest: next } };
   const guardMs = Math.max(next.guardMs, untilMs);
   return { lease: { ...lease, rest: { ...next, askedMs: untilMs, guardMs, isConfirmed: false } }, untilMs };
+}
+
+/**
+ * The earliest end of the rest that this request or a later one names; undefined: one of them names none. The coordinator keeps the time of the newest
+ * report, whichever it has answered last.
+ */
+function namedUntil({ requests }: KeepState, request: Request, group: string): number | undefined {
+  let untilMs = Number.POSITIVE_INFINITY;
+  for (const { number, sentMs, rests } of [request, ...requests.values()]) {
+    if (number < request.number) continue;
+    const forMs = rests[group];
+    if (forMs === undefined) return undefined;
+    untilMs = Math.min(untilMs, sentMs + forMs);
+  }
+  return untilMs;
 }
 
 /** The guard has confirmed what it was asked. */

@@ -93,10 +93,16 @@ describe('a node that abstains from the lease of a lost owner', () => {
 
   test('is free when the owner’s machine reports anew, and its quarantine is over', () => {
     const { cluster, told } = afterOutage();
-    cluster.report('alice', { incarnation: 'alice-2', quarantineMs: 2_000 });
+    cluster.report('alice', { incarnation: 'alice-2', epochs: { db: 1 }, quarantineMs: 2_000 });
     equal(told().over, undefined);
     cluster.wait(2_001, ['bob', 'alice']);
     equal(told().over?.length, 1);
+  });
+
+  test('is not freed by a late report of an earlier incarnation, which lacks the epoch', () => {
+    const { cluster, told } = afterOutage();
+    equal(cluster.report('alice', { incarnation: 'alice-0', epochs: {} }).problem, undefined);
+    equal(told().over, undefined);
   });
 
   test('is not free while something of the group is left there, whatever people call that group by now', () => {
@@ -107,9 +113,9 @@ describe('a node that abstains from the lease of a lost owner', () => {
     equal(db?.name, 'db');
     cluster.state = { ...cluster.state, durable: { ...cluster.state.durable, config: named, groups } };
     const leftovers = [{ group: 'db', resource: 'ip', reason: 'its stop has not ended yet' }];
-    cluster.report('alice', { incarnation: 'alice-2', leftovers });
+    cluster.report('alice', { incarnation: 'alice-2', epochs: { db: 1 }, leftovers });
     equal(cluster.report('bob', { abilities, abstained }).over, undefined);
-    cluster.report('alice', { incarnation: 'alice-2', leftovers: [] });
+    cluster.report('alice', { incarnation: 'alice-2', epochs: { db: 1 }, leftovers: [] });
     equal(cluster.report('bob', { abilities, abstained }).over?.length, 1);
   });
 

@@ -41,7 +41,8 @@ function isOver(state: ClusterState, group: GroupRecord | undefined, told: Absta
   // an owner of a later epoch ends it by its own ask, together with the promise
   if (lease.provenDeadAt !== null && (lease.epoch === epoch || (lease.epoch > epoch && lease.confirmedAt !== null)))
     return true;
-  const isSameMachine = lease.incarnation === incarnation ? lease.barred[owner] === undefined : hasEpoch;
+  // a late report of an earlier incarnation lacks the epoch too
+  const isSameMachine = hasEpoch && (lease.incarnation !== incarnation || lease.barred[owner] === undefined);
   return isSameMachine && isReplaced(state, group.name, told, now);
 }
 

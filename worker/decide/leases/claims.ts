@@ -10,7 +10,7 @@ import { alreadyRunning } from '../placement/already-running.ts';
 import { withGroup, withLease, withRenewal } from '../records.ts';
 import type { ClusterState, GroupRecord, Lease } from '../state.ts';
 import { claimRefusal, isRepeated, successors } from './grant-conditions.ts';
-import { countedLeaseMs, freedom, lastHeldAt, nextEpoch, timingOf } from './lease.ts';
+import { freedom, lastHeldAt, nextEpoch, timingOf } from './lease.ts';
 import { baseAfter, firstVoters, newestVoters } from './voters.ts';
 
 type ClaimAnswer = Outcome & {
@@ -36,7 +36,7 @@ export function onClaim(
     // it counts as a renewal, so the wait of others starts anew
     const renewed = withRenewal(before, group.name, now);
     const { lease } = group;
-    const leaseMs = countedLeaseMs(before, lease, report);
+    const leaseMs = Math.max(lease.leaseMs, report.leaseMs);
     const same = lease.suspectSince === null && lease.leaseMs === leaseMs && lease.expired !== true;
     const state = same ? renewed : withLease(renewed, group, { suspectSince: null, leaseMs, expired: false });
     return { state, effects: [], grant: grantOf(lease, group.name) };

@@ -379,6 +379,14 @@ describe('the length of a lease', () => {
     equal(cluster.lease().leaseMs, long);
   });
 
+  test('is not shortened by an overtaken report or claim of the same configuration, as before an agent ends', () => {
+    const cluster = TestCluster.running('alice');
+    cluster.renew('alice', 1, { leaseMs: long, sentMs: 20 });
+    cluster.renew('alice', 1, { leaseMs, sentMs: 10 });
+    cluster.claim('alice', {}, { leaseMs, sentMs: 5 });
+    equal(cluster.lease().leaseMs, long);
+  });
+
   test('is shortened by a report of the present configuration', () => {
     const cluster = TestCluster.running('alice');
     cluster.renew('alice', 1, { leaseMs: long });

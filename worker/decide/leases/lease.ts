@@ -164,8 +164,8 @@ export function unknownVoters(owner: string, version: number): Pick<Lease, 'vote
   return { voters: { version, names: [owner] }, pendingVoters: [owner] };
 }
 
-/** The longest L that the owner may count by. A report by an older configuration may be late, so it does not shorten L. */
-export function countedLeaseMs(state: ClusterState, lease: Lease, report: Report): number {
-  if (documentRevision(report.revision) === state.durable.revision) return report.leaseMs;
+/** The longest L that the owner may count by. A report that may be late, as one by an older configuration, does not shorten L. */
+export function countedLeaseMs(state: ClusterState, lease: Lease, report: Report, isOld: boolean): number {
+  if (!isOld && documentRevision(report.revision) === state.durable.revision) return report.leaseMs;
   return Math.max(lease.leaseMs, report.leaseMs);
 }

@@ -327,4 +327,16 @@ describe('what is on record', () => {
     cluster.names(HOUR, { sentMs: 7 });
     equal(cluster.lease().rest?.forMs, HOUR, 'its answer may still come');
   });
+
+  test('is not shortened after a restart of the coordinator, until a report has answered the new instance', () => {
+    const cluster = new Paused();
+    cluster.names(HOUR, { sentMs: 10 });
+    cluster.restart('i2');
+    const late = { epochs: {}, newestOnly: true, coordinator: { generation: 1, instance: 'i1' } } as const;
+    for (const sentMs of [5, 5, 6]) cluster.names(undefined, { ...late, sentMs });
+    equal(cluster.lease().rest?.forMs, HOUR);
+    const coordinator = { generation: cluster.state.durable.generation, instance: 'i2' };
+    for (const sentMs of [20, 21]) cluster.names(undefined, { ...late, coordinator, sentMs });
+    equal(cluster.lease().rest, undefined);
+  });
 });
