@@ -333,7 +333,9 @@ function onReply(before: KeepState, reply: Reply, nowMs: number): KeepOutcome {
     state = outcome.state;
     effects.push(...outcome.effects);
   };
-  const config = reply.config !== undefined && isNewer(before, reply, reply.config) ? reply.config : undefined;
+  // C8: the next instance may have been told that this node lacks what an outdated configuration names
+  const config =
+    !outdated && reply.config !== undefined && isNewer(before, reply, reply.config) ? reply.config : undefined;
   // before any order to stop: by the new configuration another group may take over what runs
   if (config !== undefined) effects.push({ kind: 'configure', config });
   for (const answer of reply.leases)

@@ -254,6 +254,14 @@ describe('a change of the lease’s length', () => {
     equal(keeper.sends().leaseMs, LEASE_PROFILES.wan.leaseMs);
   });
 
+  test('no configuration is put in force by an answer of an earlier start of the coordinator (C8)', () => {
+    const keeper = new Keeper();
+    const [first, second] = [keeper.sends(), keeper.sends()];
+    keeper.answered(second, { generation: 2, instance: 'i2' });
+    keeper.answered(first, { config: configOf(T, 2) });
+    equal(keeper.kinds.includes('configure'), false);
+  });
+
   test('an older configuration is not put in force again by an answer that was overtaken (C8)', () => {
     const keeper = new Keeper();
     const [first, second] = [keeper.sends(), keeper.sends()];

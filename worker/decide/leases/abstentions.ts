@@ -166,7 +166,7 @@ export function objectionByAbstention(
   const detail = `${owner} may run it alone since the coordinator was away`;
   // a boot of the machine that is known to be the owner's would have ended the abstention
   const isRejoined =
-    isReplaced(state, group.name, told, now) ||
+    (isReplaced(state, group.name, told, now) && liveNode(state, owner)?.epochs !== undefined) ||
     (group.lease?.incarnation === told.incarnation && group.lease.barred[owner] !== undefined);
   return { rule: 'refuses', resource: group.name, detail, abstains: owner, ...(isRejoined ? { rejoined: true } : {}) };
 }

@@ -192,9 +192,9 @@ export function successorProblem(
     const { persistence, error } = members[node]?.probe ?? {};
     const giveUp = `\`holdfast group stop ${instances.name}\` gives it up`;
     if (persistence === undefined)
-      return (
-        error && `its probe fails (${error}), so its data may be only in memory, and there is no primary; ${giveUp}`
-      );
+      return error === undefined
+        ? undefined
+        : `its probe fails (${error}), so its data may be only in memory, and there is no primary; ${giveUp}`;
     if (promoterOf(state, instances.name)?.desired !== 'started')
       return `its data is only in memory, and there is no primary; ${giveUp}`;
   }

@@ -5,6 +5,7 @@ import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import type { InstanceRole, Role, RoleView } from '../../../schemas/wire/roles.ts';
 import { groupOfLease } from '../documents/group-names.ts';
+import { overtaken } from '../identity.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { inForce, maintenance } from '../operations/pause.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
@@ -27,7 +28,9 @@ interface Subject {
 
 /** Only a node that reports roles gets any, so an older agent never does. C7: not before the node has had the chance to show that this data is old. */
 export function rolesFor(state: ClusterState, report: Report, now: number): Pick<Reply, 'roles'> {
-  if (state.volatile.nodes[report.node]?.epochsKnown !== true) return {};
+  const live = state.volatile.nodes[report.node];
+  // `mayFollow` is stored only with the roles of a current report
+  if (live?.epochsKnown !== true || !live.hasTold || overtaken(state, report)) return {};
   const views = (report.roles ?? []).flatMap(({ group }) => viewOf(state, group, report, now) ?? []);
   return views.length === 0 ? {} : { roles: views };
 }

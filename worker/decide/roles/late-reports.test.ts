@@ -1,0 +1,47 @@
+/** A report that arrives after a later one changes no stored role, and gets no view. */
+import { deepEqual, equal, ok } from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Report } from '../../../schemas/wire/report.ts';
+import type { CoordinatorEvent } from '../events.ts';
+import { ClusterWithDatabase } from '../testing/database.ts';
+import { FAILOVER_SECONDS } from '../testing/failover.ts';
+import { rolesFor } from './view.ts';
+
+const lastReports = new Map<string, Report>();
+
+class Recorded extends ClusterWithDatabase {
+  override handle(event: CoordinatorEvent) {
+    if (event.type !== 'report' || event.report.sentMs !== undefined) return super.handle(event);
+    const report = { ...event.report, sentMs: this.now };
+    lastReports.set(report.node, report);
+    return super.handle({ ...event, report });
+  }
+}
+
+function lastReport(node: string): Report {
+  const report = lastReports.get(node);
+  ok(report);
+  return report;
+}
+
+test('after a restart of the coordinator, a late report does not bring a synchronous standby back', () => {
+  const cluster = new Recorded({ persistence: 'crash' });
+  cluster.synchronous = ['bob'];
+  cluster.runSeconds(3);
+  const late = lastReport('alice');
+  cluster.standbys({ link: 'down' });
+  cluster.synchronous = [];
+  cluster.runSeconds(2);
+  cluster.crash('alice');
+  cluster.restart();
+  cluster.handle({ type: 'report', report: late });
+  cluster.runSeconds(2 * FAILOVER_SECONDS);
+  deepEqual(cluster.history, ['alice', 0]);
+});
+
+test('an overtaken report gets no view, which could name a primary that the node is not recorded to follow', () => {
+  const cluster = new Recorded();
+  const report = lastReport('carol');
+  equal(rolesFor(cluster.state, report, cluster.now).roles?.length, 1);
+  deepEqual(rolesFor(cluster.state, { ...report, sentMs: cluster.now - 60_000 }, cluster.now), {});
+});
