@@ -57,8 +57,7 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
   run(learnEpochs(state, report, now));
   if (!overtaken(before, report)) {
     run(onCopies(state, report, now));
-    // a report that does not answer this instance may be older than the stored roles
-    if (state.volatile.nodes[report.node]?.hasTold === true) run(onRoles(state, report, now));
+    run(onRoles(state, report, now));
     state = onAbstained(state, report, now);
     state = withDisks(state, report);
   }

@@ -225,6 +225,8 @@ export interface NodeRecord {
   readonly copies?: readonly Copy[];
   /** The last report in which a peer was behind. An earlier one that arrives after a restart of the coordinator must not undo it. */
   readonly behindAt?: { readonly incarnation: string; readonly sentMs: number };
+  /** The last report that changed the stored roles of a database, for the same reason. */
+  readonly rolesAt?: { readonly incarnation: string; readonly sentMs: number };
   /** The UUIDs and WWNs of the disks that the document names. Left out: it has reported none. */
   readonly disks?: readonly Disk[];
   readonly agentVersion: string | null;

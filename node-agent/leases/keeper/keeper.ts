@@ -305,7 +305,9 @@ function onReply(before: KeepState, reply: Reply, nowMs: number): KeepOutcome {
 
   const effects: KeepEffect[] = [];
   if (wasAway(before, nowMs)) effects.push({ kind: 'reconnected', awayMs: nowMs - before.lastAnswerMs });
-  const told = reply.tellEpochs !== true && (request.toldEpochs || before.epochsKnownBy === reply.instance);
+  // C7: an instance that seems outdated may run on restored data, and learns the later generation with the epochs
+  const told =
+    !outdated && reply.tellEpochs !== true && (request.toldEpochs || before.epochsKnownBy === reply.instance);
   let state: KeepState = {
     ...before,
     unanswered: 0,

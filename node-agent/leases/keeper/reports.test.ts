@@ -262,6 +262,15 @@ describe('a change of the lease’s length', () => {
     equal(keeper.kinds.includes('configure'), false);
   });
 
+  test('an instance whose answer seems outdated is told the later generation, as its data may be restored (C7)', () => {
+    const keeper = new Keeper();
+    keeper.answered(keeper.sends(), { generation: 2, instance: 'restored' });
+    const [late, second] = [keeper.sends(), keeper.sends()];
+    keeper.answered(late, { generation: 3, instance: 'i3' });
+    keeper.answered(second, { generation: 2, instance: 'restored' });
+    deepEqual(keeper.sends().coordinator, { generation: 3, instance: 'i3' });
+  });
+
   test('an older configuration is not put in force again by an answer that was overtaken (C8)', () => {
     const keeper = new Keeper();
     const [first, second] = [keeper.sends(), keeper.sends()];

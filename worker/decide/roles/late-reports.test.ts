@@ -39,6 +39,24 @@ test('after a restart of the coordinator, a late report does not bring a synchro
   deepEqual(cluster.history, ['alice', 0]);
 });
 
+test('after a restart of the coordinator, the first report counts although it is the last', () => {
+  const cluster = new Recorded({ persistence: 'crash' });
+  cluster.synchronous = ['bob'];
+  cluster.runSeconds(3);
+  cluster.standbys({ link: 'down' });
+  cluster.cutOff('alice');
+  cluster.runSeconds(1);
+  const { position } = cluster.server('alice').data;
+  const { roles: [role] = [], ...before } = lastReport('alice');
+  const sample = { ...role.replication.sample, position, synchronous: [] };
+  const roles = [{ ...role, replication: { ...role.replication, sample } }];
+  cluster.crash('alice');
+  cluster.restart();
+  cluster.handle({ type: 'report', report: { ...before, roles, epochs: undefined, sentMs: cluster.now } });
+  cluster.runSeconds(2 * FAILOVER_SECONDS);
+  deepEqual(cluster.history, ['alice', 0]);
+});
+
 test('an overtaken report gets no view, which could name a primary that the node is not recorded to follow', () => {
   const cluster = new Recorded();
   const report = lastReport('carol');

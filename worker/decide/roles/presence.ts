@@ -1,6 +1,7 @@
 /** Which instances of a database can be asked, and which nodes have a copy of its data. */
 
 import { PROMOTES } from '../../../schemas/wire/abilities.ts';
+import type { Report } from '../../../schemas/wire/report.ts';
 import { leaseName } from '../documents/group-names.ts';
 import { isGone } from '../leases/liveness.ts';
 import type { ClusterState } from '../state.ts';
@@ -84,4 +85,10 @@ export function presumedCopies(state: ClusterState, database: Database): string[
 /** The copies that a node's own has to be compared with after a crash. */
 export function rivalCopies(state: ClusterState, database: Database, node: string): string[] {
   return [...otherCopies(state, database, node), ...droppedCopies(state, database).filter((one) => one !== node)];
+}
+
+/** True if a later report of this node has changed the stored roles. Unlike `overtaken`, this outlasts a restart of the coordinator. */
+export function precedesStoredRoles({ durable }: ClusterState, { node, incarnation, sentMs }: Report): boolean {
+  const newest = durable.nodes[node]?.rolesAt;
+  return newest?.incarnation === incarnation && sentMs !== undefined && sentMs < newest.sentMs;
 }

@@ -18,15 +18,17 @@ import {
 import { groupOfLease } from '../documents/group-names.ts';
 import type { Effect, Outcome } from '../events.ts';
 import { isHeldBy } from '../leases/lease.ts';
-import { withLive } from '../records.ts';
+import { withLive, withNode } from '../records.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { attributeOf, isMultiPrimary, promoterOf, scoreAttribute } from './databases.ts';
 import { trustedRoles, withRoles } from './life.ts';
+import { precedesStoredRoles } from './presence.ts';
 import { withoutSynchronous, withPromotionReported } from './promotions.ts';
 import { withDropped, withStandings } from './standbys.ts';
 import type { Member, Probed, Roles } from './state.ts';
 
 export function onRoles(before: ClusterState, report: Report, now: number): Outcome {
+  if (precedesStoredRoles(before, report)) return { state: before, effects: [] };
   let state = withProbes(before, report, now);
   const effects: Effect[] = [];
   for (const instance of report.roles ?? []) {
@@ -38,6 +40,10 @@ export function onRoles(before: ClusterState, report: Report, now: number): Outc
     state = stored.state;
     effects.push(...stored.effects);
   }
+  const { node, incarnation, sentMs } = report;
+  const record = state.durable.nodes[node];
+  if (state.durable !== before.durable && record !== undefined && sentMs !== undefined)
+    state = withNode(state, { ...record, rolesAt: { incarnation, sentMs } });
   return { state, effects };
 }
 

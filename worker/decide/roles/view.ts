@@ -11,7 +11,7 @@ import { inForce, maintenance } from '../operations/pause.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { type Database, isDatabase, isMultiPrimary, primaryOf, promoterOf } from './databases.ts';
 import { acceptsLoss, followersOf, type Objection, objectionToPromotion } from './eligibility.ts';
-import { instanceNodes, isPrimaryGone, isReporting, otherCopies } from './presence.ts';
+import { instanceNodes, isPrimaryGone, isReporting, otherCopies, precedesStoredRoles } from './presence.ts';
 import { versionSeen } from './promotions.ts';
 import { mustRestart } from './quorum.ts';
 import { probedOn } from './standbys.ts';
@@ -28,9 +28,9 @@ interface Subject {
 
 /** Only a node that reports roles gets any, so an older agent never does. C7: not before the node has had the chance to show that this data is old. */
 export function rolesFor(state: ClusterState, report: Report, now: number): Pick<Reply, 'roles'> {
-  const live = state.volatile.nodes[report.node];
+  if (state.volatile.nodes[report.node]?.epochsKnown !== true) return {};
   // `mayFollow` is stored only with the roles of a current report
-  if (live?.epochsKnown !== true || !live.hasTold || overtaken(state, report)) return {};
+  if (overtaken(state, report) || precedesStoredRoles(state, report)) return {};
   const views = (report.roles ?? []).flatMap(({ group }) => viewOf(state, group, report, now) ?? []);
   return views.length === 0 ? {} : { roles: views };
 }
