@@ -24,6 +24,29 @@ function lastReport(node: string): Report {
   return report;
 }
 
+/** What alice, the primary, would report now with these synchronous standbys. */
+function nextReport(cluster: Recorded, synchronous: readonly string[]): Report {
+  const { position } = cluster.server('alice').data;
+  const { roles: [role] = [], ...before } = lastReport('alice');
+  const sample = { ...role.replication.sample, position, synchronous };
+  const roles = [{ ...role, replication: { ...role.replication, sample } }];
+  return { ...before, roles, epochs: undefined, sentMs: cluster.now + 1 };
+}
+
+test('after a restart of the coordinator, a late report names no standby that was synchronous only for a moment', () => {
+  const cluster = new Recorded({ persistence: 'crash' });
+  cluster.synchronous = [];
+  cluster.runSeconds(3);
+  const late = nextReport(cluster, ['bob']);
+  cluster.standbys({ link: 'down' });
+  cluster.runSeconds(2);
+  cluster.crash('alice');
+  cluster.restart();
+  cluster.handle({ type: 'report', report: late });
+  cluster.runSeconds(2 * FAILOVER_SECONDS);
+  deepEqual(cluster.history, ['alice', 0]);
+});
+
 test('after a restart of the coordinator, a late report does not bring a synchronous standby back', () => {
   const cluster = new Recorded({ persistence: 'crash' });
   cluster.synchronous = ['bob'];
@@ -46,13 +69,10 @@ test('after a restart of the coordinator, the first report counts although it is
   cluster.standbys({ link: 'down' });
   cluster.cutOff('alice');
   cluster.runSeconds(1);
-  const { position } = cluster.server('alice').data;
-  const { roles: [role] = [], ...before } = lastReport('alice');
-  const sample = { ...role.replication.sample, position, synchronous: [] };
-  const roles = [{ ...role, replication: { ...role.replication, sample } }];
+  const last = nextReport(cluster, []);
   cluster.crash('alice');
   cluster.restart();
-  cluster.handle({ type: 'report', report: { ...before, roles, epochs: undefined, sentMs: cluster.now } });
+  cluster.handle({ type: 'report', report: last });
   cluster.runSeconds(2 * FAILOVER_SECONDS);
   deepEqual(cluster.history, ['alice', 0]);
 });

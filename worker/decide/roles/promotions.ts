@@ -110,6 +110,12 @@ export function withoutSynchronous(roles: Roles, node: string): Roles {
   return withPromotion({ ...roles, judgedAt }, { synchronous: { ...synchronous, nodes: [] } });
 }
 
+/** A report that may be from before the coordinator's start can revoke synchronous standbys, but name no others. */
+export function withoutNewSynchronous(before: Roles, roles: Roles): Roles {
+  const { nodes = [] } = roles.promotion?.synchronous ?? {};
+  return isEqual(nodes, before.promotion?.synchronous?.nodes) ? roles : nodes.reduce(withoutSynchronous, roles);
+}
+
 function withDemotion(roles: Roles, { demotion }: RoleReport): Roles {
   if (demotion === undefined || roles.promotion?.demotion !== undefined) return roles;
   return withPoll(withPromotion(roles, { demotion }));
