@@ -109,6 +109,8 @@ test('the same holds where an operator edits the document at random, beside agen
 test('a replicated database loses no write that it may not lose, and has a primary again after the faults', async (t) => {
   const tally = new Tally();
   for (const seed of SEEDS_OF_DATABASES) await play(tally, { seed, database: true });
+  await aimAt(tally, 'planned promotion', 1, { database: true, only: ['move'] });
+  await aimAt(tally, 'promotion after a failure', 1, { database: true, only: ['reboot'] });
   t.diagnostic(tally.text());
   for (const what of ['write acknowledged', 'planned promotion', 'promotion after a failure'])
     assert.ok(tally.count(what) >= 1, `no “${what}”`);
