@@ -262,7 +262,7 @@ describe('a change of the lease’s length', () => {
     equal(keeper.kinds.includes('configure'), false);
   });
 
-  test('an instance whose answer seems outdated is told the later generation, as its data may be restored (C7)', () => {
+  test('reports the later generation to a coordinator whose reply is outdated, as its data may be restored (C7)', () => {
     const keeper = new Keeper();
     keeper.answered(keeper.sends(), { generation: 2, instance: 'restored' });
     const [late, second] = [keeper.sends(), keeper.sends()];
