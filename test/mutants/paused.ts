@@ -67,7 +67,7 @@ export const PAUSED: readonly Mutant[] = [
     rule: 'O6, O1',
     guard: 'an answer that was overtaken by the end of a pause does not begin it again',
     file: AGENT,
-    find: 'request.number < (before.pauseToldBy ?? 0)',
+    find: 'request.number < (before.pauseOrderedBy ?? 0)',
     replace: 'request.number < 0',
     why: 'the owner relies on a pause that the coordinator knows to be over',
     check: [AGENT_TEST, 'does not rest again by an answer that was overtaken by the end of the pause'],

@@ -52,8 +52,8 @@ export function onPauseTold(
   { group, pausedMs }: Renewed,
   request: Request,
 ): Rested {
-  if (state.guardCanRest !== true || request.number < (before.pauseToldBy ?? 0)) return { lease: before };
-  const lease = { ...before, pauseToldBy: request.number };
+  if (state.guardCanRest !== true || request.number < (before.pauseOrderedBy ?? 0)) return { lease: before };
+  const lease = { ...before, pauseOrderedBy: request.number };
   const { rest } = lease;
   if (pausedMs === undefined) {
     if (rest === undefined) return { lease };

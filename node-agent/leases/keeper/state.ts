@@ -45,7 +45,7 @@ export interface OwnedLease {
   /** The group is paused, or was and the guard does not know yet that the pause is over (paused.ts). */
   readonly rest?: Rest;
   /** `Request.number` of the newest answer about the pause. It outlives `rest`, so that a late answer cannot begin that again. */
-  readonly pauseToldBy?: number;
+  readonly pauseOrderedBy?: number;
 }
 
 /** While a group is paused its lease rests: it outlives its deadline, and nobody else is granted the group (O6). */
