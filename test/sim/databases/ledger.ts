@@ -65,8 +65,11 @@ export class Ledger {
     const { cluster, servers, primary } = this.#database;
     const { now } = this.#world;
     const [state, wall] = [cluster.coordinator.state, cluster.coordinator.wall()];
+    // a replaced coordinator goes on deciding for the nodes that have not gone over
+    const deciding = cluster.coordinators.filter(({ isRetired }) => !isRetired);
     for (const server of servers) {
-      if (cluster.coordinator.disk.durable?.nodes[server.name]?.removed !== true) this.#removedAt.delete(server);
+      const isRemoved = deciding.some(({ disk }) => disk.durable?.nodes[server.name]?.removed === true);
+      if (!isRemoved) this.#removedAt.delete(server);
       else if (!this.#removedAt.has(server)) this.#removedAt.set(server, now);
       if (!server.troubles.refusesProbes) this.#probedAt.set(server, now);
       const isProbed = now - (this.#probedAt.get(server) ?? 0) < REPLICATION_PROBE_MS;
