@@ -23,6 +23,7 @@ export interface Weather {
 const FAIR: Weather = { loss: 0, duplicates: 0, delayMs: 0, spikes: 0 };
 /** Beyond every lease, and within what a recorded or delayed message may take. */
 export const SPIKE_MS = 60_000;
+const WITHHELD_SHARE = 0.3;
 
 export class Network {
   readonly #world: World;
@@ -33,6 +34,8 @@ export class Network {
   #cuts = new Map<string, number>();
   /** By way, what waits for it to be free again. */
   #jams = new Map<string, Arrival[]>();
+  /** By way, the messages that `withhold` has taken out. */
+  readonly #withheld = new Map<string, Arrival[]>();
   #clears = 0;
 
   constructor(world: World, fastestMs: number, slowestMs: number) {
@@ -52,16 +55,17 @@ export class Network {
       if (copy > 0) ms += random.between(0, 3_000);
       if (delayMs > 0 && random.chance(0.1)) ms += random.exponential(delayMs);
       if (spikes > 0 && random.chance(spikes)) ms += random.between(0, SPIKE_MS);
-      if (this.#cuts.size === 0 && this.#jams.size === 0) this.#world.after(ms, arrive);
+      if (this.#cuts.size + this.#jams.size + this.#withheld.size === 0) this.#world.after(ms, arrive);
       else this.#carryOn(`${from}>${to}`, ms, arrive);
     }
   }
 
   #carryOn(way: string, ms: number, arrive: Arrival): void {
     if (this.#cuts.has(way)) return;
-    const jam = this.#jams.get(way);
-    if (jam === undefined) this.#world.after(ms, arrive);
-    else jam.push(arrive);
+    const isWithheld = this.#withheld.has(way) && this.#world.random.chance(WITHHELD_SHARE);
+    const waiting = (isWithheld ? this.#withheld : this.#jams).get(way);
+    if (waiting === undefined) this.#world.after(ms, arrive);
+    else waiting.push(arrive);
   }
 
   /** @returns what mends it; two cuts of one way need two. */
@@ -87,6 +91,17 @@ export class Network {
       const waiting = this.#jams.get(way) ?? [];
       this.#jams.delete(way);
       for (const arrive of waiting) this.#world.after(this.#world.random.between(0, 20), arrive);
+    };
+  }
+
+  /** Takes some messages out of one way, while the others pass. @returns what ends that, and gives the messages to the caller. */
+  withhold(from: string, to: string): () => readonly Arrival[] {
+    const way = `${from}>${to}`;
+    if (!this.#withheld.has(way)) this.#withheld.set(way, []);
+    return () => {
+      const withheld = this.#withheld.get(way) ?? [];
+      this.#withheld.delete(way);
+      return withheld;
     };
   }
 

@@ -58,6 +58,32 @@ function twoHosts({ random, cluster }: Faults): readonly [string, string] {
   return [from.name, random.pick(cluster.hosts.filter((host) => host !== from)).name];
 }
 
+/** Withholds messages until the coordinator stores a change. They arrive after newer ones, and the host is cut off, so that nothing corrects them. */
+function deliverLate(faults: Faults, direction: Direction, host = faults.host()): void {
+  const { random, cluster } = faults;
+  const { wan, world, timing } = cluster;
+  const { durable } = cluster.coordinator.disk;
+  const take = direction === 'up' ? wan.withhold(host.name, COORDINATOR) : wan.withhold(COORDINATOR, host.name);
+  const isOver = () => faults.calm || world.quiet;
+  const deliver = (withheld: readonly (() => void)[]) => {
+    if (isOver()) return;
+    faults.allLasting(10_000, [...wanCuts(faults, host, BOTH), ...(random.chance(0.5) ? lanCuts(faults, host) : [])]);
+    // a new instance has no newer report to compare them with
+    if (direction === 'up' && cluster.coordinator.state !== undefined) {
+      cluster.coordinator.crash();
+      cluster.coordinator.begin();
+    }
+    for (const arrive of withheld) if (random.chance(0.7)) world.after(random.between(0, 50), arrive);
+  };
+  const check = () => {
+    const withheld = take();
+    if (isOver()) return;
+    if (cluster.coordinator.disk.durable === durable) deliverLate(faults, direction, host);
+    else world.after(random.between(0, timing.leaseMs / 2), () => deliver(withheld));
+  };
+  faults.lastingFor(timing.leaseMs, () => undefined, check);
+}
+
 export const NETWORK: Kinds = {
   'wan-loss': (faults) => weather(faults, faults.cluster.wan, 'loss', 0.3, 10_000),
   'lan-loss': (faults) => weather(faults, faults.cluster.lan, 'loss', faults.random.pick([0.1, 0.5]), 15_000),
@@ -68,6 +94,8 @@ export const NETWORK: Kinds = {
   'lan-delays': (faults) => weather(faults, faults.cluster.lan, 'delayMs', 1_500 * faults.scale, 15_000),
   'wan-spikes': (faults) => weather(faults, faults.cluster.wan, 'spikes', 0.1, 15_000),
   'lan-spikes': (faults) => weather(faults, faults.cluster.lan, 'spikes', 0.1, 15_000),
+  'late-reports': (faults) => deliverLate(faults, 'up'),
+  'late-replies': (faults) => deliverLate(faults, 'down'),
   'wan-cut': (faults) => faults.allLasting(10_000, wanCuts(faults, faults.host(), BOTH)),
   'wan-cut-one-way': (faults) => faults.allLasting(10_000, wanCuts(faults, faults.host(), [faults.random.pick(BOTH)])),
   'wan-cut-of-all': (faults) =>
