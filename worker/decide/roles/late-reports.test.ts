@@ -25,7 +25,7 @@ function lastReport(node: string): Report {
 }
 
 /** What alice, the primary, would report now with these synchronous standbys. */
-function nextReport(cluster: Recorded, synchronous: readonly string[]): Report {
+function nextReport(cluster: Recorded, synchronous: readonly string[] | undefined): Report {
   const { position } = cluster.server('alice').data;
   const { roles: [role] = [], ...before } = lastReport('alice');
   const sample = { ...role.replication.sample, position, synchronous };
@@ -76,6 +76,39 @@ test('after a restart of the coordinator, the first report counts although it is
   cluster.runSeconds(2 * FAILOVER_SECONDS);
   deepEqual(cluster.history, ['alice', 0]);
 });
+
+for (const synchronous of [undefined, ['outside']])
+  test(`after a restart of the coordinator, a late report of the standbys ${synchronous} does not make replication asynchronous`, () => {
+    const cluster = new Recorded({ persistence: 'crash' });
+    cluster.synchronous = ['bob'];
+    cluster.runSeconds(3);
+    const late = nextReport(cluster, synchronous);
+    cluster.server('carol').delayMs = 1_500;
+    cluster.runSeconds(2);
+    cluster.crash('alice');
+    cluster.crash('bob');
+    cluster.restart();
+    cluster.handle({ type: 'report', report: late });
+    cluster.runSeconds(2 * FAILOVER_SECONDS);
+    deepEqual(cluster.history, ['alice', 0]);
+  });
+
+for (const [stored, reported] of [
+  [['bob', 'carol'], ['bob']],
+  [['bob'], ['bob', 'carol']],
+  [['bob'], ['carol']],
+])
+  test(`after a restart of the coordinator, a last report that changes the synchronous standbys from ${stored} to ${reported} allows a failover`, () => {
+    const cluster = new Recorded({ persistence: 'crash' });
+    cluster.synchronous = stored;
+    cluster.runSeconds(3);
+    const last = nextReport(cluster, reported);
+    cluster.crash('alice');
+    cluster.restart();
+    cluster.handle({ type: 'report', report: last });
+    cluster.runSeconds(2 * FAILOVER_SECONDS);
+    deepEqual(cluster.history, ['alice bob', 0]);
+  });
 
 test('an overtaken report gets no view, which could name a primary that the node is not recorded to follow', () => {
   const cluster = new Recorded();

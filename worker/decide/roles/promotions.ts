@@ -110,10 +110,16 @@ export function withoutSynchronous(roles: Roles, node: string): Roles {
   return withPromotion({ ...roles, judgedAt }, { synchronous: { ...synchronous, nodes: [] } });
 }
 
-/** A report that may be from before the coordinator's start can revoke synchronous standbys, but name no others. */
-export function withoutNewSynchronous(before: Roles, roles: Roles): Roles {
-  const { nodes = [] } = roles.promotion?.synchronous ?? {};
-  return isEqual(nodes, before.promotion?.synchronous?.nodes) ? roles : nodes.reduce(withoutSynchronous, roles);
+/** For a report that may be from before the coordinator's start: the result is safe whether the stored or the reported standbys are current. */
+export function withMergedSynchronous(before: Roles, roles: Roles): Roles {
+  const stored = before.promotion?.count === roles.promotion?.count ? before.promotion?.synchronous : undefined;
+  const reported = roles.promotion?.synchronous;
+  if (isEqual(stored?.nodes, reported?.nodes) || reported?.nodes.length === 0) return roles;
+  const nodes = [...new Set([...(stored?.nodes ?? []), ...(reported?.nodes ?? [])])].toSorted();
+  const position = Math.max(stored?.position ?? 0, reported?.position ?? 0);
+  const merged = withPromotion(roles, { synchronous: { nodes, position } });
+  const bothNameStandbys = reported !== undefined && stored !== undefined && stored.nodes.length > 0;
+  return bothNameStandbys ? merged : nodes.reduce(withoutSynchronous, merged);
 }
 
 function withDemotion(roles: Roles, { demotion }: RoleReport): Roles {

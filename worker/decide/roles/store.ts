@@ -23,7 +23,7 @@ import type { ClusterState, GroupRecord } from '../state.ts';
 import { attributeOf, isMultiPrimary, promoterOf, scoreAttribute } from './databases.ts';
 import { trustedRoles, withRoles } from './life.ts';
 import { precedesStoredRoles } from './presence.ts';
-import { withoutNewSynchronous, withoutSynchronous, withPromotionReported } from './promotions.ts';
+import { withMergedSynchronous, withoutSynchronous, withPromotionReported } from './promotions.ts';
 import { withDropped, withStandings } from './standbys.ts';
 import type { Member, Probed, Roles } from './state.ts';
 
@@ -80,7 +80,7 @@ function withReport(state: ClusterState, group: GroupRecord, report: Report, ins
     reportsDemotions: report.abilities?.includes(PROBES_REPLICATION) === true,
     isMultiPrimary: isMultiPrimary(state, group.name),
   });
-  if (state.volatile.nodes[node]?.hasTold !== true) roles = withoutNewSynchronous(before, roles);
+  if (state.volatile.nodes[node]?.hasTold !== true) roles = withMergedSynchronous(before, roles);
   const hasJudged = isOwner && instance.role === 'promoted' && instance.monitored === roles.life;
   return roles.isDoubted && hasJudged ? { ...roles, isDoubted: false } : roles;
 }
