@@ -167,7 +167,10 @@ export class Calm {
       const host = cluster.hosts.find((one) => one !== owner && one.holdsAny(cluster.leaseOf(name)));
       if (host !== undefined && isExact && host.node !== node)
         throw world.violated(`status has named ${node} to take ${name} over, and ${host.node} does`);
-      if (host !== undefined) named.delete(name);
+      // a group that the outage has stopped may have taken the successor, and nothing gives way unless the document says so
+      const { reasons = [] } = groups[name]?.candidates.find((one) => one.node === node) ?? {};
+      const isDisplaced = !isExact && world.now > until && reasons.some(({ rule }) => rule === 'not-apart');
+      if (host !== undefined || isDisplaced) named.delete(name);
       else if (world.now > until)
         throw world.violated(`status has named ${node} to take ${name} over, and nobody does: ${groups[name]?.reason}`);
     }
