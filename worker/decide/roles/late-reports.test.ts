@@ -1,9 +1,9 @@
 /** A report that arrives after a later one changes no stored role, and gets no view. */
-import { deepEqual, equal, ok } from 'node:assert/strict';
+import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Report } from '../../../schemas/wire/report.ts';
 import type { CoordinatorEvent } from '../events.ts';
-import { ClusterWithDatabase } from '../testing/database.ts';
+import { ClusterWithDatabase, databaseDocument } from '../testing/database.ts';
 import { FAILOVER_SECONDS } from '../testing/failover.ts';
 import { rolesFor } from './view.ts';
 
@@ -109,6 +109,38 @@ for (const [stored, reported] of [
     cluster.runSeconds(2 * FAILOVER_SECONDS);
     deepEqual(cluster.history, ['alice bob', 0]);
   });
+
+test('after a restart of the coordinator, a late report of the primary makes no stale standby current', () => {
+  const cluster = new Recorded({ persistence: 'crash' });
+  cluster.runSeconds(8);
+  const late = nextReport(cluster, undefined);
+  cluster.standbys({ link: 'down' });
+  cluster.runSeconds(8);
+  cluster.standbys({ link: 'stalled' });
+  cluster.round(500);
+  cluster.cutOff('alice');
+  cluster.restart();
+  cluster.handle({ type: 'report', report: late });
+  cluster.round(200);
+  cluster.crash('alice');
+  cluster.runSeconds(2 * FAILOVER_SECONDS);
+  deepEqual(cluster.history, ['alice', 0]);
+});
+
+test('after a restart of the coordinator, a late report does not show that the primary has outlived a dropped copy', () => {
+  const cluster = new Recorded();
+  cluster.standbys({ link: 'down' });
+  cluster.runSeconds(FAILOVER_SECONDS);
+  const late = nextReport(cluster, undefined);
+  cluster.crash('alice');
+  cluster.handle({ type: 'apply', config: databaseDocument({ on: ['alice'] }, { on: ['alice'] }) });
+  cluster.runSeconds(2);
+  cluster.restart();
+  cluster.handle({ type: 'report', report: late });
+  cluster.crashAndReboot('alice', 0);
+  cluster.runSeconds(2 * FAILOVER_SECONDS);
+  match(cluster.summary(), /to keep them, add bob to `on`/);
+});
 
 test('an overtaken report gets no view, which could name a primary that the node is not recorded to follow', () => {
   const cluster = new Recorded();

@@ -92,3 +92,8 @@ export function precedesStoredRoles({ durable }: ClusterState, { node, incarnati
   const newest = durable.nodes[node]?.rolesAt;
   return newest?.incarnation === incarnation && sentMs !== undefined && sentMs < newest.sentMs;
 }
+
+/** True until a report of the node answers this instance of the coordinator: the reports before that may be of any age. */
+export function mayBeLate({ volatile }: ClusterState, node: string): boolean {
+  return volatile.nodes[node]?.hasTold !== true;
+}

@@ -7,6 +7,7 @@ import { leaseName } from '../documents/group-names.ts';
 import { timingOf } from '../leases/lease.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { primaryOf, promoterOf, withMember } from './databases.ts';
+import { mayBeLate } from './presence.ts';
 import { withoutSynchronous } from './promotions.ts';
 import type { Member, Probed, Roles, Standing } from './state.ts';
 
@@ -46,7 +47,8 @@ export function withStandings(state: ClusterState, instances: GroupRecord, befor
     if (healthy === undefined) return standing;
     if (isStale(standby, healthy, now)) return 'stale';
     if (isUnobserved(healthy)) return standing === 'current' ? 'unconfirmed' : standing;
-    return !isProbeFailing && replicates(standby, healthy) ? 'current' : standing;
+    if (isProbeFailing || mayBeLate(state, primary) || mayBeLate(state, node)) return standing;
+    return replicates(standby, healthy) ? 'current' : standing;
   };
   return Object.entries(before.members).reduce(
     (roles, [node, member]) => withMember(roles, node, { standing: standingOf(node, member) }),
@@ -69,6 +71,7 @@ export function withDropped(state: ClusterState, instances: GroupRecord, before:
 
 /** Without a probe, a primary counts as healthy up to `STANDBY_CONNECT_MS` before the last report that calls it promoted. */
 function lastHealthyAt(state: ClusterState, instances: GroupRecord, roles: Roles, primary: string): number | undefined {
+  if (mayBeLate(state, primary)) return undefined;
   if (roles.members[primary]?.probe !== undefined) return healthOf(state, instances, primary)?.until;
   const live = state.volatile.nodes[primary];
   return live === undefined ? undefined : live.lastSeenAt - STANDBY_CONNECT_MS;

@@ -22,7 +22,7 @@ import { withLive, withNode } from '../records.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { attributeOf, isMultiPrimary, promoterOf, scoreAttribute } from './databases.ts';
 import { trustedRoles, withRoles } from './life.ts';
-import { precedesStoredRoles } from './presence.ts';
+import { mayBeLate, precedesStoredRoles } from './presence.ts';
 import { withMergedSynchronous, withoutSynchronous, withPromotionReported } from './promotions.ts';
 import { withDropped, withStandings } from './standbys.ts';
 import type { Member, Probed, Roles } from './state.ts';
@@ -80,7 +80,7 @@ function withReport(state: ClusterState, group: GroupRecord, report: Report, ins
     reportsDemotions: report.abilities?.includes(PROBES_REPLICATION) === true,
     isMultiPrimary: isMultiPrimary(state, group.name),
   });
-  if (state.volatile.nodes[node]?.hasTold !== true) roles = withMergedSynchronous(before, roles);
+  if (mayBeLate(state, node)) roles = withMergedSynchronous(before, roles);
   const hasJudged = isOwner && instance.role === 'promoted' && instance.monitored === roles.life;
   return roles.isDoubted && hasJudged ? { ...roles, isDoubted: false } : roles;
 }
