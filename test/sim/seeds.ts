@@ -141,4 +141,9 @@ export const FAILED: readonly FailedSeed[] = [
     database: true,
   },
   { bug: 'after a restore nobody released the superseded lease of a removed group', seed: 384_024, edited: true },
+  {
+    bug: 'a trial expired in the step of a grant, which was refused as a broken invariant',
+    seed: 432_003,
+    edited: true,
+  },
 ];

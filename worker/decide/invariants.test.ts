@@ -4,6 +4,7 @@ import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { INVARIANT_REPEAT_MS } from '../../schemas/invariants.ts';
 import { decide, refuseEvent } from './decide.ts';
+import { leaseName } from './documents/group-names.ts';
 import { brokenInvariant } from './invariants.ts';
 import { withDurable, withGroup, withLease } from './records.ts';
 import { buildReply } from './reply.ts';
@@ -63,6 +64,25 @@ describe('a grant to bob', () => {
       const after = withLease(before, before.durable.groups.db, lease);
       const outcome = { state: after, effects: [], verdicts: { ...verdicts, grants: [{ group: 'db', epoch: 2 }] } };
       equal(brokenInvariant(before, { type: 'report', report: reportOf('bob') }, outcome, at)?.invariant, invariant);
+    });
+});
+
+describe('a grant in the step in which a trial expires', () => {
+  const tried = config({ db: ['alice'], web: ['bob'] });
+  const { db, web } = tried.groups;
+  for (const [what, groups] of [
+    ['a resource of another lease', { db: { ...db, resources: [...db.resources, ...web.resources] } }],
+    ['no such group', { web }],
+    ['another name for the group', { web, store: { ...db, name: 'store' } }],
+  ])
+    test(`breaks nothing if the returning document has ${what}`, () => {
+      const cluster = new TestCluster({ ...tried, groups });
+      cluster.handle({ type: 'apply', config: tried, trial: { forMs: 1_000, operation: 'op' } });
+      const claim = (node, group) => cluster.report(node, { claims: [{ group, renewal: null, seenForMs: 0 }] });
+      equal(claim('bob', leaseName(cluster.group('web'))).grants.length, 1);
+      cluster.now += 1_001;
+      equal(claim('alice', leaseName(cluster.group('db'))).grants.length, 1);
+      equal(cluster.state.durable.revision, 3);
     });
 });
 

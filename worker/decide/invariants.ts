@@ -48,7 +48,10 @@ function brokenByGrant(
   if (epoch <= Math.max(lease?.epoch ?? 0, after.durable.highestEpochs[name] ?? 0)) return 'epoch-rises';
   if (before.durable.restored !== null) return 'restored-grants-nothing';
   if (pause !== null && now < pause.until) return 'paused-stays';
-  if (coveredElsewhere(after, granted, now, report.node).length > 0) return 'resource-has-one-lease';
+  // a trial that expires in the same step may give the group resources that its lease does not cover yet
+  const { things } = granted.lease ?? {};
+  if (coveredElsewhere(after, granted, now, report.node).some(({ thing }) => things === undefined || thing in things))
+    return 'resource-has-one-lease';
   const isReleased = report.releases.some((one) => one.group === name && isOwner(lease, report, one.epoch));
   if (lease === null || lease.released || isReleased) return undefined;
   return brokenByTakeover(before, group, lease, report.node, now);
