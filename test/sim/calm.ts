@@ -147,7 +147,8 @@ export class Calm {
         () => `${owner.name} dies around an outage of ${Math.round(outageMs)} ms; status names ${[...named].join(' ')}`,
       );
       world.count(outageMs === 0 ? 'failover as status says' : 'failover around a short outage');
-      const back = outageMs === 0 ? () => undefined : this.#away();
+      // a standby that is not heard beside a healthy primary counts as not replicating
+      const back = outageMs === 0 ? () => undefined : this.#away(cluster.database !== undefined);
       world.after(outageMs, back);
       const diesInMs = random.between(0, outageMs + timing.renewMs);
       world.after(diesInMs, () => world.quiet || owner.powerOff());
@@ -215,14 +216,17 @@ export class Calm {
     this.#faults.lastingFor(lengthMs, () => undefined, end);
   }
 
-  #away(): () => void {
+  /** @param isUniform all uplinks fail in the same direction. */
+  #away(isUniform = false): () => void {
     const { cluster, random } = this.#faults;
     const { coordinator, hosts } = cluster;
     if (random.chance(0.5)) {
       coordinator.crash();
       return () => coordinator.begin();
     }
-    const cuts = hosts.flatMap((host) => wanCuts(this.#faults, host, random.pick([['up', 'down'], ['up'], ['down']])));
+    const directions = () => random.pick([['up', 'down'], ['up'], ['down']] as const);
+    const common = isUniform ? directions() : undefined;
+    const cuts = hosts.flatMap((host) => wanCuts(this.#faults, host, common ?? directions()));
     const mend = cuts.map((cut) => cut());
     return () => {
       for (const end of mend) end();
