@@ -256,12 +256,13 @@ export class Guard {
       );
   }
 
-  /** Nobody petted: the agent dies first, then everything of the group. */
+  /** Nobody petted: the agent dies first, then everything of the group. @param takesMs 0: as the host resumes. */
   #fire(group: string, lease: Guarded, takesMs: number): void {
     const { world, name } = this.#host;
     if (!this.alive || this.groups.get(group) !== lease || lease.firedAtMs !== undefined) return;
     if (world.product.without.has('guard')) return;
-    this.#judge(group, lease);
+    // an agent may have been suspended just before its pet
+    if (takesMs > 0) this.#judge(group, lease);
     lease.firedAtMs = this.#host.clock.exactMs();
     this.watchdog?.follow();
     world.count('guard fired');
