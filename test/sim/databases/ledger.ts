@@ -30,6 +30,8 @@ export class Ledger {
   /** When each standby was last down, starting, refusing several probes, or out of the coordinator's contact. */
   readonly #absentAt = new Map<Server, number>();
   readonly #probedAt = new Map<Server, number>();
+  /** When the policy of each node last forbade a resource. The stop that this begins may outlast it. */
+  readonly #refusedAt = new Map<Server, number>();
   /** Since when each removed node is no member. */
   readonly #removedAt = new Map<Server, number>();
   /** Since when the coordinator has heard a healthy primary without a break; and before when it has had the time to judge every write. */
@@ -71,6 +73,7 @@ export class Ledger {
       const isRemoved = deciding.some(({ disk }) => disk.durable?.nodes[server.name]?.removed === true);
       if (!isRemoved) this.#removedAt.delete(server);
       else if (!this.#removedAt.has(server)) this.#removedAt.set(server, now);
+      if (server.host.refuses.size > 0) this.#refusedAt.set(server, now);
       if (!server.troubles.refusesProbes) this.#probedAt.set(server, now);
       const isProbed = now - (this.#probedAt.get(server) ?? 0) < REPLICATION_PROBE_MS;
       const isRunning = server.state === 'up' && !server.isStarting;
@@ -119,11 +122,13 @@ export class Ledger {
     const lost = this.#inNoCopy();
     const { agent, refuses } = server.host;
     const hasFailed = [...(agent?.runs.values() ?? [])].some((run) => whyStops(run) === 'failure');
+    const isRefused =
+      refuses.size > 0 || (this.#refusedAt.get(server) ?? -STOP_ORDER_MS) > this.#world.now - STOP_ORDER_MS;
     const { nodes, groups } = this.#database.cluster.coordinator.state?.durable ?? {};
     // the last primary keeps its copy unless a person has stopped its group
     const mayGo = this.#last?.server !== server || groups?.db?.desired === 'stopped';
     const isTakenOut = (nodes?.[server.name]?.mode !== 'ready' || !this.#isListed(server)) && mayGo;
-    if (agent?.ending !== false || hasFailed || refuses.size > 0 || isTakenOut) this.#excusedAt = this.#world.now;
+    if (agent?.ending !== false || hasFailed || isRefused || isTakenOut) this.#excusedAt = this.#world.now;
     if (lost.length > 0 && this.#world.now - this.#excusedAt > STOP_ORDER_MS && this.accepted === undefined)
       this.#violated(`${server.name} is stopped with the last copy of`, lost);
     if (this.#database.kind.store.disk === 'none') this.#forgetLastCopy(server);
