@@ -2,6 +2,7 @@
  * What an outage of the coordinator may cost: nothing, while the voters of a group are up and hear each other. The watch is set when an
  * outage begins with nothing else wrong, and lifted when it is over.
  */
+import { LEASE_PROFILES } from '../../schemas/limits.ts';
 import { isSuperseded } from '../../worker/decide/leases/lease.ts';
 import type { Cluster } from './cluster.ts';
 
@@ -42,6 +43,9 @@ export class Availability {
     const held = keep?.leases[lease];
     if (host === undefined || keep === undefined || held === undefined) return false;
     if (held.phase !== 'active' || keep.groups[lease]?.requiresUplink === true) return false;
+    // with `lan` the forced stop of such a group may take too long, and the guard then kills the agent
+    const isAnyToStop = Object.keys(keep.leases).some((other) => keep.groups[other]?.requiresUplink === true);
+    if (isAnyToStop && keep.timing.stopMs <= LEASE_PROFILES.lan.stopMs) return false;
     const record = coordinator.state?.durable.groups[group];
     // an order may be on its way: a move, a stop, the end of a group, a rolling change
     if (record === undefined || record.target !== null || record.desired === 'stopped' || record.halt !== null)
