@@ -8,7 +8,9 @@
  */
 import { whyStops } from '../../../node-agent/groups/runner/state.ts';
 import { REPLICATION_PROBE_MS, STANDBY_LAG_MS } from '../../../schemas/limits.ts';
+import { groupOfLease } from '../../../worker/decide/documents/group-names.ts';
 import { isGone } from '../../../worker/decide/leases/liveness.ts';
+import { hasFailedNeed } from '../../../worker/decide/roles/succession.ts';
 import type { Database } from './database.ts';
 import { type Copy, contains } from './history.ts';
 import type { Server } from './server.ts';
@@ -109,7 +111,10 @@ export class Ledger {
     const { keep, runs } = server.host.agent ?? {};
     const run = runs?.get(last?.lease ?? '');
     if (last?.server !== server || run === undefined) return;
-    last.handsOver = keep?.leases[last.lease]?.phase === 'draining' && whyStops(run) !== 'failure';
+    const { state } = this.#database.cluster.coordinator;
+    const group = state && groupOfLease(state.durable, last.lease);
+    const hasFailed = whyStops(run) === 'failure' || (state && group && hasFailedNeed(state, group));
+    last.handsOver = keep?.leases[last.lease]?.phase === 'draining' && hasFailed !== true;
   }
 
   crashed(server: Server): void {
