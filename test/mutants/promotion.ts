@@ -73,7 +73,7 @@ export const PROMOTION: readonly Mutant[] = [
     rule: 'promote',
     guard: 'a standby becomes current only when it is seen to replicate',
     file: `${ROLES}/standbys.ts`,
-    find: "return !isProbeFailing && replicates(standby, healthy) ? 'current' : standing;",
+    find: "return replicates(standby, healthy) ? 'current' : standing;",
     replace: "return 'current';",
     why: 'a standby that never connected becomes the primary, without any data',
     check: [FAILOVER_TEST, 'a standby that never replicated is no successor'],
