@@ -33,6 +33,14 @@ function nextReport(cluster: Recorded, synchronous: readonly string[] | undefine
   return { ...before, roles, epochs: undefined, sentMs: cluster.now + 1 };
 }
 
+/** alice crashes, the coordinator restarts and gets this report, and the time for a failover passes. */
+function crashAndDeliver(cluster: Recorded, report: Report): void {
+  cluster.crash('alice');
+  cluster.restart();
+  cluster.handle({ type: 'report', report });
+  cluster.runSeconds(2 * FAILOVER_SECONDS);
+}
+
 test('after a restart of the coordinator, a late report names no standby that was synchronous only for a moment', () => {
   const cluster = new Recorded({ persistence: 'crash' });
   cluster.synchronous = [];
@@ -40,10 +48,7 @@ test('after a restart of the coordinator, a late report names no standby that wa
   const late = nextReport(cluster, ['bob']);
   cluster.standbys({ link: 'down' });
   cluster.runSeconds(2);
-  cluster.crash('alice');
-  cluster.restart();
-  cluster.handle({ type: 'report', report: late });
-  cluster.runSeconds(2 * FAILOVER_SECONDS);
+  crashAndDeliver(cluster, late);
   deepEqual(cluster.history, ['alice', 0]);
 });
 
@@ -55,10 +60,7 @@ test('after a restart of the coordinator, a late report does not bring a synchro
   cluster.standbys({ link: 'down' });
   cluster.synchronous = [];
   cluster.runSeconds(2);
-  cluster.crash('alice');
-  cluster.restart();
-  cluster.handle({ type: 'report', report: late });
-  cluster.runSeconds(2 * FAILOVER_SECONDS);
+  crashAndDeliver(cluster, late);
   deepEqual(cluster.history, ['alice', 0]);
 });
 
@@ -70,10 +72,7 @@ test('after a restart of the coordinator, the first report counts although it is
   cluster.cutOff('alice');
   cluster.runSeconds(1);
   const last = nextReport(cluster, []);
-  cluster.crash('alice');
-  cluster.restart();
-  cluster.handle({ type: 'report', report: last });
-  cluster.runSeconds(2 * FAILOVER_SECONDS);
+  crashAndDeliver(cluster, last);
   deepEqual(cluster.history, ['alice', 0]);
 });
 
@@ -85,11 +84,8 @@ for (const synchronous of [undefined, ['outside']])
     const late = nextReport(cluster, synchronous);
     cluster.server('carol').delayMs = 1_500;
     cluster.runSeconds(2);
-    cluster.crash('alice');
     cluster.crash('bob');
-    cluster.restart();
-    cluster.handle({ type: 'report', report: late });
-    cluster.runSeconds(2 * FAILOVER_SECONDS);
+    crashAndDeliver(cluster, late);
     deepEqual(cluster.history, ['alice', 0]);
   });
 
@@ -103,10 +99,7 @@ for (const [stored, reported] of [
     cluster.synchronous = stored;
     cluster.runSeconds(3);
     const last = nextReport(cluster, reported);
-    cluster.crash('alice');
-    cluster.restart();
-    cluster.handle({ type: 'report', report: last });
-    cluster.runSeconds(2 * FAILOVER_SECONDS);
+    crashAndDeliver(cluster, last);
     deepEqual(cluster.history, ['alice bob', 0]);
   });
 
