@@ -3,6 +3,7 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { INVARIANT_REPEAT_MS } from '../../schemas/invariants.ts';
+import { declare } from '../../schemas/resources/index.ts';
 import { decide, refuseEvent } from './decide.ts';
 import { leaseName } from './documents/group-names.ts';
 import { brokenInvariant } from './invariants.ts';
@@ -84,6 +85,24 @@ describe('a grant in the step in which a trial expires', () => {
       equal(claim('alice', leaseName(cluster.group('db'))).grants.length, 1);
       equal(cluster.state.durable.revision, 3);
     });
+
+  test('breaks nothing if another lease keeps a disk, and the claimant has not identified its own', () => {
+    const withDisk = (group, name) => {
+      const mount = { type: 'mount', id: name, device: `/dev/${name}`, directory: `/srv/${name}`, filesystem: 'ext4' };
+      return { ...group, resources: [...group.resources, declare(mount)] };
+    };
+    const groups = { db: withDisk(db, 'sda'), web };
+    const cluster = new TestCluster({ ...tried, groups });
+    const changed = { ...tried, groups: { ...groups, web: withDisk(web, 'sdb') } };
+    cluster.handle({ type: 'apply', config: changed, trial: { forMs: 1_000, operation: 'op' } });
+    const claim = (node, name, disks) => {
+      const claims = [{ group: leaseName(cluster.group(name)), renewal: null, seenForMs: 0 }];
+      return cluster.report(node, { disks, claims });
+    };
+    equal(claim('bob', 'web', [{ device: '/dev/sdb', ids: ['uuid'] }]).grants.length, 1);
+    cluster.now += 1_001;
+    equal(claim('alice', 'db', []).grants.length, 1);
+  });
 });
 
 describe('a refused event', () => {

@@ -48,10 +48,9 @@ function brokenByGrant(
   if (epoch <= Math.max(lease?.epoch ?? 0, after.durable.highestEpochs[name] ?? 0)) return 'epoch-rises';
   if (before.durable.restored !== null) return 'restored-grants-nothing';
   if (pause !== null && now < pause.until) return 'paused-stays';
-  // a trial that expires in the same step may give the group resources that its lease does not cover yet
-  const { things } = granted.lease ?? {};
-  if (coveredElsewhere(after, granted, now, report.node).some(({ thing }) => things === undefined || thing in things))
-    return 'resource-has-one-lease';
+  // a trial that expires in the same step replaces the document by which the claim was judged
+  const isSameDocument = after.durable.revision === before.durable.revision;
+  if (isSameDocument && coveredElsewhere(after, granted, now, report.node).length > 0) return 'resource-has-one-lease';
   const isReleased = report.releases.some((one) => one.group === name && isOwner(lease, report, one.epoch));
   if (lease === null || lease.released || isReleased) return undefined;
   return brokenByTakeover(before, group, lease, report.node, now);
