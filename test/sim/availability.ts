@@ -9,6 +9,8 @@ import type { Cluster } from './cluster.ts';
 interface Watched {
   readonly host: string;
   readonly resources: readonly string[];
+  /** True if the guard has killed the agent since, over a forced stop that `requires: uplink` caused and `lan` left no time for. */
+  readonly isCollateral: () => boolean;
 }
 
 export class Availability {
@@ -27,13 +29,21 @@ export class Availability {
       const lease = this.#cluster.leaseOf(group);
       const [place, ...others] = world.referee.where(lease);
       if (place === undefined || others.length > 0 || !this.#mayOutlive(group, lease, place.host)) continue;
-      this.#watched.set(lease, place);
+      this.#watched.set(lease, { ...place, isCollateral: this.#watchGuard(place.host) });
       world.count('outage watched');
     }
   }
 
   lift(): void {
     this.#watched.clear();
+  }
+
+  #watchGuard(hostName: string): () => boolean {
+    const { agent, guard } = this.#cluster.hosts.find(({ name }) => name === hostName) ?? {};
+    const keep = agent?.keep;
+    if (keep === undefined || keep.timing.stopMs > LEASE_PROFILES.lan.stopMs) return () => false;
+    const toStop = [...(guard?.groups ?? [])].filter(([lease]) => keep.groups[lease]?.requiresUplink === true);
+    return () => toStop.some(([, { firedAtMs }]) => firedAtMs !== undefined);
   }
 
   #mayOutlive(group: string, lease: string, hostName: string): boolean {
@@ -43,9 +53,6 @@ export class Availability {
     const held = keep?.leases[lease];
     if (host === undefined || keep === undefined || held === undefined) return false;
     if (held.phase !== 'active' || keep.groups[lease]?.requiresUplink === true) return false;
-    // with `lan` the forced stop of such a group may take too long, and the guard then kills the agent
-    const isAnyToStop = Object.keys(keep.leases).some((other) => keep.groups[other]?.requiresUplink === true);
-    if (isAnyToStop && keep.timing.stopMs <= LEASE_PROFILES.lan.stopMs) return false;
     const record = coordinator.state?.durable.groups[group];
     // an order may be on its way: a move, a stop, the end of a group, a rolling change
     if (record === undefined || record.target !== null || record.desired === 'stopped' || record.halt !== null)
@@ -65,8 +72,8 @@ export class Availability {
     const watched = this.#watched.get(group);
     if (watched?.host !== host || !watched.resources.includes(resource)) return;
     const held = this.#cluster.hosts.find(({ name }) => name === host)?.agent?.keep?.leases[group];
-    // the coordinator had ordered it before it went away
-    if (held?.phase === 'draining') {
+    // draining: the coordinator had ordered it before it went away
+    if (held?.phase === 'draining' || watched.isCollateral()) {
       this.#watched.delete(group);
       return;
     }

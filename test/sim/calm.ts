@@ -147,8 +147,8 @@ export class Calm {
         () => `${owner.name} dies around an outage of ${Math.round(outageMs)} ms; status names ${[...named].join(' ')}`,
       );
       world.count(outageMs === 0 ? 'failover as status says' : 'failover around a short outage');
-      // a standby that is not heard beside a healthy primary counts as not replicating
-      const back = outageMs === 0 ? () => undefined : this.#away(cluster.database !== undefined);
+      // an asynchronous standby that is not heard beside a healthy primary counts as not replicating
+      const back = outageMs === 0 ? () => undefined : this.#away(cluster.database?.kind.store.isSynchronous === false);
       world.after(outageMs, back);
       const diesInMs = random.between(0, outageMs + timing.renewMs);
       world.after(diesInMs, () => world.quiet || owner.powerOff());
@@ -169,8 +169,10 @@ export class Calm {
       if (host !== undefined && isExact && host.node !== node)
         throw world.violated(`status has named ${node} to take ${name} over, and ${host.node} does`);
       // a group that the outage has stopped may have taken the successor, and nothing gives way unless the document says so
-      const { reasons = [] } = groups[name]?.candidates.find((one) => one.node === node) ?? {};
-      const isDisplaced = !isExact && world.now > until && reasons.some(({ rule }) => rule === 'not-apart');
+      const { candidates = [] } = groups[name] ?? {};
+      const { reasons = [] } = candidates.find((one) => one.node === node) ?? {};
+      const isTaken = reasons.some(({ rule }) => rule === 'not-apart') && !candidates.some(({ eligible }) => eligible);
+      const isDisplaced = !isExact && world.now > until && isTaken;
       if (host !== undefined || isDisplaced) named.delete(name);
       else if (world.now > until)
         throw world.violated(`status has named ${node} to take ${name} over, and nobody does: ${groups[name]?.reason}`);

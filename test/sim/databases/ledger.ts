@@ -127,13 +127,12 @@ export class Ledger {
     const lost = this.#inNoCopy();
     const { agent, refuses } = server.host;
     const hasFailed = [...(agent?.runs.values() ?? [])].some((run) => whyStops(run) === 'failure');
-    const isRefused =
-      refuses.size > 0 || (this.#refusedAt.get(server) ?? -STOP_ORDER_MS) > this.#world.now - STOP_ORDER_MS;
     const { nodes, groups } = this.#database.cluster.coordinator.state?.durable ?? {};
     // the last primary keeps its copy unless a person has stopped its group
     const mayGo = this.#last?.server !== server || groups?.db?.desired === 'stopped';
     const isTakenOut = (nodes?.[server.name]?.mode !== 'ready' || !this.#isListed(server)) && mayGo;
-    if (agent?.ending !== false || hasFailed || isRefused || isTakenOut) this.#excusedAt = this.#world.now;
+    if (agent?.ending !== false || hasFailed || refuses.size > 0 || isTakenOut) this.#excusedAt = this.#world.now;
+    this.#excusedAt = Math.max(this.#excusedAt, this.#refusedAt.get(server) ?? Number.NEGATIVE_INFINITY);
     if (lost.length > 0 && this.#world.now - this.#excusedAt > STOP_ORDER_MS && this.accepted === undefined)
       this.#violated(`${server.name} is stopped with the last copy of`, lost);
     if (this.#database.kind.store.disk === 'none') this.#forgetLastCopy(server);
