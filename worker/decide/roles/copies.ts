@@ -25,8 +25,10 @@ export function copyBy(sample: Sample, before: Copy | undefined, current: Promot
   // without a write of its own it is the copy that its file had
   const origin = parent !== undefined && parent.position === position && link !== 'up' ? parent.timeline : timeline;
   if (before === undefined || before.is === 'empty') return knownCopy(0, origin, position);
-  // Redis's append-only file has the data, but not its timeline
-  if (known !== undefined && parent === undefined && sample.persistence === 'stop') return known;
+  // Redis's append-only file has the data, but not its timeline; a crash just after a promotion may cut it off before that promotion
+  const mayEndEarlier =
+    known?.promotion === current?.count && known?.position === undefined && current?.isOnDisk !== true;
+  if (known !== undefined && parent === undefined && sample.persistence === 'stop' && !mayEndEarlier) return known;
   return { is: 'unknown', promotion: current?.count ?? 0 };
 }
 

@@ -74,7 +74,7 @@ function withBeginning(roles: Roles, writer: string): Roles {
   return { ...roles, writer, promotion, members: Object.fromEntries(members) };
 }
 
-function withPromotion(roles: Roles, change: Partial<Promotion>): Roles {
+export function withPromotion(roles: Roles, change: Partial<Promotion>): Roles {
   const promotion = roles.promotion && { ...roles.promotion, ...change };
   return isEqual(promotion, roles.promotion) ? roles : { ...roles, promotion };
 }

@@ -8,7 +8,7 @@ import { timingOf } from '../leases/lease.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { primaryOf, promoterOf, withMember } from './databases.ts';
 import { mayBeLate } from './presence.ts';
-import { withoutSynchronous } from './promotions.ts';
+import { withoutSynchronous, withPromotion } from './promotions.ts';
 import type { Member, Probed, Roles, Standing } from './state.ts';
 
 /** The primary's `Health` by the coordinator's clock. */
@@ -54,6 +54,13 @@ export function withStandings(state: ClusterState, instances: GroupRecord, befor
     (roles, [node, member]) => withMember(roles, node, { standing: standingOf(node, member) }),
     isProbeFailing && healthy !== undefined && isUnobserved(healthy) ? withUnobservedPrimary(before, primary) : before,
   );
+}
+
+export function withPromotionOnDisk(state: ClusterState, instances: GroupRecord, roles: Roles): Roles {
+  const primary = primaryOf(roles);
+  if (primary === undefined || roles.members[primary]?.probe?.persistence !== 'stop') return roles;
+  const { since = 0, until = 0 } = healthOf(state, instances, primary) ?? {};
+  return until - since < STANDBY_CONNECT_MS ? roles : withPromotion(roles, { isOnDisk: true });
 }
 
 /** Records which nodes were removed or dropped by the document, and whether a primary has gone on without them. */

@@ -24,7 +24,7 @@ import { attributeOf, isMultiPrimary, promoterOf, scoreAttribute } from './datab
 import { trustedRoles, withRoles } from './life.ts';
 import { mayBeLate, precedesStoredRoles } from './presence.ts';
 import { withMergedSynchronous, withoutSynchronous, withPromotionReported } from './promotions.ts';
-import { withDropped, withStandings } from './standbys.ts';
+import { withDropped, withPromotionOnDisk, withStandings } from './standbys.ts';
 import type { Member, Probed, Roles } from './state.ts';
 
 export function onRoles(before: ClusterState, report: Report, now: number): Outcome {
@@ -34,7 +34,7 @@ export function onRoles(before: ClusterState, report: Report, now: number): Outc
   for (const instance of report.roles ?? []) {
     const group = groupOfLease(state.durable, instance.group);
     if (group === undefined) continue;
-    const reported = withReport(state, group, report, instance);
+    const reported = withPromotionOnDisk(state, group, withReport(state, group, report, instance));
     const roles = withDropped(state, group, withStandings(state, group, reported, now), now);
     const stored = withRoles(state, group, roles, report.node);
     state = stored.state;

@@ -66,6 +66,21 @@ for (const isJournaled of [true, false])
     match(cluster.summary(), /not shown to have all that the copy on carol has/);
   });
 
+for (const isJustPromoted of [true, false])
+  test(`a suspect with an append-only file ${isJustPromoted ? 'may lack older writes just after' : 'is the newest long after'} its promotion`, () => {
+    const cluster = new ClusterWithDatabase();
+    cluster.server('bob').isJournaled = true;
+    cluster.move('bob');
+    for (let round = 0; round < 1_000 && cluster.primary !== ''; round++) cluster.round(10);
+    for (const node of ['alice', 'carol']) cluster.server(node).link = 'down';
+    cluster.untilPromotions(2);
+    cluster.runSeconds(isJustPromoted ? 1 : FAILOVER_SECONDS);
+    cluster.crashAndReboot('bob', 1);
+    if (isJustPromoted) return assertNeedsPerson(cluster, 'bob');
+    cluster.untilPromotions(3);
+    deepEqual(cluster.history, ['alice bob bob', 0]);
+  });
+
 test('a standby whose agent has restarted, and has not probed it yet, still counts', () => {
   const cluster = new ClusterWithDatabase();
   cluster.runSeconds(10);
