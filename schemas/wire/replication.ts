@@ -37,6 +37,8 @@ export const sampleSchema = z.object({
   parent: z.object({ timeline: timelineSchema, position: count }).optional(),
   isEmpty: z.boolean().optional(),
   persistence: z.enum(PERSISTENCES),
+  /** Its file is seconds behind at most. A snapshot may be of any age. */
+  isAppendOnly: z.boolean().optional(),
   /** Of a primary: a write is acknowledged only when one of these has it. Left out: replication is asynchronous. */
   synchronous: nodes.optional(),
 });

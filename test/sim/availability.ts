@@ -42,7 +42,9 @@ export class Availability {
     const { agent, guard } = this.#cluster.hosts.find(({ name }) => name === hostName) ?? {};
     const keep = agent?.keep;
     if (keep === undefined || keep.timing.stopMs > LEASE_PROFILES.lan.stopMs) return () => false;
-    const toStop = [...(guard?.groups ?? [])].filter(([lease]) => keep.groups[lease]?.requiresUplink === true);
+    const toStop = [...(guard?.groups ?? [])].filter(
+      ([lease, { firedAtMs }]) => keep.groups[lease]?.requiresUplink === true && firedAtMs === undefined,
+    );
     return () => toStop.some(([, { firedAtMs }]) => firedAtMs !== undefined);
   }
 

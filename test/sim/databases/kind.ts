@@ -22,6 +22,8 @@ const STORES: readonly Store[] = [
   { agent: 'redis', isSynchronous: true, disk: 'snapshot' },
 ];
 
+const REDIS_VARIANTS = [true, false].flatMap((waits) => [true, false, false].map((isOld) => [waits, isOld] as const));
+
 const PREFERRED = 'b';
 
 const RULES: Readonly<Record<string, { db?: Partial<WrittenGroup>; log?: Partial<WrittenGroup> }>> = {
@@ -56,6 +58,8 @@ export class DatabaseKind implements ClusterKind {
   readonly store: Store;
   /** `wait_last_known_master` of heartbeat:redis. */
   readonly waitsForLastPrimary: boolean;
+  /** A server that starts from a snapshot has lost its timeline. */
+  readonly isRedis6: boolean;
 
   /** The instances get another name or other parameters. With both at once they would be another group (docs/replicated.md). */
   readonly #storeChanges: 'name' | 'parameters';
@@ -68,13 +72,13 @@ export class DatabaseKind implements ClusterKind {
     this.lease = random.pick(LEASES);
     this.ruleName = random.chance(0.5) ? '' : random.pick(Object.keys(RULES));
     this.store = random.pick(STORES);
-    this.waitsForLastPrimary = random.chance(0.5);
+    [this.waitsForLastPrimary, this.isRedis6] = random.pick(REDIS_VARIANTS);
     this.#storeChanges = random.chance(0.3) ? 'name' : 'parameters';
   }
 
   /** For the timeline. */
   get text(): string {
-    return `${JSON.stringify(this.store)} on ${this.hosts}, lease ${JSON.stringify(this.lease)} ${this.ruleName}`;
+    return `${JSON.stringify(this.store)} on ${this.hosts}, lease ${JSON.stringify(this.lease)} ${this.ruleName}${this.isRedis6 ? ', Redis 6' : ''}`;
   }
 
   versionOf(): Version {

@@ -61,6 +61,7 @@ function sampleOf({ copy: { branch, position }, isPrimary, link, synchronous, da
     link: isPrimary || link?.isUp ? 'up' : link === undefined ? 'down' : 'syncing',
     ...{ timeline: id, position: position - base, persistence: database.kind.store.disk === 'none' ? 'none' : 'stop' },
     ...(parent && { parent: { timeline: from.branch.id, position: from.position - base } }),
+    ...(database.kind.store.disk === 'journal' && { isAppendOnly: true }),
     ...(position === 0 && { isEmpty: true }),
     ...(isPrimary && synchronous !== undefined && { synchronous: [...synchronous] }),
   };
@@ -74,8 +75,12 @@ export const REDIS: Behaviour = {
       if (server.state !== 'down') return CODES.ok;
       const { disk, host, database } = server;
       const id = host.world.newId();
-      const isJournal = database.kind.store.disk === 'journal';
-      server.launch(script.cgroup, isJournal ? branchOff(disk, `j${id}`, disk.position) : branchOff(disk, `s${id}`));
+      const { store, isRedis6 } = database.kind;
+      const losesTimeline = store.disk === 'journal' || (store.disk === 'snapshot' && isRedis6);
+      server.launch(
+        script.cgroup,
+        losesTimeline ? branchOff(disk, `j${id}`, disk.position) : branchOff(disk, `s${id}`),
+      );
       becomePrimary(server);
       do await script.sleep(1_000 * host.world.random.next());
       while (!server.isReachable);

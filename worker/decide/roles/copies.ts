@@ -3,7 +3,12 @@ import type { Sample } from '../../../schemas/wire/replication.ts';
 import type { Copy, Origin, Promotion } from './state.ts';
 
 /** Places the sample of an instance that is not the primary in the history of the database. */
-export function copyBy(sample: Sample, before: Copy | undefined, current: Promotion | undefined): Copy {
+export function copyBy(
+  sample: Sample,
+  before: Copy | undefined,
+  current: Promotion | undefined,
+  isWriter = false,
+): Copy {
   const { timeline, position, parent, link } = sample;
   const known = before?.is === 'known' ? before : undefined;
   // a promotion need not begin a new timeline, so only an instance that replicates gets to the new one that way
@@ -25,10 +30,11 @@ export function copyBy(sample: Sample, before: Copy | undefined, current: Promot
   // without a write of its own it is the copy that its file had
   const origin = parent !== undefined && parent.position === position && link !== 'up' ? parent.timeline : timeline;
   if (before === undefined || before.is === 'empty') return knownCopy(0, origin, position);
-  // Redis's append-only file has the data, but not its timeline; a crash just after a promotion may cut it off before that promotion
-  const mayEndEarlier =
-    known?.promotion === current?.count && known?.position === undefined && current?.isOnDisk !== true;
-  if (known !== undefined && parent === undefined && sample.persistence === 'stop' && !mayEndEarlier) return known;
+  // Redis's append-only file has the data, but not its timeline; nor has a snapshot before Redis 7. After a crash either may end before the last promotion
+  const mayEndEarlier = known?.promotion === current?.count && known?.position === undefined;
+  const holdsPromotion = isWriter && current?.isOnDisk === true;
+  const lacksTimeline = parent === undefined && sample.persistence === 'stop';
+  if (known !== undefined && lacksTimeline && (!mayEndEarlier || holdsPromotion)) return known;
   return { is: 'unknown', promotion: current?.count ?? 0 };
 }
 

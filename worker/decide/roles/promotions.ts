@@ -198,7 +198,7 @@ function copyAfter(
   let copy = before;
   if (promotion !== undefined && node === primary)
     copy = knownCopy(promotion.count, promotion.timeline, sample?.position);
-  else if (sample !== undefined) copy = copyBy(sample, before, promotion);
+  else if (sample !== undefined) copy = copyBy(sample, before, promotion, node === roles.writer);
   // a position that advances would be stored with every report
   const advances = report.role !== 'stopped' && (isWritten || (promotion === undefined && sample?.link === 'up'));
   return advances ? withoutPosition(copy) : copy;

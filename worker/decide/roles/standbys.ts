@@ -58,7 +58,7 @@ export function withStandings(state: ClusterState, instances: GroupRecord, befor
 
 export function withPromotionOnDisk(state: ClusterState, instances: GroupRecord, roles: Roles): Roles {
   const primary = primaryOf(roles);
-  if (primary === undefined || roles.members[primary]?.probe?.persistence !== 'stop') return roles;
+  if (primary === undefined || probedOn(state, instances, primary)?.sample?.isAppendOnly !== true) return roles;
   const { since = 0, until = 0 } = healthOf(state, instances, primary) ?? {};
   return until - since < STANDBY_CONNECT_MS ? roles : withPromotion(roles, { isOnDisk: true });
 }

@@ -71,7 +71,7 @@ export interface Promotion {
   /** The primary had a probe. */
   readonly isProbed?: true;
   readonly timeline?: string | undefined;
-  /** Only for a primary that writes its files late: it has been healthy for so long that they hold all it had at the promotion. */
+  /** The primary has been healthy for so long that its append-only file holds all that it had at the promotion. */
   readonly isOnDisk?: true;
   /** No write is acknowledged unless one of `nodes` has it. Writes up to `position` may have been acknowledged without them. Left out: asynchronous. */
   readonly synchronous?: { readonly nodes: readonly string[]; readonly position: number } | undefined;

@@ -9,6 +9,14 @@ import { copyBy } from './copies.ts';
 const replicationOf = (cluster: ClusterWithDatabase, node: string) =>
   cluster.status('pg').everywhere?.nodes[node]?.replication?.state;
 
+/** A planned change after which no standby connects. */
+function promoteBobAlone(cluster: ClusterWithDatabase): void {
+  cluster.move('bob');
+  for (let round = 0; round < 1_000 && cluster.primary !== ''; round++) cluster.round(10);
+  for (const node of ['alice', 'carol']) cluster.server(node).link = 'down';
+  cluster.untilPromotions(2);
+}
+
 for (const link of ['down', 'stalled'] as const)
   test(`a probe of the primary that fails degrades the instances, and a standby whose link is ${link} does not count`, () => {
     const cluster = new ClusterWithDatabase();
@@ -36,10 +44,7 @@ test('standbys count again when the probe of the primary has recovered', () => {
 
 test('a suspect that cannot be probed is not newer by the promotion that is on record for it', () => {
   const cluster = new ClusterWithDatabase({ persistence: 'none' });
-  cluster.move('bob');
-  for (let round = 0; round < 1_000 && cluster.primary !== ''; round++) cluster.round(10);
-  for (const node of ['alice', 'carol']) cluster.server(node).link = 'down';
-  cluster.untilPromotions(2);
+  promoteBobAlone(cluster);
   cluster.runSeconds(FAILOVER_SECONDS);
   cluster.server('bob').error = 'NOAUTH';
   cluster.crashAndReboot('bob', 0.1);
@@ -50,10 +55,7 @@ for (const isJournaled of [true, false])
   test(`a standby that has crashed may have replicated between two probes, ${isJournaled ? 'which an append-only file does not show' : 'unless its snapshot shows otherwise'}`, () => {
     const cluster = new ClusterWithDatabase();
     if (isJournaled) cluster.server('carol').isJournaled = true;
-    cluster.move('bob');
-    for (let round = 0; round < 1_000 && cluster.primary !== ''; round++) cluster.round(10);
-    for (const node of ['alice', 'carol']) cluster.server(node).link = 'down';
-    cluster.untilPromotions(2);
+    promoteBobAlone(cluster);
     cluster.runSeconds(2);
     cluster.crashAndReboot('carol', 1);
     cluster.runSeconds(FAILOVER_SECONDS);
@@ -66,20 +68,27 @@ for (const isJournaled of [true, false])
     match(cluster.summary(), /not shown to have all that the copy on carol has/);
   });
 
-for (const isJustPromoted of [true, false])
-  test(`a suspect with an append-only file ${isJustPromoted ? 'may lack older writes just after' : 'is the newest long after'} its promotion`, () => {
+for (const [what, file, seconds, isNewest] of [
+  ['an append-only file is the newest long after', { isJournaled: true }, FAILOVER_SECONDS, true],
+  ['an append-only file may lack older writes just after', { isJournaled: true }, 1, false],
+  ['a snapshot of Redis 6 may lack older writes long after', { isRedis6: true }, FAILOVER_SECONDS, false],
+] as const)
+  test(`a suspect with ${what} its promotion`, () => {
     const cluster = new ClusterWithDatabase();
-    cluster.server('bob').isJournaled = true;
-    cluster.move('bob');
-    for (let round = 0; round < 1_000 && cluster.primary !== ''; round++) cluster.round(10);
-    for (const node of ['alice', 'carol']) cluster.server(node).link = 'down';
-    cluster.untilPromotions(2);
-    cluster.runSeconds(isJustPromoted ? 1 : FAILOVER_SECONDS);
+    Object.assign(cluster.server('bob'), file);
+    promoteBobAlone(cluster);
+    cluster.runSeconds(seconds);
     cluster.crashAndReboot('bob', 1);
-    if (isJustPromoted) return assertNeedsPerson(cluster, 'bob');
+    if (!isNewest) return assertNeedsPerson(cluster, 'bob');
     cluster.untilPromotions(3);
     deepEqual(cluster.history, ['alice bob bob', 0]);
   });
+
+test('the append-only file of a standby may predate its synchronisation, however old the promotion is', () => {
+  const before = { is: 'known', promotion: 2, timeline: 'second' } as const;
+  const sample = { link: 'down', timeline: 'new', position: 0, persistence: 'stop', isAppendOnly: true } as const;
+  deepEqual(copyBy(sample, before, { count: 2, timeline: 'second', isOnDisk: true }), { is: 'unknown', promotion: 2 });
+});
 
 test('a standby whose agent has restarted, and has not probed it yet, still counts', () => {
   const cluster = new ClusterWithDatabase();

@@ -53,6 +53,8 @@ interface Server {
   error?: string | undefined;
   /** It starts from an append-only file, which does not record its timeline. */
   isJournaled?: true;
+  /** It starts from a snapshot of Redis 6, which does not record it either. */
+  isRedis6?: true;
   /** The mark of its last successful probe as the primary, and when it had that position. */
   mark?: { readonly position: number; readonly at: number } | undefined;
   role: Role;
@@ -284,7 +286,10 @@ export class ClusterWithDatabase extends ClusterWithOperations {
       Object.assign(server, { role: 'stopped', follows: undefined, wasPromoted: false, data });
     } else if (server.role === 'stopped' && isWanted && this.#mayStart(node, server)) {
       if (this.#persistence !== 'crash')
-        server.data = { ...this.#timelineAfter(server.data), ...(server.isJournaled && { parent: undefined }) };
+        server.data = {
+          ...this.#timelineAfter(server.data),
+          ...((server.isJournaled ?? server.isRedis6) && { parent: undefined }),
+        };
       for (const other of this.#servers.values())
         if (other.follows === node && other.link === 'up' && this.#persistence !== 'crash') other.data = server.data;
       Object.assign(server, { role: 'unpromoted', run: server.run + 1, wasPromoted: false });
@@ -393,6 +398,7 @@ export class ClusterWithDatabase extends ClusterWithOperations {
       ...data,
       link: isPrimary || this.#sourceOf(server) !== undefined ? 'up' : 'down',
       persistence: this.#persistence,
+      ...(server.isJournaled && { isAppendOnly: true }),
       ...(data.position === 0 && { isEmpty: true }),
       ...(isPrimary && this.synchronous && { synchronous: this.synchronous }),
     };

@@ -66,7 +66,7 @@ test('a promoted Redis reports where its timeline has branched off', () => {
 test('Redis reports whether it has data, and whether a stop keeps that', () => {
   const unsaved = REPLICA.replace('3600 1 300 100 60 10000', '');
   deepEqual(redisWith({ db0: null }, unsaved).sample, { ...SAMPLE, persistence: 'none', isEmpty: true });
-  deepEqual(redisWith({ aof_enabled: '1' }, unsaved).sample, SAMPLE);
+  deepEqual(redisWith({ aof_enabled: '1' }, unsaved).sample, { ...SAMPLE, isAppendOnly: true });
 });
 
 test('a Redis that loads its data or refuses the probe has no position', () => {

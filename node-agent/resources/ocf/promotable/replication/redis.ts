@@ -58,13 +58,15 @@ export function readingOf(text: string, config = ''): Reading {
   if (info.get('loading') === '1') return { ...follows, condition: { kind: 'recovering' } };
   const branch = Number(info.get('second_repl_offset'));
   const savePoints = /^save\n(.*)$/m.exec(text)?.[1] ?? settingIn(config, 'save');
-  const isSaved = info.get('aof_enabled') === '1' || savePoints !== '';
+  const isAppendOnly = info.get('aof_enabled') === '1';
+  const isSaved = isAppendOnly || savePoints !== '';
   const link = info.get('master_sync_in_progress') === '1' ? 'syncing' : 'down';
   return {
     ...follows,
     sample: {
       link: !isReplica || info.get('master_link_status') === 'up' ? 'up' : link,
       ...{ timeline, position: Number(info.get('master_repl_offset')), persistence: isSaved ? 'stop' : 'none' },
+      ...(isAppendOnly && { isAppendOnly }),
       ...(branch > 0 && { parent: { timeline: info.get('master_replid2') ?? '', position: branch - 1 } }),
       ...(![...info.keys()].some((name) => /^db\d+$/.test(name)) && { isEmpty: true }),
     },
