@@ -32,7 +32,7 @@ export function copyBy(
   if (before === undefined || before.is === 'empty') return knownCopy(0, origin, position);
   // Redis's append-only file has the data, but not its timeline; nor has a snapshot before Redis 7. After a crash either may end before the last promotion
   const mayEndEarlier = known?.promotion === current?.count && known?.position === undefined;
-  const holdsPromotion = isWriter && current?.isOnDisk === true;
+  const holdsPromotion = isWriter && current?.isOnDisk === true && sample.isAppendOnly === true;
   const lacksTimeline = parent === undefined && sample.persistence === 'stop';
   if (known !== undefined && lacksTimeline && (!mayEndEarlier || holdsPromotion)) return known;
   return { is: 'unknown', promotion: current?.count ?? 0 };
@@ -56,11 +56,20 @@ export function positionIn(copy: Copy | undefined, promotion: Promotion): number
   return copy?.is === 'known' && copy.promotion === promotion.count ? copy.position : undefined;
 }
 
-/** @returns `newest`: the first is shown to be at least as new as the second. `older`: it is shown not to be. */
-export function compareCopies(own: Copy | undefined, other: Copy | undefined): 'newest' | 'older' | 'unknown' {
+/**
+ * @param mayBeTruncated a crash may have cut the first off before its promotion. Where promotions share a timeline, only the positions show that.
+ * @returns `newest`: the first is shown to be at least as new as the second. `older`: it is shown not to be.
+ */
+export function compareCopies(
+  own: Copy | undefined,
+  other: Copy | undefined,
+  mayBeTruncated = false,
+): 'newest' | 'older' | 'unknown' {
   if (other?.is === 'empty') return 'newest';
   if (own === undefined || other === undefined || own.is === 'unknown') return 'unknown';
   if (own.is === 'empty') return 'older';
+  if (mayBeTruncated && other.promotion < own.promotion && other.is === 'known' && other.timeline === own.timeline)
+    return (own.position ?? -1) >= (other.position ?? Number.POSITIVE_INFINITY) ? 'newest' : 'unknown';
   if (other.promotion < own.promotion) return 'newest';
   if (other.is === 'unknown') return 'unknown';
   if (other.promotion > own.promotion) return 'older';

@@ -183,8 +183,9 @@ function asSuspect(candidate: Candidate, promotion: Promotion): Verdict {
   const last = promotion.demotion?.position;
   if (last !== undefined && (positionIn(own, promotion) ?? -1) >= last) return 'verified';
   const rivals = rivalCopies(candidate.state, database, node);
+  const mayBeTruncated = database.roles.members[node]?.probe?.persistence !== 'crash';
   const objections = rivals.flatMap((rival): Objection[] => {
-    const verdict = compareCopies(own, copyOn(candidate, rival));
+    const verdict = compareCopies(own, copyOn(candidate, rival), mayBeTruncated);
     if (verdict === 'newest') return [];
     const starting = [node, rival].find((one) => isStarting(candidate, one) || isYetToAnswer(candidate, one));
     if (starting !== undefined) return [{ kind: 'pending', node: starting }];

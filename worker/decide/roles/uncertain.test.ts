@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { withGroup } from '../records.ts';
 import { ClusterWithDatabase, databaseDocument, PROBING_ABILITIES } from '../testing/database.ts';
 import { assertNeedsPerson, FAILOVER_SECONDS, STANDBYS } from '../testing/failover.ts';
-import { copyBy } from './copies.ts';
+import { compareCopies, copyBy } from './copies.ts';
 
 const replicationOf = (cluster: ClusterWithDatabase, node: string) =>
   cluster.status('pg').everywhere?.nodes[node]?.replication?.state;
@@ -88,6 +88,24 @@ test('the append-only file of a standby may predate its synchronisation, however
   const before = { is: 'known', promotion: 2, timeline: 'second' } as const;
   const sample = { link: 'down', timeline: 'new', position: 0, persistence: 'stop', isAppendOnly: true } as const;
   deepEqual(copyBy(sample, before, { count: 2, timeline: 'second', isOnDisk: true }), { is: 'unknown', promotion: 2 });
+});
+
+test('a suspect that had its append-only file only by CONFIG SET starts from a snapshot', () => {
+  const cluster = new ClusterWithDatabase();
+  cluster.server('bob').isJournaled = true;
+  promoteBobAlone(cluster);
+  cluster.runSeconds(FAILOVER_SECONDS);
+  cluster.crash('bob', 1);
+  Object.assign(cluster.server('bob'), { isJournaled: undefined, isRedis6: true });
+  cluster.reboot('bob');
+  assertNeedsPerson(cluster, 'bob');
+});
+
+test('where promotions share a timeline, a copy that a crash may have truncated is newer only by its position', () => {
+  const copy = (promotion, position) => ({ is: 'known', promotion, timeline: 'none', position }) as const;
+  const verdicts = [5, 9, undefined].map((position) => compareCopies(copy(2, 7), copy(1, position), true));
+  deepEqual(verdicts, ['newest', 'unknown', 'unknown']);
+  equal(compareCopies(copy(2, 7), copy(1, 9)), 'newest');
 });
 
 test('a standby whose agent has restarted, and has not probed it yet, still counts', () => {

@@ -17,6 +17,7 @@ const REPLICA = `${`# Persistence
 loading:0
 async_loading:0
 aof_enabled:0
+aof_rewrite_in_progress:0
 
 # Replication
 role:slave
@@ -67,6 +68,7 @@ test('Redis reports whether it has data, and whether a stop keeps that', () => {
   const unsaved = REPLICA.replace('3600 1 300 100 60 10000', '');
   deepEqual(redisWith({ db0: null }, unsaved).sample, { ...SAMPLE, persistence: 'none', isEmpty: true });
   deepEqual(redisWith({ aof_enabled: '1' }, unsaved).sample, { ...SAMPLE, isAppendOnly: true });
+  deepEqual(redisWith({ aof_enabled: '1', aof_rewrite_in_progress: '1' }, unsaved).sample, SAMPLE);
 });
 
 test('a Redis that loads its data or refuses the probe has no position', () => {

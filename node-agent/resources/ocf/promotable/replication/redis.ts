@@ -58,8 +58,10 @@ export function readingOf(text: string, config = ''): Reading {
   if (info.get('loading') === '1') return { ...follows, condition: { kind: 'recovering' } };
   const branch = Number(info.get('second_repl_offset'));
   const savePoints = /^save\n(.*)$/m.exec(text)?.[1] ?? settingIn(config, 'save');
-  const isAppendOnly = info.get('aof_enabled') === '1';
-  const isSaved = isAppendOnly || savePoints !== '';
+  const isSaved = info.get('aof_enabled') === '1' || savePoints !== '';
+  // after a full synchronisation the file has the old data until it is rewritten
+  const isRewriting = info.get('aof_rewrite_in_progress') === '1' || info.get('aof_rewrite_scheduled') === '1';
+  const isAppendOnly = info.get('aof_enabled') === '1' && !isRewriting;
   const link = info.get('master_sync_in_progress') === '1' ? 'syncing' : 'down';
   return {
     ...follows,
