@@ -6,7 +6,7 @@ import { GroupHoldings } from './holdings.ts';
 import { isLeftFailed } from './runner/report.ts';
 import type { RunEffect, RunEvent, RunState } from './runner/runner.ts';
 import { whyStops } from './runner/state.ts';
-import type { Planned, Slot } from './slot.ts';
+import type { Arrival, Slot } from './slot.ts';
 
 /** What a resource's own time-out is given beyond it, so that the reason names the time-out and what it ended. */
 const OUTER_TIMEOUT_MARGIN_MS = 500;
@@ -18,7 +18,7 @@ export interface ActionsOptions {
   readonly guard: Pick<GuardClient, 'hold' | 'unhold'>;
   readonly clock: Clock;
   readonly log: Log;
-  readonly inherit?: (slot: Pick<Planned, 'resource' | 'things'>, key: string, signal: AbortSignal) => Promise<void>;
+  readonly inherit?: (arrival: Arrival) => Promise<void>;
   readonly isElsewhere?: (things: readonly string[]) => boolean;
   /** Settles when the resource is named on disk, so that the next agent knows of it. @returns why it is not; undefined: it is. */
   readonly record?: ((key: string) => Promise<string | undefined>) | undefined;
@@ -104,10 +104,11 @@ export class Actions {
     return await this.#holdings.protect(resource, () => resource.start(signal));
   }
 
-  async #inherit(key: string, slot: Slot, signal: AbortSignal): Promise<void> {
+  async #inherit(key: string, { resource, things }: Slot, signal: AbortSignal): Promise<void> {
     if (this.#options.state().want !== 'up') return;
-    await this.#options.inherit?.(slot, key, signal);
-    if (!signal.aborted) this.#options.apply({ type: 'arrived', key });
+    const arrived = () => this.#options.apply({ type: 'arrived', key });
+    await this.#options.inherit?.({ key, resource, things, signal, onPassed: arrived });
+    if (!signal.aborted) arrived();
   }
 
   /** Queues an action behind the one that may still be ending, and tells its outcome. `first` has as much time as it needs. */

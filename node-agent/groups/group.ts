@@ -36,7 +36,7 @@ import {
 } from './runner/runner.ts';
 import { isElsewhere, isLeaving, whyUnmanaged } from './runner/state.ts';
 import type { GroupInUse } from './saved-config.ts';
-import type { Planned } from './slot.ts';
+import type { Arrival, Planned } from './slot.ts';
 import { Slots } from './slots.ts';
 
 /** A refused event leaves nothing scheduled, so monitoring resumes with a tick after this time. */
@@ -67,7 +67,7 @@ export interface GroupOptions {
    * Takes over what another group of this node has run until now, or waits until that one has stopped it. Before the first look under a lease, so
    * that what only changed its group goes on running.
    */
-  readonly inherit?: (slot: Pick<Planned, 'resource' | 'things'>, key: string, signal: AbortSignal) => Promise<void>;
+  readonly inherit?: (arrival: Arrival) => Promise<void>;
   /** Does another group of this node have one of these things, by its lease? */
   readonly isElsewhere?: (things: readonly string[]) => boolean;
   /** What `report` says may have changed. */
@@ -345,7 +345,13 @@ export class Group {
   get inUse(): GroupInUse {
     const declarations = (resources: RunState['resources']) =>
       resources.flatMap(({ key }) => this.#slots.get(key)?.declaration ?? []);
-    return { name: this.name, declarations: declarations(this.#state.resources), live: declarations(this.#live) };
+    const live = this.#live;
+    return {
+      name: this.name,
+      declarations: declarations(this.#state.resources),
+      live: declarations(live),
+      unprobed: declarations(live.filter(({ state: { is } }) => is === 'unknown' || is === 'probing')),
+    };
   }
 
   /** The holdings to register with a new guard. */

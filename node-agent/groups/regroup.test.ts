@@ -76,7 +76,7 @@ async function moved(t: TestContext, passes: boolean, elsewhere: readonly string
       {
         ...{ name, guard, log: silent, onNews: nothing, onDown: nothing, onStuck: nothing, onChange: nothing },
         clock: systemClock,
-        inherit: (slot, key, signal) => regroup.inherit(name, slot, key, signal),
+        inherit: (arrival) => regroup.inherit(name, arrival),
         isElsewhere: (things) => groups.some((other) => other.name !== name && other.has(things)),
       },
       plan,
@@ -104,7 +104,7 @@ async function moved(t: TestContext, passes: boolean, elsewhere: readonly string
   );
   db.declare([], 2, leaving.get('db'));
   machine.log.length = 0;
-  return { db, web, machine };
+  return { db, web, machine, fake, planned };
 }
 
 it('the guard holds a resource for its new group before the old one forgets it', async (t) => {
@@ -114,6 +114,38 @@ it('the guard holds a resource for its new group before the old one forgets it',
   await until('web runs', () => web.report().state === 'running');
   deepEqual(machine.log, ['hold web vip', 'web inherits', 'hold web vip']);
   deepEqual([db.report().resources, db.pending], [[], false]);
+});
+
+it('a resource stays with its old group if the new one no longer declares it while the guard is asked', async (t) => {
+  const { db, web, machine, fake, planned } = await moved(t, true);
+  web.declare([], 2);
+  web.up(1, false);
+  const { onLine } = fake;
+  fake.onLine = (line) => {
+    onLine(line);
+    if (line.startsWith('hold web')) web.declare([], 3);
+  };
+  web.declare([planned('web')], 2, new Set(), new Set(db.keys));
+  await until('the guard holds it for db again', () => machine.log.includes('hold db vip'));
+  deepEqual([db.has(THINGS), web.has(THINGS)], [true, false]);
+});
+
+it('a resource that was passed on is stopped by its new group if that no longer declares it a moment later', async (t) => {
+  const { db, web, machine, planned } = await moved(t, true);
+  web.declare([], 2);
+  web.up(1, false);
+  const arriving = planned('web');
+  const { holdings } = arriving.resource;
+  arriving.resource.holdings = () => {
+    web.declare([], 3);
+    return holdings();
+  };
+  web.declare([arriving], 2, new Set(), new Set(db.keys));
+  await until('it is stopped', () => !machine.up);
+  deepEqual(
+    machine.log.filter((line) => /inherits|start|stop|force/.test(line)),
+    ['web inherits', 'web stop'],
+  );
 });
 
 it('a resource that its old group has begun to stop is started by the new one, and not before it is down', async (t) => {

@@ -6,10 +6,10 @@
 import { thingsIn } from '../../schemas/resources/index.ts';
 import type { NodeConfig } from '../../schemas/wire/reply.ts';
 import type { GuardClient } from '../guard/index.ts';
-import type { Resource } from '../resources/index.ts';
 import { type Clock, type Log, type Timer, textOf } from '../system/index.ts';
 import type { Group } from './group.ts';
 import type { GroupPlan } from './plan.ts';
+import type { Arrival } from './slot.ts';
 
 /** How long a resource that has changed its group may wait for that group's lease before it is stopped. */
 const MOVE_MS = 15_000;
@@ -94,12 +94,8 @@ export class Regroup {
   }
 
   /** Settles when no other group of this node has the resource any more: it was taken over as it runs, or is down. */
-  async inherit(
-    name: string,
-    { resource, things = [] }: { readonly resource: Resource; readonly things?: readonly string[] },
-    key: string,
-    signal: AbortSignal,
-  ): Promise<void> {
+  async inherit(name: string, arrival: Arrival): Promise<void> {
+    const { resource, things, signal } = arrival;
     const { called, log, clock } = this.#options;
     let mayPass = true;
     for (let looks = 1; !signal.aborted; looks++) {
@@ -108,7 +104,7 @@ export class Regroup {
         .find((group) => group.name !== name && group.has(things) && !this.#declares(group.name, things));
       if (other === undefined) return;
       try {
-        if (mayPass && (await this.#pass(other, name, resource, key))) return;
+        if (mayPass && (await this.#pass(other, name, arrival))) return;
       } catch (error) {
         log.warn(`${called(name)}: ${resource.id} is not taken over as it runs: ${textOf(error)}`, {
           group: name,
@@ -125,18 +121,19 @@ export class Regroup {
     }
   }
 
-  async #pass(other: Group, name: string, resource: Resource, key: string): Promise<boolean> {
+  async #pass(other: Group, name: string, { key, resource, signal, onPassed }: Arrival): Promise<boolean> {
     const { guard } = this.#options;
     const before = other.lends(key);
     if (before === undefined) return false;
     const holdings = await before.holdings();
     for (const holding of holdings) await guard.hold(name, holding);
-    // meanwhile its group may have begun to stop it, or keeps it by a newer configuration
-    if (other.lends(key) !== before) {
+    // meanwhile either group may have begun to stop it, or a newer configuration has moved it again
+    if (signal.aborted || other.lends(key) !== before) {
       for (const holding of holdings) await guard.hold(other.name, holding);
       return false;
     }
     resource.inherit?.(before);
+    onPassed();
     other.passed(key);
     // where it was before it moved to the cgroup of this group
     const kept = new Set((await resource.holdings()).map((holding) => JSON.stringify(holding)));

@@ -15,6 +15,8 @@ export interface GroupInUse {
   readonly declarations: readonly ResourceDeclaration[];
   /** Those that are not known to be down. */
   readonly live: readonly ResourceDeclaration[];
+  /** Those of `live` that wait for their first probe. */
+  readonly unprobed: readonly ResourceDeclaration[];
 }
 
 export interface SavedConfigOptions {
@@ -70,7 +72,7 @@ export class SavedConfig {
   #toSave(): NodeConfig | undefined {
     const config = this.#config;
     if (config === undefined) return undefined;
-    const used = new Map(this.#options.groups().map((group) => [group.name, group]));
+    const used = new Map(withOneHolder(this.#options.groups(), config).map((group) => [group.name, group]));
     const departed = this.#departed.filter(({ name }) => used.has(name));
     const declared = config.groups.filter(({ name }) => !departed.some((group) => group.name === name));
     const live = new Set([...used.values()].flatMap((group) => group.live.flatMap(thingNames)));
@@ -78,6 +80,20 @@ export class SavedConfig {
     if (departed.length === 0 && groups.every((group, index) => group === config.groups[index])) return config;
     return { ...config, revision: Math.min(config.revision, this.#file.stored?.revision ?? 0), groups };
   }
+}
+
+/** A group does not probe a resource, and so does not have it, while another group has yet to stop it or pass it on (regroup.ts). */
+function withOneHolder(groups: readonly GroupInUse[], config: NodeConfig): readonly GroupInUse[] {
+  if (groups.every(({ unprobed }) => unprobed.length === 0)) return groups;
+  const declared = new Map(config.groups.map(({ name, resources }) => [name, new Set(resources.flatMap(thingNames))]));
+  const outgoing = groups.flatMap(({ name, live }) =>
+    live.flatMap(thingNames).filter((thing) => declared.get(name)?.has(thing) !== true),
+  );
+  return groups.map((group) => {
+    const isIncoming = (thing: string) => outgoing.includes(thing) && declared.get(group.name)?.has(thing) === true;
+    const waiting = group.unprobed.filter((one) => thingNames(one).some(isIncoming));
+    return { ...group, live: group.live.filter((one) => !waiting.includes(one)) };
+  });
 }
 
 /** @param live what all groups may have up. A resource that moves between two of them is named by the one that has it. */

@@ -34,6 +34,15 @@ export interface Slot {
   readonly checkUp: CheckUp;
 }
 
+/** A resource that is about to be probed for the first time under a lease. Another group of the node may still have it. */
+export interface Arrival extends Pick<Slot, 'resource' | 'things'> {
+  readonly key: string;
+  /** Aborted when its group stops it, or no longer declares it. */
+  readonly signal: AbortSignal;
+  /** Called in the step in which the other group forgets it. */
+  readonly onPassed: () => void;
+}
+
 export function newSlot({ declared, declaration, resource, things = [] }: Planned, checkUp: CheckUp): Slot {
   return {
     id: declared.id,

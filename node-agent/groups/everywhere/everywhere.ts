@@ -208,7 +208,7 @@ export class Everywhere {
     const member = new Member(
       {
         ...common,
-        inherit: (planned, key, signal) => inherit(name, planned, key, signal),
+        inherit: (arrival) => inherit(name, arrival),
         record: (key) =>
           this.#file.ensure((kept) =>
             kept.some(({ group }) => group.name === name && group.resources.some((one) => keyOf(one) === key)),
