@@ -51,13 +51,14 @@ describe('what is not new', () => {
     assert.equal(again.asks.length, 1);
   });
 
-  it('a question that arrives after a later one is dropped', async () => {
+  it('a question that arrives after a much later one is dropped', async () => {
     const { alice, bob, wire } = await recorded();
     const held: Buffer[] = [];
     wire.passes = (datagram) => held.push(datagram) === 0;
     const late = alice.asksFor('bob');
     await until('it is on the wire', () => held.length === 1);
     wire.passes = () => true;
+    alice.nowMs += 1_000;
     await alice.speaksWith('bob');
     const [first] = held;
     assert.ok(first);

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
+import { REPLAY_WINDOW } from './replay-window.ts';
 import {
   type AskBody,
   HeardAsks,
@@ -23,11 +24,19 @@ describe('a question that is heard', () => {
   const hear = (sequence: number, changes: { session?: string | null; from?: string; incarnation?: string } = {}) =>
     heard.hear({ from: 'alice', incarnation: 'alice-1', session: heard.session(now), ...changes, sequence }, now);
 
-  it('is fresh once; then neither it nor what was sent before it is', () => {
+  it('is fresh once; then neither it nor what was sent long before it is', () => {
     assert.equal(hear(5), 'fresh');
     assert.equal(hear(5), 'replayed');
-    assert.equal(hear(4), 'replayed');
-    assert.equal(hear(6), 'fresh');
+    assert.equal(hear(6 + REPLAY_WINDOW), 'fresh');
+    assert.equal(hear(5), 'replayed');
+    assert.equal(hear(6), 'replayed');
+  });
+
+  it('is fresh once also if another of the same moment has overtaken it', () => {
+    assert.deepEqual(
+      [7, 5, 6, 5, 6, 7].map((sequence) => hear(sequence)),
+      ['fresh', 'fresh', 'fresh', 'replayed', 'replayed', 'replayed'],
+    );
   });
 
   it('is counted for each peer and each incarnation by itself', () => {

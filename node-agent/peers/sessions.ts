@@ -2,11 +2,12 @@
  * Which of the authentic messages between agents are new. Whoever has the LAN can record what is said on it, hold it back and say it
  * again; an old question must not bind a voter again, and an old answer must not extend a lease.
  *
- * A question counts if it names the session of the one asked and a higher sequence than every one before of that incarnation. An answer
+ * A question counts if it names the session of the one asked and a sequence that is new and recent for that incarnation. An answer
  * counts if it names a question that waits for one, once. Whoever forgets what it has heard draws a new session, in which no question
  * was ever asked. Clocks of two hosts are not compared.
  */
 import type { PeerAnswer, PeerAsk } from '../../schemas/wire/peer.ts';
+import { ReplayWindow } from './replay-window.ts';
 
 /** Incarnations that are remembered of one peer. */
 export const MAX_INCARNATIONS = 16;
@@ -32,8 +33,8 @@ interface Session {
 /** Of the one who is asked. */
 export class HeardAsks {
   readonly #draw: () => string;
-  /** Highest sequence, by peer and incarnation. */
-  readonly #highest = new Map<string, Map<string, number>>();
+  /** By peer and incarnation. */
+  readonly #windows = new Map<string, Map<string, ReplayWindow>>();
   #current: Session;
   #before: Session | undefined;
 
@@ -54,22 +55,23 @@ export class HeardAsks {
 
   /** Only a fresh question leaves a trace here: recordings from before cannot push out what is known. */
   hear(ask: Pick<PeerAsk, 'from' | 'incarnation' | 'sequence' | 'session'>, nowMs: number): Hearing {
-    const heard = this.#highest.get(ask.from) ?? new Map<string, number>();
-    const highest = heard.get(ask.incarnation);
-    if (highest !== undefined && ask.sequence <= highest) return 'replayed';
+    const heard = this.#windows.get(ask.from) ?? new Map<string, ReplayWindow>();
+    const window = heard.get(ask.incarnation) ?? new ReplayWindow();
+    if (window.has(ask.sequence)) return 'replayed';
     if (!this.#isOpen(ask.session, nowMs)) return 'unheard';
-    if (highest === undefined && heard.size >= MAX_INCARNATIONS) {
+    if (!heard.has(ask.incarnation) && heard.size >= MAX_INCARNATIONS) {
       this.#startAnew(nowMs);
       return 'unheard';
     }
-    heard.set(ask.incarnation, ask.sequence);
-    this.#highest.set(ask.from, heard);
+    window.add(ask.sequence);
+    heard.set(ask.incarnation, window);
+    this.#windows.set(ask.from, heard);
     return 'fresh';
   }
 
   /** A node that is no peer any more. Should it be one again, what was recorded of it is worth nothing. */
   forget(peer: string, nowMs: number): void {
-    if (this.#highest.has(peer)) this.#startAnew(nowMs);
+    if (this.#windows.has(peer)) this.#startAnew(nowMs);
   }
 
   #isOpen(session: string | null, nowMs: number): boolean {
@@ -77,7 +79,7 @@ export class HeardAsks {
   }
 
   #startAnew(nowMs: number): void {
-    this.#highest.clear();
+    this.#windows.clear();
     this.#before = undefined;
     this.#current = { id: this.#draw(), drawnMs: nowMs };
   }

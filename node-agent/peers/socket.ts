@@ -88,7 +88,7 @@ const WORDS: Readonly<Partial<Record<Dropped, string>>> = {
   'unknown-sender': 'from no node that this one knows as a peer',
   forged: 'not authenticated by the key of the peer that it names',
   misdirected: 'for another node',
-  replayed: 'no newer than what has been heard of its sender: recorded and repeated, or overtaken',
+  replayed: 'no newer than what has been heard of its sender: recorded and repeated, or long overtaken',
   unasked: 'answers to nothing that is being asked',
 };
 

@@ -100,12 +100,12 @@ export const PEER_MESSAGES: readonly Mutant[] = [
   {
     name: 'replayed-ask',
     rule: REPLAY,
-    guard: 'a question counts once, and none before it any more',
+    guard: 'a question counts once, and none from long before it any more',
     file: SESSIONS,
-    find: "    if (highest !== undefined && ask.sequence <= highest) return 'replayed';\n",
+    find: "    if (window.has(ask.sequence)) return 'replayed';\n",
     replace: '',
     why: 'a recorded question binds a voter to an owner that is dead',
-    check: [SESSIONS_TEST, 'is fresh once; then neither it nor what was sent before it is'],
+    check: [SESSIONS_TEST, 'is fresh once; then neither it nor what was sent long before it is'],
   },
   {
     name: 'replayed-ask/session',
@@ -145,8 +145,8 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     rule: REPLAY,
     guard: 'whoever forgets what was heard of a peer draws a new session',
     file: SESSIONS,
-    find: '    if (this.#highest.has(peer)) this.#startAnew(nowMs);\n',
-    replace: '    if (this.#highest.delete(peer) && nowMs < 0) this.#startAnew(nowMs);\n',
+    find: '    if (this.#windows.has(peer)) this.#startAnew(nowMs);\n',
+    replace: '    if (this.#windows.delete(peer) && nowMs < 0) this.#startAnew(nowMs);\n',
     why: 'a recorded question of a peer that was removed and came back binds the voter again',
     check: [SESSIONS_TEST, 'of a peer that was removed and came back has to name another session'],
   },
@@ -155,12 +155,12 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     rule: REPLAY,
     guard: 'whoever has to forget because there are too many incarnations draws a new session',
     file: SESSIONS,
-    find: `    this.#highest.clear();
+    find: `    this.#windows.clear();
     this.#before = undefined;
     this.#current = { id: this.#draw(), drawnMs: nowMs };
   }
 }`,
-    replace: `    this.#highest.clear();
+    replace: `    this.#windows.clear();
     if (nowMs < 0) this.#current = { id: this.#draw(), drawnMs: nowMs };
   }
 }`,

@@ -98,7 +98,6 @@ export class Host {
   /** Of each guard since the boot. */
   readonly #watchdogs: Watchdog[] = [];
   #boots = 0;
-  #sequence = 0;
   /** Only in a cluster with a database. */
   server: Server | undefined;
   /** Only where it has a copy of a DRBD resource. */
@@ -149,11 +148,6 @@ export class Host {
   }
 
   /** Grows with every message to a peer, also over a restart of the agent (peers/sessions.ts). */
-  nextSequence(): number {
-    this.#sequence += 1;
-    return this.#sequence;
-  }
-
   /** Now, or when the host has been woken. */
   whenAwake(act: () => void): void {
     if (this.asleep) this.#held.push(act);

@@ -3,6 +3,8 @@
  * know each other's key; an old question is heard only where its sender has not been heard since. Answers come late and twice.
  */
 import type { PeerSocket, PeersOptions } from '../../node-agent/peers/index.ts';
+import { ReplayWindow } from '../../node-agent/peers/replay-window.ts';
+import { SentAsks } from '../../node-agent/peers/sessions.ts';
 import type { KnownCoordinator, Peer, PeerAnswer, PeerAsk, PeerThere, PeerWhere } from '../../schemas/wire/peer.ts';
 import type { Agent } from './agent.ts';
 
@@ -17,8 +19,9 @@ export class SimulatedPeers implements PeerSocket {
   readonly #agent: Agent;
   readonly #options: PeersOptions;
   #known: readonly Peer[] = [];
-  /** The highest sequence heard, by incarnation. */
-  readonly #highest = new Map<string, number>();
+  /** By incarnation. */
+  readonly #windows = new Map<string, ReplayWindow>();
+  readonly #sent = new SentAsks();
 
   constructor(agent: Agent, options: PeersOptions) {
     this.#agent = agent;
@@ -48,7 +51,7 @@ export class SimulatedPeers implements PeerSocket {
     const address = this.#addressOf(to);
     if (address === undefined) return;
     const { node, incarnation } = this.#options;
-    const sequence = this.#agent.host.nextSequence();
+    const { sequence } = this.#sent.stamp(to, this.#agent.host.clock.bootMs());
     const { id, leaseMs, leases } = body;
     // an older agent asks nobody to abstain
     const asked = this.#agent.host.version === 'older' ? { id, leaseMs, leases } : body;
@@ -89,8 +92,10 @@ export class SimulatedPeers implements PeerSocket {
       this.#options.onAnswer(message);
       return;
     }
-    if (message.sequence <= (this.#highest.get(message.incarnation) ?? 0)) return;
-    this.#highest.set(message.incarnation, message.sequence);
+    const window = this.#windows.get(message.incarnation) ?? new ReplayWindow();
+    if (window.has(message.sequence)) return;
+    window.add(message.sequence);
+    this.#windows.set(message.incarnation, window);
     const { id, from } = message;
     this.#options.onAsk(message, (verdict) => {
       const answer = { type: 'answer', id, from: this.#options.node, to: from, session: '', unheard: false } as const;
