@@ -168,6 +168,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
       own?.newestOnly === true,
     promised: newest?.promised ?? samePromises(live?.promised, report.promised ?? NO_PROMISES),
     ...abstentionsAfter(live, newest ?? report, now),
+    hasReportedCopies: (newest === undefined && report.copies !== undefined) || own?.hasReportedCopies === true,
     letGo: own?.letGo,
     leftovers: own?.leftovers ?? [],
     hindered: newest === undefined ? sameHindrances(live?.hindered, report.hindered) : newest.hindered,

@@ -330,6 +330,8 @@ export interface NodeLive {
   readonly abstained?: Report['abstained'] | undefined;
   /** When it first reported just these. Left out: it abstains from none. */
   readonly abstainedAt?: number | undefined;
+  /** This incarnation has reported its copies of replicated data to this instance. */
+  readonly hasReportedCopies?: boolean;
   /** A5: leases, by the names that nodes use, that this incarnation has said to be over. Left out: none. */
   readonly letGo?: Report['letGo'] | undefined;
   /** Strays, by its newest report: what it still has of groups without a lease. `told`: an event has reported it. */

@@ -188,11 +188,15 @@ export function onAbstained(before: ClusterState, report: Report, now: number): 
   return endAlone(state, report);
 }
 
-/** An owner that went on says with its first report what has changed of its copies; one that has started anew does when it has looked at them. */
-function endAlone(before: ClusterState, { node, incarnation, copies }: Report): ClusterState {
+/**
+ * An owner that went on says with its first report what has changed of its copies. One that has started anew does when it has probed them, which may be
+ * before the abstention is reported.
+ */
+function endAlone(before: ClusterState, { node, incarnation }: Report): ClusterState {
+  const hasCopies = before.volatile.nodes[node]?.hasReportedCopies === true;
   let state = before;
   for (const group of Object.values(before.durable.groups)) {
-    if (group.alone?.owner !== node || (group.alone.incarnation !== incarnation && copies === undefined)) continue;
+    if (group.alone?.owner !== node || (group.alone.incarnation !== incarnation && !hasCopies)) continue;
     const { alone: _over, ...known } = group;
     state = withGroup(state, known);
   }

@@ -421,6 +421,24 @@ describe('an owner that may have written without a peer while the coordinator wa
     deepEqual(rules(cluster, 'bob'), []);
   });
 
+  it('has said who has everything if it has booted and reported its copy before the abstention is known', () => {
+    const cluster = running();
+    const { owner, incarnation, epoch } = cluster.lease();
+    cluster.wait(TAKEOVER_MS + 10);
+    cluster.report('alice', { incarnation: 'alice-2', copies: [copy('alice', [peer('bob')])] });
+    cluster.report('bob', { abstained: [{ group: 'db', owner, incarnation, epoch }] });
+    cluster.report('bob');
+    cluster.report('alice', { incarnation: 'alice-2' });
+    deepEqual(rules(cluster, 'bob'), []);
+  });
+
+  it('has not said who has everything if it has booted and has yet to report its copy', () => {
+    const cluster = afterOutage();
+    cluster.report('alice', { incarnation: 'alice-2' });
+    cluster.report('bob');
+    deepEqual(rules(cluster, 'bob'), ['copy-behind']);
+  });
+
   it('says itself who has everything when it is back', () => {
     const cluster = afterOutage();
     cluster.renew('alice', cluster.lease().epoch, { copies: [copy('alice', [peer('bob')], { role: 'Primary' })] });
