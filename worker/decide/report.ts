@@ -14,7 +14,7 @@ import { answerGathering } from './leases/adoption.ts';
 import { onClaim } from './leases/claims.ts';
 import { enterOwner, gathers, learnEpochs } from './leases/history.ts';
 import { countedLeaseMs, isHeldBy, renewalProblem } from './leases/lease.ts';
-import { endRests, isLonger, pauseTold, withRest } from './leases/paused.ts';
+import { endRests, isLonger, pauseTold, withoutEndedRest, withRest } from './leases/paused.ts';
 import { releaseOrder } from './leases/release.ts';
 import { judgeLease } from './leases/short.ts';
 import { onNothingTold, onThingsHeld, onThingsTold } from './leases/things.ts';
@@ -65,7 +65,8 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
   state = onLetGo(state, report);
   const renewals = report.leases.map((told) => {
     if (!overtaken(before, report)) run(enterOwner(state, report, told, now));
-    const held = { ...told, group: nameNow(state.durable, told.group) };
+    const named = { ...told, group: nameNow(state.durable, told.group) };
+    const held = overtaken(before, report) ? withoutEndedRest(state, named, now) : named;
     const renewal = onRenewal(state, report, held, isOld, now);
     state = renewal.state;
     return { ...held, problem: renewal.problem };

@@ -1,7 +1,7 @@
 /** O6: how long nobody is granted a group that was paused while its owner was cut off. */
 import { equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { ABANDONED_MS, LEASE_PROFILES } from '../../../schemas/limits.ts';
 import { RESTS_PAUSED } from '../../../schemas/wire/abilities.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { restart } from '../decide.ts';
@@ -317,6 +317,17 @@ describe('what is on record', () => {
       written += rest === before ? 0 : 1;
     }
     ok(written < 100, `${written} of 3600`);
+  });
+
+  test('does not begin again by a report that arrives after the end of the pause', () => {
+    const cluster = new Paused();
+    cluster.names(HOUR, { sentMs: 10 });
+    cluster.handle(resume);
+    cluster.names(undefined, { sentMs: 30 });
+    cluster.names(HOUR, { sentMs: 20 });
+    equal(cluster.lease().rest, undefined);
+    cluster.names(ABANDONED_MS, { sentMs: 25 });
+    equal(cluster.lease().rest?.forMs, ABANDONED_MS, 'but by `holdfast leave`');
   });
 
   test('is not shortened by a report that was overtaken, and lengthened by it', () => {

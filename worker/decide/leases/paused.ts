@@ -29,6 +29,17 @@ export function withRest(lease: Lease, told: HeldLease['rest'], isOld: boolean):
   return { ...awake, rest: { forMs: told.forMs, isKept: told.isKept } };
 }
 
+/**
+ * A lease of an overtaken report. If the pause is over, the answer allows no rest, and the later report has said what the owner still relies on. A node that
+ * leaves relies on any answer.
+ */
+export function withoutEndedRest(state: ClusterState, held: HeldLease, now: number): HeldLease {
+  const group = state.durable.groups[held.group];
+  const { rest, ...awake } = held;
+  if (group === undefined || rest?.forMs === ABANDONED_MS) return held;
+  return frozenUntil(state, group, now) === undefined ? awake : held;
+}
+
 /** C7: does the owner rely on the lease for longer than an older copy of the data would know? Then the nodes must be able to recognise that copy. */
 export function isLonger({ rest }: Lease, told: HeldLease['rest']): boolean {
   return told !== undefined && told.forMs > (rest?.forMs ?? 0);
