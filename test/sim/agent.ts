@@ -8,6 +8,7 @@ import type { KeepState } from '../../node-agent/leases/keeper/keeper.ts';
 import type { Identity, Place, TransportOptions } from '../../node-agent/link/index.ts';
 import type { Call, Said } from '../../node-agent/resources/ocf/promotable/calls.ts';
 import { DELAYS_ABSTENTION, RELEASES_ON_REQUEST } from '../../schemas/wire/abilities.ts';
+import { nodeConfigSchema, type Reply } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { ProcessDisk } from './disk.ts';
 import type { Guard } from './guard.ts';
@@ -104,7 +105,7 @@ export class Agent {
       if (message.type === 'not-a-member') link.onRefused({ code: 'node-removed', detail: 'it is no member' });
       else if (message.type === 'nudge') link.onNudge();
       else if (message.type === 'renewals') link.onRenewals(message.renewals);
-      else link.onReply(message);
+      else link.onReply(asParsed(message));
     });
   }
 
@@ -156,6 +157,11 @@ export class Agent {
   review(): void {
     this.process.act(() => this.onPolicy?.());
   }
+}
+
+/** The key of a resource depends on the order of its fields, which the schema gives it both on the wire and on disk. */
+function asParsed(reply: Reply): Reply {
+  return reply.config === undefined ? reply : { ...reply, config: nodeConfigSchema.parse(reply.config) };
 }
 
 /** Without what agents of that version did not tell. */

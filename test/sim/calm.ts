@@ -2,10 +2,11 @@
 import { TAKE_PATIENCE_MS } from '../../schemas/limits.ts';
 import { successor } from '../../schemas/words/takeover.ts';
 import { Availability } from './availability.ts';
+import type { Cluster } from './cluster.ts';
 import type { Faults } from './faults/faults.ts';
 import { wanCuts } from './faults/network.ts';
 import type { Host } from './host.ts';
-import { statusNow } from './liveness.ts';
+import { isInstanceBlocked, statusNow } from './liveness.ts';
 import { Operator } from './operator.ts';
 
 /** In the calm everything comes up before the coordinator goes away. */
@@ -21,9 +22,15 @@ interface Takeover {
   readonly owner: Host;
   /** By group that has yet to start elsewhere, its successor. */
   readonly named: Map<string, string | undefined>;
-  /** False: an outage stops and moves other groups as well, so any node will do. */
-  readonly isExact: boolean;
+  /** An outage stops and moves other groups as well, so any node will do. */
+  readonly hasOutage: boolean;
   readonly until: number;
+}
+
+/** True if a node is about to become a better successor: its quarantine lasts, or its copy is being synchronised. */
+function isRecovering({ coordinator, drbd }: Cluster): boolean {
+  const nodes = Object.values(coordinator.state?.volatile.nodes ?? {});
+  return drbd?.problem !== undefined || nodes.some(({ readyAt }) => readyAt > coordinator.wall());
 }
 
 export class Calm {
@@ -130,7 +137,7 @@ export class Calm {
       const isSettled = all.every(
         ([, { state, outage }]) => state === 'running' && outage?.settling !== true && outage?.abstaining === undefined,
       );
-      const owned = isSettled ? all.filter(([, group]) => group.owner === owner.node) : [];
+      const owned = isSettled && !isRecovering(cluster) ? all.filter(([, group]) => group.owner === owner.node) : [];
       const named = new Map(owned.map(([name, group]) => [name, successor(group)]));
       for (const [name, node] of named) if (node === undefined) named.delete(name);
       // a voter whose own uplink is down for longer is dropped
@@ -154,26 +161,30 @@ export class Calm {
       world.after(diesInMs, () => world.quiet || owner.powerOff());
       const withinMs =
         Math.max(outageMs, diesInMs) + 3 * timing.leaseMs + TAKE_PATIENCE_MS * (cluster.database === undefined ? 1 : 3);
-      this.#expect({ owner, named, isExact: outageMs === 0, until: world.now + withinMs });
+      this.#expect({ owner, named, hasOutage: outageMs > 0, until: world.now + withinMs });
     });
   }
 
   #expect(takeover: Takeover): void {
     const { cluster } = this.#faults;
     const { world } = cluster;
-    const { owner, named, isExact, until } = takeover;
+    const { owner, named, hasOutage, until } = takeover;
     if (world.quiet) return;
     const groups = statusNow(cluster)?.groups ?? {};
     for (const [name, node] of named) {
       const host = cluster.hosts.find((one) => one !== owner && one.holdsAny(cluster.leaseOf(name)));
-      if (host !== undefined && isExact && host.node !== node)
+      if (host !== undefined && !hasOutage && host.node !== node)
         throw world.violated(`status has named ${node} to take ${name} over, and ${host.node} does`);
       // a group that the outage has stopped may have taken the successor, and nothing gives way unless the document says so
       const { candidates = [] } = groups[name] ?? {};
       const { reasons = [] } = candidates.find((one) => one.node === node) ?? {};
       const isTaken = reasons.some(({ rule }) => rule === 'not-apart') && !candidates.some(({ eligible }) => eligible);
-      const isDisplaced = !isExact && world.now > until && isTaken;
-      if (host !== undefined || isDisplaced) named.delete(name);
+      // or it has stopped a primary there by force, whose instance then needs the repair that `status` names
+      const isBlocked =
+        reasons.some((reason) => reason.rule === 'refuses' && reason.resource === 'with: store') &&
+        isInstanceBlocked(cluster, node ?? '');
+      const isExcused = hasOutage && world.now > until && (isTaken || isBlocked);
+      if (host !== undefined || isExcused) named.delete(name);
       else if (world.now > until)
         throw world.violated(`status has named ${node} to take ${name} over, and nobody does: ${groups[name]?.reason}`);
     }

@@ -51,7 +51,7 @@ function isMute(cluster: Cluster, node: string): boolean {
 }
 
 /** True if the instance on this node must not start: it could wipe a replica, or it has crashed and needs the repair that `status` names. */
-function isInstanceBlocked({ coordinator }: Cluster, node: string): boolean {
+export function isInstanceBlocked({ coordinator }: Cluster, node: string): boolean {
   const { state } = coordinator;
   const store = state?.durable.groups.store;
   if (state === undefined || !isDatabase(store)) return false;

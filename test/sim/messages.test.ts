@@ -1,4 +1,4 @@
-/** The simulator does not parse its messages, but its agents store parts of them and parse those after a restart. */
+/** The simulator parses only the configuration in its messages, but its agents store other parts too and parse those after a restart. */
 import { deepEqual, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import { replySchema } from '../../schemas/wire/reply.ts';

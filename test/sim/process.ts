@@ -3,6 +3,7 @@
  * of them; what is pending then happens when it goes on, or never.
  */
 import type { Clock, Timer } from '../../node-agent/system/index.ts';
+import { GUARD_LATENESS_MS } from '../../schemas/limits.ts';
 import type { Host } from './host.ts';
 import { runMicrotasks } from './microtasks.ts';
 import type { Random } from './random.ts';
@@ -137,6 +138,8 @@ export class Process {
     const waiting = this.#waiting;
     if (this.dead || waiting === undefined) return;
     this.#waiting = undefined;
+    // the guard's timer may be due already
+    this.#behindUntil = Math.max(this.#behindUntil, this.host.world.now + GUARD_LATENESS_MS);
     for (const act of waiting) {
       this.act(act);
       runMicrotasks();

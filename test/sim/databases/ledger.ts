@@ -140,11 +140,16 @@ export class Ledger {
   }
 
   /** A person has given up the copy of a standby that the document had dropped before, or that was removed while the primary went on. */
+  #isGivenUp(server: Server): boolean {
+    return server !== this.#last?.server && (!this.#isListed(server) || this.#wasRemovedInService(server));
+  }
+
+  #wasRemovedInService(server: Server): boolean {
+    return (this.#removedAt.get(server) ?? Number.POSITIVE_INFINITY) <= (this.#last?.servedAt ?? 0);
+  }
+
   #forgetLastCopy(server: Server): void {
-    const { server: primary, servedAt = 0 } = this.#last ?? {};
-    const isCounted = (one: Server) =>
-      this.#isListed(one) && (this.#removedAt.get(one) ?? Number.POSITIVE_INFINITY) > servedAt;
-    const counted = this.#database.servers.filter((one) => isCounted(one) || one === primary);
+    const counted = this.#database.servers.filter((one) => !this.#isGivenUp(one));
     const lostHere = this.#inNoCopy(counted).filter((write) => contains(server.copy, write));
     this.#forget([...new Set([...this.#inNoCopy(), ...lostHere])], 'write lost with its last copy');
   }
@@ -153,7 +158,8 @@ export class Ledger {
   overwritten(server: Server, before: Copy, source: Server): void {
     const kept = this.#database.primary?.copy ?? source.copy;
     const lost = this.#writes.filter((write) => contains(before, write) && !contains(kept, write));
-    if (lost.length > 0 && this.accepted !== source.name)
+    // a removed node that still runs goes on following its primary, and nobody can detach it
+    if (lost.length > 0 && this.accepted !== source.name && !this.#wasRemovedInService(server))
       this.#violated(`${source.name} wipes from ${server.name}`, lost);
     this.#forget(this.#inNoCopy(), 'write given up by a person');
   }

@@ -32,12 +32,17 @@ export function adoptFrom(host: Host, coordinator: Coordinator): boolean {
   return true;
 }
 
+/** True if the node is in the spare on this host. */
+const isInSpare = ({ node }: Host, host: Host) =>
+  adoptionOn(host)?.spare.nodes.some(({ name }) => name === node) === true;
+
 /**
- * A machine that was removed, or whose name another has, is waited for by nobody. If no voter knows of its lease either, only the lost data did: the manual says
+ * A machine that was removed, whose name another has, or that joined unknown to the adopting node and its peers, is waited for by nobody. If no voter knows of its lease either, only the lost data did: the manual says
  * to switch it off first (docs/safety.md).
  */
-function switchOffOutcasts({ hosts, clones, coordinator, world }: Cluster): void {
-  const outcasts = [...clones, ...hosts.filter((host) => !isMember(host, coordinator.disk.durable))];
+function switchOffOutcasts({ hosts, clones, coordinator, world }: Cluster, adopting: Host): void {
+  const isKnown = (host: Host) => hosts.some((peer) => isInSpare(peer, adopting) && isInSpare(host, peer));
+  const outcasts = [...clones, ...hosts.filter((host) => !isMember(host, coordinator.disk.durable) || !isKnown(host))];
   for (const host of outcasts) {
     const leases = [...(host.guard?.groups.values() ?? [])];
     if (!leases.some(({ voters, rest }) => voters.names.length === 1 || rest.deadlineMs > 0)) continue;
@@ -59,11 +64,12 @@ function replace(faults: Faults, prepare?: (next: Coordinator, pages: readonly C
     cluster.isReplacing = false;
     const able = cluster.hosts.filter((host) => adoptionOn(host) !== undefined && !host.hasLeft);
     if (able.length === 0) return lost.begin();
-    switchOffOutcasts(cluster);
+    const adopting = random.pick(able);
+    switchOffOutcasts(cluster, adopting);
     const url = `http://next-${world.newId()}.invalid/`;
     const next = cluster.newCoordinator({ url, clusterKey: prepare === undefined ? url : lost.clusterKey });
     prepare?.(next, pages);
-    if (!adoptFrom(random.pick(able), next)) throw world.violated('the new coordinator refuses to take over');
+    if (!adoptFrom(adopting, next)) throw world.violated('the new coordinator refuses to take over');
     cluster.coordinator = next;
     world.count('coordinator replaced');
     // it may come back, and serve the nodes that have not gone over
