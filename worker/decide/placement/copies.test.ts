@@ -434,9 +434,12 @@ describe('an owner that may have written without a peer while the coordinator wa
 
   it('has not said who has everything if it has booted and has yet to report its copy', () => {
     const cluster = afterOutage();
-    cluster.report('alice', { incarnation: 'alice-2' });
-    cluster.report('bob');
-    deepEqual(rules(cluster, 'bob'), ['copy-behind']);
+    const other = copy('alice', [peer('bob')], { group: 'files', name: 'r1' });
+    for (const copies of [undefined, [other]]) {
+      cluster.report('alice', { incarnation: 'alice-2', copies });
+      cluster.report('bob');
+      deepEqual(rules(cluster, 'bob'), ['copy-behind']);
+    }
   });
 
   it('says itself who has everything when it is back', () => {
