@@ -7,7 +7,7 @@ import type { Faults } from './faults/faults.ts';
 import { wanCuts } from './faults/network.ts';
 import type { Host } from './host.ts';
 import { isInstanceBlocked, statusNow } from './liveness.ts';
-import { Operator } from './operator.ts';
+import { isApplied, Operator } from './operator.ts';
 
 /** In the calm everything comes up before the coordinator goes away. */
 const SETTLE_MS = 30_000;
@@ -22,8 +22,10 @@ interface Takeover {
   readonly owner: Host;
   /** By group that has yet to start elsewhere, its successor. */
   readonly named: Map<string, string | undefined>;
-  /** An outage stops and moves other groups as well, so any node will do. */
+  /** An outage stops and moves other groups as well. */
   readonly hasOutage: boolean;
+  /** False: any node will do, because of an outage or a node that recovers. */
+  readonly isExact: boolean;
   readonly until: number;
 }
 
@@ -115,10 +117,15 @@ export class Calm {
     this.#inCalm('restores', () =>
       this.#awayForAWhile(() => {
         const { world, coordinator, timing } = cluster;
+        const isChange = !isApplied(cluster);
         coordinator.crash();
         return () => {
           coordinator.restore(random.exponential(RESTORED_AGO_MS));
-          world.after(3 * timing.takeoverMs, () => cluster.apply());
+          world.after(3 * timing.takeoverMs, () => {
+            // a document that was refused until now may restart what it changes
+            if (isChange) this.#availability.lift();
+            cluster.apply();
+          });
         };
       }),
     );
@@ -137,7 +144,7 @@ export class Calm {
       const isSettled = all.every(
         ([, { state, outage }]) => state === 'running' && outage?.settling !== true && outage?.abstaining === undefined,
       );
-      const owned = isSettled && !isRecovering(cluster) ? all.filter(([, group]) => group.owner === owner.node) : [];
+      const owned = isSettled ? all.filter(([, group]) => group.owner === owner.node) : [];
       const named = new Map(owned.map(([name, group]) => [name, successor(group)]));
       for (const [name, node] of named) if (node === undefined) named.delete(name);
       // a voter whose own uplink is down for longer is dropped
@@ -161,29 +168,31 @@ export class Calm {
       world.after(diesInMs, () => world.quiet || owner.powerOff());
       const withinMs =
         Math.max(outageMs, diesInMs) + 3 * timing.leaseMs + TAKE_PATIENCE_MS * (cluster.database === undefined ? 1 : 3);
-      this.#expect({ owner, named, hasOutage: outageMs > 0, until: world.now + withinMs });
+      const isExact = outageMs === 0 && !isRecovering(cluster);
+      this.#expect({ owner, named, hasOutage: outageMs > 0, isExact, until: world.now + withinMs });
     });
   }
 
   #expect(takeover: Takeover): void {
     const { cluster } = this.#faults;
     const { world } = cluster;
-    const { owner, named, hasOutage, until } = takeover;
+    const { owner, named, hasOutage, isExact, until } = takeover;
     if (world.quiet) return;
     const groups = statusNow(cluster)?.groups ?? {};
     for (const [name, node] of named) {
       const host = cluster.hosts.find((one) => one !== owner && one.holdsAny(cluster.leaseOf(name)));
-      if (host !== undefined && !hasOutage && host.node !== node)
+      if (host !== undefined && isExact && host.node !== node)
         throw world.violated(`status has named ${node} to take ${name} over, and ${host.node} does`);
       // a group that the outage has stopped may have taken the successor, and nothing gives way unless the document says so
       const { candidates = [] } = groups[name] ?? {};
       const { reasons = [] } = candidates.find((one) => one.node === node) ?? {};
-      const isTaken = reasons.some(({ rule }) => rule === 'not-apart') && !candidates.some(({ eligible }) => eligible);
+      const isTaken = reasons.some(({ rule }) => rule === 'not-apart');
       // or it has stopped a primary there by force, whose instance then needs the repair that `status` names
       const isBlocked =
         reasons.some((reason) => reason.rule === 'refuses' && reason.resource === 'with: store') &&
         isInstanceBlocked(cluster, node ?? '');
-      const isExcused = hasOutage && world.now > until && (isTaken || isBlocked);
+      const isExcused =
+        hasOutage && world.now > until && (isTaken || isBlocked) && !candidates.some(({ eligible }) => eligible);
       if (host !== undefined || isExcused) named.delete(name);
       else if (world.now > until)
         throw world.violated(`status has named ${node} to take ${name} over, and nobody does: ${groups[name]?.reason}`);

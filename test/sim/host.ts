@@ -147,7 +147,6 @@ export class Host {
     return this.version === 'new' || this.version === 'second release';
   }
 
-  /** Grows with every message to a peer, also over a restart of the agent (peers/sessions.ts). */
   /** Now, or when the host has been woken. */
   whenAwake(act: () => void): void {
     if (this.asleep) this.#held.push(act);

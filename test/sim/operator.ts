@@ -18,6 +18,13 @@ const STRANDED_LEASES = 1.5;
 /** How long a person waits for a primary before giving up writes. */
 const PATIENCE_MS = 45_000;
 
+/** True if the document that is wanted is in force, and no node has a later one. */
+export function isApplied({ coordinator, config: wanted }: Cluster): boolean {
+  const { config = null, restored, revision = 0 } = coordinator.state?.durable ?? {};
+  const isSame = isDeepStrictEqual(JSON.parse(JSON.stringify(config)), JSON.parse(JSON.stringify(wanted)));
+  return isSame && (restored?.revision ?? 0) <= revision;
+}
+
 export class Operator {
   readonly #cluster: Cluster;
   readonly #onPowerCycle: () => void;
@@ -87,12 +94,8 @@ export class Operator {
   #undoOrders(): void {
     const cluster = this.#cluster;
     const { coordinator } = cluster;
-    const { nodes = {}, groups = {}, config, restored, revision = 0 } = coordinator.state?.durable ?? {};
-    const isOther = !isDeepStrictEqual(
-      JSON.parse(JSON.stringify(config ?? null)),
-      JSON.parse(JSON.stringify(cluster.config)),
-    );
-    if (isOther || (restored?.revision ?? 0) > revision) cluster.apply();
+    if (!isApplied(cluster)) cluster.apply();
+    const { nodes = {}, groups = {} } = coordinator.state?.durable ?? {};
     for (const { name, mode, maintenance, removed } of Object.values(nodes))
       if (!removed && (mode !== 'ready' || maintenance !== null)) coordinator.act({ type: 'node-ready', node: name });
     if (Object.values(groups).some(({ pause }) => pause !== null)) coordinator.act({ type: 'resume', group: null });

@@ -1,6 +1,6 @@
 /**
  * What carries messages between the agents of the simulator, in the place of node-agent/peers/socket.ts. A message is authentic if both sides
- * know each other's key; an old question is heard only where its sender has not been heard since. Answers come late and twice.
+ * know each other's key; an old question is heard only within the product's replay window. Answers come late and twice.
  */
 import type { PeerSocket, PeersOptions } from '../../node-agent/peers/index.ts';
 import { ReplayWindow } from '../../node-agent/peers/replay-window.ts';
