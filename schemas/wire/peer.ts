@@ -37,7 +37,7 @@ const peerAskSchema = z.object({
   to: nameSchema,
   /** Of the sender. */
   incarnation: z.string().min(1).max(64),
-  /** Grows with every message of this incarnation. A message that does not exceed the highest seen is a replay. */
+  /** Grows with every message of this incarnation. One that was seen before, or is far behind the highest, is a replay. */
   sequence: z.int().nonnegative(),
   /** The receiver's session, from its last answer; null: not known yet. If it is another one, the receiver answers with its session alone. */
   session: session.nullable(),
