@@ -5,7 +5,7 @@ import { aborted, anySignal, type Clock, type Log, textOf } from '../system/inde
 import { GroupHoldings } from './holdings.ts';
 import { isLeftFailed } from './runner/report.ts';
 import type { RunEffect, RunEvent, RunState } from './runner/runner.ts';
-import { whyStops } from './runner/state.ts';
+import { isToRun, whyStops } from './runner/state.ts';
 import type { Arrival, Slot } from './slot.ts';
 
 /** What a resource's own time-out is given beyond it, so that the reason names the time-out and what it ended. */
@@ -19,7 +19,7 @@ export interface ActionsOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly inherit?: (arrival: Arrival) => Promise<void>;
-  readonly isElsewhere?: (things: readonly string[]) => boolean;
+  readonly isElsewhere?: (things: readonly string[], isLeased: boolean) => boolean;
   /** Settles when the resource is named on disk, so that the next agent knows of it. @returns why it is not; undefined: it is. */
   readonly record?: ((key: string) => Promise<string | undefined>) | undefined;
   /** The runner's state as it is when it is asked for. */
@@ -49,21 +49,21 @@ export class Actions {
           slot,
           timeoutMs + OUTER_TIMEOUT_MARGIN_MS,
           async (resource, signal) => {
+            if (!this.#own(slot)) return { type: 'probed', key, probe: { state: 'stopped' } };
             const found = this.#notOurs(slot, await this.#probe(resource, effect.recurring, wasFailed, signal));
             const isWell = !effect.recurring || found.state === 'running';
             const probe = effect.recurring ? slot.checkUp.judge(found) : found;
             return { type: 'probed', key, probe, ...(isWell ? {} : await obstacleOf(resource)) };
           },
-          effect.recurring ? undefined : (signal) => this.#inherit(key, slot, signal),
+          (signal) => this.#inherit(key, slot, signal),
         );
         return;
       }
       case 'start':
-        this.#act(slot, timeoutMs + OUTER_TIMEOUT_MARGIN_MS, async (resource, signal) => ({
-          type: 'started',
-          key,
-          ...(await withObstacle(resource, this.#start(key, resource, signal))),
-        }));
+        this.#act(slot, timeoutMs + OUTER_TIMEOUT_MARGIN_MS, async (resource, signal) => {
+          if (!this.#own(slot)) return { type: 'elsewhere', key };
+          return { type: 'started', key, ...(await withObstacle(resource, this.#start(key, resource, signal))) };
+        });
         return;
       case 'repair':
         this.#act(slot, timeoutMs, async (resource, signal) => ({
@@ -78,6 +78,7 @@ export class Actions {
         // a forced stop has no time-out but this one
         const limitMs = method === 'stop' ? slot.checkUp.stopMs(timeoutMs) + OUTER_TIMEOUT_MARGIN_MS : timeoutMs;
         this.#act(slot, limitMs, async (resource, signal) => {
+          if (!this.#own(slot)) return { type: 'stopped', key, method, outcome: { ok: true } };
           const letGo = () => this.#letGo(resource);
           const outcome = await (method === 'stop'
             ? resource.stop(signal, letGo, why)
@@ -104,11 +105,21 @@ export class Actions {
     return await this.#holdings.protect(resource, () => resource.start(signal));
   }
 
-  async #inherit(key: string, { resource, things }: Slot, signal: AbortSignal): Promise<void> {
-    if (this.#options.state().want !== 'up') return;
-    const arrived = () => this.#options.apply({ type: 'arrived', key });
-    await this.#options.inherit?.({ key, resource, things, signal, onPassed: arrived });
-    if (!signal.aborted) arrived();
+  /** Makes this group the owner of the resource, unless another group is. @returns whether it may act on it. */
+  #own(slot: Slot): boolean {
+    const { isElsewhere, state } = this.#options;
+    slot.isOwned ||= isElsewhere?.(slot.things, state().leased) !== true;
+    return slot.isOwned;
+  }
+
+  async #inherit(key: string, slot: Slot, signal: AbortSignal): Promise<void> {
+    if (slot.isOwned) return;
+    const { inherit, state } = this.#options;
+    const isWanted = () => !signal.aborted && isToRun(state(), key);
+    const own = () => {
+      slot.isOwned = true;
+    };
+    await inherit?.({ key, resource: slot.resource, things: slot.things, isWanted, own });
   }
 
   /** Queues an action behind the one that may still be ending, and tells its outcome. `first` has as much time as it needs. */
@@ -125,7 +136,9 @@ export class Actions {
     slot.queue = slot.queue.then(async () => {
       try {
         await first?.(calledOff.signal);
-        apply(await action(slot.resource, this.#limited(calledOff.signal, timeoutMs)));
+        if (slot.isEnded) return;
+        const outcome = await action(slot.resource, this.#limited(calledOff.signal, timeoutMs));
+        if (!slot.isEnded) apply(outcome);
       } catch (error) {
         // A resource reports failures as outcomes; what is thrown is a defect, and must not pass for success.
         const { id } = slot.resource;
@@ -172,7 +185,7 @@ export class Actions {
   /** What runs here may belong to another group of this node, which is told the same: two may have one agent with the same parameters. */
   #notOurs(slot: Slot, probe: Probe): Probe {
     if (this.#options.state().leased || probe.state === 'stopped') return probe;
-    return this.#options.isElsewhere?.(slot.things) === true ? { state: 'stopped' } : probe;
+    return this.#options.isElsewhere?.(slot.things, false) === true ? { state: 'stopped' } : probe;
   }
 
   async #probe(resource: Resource, recurring: boolean, wasFailed: boolean, signal: AbortSignal): Promise<Probe> {

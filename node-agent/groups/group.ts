@@ -34,7 +34,7 @@ import {
   runDue,
   stopsOf,
 } from './runner/runner.ts';
-import { isElsewhere, isLeaving, whyUnmanaged } from './runner/state.ts';
+import { isLeaving, whyUnmanaged } from './runner/state.ts';
 import type { GroupInUse } from './saved-config.ts';
 import type { Arrival, Planned } from './slot.ts';
 import { Slots } from './slots.ts';
@@ -68,8 +68,8 @@ export interface GroupOptions {
    * that what only changed its group goes on running.
    */
   readonly inherit?: (arrival: Arrival) => Promise<void>;
-  /** Does another group of this node have one of these things, by its lease? */
-  readonly isElsewhere?: (things: readonly string[]) => boolean;
+  /** True if another group of this node owns one of these. @param isLeased of this group. */
+  readonly isElsewhere?: (things: readonly string[], isLeased: boolean) => boolean;
   /** What `report` says may have changed. */
   readonly onChange: () => void;
   /** What `copies` says has changed. */
@@ -126,7 +126,7 @@ export class Group {
 
   /** @param paused up, but only to look at what runs. */
   up(epoch: number, paused: boolean): void {
-    const elsewhere = [...this.#slots].filter(([, { things }]) => this.#options.isElsewhere?.(things) === true);
+    const elsewhere = [...this.#slots].filter(([, { things }]) => this.#options.isElsewhere?.(things, false) === true);
     this.#apply({ type: 'want', want: 'up', epoch, paused, inherits: new Set(elsewhere.map(([key]) => key)) });
   }
 
@@ -189,6 +189,9 @@ export class Group {
    * @param inherited keys of what this group takes over so.
    */
   declare(plan: readonly Planned[], revision = 0, leaving = NOTHING, inherited = NOTHING): void {
+    // what has not arrived yet goes without a restart of the resources behind it
+    for (const { key } of this.#state.resources)
+      if (!plan.some(({ declared }) => declared.key === key) && this.#isElsewhere(key)) this.passed(key);
     this.#declared = revision;
     const resources = this.#slots
       .adopt(plan)
@@ -230,9 +233,20 @@ export class Group {
     this.#apply({ type: 'passed', key });
   }
 
-  /** Keys of what it has here. */
+  /** Keys of the resources that it owns here. */
   get keys(): string[] {
-    return this.#state.resources.filter((resource) => !isElsewhere(resource)).map(({ key }) => key);
+    return [...this.#slots].flatMap(([key, { isOwned }]) => (isOwned ? [key] : []));
+  }
+
+  /** It has its lease, or has not finished stopping for its end. A group that runs everywhere counts while it is up. */
+  get isLeased(): boolean {
+    return this.#state.leased;
+  }
+
+  /** True if another group owns the resource, and this one does not. */
+  #isElsewhere(key: string): boolean {
+    const slot = this.#slots.get(key);
+    return slot?.isOwned === false && this.#options.isElsewhere?.(slot.things, this.isLeased) === true;
   }
 
   #has(key: string): boolean {
@@ -276,7 +290,8 @@ export class Group {
     if (resources.map(({ key }) => key).join() === after.map(({ key }) => key).join()) return 'same';
     const down = takenDown(resources, after);
     const stops = resources.some(
-      ({ key, state }) => down.has(key) && ['running', 'unknown'].includes(resourceStateOf(state)),
+      ({ key, state }) =>
+        down.has(key) && !this.#isElsewhere(key) && ['running', 'unknown'].includes(resourceStateOf(state)),
     );
     return stops ? 'stops' : 'goes-on';
   }
@@ -328,12 +343,9 @@ export class Group {
     return leftoverOf(this.#state, this.#clock.bootMs());
   }
 
-  /** Is one of these things up here by this group, or on its way? */
+  /** True if it owns a resource with one of these. */
   has(things: readonly string[]): boolean {
-    return this.#state.resources.some(({ key, state }) => {
-      const mine = this.#slots.get(key)?.things ?? [];
-      return state.is !== 'stopped' && state.is !== 'stray' && mine.some((thing) => things.includes(thing));
-    });
+    return this.#slots.owned.some((slot) => slot.things.some((thing) => things.includes(thing)));
   }
 
   /** Of everything that it has here or may start by what it was declared to be. */
@@ -343,24 +355,13 @@ export class Group {
 
   /** For the configuration on disk. */
   get inUse(): GroupInUse {
-    const declarations = (resources: RunState['resources']) =>
-      resources.flatMap(({ key }) => this.#slots.get(key)?.declaration ?? []);
-    const live = this.#live;
-    return {
-      name: this.name,
-      declarations: declarations(this.#state.resources),
-      live: declarations(live),
-      unprobed: declarations(live.filter(({ state: { is } }) => is === 'unknown' || is === 'probing')),
-    };
+    const declarations = this.#state.resources.flatMap(({ key }) => this.#slots.get(key)?.declaration ?? []);
+    return { name: this.name, declarations, live: this.#slots.owned.map(({ declaration }) => declaration) };
   }
 
   /** The holdings to register with a new guard. */
   async holdings(): Promise<Holding[]> {
-    return (await Promise.all(this.#live.map(({ key }) => this.#slots.get(key)?.resource.holdings() ?? []))).flat();
-  }
-
-  get #live(): RunState['resources'] {
-    return this.#state.resources.filter((resource) => resource.state.is !== 'stopped' && !isElsewhere(resource));
+    return (await Promise.all(this.#slots.owned.map(({ resource }) => resource.holdings()))).flat();
   }
 
   /** Of replicated data, as they were last seen. */

@@ -75,6 +75,7 @@ export class Groups {
     this.#saved = new SavedConfig({
       files: machine.files,
       groups: () => this.all().map(({ inUse }) => inUse),
+      everywhere: () => this.everywhere.all().map(({ group }) => group.inUse),
       onNotWritable,
     });
     this.#planner = new Planner({
@@ -107,12 +108,16 @@ export class Groups {
       groups: () => [...this.all(), ...this.everywhere.all().map(({ group }) => group)],
       config: () => this.#config,
     });
-    const { onNews, onChange, onBroken } = around;
+    const { onNews, onBroken } = around;
+    const onChange = (name: string) => {
+      this.#saved.save();
+      around.onChange(name);
+    };
     this.everywhere = new Everywhere({
       ...{ clock, log, onNews, onChange, onBroken, run: machine.run, idleLooks: this.#idleLooks },
       plan: (groups) => this.#planner.plan(groups),
       underLease: (name) => this.#underLease(name),
-      inherit: (name, arrival) => this.#regroup.inherit(name, arrival),
+      ownership: (name) => this.#regroup.optionsFor(name),
       onGone: () => this.#enqueueAgain(),
       save: (groups) => machine.files.saveEverywhere(groups),
       onStateNotWritable: onNotWritable,
@@ -405,19 +410,13 @@ export class Groups {
     }
   }
 
-  #isElsewhere(name: string, things: readonly string[]): boolean {
-    const others = this.all().filter((group) => group.name !== name && this.#around.epochOf(group.name) !== undefined);
-    return others.some((group) => group.has(things));
-  }
-
   #add(name: string, planned: readonly Planned[], revision: number): void {
     const { log, guard, onNews, onDown, onChange, onStuck, onOnlyStops, onCopies, onBroken } = this.#around;
     const group = new Group(
       {
         name,
         tolerance: this.#tolerance(name),
-        isElsewhere: (things) => this.#isElsewhere(name, things),
-        inherit: (arrival) => this.#regroup.inherit(name, arrival),
+        ...this.#regroup.optionsFor(name),
         guard,
         clock: this.#clock,
         run: this.#around.machine.run,

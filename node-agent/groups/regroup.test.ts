@@ -76,8 +76,7 @@ async function moved(t: TestContext, passes: boolean, elsewhere: readonly string
       {
         ...{ name, guard, log: silent, onNews: nothing, onDown: nothing, onStuck: nothing, onChange: nothing },
         clock: systemClock,
-        inherit: (arrival) => regroup.inherit(name, arrival),
-        isElsewhere: (things) => groups.some((other) => other.name !== name && other.has(things)),
+        ...regroup.optionsFor(name),
       },
       plan,
     );

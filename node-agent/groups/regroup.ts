@@ -1,13 +1,14 @@
 /**
  * What only changed its group goes on running where it is. A resource that the configuration has moved to another group of this node stays with the
  * old one until the new one has its lease and looks at it for the first time. Then the guard, and what the resource itself knows, pass to that group.
- * Whatever is not passed on within the time, or does not run well, is stopped by the old group and started by the new one.
+ * Whatever is not passed on within the time, or is not healthy, is stopped by the old group and started by the new one. At every moment at most one group
+ * owns it (`Slot.isOwned`), and only that one probes, starts or stops it.
  */
 import { thingsIn } from '../../schemas/resources/index.ts';
 import type { NodeConfig } from '../../schemas/wire/reply.ts';
 import type { GuardClient } from '../guard/index.ts';
 import { type Clock, type Log, type Timer, textOf } from '../system/index.ts';
-import type { Group } from './group.ts';
+import type { Group, GroupOptions } from './group.ts';
 import type { GroupPlan } from './plan.ts';
 import type { Arrival } from './slot.ts';
 
@@ -30,6 +31,8 @@ export interface RegroupOptions {
   readonly groups: () => readonly Group[];
   readonly config: () => NodeConfig | undefined;
 }
+
+export type Ownership = Required<Pick<GroupOptions, 'isElsewhere' | 'inherit'>>;
 
 /** Keys of resources, by the group that they leave or come into. */
 export interface Moves {
@@ -93,16 +96,34 @@ export class Regroup {
     this.#options.clock.clear(this.#end);
   }
 
-  /** Settles when no other group of this node has the resource any more: it was taken over as it runs, or is down. */
-  async inherit(name: string, arrival: Arrival): Promise<void> {
-    const { resource, things, signal } = arrival;
+  /** How the group finds out whether it may own a resource. */
+  optionsFor(name: string): Ownership {
+    return {
+      isElsewhere: (things, isLeased) => this.#ownerOf(name, things, isLeased) !== undefined,
+      inherit: (arrival) => this.#inherit(name, arrival),
+    };
+  }
+
+  /**
+   * The other group that owns one of these. Two groups may declare one agent with the same parameters: then only one without a lease yields, to one
+   * that has a lease.
+   * @param isLeased of the group that asks.
+   */
+  #ownerOf(name: string, things: readonly string[], isLeased: boolean): Group | undefined {
+    const isShared = (other: Group) => this.#declares(name, things) && this.#declares(other.name, things);
+    return this.#options
+      .groups()
+      .find((other) => other.name !== name && other.has(things) && (!isShared(other) || (other.isLeased && !isLeased)));
+  }
+
+  /** Settles when the group owns the resource, which was passed on as it runs or is down; or when the group no longer wants it. */
+  async #inherit(name: string, arrival: Arrival): Promise<void> {
+    const { resource, things, isWanted, own } = arrival;
     const { called, log, clock } = this.#options;
     let mayPass = true;
-    for (let looks = 1; !signal.aborted; looks++) {
-      const other = this.#options
-        .groups()
-        .find((group) => group.name !== name && group.has(things) && !this.#declares(group.name, things));
-      if (other === undefined) return;
+    for (let looks = 1; isWanted(); looks++) {
+      const other = this.#ownerOf(name, things, true);
+      if (other === undefined) return own();
       try {
         if (mayPass && (await this.#pass(other, name, arrival))) return;
       } catch (error) {
@@ -121,19 +142,25 @@ export class Regroup {
     }
   }
 
-  async #pass(other: Group, name: string, { key, resource, signal, onPassed }: Arrival): Promise<boolean> {
+  async #pass(other: Group, name: string, { key, resource, isWanted, own }: Arrival): Promise<boolean> {
     const { guard } = this.#options;
     const before = other.lends(key);
     if (before === undefined) return false;
     const holdings = await before.holdings();
-    for (const holding of holdings) await guard.hold(name, holding);
+    const holdFor = async (group: string) => {
+      for (const holding of holdings) await guard.hold(group, holding);
+    };
+    await holdFor(name).catch(async (error: unknown) => {
+      await holdFor(other.name);
+      throw error;
+    });
     // meanwhile either group may have begun to stop it, or a newer configuration has moved it again
-    if (signal.aborted || other.lends(key) !== before) {
-      for (const holding of holdings) await guard.hold(other.name, holding);
+    if (!isWanted() || other.lends(key) !== before) {
+      await holdFor(other.name);
       return false;
     }
     resource.inherit?.(before);
-    onPassed();
+    own();
     other.passed(key);
     // where it was before it moved to the cgroup of this group
     const kept = new Set((await resource.holdings()).map((holding) => JSON.stringify(holding)));

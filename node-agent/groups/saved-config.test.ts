@@ -13,19 +13,14 @@ const configOf = (revision, groups) => ({
   groups: Object.entries(groups).map(([name, ids]) => ({ name, on: ['alice'], resources: vips(ids) })),
 });
 
-/** @param ids a capital letter: that resource waits for its first probe. */
-function inUse(name, ids) {
-  const live = vips(ids.toLowerCase());
-  return { name, declarations: live, live, unprobed: live.filter(({ id }) => !ids.includes(id)) };
-}
-
 /** `db` and `web` run by revision 1, and revision 2 has come. */
 function changing(next, saveConfig = async () => {}) {
   const written = [];
   let running = { db: 'ab', web: 'c' };
   const saved = new SavedConfig({
     files: { saveConfig: (config) => saveConfig().then(() => written.push(config)) },
-    groups: () => Object.entries(running).map(([name, ids]) => inUse(name, ids)),
+    groups: () => Object.entries(running).map(([name, ids]) => ({ name, declarations: vips(ids), live: vips(ids) })),
+    everywhere: () => [],
     onNotWritable: () => {},
   });
   const first = configOf(1, running);
@@ -63,11 +58,9 @@ test('a removed group stays until it is down, and a resource that moves is named
   deepEqual(await starts({ web: 'bcd' }, 'web', 'b'), [2, 'web bcd']);
 });
 
-test('a resource that one group waits for while another stops it is named by that one alone', async () => {
-  for (const db of ['ab', 'aB']) {
-    const { starts } = changing({ db: 'a', web: 'bcd' });
-    deepEqual(await starts({ db, web: 'Bcd' }, 'web', 'd'), [1, 'db ab', 'web cd']);
-  }
+test('what two groups declare is named by both, whichever runs it', async () => {
+  const { starts } = changing({ db: 'ab', web: 'bcd' });
+  deepEqual(await starts({ db: 'ab', web: 'cd' }, 'web', 'd'), [2, 'db ab', 'web bcd']);
 });
 
 test('what is on disk already starts without a write; anything else does not start on a full disk', async () => {

@@ -9,19 +9,19 @@ import type { StateFile } from '../state/index.ts';
 import { LatestOnDisk } from './latest-on-disk.ts';
 import { keyOf } from './plan.ts';
 
-/** A group with a lease, as its runner has it. */
+/** A group as its runner has it. */
 export interface GroupInUse {
   readonly name: string;
   readonly declarations: readonly ResourceDeclaration[];
-  /** Those that are not known to be down. */
+  /** Those that it owns: they may be up. */
   readonly live: readonly ResourceDeclaration[];
-  /** Those of `live` that wait for their first probe. */
-  readonly unprobed: readonly ResourceDeclaration[];
 }
 
 export interface SavedConfigOptions {
   readonly files: Pick<StateFile, 'saveConfig'>;
+  /** Those with a lease, and those that run everywhere. */
   readonly groups: () => readonly GroupInUse[];
+  readonly everywhere: () => readonly GroupInUse[];
   readonly onNotWritable: (error: unknown) => void;
 }
 
@@ -72,36 +72,41 @@ export class SavedConfig {
   #toSave(): NodeConfig | undefined {
     const config = this.#config;
     if (config === undefined) return undefined;
-    const used = new Map(withOneHolder(this.#options.groups(), config).map((group) => [group.name, group]));
+    const used = new Map(this.#options.groups().map((group) => [group.name, group]));
     const departed = this.#departed.filter(({ name }) => used.has(name));
     const declared = config.groups.filter(({ name }) => !departed.some((group) => group.name === name));
-    const live = new Set([...used.values()].flatMap((group) => group.live.flatMap(thingNames)));
-    const groups = [...declared, ...departed].map((group) => asInUse(group, used.get(group.name), live));
+    const everywhere = this.#options.everywhere();
+    const places = placesOf(declared, [...used.values(), ...everywhere]);
+    const inUse = (name: string) => used.get(name) ?? everywhere.find((group) => group.name === name);
+    const groups = [...declared, ...departed].map((group) => asInUse(group, inUse(group.name), places));
     if (departed.length === 0 && groups.every((group, index) => group === config.groups[index])) return config;
     return { ...config, revision: Math.min(config.revision, this.#file.stored?.revision ?? 0), groups };
   }
 }
 
-/** A group does not probe a resource, and so does not have it, while another group has yet to stop it or pass it on (regroup.ts). */
-function withOneHolder(groups: readonly GroupInUse[], config: NodeConfig): readonly GroupInUse[] {
-  if (groups.every(({ unprobed }) => unprobed.length === 0)) return groups;
-  const declared = new Map(config.groups.map(({ name, resources }) => [name, new Set(resources.flatMap(thingNames))]));
-  const outgoing = groups.flatMap(({ name, live }) =>
-    live.flatMap(thingNames).filter((thing) => declared.get(name)?.has(thing) !== true),
-  );
-  return groups.map((group) => {
-    const isIncoming = (thing: string) => outgoing.includes(thing) && declared.get(group.name)?.has(thing) === true;
-    const waiting = group.unprobed.filter((one) => thingNames(one).some(isIncoming));
-    return { ...group, live: group.live.filter((one) => !waiting.includes(one)) };
-  });
+type Places = ReadonlyMap<string, readonly string[]>;
+
+/** By address, unit or disk: the groups that own it, or else the one that declares it. An agent that several groups declare has no place. */
+function placesOf(declared: readonly NodeGroup[], used: readonly GroupInUse[]): Places {
+  const byThing = (groups: readonly { name: string; resources: readonly ResourceDeclaration[] }[]) => {
+    const places = new Map<string, string[]>();
+    for (const { name, resources } of groups)
+      for (const thing of resources.flatMap(thingNames)) places.set(thing, [...(places.get(thing) ?? []), name]);
+    return places;
+  };
+  const declaring = byThing(declared);
+  const owning = byThing(used.map(({ name, live }) => ({ name, resources: live })));
+  return new Map([...declaring, ...owning].filter(([thing]) => (declaring.get(thing)?.length ?? 0) <= 1));
 }
 
-/** @param live what all groups may have up. A resource that moves between two of them is named by the one that has it. */
-function asInUse(group: NodeGroup, used: GroupInUse | undefined, live: ReadonlySet<string>): NodeGroup {
-  if (group.everywhere === true) return group;
+/** A resource that moves between two groups is named by one of them. */
+function asInUse(group: NodeGroup, used: GroupInUse | undefined, places: Places): NodeGroup {
   const declared = new Set(group.resources.map(keyOf));
-  const own = new Set(used?.live.map(keyOf));
-  const all = used === undefined || [...own].every((key) => declared.has(key)) ? group.resources : used.declarations;
-  const resources = all.filter((one) => own.has(keyOf(one)) || !thingNames(one).some((thing) => live.has(thing)));
+  // what a group that runs everywhere has yet to stop is in a file of its own (everywhere.ts)
+  const hasOutgoing = group.everywhere !== true && used?.live.some((one) => !declared.has(keyOf(one))) === true;
+  const all = hasOutgoing ? used.declarations : group.resources;
+  const resources = all.filter((one) =>
+    thingNames(one).every((thing) => places.get(thing)?.includes(group.name) !== false),
+  );
   return all === group.resources && resources.length === all.length ? group : { ...group, resources };
 }

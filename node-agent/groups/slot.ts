@@ -20,6 +20,10 @@ export interface Slot {
   readonly declaration: ResourceDeclaration;
   readonly resource: Resource;
   readonly things: readonly string[];
+  /** This group has the resource on this node: from its first action until it is stopped. No other group acts on it meanwhile (regroup.ts). */
+  isOwned: boolean;
+  /** Its group has forgotten it. A later declaration may have another slot under the same key. */
+  isEnded: boolean;
   /** Ends when the last action queued for this resource has ended. */
   queue: Promise<void>;
   calledOff: AbortController;
@@ -34,13 +38,13 @@ export interface Slot {
   readonly checkUp: CheckUp;
 }
 
-/** A resource that is about to be probed for the first time under a lease. Another group of the node may still have it. */
+/** A resource that its group is about to probe, and does not own yet. */
 export interface Arrival extends Pick<Slot, 'resource' | 'things'> {
   readonly key: string;
-  /** Aborted when its group stops it, or no longer declares it. */
-  readonly signal: AbortSignal;
-  /** Called in the step in which the other group forgets it. */
-  readonly onPassed: () => void;
+  /** False once its group is to stop, or no longer declares it. */
+  readonly isWanted: () => boolean;
+  /** Makes its group the owner. Called in the very step in which no other group owns it. */
+  readonly own: () => void;
 }
 
 export function newSlot({ declared, declaration, resource, things = [] }: Planned, checkUp: CheckUp): Slot {
@@ -49,6 +53,8 @@ export function newSlot({ declared, declaration, resource, things = [] }: Planne
     declaration,
     resource,
     things,
+    isOwned: false,
+    isEnded: false,
     queue: Promise.resolve(),
     calledOff: new AbortController(),
     unwatch: undefined,
@@ -72,6 +78,7 @@ export function attend(slot: Slot, group: string, changed: () => void): void {
 
 /** Calls off what is under way, and watches it no longer. */
 export function endSlot(slot: Slot): void {
+  slot.isEnded = true;
   slot.calledOff.abort();
   slot.idleLook?.abort();
   slot.idle?.end();

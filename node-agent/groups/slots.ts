@@ -6,6 +6,7 @@ import type { Frozen } from './drbd-thaw.ts';
 import { IdleLook, type IdleLooks } from './idle-look.ts';
 import { resourceStateOf } from './runner/report.ts';
 import type { Declared, RunEvent, RunResource, RunState } from './runner/runner.ts';
+import { isStopped } from './runner/state.ts';
 import { attend, endSlot, newSlot, type Planned, type Slot } from './slot.ts';
 
 export interface SlotsOptions {
@@ -46,13 +47,14 @@ export class Slots extends Map<string, Slot> {
     return plan.map(({ declared }) => declared);
   }
 
-  /** Begins and ends the watches by what has become of each resource. */
+  /** Begins and ends the watches, and ends ownership, by what has become of each resource. */
   watch(state: RunState): void {
     const isUp = state.want === 'up';
     for (const resource of state.resources) {
       const { key, state: is, startMs } = resource;
       const slot = this.get(key);
       if (slot === undefined) continue;
+      if (isStopped(is)) slot.isOwned = false;
       const runs = isUp && resourceStateOf(is) === 'running';
       if (runs && slot.unwatch === undefined)
         slot.unwatch = slot.resource.watch((what) => {
@@ -92,6 +94,10 @@ export class Slots extends Map<string, Slot> {
       endSlot(slot);
       this.delete(key);
     }
+  }
+
+  get owned(): Slot[] {
+    return [...this.values()].filter(({ isOwned }) => isOwned);
   }
 
   get things(): Things {

@@ -46,7 +46,7 @@ class Node {
       plan: async (groups) =>
         new Map(await Promise.all(groups.map(async (one) => [one.name, await this.#plan(one)] as const))),
       underLease: () => this.lease,
-      inherit: async () => undefined,
+      ownership: () => ({}),
       onNews: (_group, news) => this.news.push(news),
       onChange: () => undefined,
       onGone: () => {

@@ -9,6 +9,7 @@ import type { GroupReport } from '../../../schemas/wire/report.ts';
 import type { KeptGroup } from '../../state/index.ts';
 import { LatestOnDisk } from '../latest-on-disk.ts';
 import { type GroupPlan, keyOf } from '../plan.ts';
+import type { Ownership } from '../regroup.ts';
 import type { ResourceEvent } from '../runner/runner.ts';
 import { type Declaration, Member, type MemberOptions, type Orders } from './member.ts';
 
@@ -16,8 +17,7 @@ export interface EverywhereOptions extends Pick<MemberOptions, 'clock' | 'run' |
   readonly plan: (groups: readonly NodeGroup[]) => Promise<ReadonlyMap<string, GroupPlan>>;
   /** What of the group is here with a lease, or was and is being stopped. */
   readonly underLease: (group: string) => 'nothing' | 'down' | 'something';
-  /** Waits until no other group of this node has the resource any more. */
-  readonly inherit: (group: string, ...one: Parameters<NonNullable<MemberOptions['inherit']>>) => Promise<void>;
+  readonly ownership: (group: string) => Ownership;
   readonly onNews: (group: string, news: ResourceEvent) => void;
   readonly onChange: (group: string) => void;
   /** Nothing of the group runs here any more, which the configuration gives a lease or does not name. */
@@ -203,12 +203,12 @@ export class Everywhere {
   }
 
   #add(declaration: Declaration, orders: Orders, kept?: KeptGroup): void {
-    const { onNews, onChange, inherit, ...common } = this.#options;
+    const { onNews, onChange, ownership, ...common } = this.#options;
     const { name } = declaration.declared;
     const member = new Member(
       {
         ...common,
-        inherit: (arrival) => inherit(name, arrival),
+        ...ownership(name),
         record: (key) =>
           this.#file.ensure((kept) =>
             kept.some(({ group }) => group.name === name && group.resources.some((one) => keyOf(one) === key)),

@@ -35,7 +35,10 @@ export type Orders = Pick<EverywhereOrder, 'order' | 'turn' | 'restart'> & {
 };
 
 export interface MemberOptions
-  extends Pick<GroupOptions, 'clock' | 'run' | 'log' | 'idleLooks' | 'inherit' | 'record' | 'onBroken'> {
+  extends Pick<
+    GroupOptions,
+    'clock' | 'run' | 'log' | 'idleLooks' | 'inherit' | 'isElsewhere' | 'record' | 'onBroken'
+  > {
   readonly onNews: (news: ResourceEvent) => void;
   /** What `report` or `kept` say may have changed. */
   readonly onChange: () => void;
@@ -179,7 +182,13 @@ export class Member {
     const restarts = this.#restarts === undefined ? {} : { restarts: this.#restarts };
     const { resource = '', reason = '' } = this.#failure ?? {};
     const failed = this.#staysDown ? { failed: { resource, reason } } : {};
-    return { group: this.#inForce, revision: this.#group.report().revision ?? 0, order, ...restarts, ...failed };
+    // until the resources that a new declaration changes are stopped, the next agent needs the old one
+    const { resources } = this.#inForce;
+    const group = {
+      ...this.#inForce,
+      resources: this.#group.pending ? [...this.#group.inUse.declarations] : resources,
+    };
+    return { group, revision: this.#group.report().revision ?? 0, order, ...restarts, ...failed };
   }
 
   /** Undefined: this agent has not looked at all of it yet, and what the last one has told still counts. */

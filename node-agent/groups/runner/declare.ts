@@ -1,14 +1,6 @@
 /** How a new declaration of the group takes effect. Pure, as runner.ts. */
 import { takenDown } from '../../../schemas/wire/restarts.ts';
-import {
-  isElsewhere,
-  isStopped,
-  newResource,
-  type RunOutcome,
-  type RunResource,
-  type RunState,
-  whyUnmanaged,
-} from './state.ts';
+import { isStopped, newResource, type RunOutcome, type RunResource, type RunState, whyUnmanaged } from './state.ts';
 import { stopFrom } from './stop.ts';
 
 /**
@@ -18,9 +10,7 @@ import { stopFrom } from './stop.ts';
 export function adoptDeclaration(state: RunState, nowMs: number): RunOutcome & { readonly done: boolean } {
   const { next, leaving } = state;
   if (next === undefined) return { state, effects: [], done: true };
-  const named = new Set(next.map(({ key }) => key));
-  // resources that another group still has are not stopped here
-  const staying = state.resources.filter((one) => !leaving.has(one.key) && (named.has(one.key) || !isElsewhere(one)));
+  const staying = state.resources.filter(({ key }) => !leaving.has(key));
   const own = next.filter(({ inherited }) => inherited !== true);
   const same = staying.length === own.length && staying.every(({ key }, index) => own[index]?.key === key);
   const off = whyUnmanaged(state) !== undefined;

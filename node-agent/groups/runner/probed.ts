@@ -32,7 +32,7 @@ export function onProbed(
 ): RunOutcome {
   switch (resource.state.is) {
     case 'probing':
-      return onFound(arrived(state, resource.key), resource, probe, nowMs);
+      return onFound(state, resource, probe, nowMs);
     case 'checking':
       return probe.state === 'running'
         ? onHealthy(state, resource, resource.state, probe, nowMs)
@@ -40,16 +40,6 @@ export function onProbed(
     default:
       return { state, effects: [] };
   }
-}
-
-/** The resource no longer belongs to another group of this node. */
-export function arrived(state: RunState, key: string): RunState {
-  if (!state.resources.some((one) => one.key === key && one.inherited === true)) return state;
-  const resources = state.resources.map((one) => {
-    const { inherited: _over, ...here } = one;
-    return one.key === key ? here : one;
-  });
-  return { ...state, resources };
 }
 
 /** The first probe of a resource. */

@@ -83,13 +83,11 @@ describe('a resource that leaves for another group of the node', () => {
   });
 });
 
-test('a resource that is yet to come from another group stays there when a newer document says so', () => {
-  const track = up('ip', 'log');
-  const resources = [declared('ip'), { ...declared('web'), inherited: true as const }, declared('log')];
-  deepEqual(track.apply({ type: 'declare', resources }), ['probe web']);
-  deepEqual(track.declare('ip', 'log'), []);
-  deepEqual(idsOf(track), ['ip', 'log']);
-  deepEqual(track.probed('web', well), []);
+test('a resource that another group has taken since its probe is probed again', () => {
+  const track = up('ip');
+  track.declare('ip', 'web');
+  deepEqual(track.probed('web', { state: 'stopped' }), ['start web']);
+  deepEqual(track.apply({ type: 'elsewhere', key: 'web' }), ['probe web']);
 });
 
 test('a resource that comes from another group is looked at, and nothing stops for it', () => {

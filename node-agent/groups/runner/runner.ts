@@ -12,7 +12,7 @@ import { adoptDeclaration } from './declare.ts';
 import { during, type Failure, recovered, resourceEvent } from './events.ts';
 import { backoffMs, failedByObstacle, stopFailed } from './failure.ts';
 import { checked } from './invariants.ts';
-import { arrived, onChanged, onProbed } from './probed.ts';
+import { onChanged, onProbed } from './probed.ts';
 import { groupStateOf, isLeftFailed } from './report.ts';
 import { onRestart, takeDown, withRestartDone } from './restart.ts';
 import { bringUp } from './start.ts';
@@ -111,8 +111,6 @@ function react(state: RunState, event: RunEvent, nowMs: number): RunOutcome {
       return { state: onUndeclare(state), effects: [] };
     case 'passed':
       return { state: without(state, ({ key }) => key === event.key), effects: [] };
-    case 'arrived':
-      return { state: arrived(state, event.key), effects: [] };
     case 'give-up': {
       const want = state.want === 'up' ? 'down' : state.want;
       const givenUp = state.givenUp ?? event.failure;
@@ -132,6 +130,10 @@ function react(state: RunState, event: RunEvent, nowMs: number): RunOutcome {
       return onProbed(state, resource, event, nowMs);
     case 'started':
       return onStarted(state, resource, event, nowMs);
+    case 'elsewhere': {
+      const isStarting = resource.state.is === 'starting';
+      return { state: isStarting ? set(state, event.key, { state: { is: 'unknown' } }) : state, effects: [] };
+    }
     case 'repaired':
       return onRepaired(state, resource, event, nowMs);
     case 'stopped':

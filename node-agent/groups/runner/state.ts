@@ -69,7 +69,7 @@ export interface Declared {
   readonly dependence?: Dependence;
   /** Addresses that start after it also stop after it: a primary sends its last writes to standbys that reach it by them. */
   readonly keepsAddresses?: true;
-  /** It still runs in another group of this node, and this group takes it over as it runs. Removed by its first probe here. */
+  /** It still runs in another group of this node, and this group takes it over as it runs: nothing is restarted for it. */
   readonly inherited?: true;
 }
 
@@ -167,8 +167,8 @@ export type RunEvent =
   | { readonly type: 'undeclare' }
   /** Another group has taken it over. */
   | { readonly type: 'passed'; readonly key: string }
-  /** No other group of this node has it any more; this group has taken it over. */
-  | { readonly type: 'arrived'; readonly key: string }
+  /** Its start was not begun, because another group of this node has taken it since its last probe. */
+  | { readonly type: 'elsewhere'; readonly key: string }
   | { readonly type: 'give-up'; readonly failure: GiveUp }
   | { readonly type: 'probed'; readonly key: string; readonly probe: Probe; readonly obstacle?: string }
   /** `obstacle`: what kept it from starting, and may pass at any time. */
@@ -299,9 +299,9 @@ export function isStopped({ is }: ResourceState): boolean {
   return is === 'stopped' || is === 'waiting' || is === 'stray';
 }
 
-/** Whether another group of this node still has it. */
-export function isElsewhere({ inherited, state }: RunResource): boolean {
-  return inherited === true && (state.is === 'unknown' || state.is === 'probing');
+/** True if the group is to run, and its newest declaration has the resource. */
+export function isToRun({ want, leaving, next }: RunState, key: string): boolean {
+  return want === 'up' && !leaving.has(key) && next?.some((one) => one.key === key) !== false;
 }
 
 /** Whether it runs and another group is about to take it over. */
