@@ -119,7 +119,7 @@ export class Actions {
     const own = () => {
       slot.isOwned = true;
     };
-    await inherit?.({ key, resource: slot.resource, things: slot.things, isWanted, own });
+    await inherit?.({ key, resource: slot.resource, things: slot.things, signal, isWanted, own });
   }
 
   /** Queues an action behind the one that may still be ending, and tells its outcome. `first` has as much time as it needs. */

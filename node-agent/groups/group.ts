@@ -189,16 +189,15 @@ export class Group {
    * @param inherited keys of what this group takes over so.
    */
   declare(plan: readonly Planned[], revision = 0, leaving = NOTHING, inherited = NOTHING): void {
-    // what has not arrived yet goes without a restart of the resources behind it
-    for (const { key } of this.#state.resources)
-      if (!plan.some(({ declared }) => declared.key === key) && this.#isElsewhere(key)) this.passed(key);
+    const dropped = this.#state.resources.filter(({ key }) => !plan.some(({ declared }) => declared.key === key));
+    const elsewhere = new Set(dropped.flatMap(({ key }) => (this.#isElsewhere(key) ? key : [])));
     this.#declared = revision;
     const resources = this.#slots
       .adopt(plan)
       .map((declared) =>
         inherited.has(declared.key) && !this.#has(declared.key) ? { ...declared, inherited: true as const } : declared,
       );
-    this.#apply({ type: 'declare', resources, leaving });
+    this.#apply({ type: 'declare', resources, leaving, elsewhere });
   }
 
   /** Another document has this number now: the coordinator's data was restored. */
@@ -233,20 +232,20 @@ export class Group {
     this.#apply({ type: 'passed', key });
   }
 
-  /** Keys of the resources that it owns here. */
+  /** Keys of its resources, without those that another group still owns. */
   get keys(): string[] {
-    return [...this.#slots].flatMap(([key, { isOwned }]) => (isOwned ? [key] : []));
+    return this.#state.resources.flatMap(({ key }) => (this.#isElsewhere(key) ? [] : key));
   }
 
-  /** It has its lease, or has not finished stopping for its end. A group that runs everywhere counts while it is up. */
-  get isLeased(): boolean {
-    return this.#state.leased;
+  /** It has its lease, or has not finished stopping for its end. Never of a group that runs everywhere. */
+  get hasLease(): boolean {
+    return this.#state.leased && this.#state.epoch > 0;
   }
 
   /** True if another group owns the resource, and this one does not. */
   #isElsewhere(key: string): boolean {
     const slot = this.#slots.get(key);
-    return slot?.isOwned === false && this.#options.isElsewhere?.(slot.things, this.isLeased) === true;
+    return slot?.isOwned === false && this.#options.isElsewhere?.(slot.things, this.#state.leased) === true;
   }
 
   #has(key: string): boolean {
@@ -345,7 +344,12 @@ export class Group {
 
   /** True if it owns a resource with one of these. */
   has(things: readonly string[]): boolean {
-    return this.#slots.owned.some((slot) => slot.things.some((thing) => things.includes(thing)));
+    return this.#state.resources.some(({ key }) => this.#slots.owns(key, things));
+  }
+
+  /** True if the first probe of such a resource is under way. */
+  isProbing(things: readonly string[]): boolean {
+    return this.#state.resources.some(({ key, state }) => state.is === 'probing' && this.#slots.owns(key, things));
   }
 
   /** Of everything that it has here or may start by what it was declared to be. */

@@ -95,3 +95,15 @@ test('a move that is taken back before it has happened touches nothing', async (
     deepEqual(node.actions, []);
   }
 });
+
+test('a stray is stopped at once if a document moves it while a group that tolerates it probes it', async () => {
+  const node = new TestNode();
+  node.tolerance = (group) => (group === 'db' ? 'unowned' : undefined);
+  node.up.add('x');
+  node.delayMs = () => 100;
+  node.configure({ db: ['x'], web: [] });
+  await node.clock.pass(10);
+  node.configure({ db: [], web: ['x'] });
+  await node.clock.pass(1_000);
+  deepEqual(node.actions, ['web force x']);
+});

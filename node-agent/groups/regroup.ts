@@ -113,17 +113,19 @@ export class Regroup {
     const isShared = (other: Group) => this.#declares(name, things) && this.#declares(other.name, things);
     return this.#options
       .groups()
-      .find((other) => other.name !== name && other.has(things) && (!isShared(other) || (other.isLeased && !isLeased)));
+      .find((other) => other.name !== name && other.has(things) && (!isShared(other) || (other.hasLease && !isLeased)));
   }
 
   /** Settles when the group owns the resource, which was passed on as it runs or is down; or when the group no longer wants it. */
   async #inherit(name: string, arrival: Arrival): Promise<void> {
-    const { resource, things, isWanted, own } = arrival;
+    const { resource, things, signal, isWanted, own } = arrival;
     const { called, log, clock } = this.#options;
     let mayPass = true;
-    for (let looks = 1; isWanted(); looks++) {
+    for (let looks = 1; !signal.aborted; looks++) {
       const other = this.#ownerOf(name, things, true);
       if (other === undefined) return own();
+      // an owner without a lease may leave alone what its probe finds
+      if (!isWanted() && (other.hasLease || !other.isProbing(things))) return;
       try {
         if (mayPass && (await this.#pass(other, name, arrival))) return;
       } catch (error) {

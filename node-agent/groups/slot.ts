@@ -41,6 +41,7 @@ export interface Slot {
 /** A resource that its group is about to probe, and does not own yet. */
 export interface Arrival extends Pick<Slot, 'resource' | 'things'> {
   readonly key: string;
+  readonly signal: AbortSignal;
   /** False once its group is to stop, or no longer declares it. */
   readonly isWanted: () => boolean;
   /** Makes its group the owner. Called in the very step in which no other group owns it. */

@@ -100,6 +100,12 @@ export class Slots extends Map<string, Slot> {
     return [...this.values()].filter(({ isOwned }) => isOwned);
   }
 
+  /** True if the resource of this key is owned, and has one of these. */
+  owns(key: string, things: readonly string[]): boolean {
+    const slot = this.get(key);
+    return slot?.isOwned === true && slot.things.some((thing) => things.includes(thing));
+  }
+
   get things(): Things {
     return Object.fromEntries([...this.values()].flatMap(({ id, things }) => things.map((thing) => [thing, id])));
   }

@@ -83,6 +83,14 @@ describe('a resource that leaves for another group of the node', () => {
   });
 });
 
+test('a resource that is yet to come from another group stays there when a newer document says so', () => {
+  const track = up('ip', 'log');
+  const resources = [declared('ip'), { ...declared('web'), inherited: true as const }, declared('log')];
+  deepEqual(track.apply({ type: 'declare', resources }), ['probe web']);
+  deepEqual(track.apply({ type: 'declare', resources: [declared('ip'), declared('log')], elsewhere: WEB }), []);
+  deepEqual(idsOf(track), ['ip', 'log']);
+});
+
 test('a resource that another group has taken since its probe is probed again', () => {
   const track = up('ip');
   track.declare('ip', 'web');

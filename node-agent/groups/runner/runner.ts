@@ -103,8 +103,10 @@ function react(state: RunState, event: RunEvent, nowMs: number): RunOutcome {
       return onCleanup(state, event.askedMs, nowMs);
     case 'restart':
       return onRestart(state, event, nowMs);
-    case 'declare':
-      return { state: { ...state, next: event.resources, leaving: event.leaving ?? new Set() }, effects: [] };
+    case 'declare': {
+      const here = without(state, ({ key }) => event.elsewhere?.has(key) === true);
+      return { state: { ...here, next: event.resources, leaving: event.leaving ?? new Set() }, effects: [] };
+    }
     case 'leave':
       return { state: onLeave(state, event.keys), effects: [] };
     case 'undeclare':

@@ -160,7 +160,13 @@ export type RunEvent =
   | ({ readonly type: 'restart' } & Restart)
   /** Its files were changed since it failed: it is tried again at once. */
   | { readonly type: 'mended'; readonly key: string }
-  | { readonly type: 'declare'; readonly resources: readonly Declared[]; readonly leaving?: ReadonlySet<string> }
+  /** `elsewhere`: keys that it leaves out before they have arrived from another group. Nothing is stopped for them. */
+  | {
+      readonly type: 'declare';
+      readonly resources: readonly Declared[];
+      readonly leaving?: ReadonlySet<string>;
+      readonly elsewhere?: ReadonlySet<string>;
+    }
   /** Replaces `leaving`. What no other group takes over any more is stopped. */
   | { readonly type: 'leave'; readonly keys: ReadonlySet<string> }
   /** The configuration no longer names the group: a pending declaration adds no resource. */

@@ -25,6 +25,8 @@ export class TestNode {
   readonly violations = [];
   /** How long starts, stops, probes and answers of the guard take. */
   delayMs = () => 1;
+  /** Why a group leaves strays alone. */
+  tolerance = nothing;
   groups;
   #disk = { config: undefined, everywhere: [] };
   #config;
@@ -115,7 +117,12 @@ export class TestNode {
         create: async ({ id }, { group }) => this.#resource(group, id, delay),
       },
       epochOf: (name) => (this.leases.has(name) ? 1 : undefined),
-      ...{ tolerance: nothing, observes: () => true, othersHave: () => false, lifetimeSeconds: () => 10 },
+      ...{
+        tolerance: (name) => this.tolerance(name),
+        observes: () => true,
+        othersHave: () => false,
+        lifetimeSeconds: () => 10,
+      },
       ...{ onNews: nothing, onStuck: nothing, onOnlyStops: nothing, onChange: nothing, onReconsider: nothing },
       ...{ onCopies: nothing, onStateNotWritable: nothing },
       onDown: (name) => {

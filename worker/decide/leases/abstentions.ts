@@ -10,7 +10,7 @@ import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { asNodesSay, groupOfLease, leaseName } from '../documents/group-names.ts';
 import { computedOnce } from '../memo.ts';
-import { copiesStored } from '../placement/copies.ts';
+import { lacksCopy } from '../placement/copies.ts';
 import { isDeclaredDead, withGroup, withLive } from '../records.ts';
 import type { ClusterState, GroupRecord, NodeLive } from '../state.ts';
 import { isHeldBy } from './lease.ts';
@@ -198,7 +198,7 @@ function endAlone(before: ClusterState, { node, incarnation }: Report): ClusterS
   let state = before;
   for (const group of Object.values(before.durable.groups)) {
     if (group.alone?.owner !== node) continue;
-    if (group.alone.incarnation !== incarnation && !(hasCopies && copiesStored(before, group.name, node))) continue;
+    if (group.alone.incarnation !== incarnation && (!hasCopies || lacksCopy(before, group.name, node))) continue;
     const { alone: _over, ...known } = group;
     state = withGroup(state, known);
   }

@@ -153,8 +153,13 @@ export function inFavourByCopy(state: ClusterState, config: GroupConfig, node: s
 /** Are the owner's reports on all copies of the group stored? Then its Primary may go on writing without the peers that it has lost. */
 export function copiesStored(state: ClusterState, group: string, node: string): boolean {
   const config = state.durable.config?.groups[group];
-  const replicated = config === undefined ? [] : replicatedOf(config);
-  return replicated.length > 0 && replicated.every((one) => copyOf(state, node, group, one) !== undefined);
+  return config !== undefined && replicatedOf(config).length > 0 && !lacksCopy(state, group, node);
+}
+
+/** True if no report of this node is stored on some copy of the group. */
+export function lacksCopy(state: ClusterState, group: string, node: string): boolean {
+  const config = state.durable.config?.groups[group];
+  return config === undefined || replicatedOf(config).some((one) => copyOf(state, node, group, one) === undefined);
 }
 
 /** The writer's report on this device, whatever group and id it had then. */
