@@ -62,7 +62,8 @@ export async function leave(
   agent: { stop(): Promise<void>; start(): Promise<void> },
   mayRunTwice: boolean,
 ): Promise<Left> {
-  const declared = (await new StateFile(stateDir).config())?.groups ?? [];
+  const files = new StateFile(stateDir);
+  const declared = (await files.config())?.groups ?? [];
   const called = (lease: string) => declared.find(({ name }) => name === lease)?.label ?? lease;
   const before = await withGuard(stateDir, async (guard) => notPaused(await guard.state(), bootMs()));
   if (before !== undefined && before.length > 0) return { outcome: 'not-paused', groups: before.map(called) };
@@ -78,7 +79,9 @@ export async function leave(
   const network = new Addresses();
   for (const resource of declared.flatMap(({ resources }) => resources))
     if (resource.type === 'vip') addresses.push(...(await leaveAddress(resource, network)));
-  await leaveProcesses(unitsOf(declared));
+  // a group that runs everywhere may still run by an earlier declaration
+  const everywhere = (await files.everywhere()).map(({ group }) => group);
+  await leaveProcesses(unitsOf([...declared, ...everywhere]));
   await setAside(stateDir, join(stateDir, 'config.json'));
   return { outcome: 'left', groups: [], ...abandoned, addresses };
 }

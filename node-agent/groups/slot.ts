@@ -17,7 +17,8 @@ export interface Planned {
 
 export interface Slot {
   readonly id: string;
-  readonly declaration: ResourceDeclaration;
+  /** The newest under its key: times, policy and check may have changed. */
+  declaration: ResourceDeclaration;
   readonly resource: Resource;
   readonly things: readonly string[];
   /** This group has the resource on this node: from its first action until it is stopped. No other group acts on it meanwhile (regroup.ts). */

@@ -34,7 +34,9 @@ export class Slots extends Map<string, Slot> {
     const { name, apply, onChange, onCopies } = this.#options;
     for (const planned of plan) {
       const { key } = planned.declared;
-      if (!this.has(key)) {
+      const known = this.get(key);
+      if (known !== undefined) known.declaration = planned.declaration;
+      else {
         const checkUp = new CheckUp((what) => (what === 'verdict' ? apply({ type: 'look', key }) : onChange()));
         const slot = newSlot(planned, checkUp);
         this.set(key, slot);
