@@ -53,7 +53,7 @@ class Address implements Resource {
 }
 
 /** `db` runs with the address, and the configuration has given that to `web`. */
-async function moved(t: TestContext, passes: boolean, elsewhere: readonly string[] = []) {
+async function moved(t: TestContext, passes: boolean, elsewhere: readonly string[] = [], type = 'vip') {
   const dir = mkdtempSync(join(tmpdir(), 'hf-regroup-'));
   const fake = await FakeGuard.listen(dir);
   const guard = await GuardClient.connect(dir);
@@ -68,6 +68,7 @@ async function moved(t: TestContext, passes: boolean, elsewhere: readonly string
   const nothing = () => undefined;
   const planned = (name: string) => ({
     declared: declared('ip'),
+    declaration: { type },
     resource: new Address(name, machine),
     things: THINGS,
   });
@@ -161,4 +162,14 @@ it('a resource whose new group another node has is stopped at once', async (t) =
   const { db, machine } = await moved(t, true, ['web']);
   await until('db has let go of it', () => db.report().resources.length === 0);
   equal(machine.log[0], 'db stop');
+});
+
+it('a promotion is ended by its old group and begun by the new one', async (t) => {
+  const { web, machine } = await moved(t, true, [], 'promote');
+  web.up(1, false);
+  await until('web runs', () => web.report().state === 'running');
+  deepEqual(
+    machine.log.filter((line) => /inherits|start|stop|force/.test(line)),
+    ['db stop', 'web start'],
+  );
 });

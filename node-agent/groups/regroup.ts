@@ -4,7 +4,7 @@
  * Whatever is not passed on within the time, or is not healthy, is stopped by the old group and started by the new one. At every moment at most one group
  * owns it (`Slot.isOwned`), and only that one probes, starts or stops it.
  */
-import { thingsIn } from '../../schemas/resources/index.ts';
+import { canBePassed, thingsIn } from '../../schemas/resources/index.ts';
 import type { NodeConfig } from '../../schemas/wire/reply.ts';
 import type { GuardClient } from '../guard/index.ts';
 import { type Clock, type Log, type Timer, textOf } from '../system/index.ts';
@@ -76,7 +76,12 @@ export class Regroup {
     const { passes, groups, othersHave } = this.#options;
     const able = [...plans].filter(([name, { refusals }]) => passes && refusals.length === 0 && !othersHave(name));
     return movesOf(
-      new Map(able.map(([name, { planned }]) => [name, planned.map(({ declared }) => declared.key)])),
+      new Map(
+        able.map(([name, { planned }]) => [
+          name,
+          planned.flatMap(({ declared, declaration }) => (canBePassed(declaration) ? declared.key : [])),
+        ]),
+      ),
       groups(),
     );
   }

@@ -111,6 +111,11 @@ export function thingNames(declaration: BareDeclaration): string[] {
   return thingsOf(declaration).map(({ what, name }) => `${what} ${name}`);
 }
 
+/** True if it can pass to another group of its node while it runs. A promoted server and a script stay in the cgroup of the group that started them. */
+export function canBePassed({ type }: BareDeclaration): boolean {
+  return type !== 'promote' && type !== 'script';
+}
+
 /** Where clients find it, without prefix lengths. */
 export function addressesOf(declaration: BareDeclaration): readonly string[] {
   return kindOf(declaration).addresses?.(declaration) ?? [];

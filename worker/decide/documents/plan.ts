@@ -4,7 +4,7 @@ import type { Plan } from '../../../schemas/api/api.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
 import { formatDuration } from '../../../schemas/duration.ts';
-import { onNode, type ResourceDeclaration, thingNames } from '../../../schemas/resources/index.ts';
+import { canBePassed, onNode, type ResourceDeclaration, thingNames } from '../../../schemas/resources/index.ts';
 import { PASSES_THINGS } from '../../../schemas/wire/abilities.ts';
 import { reasonText } from '../../../schemas/words/reasons.ts';
 import { reasonToLeave } from '../leases/release.ts';
@@ -159,6 +159,7 @@ function travelsOf(
         next.groups[to]?.on.includes(owner) === true &&
         taker?.desired !== 'stopped' &&
         state.durable.nodes[owner]?.abilities?.includes(PASSES_THINGS) === true &&
+        canBePassed(resource) &&
         isSame(was, resource);
       const text = `${resource.id} moves from ${from} to ${to}`;
       return [{ from, to, text, was, is: resource, goesOn: stays ? owner : undefined }];

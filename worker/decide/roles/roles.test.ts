@@ -2,10 +2,10 @@ import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { CHANGE_STEADY_MS } from '../../../schemas/limits.ts';
 import { declare } from '../../../schemas/resources/index.ts';
-import { PROMOTES, RESTARTS, RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
+import { PASSES_THINGS, PROMOTES, RESTARTS, RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
 import type { AttributeWrite, Role, Stamp } from '../../../schemas/wire/roles.ts';
 import { planChange } from '../documents/plan.ts';
-import { withDurable } from '../records.ts';
+import { withDurable, withNode } from '../records.ts';
 import { statusOf } from '../status/status.ts';
 import { ClusterWithAgents, reasonOf, ruled, SOON_MS, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
 import { simulate } from '../testing/forecast.ts';
@@ -219,6 +219,25 @@ test('a plan says that a rename of the instances interrupts the primary, and tha
   const { effect, detail } = planned({ sql: instances(), db: promotes('sql') }) ?? {};
   deepEqual([effect, detail], ['restarts', 'alice restarts promote-sql']);
   match(planned({ pg: instances({ params: { pgport: '1' } }), db: promotes('pg') })?.detail ?? '', /bob, carol, alice/);
+});
+
+test('a plan says that a `promote` that moves to another group does not run on', () => {
+  const { state } = running('100', '-INFINITY');
+  const record = { ...state.durable.nodes.alice, abilities: [...state.durable.nodes.alice.abilities, PASSES_THINGS] };
+  const other = { resources: [declare({ type: 'vip', address: '192.0.2.99/24' })] };
+  const before = {
+    ...state,
+    durable: {
+      ...state.durable,
+      config: ruled({
+        pg: instances(),
+        db: { ...promotes('pg'), resources: [...promotes('pg').resources, ...other.resources] },
+      }),
+    },
+  };
+  const next = ruled({ pg: instances(), db: other, leader: promotes('pg') });
+  const { effects } = planChange(withNode(before, record), '', '', next);
+  equal(effects.find(({ group }) => group === 'db')?.interrupts, true);
 });
 
 test('restored scores do not count either when the restore is confirmed before any instance has reported', () => {
