@@ -53,7 +53,20 @@ replicatedTest(
       },
     );
 
-    await step(t, 'both groups are removed at once, and start again without a repair', async () => {
+    await step(t, '`promote` moves to a new group, which has the primary under its own lease', async (t) => {
+      // by this address `leader` stays the group that it is
+      const own = '{ vip: 192.0.2.21/24 }';
+      await product.apply(`${renamed.trimEnd()}\n      - ${own}\n`);
+      await says(cluster, ['status', 'leader'], /21 running/);
+      const split = renamed.replace('  leader:', `  leader:\n    resources: [${own}]\n  promoter:`);
+      await writer.through(t, async () => {
+        await product.apply(split);
+        const owner = await cluster.settled('running', { group: 'promoter', deadlineMs: DEADLINE_MS });
+        await primaryOn(cluster, owner, 2, 'promoter');
+      });
+    });
+
+    await step(t, 'all groups are removed at once, and start again without a repair', async () => {
       const other = renamed.replace(/^groups:.*/ms, 'groups:\n  other:\n    resources: [{ vip: 192.0.2.20/24 }]\n');
       await product.apply(other);
       await groupsAre('other');
