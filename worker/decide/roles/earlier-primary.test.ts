@@ -146,3 +146,18 @@ test('permission to start does not take away the followers that its node stores'
   const { followers, followedBy } = cluster.server('alice').view.replication;
   deepEqual([followers, followedBy], [[], ['carol']]);
 });
+
+test('after a restore it is held for a cut-off standby whose link was down', () => {
+  const cluster = new ClusterWithDatabase();
+  cluster.runSeconds(10);
+  cluster.crash('alice');
+  cluster.restore();
+  cluster.runSeconds(1);
+  cluster.kill('carol');
+  cluster.handle({ type: 'confirm-history' });
+  cluster.runSeconds(20);
+  cluster.reboot('alice');
+  cluster.runSeconds(30);
+  const { role, view } = cluster.server('alice');
+  deepEqual([role, view?.replication?.followers], ['stopped', ['carol']]);
+});

@@ -133,9 +133,15 @@ export function withPoll(roles: Roles): Roles {
 }
 
 /** Ends the promotion. Where none is on record, as after a restore, nobody has one from now on. */
-export function withEnd(roles: Roles, isSuspect: boolean): Roles {
+export function withEnd(before: Roles, isSuspect: boolean): Roles {
+  const roles = before.promotion === undefined ? withUnknownSources(before) : before;
   const ended = withPoll({ ...roles, promotion: { count: 0, ...roles.promotion, hasEnded: true } });
   return isSuspect && roles.writer !== undefined ? withMember(ended, roles.writer, { standing: 'suspect' }) : ended;
+}
+
+/** A standby whose link is down may still be set to follow the lost primary, so each may follow any node until it is detached. */
+function withUnknownSources(roles: Roles): Roles {
+  return Object.keys(roles.members).reduce((next, node) => withMember(next, node, { mayFollow: undefined }), roles);
 }
 
 function withRestart(roles: Roles, { node, report, known }: Reported): Roles {
