@@ -39,8 +39,9 @@ const isInSpare = ({ node }: Host, host: Host) =>
 /**
  * A machine that was removed, whose name another has, or that joined unknown to the adopting node and its peers, is waited for by nobody. If no voter knows of its lease either, only the lost data did: the manual says
  * to switch it off first (docs/safety.md).
+ * @returns whether there is such a machine.
  */
-function switchOffOutcasts({ hosts, clones, coordinator, world }: Cluster, adopting: Host): void {
+function switchOffOutcasts({ hosts, clones, coordinator }: Cluster, adopting: Host): boolean {
   const isKnown = (host: Host) => hosts.some((peer) => isInSpare(peer, adopting) && isInSpare(host, peer));
   const outcasts = [...clones, ...hosts.filter((host) => !isMember(host, coordinator.disk.durable) || !isKnown(host))];
   for (const host of outcasts) {
@@ -49,7 +50,7 @@ function switchOffOutcasts({ hosts, clones, coordinator, world }: Cluster, adopt
     host.powerOff();
     if (hosts.includes(host)) host.powerOn();
   }
-  if (outcasts.length > 0) world.referee.forgetEpochs();
+  return outcasts.length > 0;
 }
 
 /** @param prepare puts the rows of the lost coordinator on the disk of the next one. Left out: that is empty, and has a key of its own. */
@@ -65,7 +66,8 @@ function replace(faults: Faults, prepare?: (next: Coordinator, pages: readonly C
     const able = cluster.hosts.filter((host) => adoptionOn(host) !== undefined && !host.hasLeft);
     if (able.length === 0) return lost.begin();
     const adopting = random.pick(able);
-    switchOffOutcasts(cluster, adopting);
+    const hasOutcasts = switchOffOutcasts(cluster, adopting);
+    if (hasOutcasts) world.referee.forgetEpochs();
     const url = `http://next-${world.newId()}.invalid/`;
     const next = cluster.newCoordinator({ url, clusterKey: prepare === undefined ? url : lost.clusterKey });
     prepare?.(next, pages);
@@ -74,7 +76,11 @@ function replace(faults: Faults, prepare?: (next: Coordinator, pages: readonly C
     world.count('coordinator replaced');
     // it may come back, and serve the nodes that have not gone over
     if (random.chance(0.5)) faults.later(10_000, () => lost.begin());
-    faults.later(random.pick([100, 30_000]), () => lost.retire());
+    faults.later(random.pick([100, 30_000]), () => {
+      lost.retire();
+      // it may have granted them further epochs
+      if (hasOutcasts) world.referee.forgetEpochs();
+    });
   };
   faults.later(10_000, () => {
     lost.crash();
