@@ -146,4 +146,14 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 432_003,
     edited: true,
   },
+  {
+    bug: 'after a restore a standby whose link was down counted as detached, and its restarted primary wiped it',
+    seed: 784_012,
+    database: true,
+  },
+  {
+    bug: 'a restore ended before the nodes had reported their instances, and stopped a database that was started since',
+    seed: 823_000,
+    database: true,
+  },
 ];

@@ -262,8 +262,8 @@ function settle(original: ClusterState, changed: ClusterState, now: number): Out
   step(followTrial(state, now));
   step(dropScheduled(state, now));
   step(holdRestore(state, now));
-  step(endRestore(state, now));
   step(findLost(state, now));
+  step(endRestore(state, now));
   step(findExpired(state, now));
   step(dropRemovedGroups(state, now));
   step(updateThings(state, now));

@@ -169,6 +169,9 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
     promised: newest?.promised ?? samePromises(live?.promised, report.promised ?? NO_PROMISES),
     ...abstentionsAfter(live, newest ?? report, now),
     hasReportedCopies: (newest === undefined && report.copies !== undefined) || own?.hasReportedCopies === true,
+    hasReportedInstances:
+      (newest === undefined && own?.hasTold === true && report.epochs === undefined) ||
+      own?.hasReportedInstances === true,
     letGo: own?.letGo,
     leftovers: own?.leftovers ?? [],
     hindered: newest === undefined ? sameHindrances(live?.hindered, report.hindered) : newest.hindered,

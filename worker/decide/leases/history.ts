@@ -5,6 +5,7 @@
 
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import { takeoverWaitMs } from '../../../schemas/limits.ts';
+import { RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
 import type { HeldLease, Report } from '../../../schemas/wire/report.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
 import { compareSpares, isLaterSpare } from '../../../schemas/wire/spare.ts';
@@ -15,6 +16,7 @@ import { newGroup, withDurable, withGroup, withNode, withoutKeys, withVolatile }
 import { withoutRestoredRoles } from '../roles/life.ts';
 import type { ClusterState, Durable, GroupRecord, Lease, Restored } from '../state.ts';
 import { currentOwner, timingOf, unknownVoters } from './lease.ts';
+import { liveNode } from './liveness.ts';
 
 /**
  * C7: a node that knows another history is a proof of old data, too. It counts once for each node, or one wrong node could hold grants back for ever.
@@ -234,7 +236,7 @@ export function missingSinceRestore(state: ClusterState): Missing {
   const revision = state.durable.restored?.revision;
   const later = laterSpare(state);
   return {
-    waitingFor: yetToReport(state),
+    waitingFor: [...new Set([...yetToReport(state), ...(gathers(state) ? [] : yetToReportInstances(state))])],
     ...(revision !== undefined && hasOlderConfig(state) ? { revision } : {}),
     ...(gathers(state) ? { gathers: later === undefined ? {} : { later } } : {}),
   };
@@ -332,6 +334,22 @@ export function yetToReport(state: ClusterState): string[] {
   return [...known, ...unknownMembers(state)];
 }
 
+/**
+ * C7: a group that runs everywhere and that the data has as stopped may have been started since, which only its instances show. An agent reports
+ * them after its epochs. These nodes have yet to, and are not lost.
+ */
+function yetToReportInstances(state: ClusterState): string[] {
+  const { config, groups, nodes } = state.durable;
+  const isPending = (node: string) => {
+    const live = liveNode(state, node);
+    const isAble = nodes[node]?.abilities?.includes(RUNS_EVERYWHERE) === true;
+    return isAble && live !== undefined && live.hasReportedInstances !== true && nodes[node]?.lost === false;
+  };
+  return Object.entries(config?.groups ?? {})
+    .flatMap(([name, { everywhere, on }]) => (everywhere && groups[name]?.desired === 'stopped' ? on : []))
+    .filter(isPending);
+}
+
 /** From now on it is the only coordinator that any node listens to: it renews. */
 function endGathering(before: ClusterState, now: number): Outcome {
   const { gathers: known, ...restored } = before.durable.restored ?? {};
@@ -355,7 +373,7 @@ export function endRestore(before: ClusterState, now: number): Outcome {
       ? withDurable(before, { generation, restored: { ...restored, asked: generation } })
       : before;
   const complete = yetToReport(state).length === 0 && !hasOlderConfig(state);
-  if (!complete && !restored.confirmed) return { state, effects: [] };
+  if ((!complete && !restored.confirmed) || yetToReportInstances(state).length > 0) return { state, effects: [] };
   // above that of a node which was away: its later document proves nothing any more
   const revision = hasOlderConfig(state) ? nextRevision(state) : state.durable.revision;
   const ended = withDurable(withoutRestoredRoles(state), { restored: null, revision });

@@ -1,0 +1,50 @@
+/** C7: restored data has a group as stopped that was started since. An agent reports its instance only after its epochs. */
+import { deepEqual, equal } from 'node:assert/strict';
+import { test } from 'node:test';
+import { declare } from '../../../schemas/resources/index.ts';
+import { RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
+import { missingSinceRestore } from '../leases/history.ts';
+import { withDurable } from '../records.ts';
+import { SOON_MS, settledEverywhere, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
+
+const abilities = [RUNS_EVERYWHERE];
+const running = { group: 'web', epoch: 0, state: 'running', forMs: 0, resources: [] };
+
+function afterEpochsOf(nodes) {
+  const resources = [declare({ type: 'service', id: 'web', unit: 'nginx.service' })];
+  const cluster = settledEverywhere({ web: { everywhere: true, resources } });
+  cluster.handle({ type: 'group-stop', group: 'web', operation: 'op' });
+  cluster.runFor(SOON_MS);
+  const restored = { since: cluster.now, reported: [], longestLeaseMs: 4_000, confirmed: false };
+  cluster.state = withDurable(cluster.state, { restored });
+  cluster.restart();
+  cluster.now += TAKEOVERS_MS;
+  cluster.handle({ type: 'tick' });
+  for (const node of nodes) cluster.report(node, { abilities });
+  return cluster;
+}
+
+const outcome = (cluster) => [cluster.state.durable.restored, cluster.group('web').desired];
+
+test('the restore waits for a report of each instance', () => {
+  const nodes = ['alice', 'bob', 'carol'];
+  const cluster = afterEpochsOf(nodes);
+  deepEqual(missingSinceRestore(cluster.state).waitingFor, nodes);
+  for (const node of nodes) cluster.reportWithoutEpochs(node, { abilities, groups: node === 'carol' ? [running] : [] });
+  deepEqual(outcome(cluster), [null, 'started']);
+});
+
+test('confirm-history vouches only for the nodes that do not report', () => {
+  const cluster = afterEpochsOf(['alice']);
+  cluster.handle({ type: 'confirm-history' });
+  cluster.reportWithoutEpochs('alice', { abilities, groups: [running] });
+  deepEqual(outcome(cluster), [null, 'started']);
+});
+
+test('a node that is lost after it has reported its epochs does not hold the restore', () => {
+  const cluster = afterEpochsOf(['alice', 'bob', 'carol']);
+  for (const node of ['alice', 'bob']) cluster.reportWithoutEpochs(node, { abilities });
+  equal(cluster.state.durable.restored?.confirmed, false);
+  cluster.wait(TAKEOVERS_MS, []);
+  deepEqual(outcome(cluster), [null, 'stopped']);
+});
