@@ -36,12 +36,13 @@ interface Subject {
 export function followHandover(state: ClusterState, database: Database, now: number): Outcome {
   const { roles } = database;
   const promoter = promoterOf(state, database.name);
-  const subject = promoter && { state, promoter, database, primary: roles.writer ?? '', now };
-  const handover = subject && (lastCopyFailure(subject) ?? nextPhase(subject));
+  // while no group promotes them, only a stop of the instances gives their data up
+  const subject = { state, promoter: promoter ?? database, database, primary: roles.writer ?? '', now };
+  const handover = lastCopyFailure(subject) ?? (promoter && nextPhase(subject));
   const begins = handover?.phase === 'preparing' && roles.handover?.phase !== 'preparing';
   const next = isEqual(handover, roles.handover) ? roles : { ...(begins ? withPoll(roles) : roles), handover };
   const stored = withRoles(state, database, next);
-  if (handover?.phase !== 'failed' || subject === undefined) return stored;
+  if (handover?.phase !== 'failed') return stored;
   const undone = callOff({ ...subject, state: stored.state }, handover.node ?? subject.primary);
   return { state: undone.state, effects: [...stored.effects, ...undone.effects] };
 }
