@@ -145,6 +145,8 @@ export function retryMs(count: number): number {
 export const REFUSAL_FORGET_MS = 10 * 60_000;
 /** A node that reports but does not claim a group meant for it is passed over after this time, if another node can take the group. */
 export const TAKE_PATIENCE_MS = 30_000;
+/** How long a restore waits, from a node's first report, for that of its instances (C7). */
+export const INSTANCE_REPORT_TIMEOUT_MS = 30_000;
 /**
  * The first grant of a group waits until every living node of its `on` list has checked whether the group runs there already, at most this
  * long. Shorter than TAKE_PATIENCE_MS.

@@ -23,6 +23,7 @@ import { concernsOthers, sameCandidate } from './nudges.ts';
 import { onAction } from './operations/actions.ts';
 import { followDrill } from './operations/drill.ts';
 import { followGroupDrills, groupDrillTimes } from './operations/group-drill.ts';
+import { dropAcceptedLosses } from './operations/move.ts';
 import { endOperations } from './operations/operations.ts';
 import { endPauses, maintenance, pauseTimes, shiftTimes, staysAsItIs } from './operations/pause.ts';
 import { beginScheduled, dropScheduled, scheduleTimes } from './operations/schedule.ts';
@@ -168,6 +169,7 @@ function decideUnchecked(before: ClusterState, clock: Outcome, happened: Coordin
     happened.type === 'drill' ||
     (happened.type === 'report' &&
       outcome.state.durable === before.durable &&
+      before.durable.restored === null &&
       sameCandidate(before, outcome.state, happened.report.node) &&
       (happened.report.roles === undefined || !isPreparingHandover(before)));
   const settled = quiet ? { state: outcome.state, effects: [] } : settle(before, outcome.state, now);
@@ -258,9 +260,10 @@ function settle(original: ClusterState, changed: ClusterState, now: number): Out
     effects.push(...outcome.effects);
   };
   step(endPauses(state, now));
-  // before a restore can end: it ends trials and scheduled operations
+  // before a restore can end: it ends trials, scheduled operations and moves that accept a loss
   step(followTrial(state, now));
   step(dropScheduled(state, now));
+  step(dropAcceptedLosses(state, now));
   step(holdRestore(state, now));
   step(findLost(state, now));
   step(endRestore(state, now));

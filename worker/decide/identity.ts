@@ -150,6 +150,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
   let state = withLive(before, report.node, {
     incarnation: report.incarnation,
     lastSeenAt: now,
+    firstSeenAt: record.lost ? now : Math.min(own?.firstSeenAt ?? now, now),
     backAt: record.lost ? now : own?.backAt,
     leaseMs: newest?.leaseMs ?? report.leaseMs,
     answersMs: report.answersMs ?? own?.answersMs,
@@ -169,9 +170,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
     promised: newest?.promised ?? samePromises(live?.promised, report.promised ?? NO_PROMISES),
     ...abstentionsAfter(live, newest ?? report, now),
     hasReportedCopies: (newest === undefined && report.copies !== undefined) || own?.hasReportedCopies === true,
-    hasReportedInstances:
-      (newest === undefined && own?.hasTold === true && report.epochs === undefined) ||
-      own?.hasReportedInstances === true,
+    peers: newest === undefined ? report.peers : newest.peers,
     letGo: own?.letGo,
     leftovers: own?.leftovers ?? [],
     hindered: newest === undefined ? sameHindrances(live?.hindered, report.hindered) : newest.hindered,

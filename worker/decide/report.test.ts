@@ -137,7 +137,8 @@ describe('C7: a coordinator whose data is older than what the nodes have seen', 
     deepEqual(cluster.claim('carol').grants, []);
     cluster.report('alice');
     deepEqual(cluster.claim('alice').grants, [], 'a grant of epoch 7 may still be on its way');
-    cluster.tickAfter(TAKEOVER_MS, ['alice', 'bob', 'carol']);
+    cluster.wait(TAKEOVER_MS - 1, ['alice', 'bob', 'carol']);
+    cluster.tickAfter(1);
     deepEqual(cluster.state.durable.restored?.reported, [], 'what was told before then says nothing');
     cluster.askForEpochs();
     equal(cluster.state.durable.restored, null);

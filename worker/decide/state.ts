@@ -332,8 +332,10 @@ export interface NodeLive {
   readonly abstainedAt?: number | undefined;
   /** This incarnation has reported its copies of replicated data to this instance. */
   readonly hasReportedCopies?: boolean;
-  /** C7: it has sent this instance a report without epochs. Only those list the groups that run everywhere. */
-  readonly hasReportedInstances?: boolean;
+  /** The first report of this incarnation to this instance, or the first since the node was lost. */
+  readonly firstSeenAt?: number;
+  /** The version of the list of peers on its disk. */
+  readonly peers?: Report['peers'];
   /** A5: leases, by the names that nodes use, that this incarnation has said to be over. Left out: none. */
   readonly letGo?: Report['letGo'] | undefined;
   /** Strays, by its newest report: what it still has of groups without a lease. `told`: an event has reported it. */

@@ -170,7 +170,7 @@ export function onInstances(state: ClusterState, report: Report, now: number): C
   return withLive(state, report.node, { ...live, instances });
 }
 
-/** C7: a group that is stopped by restored data, and that a node has begun to serve after that stop, was started after the data was saved. */
+/** C7: a group that is stopped by restored data, and that a node has started after that stop, was started after the data was saved. */
 export function enterStarted(before: ClusterState, report: Report, now: number): Outcome {
   const { node } = report;
   const { restored } = before.durable;
@@ -182,7 +182,8 @@ export function enterStarted(before: ClusterState, report: Report, now: number):
     const group = state.durable.groups[name];
     if (epoch !== 0 || group?.desired !== 'stopped' || !runsEverywhere(state, name)) continue;
     const isStoppedSince = (group.stoppedAt ?? 0) >= Math.min(now - forMs, restored.since);
-    if (!isServed(reported.state) || isAllDown(reported) || isStoppedSince) continue;
+    const isStarted = reported.state === 'starting' || (isServed(reported.state) && !isAllDown(reported));
+    if (!isStarted || isStoppedSince) continue;
     state = withGroup(state, { ...group, desired: 'started' });
     const detail = `${node} runs it, which the coordinator’s data did not know: it goes on`;
     effects.push(event(now, { kind: 'coordinator.restored', severity: 'warning', node, group: name, detail }));

@@ -1,6 +1,7 @@
 /** C7: restored data has a group as stopped that was started since. An agent reports its instance only after its epochs. */
-import { deepEqual, equal } from 'node:assert/strict';
+import { deepEqual } from 'node:assert/strict';
 import { test } from 'node:test';
+import { INSTANCE_REPORT_TIMEOUT_MS } from '../../../schemas/limits.ts';
 import { declare } from '../../../schemas/resources/index.ts';
 import { RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
 import { missingSinceRestore } from '../leases/history.ts';
@@ -26,13 +27,18 @@ function afterEpochsOf(nodes) {
 
 const outcome = (cluster) => [cluster.state.durable.restored, cluster.group('web').desired];
 
-test('the restore waits for a report of each instance', () => {
-  const nodes = ['alice', 'bob', 'carol'];
-  const cluster = afterEpochsOf(nodes);
-  deepEqual(missingSinceRestore(cluster.state).waitingFor, nodes);
-  for (const node of nodes) cluster.reportWithoutEpochs(node, { abilities, groups: node === 'carol' ? [running] : [] });
-  deepEqual(outcome(cluster), [null, 'started']);
-});
+const stopped = { ...running, state: 'stopped' };
+const NODES = ['alice', 'bob', 'carol'];
+
+for (const state of ['running', 'starting'])
+  test(`the restore waits for a report of each instance, and enters one that is ${state}`, () => {
+    const cluster = afterEpochsOf(NODES);
+    for (const node of NODES) cluster.reportWithoutEpochs(node, { abilities });
+    deepEqual(missingSinceRestore(cluster.state).waitingFor, NODES);
+    for (const node of NODES)
+      cluster.reportWithoutEpochs(node, { abilities, groups: [node === 'carol' ? { ...running, state } : stopped] });
+    deepEqual(outcome(cluster), [null, 'started']);
+  });
 
 test('confirm-history vouches only for the nodes that do not report', () => {
   const cluster = afterEpochsOf(['alice']);
@@ -41,10 +47,22 @@ test('confirm-history vouches only for the nodes that do not report', () => {
   deepEqual(outcome(cluster), [null, 'started']);
 });
 
-test('a node that is lost after it has reported its epochs does not hold the restore', () => {
-  const cluster = afterEpochsOf(['alice', 'bob', 'carol']);
-  for (const node of ['alice', 'bob']) cluster.reportWithoutEpochs(node, { abilities });
-  equal(cluster.state.durable.restored?.confirmed, false);
-  cluster.wait(TAKEOVERS_MS, []);
-  deepEqual(outcome(cluster), [null, 'stopped']);
-});
+const RELEASES = {
+  'is lost': (cluster) => cluster.tickAfter(TAKEOVERS_MS),
+  'is removed': (cluster) => cluster.handle({ type: 'node-remove', node: 'carol', force: true }),
+  'never reports its instance': (cluster) => {
+    for (let ms = 0; ms < INSTANCE_REPORT_TIMEOUT_MS; ms += 1_000) {
+      cluster.now += 1_000;
+      for (const node of NODES) cluster.reportWithoutEpochs(node, { abilities });
+    }
+  },
+};
+
+for (const [what, happen] of Object.entries(RELEASES))
+  test(`a node that ${what} after its epochs does not hold the restore`, () => {
+    const cluster = afterEpochsOf(NODES);
+    for (const node of ['alice', 'bob']) cluster.reportWithoutEpochs(node, { abilities, groups: [stopped] });
+    deepEqual(missingSinceRestore(cluster.state).waitingFor, ['carol']);
+    happen(cluster);
+    deepEqual(outcome(cluster), [null, 'stopped']);
+  });

@@ -4,7 +4,7 @@
  */
 
 import type { Reason } from '../../../schemas/api/decisions.ts';
-import { takeoverWaitMs } from '../../../schemas/limits.ts';
+import { INSTANCE_REPORT_TIMEOUT_MS, takeoverWaitMs } from '../../../schemas/limits.ts';
 import { RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
 import type { HeldLease, Report } from '../../../schemas/wire/report.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
@@ -336,18 +336,19 @@ export function yetToReport(state: ClusterState): string[] {
 
 /**
  * C7: a group that runs everywhere and that the data has as stopped may have been started since, which only its instances show. An agent reports
- * them after its epochs. These nodes have yet to, and are not lost.
+ * them after its epochs and a probe. These nodes have yet to. The wait has a limit, as a node may not get its replies, or lack the group.
  */
 function yetToReportInstances(state: ClusterState): string[] {
   const { config, groups, nodes } = state.durable;
-  const isPending = (node: string) => {
-    const live = liveNode(state, node);
-    const isAble = nodes[node]?.abilities?.includes(RUNS_EVERYWHERE) === true;
-    return isAble && live !== undefined && live.hasReportedInstances !== true && nodes[node]?.lost === false;
+  const isPending = (group: string, node: string) => {
+    const [record, live] = [nodes[node], liveNode(state, node)];
+    if (record?.abilities?.includes(RUNS_EVERYWHERE) !== true || record.lost || record.removed) return false;
+    if (live?.firstSeenAt === undefined || live.instances?.[group] !== undefined) return false;
+    return live.lastSeenAt < live.firstSeenAt + INSTANCE_REPORT_TIMEOUT_MS;
   };
-  return Object.entries(config?.groups ?? {})
-    .flatMap(([name, { everywhere, on }]) => (everywhere && groups[name]?.desired === 'stopped' ? on : []))
-    .filter(isPending);
+  return Object.entries(config?.groups ?? {}).flatMap(([name, { everywhere, on }]) =>
+    everywhere && groups[name]?.desired === 'stopped' ? on.filter((node) => isPending(name, node)) : [],
+  );
 }
 
 /** From now on it is the only coordinator that any node listens to: it renews. */
@@ -373,7 +374,8 @@ export function endRestore(before: ClusterState, now: number): Outcome {
       ? withDurable(before, { generation, restored: { ...restored, asked: generation } })
       : before;
   const complete = yetToReport(state).length === 0 && !hasOlderConfig(state);
-  if ((!complete && !restored.confirmed) || yetToReportInstances(state).length > 0) return { state, effects: [] };
+  if (!complete && !restored.confirmed) return { state, effects: [] };
+  if (yetToReportInstances(state).length > 0) return { state, effects: [] };
   // above that of a node which was away: its later document proves nothing any more
   const revision = hasOlderConfig(state) ? nextRevision(state) : state.durable.revision;
   const ended = withDurable(withoutRestoredRoles(state), { restored: null, revision });

@@ -1,6 +1,7 @@
 /** Begins the planned move of a group, or says why it cannot move. */
 
 import type { Reason } from '../../../schemas/api/decisions.ts';
+import { inTurn } from '../../../schemas/in-turn.ts';
 import { namesOffered } from '../../../schemas/spelling.ts';
 import { reasonText } from '../../../schemas/words/reasons.ts';
 import type { CoordinatorEvent, Outcome } from '../events.ts';
@@ -16,6 +17,7 @@ import { startHeldFor } from '../roles/eligibility.ts';
 import { onBootstrap } from '../roles/quorum.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { objectionText, waitReasons } from '../status/group-state.ts';
+import { finish } from './operations.ts';
 import { inTheWay } from './pause.ts';
 import { strandedByMove } from './stranded.ts';
 
@@ -123,6 +125,22 @@ export function onMove(
     state: withOperation(withGroup(state, aimed), { id, kind: 'move', ...about, progress }, now),
     effects: [event(now, { kind: 'group.move-requested', ...about, detail })],
   };
+}
+
+/** C7: restored data may hold a consent to a loss that has been used since. It does not cover the writes after that. */
+export function dropAcceptedLosses(before: ClusterState, now: number): Outcome {
+  const { restored, groups, operations } = before.durable;
+  if (restored === null) return { state: before, effects: [] };
+  const progress =
+    'the coordinator’s data was restored, so the accepted loss may not be that of today; repeat the command if it is';
+  return inTurn(before, Object.values(groups), (state, group): Outcome => {
+    if (group.target?.acceptsLoss !== true) return { state, effects: [] };
+    const operation = operations[group.target.operation];
+    if (operation !== undefined && Date.parse(operation.startedAt) > restored.since) return { state, effects: [] };
+    const dropped = withGroup(state, { ...group, target: null });
+    if (operation === undefined) return { state: dropped, effects: [] };
+    return finish(dropped, { ...operation, state: 'failed', progress }, now);
+  });
 }
 
 /** True if the node's instance only waits for standbys to detach, which the accepted loss ends, and the reason is that it does not run. */

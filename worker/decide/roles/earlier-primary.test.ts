@@ -161,3 +161,38 @@ test('after a restore it is held for a cut-off standby whose link was down', () 
   const { role, view } = cluster.server('alice');
   deepEqual([role, view?.replication?.followers], ['stopped', ['carol']]);
 });
+
+test('after a restore it is held for a standby that reported its link as down before the primary reported', () => {
+  const cluster = new ClusterWithDatabase();
+  cluster.runSeconds(10);
+  cluster.server('carol').link = 'down';
+  cluster.runSeconds(1);
+  cluster.restore();
+  cluster.cutOff('alice');
+  cluster.round();
+  cluster.cutOff('carol');
+  cluster.cutOff('alice', false);
+  cluster.round();
+  cluster.handle({ type: 'confirm-history' });
+  cluster.runSeconds(20);
+  cluster.crash('bob');
+  cluster.crash('alice');
+  cluster.runSeconds(30);
+  cluster.reboot('alice');
+  cluster.runSeconds(30);
+  const { role, view } = cluster.server('alice');
+  deepEqual([role, view?.replication?.followers.includes('carol')], ['stopped', true]);
+});
+
+test('a loss that was accepted in restored data is not accepted again', () => {
+  const cluster = withBothPrimariesDown();
+  cluster.reboot('alice');
+  cluster.runSeconds(30);
+  equal(cluster.move('alice', { acceptsLoss: true }), '');
+  cluster.restore();
+  match(cluster.finish(), /^failed: the coordinator’s data was restored.*repeat the command/);
+  equal(cluster.group('db').target, null);
+  cluster.handle({ type: 'confirm-history' });
+  cluster.runSeconds(60);
+  assertPromotedByCommand(cluster);
+});

@@ -63,7 +63,8 @@ function followPromotion(before: Roles, reported: Reported): Roles {
   }
   const begins = isOwner && !isPrimary && (report.demotion === undefined || before.promotion === undefined);
   if (!begins && !isPrimary) return before;
-  const roles = begins ? withBeginning(before, node) : before;
+  const isFirstSinceRestore = before.promotion === undefined && before.isDoubted;
+  const roles = begins ? withBeginning(isFirstSinceRestore ? withUnknownSources(before) : before, node) : before;
   return withDemotion(withPrimarySample(roles, report), report);
 }
 
