@@ -402,7 +402,7 @@ export class AgentLoop {
     const asked = this.#keep.requests.get(reply.id);
     // an overtaken reply may describe members that have been replaced since
     const isNewest = asked !== undefined && asked.number >= this.#keep.lastAnswered;
-    if (reply.peers !== undefined && isNewest) this.#parts.lan.learn(reply.peers);
+    if (reply.peers !== undefined && isNewest) void this.#parts.lan.learn(reply.peers);
     if (reply.spare !== undefined && isNewest) this.#parts.spare.learn(reply.spare);
     if (reply.urlOrder !== undefined)
       void this.#parts.following.onOrder(reply.urlOrder, reply.instance).then((isNews) => {

@@ -1,4 +1,4 @@
-import { equal, match } from 'node:assert/strict';
+import { deepEqual, equal, match } from 'node:assert/strict';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -41,4 +41,22 @@ test('a port that is taken is tried again, said once; until it is free the node 
   const endpoint = await until('it listens', () => lan.endpoint() ?? undefined);
   equal(endpoint.port, port);
   match(lines.at(-1) ?? '', /listens for the other nodes now/);
+});
+
+test('a list of peers counts once it is on disk, and a failing disk is reported once', async () => {
+  const warnings = [];
+  const used = [];
+  let isFull = true;
+  const lan = new Lan({
+    files: { savePeers: () => (isFull ? Promise.reject(new Error('no space')) : Promise.resolve()) },
+    log: { warn: (line) => warnings.push(line) },
+    socket: () => ({ setPeers: (list) => used.push(list) }),
+  });
+  const peers = { version: 'v2', list: [{ node: 'bob' }] };
+  await lan.learn(peers);
+  await lan.learn(peers);
+  deepEqual([lan.version, used, warnings], [null, [], ['the list of peers was not saved: no space']]);
+  isFull = false;
+  await lan.learn(peers);
+  deepEqual([lan.version, used], ['v2', [peers.list]]);
 });

@@ -49,6 +49,9 @@ export class Lan {
   /** Questions of peers that the keeper is about to answer. */
   readonly #open = new Map<string, (verdict: Verdict) => void>();
   #known: KnownPeers | undefined;
+  #isSaving = false;
+  /** The last version that could not be saved. */
+  #unsaved: string | undefined;
   #listens = false;
   #closed = false;
   #again: Timer | undefined;
@@ -132,13 +135,19 @@ export class Lan {
     return this.#known?.list.find((peer) => peer.host === host)?.node;
   }
 
-  /** The coordinator has told of other peers. */
-  learn(peers: KnownPeers): void {
-    if (peers.version === this.version) return;
-    this.#use(peers);
-    this.#options.files
-      .savePeers(peers)
-      .catch((error: unknown) => this.#options.log.warn(`the list of peers was not saved: ${textOf(error)}`));
+  /** C3: a list counts once it is on disk, so the next agent has no earlier one than was reported. The coordinator repeats it until then. */
+  async learn(peers: KnownPeers): Promise<void> {
+    if (peers.version === this.version || this.#isSaving) return;
+    this.#isSaving = true;
+    try {
+      await this.#options.files.savePeers(peers);
+      this.#use(peers);
+    } catch (error) {
+      if (this.#unsaved !== peers.version) this.#options.log.warn(`the list of peers was not saved: ${textOf(error)}`);
+      this.#unsaved = peers.version;
+    } finally {
+      this.#isSaving = false;
+    }
   }
 
   ask({ to, leases, ...body }: Question): void {

@@ -20,6 +20,7 @@ const CANDIDATE: readonly (keyof NodeLive)[] = [
   'found',
   'instances',
   'standings',
+  'peers',
 ];
 const GROUP: readonly (keyof GroupRecord)[] = [
   'desired',

@@ -2,6 +2,7 @@ import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { LEASE_PROFILES, VOTER_LOST_MS } from '../../../schemas/limits.ts';
 import { nextTick } from '../decide.ts';
+import { peersOf } from '../peers.ts';
 import { withGroup, withLease } from '../records.ts';
 import { statusOf } from '../status/status.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
@@ -31,6 +32,23 @@ describe('C3: the voters of a lease', () => {
     const cluster = new TestCluster(config({ db: ['bob', 'alice'] }));
     cluster.claim('bob');
     deepEqual(cluster.lease().voters, { version: 1, names: ['bob', 'alice'] });
+  });
+
+  test('gain none while the owner has an earlier list of peers, in which a name may be another machine', () => {
+    const cluster = new TestCluster();
+    cluster.claim('alice', {}, { peers: 'earlier' });
+    const renew = (peers) => cluster.renew('alice', 1, { peers, leases: [{ group: 'db', epoch: 1, voters: 1 }] });
+    renew('earlier');
+    deepEqual([cluster.lease().voters.names, cluster.lease().pendingVoters], [['alice'], null]);
+    renew(peersOf(cluster.state, 'alice').version);
+    deepEqual(cluster.lease().pendingVoters, ALL);
+  });
+
+  test('lose none for an earlier list of peers', () => {
+    const cluster = TestCluster.running('alice');
+    cluster.renew('alice', 1, { peers: 'earlier' });
+    cluster.handle({ type: 'tick' });
+    deepEqual([cluster.lease().voters.names, cluster.lease().pendingVoters], [ALL, null]);
   });
 
   test('keep one that is lost for the voter timeout, and no longer; nothing else has to happen for that', () => {

@@ -5,6 +5,7 @@
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Voters } from '../../../schemas/wire/report.ts';
 import type { Outcome } from '../events.ts';
+import { peersOf } from '../peers.ts';
 import { withDurable, withLease } from '../records.ts';
 import type { ClusterState, EarlierOwner, GroupRecord, Lease } from '../state.ts';
 import { inDoubt } from './history.ts';
@@ -93,18 +94,30 @@ export function withVotersTold(lease: Lease, version: number | undefined): Pick<
 
 /** The voters of a new epoch of this owner. */
 export function firstVoters(state: ClusterState, group: GroupRecord, owner: string, now: number): Voters {
-  return { version: 1, names: wantedVoters(state, group, owner, now) };
+  return { version: 1, names: wantedVoters(state, group, { owner, present: [] }, now) };
 }
 
 /**
  * The owner, and the nodes of `on` that are there: also those in standby, or where the group has failed. A node that is lost or refuses the group stays a
  * voter for a while: a cable that is out when the owner dies may be in again a moment later.
  */
-function wantedVoters(state: ClusterState, group: GroupRecord, owner: string, now: number): string[] {
+function wantedVoters(
+  state: ClusterState,
+  group: GroupRecord,
+  { owner, present }: { readonly owner: string; readonly present: readonly string[] },
+  now: number,
+): string[] {
   const { on = [], everywhere } = state.durable.config?.groups[group.name] ?? {};
   // nobody else is granted it, nor told of a lease to promise for
   if (everywhere === true) return [owner];
-  return [owner, ...on.filter((node) => node !== owner && mayVote(state, group, node, now))];
+  const candidates = hasCurrentPeers(state, owner) ? on : on.filter((node) => present.includes(node));
+  return [owner, ...candidates.filter((node) => node !== owner && mayVote(state, group, node, now))];
+}
+
+/** C3: a voter is a name. By an earlier list of peers the owner could count the promise of a machine that has been replaced. */
+function hasCurrentPeers(state: ClusterState, owner: string): boolean {
+  const version = state.volatile.nodes[owner]?.peers;
+  return version === undefined || version === peersOf(state, owner).version;
 }
 
 function mayVote(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
@@ -145,7 +158,7 @@ export function updateVoters(before: ClusterState, now: number): Outcome {
     // a group that was removed, or that its owner may not run any more, is about to be given back
     if (!state.durable.config?.groups[group.name]?.on.includes(lease?.owner ?? '')) continue;
     if (lease === null || lease.pendingVoters !== null || !ownerRenews(state, lease, now)) continue;
-    const wanted = wantedVoters(state, group, lease.owner, now).filter(
+    const wanted = wantedVoters(state, group, { owner: lease.owner, present: lease.voters.names }, now).filter(
       (node) =>
         node === lease.owner || !(lease.voters.names.includes(node) && isExcluded(lease, node, lease.voters.version)),
     );
