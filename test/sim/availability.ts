@@ -5,11 +5,12 @@
 import { LEASE_PROFILES } from '../../schemas/limits.ts';
 import { isSuperseded } from '../../worker/decide/leases/lease.ts';
 import type { Cluster } from './cluster.ts';
+import type { Host } from './host.ts';
 
 interface Watched {
   readonly host: string;
   readonly resources: readonly string[];
-  /** True if the guard has killed the agent since, over a forced stop that `requires: uplink` caused and `lan` left no time for. */
+  /** True if a guard has killed the agent of the owner or of a voter since, over a forced stop that `requires: uplink` caused and `lan` left no time for. */
   readonly isCollateral: () => boolean;
 }
 
@@ -29,7 +30,8 @@ export class Availability {
       const lease = this.#cluster.leaseOf(group);
       const [place, ...others] = world.referee.where(lease);
       if (place === undefined || others.length > 0 || !this.#mayOutlive(group, lease, place.host)) continue;
-      this.#watched.set(lease, { ...place, isCollateral: this.#watchGuard(place.host) });
+      const guards = this.#votersOf(lease, place.host).map((host) => this.#watchGuard(host));
+      this.#watched.set(lease, { ...place, isCollateral: () => guards.some((hasFired) => hasFired()) });
       world.count('outage watched');
     }
   }
@@ -38,8 +40,13 @@ export class Availability {
     this.#watched.clear();
   }
 
-  #watchGuard(hostName: string): () => boolean {
-    const { agent, guard } = this.#cluster.hosts.find(({ name }) => name === hostName) ?? {};
+  #votersOf(lease: string, owner: string): Host[] {
+    const { hosts } = this.#cluster;
+    const names = hosts.find(({ name }) => name === owner)?.agent?.keep?.leases[lease]?.voters.names ?? [];
+    return hosts.filter(({ node }) => names.includes(node));
+  }
+
+  #watchGuard({ agent, guard }: Host): () => boolean {
     const keep = agent?.keep;
     if (keep === undefined || keep.timing.stopMs > LEASE_PROFILES.lan.stopMs) return () => false;
     const toStop = [...(guard?.groups ?? [])].filter(

@@ -168,7 +168,10 @@ export class Calm {
       world.after(diesInMs, () => world.quiet || owner.powerOff());
       const withinMs =
         Math.max(outageMs, diesInMs) + 3 * timing.leaseMs + TAKE_PATIENCE_MS * (cluster.database === undefined ? 1 : 3);
-      const isExact = outageMs === 0 && !isRecovering(cluster);
+      // between two standbys the last probes of their positions decide
+      const hasRivals =
+        owner.server !== undefined && owner.server === cluster.database?.primary && cluster.database.servers.length > 2;
+      const isExact = outageMs === 0 && !isRecovering(cluster) && !hasRivals;
       this.#expect({ owner, named, hasOutage: outageMs > 0, isExact, until: world.now + withinMs });
     });
   }

@@ -172,6 +172,7 @@ export class Ledger {
       last === undefined ? 'first promotion' : isPlanned ? 'planned promotion' : 'promotion after a failure',
     );
     if (this.accepted === server.name) this.#forget(lost, 'write given up by a person');
+    else if (this.#isTimelineAmbiguous(server, lost)) this.#forget(lost, 'write lost on a reused timeline');
     else if (lost.length > 0) {
       const lacks = `${server.name} is promoted without`;
       if (isPlanned) this.#violated(`in a planned change ${lacks}`, lost);
@@ -191,6 +192,13 @@ export class Ledger {
     }
     this.accepted = undefined;
     this.#last = { server, lease, servedAt: this.#world.now, handsOver: false };
+  }
+
+  /** True if a forced promotion has reused the timeline of this copy, and a restore has lost which of the two came later. */
+  #isTimelineAmbiguous({ copy }: Server, lost: readonly Copy[]): boolean {
+    const groups = Object.values(this.#database.cluster.coordinator.state?.durable.groups ?? {});
+    const isTwin = ({ branch }: Copy) => branch.id === copy.branch.id && branch !== copy.branch;
+    return lost.length > 0 && lost.every(isTwin) && groups.some(({ roles }) => roles?.isDoubted === true);
   }
 
   #wasReleased(lease: string): boolean {

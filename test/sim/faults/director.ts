@@ -150,7 +150,7 @@ export class Director {
     const leaver = random.pick(cluster.hosts.filter((host) => host !== chain.owner));
     this.#struck(`${leaver.name} leaves`);
     shutDown(this.#faults, leaver);
-    this.#after(2_000 * scale, () => this.#cutOff({ ...chain, other: leaver }));
+    this.#after(2_000 * scale, () => (this.#faults.calm ? this.#chain() : this.#cutOff({ ...chain, other: leaver })));
   }
 
   #cutOff(chain: Chain): void {
