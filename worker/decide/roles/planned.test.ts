@@ -228,17 +228,19 @@ test('without a primary a drain spares the last copy that is only in memory', ()
   deepEqual(cluster.history, ['alice bob', 0]);
 });
 
-test('a drain spares the last copy in memory while no group promotes', () => {
-  const cluster = new ClusterWithDatabase({ persistence: 'none' });
-  cluster.standbys({ link: 'down' });
-  cluster.runSeconds(20);
-  const config = databaseDocument();
-  cluster.handle({ type: 'apply', config: { ...config, groups: { pg: config.groups.pg } } });
-  cluster.runSeconds(20);
-  cluster.handle(DRAIN);
-  match(cluster.finish(), /^failed: .*only in the memory of alice; `holdfast group stop pg` gives it up/);
-  equal(cluster.server('alice').role, 'unpromoted');
-});
+for (const seconds of [0, 20])
+  test(`a drain spares the last copy in memory ${seconds} s after the group that promotes was removed`, () => {
+    const cluster = new ClusterWithDatabase({ persistence: 'none' });
+    cluster.standbys({ link: 'down' });
+    cluster.runSeconds(20);
+    const config = databaseDocument();
+    cluster.handle({ type: 'apply', config: { ...config, groups: { pg: config.groups.pg } } });
+    cluster.runSeconds(seconds);
+    cluster.handle(DRAIN);
+    match(cluster.finish(), /^failed: .*only in the memory of alice; `holdfast group stop pg` gives it up/);
+    cluster.runSeconds(20);
+    equal(cluster.server('alice').role, 'unpromoted');
+  });
 
 for (const isLost of [false, true])
   test(`without a primary a document cannot drop ${isLost ? 'a lost' : 'the'} node with the last copy in memory`, () => {

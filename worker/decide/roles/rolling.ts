@@ -96,5 +96,9 @@ export function drainedLastCopy(state: ClusterState, database: Database, now: nu
   const drained = Object.keys(database.roles.members).filter(
     (node) => state.durable.nodes[node]?.mode === 'standby' && isRunning(state, database, node, now),
   );
+  // without a group that promotes, no handover precedes the stop of the primary
+  const isDeclared = state.durable.config?.groups[database.name] !== undefined;
+  const primary = isDeclared && promoterOf(state, database.name) === undefined ? primaryOf(database.roles) : undefined;
+  if (primary !== undefined && drained.includes(primary) && isOnlyInMemory(database.roles, primary)) return primary;
   return lastCopyAmong(state, database, drained, now);
 }
