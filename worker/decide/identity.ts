@@ -4,7 +4,7 @@ import type { Reply } from '../../schemas/wire/reply.ts';
 import { type Report, versionProblem } from '../../schemas/wire/report.ts';
 import type { Effect, NewEvent } from './events.ts';
 import { abstentionsAfter } from './leases/abstentions.ts';
-import { isLater, learnOfOlder, otherHistory } from './leases/history.ts';
+import { gathers, isLater, learnOfOlder, otherHistory } from './leases/history.ts';
 import { freedom, timingOf } from './leases/lease.ts';
 import { liveNode } from './leases/liveness.ts';
 import { withRest } from './leases/paused.ts';
@@ -150,7 +150,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
   let state = withLive(before, report.node, {
     incarnation: report.incarnation,
     lastSeenAt: now,
-    firstSeenAt: record.lost ? now : Math.min(own?.firstSeenAt ?? now, now),
+    firstSeenAt: record.lost || gathers(before) ? now : Math.min(own?.firstSeenAt ?? now, now),
     backAt: record.lost ? now : own?.backAt,
     leaseMs: newest?.leaseMs ?? report.leaseMs,
     answersMs: report.answersMs ?? own?.answersMs,

@@ -332,7 +332,7 @@ export interface NodeLive {
   readonly abstainedAt?: number | undefined;
   /** This incarnation has reported its copies of replicated data to this instance. */
   readonly hasReportedCopies?: boolean;
-  /** The first report of this incarnation to this instance, or the first since the node was lost. */
+  /** The first report of this incarnation to this instance, or the first since the node was lost or the coordinator gathered. */
   readonly firstSeenAt?: number;
   /** The version of the list of peers on its disk. */
   readonly peers?: Report['peers'];

@@ -47,6 +47,19 @@ test('confirm-history vouches only for the nodes that do not report', () => {
   deepEqual(outcome(cluster), [null, 'started']);
 });
 
+test('the wait for instances begins when the coordinator no longer gathers', () => {
+  const cluster = afterEpochsOf([]);
+  const restored = { ...cluster.state.durable.restored, gathers: { spare: '1.0.0000000000000000' } };
+  cluster.state = withDurable(cluster.state, { restored });
+  for (let ms = 0; ms <= INSTANCE_REPORT_TIMEOUT_MS; ms += 1_000) {
+    cluster.now += 1_000;
+    cluster.report('alice', { abilities });
+  }
+  cluster.handle({ type: 'confirm-history' });
+  cluster.reportWithoutEpochs('alice', { abilities, groups: [running] });
+  deepEqual(outcome(cluster), [null, 'started']);
+});
+
 const RELEASES = {
   'is lost': (cluster) => cluster.tickAfter(TAKEOVERS_MS),
   'is removed': (cluster) => cluster.handle({ type: 'node-remove', node: 'carol', force: true }),
