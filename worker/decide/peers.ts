@@ -19,6 +19,8 @@ export function peersOf({ durable: { nodes } }: ClusterState, node: string): Pee
     const host = copies?.[0]?.host;
     return [{ node: name, ...endpoint, ...(host === undefined ? {} : { host }) }];
   });
+  // the version must not depend on the order of the records, which a restart changes
+  list.sort((a, b) => (a.node < b.node ? -1 : 1));
   const peers = { version: fingerprint(JSON.stringify(list)), list };
   of.set(node, peers);
   return peers;

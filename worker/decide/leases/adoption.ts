@@ -11,6 +11,7 @@ import { restoredWaitsFor } from '../../../schemas/words/restored.ts';
 import { freeLeaseName, groupOfLease } from '../documents/group-names.ts';
 import { namesAfter, withGroupsCarriedOver } from '../documents/successors.ts';
 import type { CoordinatorEvent, Outcome } from '../events.ts';
+import { withBarred } from '../operations/node-actions.ts';
 import { forgotten } from '../operations/timed.ts';
 import { event, refuse } from '../outcome.ts';
 import { memberSince, newGroup, newNode, withDurable } from '../records.ts';
@@ -91,7 +92,11 @@ export function withWriterLost(state: ClusterState): ClusterState {
 /** Puts what the spare says in the place of what is known. What nodes have told of themselves stays. */
 function withSpare(stored: ClusterState, spare: Spare, told: Durable['config'], now: number): ClusterState {
   const config = spare.revision === stored.durable.revision ? stored.durable.config : told;
-  const before = config === null ? stored : withNamesOf(stored, spare, config);
+  const named = config === null ? stored : withNamesOf(stored, spare, config);
+  // C3: another key may be another machine, without the promises of the one before
+  const before = spare.nodes
+    .filter(({ name, publicKey }) => (named.durable.nodes[name]?.publicKey ?? publicKey) !== publicKey)
+    .reduce((state, { name }) => withBarred(state, name), named);
   const { durable } = before;
   const nodes: Record<string, NodeRecord> = {};
   const { at } = readVersion(spare.version);

@@ -3,9 +3,10 @@ import { describe, test } from 'node:test';
 import { LEASE_PROFILES, VOTER_LOST_MS } from '../../../schemas/limits.ts';
 import { nextTick } from '../decide.ts';
 import { peersOf } from '../peers.ts';
-import { withGroup, withLease } from '../records.ts';
+import { withDurable, withGroup, withLease } from '../records.ts';
 import { statusOf } from '../status/status.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
+import { endpoint } from '../testing/forecast.ts';
 import { baseAfter, earlierOwnerNames, eligibleVoters } from './voters.ts';
 
 const { renewMs, leaseMs } = LEASE_PROFILES.default;
@@ -40,8 +41,41 @@ describe('C3: the voters of a lease', () => {
     const renew = (peers) => cluster.renew('alice', 1, { peers, leases: [{ group: 'db', epoch: 1, voters: 1 }] });
     renew('earlier');
     deepEqual([cluster.lease().voters.names, cluster.lease().pendingVoters], [['alice'], null]);
+    match(
+      JSON.stringify(statusOf(cluster.state, cluster.now).groups.db.outage),
+      /alice has yet to store the current list of peers/,
+    );
     renew(peersOf(cluster.state, 'alice').version);
     deepEqual(cluster.lease().pendingVoters, ALL);
+  });
+
+  test('are not held back by a restart, which loads the nodes in another order', () => {
+    const cluster = new TestCluster();
+    for (const node of ALL) cluster.report(node, { endpoint });
+    const nodes = Object.fromEntries(Object.entries(cluster.state.durable.nodes).reverse());
+    deepEqual(peersOf(withDurable(cluster.state, { nodes }), 'alice'), peersOf(cluster.state, 'alice'));
+  });
+
+  test('exclude a name under which an adopted spare has another machine', () => {
+    const wanted = config({ db: ['alice', 'bob'] });
+    const cluster = TestCluster.running('alice', wanted);
+    const { cluster: name, history, generation, revision } = cluster.state.durable;
+    cluster.now += 60_000;
+    const spare = {
+      version: `${generation + 1}.${cluster.now}.0123456789abcdef`,
+      cluster: name,
+      history,
+      revision: revision + 1,
+      nodes: ALL.map((node) => ({
+        name: node,
+        publicKey: node === 'bob' ? 'new key' : `key of ${node}`,
+        mode: 'ready',
+      })),
+      groups: [{ name: 'db', desired: 'started' }],
+    };
+    const coordinator = { generation: generation + 1, instance: 'lost' };
+    cluster.handle({ type: 'adopt', adoption: { spare, epochs: {}, coordinator }, config: wanted });
+    deepEqual(eligibleVoters(cluster.lease()), ['alice']);
   });
 
   test('lose none for an earlier list of peers', () => {

@@ -115,7 +115,7 @@ function wantedVoters(
 }
 
 /** C3: a voter is a name. By an earlier list of peers the owner could count the promise of a machine that has been replaced. */
-function hasCurrentPeers(state: ClusterState, owner: string): boolean {
+export function hasCurrentPeers(state: ClusterState, owner: string): boolean {
   const version = state.volatile.nodes[owner]?.peers;
   return version === undefined || version === peersOf(state, owner).version;
 }

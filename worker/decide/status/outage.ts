@@ -10,7 +10,7 @@ import { currentOwner, isSuperseded, timingOf } from '../leases/lease.ts';
 import { isGone, isSilent, isSucceeded, liveNode, lostSince, ownerReports } from '../leases/liveness.ts';
 import { voterTimeoutMs, windowsOfGroups } from '../leases/outage-windows.ts';
 import { isAbandoned } from '../leases/paused.ts';
-import { eligibleVoters, promisingNodes } from '../leases/voters.ts';
+import { eligibleVoters, hasCurrentPeers, promisingNodes } from '../leases/voters.ts';
 import { frozenUntil } from '../operations/pause.ts';
 import type { ClusterState, GroupRecord, Lease } from '../state.ts';
 
@@ -166,7 +166,13 @@ function whyAlone(state: ClusterState, { name }: GroupRecord, { owner }: Lease, 
   const { on = [] } = state.durable.config?.groups[name] ?? {};
   const others = on.filter((node) => node !== owner);
   if (others.length === 0) return `it may run on ${owner} alone, as its \`on\` list says`;
-  const away = others.map((node) => `${node} ${absence(state, name, node, now)}`);
+  const outdated =
+    state.durable.restored === null
+      ? 'has yet to store the current list of peers'
+      : 'gets the list of peers after the restore';
+  const away = hasCurrentPeers(state, owner)
+    ? others.map((node) => `${node} ${absence(state, name, node, now)}`)
+    : [`${owner} ${outdated}`];
   return `${owner} is its only voter, so no other node may take it over (${away.join(', ')})`;
 }
 
