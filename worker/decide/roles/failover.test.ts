@@ -450,6 +450,20 @@ test('where no promotion is on record, copies of different timelines are left to
   assertNeedsPerson(cluster, 'alice');
 });
 
+test('data without roles stays in doubt if its restore ends before any instance has reported', () => {
+  const cluster = new ClusterWithDatabase({ persistence: 'crash', links: { bob: 'down' } });
+  cluster.runSeconds(5);
+  for (const node of ['alice', ...STANDBYS]) cluster.crash(node);
+  const { roles: _roles, ...withoutRecord } = cluster.group('pg');
+  cluster.state = withGroup(cluster.state, withoutRecord);
+  cluster.restore();
+  cluster.handle({ type: 'confirm-history' });
+  cluster.runSeconds(FAILOVER_SECONDS);
+  for (const node of ['alice', 'carol']) cluster.handle({ type: 'confirm-dead', node });
+  cluster.reboot('bob');
+  assertNeedsPerson(cluster, 'bob');
+});
+
 test('a crashed primary waits for a lost standby that may follow it, although that was never seen to', () => {
   const cluster = new ClusterWithDatabase({ persistence: 'none' });
   cluster.server('alice').link = 'down';

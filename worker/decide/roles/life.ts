@@ -1,5 +1,6 @@
 /** C7 for roles: restored data may call a standby current that has fallen behind since, so it begins a new life, without attributes and standings. */
 
+import { promotableOf } from '../../../schemas/document/promotion.ts';
 import { allowsPromotion } from '../../../schemas/wire/roles.ts';
 import type { Outcome } from '../events.ts';
 import { withDurable, withGroup } from '../records.ts';
@@ -29,10 +30,10 @@ function copiesIn(roles: Roles | undefined): string[] {
   return [...new Set([...recorded, ...(isDoubted === true ? restoredCopies : [])])];
 }
 
-/** For the end of a restore, which may come before any instance has reported. */
+/** For the end of a restore, which may come before any instance has reported. Adopted data has no roles until then. */
 export function withoutRestoredRoles(before: ClusterState): ClusterState {
   return Object.values(before.durable.groups)
-    .filter(({ roles }) => roles !== undefined)
+    .filter(({ name, roles }) => roles !== undefined || promotableOf(before.durable.config?.groups[name]) !== undefined)
     .reduce((state, group) => withGroup(state, { ...group, roles: trustedRoles(before, group) }), before);
 }
 
