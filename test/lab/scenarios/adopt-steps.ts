@@ -60,7 +60,11 @@ export async function lookAt({ lab, product }: Cluster, url: string): Promise<vo
   product.url = url;
 }
 
-export async function keepSpares({ lab }: Cluster): Promise<void> {
+export async function keepSpares(cluster: Cluster): Promise<void> {
+  const { lab } = cluster;
+  // a change reaches a spare with the next report; until then all nodes agree on the one before
+  const sinceMs = monotonicMs();
+  for (const name of names) await cluster.heard(name, sinceMs);
   const has = async () => {
     const kept = await Promise.all(
       names.map((name) =>
