@@ -427,9 +427,11 @@ export class Forecast {
       return true;
     if (giveWayTimes(this.#state, this.#now).some((at) => at <= this.#horizon)) return true;
     const here = new Set(this.#agents.map(({ node }) => node));
-    for (const [name, live] of Object.entries(volatile.nodes))
-      if (here.has(name) ? live.readyAt > this.#now : live.ended === null && durable.nodes[name]?.lost === false)
-        return true;
+    for (const [name, live] of Object.entries(volatile.nodes)) {
+      const record = durable.nodes[name];
+      const willBeLost = live.ended === null && record?.lost === false && !record.removed;
+      if (here.has(name) ? live.readyAt > this.#now : willBeLost) return true;
+    }
     const held = new Set(this.#agents.flatMap((agent) => agent.groups));
     const wanted = ({ name, desired }: GroupRecord) =>
       desired === 'started' && durable.config?.groups[name] !== undefined;

@@ -135,7 +135,8 @@ export class Agent {
     for (const next of [event, { type: 'tick' } as const]) {
       if (this.keep === undefined) return;
       // whether the coordinator answers is not the model's affair: what is asked, answered and heard of abstentions says it
-      if (next.type === 'ask' || next.type === 'promised') this.keep = { ...this.keep, unanswered: 2, frees: true };
+      const outage = { unanswered: 2, unansweredSinceMs: nowMs - this.keep.timing.retryMs, frees: true };
+      if (next.type === 'ask' || next.type === 'promised') this.keep = { ...this.keep, ...outage };
       const outcome = keep(this.keep, next, nowMs);
       this.keep = outcome.state;
       for (const effect of outcome.effects) this.#carryOut(effect, nowMs);
