@@ -18,6 +18,12 @@ function refusal(cluster: TestCluster, whatIf: Partial<WhatIf>): string {
   return `${begun.refused.code}: ${begun.refused.detail}`;
 }
 
+test('a node that was removed is not waited for', () => {
+  const cluster = running();
+  cluster.handle({ type: 'node-remove', node: 'carol', force: false });
+  equal(db(simulate(cluster, {})).how, 'stays');
+});
+
 describe('a node dies', () => {
   test('the owner: the next takes over after the whole wait of its lease and the starts that were measured', () => {
     const simulation = simulate(running(), { down: ['alice'] });

@@ -104,7 +104,10 @@ function withSpare(stored: ClusterState, spare: Spare, told: Durable['config'], 
   for (const node of Object.values(durable.nodes))
     nodes[node.name] = { ...node, removed: node.removed || memberSince(node) <= at };
   for (const { name, publicKey, mode, maintenance = null, endpoint } of spare.nodes) {
-    const known = durable.nodes[name]?.publicKey === publicKey ? durable.nodes[name] : newNode(name, publicKey, now);
+    const known =
+      durable.nodes[name]?.publicKey === publicKey
+        ? durable.nodes[name]
+        : { ...newNode(name, publicKey, now), memberChangedAt: now };
     nodes[name] = { ...known, removed: false, mode, maintenance, endpoint: known.endpoint ?? endpoint ?? null };
   }
   // the leases of the others end as those of any group that has left the document

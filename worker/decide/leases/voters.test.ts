@@ -37,6 +37,11 @@ describe('C3: the voters of a lease', () => {
 
   test('gain none while the owner has an earlier list of peers, in which a name may be another machine', () => {
     const cluster = new TestCluster();
+    for (const node of ['bob', 'carol']) {
+      cluster.handle({ type: 'node-remove', node, force: false });
+      cluster.handle({ type: 'enrol', node, publicKey: 'new key' });
+      cluster.report(node);
+    }
     cluster.claim('alice', {}, { peers: 'earlier' });
     const renew = (peers) => cluster.renew('alice', 1, { peers, leases: [{ group: 'db', epoch: 1, voters: 1 }] });
     renew('earlier');
@@ -47,6 +52,22 @@ describe('C3: the voters of a lease', () => {
     );
     renew(peersOf(cluster.state, 'alice').version);
     deepEqual(cluster.lease().pendingVoters, ALL);
+  });
+
+  test('include at a grant the nodes that have just joined, of which the owner learns with it', () => {
+    const cluster = new TestCluster();
+    const { grants, peers } = cluster.claim('alice', {}, { peers: 'earlier' });
+    deepEqual([grants[0].voters.names, peers], [ALL, peersOf(cluster.state, 'alice')]);
+  });
+
+  test('are the owner alone if a restart withholds the list that it lacks', () => {
+    const cluster = new TestCluster();
+    cluster.restart();
+    const coordinator = { generation: cluster.state.durable.generation, instance: cluster.state.volatile.instance };
+    const heard = { coordinator, newestOnly: true, peers: 'earlier' };
+    for (const node of ALL) cluster.report(node, heard);
+    const { grants, peers } = cluster.claim('alice', {}, heard);
+    deepEqual([grants[0].voters.names, peers], [['alice'], undefined]);
   });
 
   test('are not held back by a restart, which loads the nodes in another order', () => {

@@ -94,23 +94,27 @@ export function withVotersTold(lease: Lease, version: number | undefined): Pick<
 
 /** The voters of a new epoch of this owner. */
 export function firstVoters(state: ClusterState, group: GroupRecord, owner: string, now: number): Voters {
-  return { version: 1, names: wantedVoters(state, group, { owner, present: [] }, now) };
+  // out of doubt the grant comes with the current list, and a name that has always had one machine cannot be mistaken
+  const nodes = inDoubt(state, now) ? [] : Object.values(state.durable.nodes);
+  const certain = nodes.flatMap(({ name, memberChangedAt }) => (memberChangedAt === undefined ? [name] : []));
+  return { version: 1, names: wantedVoters(state, group, { owner, certain }, now) };
 }
 
 /**
  * The owner, and the nodes of `on` that are there: also those in standby, or where the group has failed. A node that is lost or refuses the group stays a
  * voter for a while: a cable that is out when the owner dies may be in again a moment later.
+ * @param certain the nodes that may vote even if the owner's list of peers is outdated.
  */
 function wantedVoters(
   state: ClusterState,
   group: GroupRecord,
-  { owner, present }: { readonly owner: string; readonly present: readonly string[] },
+  { owner, certain }: { readonly owner: string; readonly certain: readonly string[] },
   now: number,
 ): string[] {
   const { on = [], everywhere } = state.durable.config?.groups[group.name] ?? {};
   // nobody else is granted it, nor told of a lease to promise for
   if (everywhere === true) return [owner];
-  const candidates = hasCurrentPeers(state, owner) ? on : on.filter((node) => present.includes(node));
+  const candidates = hasCurrentPeers(state, owner) ? on : on.filter((node) => certain.includes(node));
   return [owner, ...candidates.filter((node) => node !== owner && mayVote(state, group, node, now))];
 }
 
@@ -158,7 +162,7 @@ export function updateVoters(before: ClusterState, now: number): Outcome {
     // a group that was removed, or that its owner may not run any more, is about to be given back
     if (!state.durable.config?.groups[group.name]?.on.includes(lease?.owner ?? '')) continue;
     if (lease === null || lease.pendingVoters !== null || !ownerRenews(state, lease, now)) continue;
-    const wanted = wantedVoters(state, group, { owner: lease.owner, present: lease.voters.names }, now).filter(
+    const wanted = wantedVoters(state, group, { owner: lease.owner, certain: lease.voters.names }, now).filter(
       (node) =>
         node === lease.owner || !(lease.voters.names.includes(node) && isExcluded(lease, node, lease.voters.version)),
     );

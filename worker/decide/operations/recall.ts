@@ -39,6 +39,7 @@ export function onRecall(
   const record: NodeRecord = {
     ...newNode(node, publicKey, now),
     joinedAt: since,
+    memberChangedAt: since,
     mode,
     maintenance,
     declaredDead: known?.declaredDead ?? null,
