@@ -19,6 +19,8 @@ import type { Server } from './server.ts';
 const NOTICED_MS = 3 * STANDBY_LAG_MS;
 /** How long an order to stop an instance may be on its way. */
 const STOP_ORDER_MS = 60_000;
+/** From the start of a server until a follower has taken over its data. */
+const START_RACE_MS = 10_000;
 
 interface Write extends Copy {
   readonly at: number;
@@ -43,6 +45,7 @@ export class Ledger {
   accepted: string | undefined;
   /** When an instance last failed, or was taken down by a person. An order to stop another one may have been on its way. */
   #excusedAt = Number.NEGATIVE_INFINITY;
+  #primaryCrashedAt = Number.NEGATIVE_INFINITY;
 
   constructor(database: Database) {
     this.#database = database;
@@ -119,7 +122,10 @@ export class Ledger {
 
   crashed(server: Server): void {
     this.#excusedAt = this.#world.now;
-    if (this.#last?.server === server) this.#last.handsOver = false;
+    if (this.#last?.server === server) {
+      if (this.#last.servedAt > this.#primaryCrashedAt) this.#primaryCrashedAt = this.#world.now;
+      this.#last.handsOver = false;
+    }
     this.#forgetLastCopy(server);
   }
 
@@ -144,6 +150,11 @@ export class Ledger {
     return server !== this.#last?.server && (!this.#isListed(server) || this.#wasRemovedInService(server));
   }
 
+  /** True if the last primary was still up when this server started, moments ago: then no follower had to be detached first. */
+  #startedBeside({ startedAt }: Server): boolean {
+    return startedAt < this.#primaryCrashedAt && this.#world.now - startedAt < START_RACE_MS;
+  }
+
   #wasRemovedInService(server: Server): boolean {
     return (this.#removedAt.get(server) ?? Number.POSITIVE_INFINITY) <= (this.#last?.servedAt ?? 0);
   }
@@ -159,8 +170,8 @@ export class Ledger {
     const kept = this.#database.primary?.copy ?? source.copy;
     const lost = this.#writes.filter((write) => contains(before, write) && !contains(kept, write));
     // a removed node that still runs goes on following its primary, and nobody can detach it
-    if (lost.length > 0 && this.accepted !== source.name && !this.#wasRemovedInService(server))
-      this.#violated(`${source.name} wipes from ${server.name}`, lost);
+    const isExcused = this.accepted === source.name || this.#wasRemovedInService(server) || this.#startedBeside(source);
+    if (lost.length > 0 && !isExcused) this.#violated(`${source.name} wipes from ${server.name}`, lost);
     this.#forget(this.#inNoCopy(), 'write given up by a person');
   }
 

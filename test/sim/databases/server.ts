@@ -23,6 +23,7 @@ export class Server implements Member {
   /** `loading`: it reads its files, or recovers from the crash of a backend. */
   state: 'down' | 'loading' | 'up' | 'stopping' = 'down';
   starts = 0;
+  startedAt = 0;
   /** From the beginning of its agent's start until the next monitor. */
   isStarting = false;
   /** It takes writes. */
@@ -63,7 +64,7 @@ export class Server implements Member {
   }
 
   launch(cgroup: string, copy: Copy): void {
-    Object.assign(this, { cgroup, copy, sent: copy, starts: this.starts + 1 });
+    Object.assign(this, { cgroup, copy, sent: copy, starts: this.starts + 1, startedAt: this.host.world.now });
     this.host.processes.add(this);
     this.note('starts');
     this.load();
