@@ -351,7 +351,7 @@ export const COORDINATOR: readonly Mutant[] = [
     replace: 'hasCurrentPeers(state, owner) || now > 0 ? on :',
     why: 'the owner counts the promise of a replaced machine, while the new one under its name takes over',
     check: [
-      VOTERS_TEST,
+      'worker/decide/leases/voters-peers.test.ts',
       'gain none while the owner has an earlier list of peers, in which a name may be another machine',
     ],
   },

@@ -94,7 +94,7 @@ export function withVotersTold(lease: Lease, version: number | undefined): Pick<
 
 /** The voters of a new epoch of this owner. */
 export function firstVoters(state: ClusterState, group: GroupRecord, owner: string, now: number): Voters {
-  // out of doubt the grant comes with the current list, and a name that has always had one machine cannot be mistaken
+  // unless a restart withholds it, the grant comes with the current list; a node whose key has never changed has no predecessor
   const nodes = inDoubt(state, now) ? [] : Object.values(state.durable.nodes);
   const certain = nodes.flatMap(({ name, memberChangedAt }) => (memberChangedAt === undefined ? [name] : []));
   return { version: 1, names: wantedVoters(state, group, { owner, certain }, now) };

@@ -132,7 +132,7 @@ export function dropAcceptedLosses(before: ClusterState, now: number): Outcome {
   const { restored, groups, operations } = before.durable;
   if (restored === null) return { state: before, effects: [] };
   const progress =
-    'the coordinator’s data was restored, so the accepted loss may not be that of today; repeat the command if it is';
+    'the coordinator’s data was restored, and there may be newer writes than those you gave up; repeat the command to give them up too';
   return inTurn(before, Object.values(groups), (state, group): Outcome => {
     if (group.target?.acceptsLoss !== true) return { state, effects: [] };
     const operation = operations[group.target.operation];
