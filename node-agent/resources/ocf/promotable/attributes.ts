@@ -13,6 +13,7 @@ import {
   withWrite,
 } from '../../../../schemas/wire/roles.ts';
 import type { Memory, Remembered } from './memory.ts';
+import { notifiedInNewLife } from './notices.ts';
 
 export type Key = Pick<Attribute, 'node' | 'name'>;
 export type Write = Omit<AttributeWrite, 'number'>;
@@ -31,14 +32,13 @@ export class Attributes {
 
   /** A view from the coordinator. One that answers the session before the last boot still has that session's attributes. */
   receive(view: RoleView): void {
-    const { session, pending, view: before } = this.#memory.now;
+    const { session, pending, view: before, notified } = this.#memory.now;
     if (view.session !== session) return;
     const isNewLife = before !== null && before.life !== view.life;
     this.#memory.change({
       view,
       pending: pending.filter(({ number }) => number > view.stored),
-      // versions begin anew
-      ...(isNewLife ? { notified: null, prepared: 0 } : {}),
+      ...(isNewLife ? { notified: notified && notifiedInNewLife(notified, view.instances), prepared: 0 } : {}),
     });
   }
 

@@ -36,6 +36,15 @@ export function noticesBetween(before: readonly InstanceRole[], after: readonly 
     .map((operation) => ({ type: 'post', operation, instances: before, changes }));
 }
 
+/**
+ * What counts as notified when the coordinator's versions begin anew. Its first view may lack instances that run, so only a promotion that the agent has
+ * missed stays due.
+ */
+export function notifiedInNewLife(before: readonly InstanceRole[], first: readonly InstanceRole[]): InstanceRole[] {
+  const wasPromoted = (node: string) => before.some((one) => one.node === node && one.role === 'promoted');
+  return first.map((one) => (one.role === 'promoted' && !wasPromoted(one.node) ? { ...one, since: 0 } : one));
+}
+
 /** @param handedOverBy the node that was demoted for this one. Pacemaker would do both in one change, by which agents know a switchover. */
 export function beforePromotion(node: string, instances: readonly InstanceRole[], handedOverBy?: string): Notice {
   const was = (one: InstanceRole): Role => (one.node === handedOverBy ? 'promoted' : one.role);

@@ -6,13 +6,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text as textOf } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
-import { type Attribute, attributeValueSchema, withWrite } from '../../../../schemas/wire/roles.ts';
+import { type Attribute, attributeValueSchema, type InstanceRole, withWrite } from '../../../../schemas/wire/roles.ts';
 import { silent, systemClock } from '../../../system/index.ts';
 import { Actions } from './actions.ts';
 import { Attributes } from './attributes.ts';
 import { instanceMachine } from './machine.ts';
 import { Memory } from './memory.ts';
-import { noticesBetween } from './notices.ts';
+import { noticesBetween, notifiedInNewLife } from './notices.ts';
 import { ToolAnswers } from './tool-answers.ts';
 import { requestOf } from './tools.ts';
 
@@ -252,4 +252,13 @@ test('a node that has missed views hears of the result, in the order of Pacemake
   const told = noticesBetween(INSTANCES, after).map(({ operation, changes }) => `${operation} ${changes[operation]}`);
   deepEqual(told, ['demote bob', 'stop bob', 'promote alice']);
   deepEqual(noticesBetween(after, after), []);
+});
+
+test('of the first view after a restore, only a promotion that the agent has missed is due', () => {
+  const due = (first: readonly InstanceRole[]) =>
+    noticesBetween(notifiedInNewLife(INSTANCES, first), first).map(({ operation }) => operation);
+  const [alice, bob] = INSTANCES;
+  deepEqual(due([alice]), []);
+  deepEqual(due([alice, { ...bob, since: 7 }]), []);
+  deepEqual(due([alice, { ...bob, node: 'carol' }]), ['promote']);
 });
