@@ -156,4 +156,14 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 823_000,
     database: true,
   },
+  {
+    bug: 'the last copy in memory was given up with a removed node whose instance had started unreported',
+    seed: 1_114_042,
+    database: true,
+  },
+  {
+    bug: 'after a restore a standby was not notified of a promotion that it had missed',
+    seed: 1_131_013,
+    database: true,
+  },
 ];

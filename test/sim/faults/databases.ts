@@ -45,6 +45,8 @@ export const DATABASE: Kinds = {
     const host = faults.host();
     const review = (change: 'add' | 'delete') => () => {
       host.refuses[change](INSTANCE);
+      // a refusal may end before the next tick
+      databaseOf(faults).ledger.tick();
       host.agent?.review();
     };
     faults.lasting(15_000, review('add'), review('delete'));

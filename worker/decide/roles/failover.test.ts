@@ -171,6 +171,17 @@ test('data in the memory of a removed node is not given up, for its instance goe
   assertNeedsPerson(cluster, 'alice');
 });
 
+test('a removed node whose instance was last reported as stopped may have started it, so its memory counts', () => {
+  const cluster = new ClusterWithDatabase({ persistence: 'none' });
+  for (const node of STANDBYS) cluster.handle({ type: 'node-standby', node, operation: node });
+  cluster.until(() => STANDBYS.every((node) => cluster.server(node).role === 'stopped'));
+  cluster.runSeconds(2);
+  for (const node of STANDBYS) cluster.cutOff(node);
+  cluster.crashAndReboot('alice');
+  for (const node of STANDBYS) remove(cluster, node);
+  assertNeedsPerson(cluster, 'alice');
+});
+
 const AFTER_REMOVAL: Readonly<Record<string, (cluster: ClusterWithDatabase) => unknown>> = {
   'is still in `on`': () => undefined,
   'was taken out of `on`': (cluster) =>

@@ -68,9 +68,9 @@ function droppedCopies(state: ClusterState, database: Database): string[] {
   const isCounted = (node: string) => {
     const member = members[node];
     if (member === undefined) return isDoubted;
-    return (
-      mayBeNewest(member) && (member.probe?.persistence !== 'none' || (isRemoved(node) && member.role !== 'stopped'))
-    );
+    // a stopped instance may have started unreported, by the view that its node has stored
+    const mayRun = member.role !== 'stopped' || member.mayFollow?.length !== 0;
+    return mayBeNewest(member) && (member.probe?.persistence !== 'none' || (isRemoved(node) && mayRun));
   };
   const known = new Set([...Object.keys(members), ...restoredCopies, ...listed]);
   return [...known].filter((node) => (!listed.includes(node) || isRemoved(node)) && isCounted(node));
