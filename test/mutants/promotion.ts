@@ -234,7 +234,7 @@ export const PROMOTION: readonly Mutant[] = [
     rule: 'promote',
     guard: 'a standby starts by its stored view when the coordinator is away',
     file: `${PROMOTABLE}/start.ts`,
-    find: 'stored: durable.found.view',
+    find: 'stored: agent.all ? null : durable.found.view',
     replace: 'stored: null',
     why: 'a synchronous primary takes no writes until the coordinator is back',
     check: [`${PROMOTABLE}/promote.test.ts`, 'a standby starts after a boot by its stored view'],

@@ -8,7 +8,8 @@ export async function start(parts: Parts, signal: AbortSignal, onHold: (hold: st
   const { node, memory, durable, actions, runner, clock, instances } = parts;
   if (memory.now.role !== 'stopped') return { ok: true };
   const agent = parts.agent();
-  const starting = { node, memory, agent, clock, stored: durable.found.view };
+  // after a common power cut every Galera server would join the others, and together they would lose their positions
+  const starting = { node, memory, agent, clock, stored: agent.all ? null : durable.found.view };
   const problem = await awaitStart(starting, signal, onHold);
   if (problem !== undefined) return fail(problem);
   runner.processes.takeBack();

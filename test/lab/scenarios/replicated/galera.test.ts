@@ -50,6 +50,16 @@ replicatedTest(
       await writer.assertNoneLost(rows);
     });
 
+    await step(t, 'all nodes and the coordinator lose power, and the nodes are back first', async () => {
+      await Promise.all([cluster.product.stopCoordinator(), ...hosts.map((host) => host.powerCut())]);
+      await Promise.all(hosts.map((host) => host.boot()));
+      await lasting(30_000, 'the coordinator to boot');
+      await cluster.product.startCoordinator();
+      await writer.writes(3 * DEADLINE_MS);
+      await servedBy(cluster, 3);
+      await writer.assertNoneLost(rows);
+    });
+
     await step(t, 'all nodes lose power, and one stays dead: the command in `status` bootstraps', async (t) => {
       await Promise.all(hosts.map((host) => host.powerCut()));
       for (const host of hosts.slice(0, 2)) await host.boot();
