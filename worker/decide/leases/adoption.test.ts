@@ -10,6 +10,7 @@ import { emptyState, nextTick } from '../decide.ts';
 import { statusOf } from '../status/status.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { coveredElsewhere } from './things.ts';
+import { firstVoters } from './voters.ts';
 
 const NODES = ['alice', 'bob', 'carol'];
 const DOCUMENT = config({ db: NODES, web: NODES });
@@ -58,6 +59,14 @@ describe('a coordinator that takes the place of a lost one', () => {
     deepEqual([durable.history, durable.revision, Object.keys(durable.nodes)], ['h1', 4, NODES]);
     ok(eraOf(durable.generation) > eraOf(9));
     equal(durable.highestEpochs.db, 5);
+  });
+
+  test('names no voters to an owner with an earlier list of peers: a spare does not record replacements', () => {
+    const cluster = adopted();
+    for (const node of NODES) goesOver(cluster, node);
+    cluster.tickAfter(2 * TAKEOVER_MS);
+    for (const node of NODES) goesOver(cluster, node, { peers: 'earlier' });
+    deepEqual(firstVoters(cluster.state, cluster.group(), 'alice', cluster.now).names, ['alice']);
   });
 
   test('renews nothing and grants nothing until every node has reported after hearing it', () => {

@@ -2,7 +2,7 @@
 import { deepEqual, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { peersOf } from '../peers.ts';
-import { withDurable } from '../records.ts';
+import { withDurable, withNode } from '../records.ts';
 import { statusOf } from '../status/status.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
 import { endpoint } from '../testing/forecast.ts';
@@ -34,6 +34,12 @@ describe('C3: the voters of a lease', () => {
     const cluster = new TestCluster();
     const { grants, peers } = cluster.claim('alice', {}, { peers: 'earlier' });
     deepEqual([grants[0].voters.names, peers], [ALL, peersOf(cluster.state, 'alice')]);
+  });
+
+  test('are the owner alone if its list may be older than a replacement that a release has not recorded', () => {
+    const cluster = new TestCluster();
+    cluster.state = withNode(cluster.state, { ...cluster.state.durable.nodes.alice, joinedAt: 0 });
+    deepEqual(cluster.claim('alice', {}, { peers: 'earlier' }).grants[0].voters.names, ['alice']);
   });
 
   test('are the owner alone if a restart withholds the list that it lacks', () => {

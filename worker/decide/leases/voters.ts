@@ -94,10 +94,16 @@ export function withVotersTold(lease: Lease, version: number | undefined): Pick<
 
 /** The voters of a new epoch of this owner. */
 export function firstVoters(state: ClusterState, group: GroupRecord, owner: string, now: number): Voters {
-  // unless a restart withholds it, the grant comes with the current list; a node whose key has never changed has no predecessor
-  const nodes = inDoubt(state, now) ? [] : Object.values(state.durable.nodes);
-  const certain = nodes.flatMap(({ name, memberChangedAt }) => (memberChangedAt === undefined ? [name] : []));
+  // unless a restart withholds it, the grant comes with the current list
+  const certain = inDoubt(state, now) ? [] : unreplacedPeers(state, owner);
   return { version: 1, names: wantedVoters(state, group, { owner, certain }, now) };
+}
+
+/** The names that no list of this node can have for another machine. Known only if it first joined this instance: earlier data may not record a replacement. */
+function unreplacedPeers({ durable, volatile }: ClusterState, node: string): string[] {
+  const unchanged = Object.values(durable.nodes).filter(({ memberChangedAt }) => memberChangedAt === undefined);
+  const isNew = unchanged.some(({ name, joinedAt }) => name === node && joinedAt >= volatile.startedAt);
+  return isNew ? unchanged.map(({ name }) => name) : [];
 }
 
 /**
