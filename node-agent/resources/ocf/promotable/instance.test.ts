@@ -447,13 +447,13 @@ test('a Galera join is ended when no other instance is promoted any more', async
   deepEqual(await joined, fail('the instances that it was joining have stopped or lost their quorum', 'soft'));
 });
 
-test('a Galera instance that boots without a coordinator does not start by its stored view', async () => {
+test('a Galera instance that boots without a coordinator waits for it, however long', async () => {
   const alice = new Alice('galera');
   await alice.start('promoted');
   alice.reboot();
   void alice.instance.start(signal);
-  await alice.clock.pass(TIMEOUT_MS / 2);
-  equal(alice.server.role, 'stopped');
+  await alice.clock.pass(10 * TIMEOUT_MS);
+  deepEqual([alice.server.role, alice.isReportedHeld], ['stopped', false]);
   await alice.view('stopped', 'promoted');
   equal(alice.server.role, 'unpromoted');
 });

@@ -200,9 +200,9 @@ export class Instance {
     return this.role === 'promoted' && !this.processes.haveEnded;
   }
 
-  /** @param onHold called with what it waits for. */
-  start(signal: AbortSignal, onHold?: (hold: string) => void): Promise<Outcome> {
-    return this.#change(() => this.#start(signal, onHold));
+  /** @param onWait called with what it waits for. */
+  start(signal: AbortSignal, onWait?: (progress: string) => void): Promise<Outcome> {
+    return this.#change(() => this.#start(signal, onWait));
   }
 
   /** True if its score allows its promotion within that time. To bootstrap a cluster the score has to be stored, for it may rest on an old view. */
@@ -291,13 +291,13 @@ export class Instance {
     });
   }
 
-  async #start(signal: AbortSignal, onHold?: (hold: string) => void): Promise<Outcome> {
+  async #start(signal: AbortSignal, onWait?: (progress: string) => void): Promise<Outcome> {
     try {
-      return await start(this.#parts, signal, (hold) => {
-        if (this.#isHeld !== (hold !== '')) queueMicrotask(this.#parts.onChange);
-        this.#isHeld = hold !== '';
+      return await start(this.#parts, signal, ({ progress, isHeld }) => {
+        if (this.#isHeld !== isHeld) queueMicrotask(this.#parts.onChange);
+        this.#isHeld = isHeld;
         if (this.#isHeld) for (const abandon of this.#queued) if (this.#queued.delete(abandon)) abandon();
-        onHold?.(hold);
+        onWait?.(progress);
       });
     } finally {
       this.#isHeld = false;

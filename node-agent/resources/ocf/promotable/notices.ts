@@ -3,6 +3,9 @@ import type { InstanceRole, Role } from '../../../../schemas/wire/roles.ts';
 
 type Operation = 'start' | 'stop' | 'promote' | 'demote';
 
+/** A `since` that no promotion has, so that it counts as new. */
+const UNNOTIFIED = 0;
+
 export interface Notice {
   readonly type: 'pre' | 'post';
   readonly operation: Operation;
@@ -41,9 +44,12 @@ export function noticesBetween(before: readonly InstanceRole[], after: readonly 
  * missed stays due.
  */
 export function notifiedInNewLife(before: readonly InstanceRole[], first: readonly InstanceRole[]): InstanceRole[] {
-  const wasPromoted = (node: string) => before.some((one) => one.node === node && one.role === 'promoted');
-  return first.map((one) => (one.role === 'promoted' && !wasPromoted(one.node) ? { ...one, since: 0 } : one));
+  const known = before.filter(({ role, since }) => role === 'promoted' && since !== UNNOTIFIED);
+  return first.map((one) => (known.some(({ node }) => node === one.node) ? one : withPromotionDue(one)));
 }
+
+export const withPromotionDue = (one: InstanceRole): InstanceRole =>
+  one.role === 'promoted' ? { ...one, since: UNNOTIFIED } : one;
 
 /** @param handedOverBy the node that was demoted for this one. Pacemaker would do both in one change, by which agents know a switchover. */
 export function beforePromotion(node: string, instances: readonly InstanceRole[], handedOverBy?: string): Notice {

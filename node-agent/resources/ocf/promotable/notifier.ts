@@ -7,7 +7,7 @@ import { anySignal, type Cgroup, type Log, textOf } from '../../../system/index.
 import type { Actions } from './actions.ts';
 import type { Agent } from './agent.ts';
 import type { Memory, Remembered } from './memory.ts';
-import { beforePromotion, type Notice, noticesBetween, variablesOf } from './notices.ts';
+import { beforePromotion, type Notice, noticesBetween, variablesOf, withPromotionDue } from './notices.ts';
 
 export interface NotifierOptions {
   readonly node: string;
@@ -44,8 +44,7 @@ export class Notifier {
   /** Notifies the agent of the present promotion once more, which makes it follow that primary. */
   repeatPromotion(): void {
     const { memory } = this.#options;
-    const before = memory.now.notified?.map((one) => (one.role === 'promoted' ? { ...one, since: 0 } : one));
-    memory.change({ notified: before ?? null });
+    memory.change({ notified: memory.now.notified?.map(withPromotionDue) ?? null });
     this.follow();
   }
 

@@ -117,8 +117,8 @@ export class PromotableResource implements Resource {
 
   async #start(signal: AbortSignal): Promise<Outcome> {
     const instance = this.#instance;
-    const started = await instance.start(signal, (hold) => {
-      this.progress = hold;
+    const started = await instance.start(signal, (progress) => {
+      this.progress = progress;
     });
     if (!started.ok || !this.#agent.all) return started;
     const pauseMs = Math.min(SCORE_MONITOR_MS, this.times.monitorIntervalMs);

@@ -1,17 +1,16 @@
 /** The start of an instance, as a standby. */
 import { fail, failedProbe, type Outcome } from '../../resource.ts';
 import type { Parts } from './parts.ts';
-import { awaitStart, whileSamePrimary } from './succession.ts';
+import { awaitStart, type Wait, whileSamePrimary } from './succession.ts';
 
-/** @param onHold called with what it waits for, and with an empty text when the wait has ended. */
-export async function start(parts: Parts, signal: AbortSignal, onHold: (hold: string) => void): Promise<Outcome> {
+/** @param onWait called with what it waits for, and with an empty text when the wait has ended. */
+export async function start(parts: Parts, signal: AbortSignal, onWait: (wait: Wait) => void): Promise<Outcome> {
   const { node, memory, durable, actions, runner, clock, instances } = parts;
   if (memory.now.role !== 'stopped') return { ok: true };
   const agent = parts.agent();
   // after a common power cut every Galera server would join the others, and together they would lose their positions
   const starting = { node, memory, agent, clock, stored: agent.all ? null : durable.found.view };
-  const problem = await awaitStart(starting, signal, onHold);
-  if (problem !== undefined) return fail(problem);
+  if (!(await awaitStart(starting, signal, onWait))) return fail('its start was called off');
   runner.processes.takeBack();
   runner.clearFailure();
   const probed = memory.now.view?.life ?? null;
@@ -19,7 +18,7 @@ export async function start(parts: Parts, signal: AbortSignal, onHold: (hold: st
   const outcome = await runner.during('start', () =>
     whileSamePrimary(starting, signal, (same) => actions.patient(() => agent.ocf.start(same))),
   );
-  if (outcome === undefined) return start(parts, signal, onHold);
+  if (outcome === undefined) return start(parts, signal, onWait);
   memory.change({ hadProcesses: outcome.ok && runner.processes.exist });
   runner.lastResult = outcome.ok ? { state: 'running' } : failedProbe(outcome.reason);
   if (outcome.ok) memory.change({ role: 'unpromoted', run: memory.now.run + 1, isStarting: false });

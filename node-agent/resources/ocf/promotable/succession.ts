@@ -20,25 +20,30 @@ interface Starting {
   readonly stored: RoleView | null;
 }
 
-/** @returns why it cannot start; undefined: it may now. */
+/** What a start waits for. `isHeld`: for other instances, which the coordinator has to know. */
+export interface Wait {
+  readonly progress: string;
+  readonly isHeld: boolean;
+}
+
+/** @returns false if the signal fired first. */
 export async function awaitStart(
   { node, memory, agent, clock, stored }: Starting,
   signal: AbortSignal,
-  onHold: (hold: string) => void,
-): Promise<string | undefined> {
+  onWait: (wait: Wait) => void,
+): Promise<boolean> {
   const hasView = ({ view }: Remembered) => view !== null;
-  const limit = anySignal([signal, clock.limit(stored === null ? agent.ocf.times.startMs : FIRST_VIEW_MS)]);
-  if (!(await memory.until(hasView, limit))) {
-    if (stored === null || signal.aborted)
-      return 'it cannot start before the coordinator has reported the other instances';
-    memory.change({ view: { ...stored, session: memory.now.session } });
+  if (!(await memory.until(hasView, anySignal([signal, clock.limit(FIRST_VIEW_MS)]))) && !signal.aborted) {
+    if (stored !== null) memory.change({ view: { ...stored, session: memory.now.session } });
+    else onWait({ progress: 'waits until the coordinator has reported the other instances', isHeld: false });
   }
+  if (!(await memory.until(hasView, signal))) return false;
   const isFree = (now: Remembered) => {
     const hold = agent.driver?.startsAsStandby === true ? undefined : startHold(now, node, agent);
-    onHold(hold ?? '');
+    onWait({ progress: hold ?? '', isHeld: hold !== undefined });
     return hold === undefined;
   };
-  return (await memory.until(isFree, signal)) ? undefined : 'its start was called off';
+  return memory.until(isFree, signal);
 }
 
 type Action = (signal: AbortSignal) => Promise<Outcome>;

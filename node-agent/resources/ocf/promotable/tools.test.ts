@@ -255,8 +255,9 @@ test('a node that has missed views hears of the result, in the order of Pacemake
 });
 
 test('of the first view after a restore, only a promotion that the agent has missed is due', () => {
+  // the coordinator may restart before the notification
   const due = (first: readonly InstanceRole[]) =>
-    noticesBetween(notifiedInNewLife(INSTANCES, first), first).map(({ operation }) => operation);
+    noticesBetween([first, first].reduce(notifiedInNewLife, INSTANCES), first).map(({ operation }) => operation);
   const [alice, bob] = INSTANCES;
   deepEqual(due([alice]), []);
   deepEqual(due([alice, { ...bob, since: 7 }]), []);

@@ -60,6 +60,17 @@ replicatedTest(
       await writer.assertNoneLost(rows);
     });
 
+    await step(t, 'the same, but the coordinator is back first, and one node is late', async () => {
+      await Promise.all([cluster.product.stopCoordinator(), ...hosts.map((host) => host.powerCut())]);
+      await cluster.product.startCoordinator();
+      await Promise.all(hosts.slice(0, 2).map((host) => host.boot()));
+      await lasting(8_000, 'carol to boot');
+      await cluster.host('carol').boot();
+      await writer.writes(3 * DEADLINE_MS);
+      await servedBy(cluster, 3);
+      await writer.assertNoneLost(rows);
+    });
+
     await step(t, 'all nodes lose power, and one stays dead: the command in `status` bootstraps', async (t) => {
       await Promise.all(hosts.map((host) => host.powerCut()));
       for (const host of hosts.slice(0, 2)) await host.boot();
