@@ -59,6 +59,8 @@ export function isInstanceBlocked({ coordinator }: Cluster, node: string): boole
   return hasCrashed || startHeldFor(state, store, node, coordinator.wall()).length > 0;
 }
 
+const isStoreStopped = ({ coordinator }: Cluster) => coordinator.state?.durable.groups.store?.desired === 'stopped';
+
 /** Whether this objection keeps a group from a node for good reason. @param owner who had it last. */
 function excuses(cluster: Cluster, node: string, owner: string | undefined, reason: Reason): boolean {
   switch (reason.rule) {
@@ -73,7 +75,8 @@ function excuses(cluster: Cluster, node: string, owner: string | undefined, reas
       return owner !== undefined;
     case 'refuses':
       if (reason.abstains !== undefined) return reason.rejoined === true || isMute(cluster, reason.abstains);
-      if (reason.resource === 'with: store' && isInstanceBlocked(cluster, node)) return true;
+      if (reason.resource === 'with: store' && (isStoreStopped(cluster) || isInstanceBlocked(cluster, node)))
+        return true;
       // a database judges its copies itself (databases/ledger.ts)
       return (
         reason.promotion === true ||
