@@ -27,7 +27,7 @@ import { Prober } from './replication/prober.ts';
 import { Runner } from './runner.ts';
 import { start } from './start.ts';
 import { forceStop, stop } from './stop.ts';
-import { isAnotherPromoted } from './succession.ts';
+import { isAnotherPromoted, type Wait } from './succession.ts';
 import { ToolAnswers } from './tool-answers.ts';
 
 const OK: Outcome = { ok: true };
@@ -53,8 +53,9 @@ export class Instance {
   readonly #listening: Promise<() => void>;
   readonly #watchers = new Set<() => void>();
   #probing: Promise<Probe> | undefined;
-  #isHeld = false;
-  /** For each queued action of a lease, the function that ends it when a start before it is held. */
+  /** What its start waits for. */
+  #wait: Wait | undefined;
+  /** For each queued action of a lease, the function that ends it when a start before it has to wait. */
   readonly #queued = new Set<() => void>();
 
   /** @throws when its files cannot be made. */
@@ -124,7 +125,7 @@ export class Instance {
     return {
       ...{ group: this.#group, session, prepared, run, writes: pending },
       ...(monitored !== null && { monitored }),
-      ...(this.#isHeld && { isHeld: true }),
+      ...(this.#wait?.isHeld === true && { isHeld: true }),
       ...this.#demoter.report(),
       // the coordinator would take the sample of a demoted server for that of an asynchronous primary
       ...this.#parts.prober.report({ withSample: !this.#demoter.isUnderWay }),
@@ -214,7 +215,7 @@ export class Instance {
 
   /** @param lease the cgroup that the guard kills; left out: every instance may be promoted. */
   promote(signal: AbortSignal, lease?: Cgroup): Promise<Outcome> {
-    return this.#changeUnlessHeld(
+    return this.#changeUnlessWaiting(
       () => this.#promote(signal, lease),
       async () => NOT_RUNNING,
     );
@@ -234,7 +235,7 @@ export class Instance {
   /** Leaves it running unpromoted where the agent can. Succeeds only if it is not promoted any more. @param isPlanned nothing has failed. */
   async demote(signal: AbortSignal, isPlanned: boolean): Promise<Outcome> {
     if (this.role !== 'promoted' && !this.isUnderLease) return OK;
-    return this.#changeUnlessHeld(
+    return this.#changeUnlessWaiting(
       () => this.#demote(signal, isPlanned),
       () => this.#parts.runner.kill(),
     );
@@ -244,7 +245,9 @@ export class Instance {
     const outcome = await this.#demoter.demote(signal, isPlanned);
     // the demote of heartbeat:pgsql stops the server, which is no failure of the instance; the lease need not wait for the start
     const wasStopped = this.#parts.runner.lastResult?.state === 'running' && this.role === 'stopped';
-    if (outcome.ok && outcome.warning === undefined && wasStopped) void this.#change(() => this.#restart());
+    // nothing could end its wait for a first view; the next monitor leads to an ordinary start
+    const mayRestart = wasStopped && this.#parts.memory.now.view !== null;
+    if (outcome.ok && outcome.warning === undefined && mayRestart) void this.#change(() => this.#restart());
     return outcome;
   }
 
@@ -278,11 +281,11 @@ export class Instance {
     return done.finally(() => this.#parts.notifier.follow());
   }
 
-  /** For the actions of a lease, which must not queue behind a held start: that waits for the end of the lease. */
-  #changeUnlessHeld(work: () => Promise<Outcome>, ifHeld: () => Promise<Outcome>): Promise<Outcome> {
-    if (this.#isHeld) return ifHeld();
+  /** For the actions of a lease, which must not queue behind a start that waits, perhaps for the end of the lease. */
+  #changeUnlessWaiting(work: () => Promise<Outcome>, ifWaiting: () => Promise<Outcome>): Promise<Outcome> {
+    if (this.#wait !== undefined) return ifWaiting();
     return new Promise((resolve) => {
-      const abandon = () => resolve(ifHeld());
+      const abandon = () => resolve(ifWaiting());
       this.#queued.add(abandon);
       void this.#change(async () => {
         if (this.#queued.delete(abandon)) resolve(await work().catch((error: unknown) => fail(textOf(error))));
@@ -293,14 +296,14 @@ export class Instance {
 
   async #start(signal: AbortSignal, onWait?: (progress: string) => void): Promise<Outcome> {
     try {
-      return await start(this.#parts, signal, ({ progress, isHeld }) => {
-        if (this.#isHeld !== isHeld) queueMicrotask(this.#parts.onChange);
-        this.#isHeld = isHeld;
-        if (this.#isHeld) for (const abandon of this.#queued) if (this.#queued.delete(abandon)) abandon();
-        onWait?.(progress);
+      return await start(this.#parts, signal, (wait) => {
+        if ((this.#wait?.isHeld === true) !== (wait?.isHeld === true)) queueMicrotask(this.#parts.onChange);
+        this.#wait = wait;
+        if (wait !== undefined) for (const abandon of this.#queued) if (this.#queued.delete(abandon)) abandon();
+        onWait?.(wait?.progress ?? '');
       });
     } finally {
-      this.#isHeld = false;
+      this.#wait = undefined;
     }
   }
 

@@ -3,8 +3,12 @@ import { fail, failedProbe, type Outcome } from '../../resource.ts';
 import type { Parts } from './parts.ts';
 import { awaitStart, type Wait, whileSamePrimary } from './succession.ts';
 
-/** @param onWait called with what it waits for, and with an empty text when the wait has ended. */
-export async function start(parts: Parts, signal: AbortSignal, onWait: (wait: Wait) => void): Promise<Outcome> {
+/** @param onWait called with what it waits for, and with undefined when the wait has ended. */
+export async function start(
+  parts: Parts,
+  signal: AbortSignal,
+  onWait: (wait: Wait | undefined) => void,
+): Promise<Outcome> {
   const { node, memory, durable, actions, runner, clock, instances } = parts;
   if (memory.now.role !== 'stopped') return { ok: true };
   const agent = parts.agent();

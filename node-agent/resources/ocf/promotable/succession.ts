@@ -30,7 +30,7 @@ export interface Wait {
 export async function awaitStart(
   { node, memory, agent, clock, stored }: Starting,
   signal: AbortSignal,
-  onWait: (wait: Wait) => void,
+  onWait: (wait: Wait | undefined) => void,
 ): Promise<boolean> {
   const hasView = ({ view }: Remembered) => view !== null;
   if (!(await memory.until(hasView, anySignal([signal, clock.limit(FIRST_VIEW_MS)]))) && !signal.aborted) {
@@ -40,7 +40,7 @@ export async function awaitStart(
   if (!(await memory.until(hasView, signal))) return false;
   const isFree = (now: Remembered) => {
     const hold = agent.driver?.startsAsStandby === true ? undefined : startHold(now, node, agent);
-    onWait({ progress: hold ?? '', isHeld: hold !== undefined });
+    onWait(hold === undefined ? undefined : { progress: hold, isHeld: true });
     return hold === undefined;
   };
   return memory.until(isFree, signal);
