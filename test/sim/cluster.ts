@@ -219,6 +219,7 @@ export class Cluster {
     Object.assign(host, { hasLeft: true, isLeader: old.isLeader });
     this.hosts[this.hosts.indexOf(old)] = host;
     this.clones.push(old);
+    this.world.referee.replaced(old.name);
     return host;
   }
 

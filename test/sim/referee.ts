@@ -30,6 +30,10 @@ export class Referee {
   readonly #granted = new Set<string>();
   /** Hosts that are suspended: what is up there answers nobody. */
   readonly #asleep = new Set<string>();
+  /** Hosts whose name another machine has taken. */
+  readonly #replaced = new Set<string>();
+  /** The last activations at the time of a restore, whose epochs the coordinator may have lost. */
+  #restoredAfter: readonly Activation[] = [];
   /** Groups of which never two are on one host. */
   apart: readonly string[] = [];
   /** Told of whatever goes down. */
@@ -52,6 +56,15 @@ export class Referee {
   /** An operator has vouched for nodes that are off: an epoch that only they know may be granted again. */
   forgetEpochs(): void {
     this.#activations.clear();
+  }
+
+  replaced(host: string): void {
+    this.#replaced.add(host);
+  }
+
+  /** The coordinator's data is older from now on. */
+  restored(): void {
+    this.#restoredAfter = [...this.#activations.values()];
   }
 
   /** Something of the group is up from now on. */
@@ -104,7 +117,8 @@ export class Referee {
         `${host} starts ${group} in epoch ${epoch}, and its guard has ${armed ?? 'nothing'} armed`,
       );
     const last = this.#activations.get(group);
-    if (last === undefined) return;
+    // an epoch that only the lost data and a replaced machine knew may be granted again
+    if (last === undefined || (this.#replaced.has(last.host) && this.#restoredAfter.includes(last))) return;
     if (epoch < last.epoch)
       throw this.#world.violated(
         `${host} starts ${group} in epoch ${epoch} after epoch ${last.epoch} ran on ${last.host}`,
