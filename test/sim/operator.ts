@@ -123,7 +123,8 @@ export class Operator {
     if (state === undefined) return;
     for (const { name, shown, lease } of Object.values(state.durable.groups)) {
       if (shown !== 'waiting' && groups.includes(name)) continue;
-      if (lease === null || lease.released || lease.expired !== true) {
+      const isProven = lease?.provenDeadAt != null && lease.confirmedAt !== null;
+      if (lease === null || lease.released || lease.expired !== true || isProven) {
         for (const { node } of hosts) if (incarnationsAlone(state, node).length > 0) this.#powerCycle(node);
       } else if (lease.provenDeadAt === null) this.#powerCycle(lease.owner);
       // C6: the owner had not confirmed its lease; the nodes that could have been granted it get their chance first
