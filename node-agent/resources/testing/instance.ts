@@ -51,7 +51,7 @@ export class FakeCgroup extends Cgroup {
   }
 }
 
-type AgentType = 'redis' | 'galera' | 'unprobed';
+type AgentType = 'redis' | 'galera' | 'script' | 'unprobed';
 
 function agentFor(server: Server, type: AgentType): Agent {
   const cgroup = new FakeCgroup('db', server);

@@ -111,6 +111,20 @@ test('a stop does not wait for a first view after a demote that has stopped the 
   deepEqual(await stopped, OK);
 });
 
+test('a stop does not wait for a follower after a demote that has stopped the server', async () => {
+  const alice = new Alice('script');
+  await alice.view('promoted', 'promoted', { followedBy: ['carol'], catchUp: 'done' });
+  alice.server.role = 'promoted';
+  await alice.instance.probe(signal);
+  alice.server.crashesIn = 'demote';
+  await Promise.all([alice.instance.demote(signal, false), alice.clock.pass(TIMEOUT_MS)]);
+  deepEqual([alice.server.role, alice.isReportedHeld], ['stopped', false]);
+  deepEqual(await alice.instance.probe(signal), { state: 'stopped' });
+  const stopped = alice.instance.stop(signal, true);
+  await alice.clock.pass(TIMEOUT_MS);
+  deepEqual(await stopped, OK);
+});
+
 test('without a primary, a Redis standby is held while a node may still follow it', async () => {
   const alice = new Alice();
   await alice.view('stopped', 'stopped', { followers: ['bob'] });

@@ -245,9 +245,7 @@ export class Instance {
     const outcome = await this.#demoter.demote(signal, isPlanned);
     // the demote of heartbeat:pgsql stops the server, which is no failure of the instance; the lease need not wait for the start
     const wasStopped = this.#parts.runner.lastResult?.state === 'running' && this.role === 'stopped';
-    // nothing could end its wait for a first view; the next monitor leads to an ordinary start
-    const mayRestart = wasStopped && this.#parts.memory.now.view !== null;
-    if (outcome.ok && outcome.warning === undefined && mayRestart) void this.#change(() => this.#restart());
+    if (outcome.ok && outcome.warning === undefined && wasStopped) void this.#change(() => this.#restart());
     return outcome;
   }
 
@@ -297,19 +295,25 @@ export class Instance {
   async #start(signal: AbortSignal, onWait?: (progress: string) => void): Promise<Outcome> {
     try {
       return await start(this.#parts, signal, (wait) => {
-        if ((this.#wait?.isHeld === true) !== (wait?.isHeld === true)) queueMicrotask(this.#parts.onChange);
-        this.#wait = wait;
-        if (wait !== undefined) for (const abandon of this.#queued) if (this.#queued.delete(abandon)) abandon();
+        this.#setWait(wait);
         onWait?.(wait?.progress ?? '');
       });
     } finally {
-      this.#wait = undefined;
+      this.#setWait(undefined);
     }
   }
 
+  #setWait(wait: Wait | undefined): void {
+    if ((this.#wait?.isHeld === true) !== (wait?.isHeld === true)) queueMicrotask(this.#parts.onChange);
+    this.#wait = wait;
+    if (wait !== undefined) for (const abandon of this.#queued) if (this.#queued.delete(abandon)) abandon();
+  }
+
+  /** Gives up if it has to wait, because no stop could cancel it. The next monitor then finds the server stopped, and the failure policy applies. */
   async #restart(): Promise<Outcome> {
-    const outcome = await this.#start(new AbortController().signal);
-    if (!outcome.ok) this.#parts.runner.markFailed(outcome.reason);
+    const mustWait = new AbortController();
+    const outcome = await this.#start(mustWait.signal, (progress) => progress !== '' && mustWait.abort());
+    if (!outcome.ok && !mustWait.signal.aborted) this.#parts.runner.markFailed(outcome.reason);
     return outcome;
   }
 
