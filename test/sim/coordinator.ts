@@ -256,8 +256,10 @@ export class Coordinator {
     const plan = planRestore(database, 'storm', pages);
     if (plan.ok) writeBackup(database, pages, plan.value, this.wall());
     this.#world.note('operator', () => `restores a backup: ${plan.ok ? 'done' : plan.problem.detail}`);
-    if (plan.ok) this.#world.count('operation: restoreBackup');
-    this.#world.referee.restored();
+    if (plan.ok) {
+      this.#world.count('operation: restoreBackup');
+      this.#world.referee.restored();
+    }
     this.begin();
     return plan.ok;
   }
@@ -299,9 +301,10 @@ export class Coordinator {
   restore(agoMs: number): void {
     this.crash();
     const at = this.disk.restore(agoMs);
-    this.#world.referee.restored();
-    if (at !== undefined)
+    if (at !== undefined) {
+      this.#world.referee.restored();
       this.#world.note('coordinator', () => `its data is restored as of ${(at / 1_000).toFixed(3)}`);
+    }
     this.begin();
   }
 

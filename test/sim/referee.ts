@@ -28,6 +28,8 @@ export class Referee {
   readonly #up = new Map<string, Map<string, Set<string>>>();
   readonly #activations = new Map<string, Activation>();
   readonly #granted = new Set<string>();
+  /** The last activation of each group on each host. */
+  readonly #activationsByHost = new Map<string, Activation>();
   /** Hosts that are suspended: what is up there answers nobody. */
   readonly #asleep = new Set<string>();
   /** Hosts whose name another machine has taken. */
@@ -56,6 +58,7 @@ export class Referee {
   /** An operator has vouched for nodes that are off: an epoch that only they know may be granted again. */
   forgetEpochs(): void {
     this.#activations.clear();
+    this.#activationsByHost.clear();
   }
 
   replaced(host: string): void {
@@ -76,6 +79,7 @@ export class Referee {
     const last = this.#activations.get(group);
     if (last !== undefined && last.host !== host) this.#world.count('change of host');
     this.#activations.set(group, now);
+    this.#activationsByHost.set(`${group} ${host}`, now);
     this.#world.count('start');
     const hosts = this.#up.get(group) ?? new Map<string, Set<string>>();
     this.#up.set(group, hosts);
@@ -116,9 +120,11 @@ export class Referee {
       throw this.#world.violated(
         `${host} starts ${group} in epoch ${epoch}, and its guard has ${armed ?? 'nothing'} armed`,
       );
-    const last = this.#activations.get(group);
-    // an epoch that only the lost data and a replaced machine knew may be granted again
-    if (last === undefined || (this.#replaced.has(last.host) && this.#restoredAfter.includes(last))) return;
+    const newest = this.#activations.get(group);
+    // an epoch that only the lost data and a replaced machine knew may be granted again, but no host goes back
+    const isLost = newest !== undefined && this.#replaced.has(newest.host) && this.#restoredAfter.includes(newest);
+    const last = isLost ? this.#activationsByHost.get(`${group} ${host}`) : newest;
+    if (last === undefined) return;
     if (epoch < last.epoch)
       throw this.#world.violated(
         `${host} starts ${group} in epoch ${epoch} after epoch ${last.epoch} ran on ${last.host}`,
