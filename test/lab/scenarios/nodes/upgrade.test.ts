@@ -66,8 +66,9 @@ async function upgradeUnderLoad(earlier: Release): Promise<void> {
   const released = dirname(dirname(binary));
   const packaging: { nodePackage: typeof nodePackage } = await import(join(released, 'scripts/packaging/contents.ts'));
   const release = await currentRelease();
-  const old = await packaging.nodePackage(dirname(binary), { ...release, version: '0.0.1' });
+  // first, because it restores the licence of Node after a second `npm install`, which the first release cannot do
   const newer = await nodePackage(join(repoRoot, 'dist'), release);
+  const old = await packaging.nodePackage(dirname(binary), { ...release, version: '0.0.1' });
 
   await using cluster = await Cluster.start({
     ...{ hosts: names, init: 'systemd', binary, services: ['server'], document: null },
