@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, rejects } from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
-import { GuardError } from '../guard/index.ts';
+import { GuardError, type GuardLease } from '../guard/index.ts';
 import { Addresses, silent } from '../system/index.ts';
 import { endOfProcess, GuardedLeases } from './guarded-leases.ts';
 
@@ -12,16 +12,19 @@ const pet = { kind: 'pet', ...lease } as const;
 /** A guard that writes down what it is asked, and answers `disarm` with these in turn. */
 function fuseWith(disarms: readonly (GuardError | 'ok')[], guardProcess = process.pid) {
   const asked: string[] = [];
+  const leases: GuardLease[] = [];
   const answers = [...disarms];
   const times = { deadlineMs: lease.deadlineMs, fireAtMs: lease.fireMs };
   const fuse = new GuardedLeases({
     guard: {
-      arm: async () => {
+      arm: async (sent) => {
         asked.push('arm');
+        leases.push(sent);
         return times;
       },
-      pet: async () => {
+      pet: async (sent) => {
         asked.push('pet');
+        leases.push(sent);
         return times;
       },
       hold: async () => undefined,
@@ -39,7 +42,7 @@ function fuseWith(disarms: readonly (GuardError | 'ok')[], guardProcess = proces
     addresses: new Addresses(silent),
     log: silent,
   });
-  return { fuse, asked };
+  return { fuse, asked, leases };
 }
 
 const gone = spawnSync('true').pid;
@@ -85,4 +88,23 @@ test('nothing starts before the fuse is armed, and not at all when the disk fail
   fuse.arm(arm, Promise.reject(new Error('no space')), () => true);
   await rejects(fuse.armed('db'), /no space/);
   deepEqual(asked, []);
+});
+
+test('a lease that was renewed while its epoch was being written reaches the guard only with its newest expiry', async () => {
+  const { fuse, leases } = fuseWith([]);
+  const disk = Promise.withResolvers<void>();
+  fuse.arm(arm, disk.promise, () => true);
+  const pets = [2_000, 3_000].map((ms) => fuse.pet({ ...pet, deadlineMs: ms, fireMs: ms - 100 }, () => true));
+  disk.resolve();
+  await Promise.all(pets);
+  const newest = { group: 'db', epoch: 7, deadlineMs: 3_000, fireAtMs: 2_900 };
+  deepEqual(leases, [newest, newest, newest]);
+});
+
+test('a renewal does not extend a lease of another epoch', async () => {
+  const { fuse, leases } = fuseWith([]);
+  await fuse.pet({ ...pet, epoch: 6, deadlineMs: 3_000, fireMs: 2_900 }, () => false);
+  fuse.arm(arm, Promise.resolve(), () => true);
+  await fuse.armed('db');
+  deepEqual(leases, [{ group: 'db', epoch: 7, deadlineMs: 1_000, fireAtMs: 900 }]);
 });

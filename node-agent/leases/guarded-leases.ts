@@ -2,7 +2,7 @@
  * The agent's dealings with the guard about one lease each: arm before anything starts, pet while it runs, and close before it is given
  * back. Their order is kept here, whatever the disk and the guard take their time for.
  */
-import { type GuardClient, GuardError, type GuardState } from '../guard/index.ts';
+import { type GuardClient, GuardError, type GuardLease, type GuardState } from '../guard/index.ts';
 import { holdersOf, isLeased } from '../resources/index.ts';
 import { type Addresses, type Cgroups, type Log, processIdentity } from '../system/index.ts';
 import type { KeepEffect, KeepState } from './keeper/keeper.ts';
@@ -38,6 +38,8 @@ export class GuardedLeases {
   readonly #options: GuardedLeasesOptions;
   /** By group: settles when the lease is armed, or will not be. */
   readonly #arming = new Map<string, Promise<void>>();
+  /** By group: the last renewal. */
+  readonly #renewals = new Map<string, Pet>();
   /** Groups whose lease is being closed: it is neither armed nor petted any more. */
   readonly #closing = new Set<string>();
 
@@ -66,15 +68,23 @@ export class GuardedLeases {
     if (!stillHeld() || this.#closing.has(effect.group))
       throw new Error('the lease was given back before it was armed');
     const { guard, cgroups } = this.#options;
-    const { group, epoch, deadlineMs, fireMs } = effect;
+    const { group, epoch } = effect;
     try {
-      await guard.arm({ group, epoch, deadlineMs, fireAtMs: fireMs }, effect.voters);
+      await guard.arm(this.#renewed(effect), effect.voters);
     } catch (error) {
       if (error instanceof GuardError && error.code === 'watchdog') this.#options.onNotArmed?.(error.message);
       throw error;
     }
     await this.#options.leaseEnds?.tell(group, epoch);
     await this.#holdCgroup(effect.group, cgroups);
+  }
+
+  /** The lease with its newest expiry: the one in an effect that has waited for a slow disk may be about to pass. */
+  #renewed(effect: Arm | Pet): GuardLease {
+    const last = this.#renewals.get(effect.group);
+    const isNewer = last?.epoch === effect.epoch && last.fireMs > effect.fireMs;
+    const { group, epoch, deadlineMs, fireMs } = isNewer ? last : effect;
+    return { group, epoch, deadlineMs, fireAtMs: fireMs };
   }
 
   async #holdCgroup(group: string, cgroups: Cgroups | undefined): Promise<void> {
@@ -98,10 +108,11 @@ export class GuardedLeases {
 
   /** @returns false if the lease is no longer to be petted. @throws GuardError. */
   async pet(effect: Pet, stillHeld: () => boolean): Promise<boolean> {
+    this.#renewals.set(effect.group, effect);
     await (this.#arming.get(effect.group) ?? Promise.resolve());
     if (!stillHeld() || this.#closing.has(effect.group)) return false;
-    const { group, epoch, deadlineMs, fireMs } = effect;
-    await this.#options.guard.pet({ group, epoch, deadlineMs, fireAtMs: fireMs });
+    const { group, epoch } = effect;
+    await this.#options.guard.pet(this.#renewed(effect));
     await this.#options.leaseEnds?.tell(group, epoch);
     return true;
   }
@@ -136,6 +147,7 @@ export class GuardedLeases {
       return await this.#close(group, epoch);
     } finally {
       this.#arming.delete(group);
+      this.#renewals.delete(group);
       this.#closing.delete(group);
     }
   }

@@ -166,4 +166,9 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 1_131_013,
     database: true,
   },
+  {
+    bug: 'after a slow write of its epoch a renewed lease was armed with the expiry of its grant, and the guard fired',
+    seed: 2_027_017,
+    database: true,
+  },
 ];
