@@ -105,10 +105,13 @@ test('a stop does not wait for a first view after a demote that has stopped the 
   alice.server.role = 'promoted';
   await Promise.all([alice.instance.probe(signal), alice.clock.pass(TIMEOUT_MS)]);
   alice.server.crashesIn = 'demote';
-  await Promise.all([alice.instance.demote(signal, true), alice.clock.pass(TIMEOUT_MS)]);
-  const stopped = alice.instance.stop(signal, true);
+  const stopMs = alice.instance.demote(signal, true).then(async () => {
+    const beganMs = alice.clock.now();
+    deepEqual(await alice.instance.stop(signal, true), OK);
+    return alice.clock.now() - beganMs;
+  });
   await alice.clock.pass(TIMEOUT_MS);
-  deepEqual(await stopped, OK);
+  deepEqual(await stopMs, 0);
 });
 
 test('a stop does not wait for a follower after a demote that has stopped the server', async () => {

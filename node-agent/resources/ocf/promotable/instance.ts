@@ -245,7 +245,9 @@ export class Instance {
     const outcome = await this.#demoter.demote(signal, isPlanned);
     // the demote of heartbeat:pgsql stops the server, which is no failure of the instance; the lease need not wait for the start
     const wasStopped = this.#parts.runner.lastResult?.state === 'running' && this.role === 'stopped';
-    if (outcome.ok && outcome.warning === undefined && wasStopped) void this.#change(() => this.#restart());
+    // a stop would queue behind the wait for a first view
+    const mayRestart = wasStopped && this.#parts.memory.now.view !== null;
+    if (outcome.ok && outcome.warning === undefined && mayRestart) void this.#change(() => this.#restart());
     return outcome;
   }
 
