@@ -1,10 +1,10 @@
-/** A short run of the simulator (`npm run sim`, docs/simulator.md), and the seeds that failed once. */
+/** A short run of the simulator (`npm run sim`, docs/simulator.md). */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { explain } from './explain.ts';
 import { MUTANTS } from './mutants.ts';
 import { staleExemptions, toPlay } from './played.ts';
 import { Tally } from './report.ts';
-import { FAILED } from './seeds.ts';
 import { type StormOptions, storm } from './storm.ts';
 
 const SEEDS = 30;
@@ -64,13 +64,6 @@ const SHORT_STORMS = { seeds: 200, stormMs: 20_000 };
 /** The sum of all storms that `play` has run. */
 const played = new Tally();
 
-async function explain(options: StormOptions): Promise<string> {
-  const { violation, timeline } = await storm({ ...options, record: true });
-  const layout = options.edited === true ? ' --edited' : options.database === true ? ' --database' : '';
-  const only = options.only === undefined ? '' : ` --only ${options.only.join(',')}`;
-  return `${timeline}\nseed ${options.seed}: ${violation ?? 'no violation'}\nreplay it: npm run sim -- --seed ${options.seed}${layout}${only}`;
-}
-
 async function play(tally: Tally, options: StormOptions): Promise<void> {
   const result = await storm(options);
   if (result.violation !== undefined) assert.fail(await explain(options));
@@ -124,12 +117,6 @@ test('every operation of the API and every key of the document is played, or exe
   assert.deepEqual(missing(), [], 'play these in test/sim, or name them in played.ts');
   assert.deepEqual(staleExemptions(), []);
 });
-
-for (const { bug, ...options } of FAILED)
-  test(`seed ${options.seed} holds, which failed once: ${bug}`, async () => {
-    const { violation } = await storm(options);
-    if (violation !== undefined) assert.fail(await explain(options));
-  });
 
 /** Some that are found out soon, each with the seed to try first; all of them: `npm run sim -- --mutants`. */
 for (const [name, first] of Object.entries({ 'promise-check': 4, 'all-voters': 28, 'asked-all-the-time': 1, pets: 1 }))

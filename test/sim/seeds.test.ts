@@ -1,0 +1,12 @@
+/** The regression seeds of the simulator. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { explain } from './explain.ts';
+import { FAILED } from './seeds.ts';
+import { storm } from './storm.ts';
+
+for (const { bug, ...options } of FAILED)
+  test(`seed ${options.seed} holds, which failed once: ${bug}`, async () => {
+    const { violation } = await storm(options);
+    if (violation !== undefined) assert.fail(await explain(options));
+  });
