@@ -100,6 +100,16 @@ test('a promotion fails while the start waits for its first view, so that the le
   deepEqual(await promoted, fail('its instance does not run here', 'hard'));
 });
 
+test('a server that its demote has stopped is restarted as a standby', async () => {
+  const alice = new Alice('script');
+  await alice.view('promoted', 'unpromoted', { catchUp: 'done' });
+  alice.server.role = 'promoted';
+  await alice.instance.probe(signal);
+  alice.server.crashesIn = 'demote';
+  await Promise.all([alice.instance.demote(signal, true), alice.clock.pass(TIMEOUT_MS)]);
+  equal(alice.instance.report().role, 'unpromoted');
+});
+
 test('a stop does not wait for a first view after a demote that has stopped the server', async () => {
   const alice = new Alice('unprobed');
   alice.server.role = 'promoted';
