@@ -171,4 +171,9 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 2_027_017,
     database: true,
   },
+  {
+    bug: 'a crashed primary started empty, and wiped a cut-off standby that followed it through a removed node',
+    seed: 2_089_027,
+    database: true,
+  },
 ];

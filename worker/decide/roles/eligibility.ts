@@ -16,6 +16,7 @@ import {
   isRunning,
   otherCopies,
   rivalCopies,
+  withRelays,
 } from './presence.ts';
 import type { Copy, Member, Promotion } from './state.ts';
 
@@ -241,15 +242,17 @@ function lacksHandedOver(candidate: Candidate, promotion: Promotion): Objection 
 export function followersOf(state: ClusterState, database: Database, node: string, now: number): string[] {
   const { members, promotion, poll = 0, writer = node } = database.roles;
   if (!isPrimaryGone(state, database, now)) return [];
+  const sources = withRelays(state, database, node);
   return rivalCopies(state, database, node).filter((other) => {
     const { detached, role, probe, mayFollow } = members[other] ?? {};
     if (detached === poll || other === primaryOf(database.roles)) return false;
     const isReported = isReporting(state, database, other, now);
     // an older agent does not report `detached`
     if (isReported && role === 'stopped' && probe === undefined) return false;
-    if (isReported && promotion?.hasEnded === true) return node === writer || mayFollow?.includes(node) === true;
+    const isOnRecord = mayFollow?.some((one) => sources.includes(one));
+    if (isReported && promotion?.hasEnded === true) return node === writer || isOnRecord === true;
     // after the loss of a primary without a probe the scores decide, so only a follower on record counts
-    return mayFollow?.includes(node) ?? (promotion?.hasEnded === true || promotion?.isProbed === true);
+    return isOnRecord ?? (promotion?.hasEnded === true || promotion?.isProbed === true);
   });
 }
 

@@ -87,6 +87,20 @@ export function rivalCopies(state: ClusterState, database: Database, node: strin
   return [...otherCopies(state, database, node), ...droppedCopies(state, database).filter((one) => one !== node)];
 }
 
+/**
+ * This node, and the removed or dropped nodes that may replicate from it, also through each other. Nobody can detach those, and they pass its data on to their
+ * own followers.
+ */
+export function withRelays(state: ClusterState, database: Database, node: string): string[] {
+  const { members, writer } = database.roles;
+  const managed = otherCopies(state, database, node);
+  const relays = Object.keys(members).filter((one) => one !== writer && !managed.includes(one));
+  const sources = new Set([node]);
+  for (const source of sources)
+    for (const relay of relays) if (members[relay]?.mayFollow?.includes(source) !== false) sources.add(relay);
+  return [...sources];
+}
+
 /** True if a later report of this node has changed the stored roles. Unlike `overtaken`, this outlasts a restart of the coordinator. */
 export function precedesStoredRoles({ durable }: ClusterState, { node, incarnation, sentMs }: Report): boolean {
   const newest = durable.nodes[node]?.rolesAt;

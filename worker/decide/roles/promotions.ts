@@ -47,7 +47,9 @@ export function withPromotionReported(before: Roles, reported: Reported): Roles 
 function mayFollowAfter(roles: Roles, { report, known }: Reported): Member['mayFollow'] {
   const primary = primaryOf(roles);
   const { link, timeline } = report.replication?.sample ?? {};
-  if (primary !== undefined && link === 'up' && timeline === roles.promotion?.timeline) return [primary];
+  // without a view of the primary, it may have that timeline through an earlier one
+  const hasView = versionSeen(roles, report.replication) >= (roles.members[primary ?? '']?.since ?? 0);
+  if (primary !== undefined && hasView && link === 'up' && timeline === roles.promotion?.timeline) return [primary];
   const isDetached = roles.promotion === undefined ? link === 'down' : report.detached === roles.poll;
   if (primary === undefined) return isDetached ? [] : known?.mayFollow;
   return known?.mayFollow && [...new Set([...known.mayFollow, primary])];

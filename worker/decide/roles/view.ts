@@ -11,7 +11,7 @@ import { inForce, maintenance } from '../operations/pause.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { type Database, isDatabase, isMultiPrimary, primaryOf, promoterOf } from './databases.ts';
 import { acceptsLoss, followersOf, type Objection, objectionToPromotion } from './eligibility.ts';
-import { instanceNodes, isPrimaryGone, isReporting, otherCopies, precedesStoredRoles } from './presence.ts';
+import { instanceNodes, isPrimaryGone, isReporting, otherCopies, precedesStoredRoles, withRelays } from './presence.ts';
 import { versionSeen } from './promotions.ts';
 import { mustRestart } from './quorum.ts';
 import { probedOn } from './standbys.ts';
@@ -142,10 +142,13 @@ function followersShown({ state, database, promoter, owner, now }: Subject, aske
 function followersOfStandby({ state, database, now }: Subject, asker: string): string[] {
   const { members } = database.roles;
   if (members[asker]?.probe?.persistence === 'crash') return [];
+  const sources = withRelays(state, database, asker);
   return otherCopies(state, database, asker).filter((other) => {
     const { role, mayFollow } = members[other] ?? {};
     const isStopped = role === 'stopped' && isReporting(state, database, other, now);
-    return other !== primaryOf(database.roles) && !isStopped && mayFollow?.includes(asker) === true;
+    return (
+      other !== primaryOf(database.roles) && !isStopped && mayFollow?.some((one) => sources.includes(one)) === true
+    );
   });
 }
 

@@ -47,6 +47,8 @@ interface Server {
   delayMs: number;
   /** It never confirms the notification of a promotion. */
   isHung: boolean;
+  /** Its reports arrive, but the views in the replies do not. */
+  missesViews?: boolean;
   /** Its agent refuses to start it. */
   crashed?: ReplicationReport['condition'];
   /** Its probe fails for this reason, while its monitor succeeds. */
@@ -335,7 +337,7 @@ export class ClusterWithDatabase extends ClusterWithOperations {
   }
 
   #followView(node: string, server: Server, view: RoleView | undefined): void {
-    if (view === undefined) return;
+    if (view === undefined || server.missesViews) return;
     server.view = view;
     if (server.role === 'stopped' || server.role === 'promoted') return;
     const other = (role: Role) => view.instances.find((one) => one.node !== node && one.role === role);

@@ -1,0 +1,53 @@
+/** A standby that has missed a promotion goes on replicating through the earlier primary. */
+import { deepEqual, equal, match } from 'node:assert/strict';
+import { test } from 'node:test';
+import { ClusterWithDatabase } from '../testing/database.ts';
+
+/** carol is cut off and follows alice, who follows the primary bob. */
+function withChain() {
+  const cluster = new ClusterWithDatabase({ persistence: 'none' });
+  cluster.runSeconds(10);
+  cluster.cutOff('carol');
+  cluster.server('carol').missesViews = true;
+  cluster.runSeconds(40);
+  equal(cluster.move('bob'), '');
+  cluster.untilPromotions(2);
+  cluster.runSeconds(10);
+  deepEqual([cluster.server('carol').follows, cluster.server('alice').follows], ['alice', 'bob']);
+  return cluster;
+}
+
+function withRemovedRelay() {
+  const cluster = withChain();
+  equal(cluster.handle({ type: 'node-remove', node: 'alice', force: true }).refused, undefined);
+  cluster.runSeconds(30);
+  return cluster;
+}
+
+test('a crashed primary is held for a cut-off node that follows it through a removed one', () => {
+  const cluster = withRemovedRelay();
+  cluster.crashAndReboot('bob');
+  cluster.runSeconds(120);
+  const { role, view } = cluster.server('bob');
+  deepEqual([role, view?.replication?.followers], ['stopped', ['carol']]);
+});
+
+test('the hold ends when that node is back and detached, and its copy is kept', () => {
+  const cluster = withRemovedRelay();
+  const kept = structuredClone(cluster.server('bob').data);
+  cluster.crashAndReboot('bob');
+  cluster.runSeconds(120);
+  cluster.server('carol').missesViews = false;
+  cluster.cutOff('carol', false);
+  cluster.runSeconds(30);
+  deepEqual([cluster.server('bob').role, cluster.server('carol').data], ['unpromoted', kept]);
+  match(cluster.summary(), /^failed: bob cannot be promoted: it lacks writes that the copy on carol has/);
+});
+
+test('a standby that has the timeline of the primary but no view of it still follows the earlier one', () => {
+  const cluster = withChain();
+  cluster.cutOff('carol', false);
+  cluster.runSeconds(10);
+  equal(cluster.server('carol').data.timeline, cluster.server('bob').data.timeline);
+  deepEqual(cluster.server('alice').view?.replication?.followedBy, ['carol']);
+});
