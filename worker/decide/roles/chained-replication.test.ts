@@ -1,11 +1,12 @@
 /** A standby that has missed a promotion goes on replicating through the earlier primary. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
-import { ClusterWithDatabase } from '../testing/database.ts';
+import { ClusterWithDatabase, databaseDocument } from '../testing/database.ts';
+import { assertNeedsPerson } from '../testing/failover.ts';
 
 /** carol is cut off and follows alice, who follows the primary bob. */
-function withChain() {
-  const cluster = new ClusterWithDatabase({ persistence: 'none' });
+function withChain(persistence = 'none') {
+  const cluster = new ClusterWithDatabase({ persistence });
   cluster.runSeconds(10);
   cluster.cutOff('carol');
   cluster.server('carol').missesViews = true;
@@ -50,4 +51,14 @@ test('a standby that has the timeline of the primary but no view of it still fol
   cluster.runSeconds(10);
   equal(cluster.server('carol').data.timeline, cluster.server('bob').data.timeline);
   deepEqual(cluster.server('alice').view?.replication?.followedBy, ['carol']);
+});
+
+test('a crashed primary is not shown to be newer than a cut-off node that followed it through a dropped one', () => {
+  const cluster = withChain('stop');
+  const on = ['bob', 'carol'];
+  equal(cluster.handle({ type: 'apply', config: databaseDocument({ on }, { on }) }).refused, undefined);
+  cluster.runSeconds(60);
+  cluster.crashAndReboot('bob', 0.5);
+  cluster.runSeconds(120);
+  assertNeedsPerson(cluster, 'bob');
 });

@@ -128,7 +128,7 @@ for (const isPrimaryDown of [true, false])
     cluster.reboot('alice');
     cluster.runSeconds(20);
     if (isPrimaryDown) cluster.crash('bob');
-    cluster.crashAndReboot('alice');
+    cluster.crashServer('alice');
     cluster.runSeconds(30);
     equal(cluster.server('alice').role, isPrimaryDown ? 'stopped' : 'unpromoted');
   });
@@ -183,6 +183,26 @@ test('after a restore it is held for a standby that reported its link as down be
   const { role, view } = cluster.server('alice');
   deepEqual([role, view?.replication?.followers.includes('carol')], ['stopped', true]);
 });
+
+for (const reports of [0, 1, 2, 3])
+  test(`it is held for a standby that was cut off ${reports} reports after a restore`, () => {
+    const cluster = new ClusterWithDatabase({ persistence: 'none' });
+    cluster.runSeconds(10);
+    cluster.restore();
+    for (let round = 0; round < reports; round += 1) cluster.round();
+    cluster.cutOff('carol');
+    cluster.server('carol').missesViews = true;
+    cluster.handle({ type: 'confirm-history' });
+    cluster.runSeconds(40);
+    cluster.move('bob');
+    cluster.untilPromotions(2);
+    cluster.runSeconds(30);
+    const kept = structuredClone(cluster.server('bob').data);
+    cluster.crash('bob');
+    cluster.crashServer('alice');
+    cluster.runSeconds(30);
+    deepEqual([cluster.server('alice').role, cluster.server('carol').data], ['stopped', kept]);
+  });
 
 test('a loss that was accepted in restored data is not accepted again', () => {
   const cluster = withBothPrimariesDown();

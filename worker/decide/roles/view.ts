@@ -141,14 +141,16 @@ function followersShown({ state, database, promoter, owner, now }: Subject, aske
 /** Followers lose nothing to a server that comes back from a crash with all its data. */
 function followersOfStandby({ state, database, now }: Subject, asker: string): string[] {
   const { members } = database.roles;
-  if (members[asker]?.probe?.persistence === 'crash') return [];
+  const own = members[asker]?.probe;
+  if (own?.persistence === 'crash') return [];
   const sources = withRelays(state, database, asker);
   return otherCopies(state, database, asker).filter((other) => {
-    const { role, mayFollow } = members[other] ?? {};
+    const { role, probe, mayFollow } = members[other] ?? {};
     const isStopped = role === 'stopped' && isReporting(state, database, other, now);
-    return (
-      other !== primaryOf(database.roles) && !isStopped && mayFollow?.some((one) => sources.includes(one)) === true
-    );
+    if (other === primaryOf(database.roles) || isStopped) return false;
+    if (mayFollow !== undefined) return mayFollow.some((one) => sources.includes(one));
+    // an unknown source may be this one; but without probes it would never become known
+    return own !== undefined && (role === undefined || probe !== undefined);
   });
 }
 

@@ -185,6 +185,11 @@ export class ClusterWithDatabase extends ClusterWithOperations {
     } satisfies Partial<Server>);
   }
 
+  /** The server crashes and loses its data, while its node goes on. */
+  crashServer(node: string): void {
+    Object.assign(this.server(node), { role: 'stopped', follows: undefined, data: this.#timelineAfter(undefined) });
+  }
+
   /** The node crashes, and is back before its lease has expired. */
   crashAndReboot(node: string, keeps?: number): void {
     this.crash(node, keeps);
