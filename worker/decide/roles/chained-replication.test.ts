@@ -62,3 +62,15 @@ test('a crashed primary is not shown to be newer than a cut-off node that follow
   cluster.runSeconds(120);
   assertNeedsPerson(cluster, 'bob');
 });
+
+test('after a power loss of all nodes, a file without a timeline may have writes that came through the earlier primary', () => {
+  const cluster = withChain('stop');
+  cluster.server('carol').isJournaled = true;
+  cluster.runSeconds(60);
+  for (const [node, keeps] of Object.entries({ carol: 1, bob: 0.8, alice: 0.7 })) cluster.crash(node, keeps);
+  cluster.server('carol').missesViews = false;
+  cluster.cutOff('carol', false);
+  for (const node of ['alice', 'bob', 'carol']) cluster.reboot(node);
+  cluster.runSeconds(120);
+  assertNeedsPerson(cluster, 'carol');
+});

@@ -1,6 +1,6 @@
 /** Which of two copies of a database is newer: that of the later promotion, then that with the higher position. */
 import type { Sample } from '../../../schemas/wire/replication.ts';
-import type { Copy, Origin, Promotion } from './state.ts';
+import type { Copy, Member, Origin, Promotion, Roles } from './state.ts';
 
 /** Places the sample of an instance that is not the primary in the history of the database. */
 export function copyBy(
@@ -49,6 +49,17 @@ export function knownCopy(promotion: number, timeline: string | undefined, posit
 /** For a copy that may have changed since it was probed. */
 export function withoutPosition(copy: Copy | undefined): Copy | undefined {
   return copy?.is === 'known' ? knownCopy(copy.promotion, copy.timeline) : copy;
+}
+
+/** True if the copy on record is from before the last promotion, but the instance may follow another one that has writes of it. */
+export function mayHaveCaughtUp(
+  { members, promotion }: Roles,
+  { probe, mayFollow = [] }: Partial<Member> = {},
+): boolean {
+  const isOfLast = (copy: Copy | undefined) =>
+    copy !== undefined && copy.is !== 'empty' && copy.promotion === promotion?.count;
+  if (probe?.persistence === 'crash' || isOfLast(probe?.copy)) return false;
+  return mayFollow.some((source) => isOfLast(members[source]?.probe?.copy));
 }
 
 /** The position of a copy of this promotion; undefined: it is of another, or unknown. */

@@ -204,6 +204,24 @@ for (const reports of [0, 1, 2, 3])
     deepEqual([cluster.server('alice').role, cluster.server('carol').data], ['stopped', kept]);
   });
 
+test('a primary that crashes before it has reported to restored data is not permitted to start', () => {
+  const cluster = new ClusterWithDatabase({ persistence: 'none' });
+  cluster.runSeconds(10);
+  cluster.server('bob').link = 'down';
+  cluster.runSeconds(5);
+  cluster.cutOff('alice');
+  cluster.restore();
+  cluster.round();
+  cluster.cutOff('carol');
+  cluster.handle({ type: 'confirm-history' });
+  const kept = structuredClone(cluster.server('carol').data);
+  cluster.crashServer('alice');
+  cluster.server('alice').view = undefined;
+  cluster.cutOff('alice', false);
+  cluster.runFor(15_000);
+  deepEqual([cluster.server('alice').role, cluster.server('carol').data], ['stopped', kept]);
+});
+
 test('a loss that was accepted in restored data is not accepted again', () => {
   const cluster = withBothPrimariesDown();
   cluster.reboot('alice');

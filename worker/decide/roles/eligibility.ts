@@ -6,7 +6,7 @@ import { PROBES_REPLICATION } from '../../../schemas/wire/abilities.ts';
 import { allowsPromotion, scoreOf } from '../../../schemas/wire/roles.ts';
 import { instanceOn } from '../everywhere/instances.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
-import { compareCopies, positionIn, withoutPosition } from './copies.ts';
+import { compareCopies, mayHaveCaughtUp, positionIn, withoutPosition } from './copies.ts';
 import { attributeOf, type Database, primaryOf, scoreAttribute } from './databases.ts';
 import {
   canDetach,
@@ -18,7 +18,7 @@ import {
   rivalCopies,
   withRelays,
 } from './presence.ts';
-import type { Copy, Member, Promotion, Roles } from './state.ts';
+import type { Copy, Member, Promotion } from './state.ts';
 
 export type Objection =
   /** `heldFor`: it has not started, because these may still follow it. */
@@ -142,19 +142,9 @@ function copyOn({ state, database, now }: Candidate, node: string): Copy | undef
   const isUnreadable = role !== 'stopped' && (probe?.error ?? probe?.condition) !== undefined;
   if (probe?.polled === poll && !isUnreadable) return probe.copy;
   // it may have replicated since
-  if (mayHaveCaughtUp(database.roles, node)) return { is: 'unknown', promotion: promotion?.count ?? 0 };
+  if (mayHaveCaughtUp(database.roles, members[node])) return { is: 'unknown', promotion: promotion?.count ?? 0 };
   const isAway = probe?.copy?.is === 'empty' && !isReporting(state, database, node, now);
   return isAway ? undefined : withoutPosition(probe?.copy);
-}
-
-/** True if the copy on record is from before the last promotion, but the instance may follow another one that has writes of it. */
-function mayHaveCaughtUp({ members, promotion }: Roles, node: string): boolean {
-  const isOfLast = (one: string) => {
-    const copy = members[one]?.probe?.copy;
-    return copy !== undefined && copy.is !== 'empty' && copy.promotion === promotion?.count;
-  };
-  const { probe, mayFollow = [] } = members[node] ?? {};
-  return probe?.persistence !== 'crash' && !isOfLast(node) && mayFollow.some(isOfLast);
 }
 
 /** What the candidate is certain to have. A server that cannot be probed may have lost what it had on record. */

@@ -1,7 +1,7 @@
 /** Records the beginning and the end of each promotion, and what the probes say of each instance's copy. */
 import type { ReplicationReport, Sample } from '../../../schemas/wire/replication.ts';
 import type { RoleReport } from '../../../schemas/wire/roles.ts';
-import { copyBy, knownCopy, withoutPosition } from './copies.ts';
+import { copyBy, knownCopy, mayHaveCaughtUp, withoutPosition } from './copies.ts';
 import { isEqual, primaryOf, withMember } from './databases.ts';
 import type { Copy, Member, MemberProbe, Promotion, Roles } from './state.ts';
 
@@ -186,9 +186,11 @@ function probeAfter(
 }
 
 /** It may have replicated from the last primary since its last probe, and its files need not show that. */
-function copyAfterCrash({ promotion, writer = '' }: Roles, known: Member | undefined): Copy | undefined {
+function copyAfterCrash(roles: Roles, known: Member | undefined): Copy | undefined {
+  const { promotion, writer = '' } = roles;
   const { copy, persistence } = known?.probe ?? {};
-  const mayHaveFollowed = persistence === 'stop' && known?.mayFollow?.includes(writer) !== false;
+  const mayHaveFollowed =
+    persistence === 'stop' && (known?.mayFollow?.includes(writer) !== false || mayHaveCaughtUp(roles, known));
   const isOlder = promotion !== undefined && (copy?.is === 'known' ? copy.promotion : 0) < promotion.count;
   if (!mayHaveFollowed || !isOlder) return withoutPosition(copy);
   const was = copy?.is === 'unknown' ? copy.was : copy?.is === 'known' ? copy : undefined;

@@ -140,9 +140,10 @@ function followersShown({ state, database, promoter, owner, now }: Subject, aske
 
 /** Followers lose nothing to a server that comes back from a crash with all its data. */
 function followersOfStandby({ state, database, now }: Subject, asker: string): string[] {
-  const { members } = database.roles;
+  const { members, promotion } = database.roles;
   const own = members[asker]?.probe;
-  if (own?.persistence === 'crash') return [];
+  // without a promotion on record, the asker may itself be the primary
+  if (promotion === undefined || own?.persistence === 'crash') return [];
   const sources = withRelays(state, database, asker);
   return otherCopies(state, database, asker).filter((other) => {
     const { role, probe, mayFollow } = members[other] ?? {};
