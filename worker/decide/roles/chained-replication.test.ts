@@ -74,3 +74,20 @@ test('after a power loss of all nodes, a file without a timeline may have writes
   cluster.runSeconds(120);
   assertNeedsPerson(cluster, 'carol');
 });
+
+test('a new node that is lost while it syncs holds the start of its source only', () => {
+  const two = { on: ['alice', 'bob'] };
+  const all = { on: ['alice', 'bob', 'carol'] };
+  const cluster = new ClusterWithDatabase({ db: two, pg: two });
+  const followedBy = (node) => cluster.server(node).view?.replication?.followedBy;
+  cluster.server('carol').link = 'down';
+  equal(cluster.handle({ type: 'apply', config: databaseDocument(all, all) }).refused, undefined);
+  cluster.runSeconds(8);
+  cluster.kill('carol');
+  cluster.runSeconds(40);
+  equal(followedBy('bob'), undefined);
+  equal(cluster.move('bob'), '');
+  cluster.untilPromotions(2);
+  cluster.runSeconds(10);
+  deepEqual(followedBy('alice'), ['carol']);
+});

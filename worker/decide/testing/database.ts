@@ -32,6 +32,7 @@ export function databaseDocument(db: Rules = {}, pg: Rules = {}): Config {
 
 export interface DatabaseOptions {
   readonly db?: Rules;
+  readonly pg?: Rules;
   /** Left out: `stop`. */
   readonly persistence?: Persistence;
   /** Nodes whose agent reports no probes. */
@@ -91,7 +92,7 @@ export class ClusterWithDatabase extends ClusterWithOperations {
 
   /** Alice is the primary when this returns. */
   constructor(options: DatabaseOptions = {}) {
-    super(databaseDocument(options.db));
+    super(databaseDocument(options.db, options.pg));
     this.#options = options;
     for (const [node, agent] of this.agents) {
       agent.told = { abilities: options.released?.includes(node) === true ? RELEASED_ABILITIES : PROBING_ABILITIES };
