@@ -75,7 +75,7 @@ test('after a power loss of all nodes, a file without a timeline may have writes
   assertNeedsPerson(cluster, 'carol');
 });
 
-test('a new node that is lost while it syncs holds the start of its source only', () => {
+test('a new node that is lost before it was seen to replicate may follow any instance, until it is removed', () => {
   const two = { on: ['alice', 'bob'] };
   const all = { on: ['alice', 'bob', 'carol'] };
   const cluster = new ClusterWithDatabase({ db: two, pg: two });
@@ -85,9 +85,9 @@ test('a new node that is lost while it syncs holds the start of its source only'
   cluster.runSeconds(8);
   cluster.kill('carol');
   cluster.runSeconds(40);
-  equal(followedBy('bob'), undefined);
-  equal(cluster.move('bob'), '');
-  cluster.untilPromotions(2);
+  // its first report says `stopped` also of a running replica that was set up by hand
+  deepEqual(followedBy('bob'), ['carol']);
+  equal(cluster.handle({ type: 'node-remove', node: 'carol', force: true }).refused, undefined);
   cluster.runSeconds(10);
-  deepEqual(followedBy('alice'), ['carol']);
+  equal(followedBy('bob'), undefined);
 });

@@ -52,8 +52,6 @@ function mayFollowAfter(roles: Roles, { report, known }: Reported): Member['mayF
   if (primary !== undefined && hasView && link === 'up' && timeline === roles.promotion?.timeline) return [primary];
   const isDetached = roles.promotion === undefined ? link === 'down' : report.detached === roles.poll;
   if (primary === undefined) return isDetached ? [] : known?.mayFollow;
-  // a new instance has had no earlier view, unless a restore has lost the record of it
-  if (known === undefined && report.role === 'stopped' && roles.restoredAt === undefined) return [primary];
   return known?.mayFollow && [...new Set([...known.mayFollow, primary])];
 }
 
