@@ -3,6 +3,7 @@ import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { ClusterWithDatabase, databaseDocument } from '../testing/database.ts';
 import { assertNeedsPerson } from '../testing/failover.ts';
+import { knownCopy, mayHaveCaughtUp } from './copies.ts';
 
 /** carol is cut off and follows alice, who follows the primary bob. */
 function withChain(persistence = 'none') {
@@ -62,6 +63,46 @@ test('a crashed primary is not shown to be newer than a cut-off node that follow
   cluster.runSeconds(120);
   assertNeedsPerson(cluster, 'bob');
 });
+
+test('a lost node may have the newest copy although the earlier primary that it followed has restarted empty', () => {
+  const cluster = withChain('stop');
+  cluster.runSeconds(60);
+  cluster.crash('carol', 1);
+  cluster.server('alice').link = 'down';
+  cluster.crashAndReboot('alice', 0);
+  cluster.runSeconds(20);
+  cluster.crashAndReboot('bob', 0.7);
+  cluster.runSeconds(120);
+  assertNeedsPerson(cluster, 'bob');
+});
+
+test('a lost node has an older copy if the primary that it followed was lost before the promotion', () => {
+  const cluster = new ClusterWithDatabase();
+  cluster.runSeconds(10);
+  cluster.crash('carol', 1);
+  cluster.runSeconds(40);
+  cluster.crash('alice', 1);
+  cluster.untilPromotions(2);
+  cluster.runSeconds(60);
+  cluster.crashAndReboot('bob', 1);
+  cluster.runSeconds(120);
+  equal(cluster.history[0], 'alice bob bob');
+});
+
+for (const [route, sources, expected] of [
+  ['the primary, which has restarted empty', { carol: ['bob'] }, true],
+  ['an unknown source', { carol: undefined }, true],
+  ['a standby of unknown source', { carol: ['alice'], alice: undefined }, true],
+  ['the primary through two standbys', { carol: ['alice'], alice: ['dave'], dave: ['bob'] }, true],
+  ['standbys that follow only each other', { carol: ['alice'], alice: ['dave'], dave: ['alice'] }, false],
+  ['no instance', { carol: [] }, false],
+])
+  test(`an old copy ${expected ? 'may have' : 'has not'} caught up if it follows ${route}`, () => {
+    const probe = { persistence: 'stop', copy: knownCopy(1, 't1') };
+    const members = { bob: { mayFollow: ['bob'], probe: { ...probe, copy: { is: 'empty' } } } };
+    for (const [node, mayFollow] of Object.entries(sources)) members[node] = { mayFollow, probe };
+    equal(mayHaveCaughtUp({ members, writer: 'bob', promotion: { count: 2 } }, members.carol), expected);
+  });
 
 test('after a power loss of all nodes, a file without a timeline may have writes that came through the earlier primary', () => {
   const cluster = withChain('stop');

@@ -51,15 +51,22 @@ export function withoutPosition(copy: Copy | undefined): Copy | undefined {
   return copy?.is === 'known' ? knownCopy(copy.promotion, copy.timeline) : copy;
 }
 
-/** True if the copy on record is from before the last promotion, but the instance may follow another one that has writes of it. */
+/** True if the copy on record is from before the last promotion, but the instance may have replicated writes of it since, directly or in a chain. */
 export function mayHaveCaughtUp(
-  { members, promotion }: Roles,
-  { probe, mayFollow = [] }: Partial<Member> = {},
+  { members, promotion, writer }: Roles,
+  { probe, mayFollow = Object.keys(members) }: Partial<Member> = {},
 ): boolean {
   const isOfLast = (copy: Copy | undefined) =>
     copy !== undefined && copy.is !== 'empty' && copy.promotion === promotion?.count;
-  if (probe?.persistence === 'crash' || isOfLast(probe?.copy)) return false;
-  return mayFollow.some((source) => isOfLast(members[source]?.probe?.copy));
+  if (probe === undefined || probe.persistence === 'crash' || isOfLast(probe.copy)) return false;
+  const sources = new Set(mayFollow);
+  for (const source of sources) {
+    const upstream = members[source]?.mayFollow ?? [];
+    // a source may have lost the writes that it passed on, and a detach erases the record of whom it followed
+    if (source === writer || upstream.length === 0 || isOfLast(members[source]?.probe?.copy)) return true;
+    for (const next of upstream) sources.add(next);
+  }
+  return false;
 }
 
 /** The position of a copy of this promotion; undefined: it is of another, or unknown. */

@@ -142,9 +142,9 @@ function copyOn({ state, database, now }: Candidate, node: string): Copy | undef
   const isUnreadable = role !== 'stopped' && (probe?.error ?? probe?.condition) !== undefined;
   if (probe?.polled === poll && !isUnreadable) return probe.copy;
   // it may have replicated since
+  if (probe?.copy?.is === 'empty' && !isReporting(state, database, node, now)) return undefined;
   if (mayHaveCaughtUp(database.roles, members[node])) return { is: 'unknown', promotion: promotion?.count ?? 0 };
-  const isAway = probe?.copy?.is === 'empty' && !isReporting(state, database, node, now);
-  return isAway ? undefined : withoutPosition(probe?.copy);
+  return withoutPosition(probe?.copy);
 }
 
 /** What the candidate is certain to have. A server that cannot be probed may have lost what it had on record. */
