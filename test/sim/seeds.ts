@@ -176,4 +176,9 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 2_089_027,
     database: true,
   },
+  {
+    bug: 'the ledger counted the copy of a removed node that only an unfinished adoption had as a member',
+    seed: 2_122_162,
+    database: true,
+  },
 ];

@@ -74,10 +74,12 @@ export class Ledger {
     const [state, wall] = [cluster.coordinator.state, cluster.coordinator.wall()];
     // a replaced coordinator goes on deciding for the nodes that have not gone over
     const deciding = cluster.coordinators.filter(({ isRetired }) => !isRetired);
+    // older data makes a removed node a member again, but the other nodes do not know that until they have reported
+    const isRestoring = cluster.coordinator.disk.durable?.restored != null;
     for (const server of servers) {
       const isRemoved = deciding.some(({ disk }) => disk.durable?.nodes[server.name]?.removed === true);
-      if (!isRemoved) this.#removedAt.delete(server);
-      else if (!this.#removedAt.has(server)) this.#removedAt.set(server, now);
+      if (isRemoved && !this.#removedAt.has(server)) this.#removedAt.set(server, now);
+      if (!isRemoved && !isRestoring) this.#removedAt.delete(server);
       if (server.host.refuses.size > 0) this.#refusedAt.set(server, now);
       if (!server.troubles.refusesProbes) this.#probedAt.set(server, now);
       const isProbed = now - (this.#probedAt.get(server) ?? 0) < REPLICATION_PROBE_MS;
