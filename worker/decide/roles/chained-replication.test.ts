@@ -132,3 +132,32 @@ test('a new node that is lost before it was seen to replicate may follow any ins
   cluster.runSeconds(10);
   equal(followedBy('bob'), undefined);
 });
+
+test('an earlier primary is held for a new node of unknown source that reports but is not detached', () => {
+  const two = { on: ['alice', 'bob'] };
+  const all = { on: ['alice', 'bob', 'carol'] };
+  const cluster = new ClusterWithDatabase({ persistence: 'none', db: two, pg: two });
+  const carol = cluster.server('carol');
+  carol.error = 'NOAUTH';
+  equal(cluster.handle({ type: 'apply', config: databaseDocument(all, all) }).refused, undefined);
+  cluster.runSeconds(20);
+  carol.missesViews = true;
+  cluster.cutOff('carol');
+  cluster.runSeconds(40);
+  equal(cluster.move('bob'), '');
+  cluster.untilPromotions(2);
+  cluster.runSeconds(30);
+  cluster.cutOff('carol', false);
+  cluster.runSeconds(10);
+  cluster.crash('alice');
+  cluster.crashAndReboot('bob');
+  cluster.runSeconds(30);
+  const kept = structuredClone(carol.data);
+  cluster.reboot('alice');
+  cluster.runSeconds(30);
+  deepEqual([cluster.server('alice').role, carol.data], ['stopped', kept]);
+  carol.error = undefined;
+  carol.missesViews = false;
+  cluster.runSeconds(60);
+  deepEqual([cluster.server('alice').role, carol.data], ['unpromoted', kept]);
+});
