@@ -79,7 +79,7 @@ export class Ledger {
     for (const server of servers) {
       const isRemoved = deciding.some(({ disk }) => disk.durable?.nodes[server.name]?.removed === true);
       if (isRemoved && !this.#removedAt.has(server)) this.#removedAt.set(server, now);
-      if (!isRemoved && !isRestoring) this.#removedAt.delete(server);
+      if (!isRemoved && !(isRestoring && this.#wasRemovedInService(server))) this.#removedAt.delete(server);
       if (server.host.refuses.size > 0) this.#refusedAt.set(server, now);
       if (!server.troubles.refusesProbes) this.#probedAt.set(server, now);
       const isProbed = now - (this.#probedAt.get(server) ?? 0) < REPLICATION_PROBE_MS;
