@@ -161,3 +161,17 @@ test('an earlier primary is held for a new node of unknown source that reports b
   cluster.runSeconds(60);
   deepEqual([cluster.server('alice').role, carol.data], ['unpromoted', kept]);
 });
+
+test('after a power loss of both nodes, a standby is not held for a released agent, whose source never becomes known', () => {
+  const on = ['alice', 'bob'];
+  const cluster = new ClusterWithDatabase({ released: ['alice'], db: { on }, pg: { on } });
+  cluster.runSeconds(5);
+  for (const node of on) cluster.crash(node, 1);
+  cluster.runSeconds(15);
+  for (const node of on) {
+    cluster.reboot(node);
+    cluster.runSeconds(6);
+  }
+  cluster.runSeconds(60);
+  deepEqual(cluster.history, ['alice bob', 0]);
+});

@@ -250,8 +250,9 @@ export function followersOf(state: ClusterState, database: Database, node: strin
     const isReported = isReporting(state, database, other, now);
     // an older agent does not report `detached`
     if (isReported && role === 'stopped' && probe === undefined) return false;
-    if (isReported && promotion?.hasEnded === true && node === writer) return true;
     const isOnRecord = mayFollow?.some((one) => sources.includes(one));
+    // an unknown source may be this one; but without a probe it would never become known
+    if (isReported && promotion?.hasEnded === true) return node === writer || (isOnRecord ?? probe !== undefined);
     // after the loss of a primary without a probe the scores decide, so only a follower on record counts
     return isOnRecord ?? (promotion?.hasEnded === true || promotion?.isProbed === true);
   });
