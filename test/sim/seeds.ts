@@ -181,4 +181,9 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 2_122_162,
     database: true,
   },
+  {
+    bug: 'the ledger looked for a reused timeline in the branch that a promotion begins, not in the copy that was promoted',
+    seed: 3_530_242,
+    database: true,
+  },
 ];

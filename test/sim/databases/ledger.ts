@@ -210,7 +210,9 @@ export class Ledger {
   /** True if a forced promotion has reused the timeline of this copy, and a restore has lost which of the two came later. */
   #isTimelineAmbiguous({ copy }: Server, lost: readonly Copy[]): boolean {
     const groups = Object.values(this.#database.cluster.coordinator.state?.durable.groups ?? {});
-    const isTwin = ({ branch }: Copy) => branch.id === copy.branch.id && branch !== copy.branch;
+    // the promotion has already begun a branch of its own
+    const compared = copy.branch.from?.branch;
+    const isTwin = ({ branch }: Copy) => branch.id === compared?.id && branch !== compared;
     return lost.length > 0 && lost.every(isTwin) && groups.some(({ roles }) => roles?.isDoubted === true);
   }
 
