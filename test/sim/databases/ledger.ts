@@ -12,7 +12,7 @@ import { groupOfLease } from '../../../worker/decide/documents/group-names.ts';
 import { isGone } from '../../../worker/decide/leases/liveness.ts';
 import { hasFailedNeed } from '../../../worker/decide/roles/succession.ts';
 import type { Database } from './database.ts';
-import { type Copy, contains } from './history.ts';
+import { type Branch, type Copy, contains } from './history.ts';
 import type { Server } from './server.ts';
 
 /** For how long, beside two renewals, the coordinator has to hear a healthy primary to notice any standby that does not replicate. */
@@ -43,6 +43,8 @@ export class Ledger {
   #judgedBefore = 0;
   /** A person has chosen this node's data, whatever it lacks. */
   accepted: string | undefined;
+  /** The branches that such a choice has begun. */
+  readonly #forced = new Set<Branch>();
   /** When an instance last failed, or was taken down by a person. An order to stop another one may have been on its way. */
   #excusedAt = Number.NEGATIVE_INFINITY;
   #primaryCrashedAt = Number.NEGATIVE_INFINITY;
@@ -203,6 +205,7 @@ export class Ledger {
         this.#violated(`although it had long stopped replicating, ${lacks}`, lost);
       this.#forget(lost, 'write lost in a failover');
     }
+    if (this.accepted === server.name) this.#forced.add(server.copy.branch);
     this.accepted = undefined;
     this.#last = { server, lease, servedAt: this.#world.now, handsOver: false };
   }
@@ -211,8 +214,9 @@ export class Ledger {
   #isTimelineAmbiguous({ copy }: Server, lost: readonly Copy[]): boolean {
     const groups = Object.values(this.#database.cluster.coordinator.state?.durable.groups ?? {});
     // the promotion has already begun a branch of its own
-    const compared = copy.branch.from?.branch;
-    const isTwin = ({ branch }: Copy) => branch.id === compared?.id && branch !== compared;
+    const { branch: own, position: end } = copy.branch.from ?? copy;
+    const isTwin = ({ branch, position }: Copy) =>
+      branch.id === own.id && position <= end && [branch, own].some((one) => this.#forced.has(one));
     return lost.length > 0 && lost.every(isTwin) && groups.some(({ roles }) => roles?.isDoubted === true);
   }
 
