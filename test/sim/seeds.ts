@@ -186,4 +186,9 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 3_530_242,
     database: true,
   },
+  {
+    bug: 'the ledger counted a standby as in contact that the coordinator had declared lost since the last tick',
+    seed: 3_900_040,
+    database: true,
+  },
 ];

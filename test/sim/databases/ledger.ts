@@ -84,10 +84,7 @@ export class Ledger {
       if (!isRemoved && !(isRestoring && this.#wasRemovedInService(server))) this.#removedAt.delete(server);
       if (server.host.refuses.size > 0) this.#refusedAt.set(server, now);
       if (!server.troubles.refusesProbes) this.#probedAt.set(server, now);
-      const isProbed = now - (this.#probedAt.get(server) ?? 0) < REPLICATION_PROBE_MS;
-      const isRunning = server.state === 'up' && !server.isStarting;
-      if (!isRunning || !isProbed || state === undefined || isGone(state, server.name, wall))
-        this.#absentAt.set(server, now);
+      if (this.#isAbsent(server)) this.#absentAt.set(server, now);
     }
     if (primary !== undefined && this.#last !== undefined) this.#last.servedAt = now;
     const last = this.#last;
@@ -106,6 +103,14 @@ export class Ledger {
       this.#heardSince = now;
     const judged = now - NOTICED_MS - 2 * renewMs;
     if (judged > this.#heardSince) this.#judgedBefore = judged;
+  }
+
+  #isAbsent(server: Server): boolean {
+    const { coordinator } = this.#database.cluster;
+    const { state } = coordinator;
+    const isProbed = this.#world.now - (this.#probedAt.get(server) ?? 0) < REPLICATION_PROBE_MS;
+    const isRunning = server.state === 'up' && !server.isStarting;
+    return !isRunning || !isProbed || state === undefined || isGone(state, server.name, coordinator.wall());
   }
 
   /** A person stops this group, or starts it again. */
@@ -196,6 +201,7 @@ export class Ledger {
       const better = this.#database.servers.find(
         (one) =>
           one !== last?.server &&
+          !this.#isAbsent(one) &&
           (this.#absentAt.get(one) ?? 0) < (last?.servedAt ?? 0) &&
           first &&
           contains(one.copy, first),
