@@ -87,9 +87,6 @@ scenario(
   'SIGKILL of the agent, and none comes after it: the guard demotes DRBD before the group is granted elsewhere',
   async (stage) => {
     const { cluster, owner, other } = stage;
-    await owner.mustExec(
-      `mkdir -p $(dirname ${STAY_DOWN}) && printf '[Service]\\nRestart=no\\n' > ${STAY_DOWN} && systemctl daemon-reload`,
-    );
     await owner.mustExec('systemctl kill --kill-whom=main --signal=SIGKILL holdfast.service');
     try {
       await cluster.product.settled(GROUP, 'running', { on: other.name, deadlineMs: 120_000 });
@@ -108,6 +105,17 @@ scenario(
       await owner.mustExec(`rm -f ${STAY_DOWN} && systemctl daemon-reload && systemctl reset-failed holdfast.service`);
       await owner.mustExec('systemctl start holdfast.service', { deadlineMs: 60_000 });
     }
+  },
+  async (cluster) => {
+    // on an emulated processor a daemon-reload can hold the agent up for longer than the default lease
+    await cluster.configure({ lease: PATIENT });
+    await cluster.product.healthy(GROUP);
+    const owner = await cluster.owner();
+    await owner.mustExec(
+      `mkdir -p $(dirname ${STAY_DOWN}) && printf '[Service]\\nRestart=no\\n' > ${STAY_DOWN} && systemctl daemon-reload`,
+    );
+    await cluster.configure({});
+    await cluster.product.healthy(GROUP);
   },
 );
 
