@@ -33,9 +33,10 @@ const SOCKETS: readonly SystemdSocket[] = [
   { path: '/run/dbus/system_bus_socket', bus: true },
 ];
 
-/** An answer takes a millisecond; a daemon-reload of a big machine holds everything up for a second or two. */
+/** An answer takes a millisecond, except during a daemon-reload. */
 const CALL_MS = 10_000;
-const RELOAD_MS = 60_000;
+/** systemd answers no call during a daemon-reload or daemon-reexec, in which it waits up to 90 s for its generators. */
+const RELOAD_MS = 100_000;
 const CONNECT_MS = 2_000;
 /** How long calls wait for a systemd that re-executes itself. */
 const AWAY_MS = 5_000;
@@ -43,6 +44,10 @@ const RECONNECT_FIRST_MS = 20;
 const RECONNECT_LAST_MS = 1_000;
 /** Reloads requested within this time become one. */
 const RELOAD_GATHER_MS = 20;
+
+/** Errors that are no answer of systemd: our own, and those of the bus while systemd is not on it. */
+const UNANSWERED =
+  /^(?:timeout|lost|org\.freedesktop\.DBus\.Error\.(?:NoReply|TimedOut|ServiceUnknown|NameHasNoOwner))$/;
 
 const MANAGER = { path: '/org/freedesktop/systemd1', interface: 'org.freedesktop.systemd1.Manager' } as const;
 const UNIT = 'org.freedesktop.systemd1.Unit';
@@ -73,23 +78,35 @@ interface Listener {
 export interface SystemdOptions {
   readonly sockets?: readonly SystemdSocket[];
   readonly log?: Log;
+  /** How long a daemon-reload may take. */
+  readonly reloadMs?: number;
 }
 
 export class Systemd {
   readonly #sockets: readonly SystemdSocket[];
   readonly #log: Log;
+  readonly #reloadMs: number;
   readonly #listeners = new Set<Listener>();
   readonly #jobs = new Map<string, (result: JobResult) => void>();
   readonly #gatherers = new Set<(path: string, result: JobResult) => void>();
   #connection: DbusConnection | undefined;
   #connecting: Promise<DbusConnection> | undefined;
   #reloading: Promise<void> | undefined;
+  /** When the first call was made that systemd has not answered, unless it has answered one since. */
+  #unansweredSinceMs: number | undefined;
   #bus = false;
   #closed = false;
 
   constructor(options: SystemdOptions = {}) {
     this.#sockets = options.sockets ?? SOCKETS;
     this.#log = options.log ?? silent;
+    this.#reloadMs = options.reloadMs ?? RELOAD_MS;
+  }
+
+  /** True if this error is a call without an answer, and systemd has been silent no longer than a daemon-reload may take. */
+  mayBeReloading(error: unknown): boolean {
+    const sinceMs = this.#unansweredSinceMs;
+    return isUnanswered(error) && (sinceMs === undefined || performance.now() - sinceMs < this.#reloadMs);
   }
 
   /** The next call would open another connection. */
@@ -206,7 +223,7 @@ export class Systemd {
   reload(): Promise<void> {
     this.#reloading ??= new Promise<void>((resolve) => setTimeout(resolve, RELOAD_GATHER_MS)).then(async () => {
       this.#reloading = undefined;
-      await this.#call({ ...MANAGER, member: 'Reload' }, RELOAD_MS);
+      await this.#call({ ...MANAGER, member: 'Reload' }, this.#reloadMs);
     });
     return this.#reloading;
   }
@@ -231,8 +248,20 @@ export class Systemd {
       });
   }
 
-  /** Repeats the call if systemd has gone away meanwhile. Every call made here may be made twice. */
   async #call(call: DbusCall, timeoutMs = CALL_MS): Promise<readonly DbusValue[]> {
+    const calledMs = performance.now();
+    try {
+      const answer = await this.#send(call, timeoutMs);
+      this.#unansweredSinceMs = undefined;
+      return answer;
+    } catch (error) {
+      this.#unansweredSinceMs = isUnanswered(error) ? (this.#unansweredSinceMs ?? calledMs) : undefined;
+      throw error;
+    }
+  }
+
+  /** Repeats the call if systemd has gone away meanwhile. Every call made here may be made twice. */
+  async #send(call: DbusCall, timeoutMs: number): Promise<readonly DbusValue[]> {
     const ask = async () => (await this.#connected()).call({ ...call, ...this.#address() }, timeoutMs);
     try {
       return await ask();
@@ -286,8 +315,8 @@ export class Systemd {
   async #open(): Promise<DbusConnection> {
     let first: unknown;
     for (const { path, bus } of this.#sockets) {
+      let own: DbusConnection | undefined;
       try {
-        let own: DbusConnection | undefined;
         own = await DbusConnection.open(path, {
           bus,
           timeoutMs: CONNECT_MS,
@@ -304,6 +333,8 @@ export class Systemd {
         for (const unit of new Set([...this.#listeners].map((listener) => listener.path))) this.#match(own, unit);
         return own;
       } catch (error) {
+        // without a subscription it would carry calls, but no signals
+        own?.close();
         first ??= error;
       }
     }
@@ -352,6 +383,8 @@ export class Systemd {
     timer.unref();
   }
 }
+
+const isUnanswered = (error: unknown) => error instanceof DbusError && UNANSWERED.test(error.code);
 
 /** Ignores this error of systemd, and throws every other. */
 const unless = (code: string) => (error: unknown) => {

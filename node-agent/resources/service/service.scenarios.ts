@@ -23,10 +23,12 @@ import {
   warnings,
 } from '../testing/service.ts';
 import { ServiceResource } from './service.ts';
+import { slowReloadScenarios } from './slow-reload.scenarios.ts';
 import { unitFileScenarios } from './unit-files.scenarios.ts';
 
 export const scenarios: Readonly<Record<string, () => Promise<string | undefined>>> = {
   ...unitFileScenarios,
+  ...slowReloadScenarios,
   'starts, is seen, stops; each is idempotent, and nothing of it is left': async () => {
     const unit = install(`${SLEEP}\nRestart=always\nRestartSec=0`);
     const nginx = await service(unit);

@@ -80,6 +80,8 @@ export class ServiceResource implements Resource {
   readonly #control: UnitControl;
   readonly #patience: Readonly<Record<'start' | 'stop', Patience>>;
   #progress = '';
+  /** Of the last probe that systemd answered. */
+  #life: string | undefined;
   outside = false;
   /** Every cgroup where its processes were or may be, by path. */
   readonly #cgroups = new Map<string, Cgroup>();
@@ -144,7 +146,13 @@ export class ServiceResource implements Resource {
 
   /** The unit's cgroup. While it does not run: the one that systemd will give it. */
   async holdings(): Promise<readonly Holding[]> {
-    this.#told = this.#cgroupsOf(await this.#systemd.unit(this.#unit)).map(({ path }) => path);
+    try {
+      this.#cgroupsOf(await this.#systemd.unit(this.#unit));
+    } catch (error) {
+      // the known ones serve: a start that ends in another cgroup fails
+      if (!this.#systemd.mayBeReloading(error)) throw error;
+    }
+    this.#told = [...this.#cgroups.keys()];
     // an ended session is named once more, so that the guard forgets it: the next one of that name is somebody else's
     for (const path of this.#sessions)
       if (this.#cgroups.get(path)?.populated() !== true) {
@@ -154,8 +162,18 @@ export class ServiceResource implements Resource {
     return this.#told.map((path) => ({ kind: 'cgroup', path }));
   }
 
-  probe(options: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
-    return this.#probe(options).catch(couldNotLook);
+  async probe(options: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
+    try {
+      const probe = await this.#probe(options);
+      this.#life = probe.state === 'running' ? probe.life : undefined;
+      return probe;
+    } catch (error) {
+      // a daemon-reload is no failure of the unit: meanwhile its cgroup shows whether it runs
+      const runs = this.outside || [...this.#cgroups.values()].some((cgroup) => cgroup.populated());
+      if (!options.recurring || !runs || !this.#systemd.mayBeReloading(error)) return couldNotLook(error);
+      this.#context.log.warn(`${this.#unit}: counts as running while systemd may be reloading: ${textOf(error)}`);
+      return { state: 'running', ...(this.#life === undefined ? {} : { life: this.#life }) };
+    }
   }
 
   async #probe({ recurring, signal }: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
@@ -208,6 +226,7 @@ export class ServiceResource implements Resource {
       return state;
     };
     try {
+      if (!calledOff.aborted && !(await this.#control.waitOutReload(calledOff))) return fail(NO_ANSWER);
       return await patiently(this.#patience[what], calledOff, look, action);
     } catch (error) {
       return failure(error);

@@ -6,6 +6,7 @@ import { deepEqual, doesNotMatch, equal, match, notEqual, ok } from 'node:assert
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { EXIT } from '../../../../node-agent/cli/exit.ts';
+import { slowGeneratorCommand } from '../../../../node-agent/resources/testing/slow-generator.ts';
 import {
   Client,
   Cluster,
@@ -79,6 +80,30 @@ test('a killed unit is back behind its address, an agent that starts again adopt
     `outage: killed ${killed} ms, power cut ${cut} ms; starts ${status.groups.web?.resources.map((resource) => `${resource.id} ${resource.startMs} ms`).join(', ')}`,
   );
   await web.stop();
+});
+
+test('a slow daemon-reload or daemon-reexec on the owner restarts nothing, and its lease is renewed meanwhile', {
+  skip,
+  timeout: 240_000,
+}, async () => {
+  await using cluster = await start();
+  const alice = await runningOnAlice(cluster);
+  const running = async () => ({
+    pid: await show(alice, 'MainPID'),
+    epoch: (await cluster.status()).groups.web?.epoch,
+  });
+  const before = await running();
+  // longer than the monitor's interval and its time-out together
+  await alice.mustExec(['sh', '-c', slowGeneratorCommand(35)]);
+  for (const command of ['daemon-reload', 'daemon-reexec']) {
+    await alice.mustExec(['systemctl', command], { deadlineMs: 90_000 });
+    await until(() => running().catch(() => undefined), { deadlineMs: 90_000, what: 'systemd to answer' });
+    await cluster.healthy();
+    deepEqual(await running(), before, command);
+  }
+  doesNotMatch(await cluster.product.mustCli(['events']), /resource\.failed|node\.lost/);
+  await cluster.product.mustCli(['move', 'web', '--to', 'bob', '--wait', '30s']);
+  await cluster.product.mustCli(['move', 'web', '--to', 'alice', '--wait', '30s']);
 });
 
 test('the agent is frozen: the guard kills what the unit runs before another node starts it, and systemd does not start it again', {
