@@ -92,6 +92,7 @@ export class Systemd {
   #connection: DbusConnection | undefined;
   #connecting: Promise<DbusConnection> | undefined;
   #reloading: Promise<void> | undefined;
+  #hasAnswered = false;
   /** When the first call was made that systemd has not answered, unless it has answered one since. */
   #unansweredSinceMs: number | undefined;
   #bus = false;
@@ -103,10 +104,22 @@ export class Systemd {
     this.#reloadMs = options.reloadMs ?? RELOAD_MS;
   }
 
-  /** True if this error is a call without an answer, and systemd has been silent no longer than a daemon-reload may take. */
+  /** True if this error is a call without an answer from a systemd that has answered before, and is silent no longer than a daemon-reload may take. */
   mayBeReloading(error: unknown): boolean {
-    const sinceMs = this.#unansweredSinceMs;
-    return isUnanswered(error) && (sinceMs === undefined || performance.now() - sinceMs < this.#reloadMs);
+    const silentMs = performance.now() - (this.#unansweredSinceMs ?? performance.now());
+    return this.#hasAnswered && isUnanswered(error) && silentMs < this.#reloadMs;
+  }
+
+  /** Repeats calls that may be made twice until a daemon-reload is over. @throws {DbusError} when systemd is silent for longer. */
+  async afterReload<T>(calls: () => Promise<T>): Promise<T> {
+    for (;;) {
+      try {
+        return await calls();
+      } catch (error) {
+        if (!this.mayBeReloading(error)) throw error;
+      }
+      await new Promise((resolve) => setTimeout(resolve, RECONNECT_LAST_MS));
+    }
   }
 
   /** The next call would open another connection. */
@@ -252,6 +265,7 @@ export class Systemd {
     const calledMs = performance.now();
     try {
       const answer = await this.#send(call, timeoutMs);
+      this.#hasAnswered = true;
       this.#unansweredSinceMs = undefined;
       return answer;
     } catch (error) {

@@ -80,8 +80,8 @@ export class ServiceResource implements Resource {
   readonly #control: UnitControl;
   readonly #patience: Readonly<Record<'start' | 'stop', Patience>>;
   #progress = '';
-  /** Of the last probe that systemd answered. */
-  #life: string | undefined;
+  /** The last probe that systemd answered, or the result of a start or stop since. */
+  #lastProbe: Probe | undefined;
   outside = false;
   /** Every cgroup where its processes were or may be, by path. */
   readonly #cgroups = new Map<string, Cgroup>();
@@ -126,12 +126,14 @@ export class ServiceResource implements Resource {
       return { problem: `service ${unit}: no cgroup v2, so the guard could not kill it with all its children` };
     if (`${context.cgroups.root}/`.includes(`/${unit}/`))
       return { problem: `${unit} is the unit of this agent itself` };
-    try {
+    const create = async () => {
       const state = await systemd.unit(unit);
       const resource = new ServiceResource(declaration, context, systemd, state);
       const problem = await resource.#problem(state);
       if (problem !== undefined)
-        return state.load === 'not-found' && isDown(state.active) ? { problem, absent: true } : { problem, resource };
+        return state.load === 'not-found' && isDown(state.active)
+          ? { problem, absent: true as const }
+          : { problem, resource };
       if (context.looksOnly === true) return resource;
       if (!writeDropIn(unit, dropInText(resource.#declared)) && resource.#inForce(state)) return resource;
       const reloaded = systemd.reload();
@@ -139,6 +141,10 @@ export class ServiceResource implements Resource {
       if (context.everywhere === true) reloaded.catch(() => undefined);
       else await reloaded;
       return resource;
+    };
+    try {
+      // a refusal would stop the group where it runs
+      return await (context.looksOnly === true ? create() : systemd.afterReload(create));
     } catch (error) {
       return { problem: `service ${unit}: ${textOf(error)}` };
     }
@@ -146,13 +152,7 @@ export class ServiceResource implements Resource {
 
   /** The unit's cgroup. While it does not run: the one that systemd will give it. */
   async holdings(): Promise<readonly Holding[]> {
-    try {
-      this.#cgroupsOf(await this.#systemd.unit(this.#unit));
-    } catch (error) {
-      // the known ones serve: a start that ends in another cgroup fails
-      if (!this.#systemd.mayBeReloading(error)) throw error;
-    }
-    this.#told = [...this.#cgroups.keys()];
+    this.#told = this.#cgroupsOf(await this.#systemd.unit(this.#unit)).map(({ path }) => path);
     // an ended session is named once more, so that the guard forgets it: the next one of that name is somebody else's
     for (const path of this.#sessions)
       if (this.#cgroups.get(path)?.populated() !== true) {
@@ -164,16 +164,25 @@ export class ServiceResource implements Resource {
 
   async probe(options: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
     try {
-      const probe = await this.#probe(options);
-      this.#life = probe.state === 'running' ? probe.life : undefined;
-      return probe;
+      this.#lastProbe = await this.#probe(options);
+      return this.#lastProbe;
     } catch (error) {
-      // a daemon-reload is no failure of the unit: meanwhile its cgroup shows whether it runs
-      const runs = this.outside || [...this.#cgroups.values()].some((cgroup) => cgroup.populated());
-      if (!options.recurring || !runs || !this.#systemd.mayBeReloading(error)) return couldNotLook(error);
-      this.#context.log.warn(`${this.#unit}: counts as running while systemd may be reloading: ${textOf(error)}`);
-      return { state: 'running', ...(this.#life === undefined ? {} : { life: this.#life }) };
+      const probe = this.#systemd.mayBeReloading(error) ? this.#probeByCgroup(options.recurring) : undefined;
+      if (probe === undefined) return couldNotLook(error);
+      this.#context.log.warn(
+        `${this.#unit}: still counts as ${probe.state}; systemd may be reloading: ${textOf(error)}`,
+      );
+      return probe;
     }
+  }
+
+  /** The result of the last probe, if the unit's cgroups do not contradict it. */
+  #probeByCgroup(recurring: boolean): Probe | undefined {
+    const last = this.#lastProbe;
+    const populated = [...this.#cgroups.values()].some((cgroup) => cgroup.populated());
+    if (!recurring) return last?.state === 'stopped' && !populated && !this.#lasts ? last : undefined;
+    if (last?.state !== 'running' || !(populated || this.outside)) return undefined;
+    return { state: 'running', ...(last.life === undefined ? {} : { life: last.life }) };
   }
 
   async #probe({ recurring, signal }: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
@@ -220,14 +229,16 @@ export class ServiceResource implements Resource {
     calledOff: AbortSignal,
     action: (signal: AbortSignal) => Promise<Outcome>,
   ): Promise<Outcome> {
+    this.#lastProbe = undefined;
     const look = async () => {
       const state = await this.#systemd.unit(this.#unit);
       this.#progress = progressOf(what, state);
       return state;
     };
     try {
-      if (!calledOff.aborted && !(await this.#control.waitOutReload(calledOff))) return fail(NO_ANSWER);
-      return await patiently(this.#patience[what], calledOff, look, action);
+      const outcome = await patiently(this.#patience[what], calledOff, look, action);
+      if (outcome.ok) this.#lastProbe = { state: what === 'start' ? 'running' : 'stopped' };
+      return outcome;
     } catch (error) {
       return failure(error);
     } finally {
@@ -295,6 +306,9 @@ export class ServiceResource implements Resource {
     }
     if (isUp(state.active)) return this.#inItsPlace(state);
     if (signal.aborted) return fail('the start was called off');
+    const unguarded = this.#unguarded(state);
+    if (unguarded !== undefined)
+      return fail(`it would run in ${unguarded}, which the guard was not told of (its Slice= has changed)`);
     await this.#systemd.resetFailed(this.#unit);
     const { ended } = await this.#systemd.enqueue('StartUnit', this.#unit);
     const result = await Promise.race([ended, aborted(signal)]);
@@ -319,13 +333,19 @@ export class ServiceResource implements Resource {
 
   /** Fails if the unit runs in a cgroup that the guard was not told of, where it could not kill it. */
   #inItsPlace(state: UnitState): Outcome {
-    const told = this.#told;
-    const [strange] = this.#cgroupsOf(state).filter(({ path }) => !told.includes(path) && !this.#sessions.has(path));
+    const unguarded = this.#unguarded(state);
     this.outside = runsOutside(this.#cgroups.values());
-    if (strange === undefined || told.length === 0) return { ok: true };
+    if (unguarded === undefined) return { ok: true };
     return fail(
-      `it runs in ${strange.path}, which the guard was not told of (its Slice= has changed); it has to be started again`,
+      `it runs in ${unguarded}, which the guard was not told of (its Slice= has changed); it has to be started again`,
     );
+  }
+
+  /** The path of a cgroup of the unit that the guard does not hold, if it holds any. */
+  #unguarded(state: UnitState): string | undefined {
+    const paths = this.#cgroupsOf(state).map(({ path }) => path);
+    if (this.#told.length === 0) return undefined;
+    return paths.find((path) => !this.#told.includes(path) && !this.#sessions.has(path));
   }
 
   stop(signal: AbortSignal, letGo?: LetGo): Promise<Outcome> {
@@ -379,6 +399,7 @@ export class ServiceResource implements Resource {
 
   /** Kills the processes by the cgroup, without systemd. Succeeds only if both systemd and the kernel say that nothing is left. */
   async forceStop(signal: AbortSignal, letGo?: LetGo): Promise<Outcome> {
+    this.#lastProbe = undefined;
     if (this.#lasts) return this.#finish(signal, letGo).catch(failure);
     try {
       const processes = [...this.#cgroups.values()].some((cgroup) => cgroup.populated());

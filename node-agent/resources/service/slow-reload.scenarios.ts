@@ -1,12 +1,13 @@
 /** Units during a daemon-reload that outlasts the time-out of a call. */
 import assert from 'node:assert/strict';
 import { execFile, execSync, spawnSync } from 'node:child_process';
-import { existsSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { Systemd } from '../../system/index.ts';
 import { until } from '../../system/testing/system.ts';
-import { cgroupOf, install, log, probe, property, refusedWith, SLEEP, service, signal } from '../testing/service.ts';
+import { install, log, probe, property, refusedWith, SLEEP, service, signal, systemctl } from '../testing/service.ts';
 import { SLOW_GENERATOR, slowGeneratorCommand } from '../testing/slow-generator.ts';
+import type { ServiceResource } from './service.ts';
 
 /** Runs `during` while systemd reloads for so long. */
 async function whileReloading(seconds: number, during: () => Promise<unknown>): Promise<void> {
@@ -28,54 +29,43 @@ async function started(body: string, systemd?: Systemd) {
   return { unit, resource };
 }
 
+const monitor = (resource: ServiceResource) => resource.probe({ recurring: true, signal: signal() });
+const ONESHOT = 'Type=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true';
+
 /** Run by service.scenarios.ts. */
 export const slowReloadScenarios: Readonly<Record<string, () => Promise<string | undefined>>> = {
-  'a slow daemon-reload: a monitor fails only for a unit that has lost its processes': async () => {
-    const [alive, killed] = [await started(SLEEP), await started(SLEEP)];
-    const oneshot = await started('Type=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true');
-    const monitor = ({ resource }: typeof alive) => resource.probe({ recurring: true, signal: signal() });
-    const before = await Promise.all([alive, oneshot].map(monitor));
-    const pid = Number(property(killed.unit, 'MainPID'));
-    await whileReloading(15, async () => {
-      process.kill(pid, 'SIGKILL');
-      const failed = refusedWith(probe(killed.resource), /not answered/);
-      assert.deepEqual(await Promise.all([alive, oneshot].map(monitor)), before);
-      await failed;
-    });
-    for (const { resource } of [alive, killed, oneshot]) assert.deepEqual(await resource.stop(signal()), { ok: true });
-    return undefined;
-  },
+  'a slow daemon-reload: a probe repeats its last result unless the cgroup contradicts it, or the limit has passed':
+    async () => {
+      const [alive, oneshot, killed] = [await started(SLEEP), await started(ONESHOT), await started(SLEEP)];
+      const limited = await started(SLEEP, new Systemd({ log, reloadMs: 5_000 }));
+      const failed = await started(ONESHOT);
+      systemctl('stop', failed.unit);
+      assert.equal((await probe(failed.resource)).state, 'failed');
+      const [idle, stray] = [await service(install(SLEEP)), await service(install(SLEEP))];
+      for (const resource of [idle, stray]) assert.deepEqual(await probe(resource, false), { state: 'stopped' });
+      systemctl('start', stray.id);
+      const healthy = () => Promise.all([monitor(alive.resource), monitor(oneshot.resource), probe(idle, false)]);
+      const before = await healthy();
+      const unprobed = await started(SLEEP);
+      const pid = Number(property(killed.unit, 'MainPID'));
+      await whileReloading(15, async () => {
+        process.kill(pid, 'SIGKILL');
+        const failing = [...[killed, limited, failed].map(({ resource }) => probe(resource)), probe(stray, false)];
+        assert.deepEqual(await Promise.all([healthy(), probe(unprobed.resource)]), [before, { state: 'running' }]);
+        for (const one of failing) await refusedWith(one, /not answered/);
+      });
+      for (const resource of [stray, alive.resource, oneshot.resource, limited.resource, unprobed.resource])
+        assert.deepEqual(await resource.stop(signal()), { ok: true });
+      return undefined;
+    },
 
-  'a slow daemon-reload: a start and a stop wait for it, and the stop is graceful': async () => {
-    const mark = `/run/stopped-${process.pid}`;
-    const running = await started(`${SLEEP}\nExecStop=/bin/touch ${mark}`);
-    const unit = install(SLEEP);
-    const next = await service(unit);
-    await whileReloading(25, async () => {
-      const start = async () => {
-        const held = await cgroupOf(next);
-        assert.deepEqual(await next.start(signal()), { ok: true });
-        assert.equal(held, `/sys/fs/cgroup${property(unit, 'ControlGroup')}`);
-      };
-      const [stopped] = await Promise.all([running.resource.stop(signal()), start()]);
-      assert.deepEqual(stopped, { ok: true });
-    });
-    assert.ok(existsSync(mark));
-    assert.deepEqual(await next.stop(signal()), { ok: true });
-    return undefined;
-  },
-
-  'a slow daemon-reload: a stop that is called off ends, and past the limit a monitor and a stop fail': async () => {
-    const patient = await started(SLEEP);
-    const { resource } = await started(SLEEP, new Systemd({ log, reloadMs: 5_000 }));
+  'a slow daemon-reload: a new configuration waits for it, and does not refuse the unit': async () => {
+    const systemd = new Systemd({ log });
+    const { unit, resource } = await started(SLEEP, systemd);
     await whileReloading(15, async () => {
-      await Promise.all([
-        refusedWith(patient.resource.stop(signal(100)), /systemd did not answer in time/),
-        refusedWith(probe(resource), /not answered/),
-        refusedWith(resource.stop(signal()), /not answered/),
-      ]);
+      assert.deepEqual(await probe(await service(unit, {}, systemd)), { state: 'running' });
     });
-    for (const one of [patient.resource, resource]) assert.deepEqual(await one.stop(signal()), { ok: true });
+    assert.deepEqual(await resource.stop(signal()), { ok: true });
     return undefined;
   },
 };

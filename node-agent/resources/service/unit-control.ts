@@ -1,10 +1,9 @@
 /** Orders and awaits changes of one unit, by systemd and by its cgroups. */
-import { type Activity, aborted, type Cgroup, pause, type Systemd } from '../../system/index.ts';
+import { type Activity, aborted, type Cgroup, type Systemd } from '../../system/index.ts';
 import { AGENT_UNIT } from './drop-in.ts';
 import { isDown } from './state.ts';
 
 const KILL_AGAIN_MS = 50;
-const CALL_AGAIN_MS = 200;
 
 export class UnitControl {
   readonly #systemd: Systemd;
@@ -13,23 +12,6 @@ export class UnitControl {
   constructor(systemd: Systemd, unit: string) {
     this.#systemd = systemd;
     this.#unit = unit;
-  }
-
-  /**
-   * Waits until systemd answers, for as long as a daemon-reload may take. @returns false if the signal came first.
-   * @throws {DbusError} when it has been silent for longer.
-   */
-  async waitOutReload(signal: AbortSignal): Promise<boolean> {
-    const calledOff = aborted(signal);
-    do {
-      try {
-        return (await Promise.race([this.#systemd.activity(this.#unit), calledOff])) !== undefined;
-      } catch (error) {
-        if (!this.#systemd.mayBeReloading(error)) throw error;
-      }
-      await pause(CALL_AGAIN_MS, signal);
-    } while (!signal.aborted);
-    return false;
   }
 
   /** Waits for a state of the unit. @returns it; undefined if the signal came first. */

@@ -206,6 +206,19 @@ export const unitFileScenarios: Readonly<Record<string, () => Promise<string | u
     return `connected again ${awayMs.toFixed(0)} ms after daemon-reexec was asked for`;
   },
 
+  'a unit whose Slice= has changed does not start before the guard holds its new cgroup': async () => {
+    const unit = install(SLEEP);
+    const resource = await service(unit);
+    await resource.holdings();
+    install(`${SLEEP}\nSlice=moved.slice`, unit);
+    await refusedWith(resource.start(signal()), /would run in \S+moved\.slice/);
+    assert.equal(property(unit, 'ActiveState'), 'inactive');
+    assert.match(JSON.stringify(await resource.holdings()), /moved\.slice/);
+    assert.deepEqual(await resource.start(signal()), { ok: true });
+    assert.deepEqual(await resource.stop(signal()), { ok: true });
+    return undefined;
+  },
+
   'a template’s instance runs in its own slice, where the guard was told': async () => {
     install('ExecStart=/bin/sleep %i', 'app@.service');
     const resource = await service('app@1000.service');
