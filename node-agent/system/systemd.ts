@@ -92,7 +92,6 @@ export class Systemd {
   #connection: DbusConnection | undefined;
   #connecting: Promise<DbusConnection> | undefined;
   #reloading: Promise<void> | undefined;
-  #hasAnswered = false;
   /** When the first call was made that systemd has not answered, unless it has answered one since. */
   #unansweredSinceMs: number | undefined;
   #bus = false;
@@ -104,22 +103,10 @@ export class Systemd {
     this.#reloadMs = options.reloadMs ?? RELOAD_MS;
   }
 
-  /** True if this error is a call without an answer from a systemd that has answered before, and is silent no longer than a daemon-reload may take. */
+  /** True if this error is a call without an answer, and systemd has been silent no longer than a daemon-reload may take. */
   mayBeReloading(error: unknown): boolean {
     const silentMs = performance.now() - (this.#unansweredSinceMs ?? performance.now());
-    return this.#hasAnswered && isUnanswered(error) && silentMs < this.#reloadMs;
-  }
-
-  /** Repeats calls that may be made twice until a daemon-reload is over. @throws {DbusError} when systemd is silent for longer. */
-  async afterReload<T>(calls: () => Promise<T>): Promise<T> {
-    for (;;) {
-      try {
-        return await calls();
-      } catch (error) {
-        if (!this.mayBeReloading(error)) throw error;
-      }
-      await new Promise((resolve) => setTimeout(resolve, RECONNECT_LAST_MS));
-    }
+    return isUnanswered(error) && silentMs < this.#reloadMs;
   }
 
   /** The next call would open another connection. */
@@ -265,7 +252,6 @@ export class Systemd {
     const calledMs = performance.now();
     try {
       const answer = await this.#send(call, timeoutMs);
-      this.#hasAnswered = true;
       this.#unansweredSinceMs = undefined;
       return answer;
     } catch (error) {

@@ -52,6 +52,8 @@ const SIGKILL = 9;
 const NO_ANSWER = 'systemd did not answer in time';
 
 const sharedSystemd = new Systemd();
+/** The state in which each unit was last accepted, unless it has been refused since. */
+const acceptedUnits = new Map<string, UnitState>();
 
 const lifeOf = ({ up }: Activity) => (up === undefined ? {} : { life: up });
 
@@ -80,8 +82,10 @@ export class ServiceResource implements Resource {
   readonly #control: UnitControl;
   readonly #patience: Readonly<Record<'start' | 'stop', Patience>>;
   #progress = '';
-  /** The last probe that systemd answered, or the result of a start or stop since. */
+  /** The last probe that systemd answered, or the result of a start since. A stop clears it. */
   #lastProbe: Probe | undefined;
+  /** systemd may have a start job for it, which an empty cgroup does not show. */
+  #mayStart = false;
   outside = false;
   /** Every cgroup where its processes were or may be, by path. */
   readonly #cgroups = new Map<string, Cgroup>();
@@ -126,26 +130,26 @@ export class ServiceResource implements Resource {
       return { problem: `service ${unit}: no cgroup v2, so the guard could not kill it with all its children` };
     if (`${context.cgroups.root}/`.includes(`/${unit}/`))
       return { problem: `${unit} is the unit of this agent itself` };
-    const create = async () => {
+    try {
       const state = await systemd.unit(unit);
       const resource = new ServiceResource(declaration, context, systemd, state);
       const problem = await resource.#problem(state);
-      if (problem !== undefined)
-        return state.load === 'not-found' && isDown(state.active)
-          ? { problem, absent: true as const }
-          : { problem, resource };
+      if (problem !== undefined) {
+        if (context.looksOnly !== true) acceptedUnits.delete(unit);
+        return state.load === 'not-found' && isDown(state.active) ? { problem, absent: true } : { problem, resource };
+      }
       if (context.looksOnly === true) return resource;
+      acceptedUnits.set(unit, state);
       if (!writeDropIn(unit, dropInText(resource.#declared)) && resource.#inForce(state)) return resource;
       const reloaded = systemd.reload();
       // leases that this agent has to take up do not wait for what has none; a start makes sure of it
       if (context.everywhere === true) reloaded.catch(() => undefined);
       else await reloaded;
       return resource;
-    };
-    try {
-      // a refusal would stop the group where it runs
-      return await (context.looksOnly === true ? create() : systemd.afterReload(create));
     } catch (error) {
+      // a refusal would stop the group where it runs; a start checks the unit again
+      const accepted = systemd.mayBeReloading(error) ? acceptedUnits.get(unit) : undefined;
+      if (accepted !== undefined) return new ServiceResource(declaration, context, systemd, accepted);
       return { problem: `service ${unit}: ${textOf(error)}` };
     }
   }
@@ -167,22 +171,14 @@ export class ServiceResource implements Resource {
       this.#lastProbe = await this.#probe(options);
       return this.#lastProbe;
     } catch (error) {
-      const probe = this.#systemd.mayBeReloading(error) ? this.#probeByCgroup(options.recurring) : undefined;
-      if (probe === undefined) return couldNotLook(error);
-      this.#context.log.warn(
-        `${this.#unit}: still counts as ${probe.state}; systemd may be reloading: ${textOf(error)}`,
-      );
-      return probe;
+      // a daemon-reload is no failure of the unit: the last result holds unless its cgroups contradict it
+      const last = this.#lastProbe;
+      const runs = this.outside || [...this.#cgroups.values()].some((cgroup) => cgroup.populated());
+      if (!options.recurring || last?.state !== 'running' || !runs || !this.#systemd.mayBeReloading(error))
+        return couldNotLook(error);
+      this.#context.log.warn(`${this.#unit}: still counts as running; systemd may be reloading: ${textOf(error)}`);
+      return { state: 'running', ...(last.life === undefined ? {} : { life: last.life }) };
     }
-  }
-
-  /** The result of the last probe, if the unit's cgroups do not contradict it. */
-  #probeByCgroup(recurring: boolean): Probe | undefined {
-    const last = this.#lastProbe;
-    const populated = [...this.#cgroups.values()].some((cgroup) => cgroup.populated());
-    if (!recurring) return last?.state === 'stopped' && !populated && !this.#lasts ? last : undefined;
-    if (last?.state !== 'running' || !(populated || this.outside)) return undefined;
-    return { state: 'running', ...(last.life === undefined ? {} : { life: last.life }) };
   }
 
   async #probe({ recurring, signal }: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
@@ -236,9 +232,7 @@ export class ServiceResource implements Resource {
       return state;
     };
     try {
-      const outcome = await patiently(this.#patience[what], calledOff, look, action);
-      if (outcome.ok) this.#lastProbe = { state: what === 'start' ? 'running' : 'stopped' };
-      return outcome;
+      return await patiently(this.#patience[what], calledOff, look, action);
     } catch (error) {
       return failure(error);
     } finally {
@@ -296,7 +290,8 @@ export class ServiceResource implements Resource {
     const problem = await this.#problem(state);
     if (problem !== undefined) return fail(problem, 'hard');
     if (writeDropIn(this.#unit, dropInText(this.#declared)) || !this.#inForce(state) || state.outdated) {
-      await this.#systemd.reload();
+      await Promise.race([this.#systemd.reload(), aborted(signal)]);
+      if (signal.aborted) return fail('the start was called off');
       state = await this.#systemd.unit(this.#unit);
       if (!this.#inForce(state))
         return fail(
@@ -308,8 +303,9 @@ export class ServiceResource implements Resource {
     if (signal.aborted) return fail('the start was called off');
     const unguarded = this.#unguarded(state);
     if (unguarded !== undefined)
-      return fail(`it would run in ${unguarded}, which the guard was not told of (its Slice= has changed)`);
+      return fail(`it would run in ${unguarded}, which the guard does not hold (its Slice= has changed)`);
     await this.#systemd.resetFailed(this.#unit);
+    this.#mayStart = true;
     const { ended } = await this.#systemd.enqueue('StartUnit', this.#unit);
     const result = await Promise.race([ended, aborted(signal)]);
     state = await this.#systemd.unit(this.#unit);
@@ -317,6 +313,7 @@ export class ServiceResource implements Resource {
       await this.#control.until(isSettled, signal);
       state = await this.#systemd.unit(this.#unit);
     }
+    this.#mayStart = state.job;
     // the caller stops it next; or the agent ends, and leaves a recovering database to the next one
     if (calledOff.aborted) return fail('the start was called off');
     if (signal.aborted) {
@@ -331,13 +328,14 @@ export class ServiceResource implements Resource {
     return { ok: false, ...(await this.#whyDown(state, true)) };
   }
 
-  /** Fails if the unit runs in a cgroup that the guard was not told of, where it could not kill it. */
+  /** Fails if the unit runs in a cgroup that the guard does not hold, where it could not kill it. */
   #inItsPlace(state: UnitState): Outcome {
     const unguarded = this.#unguarded(state);
     this.outside = runsOutside(this.#cgroups.values());
+    this.#lastProbe = { state: 'running', ...lifeOf(state) };
     if (unguarded === undefined) return { ok: true };
     return fail(
-      `it runs in ${unguarded}, which the guard was not told of (its Slice= has changed); it has to be started again`,
+      `it runs in ${unguarded}, which the guard does not hold (its Slice= has changed); it has to be started again`,
     );
   }
 
@@ -411,7 +409,7 @@ export class ServiceResource implements Resource {
     } catch (error) {
       const known = [...this.#cgroups.values()];
       const empty = await Promise.all(known.map((cgroup) => cgroup.waitEmpty(LEFTOVER_GRACE_MS, signal)));
-      const gone = known.length > 0 && empty.every((is) => is);
+      const gone = !this.#mayStart && known.length > 0 && empty.every((is) => is);
       if (!(error instanceof DbusError) || !gone) return failure(error);
       // nothing is left, and with Restart=no nothing comes back, with or without systemd
       this.#context.log.warn(`${this.#unit}: killed without systemd: ${error.message}`);

@@ -5,7 +5,19 @@ import { rmSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { Systemd } from '../../system/index.ts';
 import { until } from '../../system/testing/system.ts';
-import { install, log, probe, property, refusedWith, SLEEP, service, signal, systemctl } from '../testing/service.ts';
+import type { Probe } from '../resource.ts';
+import {
+  install,
+  log,
+  probe,
+  problemOf,
+  property,
+  refusedWith,
+  SLEEP,
+  service,
+  signal,
+  systemctl,
+} from '../testing/service.ts';
 import { SLOW_GENERATOR, slowGeneratorCommand } from '../testing/slow-generator.ts';
 import type { ServiceResource } from './service.ts';
 
@@ -34,38 +46,51 @@ const ONESHOT = 'Type=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true';
 
 /** Run by service.scenarios.ts. */
 export const slowReloadScenarios: Readonly<Record<string, () => Promise<string | undefined>>> = {
-  'a slow daemon-reload: a probe repeats its last result unless the cgroup contradicts it, or the limit has passed':
+  'a slow daemon-reload: a running unit counts as running, unless its cgroup is empty or the limit has passed':
     async () => {
       const [alive, oneshot, killed] = [await started(SLEEP), await started(ONESHOT), await started(SLEEP)];
       const limited = await started(SLEEP, new Systemd({ log, reloadMs: 5_000 }));
       const failed = await started(ONESHOT);
       systemctl('stop', failed.unit);
       assert.equal((await probe(failed.resource)).state, 'failed');
-      const [idle, stray] = [await service(install(SLEEP)), await service(install(SLEEP))];
-      for (const resource of [idle, stray]) assert.deepEqual(await probe(resource, false), { state: 'stopped' });
-      systemctl('start', stray.id);
-      const healthy = () => Promise.all([monitor(alive.resource), monitor(oneshot.resource), probe(idle, false)]);
-      const before = await healthy();
-      const unprobed = await started(SLEEP);
+      const probed = await monitor(alive.resource);
       const pid = Number(property(killed.unit, 'MainPID'));
+      let during: Probe[] = [];
       await whileReloading(15, async () => {
         process.kill(pid, 'SIGKILL');
-        const failing = [...[killed, limited, failed].map(({ resource }) => probe(resource)), probe(stray, false)];
-        assert.deepEqual(await Promise.all([healthy(), probe(unprobed.resource)]), [before, { state: 'running' }]);
+        const failing = [killed, limited, failed].map(({ resource }) => probe(resource));
+        during = await Promise.all([monitor(alive.resource), monitor(oneshot.resource)]);
         for (const one of failing) await refusedWith(one, /not answered/);
       });
-      for (const resource of [stray, alive.resource, oneshot.resource, limited.resource, unprobed.resource])
+      assert.deepEqual(during, [probed, await monitor(oneshot.resource)]);
+      for (const { resource } of [alive, oneshot, limited])
         assert.deepEqual(await resource.stop(signal()), { ok: true });
       return undefined;
     },
 
-  'a slow daemon-reload: a new configuration waits for it, and does not refuse the unit': async () => {
-    const systemd = new Systemd({ log });
-    const { unit, resource } = await started(SLEEP, systemd);
+  'a slow daemon-reload: a new configuration refuses only a unit that was not accepted before': async () => {
+    const [{ unit, resource }, added] = [await started(SLEEP), install(SLEEP)];
     await whileReloading(15, async () => {
-      assert.deepEqual(await probe(await service(unit, {}, systemd)), { state: 'running' });
+      const [, problem] = await Promise.all([service(unit), problemOf(added)]);
+      assert.match(problem, /not answered|does not answer/);
     });
     assert.deepEqual(await resource.stop(signal()), { ok: true });
+    return undefined;
+  },
+
+  'a slow daemon-reload: a forced stop does not succeed while a start job may be queued': async () => {
+    const slow = install('Type=oneshot\nExecStart=/bin/sleep 1000');
+    const unit = install(`${SLEEP}\n[Unit]\nWants=${slow}\nAfter=${slow}`);
+    const resource = await service(unit);
+    const calledOff = new AbortController();
+    const starting = resource.start(calledOff.signal);
+    await until('the start job to be queued', () => property(unit, 'Job') !== '');
+    calledOff.abort();
+    await refusedWith(starting, /called off/);
+    await whileReloading(15, () => refusedWith(resource.forceStop(signal()), /not answered/));
+    assert.deepEqual(await resource.forceStop(signal()), { ok: true });
+    assert.equal(property(unit, 'Job'), '');
+    systemctl('stop', slow);
     return undefined;
   },
 };
