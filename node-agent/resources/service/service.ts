@@ -52,7 +52,7 @@ const SIGKILL = 9;
 const NO_ANSWER = 'systemd did not answer in time';
 
 const sharedSystemd = new Systemd();
-/** The state in which each unit was last accepted, unless it has been refused since. */
+/** The settings of each unit that was accepted and has its drop-in, unless it has been refused or released since. */
 const acceptedUnits = new Map<string, UnitState>();
 
 const lifeOf = ({ up }: Activity) => (up === undefined ? {} : { life: up });
@@ -64,6 +64,7 @@ export function unitFiles(): Promise<string[]> {
 
 /** @returns whether every unit that is not kept has been given back. */
 export function releaseUnits(kept: ReadonlySet<string>, systemd = sharedSystemd): Promise<boolean> {
+  for (const unit of acceptedUnits.keys()) if (!kept.has(unit)) acceptedUnits.delete(unit);
   return giveUnitsBack(kept, systemd);
 }
 
@@ -84,8 +85,8 @@ export class ServiceResource implements Resource {
   #progress = '';
   /** The last probe that systemd answered, or the result of a start since. A stop clears it. */
   #lastProbe: Probe | undefined;
-  /** systemd may have a start job for it, which an empty cgroup does not show. */
-  #mayStart = false;
+  /** An empty cgroup does not show a queued job. */
+  #mayHaveStartJob = false;
   outside = false;
   /** Every cgroup where its processes were or may be, by path. */
   readonly #cgroups = new Map<string, Cgroup>();
@@ -139,12 +140,14 @@ export class ServiceResource implements Resource {
         return state.load === 'not-found' && isDown(state.active) ? { problem, absent: true } : { problem, resource };
       }
       if (context.looksOnly === true) return resource;
-      acceptedUnits.set(unit, state);
-      if (!writeDropIn(unit, dropInText(resource.#declared)) && resource.#inForce(state)) return resource;
-      const reloaded = systemd.reload();
-      // leases that this agent has to take up do not wait for what has none; a start makes sure of it
-      if (context.everywhere === true) reloaded.catch(() => undefined);
-      else await reloaded;
+      if (writeDropIn(unit, dropInText(resource.#declared)) || !resource.#inForce(state)) {
+        const reloaded = systemd.reload();
+        // leases that this agent has to take up do not wait for what has none; a start makes sure of it
+        if (context.everywhere === true) reloaded.catch(() => undefined);
+        else await reloaded;
+      }
+      // whether it is active will be outdated when this is used
+      acceptedUnits.set(unit, { ...state, active: 'inactive' });
       return resource;
     } catch (error) {
       // a refusal would stop the group where it runs; a start checks the unit again
@@ -305,7 +308,7 @@ export class ServiceResource implements Resource {
     if (unguarded !== undefined)
       return fail(`it would run in ${unguarded}, which the guard does not hold (its Slice= has changed)`);
     await this.#systemd.resetFailed(this.#unit);
-    this.#mayStart = true;
+    this.#mayHaveStartJob = true;
     const { ended } = await this.#systemd.enqueue('StartUnit', this.#unit);
     const result = await Promise.race([ended, aborted(signal)]);
     state = await this.#systemd.unit(this.#unit);
@@ -313,7 +316,7 @@ export class ServiceResource implements Resource {
       await this.#control.until(isSettled, signal);
       state = await this.#systemd.unit(this.#unit);
     }
-    this.#mayStart = state.job;
+    this.#mayHaveStartJob = state.job;
     // the caller stops it next; or the agent ends, and leaves a recovering database to the next one
     if (calledOff.aborted) return fail('the start was called off');
     if (signal.aborted) {
@@ -359,7 +362,8 @@ export class ServiceResource implements Resource {
       if (isEndingByItself(before) && before.mainPid === 0) await this.#endOrphans(cgroups, signal);
       await this.#control.until((state) => isDown(state.active) && !state.job, signal);
     }
-    const { active, sub } = await this.#systemd.activity(this.#unit);
+    const { active, sub, job } = await this.#systemd.activity(this.#unit);
+    this.#mayHaveStartJob &&= job;
     if (!isDown(active)) return fail(`it does not stop: systemd says ${active} (${sub})`);
     for (const cgroup of cgroups) {
       if (await cgroup.waitEmpty(LEFTOVER_GRACE_MS, signal)) continue;
@@ -409,7 +413,7 @@ export class ServiceResource implements Resource {
     } catch (error) {
       const known = [...this.#cgroups.values()];
       const empty = await Promise.all(known.map((cgroup) => cgroup.waitEmpty(LEFTOVER_GRACE_MS, signal)));
-      const gone = !this.#mayStart && known.length > 0 && empty.every((is) => is);
+      const gone = !this.#mayHaveStartJob && known.length > 0 && empty.every((is) => is);
       if (!(error instanceof DbusError) || !gone) return failure(error);
       // nothing is left, and with Restart=no nothing comes back, with or without systemd
       this.#context.log.warn(`${this.#unit}: killed without systemd: ${error.message}`);
@@ -454,7 +458,8 @@ export class ServiceResource implements Resource {
         return isDown(now.active) && !now.job;
       }, signal);
     }
-    const { active, sub } = await this.#systemd.activity(this.#unit);
+    const { active, sub, job } = await this.#systemd.activity(this.#unit);
+    this.#mayHaveStartJob &&= job;
     for (const cgroup of cgroups)
       if (!(await cgroup.waitEmpty(LEFTOVER_GRACE_MS, signal)))
         return fail(`${namesOf([cgroup])} does not end after SIGKILL`);

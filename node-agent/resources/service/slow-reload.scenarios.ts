@@ -19,7 +19,7 @@ import {
   systemctl,
 } from '../testing/service.ts';
 import { SLOW_GENERATOR, slowGeneratorCommand } from '../testing/slow-generator.ts';
-import type { ServiceResource } from './service.ts';
+import { releaseUnits, type ServiceResource } from './service.ts';
 
 /** Runs `during` while systemd reloads for so long. */
 async function whileReloading(seconds: number, during: () => Promise<unknown>): Promise<void> {
@@ -68,11 +68,14 @@ export const slowReloadScenarios: Readonly<Record<string, () => Promise<string |
       return undefined;
     },
 
-  'a slow daemon-reload: a new configuration refuses only a unit that was not accepted before': async () => {
+  'a slow daemon-reload: a new configuration refuses only a unit that is new, or was released': async () => {
     const [{ unit, resource }, added] = [await started(SLEEP), install(SLEEP)];
+    const released = install(SLEEP);
+    await service(released);
+    await releaseUnits(new Set([unit]));
     await whileReloading(15, async () => {
-      const [, problem] = await Promise.all([service(unit), problemOf(added)]);
-      assert.match(problem, /not answered|does not answer/);
+      const [, ...problems] = await Promise.all([service(unit), problemOf(added), problemOf(released)]);
+      for (const problem of problems) assert.match(problem, /not answered|does not answer/);
     });
     assert.deepEqual(await resource.stop(signal()), { ok: true });
     return undefined;
