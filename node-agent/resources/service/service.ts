@@ -25,7 +25,7 @@ import type {
   ResourceContext,
 } from '../resource.ts';
 import { couldNotLook, fail, failedProbe, failure, timesWith } from '../resource.ts';
-import { dropInInForce, dropInText, giveUnitsBack, writeDropIn } from './drop-in.ts';
+import { dropInInForce, dropInText, giveUnitsBack, unitsWithDropIn, writeDropIn } from './drop-in.ts';
 import { type Failure, mayHaveSaidWhy, progressOf, whyDown, whyNotActive } from './end.ts';
 import { type Patience, patienceOf, patiently } from './patience.ts';
 import { isAloneIn, strayOf } from './session.ts';
@@ -52,7 +52,7 @@ const SIGKILL = 9;
 const NO_ANSWER = 'systemd did not answer in time';
 
 const sharedSystemd = new Systemd();
-/** The settings of each unit that was accepted and has its drop-in, unless it has been refused or released since. */
+/** The settings of each unit that was accepted, unless it has been refused since. */
 const acceptedUnits = new Map<string, UnitState>();
 
 const lifeOf = ({ up }: Activity) => (up === undefined ? {} : { life: up });
@@ -64,7 +64,6 @@ export function unitFiles(): Promise<string[]> {
 
 /** @returns whether every unit that is not kept has been given back. */
 export function releaseUnits(kept: ReadonlySet<string>, systemd = sharedSystemd): Promise<boolean> {
-  for (const unit of acceptedUnits.keys()) if (!kept.has(unit)) acceptedUnits.delete(unit);
   return giveUnitsBack(kept, systemd);
 }
 
@@ -85,7 +84,9 @@ export class ServiceResource implements Resource {
   #progress = '';
   /** The last probe that systemd answered, or the result of a start since. A stop clears it. */
   #lastProbe: Probe | undefined;
-  /** An empty cgroup does not show a queued job. */
+  /** RemainAfterExit= and ExecStop=: the unit may be active with an empty cgroup. */
+  readonly #mayLast: boolean;
+  /** systemd may have a start job queued for the unit, which an empty cgroup does not show. */
   #mayHaveStartJob = false;
   outside = false;
   /** Every cgroup where its processes were or may be, by path. */
@@ -114,6 +115,7 @@ export class ServiceResource implements Resource {
     this.#patience = { start: patience('start'), stop: patience('stop') };
     const populated = this.#cgroupsOf(state).some((cgroup) => cgroup.populated());
     this.#lasts = lastsWithoutProcesses(state, populated);
+    this.#mayLast = lastsWithoutProcesses({ ...state, active: 'active' }, false);
   }
 
   /**
@@ -146,13 +148,14 @@ export class ServiceResource implements Resource {
         if (context.everywhere === true) reloaded.catch(() => undefined);
         else await reloaded;
       }
-      // whether it is active will be outdated when this is used
+      // only the settings are kept: the unit may have stopped by the time they are used
       acceptedUnits.set(unit, { ...state, active: 'inactive' });
       return resource;
     } catch (error) {
       // a refusal would stop the group where it runs; a start checks the unit again
       const accepted = systemd.mayBeReloading(error) ? acceptedUnits.get(unit) : undefined;
-      if (accepted !== undefined) return new ServiceResource(declaration, context, systemd, accepted);
+      if (accepted !== undefined && unitsWithDropIn().includes(unit))
+        return new ServiceResource(declaration, context, systemd, accepted);
       return { problem: `service ${unit}: ${textOf(error)}` };
     }
   }
@@ -403,8 +406,8 @@ export class ServiceResource implements Resource {
   async forceStop(signal: AbortSignal, letGo?: LetGo): Promise<Outcome> {
     this.#lastProbe = undefined;
     if (this.#lasts) return this.#finish(signal, letGo).catch(failure);
+    const processes = [...this.#cgroups.values()].some((cgroup) => cgroup.populated());
     try {
-      const processes = [...this.#cgroups.values()].some((cgroup) => cgroup.populated());
       for (const cgroup of this.#cgroups.values()) cgroup.killNow();
       const state = await Promise.race([this.#systemd.unit(this.#unit), aborted(signal)]);
       if (state === undefined) return fail(NO_ANSWER);
@@ -413,7 +416,8 @@ export class ServiceResource implements Resource {
     } catch (error) {
       const known = [...this.#cgroups.values()];
       const empty = await Promise.all(known.map((cgroup) => cgroup.waitEmpty(LEFTOVER_GRACE_MS, signal)));
-      const gone = !this.#mayHaveStartJob && known.length > 0 && empty.every((is) => is);
+      const needsSystemd = this.#mayHaveStartJob || (this.#mayLast && !processes);
+      const gone = !needsSystemd && known.length > 0 && empty.every((is) => is);
       if (!(error instanceof DbusError) || !gone) return failure(error);
       // nothing is left, and with Restart=no nothing comes back, with or without systemd
       this.#context.log.warn(`${this.#unit}: killed without systemd: ${error.message}`);

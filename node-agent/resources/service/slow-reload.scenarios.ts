@@ -81,19 +81,25 @@ export const slowReloadScenarios: Readonly<Record<string, () => Promise<string |
     return undefined;
   },
 
-  'a slow daemon-reload: a forced stop does not succeed while a start job may be queued': async () => {
-    const slow = install('Type=oneshot\nExecStart=/bin/sleep 1000');
-    const unit = install(`${SLEEP}\n[Unit]\nWants=${slow}\nAfter=${slow}`);
-    const resource = await service(unit);
-    const calledOff = new AbortController();
-    const starting = resource.start(calledOff.signal);
-    await until('the start job to be queued', () => property(unit, 'Job') !== '');
-    calledOff.abort();
-    await refusedWith(starting, /called off/);
-    await whileReloading(15, () => refusedWith(resource.forceStop(signal()), /not answered/));
-    assert.deepEqual(await resource.forceStop(signal()), { ok: true });
-    assert.equal(property(unit, 'Job'), '');
-    systemctl('stop', slow);
-    return undefined;
-  },
+  'a slow daemon-reload: a forced stop does not succeed while a start job or ExecStop= may be outstanding':
+    async () => {
+      const slow = install('Type=oneshot\nExecStart=/bin/sleep 1000');
+      const unit = install(`${SLEEP}\n[Unit]\nWants=${slow}\nAfter=${slow}`);
+      const resource = await service(unit);
+      const calledOff = new AbortController();
+      const starting = resource.start(calledOff.signal);
+      await until('the start job to be queued', () => property(unit, 'Job') !== '');
+      calledOff.abort();
+      await refusedWith(starting, /called off/);
+      const remaining = await started('RemainAfterExit=yes\nExecStart=/bin/true\nExecStop=/bin/true');
+      await until('its process to end', () => property(remaining.unit, 'SubState') === 'exited');
+      const both = [resource, remaining.resource];
+      await whileReloading(15, () =>
+        Promise.all(both.map((one) => refusedWith(one.forceStop(signal()), /not answered/))),
+      );
+      for (const one of both) assert.deepEqual(await one.forceStop(signal()), { ok: true });
+      assert.equal(property(unit, 'Job'), '');
+      systemctl('stop', slow);
+      return undefined;
+    },
 };
