@@ -6,7 +6,6 @@ import {
   aborted,
   type Cgroup,
   cgroupAt,
-  controlGroupOf,
   DbusError,
   Systemd,
   textOf,
@@ -28,9 +27,10 @@ import { couldNotLook, fail, failedProbe, failure, timesWith } from '../resource
 import { dropInInForce, dropInText, giveUnitsBack, unitsWithDropIn, writeDropIn } from './drop-in.ts';
 import { type Failure, mayHaveSaidWhy, progressOf, whyDown, whyNotActive } from './end.ts';
 import { type Patience, patienceOf, patiently } from './patience.ts';
-import { isAloneIn, strayOf } from './session.ts';
+import { isAloneIn } from './session.ts';
 import { probableStarter, serviceTrouble, startersOf } from './starters.ts';
 import { isDown, isEndingByItself, isSettled, isUp, lastsWithoutProcesses, leftBehind } from './state.ts';
+import { UnitCgroups } from './unit-cgroups.ts';
 import { killAll, namesOf, UnitControl } from './unit-control.ts';
 import { printedBy, wordsOf } from './words.ts';
 
@@ -80,6 +80,7 @@ export class ServiceResource implements Resource {
   readonly #context: ResourceContext;
   readonly #systemd: Systemd;
   readonly #control: UnitControl;
+  readonly #cgroups: UnitCgroups;
   readonly #patience: Readonly<Record<'start' | 'stop', Patience>>;
   #progress = '';
   /** The last probe that systemd answered, or the result of a start since. A stop clears it. */
@@ -89,14 +90,8 @@ export class ServiceResource implements Resource {
   /** systemd may have a start job queued for the unit, which an empty cgroup does not show. */
   #mayHaveStartJob = false;
   outside = false;
-  /** Every cgroup where its processes were or may be, by path. */
-  readonly #cgroups = new Map<string, Cgroup>();
   /** What it has set up lasts without a process (oneshot). Only its own stop commands remove that, so they are not killed. */
   #lasts: boolean;
-  /** Paths of the cgroups that the guard was told of. */
-  #told: readonly string[] = [];
-  /** Paths of cgroups that are login sessions opened by its main process, until they end. */
-  readonly #sessions = new Set<string>();
 
   private constructor(
     declaration: DeclarationOf<'service'>,
@@ -113,8 +108,9 @@ export class ServiceResource implements Resource {
     this.#control = new UnitControl(systemd, this.#unit);
     const patience = (what: 'start' | 'stop') => patienceOf(what, declaration.times, state);
     this.#patience = { start: patience('start'), stop: patience('stop') };
-    const populated = this.#cgroupsOf(state).some((cgroup) => cgroup.populated());
-    this.#lasts = lastsWithoutProcesses(state, populated);
+    this.#cgroups = new UnitCgroups(this.#unit);
+    this.#cgroups.update(state);
+    this.#lasts = lastsWithoutProcesses(state, this.#cgroups.populated());
     this.#mayLast = lastsWithoutProcesses({ ...state, active: 'active' }, false);
   }
 
@@ -162,14 +158,8 @@ export class ServiceResource implements Resource {
 
   /** The unit's cgroup. While it does not run: the one that systemd will give it. */
   async holdings(): Promise<readonly Holding[]> {
-    this.#told = this.#cgroupsOf(await this.#systemd.unit(this.#unit)).map(({ path }) => path);
-    // an ended session is named once more, so that the guard forgets it: the next one of that name is somebody else's
-    for (const path of this.#sessions)
-      if (this.#cgroups.get(path)?.populated() !== true) {
-        this.#cgroups.delete(path);
-        this.#sessions.delete(path);
-      }
-    return this.#told.map((path) => ({ kind: 'cgroup', path }));
+    const state = await this.#systemd.unit(this.#unit);
+    return this.#cgroups.handToGuard(state).map((path) => ({ kind: 'cgroup', path }));
   }
 
   async probe(options: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
@@ -179,7 +169,7 @@ export class ServiceResource implements Resource {
     } catch (error) {
       // a daemon-reload is no failure of the unit: the last result holds unless its cgroups contradict it
       const last = this.#lastProbe;
-      const runs = this.outside || [...this.#cgroups.values()].some((cgroup) => cgroup.populated());
+      const runs = this.outside || this.#cgroups.populated();
       if (!options.recurring || last?.state !== 'running' || !runs || !this.#systemd.mayBeReloading(error))
         return couldNotLook(error);
       this.#context.log.warn(`${this.#unit}: still counts as running; systemd may be reloading: ${textOf(error)}`);
@@ -203,7 +193,7 @@ export class ServiceResource implements Resource {
       if (!recurring) return { state: 'running', note: `systemd: ${active} (${sub})` };
       return failedProbe(`it does not get out of state ${active} (${sub})`);
     }
-    const left = this.#cgroupsOf(state).filter((cgroup) => cgroup.populated());
+    const left = this.#cgroups.update(state).filter((cgroup) => cgroup.populated());
     if (left.length > 0) return failedProbe(`systemd says ${active}, but it has processes: ${namesOf(left)}`);
     const behind = recurring || !this.#lasts ? undefined : leftBehind(this.#unit, state);
     if (behind !== undefined) return failedProbe(behind);
@@ -248,35 +238,25 @@ export class ServiceResource implements Resource {
 
   inherit(before: Resource): void {
     if (!(before instanceof ServiceResource)) return;
-    for (const [path, cgroup] of before.#cgroups) this.#cgroups.set(path, cgroup);
-    for (const path of before.#sessions) this.#sessions.add(path);
+    this.#cgroups.inherit(before.#cgroups);
     this.#lasts = before.#lasts;
   }
 
   /** For a unit that runs: whether the guard can reach its processes. If its cgroup is empty, its main process may be in another one. */
   async #inReach(): Promise<Probe> {
-    this.outside = runsOutside(this.#cgroups.values());
-    const own = [...this.#cgroups.values()].filter(({ path }) => !this.#sessions.has(path));
-    if (own.some((cgroup) => cgroup.populated())) return { state: 'running' };
+    this.outside = runsOutside(this.#cgroups.known);
+    if (this.#cgroups.populatedOutsideSessions()) return { state: 'running' };
     const state = await this.#systemd.unit(this.#unit);
-    const stray = this.#strayOf(state);
+    const stray = this.#cgroups.stray(state);
     if (stray === undefined) return { state: 'running' };
     if (!(await isAloneIn(stray.path, state.mainPid)))
       return {
         state: 'running',
         note: `it runs in ${stray.path}, which may not be its alone: the guard cannot take it away; let the unit have User= instead of su`,
       };
-    this.#sessions.add(stray.path);
-    this.#cgroups.set(stray.path, stray);
+    this.#cgroups.addSession(stray);
     this.outside = false;
     return { state: 'running', holdsMore: true };
-  }
-
-  /** The cgroup of its main process, if that is not a known one. */
-  #strayOf(state: UnitState): Cgroup | undefined {
-    const stray = strayOf(state);
-    const cgroup = stray === undefined ? undefined : cgroupAt(stray);
-    return cgroup === undefined || this.#sessions.has(cgroup.path) ? undefined : cgroup;
   }
 
   async obstacle(): Promise<Obstacle | undefined> {
@@ -307,7 +287,7 @@ export class ServiceResource implements Resource {
     }
     if (isUp(state.active)) return this.#inItsPlace(state);
     if (signal.aborted) return fail('the start was called off');
-    const unguarded = this.#unguarded(state);
+    const unguarded = this.#cgroups.unguarded(state);
     if (unguarded !== undefined)
       return fail(`it would run in ${unguarded}, which the guard does not hold (its Slice= has changed)`);
     await this.#systemd.resetFailed(this.#unit);
@@ -336,20 +316,13 @@ export class ServiceResource implements Resource {
 
   /** Fails if the unit runs in a cgroup that the guard does not hold, where it could not kill it. */
   #inItsPlace(state: UnitState): Outcome {
-    const unguarded = this.#unguarded(state);
-    this.outside = runsOutside(this.#cgroups.values());
+    const unguarded = this.#cgroups.unguarded(state);
+    this.outside = runsOutside(this.#cgroups.known);
     this.#lastProbe = { state: 'running', ...lifeOf(state) };
     if (unguarded === undefined) return { ok: true };
     return fail(
       `it runs in ${unguarded}, which the guard does not hold (its Slice= has changed); it has to be started again`,
     );
-  }
-
-  /** The path of a cgroup of the unit that the guard does not hold, if it holds any. */
-  #unguarded(state: UnitState): string | undefined {
-    const paths = this.#cgroupsOf(state).map(({ path }) => path);
-    if (this.#told.length === 0) return undefined;
-    return paths.find((path) => !this.#told.includes(path) && !this.#sessions.has(path));
   }
 
   stop(signal: AbortSignal, letGo?: LetGo): Promise<Outcome> {
@@ -358,7 +331,7 @@ export class ServiceResource implements Resource {
 
   async #stop(signal: AbortSignal, letGo?: LetGo): Promise<Outcome> {
     const before = await this.#systemd.unit(this.#unit);
-    const cgroups = this.#cgroupsOf(before);
+    const cgroups = this.#cgroups.update(before);
     if (this.#lastsNow(before, cgroups)) await letGo?.();
     if (!isDown(before.active) || before.job) {
       await (this.#lasts ? this.#control.beginStop(signal) : this.#control.stop());
@@ -406,15 +379,15 @@ export class ServiceResource implements Resource {
   async forceStop(signal: AbortSignal, letGo?: LetGo): Promise<Outcome> {
     this.#lastProbe = undefined;
     if (this.#lasts) return this.#finish(signal, letGo).catch(failure);
-    const processes = [...this.#cgroups.values()].some((cgroup) => cgroup.populated());
+    const processes = this.#cgroups.populated();
     try {
-      for (const cgroup of this.#cgroups.values()) cgroup.killNow();
+      for (const cgroup of this.#cgroups.known) cgroup.killNow();
       const state = await Promise.race([this.#systemd.unit(this.#unit), aborted(signal)]);
       if (state === undefined) return fail(NO_ANSWER);
-      if (!processes && this.#lastsNow(state, this.#cgroupsOf(state))) return await this.#finish(signal, letGo);
+      if (!processes && this.#lastsNow(state, this.#cgroups.update(state))) return await this.#finish(signal, letGo);
       return (await Promise.race([this.#force(state, signal), aborted(signal)])) ?? fail(NO_ANSWER);
     } catch (error) {
-      const known = [...this.#cgroups.values()];
+      const { known } = this.#cgroups;
       const empty = await Promise.all(known.map((cgroup) => cgroup.waitEmpty(LEFTOVER_GRACE_MS, signal)));
       const needsSystemd = this.#mayHaveStartJob || (this.#mayLast && !processes);
       const gone = !needsSystemd && known.length > 0 && empty.every((is) => is);
@@ -431,7 +404,7 @@ export class ServiceResource implements Resource {
   async #finish(signal: AbortSignal, letGo?: LetGo): Promise<Outcome> {
     const state = await Promise.race([this.#systemd.unit(this.#unit), aborted(signal)]);
     if (state === undefined) return fail(NO_ANSWER);
-    const cgroups = this.#cgroupsOf(state);
+    const cgroups = this.#cgroups.update(state);
     if (state.active !== 'deactivating') {
       const left = await killAll(cgroups, signal);
       if (left !== undefined) return fail(`${namesOf([left])} does not end after SIGKILL`);
@@ -446,7 +419,7 @@ export class ServiceResource implements Resource {
   }
 
   async #force(state: UnitState, signal: AbortSignal): Promise<Outcome> {
-    const cgroups = this.#cgroupsOf(state);
+    const cgroups = this.#cgroups.update(state);
     for (const cgroup of cgroups) cgroup.killNow();
     if (!isDown(state.active) || state.job) {
       // What hangs in the kernel, as on a disk of DRBD that is frozen, the next agent may be the one to free. By the drop-in's `Before=` a stop of
@@ -498,12 +471,12 @@ export class ServiceResource implements Resource {
   /** A main process may open a login session just after its start; the guard has to be told of the new cgroup at once. */
   #watchLeaving(changed: (what: string) => void): () => void {
     const emptied = async () => {
-      if (this.#strayOf(await this.#systemd.unit(this.#unit)) !== undefined)
+      if (this.#cgroups.stray(await this.#systemd.unit(this.#unit)) !== undefined)
         changed('its main process has left its control group');
     };
     // without an answer the next monitor finds it
     const look = () => void emptied().catch(() => undefined);
-    const [cgroup] = this.#cgroups.values();
+    const [cgroup] = this.#cgroups.known;
     if (cgroup?.populated() !== true) look();
     return cgroup !== undefined && existsSync(cgroup.path) ? cgroup.watchEmpty(look) : () => undefined;
   }
@@ -515,15 +488,5 @@ export class ServiceResource implements Resource {
 
   #inForce(state: UnitState): boolean {
     return dropInInForce(this.#unit, this.#declared, state);
-  }
-
-  /** All known cgroups, with the present one and the one that systemd would use. */
-  #cgroupsOf(state: UnitState): Cgroup[] {
-    const expected = state.slice === '' ? '' : controlGroupOf(state.slice, this.#unit);
-    for (const path of new Set([state.controlGroup, expected])) {
-      const cgroup = path === '' ? undefined : cgroupAt(path);
-      if (cgroup !== undefined) this.#cgroups.set(cgroup.path, this.#cgroups.get(cgroup.path) ?? cgroup);
-    }
-    return [...this.#cgroups.values()];
   }
 }
