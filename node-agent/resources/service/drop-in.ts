@@ -3,7 +3,16 @@
  * as the configuration names the unit, not only while the unit runs, so that a takeover needs no daemon-reload, and `Restart=` is off
  * whoever started it.
  */
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmdirSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import type { DeclaredTimes } from '../../../schemas/resources/index.ts';
 import { type Systemd, tolerating, type UnitState } from '../../system/index.ts';
@@ -55,12 +64,16 @@ export function dropInInForce(unit: string, declared: DeclaredTimes, state: Unit
   );
 }
 
+export function hasDropIn(unit: string, root = RUN_UNITS): boolean {
+  return existsSync(join(root, `${unit}.d`, FILE));
+}
+
 /** Units that have a drop-in of Holdfast's. */
 export function unitsWithDropIn(root = RUN_UNITS): string[] {
   return tolerating(['ENOENT'], () => readdirSync(root), [])
     .filter((name) => name.endsWith('.service.d'))
-    .filter((directory) => readdirSync(join(root, directory)).includes(FILE))
-    .map((directory) => directory.slice(0, -'.d'.length));
+    .map((directory) => directory.slice(0, -'.d'.length))
+    .filter((unit) => hasDropIn(unit, root));
 }
 
 export function removeDropIn(unit: string, root = RUN_UNITS): void {

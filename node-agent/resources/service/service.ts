@@ -24,7 +24,7 @@ import type {
   ResourceContext,
 } from '../resource.ts';
 import { couldNotLook, fail, failedProbe, failure, timesWith } from '../resource.ts';
-import { dropInInForce, dropInText, giveUnitsBack, unitsWithDropIn, writeDropIn } from './drop-in.ts';
+import { dropInInForce, dropInText, giveUnitsBack, hasDropIn, writeDropIn } from './drop-in.ts';
 import { type Failure, mayHaveSaidWhy, progressOf, whyDown, whyNotActive } from './end.ts';
 import { type Patience, patienceOf, patiently } from './patience.ts';
 import { isAloneIn } from './session.ts';
@@ -150,7 +150,7 @@ export class ServiceResource implements Resource {
     } catch (error) {
       // a refusal would stop the group where it runs; a start checks the unit again
       const accepted = systemd.mayBeReloading(error) ? acceptedUnits.get(unit) : undefined;
-      if (accepted !== undefined && unitsWithDropIn().includes(unit))
+      if (accepted !== undefined && hasDropIn(unit))
         return new ServiceResource(declaration, context, systemd, accepted);
       return { problem: `service ${unit}: ${textOf(error)}` };
     }
@@ -389,7 +389,7 @@ export class ServiceResource implements Resource {
     } catch (error) {
       const { known } = this.#cgroups;
       const empty = await Promise.all(known.map((cgroup) => cgroup.waitEmpty(LEFTOVER_GRACE_MS, signal)));
-      const needsSystemd = this.#mayHaveStartJob || (this.#mayLast && !processes);
+      const needsSystemd = this.#mayHaveStartJob || this.outside || (this.#mayLast && !processes);
       const gone = !needsSystemd && known.length > 0 && empty.every((is) => is);
       if (!(error instanceof DbusError) || !gone) return failure(error);
       // nothing is left, and with Restart=no nothing comes back, with or without systemd

@@ -1,9 +1,9 @@
 /** Units during a daemon-reload that outlasts the time-out of a call. */
 import assert from 'node:assert/strict';
 import { execFile, execSync, spawnSync } from 'node:child_process';
-import { rmSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { promisify } from 'node:util';
-import { Systemd } from '../../system/index.ts';
+import { cgroupAt, Systemd } from '../../system/index.ts';
 import { until } from '../../system/testing/system.ts';
 import type { Probe } from '../resource.ts';
 import {
@@ -81,7 +81,7 @@ export const slowReloadScenarios: Readonly<Record<string, () => Promise<string |
     return undefined;
   },
 
-  'a slow daemon-reload: a forced stop does not succeed while a start job or ExecStop= may be outstanding':
+  'a slow daemon-reload: a forced stop fails for a queued start job, ExecStop= or a process in another cgroup':
     async () => {
       const slow = install('Type=oneshot\nExecStart=/bin/sleep 1000');
       const unit = install(`${SLEEP}\n[Unit]\nWants=${slow}\nAfter=${slow}`);
@@ -93,11 +93,16 @@ export const slowReloadScenarios: Readonly<Record<string, () => Promise<string |
       await refusedWith(starting, /called off/);
       const remaining = await started('RemainAfterExit=yes\nExecStart=/bin/true\nExecStop=/bin/true');
       await until('its process to end', () => property(remaining.unit, 'SubState') === 'exited');
-      const both = [resource, remaining.resource];
+      const moved = await started(SLEEP);
+      const foreign = cgroupAt('/foreign')?.path ?? assert.fail('no cgroup v2');
+      mkdirSync(foreign);
+      writeFileSync(`${foreign}/cgroup.procs`, property(moved.unit, 'MainPID'));
+      assert.equal((await monitor(moved.resource)).state, 'running');
+      const all = [resource, remaining.resource, moved.resource];
       await whileReloading(15, () =>
-        Promise.all(both.map((one) => refusedWith(one.forceStop(signal()), /not answered/))),
+        Promise.all(all.map((one) => refusedWith(one.forceStop(signal()), /not answered/))),
       );
-      for (const one of both) assert.deepEqual(await one.forceStop(signal()), { ok: true });
+      for (const one of all) assert.deepEqual(await one.forceStop(signal()), { ok: true });
       assert.equal(property(unit, 'Job'), '');
       systemctl('stop', slow);
       return undefined;
