@@ -87,8 +87,8 @@ export class ServiceResource implements Resource {
   #lastProbe: Probe | undefined;
   /** RemainAfterExit= and ExecStop=: the unit may be active with an empty cgroup. */
   readonly #mayLast: boolean;
-  /** systemd may have a start job queued for the unit, which an empty cgroup does not show. */
-  #mayHaveStartJob = false;
+  /** Empty cgroups would not prove a stop: a start job may be queued, or a container may outlive its client. */
+  #needsConfirmation = false;
   outside = false;
   /** What it has set up lasts without a process (oneshot). Only its own stop commands remove that, so they are not killed. */
   #lasts: boolean;
@@ -240,6 +240,7 @@ export class ServiceResource implements Resource {
     if (!(before instanceof ServiceResource)) return;
     this.#cgroups.inherit(before.#cgroups);
     this.#lasts = before.#lasts;
+    this.#needsConfirmation = before.#needsConfirmation || before.outside;
   }
 
   /** For a unit that runs: whether the guard can reach its processes. If its cgroup is empty, its main process may be in another one. */
@@ -291,7 +292,7 @@ export class ServiceResource implements Resource {
     if (unguarded !== undefined)
       return fail(`it would run in ${unguarded}, which the guard does not hold (its Slice= has changed)`);
     await this.#systemd.resetFailed(this.#unit);
-    this.#mayHaveStartJob = true;
+    this.#needsConfirmation = true;
     const { ended } = await this.#systemd.enqueue('StartUnit', this.#unit);
     const result = await Promise.race([ended, aborted(signal)]);
     state = await this.#systemd.unit(this.#unit);
@@ -299,7 +300,7 @@ export class ServiceResource implements Resource {
       await this.#control.until(isSettled, signal);
       state = await this.#systemd.unit(this.#unit);
     }
-    this.#mayHaveStartJob = state.job;
+    this.#needsConfirmation = state.job;
     // the caller stops it next; or the agent ends, and leaves a recovering database to the next one
     if (calledOff.aborted) return fail('the start was called off');
     if (signal.aborted) {
@@ -339,7 +340,7 @@ export class ServiceResource implements Resource {
       await this.#control.until((state) => isDown(state.active) && !state.job, signal);
     }
     const { active, sub, job } = await this.#systemd.activity(this.#unit);
-    this.#mayHaveStartJob &&= job;
+    this.#needsConfirmation &&= job || !isDown(active);
     if (!isDown(active)) return fail(`it does not stop: systemd says ${active} (${sub})`);
     for (const cgroup of cgroups) {
       if (await cgroup.waitEmpty(LEFTOVER_GRACE_MS, signal)) continue;
@@ -380,6 +381,7 @@ export class ServiceResource implements Resource {
     this.#lastProbe = undefined;
     if (this.#lasts) return this.#finish(signal, letGo).catch(failure);
     const processes = this.#cgroups.populated();
+    this.#needsConfirmation ||= processes && runsOutside(this.#cgroups.known);
     try {
       for (const cgroup of this.#cgroups.known) cgroup.killNow();
       const state = await Promise.race([this.#systemd.unit(this.#unit), aborted(signal)]);
@@ -389,7 +391,7 @@ export class ServiceResource implements Resource {
     } catch (error) {
       const { known } = this.#cgroups;
       const empty = await Promise.all(known.map((cgroup) => cgroup.waitEmpty(LEFTOVER_GRACE_MS, signal)));
-      const needsSystemd = this.#mayHaveStartJob || this.outside || (this.#mayLast && !processes);
+      const needsSystemd = this.#needsConfirmation || this.outside || (this.#mayLast && !processes);
       const gone = !needsSystemd && known.length > 0 && empty.every((is) => is);
       if (!(error instanceof DbusError) || !gone) return failure(error);
       // nothing is left, and with Restart=no nothing comes back, with or without systemd
@@ -436,7 +438,7 @@ export class ServiceResource implements Resource {
       }, signal);
     }
     const { active, sub, job } = await this.#systemd.activity(this.#unit);
-    this.#mayHaveStartJob &&= job;
+    this.#needsConfirmation &&= job || !isDown(active);
     for (const cgroup of cgroups)
       if (!(await cgroup.waitEmpty(LEFTOVER_GRACE_MS, signal)))
         return fail(`${namesOf([cgroup])} does not end after SIGKILL`);

@@ -1,7 +1,7 @@
 /** Units during a daemon-reload that outlasts the time-out of a call. */
 import assert from 'node:assert/strict';
 import { execFile, execSync, spawnSync } from 'node:child_process';
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { cgroupAt, Systemd } from '../../system/index.ts';
 import { until } from '../../system/testing/system.ts';
@@ -81,30 +81,33 @@ export const slowReloadScenarios: Readonly<Record<string, () => Promise<string |
     return undefined;
   },
 
-  'a slow daemon-reload: a forced stop fails for a queued start job, ExecStop= or a process in another cgroup':
-    async () => {
-      const slow = install('Type=oneshot\nExecStart=/bin/sleep 1000');
-      const unit = install(`${SLEEP}\n[Unit]\nWants=${slow}\nAfter=${slow}`);
-      const resource = await service(unit);
-      const calledOff = new AbortController();
-      const starting = resource.start(calledOff.signal);
-      await until('the start job to be queued', () => property(unit, 'Job') !== '');
-      calledOff.abort();
-      await refusedWith(starting, /called off/);
-      const remaining = await started('RemainAfterExit=yes\nExecStart=/bin/true\nExecStop=/bin/true');
-      await until('its process to end', () => property(remaining.unit, 'SubState') === 'exited');
-      const moved = await started(SLEEP);
-      const foreign = cgroupAt('/foreign')?.path ?? assert.fail('no cgroup v2');
-      mkdirSync(foreign);
-      writeFileSync(`${foreign}/cgroup.procs`, property(moved.unit, 'MainPID'));
-      assert.equal((await monitor(moved.resource)).state, 'running');
-      const all = [resource, remaining.resource, moved.resource];
-      await whileReloading(15, () =>
-        Promise.all(all.map((one) => refusedWith(one.forceStop(signal()), /not answered/))),
-      );
-      for (const one of all) assert.deepEqual(await one.forceStop(signal()), { ok: true });
-      assert.equal(property(unit, 'Job'), '');
-      systemctl('stop', slow);
-      return undefined;
-    },
+  'a slow daemon-reload: a forced stop fails where empty cgroups do not prove a stop': async () => {
+    const slow = install('Type=oneshot\nExecStart=/bin/sleep 1000');
+    const unit = install(`${SLEEP}\n[Unit]\nWants=${slow}\nAfter=${slow}`);
+    const resource = await service(unit);
+    const calledOff = new AbortController();
+    const starting = resource.start(calledOff.signal);
+    await until('the start job to be queued', () => property(unit, 'Job') !== '');
+    calledOff.abort();
+    await refusedWith(starting, /called off/);
+    const remaining = await started('RemainAfterExit=yes\nExecStart=/bin/true\nExecStop=/bin/true');
+    await until('its process to end', () => property(remaining.unit, 'SubState') === 'exited');
+    const moved = await started(SLEEP);
+    const foreign = cgroupAt('/foreign')?.path ?? assert.fail('no cgroup v2');
+    mkdirSync(foreign);
+    writeFileSync(`${foreign}/cgroup.procs`, property(moved.unit, 'MainPID'));
+    assert.equal((await monitor(moved.resource)).state, 'running');
+    const heir = await service(moved.unit);
+    heir.inherit(moved.resource);
+    copyFileSync('/bin/sleep', '/run/docker-compose');
+    const container = install('Type=exec\nExecStart=/run/docker-compose 1000');
+    const neverProbed = await service(container);
+    systemctl('start', container);
+    const all = [resource, remaining.resource, moved.resource, heir, neverProbed];
+    await whileReloading(15, () => Promise.all(all.map((one) => refusedWith(one.forceStop(signal()), /not answered/))));
+    for (const one of all) assert.deepEqual(await one.forceStop(signal()), { ok: true });
+    assert.equal(property(unit, 'Job'), '');
+    systemctl('stop', slow);
+    return undefined;
+  },
 };
