@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { type Cgroup, Cgroups, cgroupName, findCgroup2Mount, ownCgroup } from './cgroup.ts';
@@ -66,6 +66,16 @@ test('cgroups', { skip: noCgroups() }, async (t) => {
     assert.deepEqual(pids.filter(isAlive), []);
     assert.ok(group.remove());
     assert.ok(!existsSync(group.path));
+  });
+
+  await t.test('processes are listed although a threaded child cgroup has no list', async () => {
+    const cgroup = tree.group('threaded').resource('r');
+    await populate(cgroup);
+    mkdirSync(join(cgroup.path, 'threads'));
+    writeFileSync(join(cgroup.path, 'threads', 'cgroup.type'), 'threaded');
+    assert.ok(cgroup.consistsOf(new Set(['sh', 'sleep'])));
+    assert.ok(!cgroup.consistsOf(new Set(['docker'])));
+    assert.ok(await cgroup.kill());
   });
 
   await t.test('a kernel without cgroup.kill has them killed one by one', async () => {

@@ -295,7 +295,8 @@ function subgroups(path: string): string[] {
 }
 
 function processesBelow(path: string): number[] {
-  const listed = tolerating(GONE, () => readFileSync(join(path, 'cgroup.procs'), 'utf8'), '');
+  // a threaded cgroup has no list: its processes are in that of its parent
+  const listed = tolerating([...GONE, 'ENOTSUP'], () => readFileSync(join(path, 'cgroup.procs'), 'utf8'), '');
   const own = listed
     .split('\n')
     .map(Number)
