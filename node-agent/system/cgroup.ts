@@ -295,7 +295,7 @@ function subgroups(path: string): string[] {
 }
 
 function processesBelow(path: string): number[] {
-  // a threaded cgroup has no list: its processes are in that of its parent
+  // cgroup.procs of a threaded cgroup is unreadable; its threaded domain lists the processes
   const listed = tolerating([...GONE, 'ENOTSUP'], () => readFileSync(join(path, 'cgroup.procs'), 'utf8'), '');
   const own = listed
     .split('\n')
