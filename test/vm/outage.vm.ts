@@ -2,12 +2,10 @@
 import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict';
 import { monotonicMs, until } from '../lab/index.ts';
 import { GROUP, type VmCluster } from './cluster/cluster.ts';
+import { WATCHED_MS } from './cluster/lease.ts';
 import type { Stage } from './cluster/play.ts';
 import { scenario } from './cluster/scenario.ts';
 import type { Machine } from './machines/machine.ts';
-
-/** Longer than a takeover takes on a healthy cluster. */
-const WATCHED_MS = 25_000;
 
 const GUARD_STATE = `perl -MIO::Socket::UNIX -e '$s = IO::Socket::UNIX->new("/var/lib/holdfast/guard.sock"); print $s "state\\n"; while (<$s>) { print; last if /^end$/ }'`;
 

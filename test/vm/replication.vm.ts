@@ -2,13 +2,11 @@
 import { deepEqual, equal, notEqual, ok } from 'node:assert/strict';
 import { monotonicMs, until } from '../lab/index.ts';
 import { GROUP } from './cluster/cluster.ts';
+import { WATCHED_MS } from './cluster/lease.ts';
 import type { Stage } from './cluster/play.ts';
 import { scenario } from './cluster/scenario.ts';
 import type { Machine } from './machines/machine.ts';
 import { linkNames } from './machines/network.ts';
-
-/** Longer than a takeover takes on a healthy cluster. */
-const WATCHED_MS = 25_000;
 
 /** Asserts that a node without complete data does not get the group, for as long as a takeover would take. */
 async function notTakenOver({ say, cluster, other }: Stage): Promise<void> {

@@ -10,7 +10,8 @@ import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { LOAD_SOFTDOG } from '../../node-agent/leases/reset-choice.ts';
 import { until } from '../lab/index.ts';
-import { GROUP, PATIENT, type VmCluster } from './cluster/cluster.ts';
+import { GROUP, type VmCluster } from './cluster/cluster.ts';
+import { LEASE, PATIENT, WATCHDOG_S } from './cluster/lease.ts';
 import type { Stage } from './cluster/play.ts';
 import { Product } from './cluster/product.ts';
 import { scenario, scenarioAlone } from './cluster/scenario.ts';
@@ -19,8 +20,7 @@ import { linkNames } from './machines/network.ts';
 import { newerPackage } from './machines/packages.ts';
 import { Rack } from './machines/rack.ts';
 
-/** W of the profile `default`. */
-const TIMEOUT_MS = 1_000;
+const TIMEOUT_MS = WATCHDOG_S * 1_000;
 
 /** As docs/operations.md describes it, on a node that has joined and runs nothing. It is reset before the kernel would write by itself. */
 async function give(cluster: VmCluster, machine: Machine): Promise<void> {
@@ -57,10 +57,10 @@ async function armed({ cluster, owner, other, say }: Stage): Promise<Machine> {
   const sysfs = async (machine: Machine, name: string) =>
     (await machine.mustExec(`cat /sys/class/watchdog/watchdog0/${name}`)).trim();
   equal(await sysfs(owner, 'state'), 'active');
-  equal(await sysfs(owner, 'timeout'), '1');
+  equal(await sysfs(owner, 'timeout'), String(WATCHDOG_S));
   equal(await sysfs(other, 'state'), 'inactive');
   equal((await cluster.product.status()).nodes[owner.name]?.fuse?.timeoutMs, TIMEOUT_MS);
-  say(`${owner.name}: softdog, active, 1 s`);
+  say(`${owner.name}: softdog, active, ${WATCHDOG_S} s`);
   return owner;
 }
 
@@ -226,6 +226,7 @@ scenario(
 
 const ONE_NODE = `cluster: shop
 nodes: [alice]
+lease: ${LEASE}
 groups:
   web:
     on: [alice]
@@ -258,7 +259,7 @@ scenarioAlone('the emulated i6300esb resets the machine after a SIGSTOP of the g
     const sysfs = async (name: string) => (await machine.mustExec(`cat /sys/class/watchdog/watchdog0/${name}`)).trim();
     match(await sysfs('identity'), /i6300esb/i);
     equal(await sysfs('state'), 'active');
-    equal(await sysfs('timeout'), '1');
+    equal(await sysfs('timeout'), String(WATCHDOG_S));
     // what it has written so far is to survive the reset
     await machine.mustExec('sync');
 

@@ -11,18 +11,17 @@ import type { Machine } from '../machines/machine.ts';
 import { linkNames, type Network, networks } from '../machines/network.ts';
 import { numberOf, Rack } from '../machines/rack.ts';
 import { AddressWatch } from './address-watch.ts';
+import { LEASE, type PATIENT } from './lease.ts';
 import { Product } from './product.ts';
 
 export const VIP = '192.0.2.10';
 export const GROUP = 'db';
 const NODES = ['alice', 'bob'] as const;
-/** Time for the start of an agent, which takes up to 20 s on an emulated processor. */
-export const PATIENT = '{ ttl: 1m, renew: 5s }';
 
 interface Choice {
   /** Whether the group requires the uplink, so that its owner gives it up without the coordinator. */
   readonly requiresUplink?: boolean;
-  readonly lease?: 'default' | typeof PATIENT;
+  readonly lease?: typeof PATIENT;
   /** The group's `fence`; left out: that of its resources. */
   readonly fence?: 'always';
 }
@@ -57,7 +56,7 @@ export interface Written {
   readonly lines?: readonly string[];
 }
 
-const documentOf = (groups: Readonly<Record<string, Written>>, lease: Choice['lease'] = 'default') =>
+const documentOf = (groups: Readonly<Record<string, Written>>, lease: string = LEASE) =>
   `cluster: shop\nnodes: [alice, bob]\nlease: ${lease}\ngroups:\n${Object.entries(groups)
     .map(([name, { resources, lines = ['on: [alice, bob]'] }]) =>
       [

@@ -16,6 +16,8 @@ import { distDir } from '../machines/paths.ts';
 
 const CLUSTER = 'shop';
 const LISTEN = `${networks.lan.ipv4}1:8443`;
+/** Each poll starts the command line, which competes with the emulated machines for the processors. */
+const POLL_MS = 1_500;
 
 export class Product {
   readonly url = `http://${LISTEN}`;
@@ -147,7 +149,7 @@ export class Product {
     };
     const what = `group ${group} to be ${state}${on === undefined ? '' : ` on ${on}`}`;
     try {
-      await until(there, { deadlineMs, everyMs: 250, what });
+      await until(there, { deadlineMs, everyMs: POLL_MS, what });
     } catch (error) {
       throw new Error(`${error instanceof Error ? error.message : error}; it is ${JSON.stringify(last)}`, {
         cause: error,
@@ -166,7 +168,7 @@ export class Product {
       );
     };
     try {
-      await until(able, { deadlineMs, everyMs: 500, what: `every node to be able to take ${group}` });
+      await until(able, { deadlineMs, everyMs: POLL_MS, what: `every node to be able to take ${group}` });
     } catch (error) {
       const said = `it is ${last?.state}: ${JSON.stringify(last?.candidates)}`;
       throw new Error(`${error instanceof Error ? error.message : error}; ${said}`, { cause: error });
