@@ -14,7 +14,7 @@ class Mute extends Drbd {
   asked = 0;
 
   constructor() {
-    super({ programs: [], proc: '/nowhere' });
+    super({ programs: [], proc: '/nowhere', marks: '/nowhere' });
   }
 
   override config(): Promise<ReadConfig> {
@@ -38,7 +38,7 @@ test('what was not answered in time is asked again ever later, and no more often
   const drbd = new Mute();
   const attendance = new DrbdAttendance({
     ...{ drbd, watch: new DrbdWatch(drbd), name: 'r0', host: 'n1', log: silent },
-    ...{ promoting: () => false, apart: () => false, onDown: () => undefined, tell: () => undefined },
+    ...{ promoting: () => false, tell: () => undefined },
     resume: () => drbd.adm(),
   });
   t.after(() => attendance.end());

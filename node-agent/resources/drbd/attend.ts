@@ -19,9 +19,6 @@ interface AttendOptions {
   readonly log: Log;
   /** Whether a start is running: the kernel may make it Primary at any time. */
   readonly promoting: () => boolean;
-  /** Whether a forced stop has detached its disk. `onDown`: it was taken down since, and may be brought up again. */
-  readonly apart: () => boolean;
-  readonly onDown: () => void;
   /** `drbdadm resume-io`, in the group's cgroup: without a lease nothing may be written. */
   readonly resume: () => Promise<RunResult>;
   readonly tell: (copy: CopyFacts) => void;
@@ -36,6 +33,17 @@ export function isOurHandler(command: string | undefined): boolean {
 
 function isFrozen(resource: DrbdResourceState | undefined): boolean {
   return resource?.role === 'Primary' && resource.suspended.includes('fencing');
+}
+
+const DETACHED: readonly string[] = ['Diskless', 'Detaching', 'Failed'];
+
+function isDetachedSecondary(resource: DrbdResourceState | undefined): boolean {
+  return resource?.role === 'Secondary' && Object.values(resource.devices).some(({ disk }) => DETACHED.includes(disk));
+}
+
+/** True if nothing is left of a forced detach: the resource is down, or Secondary with its disks. */
+function isRepaired(resource: DrbdResourceState | undefined): boolean {
+  return resource === undefined || (resource.role === 'Secondary' && !isDetachedSecondary(resource));
 }
 
 /** The fence-peer handler, and with it every write, waits for a look. */
@@ -120,12 +128,13 @@ export class DrbdAttendance implements Attendance {
     const { drbd, name, host, tell } = this.#options;
     let known = await this.#read();
     let seen = await drbd.snapshot(QUICK);
-    if ('state' in seen && seen.state.resources[name]?.role === 'Secondary' && this.#options.apart()) {
+    if ('state' in seen && drbd.detached.has(name) && isDetachedSecondary(seen.state.resources[name])) {
       await drbd.setup(['down', name], QUICK);
-      this.#options.onDown();
       this.#known = undefined;
       seen = await drbd.snapshot(QUICK);
     }
+    if ('state' in seen && drbd.detached.has(name) && isRepaired(seen.state.resources[name]))
+      drbd.detached.delete(name);
     if ('state' in seen && this.#isDown(seen.state.resources[name]) && (await this.#raise())) {
       known = await this.#read();
       seen = await drbd.snapshot(QUICK);

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { type RunResult, run, textOf, tolerating } from '../../system/index.ts';
 import { lastLine } from '../mount/release.ts';
 import { type DrbdConfig, parseDrbdConfig } from './config.ts';
+import { DetachMarks } from './detach-marks.ts';
 import { type DrbdState, drbdSnapshot, NOTHING_TOLD } from './state.ts';
 
 const COMMAND_MS = 20_000;
@@ -14,9 +15,11 @@ export interface DrbdPlaces {
   /** Where the programs are looked for. */
   readonly programs: readonly string[];
   readonly proc: string;
+  /** Directory of the {@link DetachMarks}. */
+  readonly marks: string;
 }
 
-const PLACES: DrbdPlaces = { programs: ['/usr/sbin', '/sbin'], proc: '/proc/drbd' };
+const PLACES: DrbdPlaces = { programs: ['/usr/sbin', '/sbin'], proc: '/proc/drbd', marks: '/run/holdfast/drbd' };
 
 /** Limits of a command. Those of a start or stop run in the group's cgroup, where the guard can kill them. */
 export interface Bounds {
@@ -31,10 +34,12 @@ export type ReadConfig =
   | { readonly problem: string; readonly missing?: true };
 
 export class Drbd {
+  readonly detached: DetachMarks;
   readonly #places: DrbdPlaces;
 
   constructor(places: DrbdPlaces = PLACES) {
     this.#places = places;
+    this.detached = new DetachMarks(places.marks);
   }
 
   path(program: 'drbdadm' | 'drbdsetup'): string | undefined {

@@ -356,6 +356,26 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
       ]);
     });
 
+    it('the next agent repairs a forced detach, also after a `down` that failed; a disk that fails later stays detached', async () => {
+      const fake = fakeDrbd();
+      fake.obeys({ disk: 'Diskless' });
+      fake.shows(events84({ role: 'Primary', suspended: 'fencing', connection: 'Connecting', peerDisk: 'DUnknown' }));
+      assert.deepEqual(await (await resourceOf(fake)).forceStop(signal()), { ok: true });
+      fake.answers('down', 'exit 11');
+      const { attendance, last } = await attended(fake);
+      assert.ok(fake.log.includes('drbdsetup down r0'));
+      assert.equal(last()?.disk, 'Diskless');
+      fake.obeys();
+      fake.answers('down', 'echo "exists -" > "$1/state"');
+      await attendance.look();
+      await until('it is up again', () => last()?.disk === 'UpToDate');
+      const commands = fake.log.length;
+      fake.shows(events84({ role: 'Secondary', disk: 'Diskless' }));
+      await attendance.look();
+      assert.equal(last()?.disk, 'Diskless');
+      assert.equal(fake.log.length, commands);
+    });
+
     it('one look that fails says nothing of the copy; the next says what is wrong', async () => {
       const fake = fakeDrbd();
       const { attendance, told, last } = await attended(fake);

@@ -1,7 +1,7 @@
 import { hostname } from 'node:os';
 import { COPY_CONNECT_MS, OPERATION_TIMES } from '../../../schemas/limits.ts';
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
-import { anySignal, type GroupCgroup, pause, type RunResult } from '../../system/index.ts';
+import { anySignal, type GroupCgroup, pause, type RunResult, textOf } from '../../system/index.ts';
 import type {
   Attendance,
   CopyFacts,
@@ -55,8 +55,6 @@ export class DrbdResource implements Resource {
   readonly #watch: DrbdWatch;
   #attendance: DrbdAttendance | undefined;
   #promoting = false;
-  /** A forced stop has detached its disk: it has to be taken down and up again before it can be used. */
-  #apart = false;
 
   private constructor(
     declaration: DeclarationOf<'drbd'>,
@@ -269,7 +267,11 @@ export class DrbdResource implements Resource {
    * diverge.
    */
   async #detach(resource: DrbdResourceState, signal: AbortSignal): Promise<Outcome | undefined> {
-    this.#apart = true;
+    try {
+      this.#drbd.detached.add(this.#name);
+    } catch (error) {
+      this.#context.log.warn(`drbd ${this.#name}: its disk may have to be attached by hand: ${textOf(error)}`);
+    }
     // skips what an earlier try has detached, because all of it has to fit into the time of one try
     const whole = minorsOf(resource, ({ disk }) => disk !== 'Diskless');
     const detached =
@@ -322,10 +324,6 @@ export class DrbdResource implements Resource {
       host: this.#host,
       log: this.#context.log,
       promoting: () => this.#promoting,
-      apart: () => this.#apart,
-      onDown: () => {
-        this.#apart = false;
-      },
       resume: () => this.#adm(['resume-io', this.#name], AbortSignal.timeout(this.times.startMs)),
       tell,
     });

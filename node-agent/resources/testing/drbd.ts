@@ -106,7 +106,7 @@ export class FakeDrbd {
   readonly watch: DrbdWatch;
 
   constructor(version: '8.4.11' | '9.2.14' = '8.4.11') {
-    this.drbd = new Drbd({ programs: [this.dir], proc: join(this.dir, 'proc') });
+    this.drbd = new Drbd({ programs: [this.dir], proc: join(this.dir, 'proc'), marks: join(this.dir, 'marks') });
     this.watch = new DrbdWatch(this.drbd);
     for (const program of ['drbdadm', 'drbdsetup']) {
       writeFileSync(join(this.dir, program), PROGRAM);
