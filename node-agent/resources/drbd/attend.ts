@@ -128,11 +128,8 @@ export class DrbdAttendance implements Attendance {
     const { drbd, name, host, tell } = this.#options;
     let known = await this.#read();
     let seen = await drbd.snapshot(QUICK);
-    if ('state' in seen && drbd.detached.has(name) && isDetachedSecondary(seen.state.resources[name])) {
-      await drbd.setup(['down', name], QUICK);
-      this.#known = undefined;
+    if ('state' in seen && (await this.#takeDownDetached(seen.state.resources[name])))
       seen = await drbd.snapshot(QUICK);
-    }
     if ('state' in seen && drbd.detached.has(name) && isRepaired(seen.state.resources[name]))
       drbd.detached.delete(name);
     if ('state' in seen && this.#isDown(seen.state.resources[name]) && (await this.#raise())) {
@@ -229,6 +226,16 @@ export class DrbdAttendance implements Attendance {
       void this.look();
     }, pauseMs);
     this.#again.unref();
+  }
+
+  /** Takes it down if a forced stop has detached its disk, so that it can be brought up again. @returns whether that was tried. */
+  async #takeDownDetached(resource: DrbdResourceState | undefined): Promise<boolean> {
+    const { drbd, name, log, promoting } = this.#options;
+    if (!isDetachedSecondary(resource) || promoting() || !drbd.detached.has(name)) return false;
+    const down = await drbd.setup(['down', name], QUICK);
+    if (down.code !== 0) log.warn(`drbd ${name}: its disk is still detached: ${drbdTrouble(name, down).reason}`);
+    this.#known = undefined;
+    return true;
   }
 
   /** Whether it is down, or only half up after the last try. One that has lost its disk later is left as it is. */
