@@ -121,7 +121,8 @@ for (const link of linkNames)
     const { lastGrant: before } = await cluster.product.why(GROUP);
     for (const machine of cluster.machines) await machine.impair(link, { delayMs: 40, lossPercent: 5 });
     const sinceMs = monotonicMs();
-    for (let rows = 0; rows < 20; rows++) await writer.acknowledgedAfter(monotonicMs(), 60_000);
+    for (let rows = 0; rows < 20 || monotonicMs() - sinceMs < WATCHED_MS; rows++)
+      await writer.acknowledgedAfter(monotonicMs(), 60_000);
     const dropped = await until(async () => await owner.dropped(link), {
       deadlineMs: 60_000,
       everyMs: 500,

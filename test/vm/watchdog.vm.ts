@@ -20,8 +20,6 @@ import { linkNames } from './machines/network.ts';
 import { newerPackage } from './machines/packages.ts';
 import { Rack } from './machines/rack.ts';
 
-const TIMEOUT_MS = WATCHDOG_S * 1_000;
-
 /** As docs/operations.md describes it, on a node that has joined and runs nothing. It is reset before the kernel would write by itself. */
 async function give(cluster: VmCluster, machine: Machine): Promise<void> {
   if ((await machine.exec('test -e /dev/watchdog')).code === 0) return;
@@ -59,7 +57,7 @@ async function armed({ cluster, owner, other, say }: Stage): Promise<Machine> {
   equal(await sysfs(owner, 'state'), 'active');
   equal(await sysfs(owner, 'timeout'), String(WATCHDOG_S));
   equal(await sysfs(other, 'state'), 'inactive');
-  equal((await cluster.product.status()).nodes[owner.name]?.fuse?.timeoutMs, TIMEOUT_MS);
+  equal((await cluster.product.status()).nodes[owner.name]?.fuse?.timeoutMs, WATCHDOG_S * 1_000);
   say(`${owner.name}: softdog, active, ${WATCHDOG_S} s`);
   return owner;
 }
@@ -181,7 +179,7 @@ scenario(
     await cluster.product.healthy(GROUP);
     notEqual(await guard(), before, 'another guard');
     equal((await owner.mustExec('cat /sys/class/watchdog/watchdog0/state')).trim(), 'active');
-    await setTimeout(4 * TIMEOUT_MS);
+    await setTimeout(2_000 * Number(await owner.mustExec('cat /sys/class/watchdog/watchdog0/timeout')));
     equal(await owner.bootId(), boot, 'it was not reset');
     equal(await cluster.owner(), owner, 'the group has stayed');
     await cluster.configure({});
