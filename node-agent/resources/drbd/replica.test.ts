@@ -1,0 +1,231 @@
+/** What every node does for its DRBD replica, with or without a lease: bring it up, repair it, report it. */
+import assert from 'node:assert/strict';
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, describe, it } from 'node:test';
+import { noCgroups, testCgroups, until } from '../../system/testing/system.ts';
+import type { CopyFacts } from '../resource.ts';
+import { dumpXml, events84, type FakeDrbd, type Shown } from '../testing/drbd.ts';
+import { createdOn, fakeDrbd } from '../testing/drbd-resource.ts';
+
+describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
+  const cgroups = noCgroups() === undefined ? testCgroups() : undefined;
+  const signal = () => AbortSignal.timeout(60_000);
+
+  async function attended(fake: FakeDrbd) {
+    const resource = await createdOn(fake, cgroups);
+    const told: CopyFacts[] = [];
+    const attendance = resource.attend((copy) => told.push(copy));
+    after(() => attendance.end());
+    await attendance.look();
+    return { resource, told, attendance, last: () => told.at(-1) };
+  }
+
+  it('brings it up where nobody has, once in a while, and says what is in the way', async () => {
+    const fake = fakeDrbd();
+    fake.obeys();
+    fake.knowsNothing();
+    const { last } = await attended(fake);
+    assert.deepEqual(fake.log, ['drbdadm up r0']);
+    assert.equal(last()?.disk, 'UpToDate');
+    const broken = fakeDrbd();
+    broken.knowsNothing();
+    broken.answers('up', 'echo "No valid meta data found" >&2; exit 20');
+    const { last: seen, attendance } = await attended(broken);
+    await attendance.look();
+    assert.deepEqual(broken.log, ['drbdadm up r0'], 'not again at once');
+    assert.equal(seen()?.disk, 'Unconfigured');
+    assert.match(seen()?.problem ?? '', /drbdadm create-md r0/);
+  });
+
+  for (const by of ['the agent', 'a start'])
+    it(`connects once after a drbdadm up by ${by} has attached the disk and then failed`, async () => {
+      const fake = fakeDrbd();
+      const alone = { connection: 'StandAlone', peerDisk: 'DUnknown', peerRole: 'Unknown' };
+      fake.obeys(alone);
+      fake.knowsNothing();
+      const attach = `cat > "$1/state" <<'END'\n${events84(alone).join('\n')}\nEND\n`;
+      fake.answers('up', by === 'a start' ? 'exit 0' : `${attach}exit 20`);
+      const { resource, attendance } = await attended(fake);
+      fake.answers('up', `${attach}exit 20`);
+      if (by === 'a start') await resource.start(signal());
+      for (let probes = 0; probes < 2; probes++) await attendance.look();
+      assert.equal(fake.log.filter((line) => line === 'drbdadm connect r0').length, 1);
+    });
+
+  it('what was made and then failed is brought up again; what has lost its disk is not', async () => {
+    const fake = fakeDrbd();
+    fake.shows(events84({ disk: 'Diskless', connection: 'StandAlone', peerDisk: 'DUnknown' }));
+    fake.answers('up', 'echo "No valid meta data found" >&2; exit 1');
+    const { last } = await attended(fake);
+    assert.deepEqual(fake.log, ['drbdadm up r0']);
+    assert.match(last()?.problem ?? '', /drbdadm create-md r0/);
+    const lost = fakeDrbd();
+    lost.shows(events84({ disk: 'Diskless' }));
+    await attended(lost);
+    assert.deepEqual(lost.log, []);
+  });
+
+  it('takes down and up again what a forced stop has taken the disk from', async () => {
+    const fake = fakeDrbd();
+    fake.obeys({ disk: 'Diskless' });
+    fake.shows(events84({ role: 'Primary', suspended: 'fencing', connection: 'Connecting', peerDisk: 'DUnknown' }));
+    const { resource, attendance, last } = await attended(fake);
+    fake.answers('down', 'echo "exists -" > "$1/state"');
+    assert.deepEqual(await resource.forceStop(signal()), { ok: true });
+    fake.obeys();
+    await attendance.look();
+    await until('it is up again', () => last()?.disk === 'UpToDate');
+    assert.deepEqual(fake.log, [
+      'drbdsetup detach 0 --force',
+      'drbdsetup resume-io 0',
+      'drbdsetup secondary 0',
+      'drbdsetup down r0',
+      'drbdadm up r0',
+    ]);
+  });
+
+  it('the next agent repairs a forced detach, also after a `down` that failed; a disk that fails later stays detached', async () => {
+    const fake = fakeDrbd();
+    fake.obeys({ disk: 'Diskless' });
+    fake.shows(events84({ role: 'Primary', suspended: 'fencing', connection: 'Connecting', peerDisk: 'DUnknown' }));
+    assert.deepEqual(await (await createdOn(fake, cgroups)).forceStop(signal()), { ok: true });
+    fake.answers('down', 'exit 11');
+    const { attendance, last } = await attended(fake);
+    assert.ok(fake.log.includes('drbdsetup down r0'));
+    assert.equal(last()?.disk, 'Diskless');
+    fake.obeys();
+    fake.answers('down', 'echo "exists -" > "$1/state"');
+    await attendance.look();
+    await until('it is up again', () => last()?.disk === 'UpToDate');
+    const commands = fake.log.length;
+    fake.shows(events84({ role: 'Secondary', disk: 'Diskless' }));
+    await attendance.look();
+    assert.equal(last()?.disk, 'Diskless');
+    assert.equal(fake.log.length, commands);
+  });
+
+  it('one look that fails says nothing of the copy; the next says what is wrong', async () => {
+    const fake = fakeDrbd();
+    const { attendance, told, last } = await attended(fake);
+    await until('the watch has had it looked at as well', () => told.length >= 2);
+    await attendance.look();
+    rmSync(join(fake.dir, 'state'));
+    assert.equal(await attendance.look(), false);
+    assert.deepEqual([last()?.disk, last()?.problem], ['UpToDate', undefined]);
+    assert.equal(await attendance.look(), false);
+    assert.match(last()?.problem ?? '', /events2/);
+  });
+
+  it('tells the copy, whether it waits for the coordinator, and every change', async () => {
+    const fake = fakeDrbd();
+    const { last } = await attended(fake);
+    const { config, ...told } = last() ?? assert.fail('nothing was told');
+    assert.match(config ?? '', /^[0-9a-f]{6}(\.[0-9a-f]{6}){8}$/);
+    const peer = { host: 'n2', connection: 'Connected', role: 'Secondary', disk: 'UpToDate' };
+    assert.deepEqual(told, {
+      name: 'r0',
+      host: 'n1',
+      role: 'Secondary',
+      disk: 'UpToDate',
+      guarded: true,
+      peers: [peer],
+    });
+    fake.shows(events84({ connection: 'Connecting', peerDisk: 'DUnknown', peerRole: 'Unknown' }));
+    await until('the change is told', () => last()?.peers[0]?.connection === 'Connecting');
+  });
+
+  it('is guarded only when the kernel freezes and the handler is ours', async () => {
+    const handler = { 'fence-peer': '/usr/lib/drbd/crm-fence-peer.sh' };
+    const other = fakeDrbd();
+    other.configures(dumpXml({ handlers: handler }));
+    assert.equal((await attended(other)).last()?.guarded, false);
+  });
+
+  it('is not guarded while the kernel has never answered, which is asked again soon', async () => {
+    const fake = fakeDrbd();
+    fake.mutes(true);
+    const { last } = await attended(fake);
+    assert.equal(last()?.guarded, false);
+    fake.mutes(false);
+    await until('the kernel has answered', () => last()?.guarded === true);
+  });
+
+  it('a connection that was ended stays ended: it is told, with the generation and the next step', async () => {
+    const fake = fakeDrbd();
+    fake.generation('9F2C6B0D4E8A1357:1111111111111110:2222222222222222:3333333333333332:1:1:0:1:0:0:0');
+    fake.shows(events84({ connection: 'StandAlone', peerDisk: 'DUnknown', peerRole: 'Unknown', outOfSync: 2048 }));
+    const { last } = await attended(fake);
+    assert.equal(last()?.generation, '9F2C6B0D4E8A1357:1111111111111110:2222222222222222:3333333333333332');
+    assert.equal(last()?.peers[0]?.behindKiB, 2048);
+    assert.match(last()?.problem ?? '', /StandAlone.*drbdadm connect r0, on both nodes/);
+    assert.deepEqual(fake.log, []);
+  });
+
+  it('a Primary that was left StandAlone on meeting another one connects anew, by itself and not at once again', async () => {
+    const fake = fakeDrbd();
+    const alone = events84({ role: 'Primary', connection: 'StandAlone', peerDisk: 'Outdated', peerRole: 'Unknown' });
+    fake.shows(events84({ role: 'Primary', connection: 'Connecting', peerDisk: 'Outdated', peerRole: 'Unknown' }));
+    const { attendance, told, last } = await attended(fake);
+    await until('the watch has had it looked at as well', () => told.length >= 2);
+    fake.shows(alone);
+    await until('it is connected anew', () => fake.log.includes('drbdadm connect r0'));
+    await attendance.look();
+    await attendance.look();
+    assert.deepEqual(fake.log, ['drbdadm connect r0']);
+    assert.match(last()?.problem ?? '', /refused its peer.*connected anew every 10 s/);
+  });
+
+  it('a Primary that a person has disconnected from its peer is left so', async () => {
+    const fake = fakeDrbd();
+    fake.shows(events84({ role: 'Primary' }));
+    const { attendance, told, last } = await attended(fake);
+    await until('the watch has had it looked at as well', () => told.length >= 2);
+    fake.shows(events84({ role: 'Primary', connection: 'StandAlone', peerDisk: 'Outdated', peerRole: 'Unknown' }));
+    await until('it is told', () => /drbdadm connect r0/.test(last()?.problem ?? ''));
+    await attendance.look();
+    assert.deepEqual(fake.log, []);
+  });
+
+  it('lets frozen writes go on by our word alone, and only where nothing else freezes them', async () => {
+    const lost = { role: 'Primary', suspended: 'fencing', connection: 'Connecting', peerDisk: 'DUnknown' } as const;
+    const table: readonly [what: string, shown: Shown, frozen: boolean, goesOn: boolean][] = [
+      ['a peer is lost', lost, true, true],
+      ['its peer is back', { ...lost, connection: 'Connected' }, true, false],
+      ['a person has suspended it as well', { ...lost, suspended: 'user,fencing' }, true, false],
+      ['it has no disk to write to', { ...lost, suspended: 'no-data' }, false, false],
+      ['it is being promoted', { ...lost, role: 'Secondary', suspended: 'no' }, false, false],
+    ];
+    for (const [what, shown, frozen, goesOn] of table) {
+      const fake = fakeDrbd();
+      fake.shows(events84(shown));
+      const { attendance } = await attended(fake);
+      assert.equal(attendance.frozen, frozen, what);
+      assert.equal(await attendance.thaw?.(), goesOn, what);
+      assert.deepEqual(fake.log, goesOn ? ['drbdadm resume-io r0'] : [], what);
+    }
+    const third = fakeDrbd();
+    const connected = 'exists connection name:r0 peer-node-id:2 conn-name:n3 connection:Connected role:Secondary';
+    third.shows([...events84(lost).slice(0, -1), connected, 'exists -']);
+    assert.equal(await (await attended(third)).attendance.thaw?.(), true, 'one of two peers is lost');
+    const other = fakeDrbd();
+    other.configures(dumpXml({ handlers: { 'fence-peer': '/usr/lib/drbd/crm-fence-peer.sh' } }));
+    other.shows(events84(lost));
+    assert.equal(await (await attended(other)).attendance.thaw?.(), false, 'another handler has the word');
+  });
+
+  it('says that it is about to be Primary before the kernel can make it so', async () => {
+    const fake = fakeDrbd();
+    fake.answers('primary', 'while [ ! -e "$1/go" ]; do sleep 0.05; done');
+    const { resource, attendance, last } = await attended(fake);
+    const calledOff = new AbortController();
+    const start = resource.start(AbortSignal.any([calledOff.signal, signal()]));
+    await until('it is being promoted', () => fake.log.includes('drbdadm primary r0'));
+    await attendance.look();
+    assert.equal(last()?.role, 'Promoting');
+    calledOff.abort();
+    await start;
+    await attendance.look();
+    assert.equal(last()?.role, 'Secondary');
+  });
+});
