@@ -49,6 +49,8 @@ export interface GroupOptions {
   readonly name: string;
   /** What becomes of what the first look finds without a lease; see `tolerate`. */
   readonly tolerance?: StrayTolerance | undefined;
+  /** Of the first declaration; see {@link Regrouping}. */
+  readonly startsDeferred?: boolean;
   readonly guard: Pick<GuardClient, 'hold' | 'unhold'>;
   readonly clock: Clock;
   /** Left out: the product's own. */
@@ -76,6 +78,16 @@ export interface GroupOptions {
   readonly onCopies?: () => void;
   /** Of the node; left out: it has no other groups. */
   readonly idleLooks?: IdleLooks;
+}
+
+/** The part of a declaration that is about resources which change their group. */
+interface Regrouping {
+  /** Keys of resources that another group of this node takes over as they run. */
+  readonly leaving?: ReadonlySet<string> | undefined;
+  /** Keys of resources that this group takes over so. */
+  readonly inherited?: ReadonlySet<string> | undefined;
+  /** No resource starts: a prerequisite has moved to a group that does not run it yet. */
+  readonly startsDeferred?: boolean;
 }
 
 const NOTHING: ReadonlySet<string> = new Set();
@@ -111,7 +123,8 @@ export class Group {
       apply: (event) => this.#apply(event),
       lookIdly: (key, slot) => this.#actions.lookIdly(key, slot),
     });
-    this.#state = newRun(options.name, this.#slots.adopt(plan), options.clock.bootMs(), options.tolerance);
+    const first = newRun(options.name, this.#slots.adopt(plan), options.clock.bootMs(), options.tolerance);
+    this.#state = { ...first, startsDeferred: options.startsDeferred ?? false };
   }
 
   /** Looks at everything for the first time; without a lease, stops what runs. */
@@ -184,11 +197,8 @@ export class Group {
     this.#apply({ type: 'give-up', failure });
   }
 
-  /**
-   * @param leaving keys of what another group of this node takes over as it runs.
-   * @param inherited keys of what this group takes over so.
-   */
-  declare(plan: readonly Planned[], revision = 0, leaving = NOTHING, inherited = NOTHING): void {
+  declare(plan: readonly Planned[], revision = 0, regrouping: Regrouping = {}): void {
+    const { leaving = NOTHING, inherited = NOTHING, startsDeferred = false } = regrouping;
     const dropped = this.#state.resources.filter(({ key }) => !plan.some(({ declared }) => declared.key === key));
     const elsewhere = new Set(dropped.flatMap(({ key }) => (this.#isElsewhere(key) ? key : [])));
     this.#declared = revision;
@@ -197,7 +207,7 @@ export class Group {
       .map((declared) =>
         inherited.has(declared.key) && !this.#has(declared.key) ? { ...declared, inherited: true as const } : declared,
       );
-    this.#apply({ type: 'declare', resources, leaving, elsewhere });
+    this.#apply({ type: 'declare', resources, leaving, elsewhere, startsDeferred });
   }
 
   /** Another document has this number now: the coordinator's data was restored. */
@@ -212,7 +222,7 @@ export class Group {
     if (keys.size > 0 || leaving.size > 0) this.#apply({ type: 'leave', keys });
   }
 
-  /** The configuration no longer names it. @param leaving as for `declare`. */
+  /** The configuration no longer names it. @param leaving see {@link Regrouping}. */
   undeclare(leaving = NOTHING): void {
     this.leave(leaving);
     if (this.#state.next !== undefined) this.#apply({ type: 'undeclare' });

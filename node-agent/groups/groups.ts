@@ -397,7 +397,16 @@ export class Groups {
       group?.down('graceful');
       if (group === undefined && planned.length > 0) this.#add(name, planned, revision);
     } else if (group === undefined) this.#add(name, planned, revision);
-    else group.declare(planned, revision, moves?.leaving.get(name), moves?.inherited.get(name));
+    else
+      group.declare(planned, revision, {
+        leaving: moves?.leaving.get(name),
+        inherited: moves?.inherited.get(name),
+        startsDeferred: this.#defersStarts(name),
+      });
+  }
+
+  #defersStarts(name: string): boolean {
+    return this.#config?.groups.find((group) => group.name === name)?.startsDeferred === true;
   }
 
   /** Groups that left the configuration: one that is held waits for the coordinator's order, any other is stopped and then forgotten. */
@@ -416,6 +425,7 @@ export class Groups {
       {
         name,
         tolerance: this.#tolerance(name),
+        startsDeferred: this.#defersStarts(name),
         ...this.#regroup.optionsFor(name),
         guard,
         clock: this.#clock,

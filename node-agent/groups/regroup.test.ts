@@ -102,7 +102,7 @@ async function moved(t: TestContext, passes: boolean, elsewhere: readonly string
       ['web', { planned: [planned('web')], refusals: [] }],
     ]),
   );
-  db.declare([], 2, leaving.get('db'));
+  db.declare([], 2, { leaving: leaving.get('db') });
   machine.log.length = 0;
   return { db, web, machine, fake, planned };
 }
@@ -125,7 +125,7 @@ it('a resource stays with its old group if the new one no longer declares it whi
     onLine(line);
     if (line.startsWith('hold web')) web.declare([], 3);
   };
-  web.declare([planned('web')], 2, new Set(), new Set(db.keys));
+  web.declare([planned('web')], 2, { inherited: new Set(db.keys) });
   await until('the guard holds it for db again', () => machine.log.includes('hold db vip'));
   deepEqual([db.has(THINGS), web.has(THINGS)], [true, false]);
 });
@@ -140,7 +140,7 @@ it('a resource that was passed on is stopped by its new group if that no longer 
     web.declare([], 3);
     return holdings();
   };
-  web.declare([arriving], 2, new Set(), new Set(db.keys));
+  web.declare([arriving], 2, { inherited: new Set(db.keys) });
   await until('it is stopped', () => !machine.up);
   deepEqual(
     machine.log.filter((line) => /inherits|start|stop|force/.test(line)),

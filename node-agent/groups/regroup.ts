@@ -12,8 +12,8 @@ import type { Group, GroupOptions } from './group.ts';
 import type { GroupPlan } from './plan.ts';
 import type { Arrival } from './slot.ts';
 
-/** How long a resource that has changed its group may wait for that group's lease before it is stopped. */
-const MOVE_MS = 15_000;
+/** How long a resource that has changed its group may wait for that group's lease before it is stopped: so many leases, within these limits. */
+const MOVE = { leases: 4, leastMs: 15_000, mostMs: 60_000 } as const;
 const LOOK_AGAIN_MS = 20;
 /** After so many looks, ten seconds, it is said what a group waits for. */
 const LOOKS_UNSAID = 500;
@@ -88,12 +88,16 @@ export class Regroup {
 
   /** What no other group has taken over by then is stopped. */
   endLater({ leaving }: Moves): void {
-    const { clock, groups } = this.#options;
+    const { clock, groups, config } = this.#options;
     clock.clear(this.#end);
     if (leaving.size === 0) return;
-    this.#end = clock.setTimeout(() => {
-      for (const group of groups()) group.leave(new Set());
-    }, MOVE_MS);
+    const leasesMs = MOVE.leases * (config()?.timing.leaseMs ?? 0);
+    this.#end = clock.setTimeout(
+      () => {
+        for (const group of groups()) group.leave(new Set());
+      },
+      Math.min(MOVE.mostMs, Math.max(MOVE.leastMs, leasesMs)),
+    );
     this.#end.unref();
   }
 

@@ -7,6 +7,7 @@ import type { LeaseTiming } from '../../schemas/limits.ts';
 import {
   ABSTAINS,
   CHECKS,
+  DEFERS_STARTS,
   DELAYS_ABSTENTION,
   DRILLS,
   EXAMINES,
@@ -58,6 +59,7 @@ export function abilitiesWith(
     RELEASES_ON_REQUEST,
     PROMOTES,
     PROBES_REPLICATION,
+    DEFERS_STARTS,
     ...(isOld ? [OLD_GUARD] : []),
   ];
 }

@@ -12,6 +12,8 @@ export const PASSES_THINGS = 'passes-things';
 export const RESTS_PAUSED = 'rests-paused';
 /** A new document restarts only what it changes and what depends on that (restarts.ts); other agents restart everything from the first difference on. */
 export const RESTARTS_FEWEST = 'restarts-fewest';
+/** The agent obeys `startsDeferred` of a group. */
+export const DEFERS_STARTS = 'defers-starts';
 /** Before a document is applied, it tells which resources it could not run (examine.ts). */
 export const EXAMINES = 'examines';
 /** It keeps what a new coordinator needs when this one is lost (spare.ts), and knows the problem `gathering`. */

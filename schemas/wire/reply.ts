@@ -72,6 +72,8 @@ export const nodeGroupSchema = z.object({
    * it is told so when it has given that back.
    */
   everywhere: z.boolean().optional(),
+  /** The owner starts none of its resources: a prerequisite has moved to a group that does not run it yet. Only to an agent with `DEFERS_STARTS`. */
+  startsDeferred: z.boolean().optional(),
   resources: z.array(declarationSchema).max(MAX_RESOURCES_PER_GROUP),
 });
 export type NodeGroup = z.infer<typeof nodeGroupSchema>;

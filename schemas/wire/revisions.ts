@@ -1,6 +1,7 @@
 /**
- * The revision that a node is told: the document's revision, plus REVISIONS for each resource that is still withheld from the node (things.ts).
- * Their number only shrinks within a revision, so each value stands for one configuration.
+ * The revision that a node is told: the document's revision, plus REVISIONS for each resource that is still withheld from the node (things.ts),
+ * and for each group whose starts it defers (prerequisites.ts). Their number only shrinks within a revision, so each value stands for one
+ * configuration.
  */
 const REVISIONS = 2 ** 32;
 

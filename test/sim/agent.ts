@@ -7,7 +7,7 @@ import { GuardError } from '../../node-agent/guard/index.ts';
 import type { KeepState } from '../../node-agent/leases/keeper/keeper.ts';
 import type { Identity, Place, TransportOptions } from '../../node-agent/link/index.ts';
 import type { Call, Said } from '../../node-agent/resources/ocf/promotable/calls.ts';
-import { DELAYS_ABSTENTION, RELEASES_ON_REQUEST } from '../../schemas/wire/abilities.ts';
+import { DEFERS_STARTS, DELAYS_ABSTENTION, RELEASES_ON_REQUEST } from '../../schemas/wire/abilities.ts';
 import { nodeConfigSchema, type Reply } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { ProcessDisk } from './disk.ts';
@@ -168,5 +168,6 @@ function asParsed(reply: Reply): Reply {
 function asSentBy(version: Version, report: Report): Report {
   const { abilities = [], things: _has, newestOnly: _takes, ...first } = report;
   if (version !== 'second release') return version === 'older' ? first : report;
-  return { ...report, abilities: abilities.filter((one) => one !== DELAYS_ABSTENTION && one !== RELEASES_ON_REQUEST) };
+  const newer: readonly string[] = [DEFERS_STARTS, DELAYS_ABSTENTION, RELEASES_ON_REQUEST];
+  return { ...report, abilities: abilities.filter((one) => !newer.includes(one)) };
 }

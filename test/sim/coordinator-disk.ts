@@ -178,6 +178,7 @@ export class CoordinatorDisk {
     const { after } = change;
     if (after === this.#durable) return;
     const { groups } = this.#durable ?? {};
+    this.#world.startOrder.stored(this.#durable, after);
     this.#durable = after;
     // a copy has one revision, and a trial needs two
     if (after.fallback === undefined) this.#copies.push({ at: this.#world.now, durable: after });

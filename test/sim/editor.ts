@@ -7,6 +7,7 @@ import {
   type WrittenLease,
   type WrittenResource,
 } from './document.ts';
+import { PLAIN_AGENT } from './features.ts';
 import type { Version } from './host.ts';
 import type { Random } from './random.ts';
 
@@ -108,9 +109,10 @@ export class EditedKind implements ClusterKind {
 
   document(): Written {
     const rules = RULES[this.ruleName];
+    const written = this.ruleName === 'one after the other' ? stacked : vip;
     const groups = this.#document.map((group) => [
       group.name,
-      { on: group.on, resources: group.resources.map(vip), ...rules?.(group, this.#document) },
+      { on: group.on, resources: group.resources.map(written), ...rules?.(group, this.#document) },
     ]);
     return { cluster: 'storm', nodes: [...this.hosts], lease: this.#lease, groups: Object.fromEntries(groups) };
   }
@@ -168,6 +170,13 @@ export class EditedKind implements ClusterKind {
     const inOrder = [...hosts.slice(first), ...hosts.slice(0, first)];
     return inOrder.slice(0, 1 + Math.floor(this.#random.between(0, hosts.length)));
   }
+}
+
+/** Volumes and services by turns, so that resources need those before them; the last two are addresses. */
+function stacked(id: string): WrittenResource {
+  const index = LOOSE.indexOf(id);
+  if (index >= LOOSE.length - 2) return vip(id);
+  return index % 2 === 0 ? { ocf: { agent: PLAIN_AGENT, params: { state: id } }, id } : { service: id, id };
 }
 
 function vip(id: string): WrittenResource {

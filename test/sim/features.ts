@@ -10,6 +10,8 @@ export const DATA = 'data';
 export const DISK = 'disk';
 export const VOLUME = 'volume';
 export const VOLUME_AGENT = 'heartbeat:LVM-activate';
+/** The OCF agent of a volume that needs no watchdog. */
+export const PLAIN_AGENT = 'heartbeat:Dummy';
 export const DRBD_RESOURCE = 'r0';
 export const SCRIPTS = ['ready', 'primary', 'attach', 'detach'];
 

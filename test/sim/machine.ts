@@ -11,12 +11,13 @@ import type { Created } from '../../node-agent/resources/index.ts';
 import { StateFile } from '../../node-agent/state/index.ts';
 import type { Condition, Need, ResourceDeclaration } from '../../schemas/resources/index.ts';
 import type { Agent } from './agent.ts';
+import { LOOSE } from './clusters.ts';
 import { SimulatedCgroups } from './databases/cgroups.ts';
 import { instanceMachineOf } from './databases/instance-machine.ts';
 import { INSTANCE } from './databases/kind.ts';
 import { databaseResource } from './databases/resources.ts';
 import { SimulatedDrbd } from './drbd/resource.ts';
-import { DRBD_RESOURCE, SCRIPTS, VOLUME_AGENT } from './features.ts';
+import { DRBD_RESOURCE, PLAIN_AGENT, SCRIPTS, VOLUME_AGENT } from './features.ts';
 import { GuardConnection } from './guard-connection.ts';
 import type { Host } from './host.ts';
 import { SimulatedPeers } from './peers.ts';
@@ -143,15 +144,20 @@ function policyOf({ refuses }: Host): Policy {
   const allowed = refuses.size === 0 ? [`${SUBNET}.0/24`] : ADDRESSES.filter((address) => !refuses.has(address));
   const entry = (value: string) => ({ value, line: 1 });
   const params = new Map(
-    Object.entries({ tuned: 'true', vgname: 'vg0' }).map(([name, value]) => [
+    Object.entries({ tuned: ['true'], vgname: ['vg0'], state: LOOSE }).map(([name, values]) => [
       name,
-      { line: 1, values: [entry(value)] },
+      { line: 1, values: values.map(entry) },
     ]),
   );
-  const agents = [VOLUME_AGENT, ...(refuses.has(INSTANCE) ? [] : ['heartbeat:pgsql', 'heartbeat:redis'])];
+  const agents = [VOLUME_AGENT, PLAIN_AGENT, ...(refuses.has(INSTANCE) ? [] : ['heartbeat:pgsql', 'heartbeat:redis'])];
   return new Policy(
     {
-      ...{ isSaid: true, lists: { vip: allowed.map(entry), drbd: [entry(DRBD_RESOURCE)] } },
+      isSaid: true,
+      lists: {
+        vip: allowed.map(entry),
+        drbd: [entry(DRBD_RESOURCE)],
+        service: LOOSE.map((id) => entry(`${id}.service`)),
+      },
       agents: new Map(agents.map((name) => [name, { line: 1, params }])),
       scripts: new Map(SCRIPTS.map((name) => [name, entry(`/usr/local/bin/${name}`)])),
     },

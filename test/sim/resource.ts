@@ -18,6 +18,7 @@ export function comesUp({ host: { world, name: host, node, disk }, guard, keep }
   const epoch = keep?.leases[group]?.epoch ?? 0;
   const armed = guard.groups.get(group)?.epoch;
   const incarnation = keep?.incarnation ?? '';
+  world.startOrder.up(group, id);
   world.referee.up(group, id, { epoch, host, node, incarnation, armed, onDisk: disk.epochOf(group) });
 }
 

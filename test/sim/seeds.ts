@@ -191,4 +191,10 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 3_900_040,
     database: true,
   },
+  {
+    bug: 'a service restarted in place without the volume that had moved to a group that it was `after`',
+    seed: 4,
+    edited: true,
+    only: ['edits'],
+  },
 ];

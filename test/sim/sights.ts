@@ -46,12 +46,15 @@ export function watchedKeeper(agent: Agent): Decisions {
 }
 
 /** The runner of this agent's groups. */
-export function watchedRunner({ host, runs }: Agent): typeof run {
+export function watchedRunner(agent: Agent): typeof run {
+  const { host, runs } = agent;
   const { world, name } = host;
   return (before, event, nowMs) => {
     const outcome = run(before, event, nowMs);
     const { state, effects } = outcome;
     runs.set(state.group, state);
+    world.startOrder.judge(name, agent.keep?.revision ?? 0, before, outcome);
+    if (state.startsDeferred && !before.startsDeferred) world.count('starts deferred');
     for (const effect of effects) {
       if (effect.kind === 'invariant-broken') throw broken(host, effect);
       if (effect.kind === 'event')

@@ -7,6 +7,7 @@ import { runMicrotasks } from './microtasks.ts';
 import { PRODUCT, type Product } from './product.ts';
 import { Random } from './random.ts';
 import { Referee, Violation } from './referee.ts';
+import { StartOrder } from './start-order.ts';
 
 interface Scheduled {
   readonly at: number;
@@ -29,6 +30,7 @@ export class World {
   readonly random: Random;
   readonly product: Product;
   readonly referee: Referee;
+  readonly startOrder = new StartOrder(this);
   readonly counts = new Map<string, number>();
   readonly #timeline: string[] | undefined;
   readonly #heap: Scheduled[] = [];

@@ -68,7 +68,8 @@ function groupConcerns(old: GroupRecord | undefined, group: GroupRecord): boolea
     old.lease?.released !== lease?.released ||
     old.lease?.provenDeadAt !== lease?.provenDeadAt ||
     old.lease?.earlierOwners !== lease?.earlierOwners ||
-    old.lease?.things !== lease?.things
+    old.lease?.things !== lease?.things ||
+    old.lease?.awaited !== lease?.awaited
   );
 }
 

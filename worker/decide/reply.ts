@@ -2,7 +2,14 @@
 import type { Config } from '../../schemas/document/config.ts';
 import { promotableOf } from '../../schemas/document/promotion.ts';
 import { PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../schemas/limits.ts';
-import { ABSTAINS, asKnownBy, DELAYS_ABSTENTION, knowsType, PROMOTES } from '../../schemas/wire/abilities.ts';
+import {
+  ABSTAINS,
+  asKnownBy,
+  DEFERS_STARTS,
+  DELAYS_ABSTENTION,
+  knowsType,
+  PROMOTES,
+} from '../../schemas/wire/abilities.ts';
 import {
   type NodeConfig,
   type NodeGroup,
@@ -23,7 +30,7 @@ import { gathers, inDoubt, mustTellEpochs, unknownMembers } from './leases/histo
 import { isHeldBy, takeoverMs, timingOf, waitOrigin } from './leases/lease.ts';
 import { abstainAfterMs } from './leases/outage-windows.ts';
 import { timingFor } from './leases/short.ts';
-import { isToldByLease, revisionFor, withheldFrom } from './leases/things.ts';
+import { defersStarts, isToldByLease, revisionFor, withheldFrom } from './leases/things.ts';
 import { drillFor } from './operations/drill.ts';
 import { handsOff, maintenance } from './operations/pause.ts';
 import { peersOf } from './peers.ts';
@@ -121,7 +128,9 @@ function configFor(state: ClusterState, node: string): NodeConfig {
       const without = missing.get(group.name);
       const told = group.resources.filter((one) => without?.has(one.id) !== true && knowsType(abilities, one));
       const resources = told.map((resource) => asKnownBy(abilities, resource));
-      return { ...group, name, ...(name === group.name ? {} : { label: group.name }), resources };
+      const label = name === group.name ? {} : { label: group.name };
+      const isDeferred = abilities.includes(DEFERS_STARTS) && defersStarts(durable.groups[group.name], node);
+      return { ...group, name, ...label, ...(isDeferred ? { startsDeferred: true } : {}), resources };
     }),
   };
 }

@@ -99,6 +99,8 @@ export interface Lease {
   readonly rest?: { readonly forMs: number; readonly isKept: boolean };
   /** C8: the things that it covers (things.ts). Left out: those that the configuration declares for the group. */
   readonly things?: Things;
+  /** Things that have moved to a group that this one is `after`, and do not run there yet (prerequisites.ts). Never empty. */
+  readonly awaited?: readonly string[];
   /** How the lease before this one ended. */
   readonly before?: { readonly owner: string; readonly how: 'released' | 'forced' | 'lease-expired' | 'declared-dead' };
 }

@@ -53,6 +53,7 @@ const FEATURES: Readonly<Record<string, string>> = {
   [can.DRILLS]: '`drill coordinator`',
   [can.EXAMINES]: 'examining a document before it is applied',
   [can.RESTARTS_FEWEST]: 'restarting only what a document changes',
+  [can.DEFERS_STARTS]: 'obeying `after` when a document takes a disk out of a running group',
   [can.KNOWS_PATIENCE]: 'waiting for a link that is down for a moment',
   [can.RESETS_ALWAYS]: '`fence: always`',
   [can.PASSES_THINGS]: 'moving a resource to another group without a stop',

@@ -105,3 +105,53 @@ test('a resource that comes from another group is looked at, and nothing stops f
   deepEqual(track.probed('web', well), ['resource.adopted web', 'probe web']);
   deepEqual(track.declare('ip', 'web', 'log'), []);
 });
+
+describe('a group whose starts are deferred', () => {
+  const DISK: ReadonlySet<string> = new Set(['disk']);
+  const resources = [declared('db')];
+  const defer = (track: Track, leaving?: ReadonlySet<string>) =>
+    track.apply({ type: 'declare', resources, startsDeferred: true, ...(leaving && { leaving }) });
+
+  function assertWaits(track: Track): void {
+    track.stopAll();
+    if (track.is('db') === 'probing') track.probed('db', { state: 'stopped' });
+    deepEqual([idsOf(track), track.is('db'), track.shown], [['db'], 'stopped', 'starting']);
+    deepEqual(track.apply({ type: 'declare', resources }), ['start db']);
+  }
+
+  test('goes on while its disk is passed on', () => {
+    const track = up('disk', 'db');
+    deepEqual(defer(track, DISK), []);
+    deepEqual(track.apply({ type: 'passed', key: 'disk' }), []);
+    equal(track.shown, 'running');
+  });
+
+  test('does not restart what it has stopped for a disk that cannot be passed on', () => {
+    const track = up('disk', 'db');
+    defer(track);
+    assertWaits(track);
+  });
+
+  test('nor for one that was not taken over in time', () => {
+    const track = up('disk', 'db');
+    defer(track, DISK);
+    track.apply({ type: 'leave', keys: new Set() });
+    assertWaits(track);
+  });
+
+  test('nor for one that has failed meanwhile', () => {
+    const track = up('disk', 'db');
+    defer(track, DISK);
+    track.apply({ type: 'changed', key: 'disk', what: 'gone' });
+    track.probed('disk', { state: 'failed', severity: 'soft', reason: 'unmounted', ended: true });
+    assertWaits(track);
+  });
+
+  test('starts nothing under a grant that was decided before the edit', () => {
+    const track = new Track('disk', 'db');
+    track.discover();
+    defer(track);
+    track.want('up');
+    assertWaits(track);
+  });
+});

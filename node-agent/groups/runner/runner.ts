@@ -105,7 +105,8 @@ function react(state: RunState, event: RunEvent, nowMs: number): RunOutcome {
       return onRestart(state, event, nowMs);
     case 'declare': {
       const here = without(state, ({ key }) => event.elsewhere?.has(key) === true);
-      return { state: { ...here, next: event.resources, leaving: event.leaving ?? new Set() }, effects: [] };
+      const { resources: next, leaving = new Set(), startsDeferred = false } = event;
+      return { state: { ...here, next, leaving, startsDeferred }, effects: [] };
     }
     case 'leave':
       return { state: onLeave(state, event.keys), effects: [] };

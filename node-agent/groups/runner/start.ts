@@ -24,7 +24,7 @@ export function bringUp(before: RunState, nowMs: number): RunOutcome {
     const row = rows.get(before.resources[broken]?.key);
     return stopFrom(before, broken, nowMs, ({ key, state: is }) => rows.get(key) !== row || goesDown(is));
   }
-  let ready = true;
+  let ready = !before.startsDeferred;
   let row = { number: -1, ready };
   return inTurn(before, before.resources, (state, resource) => {
     const number = rows.get(resource.key) ?? -1;
@@ -40,7 +40,7 @@ function goesDown({ is }: ResourceState): boolean {
   return is === 'broken' || is === 'stopping' || is === 'stuck';
 }
 
-/** @param ready every critical resource before its row runs. */
+/** @param ready starts are not deferred, and every critical resource before its row runs. */
 function advanceResource(state: RunState, resource: RunResource, ready: boolean, nowMs: number): RunOutcome {
   const { state: is } = resource;
   switch (is.is) {

@@ -136,6 +136,8 @@ export interface RunState {
   readonly leaving: ReadonlySet<string>;
   /** A new declaration. It takes effect when the resources that it changes are stopped. */
   readonly next: readonly Declared[] | undefined;
+  /** By the newest declaration no resource starts: a prerequisite has moved to a group that does not run it yet. */
+  readonly startsDeferred: boolean;
   /** Why the group was given up; reported with the release. */
   readonly givenUp: GiveUp | undefined;
   /** The effect `down` was sent since the last change of `want`. */
@@ -166,6 +168,7 @@ export type RunEvent =
       readonly resources: readonly Declared[];
       readonly leaving?: ReadonlySet<string>;
       readonly elsewhere?: ReadonlySet<string>;
+      readonly startsDeferred?: boolean;
     }
   /** Replaces `leaving`. What no other group takes over any more is stopped. */
   | { readonly type: 'leave'; readonly keys: ReadonlySet<string> }
@@ -246,6 +249,7 @@ export function newRun(
     resources: resources.map(newResource),
     leaving: NONE,
     next: undefined,
+    startsDeferred: false,
     givenUp: undefined,
     downSent: false,
     reported: 'stopping',

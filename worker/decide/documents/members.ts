@@ -4,7 +4,7 @@ import { RESTARTS_FEWEST } from '../../../schemas/wire/abilities.ts';
 import { takenDown } from '../../../schemas/wire/restarts.ts';
 
 /** Each in the order in which they stand in the group. */
-interface MemberChange {
+export interface MemberChange {
   /** Left out. */
   readonly stops: readonly ResourceDeclaration[];
   /** New. */

@@ -7,6 +7,7 @@ import { formatDuration } from '../../../schemas/duration.ts';
 import { canBePassed, onNode, type ResourceDeclaration, thingNames } from '../../../schemas/resources/index.ts';
 import { PASSES_THINGS } from '../../../schemas/wire/abilities.ts';
 import { reasonText } from '../../../schemas/words/reasons.ts';
+import { awaitedGroups } from '../leases/prerequisites.ts';
 import { reasonToLeave } from '../leases/release.ts';
 import { declaredThings } from '../leases/things.ts';
 import { handsOff } from '../operations/pause.ts';
@@ -21,7 +22,7 @@ import type { ClusterState, GroupRecord } from '../state.ts';
 import { objectionText } from '../status/group-state.ts';
 import { uncheckedNodes } from '../status/unchecked.ts';
 import type { Foretold } from './examine.ts';
-import { areEqual, changedMembers, changeText, isSame, memberChange } from './members.ts';
+import { areEqual, changedMembers, changeText, isSame, type MemberChange, memberChange } from './members.ts';
 import { afterText, effectEverywhere } from './plan-everywhere.ts';
 import { riskOfNext } from './risks.ts';
 import { formerNames, succeed } from './successors.ts';
@@ -235,11 +236,21 @@ function effectOn(
     return {
       group,
       effect: change.restarts.length > 0 ? 'restarts' : 'settings',
-      detail: `${changeText(change, owner)}${settings}`,
+      detail: `${changeText(change, owner)}${deferredText(record, change, states.after)}${settings}`,
       interrupts: change.restarts.length > 0 || change.stops.length > 0,
       waits: true,
     };
   return isEqual ? { group, effect: 'unchanged', detail: 'no change' } : settles(`no restart${settings}`);
+}
+
+function deferredText(
+  record: GroupRecord | undefined,
+  { starts, restarts }: MemberChange,
+  after: ClusterState,
+): string {
+  if (record === undefined || starts.length + restarts.length === 0) return '';
+  const awaited = awaitedGroups(after, record, after.volatile.lastEventAt);
+  return awaited.length === 0 ? '' : `; starts wait for ${listed(awaited)}`;
 }
 
 /** Of a group without an owner. What runs of it although it never had one is taken over there. */

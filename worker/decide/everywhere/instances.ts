@@ -46,7 +46,7 @@ export function instanceOn(state: ClusterState, group: string, node: string, now
 }
 
 /** How it fares on a node, also on one that still has it by a lease. */
-function runOn(state: ClusterState, group: GroupRecord, node: string, now: number): Reported | undefined {
+export function runOn(state: ClusterState, group: GroupRecord, node: string, now: number): Reported | undefined {
   const { name, lease, run } = group;
   if (currentOwner(state, group, now) !== node) return instanceOn(state, name, node, now);
   return run !== null && run.epoch === lease?.epoch && lostSince(state, node, now) === undefined ? run : undefined;

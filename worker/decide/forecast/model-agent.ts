@@ -80,6 +80,7 @@ export class ModelAgent {
   readonly #paused = new Map<string, number>();
   /** Groups whose state the coordinator has yet to hear of. */
   readonly #news = new Set<string>();
+  readonly #deferred = new Set<string>();
   /** Groups that run everywhere. */
   readonly #instances: ModelInstances;
   #seen = new Map<string, Seen>();
@@ -280,6 +281,7 @@ export class ModelAgent {
   }
 
   #start(group: string, { epoch, voters }: Term, toStart: readonly ResourceDeclaration[], now: number): void {
+    this.#deferred.delete(group);
     const { ms } = this.#options.times.starts(group, toStart);
     const endsAt = now + Math.max(MOMENT_MS, ms);
     this.#held.set(group, { epoch, voters, phase: 'starting', endsAt, state: 'starting', toStart, paused: false });
@@ -399,7 +401,7 @@ export class ModelAgent {
       this.#found = Object.fromEntries(config.groups.map(({ name }) => [name, known[name] ?? []]));
     const passed = this.#passedOn(config);
     const isLeft = (resource: ResourceDeclaration) => !passed.has(resource);
-    for (const { name, resources } of config.groups) {
+    for (const { name, resources, startsDeferred } of config.groups) {
       const held = this.#held.get(name);
       const own = resources.filter(isLeft);
       const change = memberChange(this.#declared(name).filter(isLeft), own, this.#options.abilities);
@@ -412,13 +414,23 @@ export class ModelAgent {
       // others may wait for what it has let go of
       this.#news.add(name);
       const begins = own.filter((one) => change.starts.includes(one) || change.restarts.includes(one));
+      if (startsDeferred !== true && this.#deferred.has(name) && !held.paused)
+        this.#start(name, held, held.toStart, now);
       if (begins.length === 0) continue;
       const ends = [...change.stops, ...change.restarts];
       const stop = this.#options.times.stops(name, ends);
       // what is only added interrupts nothing
       if (ends.length > 0) this.#options.ledger.stops(name, now, stop);
       this.#start(name, held, held.phase === 'starting' ? own : begins, now + stop.ms);
+      if (startsDeferred === true) this.#defer(name);
     }
+  }
+
+  /** The start that has just begun does not end before a configuration without `startsDeferred` comes. */
+  #defer(group: string): void {
+    const held = this.#held.get(group);
+    if (held !== undefined) this.#held.set(group, { ...held, endsAt: null });
+    this.#deferred.add(group);
   }
 
   /** C8: resources that change their group and go on running on this node. */

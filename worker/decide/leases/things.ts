@@ -176,6 +176,11 @@ export function isToldByLease(
   return durable.config?.groups[name]?.everywhere === true;
 }
 
+/** True if the node owns the group and must start none of its resources (prerequisites.ts). */
+export function defersStarts(group: GroupRecord | undefined, node: string): boolean {
+  return group?.lease?.owner === node && group.lease.awaited !== undefined;
+}
+
 /** The revision of the configuration that the node is to work by. */
 export function revisionFor(state: ClusterState, node: string): number {
   return revisionNow(state, node, state.volatile.lastEventAt);
@@ -185,8 +190,10 @@ export function revisionFor(state: ClusterState, node: string): number {
 const revisionNow = memoized((state, node): number => {
   let missing = 0;
   for (const resources of withheldFrom(state, node).values()) missing += resources.size;
-  for (const group of Object.values(state.durable.groups))
+  for (const group of Object.values(state.durable.groups)) {
     if (isToldByLease(state, group, node) || droppedPrimary(state, group).includes(node)) missing += 1;
+    if (defersStarts(group, node)) missing += 1;
+  }
   return toldRevision(state.durable.revision, missing);
 });
 

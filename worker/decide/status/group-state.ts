@@ -13,6 +13,7 @@ import { missingSinceRestore, oldDataBlocker } from '../leases/history.ts';
 import { currentOwner, freeAtOnce, remainingMs, timingOf } from '../leases/lease.ts';
 import { isGone, liveNode, lostSince, ownerReports, unheardYet } from '../leases/liveness.ts';
 import { isAbandoned } from '../leases/paused.ts';
+import { awaitedGroups } from '../leases/prerequisites.ts';
 import { awaitsStandby, leavingFirst, reasonToLeave } from '../leases/release.ts';
 import { type CoveredThing, coveredElsewhere, isIncomplete, withheld } from '../leases/things.ts';
 import { promisingNodes } from '../leases/voters.ts';
@@ -114,6 +115,10 @@ function withPromotionFirst(candidate: Candidate): Candidate {
 /** Was it stopped in order, and does it wait only for groups that are on their way? So it is with all that leaves a drained node. */
 function isHandedOver({ lease }: GroupRecord, waits: readonly Reason[]): boolean {
   if (lease?.released !== true || lease.forced === true || lease.failed === true) return false;
+  return areChanging(waits);
+}
+
+function areChanging(waits: readonly Reason[]): boolean {
   return waits.every((reason) => reason.rule === 'waits-for' && CHANGING.includes(reason.state));
 }
 
@@ -171,7 +176,7 @@ const WAIT_DETAIL_CHARACTERS = 400;
 export function waitReasons(state: ClusterState, name: string, now: number, node?: string): Reason[] {
   const group = state.durable.groups[name];
   const held = group === undefined ? [] : coveredElsewhere(state, group, now, node);
-  return [...held.map((one) => heldText(state, one, now)), ...waitsForGroups(state, name, now)];
+  return [...held.map((one) => heldText(state, one, now)), ...waitsForGroups(state, notReady(state, name, now), now)];
 }
 
 function heldText(state: ClusterState, { thing, group: name, owner, perhaps }: CoveredThing, now: number): Reason {
@@ -185,8 +190,10 @@ function heldText(state: ClusterState, { thing, group: name, owner, perhaps }: C
   return { rule: 'waits-for', group: name, state: group?.shown ?? 'stopping', detail };
 }
 
-function waitsForGroups(state: ClusterState, name: string, now: number): Reason[] {
-  return notReady(state, name, now).map((other) => {
+type WaitsFor = Extract<Reason, { rule: 'waits-for' }>;
+
+function waitsForGroups(state: ClusterState, groups: readonly string[], now: number): WaitsFor[] {
+  return groups.map((other) => {
     const detail = chainText(state, other, now);
     return {
       rule: 'waits-for',
@@ -322,7 +329,7 @@ function ownedGroupState(state: ClusterState, group: GroupRecord, now: number): 
       // cleaned up: the owner hears of it with its next renewal
       return { state: 'starting' };
     case 'starting':
-      return { state: group.target === null ? 'starting' : 'moving', ...reason };
+      return deferredStart(state, group, now) ?? { state: group.target === null ? 'starting' : 'moving', ...reason };
     case 'stopping':
     case 'stopped':
     case 'failed':
@@ -330,6 +337,18 @@ function ownedGroupState(state: ClusterState, group: GroupRecord, now: number): 
     default:
       return run.state satisfies never;
   }
+}
+
+/** A group whose owner defers its starts is `waiting`, unless the groups that it waits for are on their way. */
+function deferredStart(state: ClusterState, group: GroupRecord, now: number): Shown | undefined {
+  const waits = waitsForGroups(state, awaitedGroups(state, group, now), now).map((wait) => {
+    const other = state.durable.groups[wait.group];
+    const off = other === undefined ? undefined : handsOff(state, other, now);
+    return off === undefined ? wait : { ...wait, detail: reasonText(off, { group: wait.group }) };
+  });
+  if (waits.length === 0) return undefined;
+  const reason = `a resource that it needs has moved; it ${waits.map((wait) => reasonText(wait)).join('; ')}`;
+  return { state: areChanging(waits) ? 'starting' : 'waiting', reason };
 }
 
 function unwellOf({ resources }: NonNullable<GroupRecord['run']>): { readonly reason?: string } {

@@ -1,0 +1,68 @@
+/** Judges starts after an edit: when a volume moves to a group that its old one is `after`, the old one starts nothing before the new one has the volume. */
+import type { RunOutcome, RunState } from '../../node-agent/groups/runner/runner.ts';
+import { DEFERS_STARTS } from '../../schemas/wire/abilities.ts';
+import { documentRevision } from '../../schemas/wire/revisions.ts';
+import type { Durable, GroupRecord } from '../../worker/decide/index.ts';
+import type { World } from './world.ts';
+
+interface Move {
+  /** The name of the old group's lease. */
+  readonly from: string;
+  readonly epoch: number;
+  readonly volume: string;
+  readonly revision: number;
+  /** The host whose runner has dropped the volume by this document. */
+  droppedOn?: string;
+}
+
+const leaseOf = ({ name, id = name }: GroupRecord) => id;
+
+export class StartOrder {
+  readonly #world: World;
+  #moves: Move[] = [];
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  /** The coordinator has stored a change. Only the moves of the newest document are judged. */
+  stored(before: Durable | undefined, after: Durable): void {
+    if (before === undefined || after.restored !== null || before.restored !== null) this.#moves = [];
+    else if (after.revision !== before.revision)
+      this.#moves = after.revision === before.revision + 1 ? movesBetween(before, after) : [];
+  }
+
+  /** The resource has come up in this group. */
+  up(group: string, id: string): void {
+    this.#moves = this.#moves.filter(({ from, volume }) => volume !== id || from === group);
+  }
+
+  /** @param revision the newest that the agent has received. */
+  judge(host: string, revision: number, before: RunState, { state, effects }: RunOutcome): void {
+    for (const move of this.#moves) {
+      if (move.from !== state.group) continue;
+      const has = ({ resources }: RunState) => resources.some(({ id }) => id === move.volume);
+      if (has(before) && !has(state) && documentRevision(revision) === move.revision) move.droppedOn = host;
+      if (move.droppedOn !== host || state.epoch !== move.epoch || has(state)) continue;
+      const start = effects.find((effect) => effect.kind === 'start');
+      if (start !== undefined)
+        throw this.#world.violated(
+          `${host} starts ${state.group}/${start.key} before ${move.volume} runs in its new group`,
+        );
+    }
+  }
+}
+
+function movesBetween(before: Durable, after: Durable): Move[] {
+  return Object.values(before.groups).flatMap((old) => {
+    const { lease } = old;
+    const name = Object.values(after.groups).find((group) => leaseOf(group) === leaseOf(old))?.name ?? '';
+    if (lease === null || lease.released || !before.nodes[lease.owner]?.abilities?.includes(DEFERS_STARTS)) return [];
+    const groups = after.config?.groups ?? {};
+    const awaited = groups[name]?.after.flatMap((other) => groups[other]?.resources ?? []) ?? [];
+    const volumes = before.config?.groups[old.name]?.resources.filter(({ type }) => type === 'ocf') ?? [];
+    return volumes
+      .filter(({ id }) => awaited.some((one) => one.id === id))
+      .map(({ id }) => ({ from: leaseOf(old), epoch: lease.epoch, volume: id, revision: after.revision }));
+  });
+}

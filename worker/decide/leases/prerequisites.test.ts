@@ -1,0 +1,125 @@
+/** A document moves a volume out of the running group `db` into `data`. */
+import { deepEqual, equal, match } from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
+import { declare } from '../../../schemas/resources/index.ts';
+import { DEFERS_STARTS, PASSES_THINGS, RESTARTS_FEWEST } from '../../../schemas/wire/abilities.ts';
+import { isLaterRevision } from '../../../schemas/wire/revisions.ts';
+import { planChange } from '../documents/plan.ts';
+import { statusOf } from '../status/status.ts';
+import { config, TestCluster } from '../testing/cluster.ts';
+import { simulate } from '../testing/forecast.ts';
+import { group, renewals, running, runs } from '../testing/things.ts';
+import { revisionFor } from './things.ts';
+
+const volume = declare({ type: 'ocf', id: 'volume', agent: 'heartbeat:Filesystem', params: {} });
+const db = group('db', ['alice'], ['mysql']);
+const data = group('data', ['bob'], ['backup']);
+const CURRENT = [RESTARTS_FEWEST, DEFERS_STARTS];
+
+const documentOf = (...groups: GroupConfig[]): Config => ({
+  ...config({}),
+  groups: Object.fromEntries(groups.map((one) => [one.name, one])),
+});
+const JOINED = documentOf({ ...db, resources: [volume, ...db.resources] }, data);
+const moved = (rules: Partial<GroupConfig> = { after: ['data'] }, ...more: GroupConfig[]) =>
+  documentOf({ ...db, ...rules }, { ...data, resources: [...data.resources, volume] }, ...more);
+
+function clusterWith(abilities = CURRENT): TestCluster {
+  const cluster = new TestCluster(JOINED);
+  running(cluster, 'alice', ['db']);
+  running(cluster, 'bob', ['data']);
+  cluster.report('alice', { abilities, leases: renewals(['db']) });
+  return cluster;
+}
+
+function isDeferred(cluster: TestCluster, abilities = CURRENT): boolean {
+  const reply = cluster.report('alice', { abilities, revision: 0, leases: renewals(['db']) });
+  return reply.config?.groups.find(({ name }) => name === 'db')?.startsDeferred === true;
+}
+
+function aliceStopsVolume(cluster: TestCluster): void {
+  const groups = [{ ...runs(cluster, 'alice', 'db'), state: 'starting' as const }];
+  cluster.reportWithoutEpochs('alice', { abilities: CURRENT, leases: renewals(['db']), groups });
+}
+
+const bobStartsVolume = (cluster: TestCluster) =>
+  cluster.report('bob', { leases: renewals(['data']), groups: [runs(cluster, 'bob', 'data')] });
+const shown = (cluster: TestCluster) => statusOf(cluster.state, cluster.now).groups.db;
+
+test('the owner defers its starts until the other group runs the volume, and then gets a later configuration', () => {
+  const cluster = clusterWith();
+  cluster.handle({ type: 'apply', config: moved() });
+  equal(isDeferred(cluster), true);
+  aliceStopsVolume(cluster);
+  equal(isDeferred(cluster), true);
+  equal(shown(cluster)?.state, 'starting');
+  match(shown(cluster)?.reason ?? '', /^a resource that it needs has moved; it waits for data, which is starting/);
+  const deferring = revisionFor(cluster.state, 'alice');
+  bobStartsVolume(cluster);
+  equal(isDeferred(cluster), false);
+  equal(isLaterRevision(revisionFor(cluster.state, 'alice'), deferring), true);
+});
+
+test('a report of the volume does not count while its old group has it', () => {
+  const cluster = clusterWith();
+  cluster.handle({ type: 'apply', config: moved() });
+  bobStartsVolume(cluster);
+  equal(isDeferred(cluster), true);
+});
+
+test('a paused group without the volume keeps the other one waiting, and status says so', () => {
+  const cluster = clusterWith();
+  cluster.handle({ type: 'pause', group: 'data', forMs: 60_000, reason: 'work' });
+  cluster.handle({ type: 'apply', config: moved() });
+  aliceStopsVolume(cluster);
+  equal(isDeferred(cluster), true);
+  equal(shown(cluster)?.state, 'waiting');
+  match(shown(cluster)?.reason ?? '', /waits for data.*paused/);
+});
+
+test('the wait outlasts a further document, and ends with one that drops the order or takes the volume back', () => {
+  for (const [next, waits] of [
+    [moved({ after: ['data'], prefer: ['alice'] }), true],
+    [moved({}), false],
+    [JOINED, false],
+  ] as const) {
+    const cluster = clusterWith();
+    cluster.handle({ type: 'apply', config: moved() });
+    cluster.handle({ type: 'apply', config: next });
+    equal(isDeferred(cluster), waits);
+  }
+});
+
+const between = { ...group('between', ['bob'], ['proxy']), after: ['data'] };
+for (const [what, next, waits] of [
+  ['an order through another group', moved({ after: ['between'] }, between), true],
+  ['no order', moved({}), false],
+  ['an order of stops', moved({ looselyAfter: [{ group: 'data', only: 'stop' }] }), false],
+  ['an optional order', moved({ looselyAfter: [{ group: 'data', optional: true }] }), true],
+  ['a volume that is deleted', documentOf({ ...db, after: ['data'] }, data), false],
+] as const)
+  test(`with ${what} starts are ${waits ? '' : 'not '}deferred`, () => {
+    const cluster = clusterWith();
+    cluster.handle({ type: 'apply', config: next });
+    equal(isDeferred(cluster), waits);
+  });
+
+test('an agent without the ability is sent nothing new', () => {
+  const cluster = clusterWith([RESTARTS_FEWEST]);
+  cluster.handle({ type: 'apply', config: moved() });
+  equal(isDeferred(cluster, [RESTARTS_FEWEST]), false);
+  equal(revisionFor(cluster.state, 'alice'), cluster.state.durable.revision);
+});
+
+test('plan and forecast show the wait', () => {
+  const { effects } = planChange(clusterWith().state, 'a', 'b', moved());
+  match(effects.find((one) => one.group === 'db')?.detail ?? '', /restarts mysql; starts wait for data$/);
+  const { groups, down } = simulate(clusterWith(), { config: moved() });
+  deepEqual([groups.db?.how, groups.db?.after?.state, down], ['restarts', 'running', []]);
+});
+
+test('the forecast has no interruption where the volume is passed on', () => {
+  const local = documentOf({ ...db, after: ['fs'] }, data, { ...group('fs', ['alice'], []), resources: [volume] });
+  equal(simulate(clusterWith([...CURRENT, PASSES_THINGS]), { config: local }).groups.db?.how, 'stays');
+});
