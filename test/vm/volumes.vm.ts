@@ -49,7 +49,7 @@ const nothing = async () => undefined;
 
 passes(
   'the group is moved',
-  ({ cluster, other }) => cluster.product.mustCli(['move', GROUP, '--to', other.name]),
+  ({ cluster, other }) => cluster.product.mustCli(['move', GROUP, '--to', other.name, '--wait', '3m']),
   nothing,
 );
 
