@@ -13,7 +13,7 @@ import type { GroupPlan } from './plan.ts';
 import type { Arrival } from './slot.ts';
 
 /** How long a resource that has changed its group may wait for that group's lease before it is stopped: so many leases, within these limits. */
-const MOVE = { leases: 4, leastMs: 15_000, mostMs: 60_000 } as const;
+const MOVE = { leases: 4, minMs: 15_000, maxMs: 60_000 } as const;
 const LOOK_AGAIN_MS = 20;
 /** After so many looks, ten seconds, it is said what a group waits for. */
 const LOOKS_UNSAID = 500;
@@ -96,7 +96,7 @@ export class Regroup {
       () => {
         for (const group of groups()) group.leave(new Set());
       },
-      Math.min(MOVE.mostMs, Math.max(MOVE.leastMs, leasesMs)),
+      Math.min(MOVE.maxMs, Math.max(MOVE.minMs, leasesMs)),
     );
     this.#end.unref();
   }

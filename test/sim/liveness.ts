@@ -8,7 +8,6 @@ import { type LeaseTiming, TAKE_PATIENCE_MS } from '../../schemas/limits.ts';
 import { isObjection } from '../../schemas/words/reasons.ts';
 import { isServed } from '../../schemas/words/takeover.ts';
 import { missingSinceRestore } from '../../worker/decide/leases/history.ts';
-import { awaitedGroups } from '../../worker/decide/leases/prerequisites.ts';
 import { startBlocker } from '../../worker/decide/operations/pause.ts';
 import { isDatabase } from '../../worker/decide/roles/databases.ts';
 import { startHeldFor } from '../../worker/decide/roles/eligibility.ts';
@@ -125,7 +124,7 @@ function problemOf(cluster: Cluster, name: string, shown: Status['groups'][strin
     return owner !== undefined && (isMute(cluster, owner) || group.lease?.barred[owner] !== undefined)
       ? undefined
       : 'it was removed, and is still on record';
-  if (waitReasons(state, name, now).length + awaitedGroups(state, group, now).length > 0) return undefined;
+  if (waitReasons(state, name, now).length > 0) return undefined;
   if (group.lease?.rest !== undefined && owner !== undefined && isMute(cluster, owner)) return undefined;
   const able = shown.candidates.filter(
     ({ node, reasons }) => !reasons.some((reason) => isObjection(reason) && excuses(cluster, node, owner, reason)),

@@ -16,7 +16,7 @@ import { onClock, onLate, suspectAll } from './leases/clock.ts';
 import { endRestore, inDoubt, restoredAgain, restoreTimes } from './leases/history.ts';
 import { currentOwner, freedom, takeoverMs, timingOf } from './leases/lease.ts';
 import { findLost, isGone, liveNode, lostSince, patienceMs } from './leases/liveness.ts';
-import { updateAwaited } from './leases/prerequisites.ts';
+import { updatePrerequisites } from './leases/prerequisites.ts';
 import { doubtMs } from './leases/short.ts';
 import { isOver, updateThings } from './leases/things.ts';
 import { updateVoters, voterTimes } from './leases/voters.ts';
@@ -271,7 +271,7 @@ function settle(original: ClusterState, changed: ClusterState, now: number): Out
   step(findExpired(state, now));
   step(dropRemovedGroups(state, now));
   step(updateThings(state, now));
-  step(updateAwaited(state, now));
+  step(updatePrerequisites(state, now));
   step(updateVoters(state, now));
   step(updateInstances(state, now));
   step(updateTurns(state, now));

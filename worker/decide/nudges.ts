@@ -69,7 +69,7 @@ function groupConcerns(old: GroupRecord | undefined, group: GroupRecord): boolea
     old.lease?.provenDeadAt !== lease?.provenDeadAt ||
     old.lease?.earlierOwners !== lease?.earlierOwners ||
     old.lease?.things !== lease?.things ||
-    old.lease?.awaited !== lease?.awaited
+    old.lease?.pendingPrerequisites !== lease?.pendingPrerequisites
   );
 }
 

@@ -100,7 +100,7 @@ export interface Lease {
   /** C8: the things that it covers (things.ts). Left out: those that the configuration declares for the group. */
   readonly things?: Things;
   /** Things that have moved to a group that this one is `after`, and do not run there yet (prerequisites.ts). Never empty. */
-  readonly awaited?: readonly string[];
+  readonly pendingPrerequisites?: readonly string[];
   /** How the lease before this one ended. */
   readonly before?: { readonly owner: string; readonly how: 'released' | 'forced' | 'lease-expired' | 'declared-dead' };
 }

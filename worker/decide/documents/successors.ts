@@ -2,7 +2,7 @@
 import type { Config } from '../../../schemas/document/config.ts';
 import type { Things } from '../../../schemas/resources/index.ts';
 import { hasOlderConfig } from '../leases/history.ts';
-import { withAwaited } from '../leases/prerequisites.ts';
+import { keepPrerequisites } from '../leases/prerequisites.ts';
 import { declaredThings, keepThings } from '../leases/things.ts';
 import { newGroup, withDurable, withVolatile } from '../records.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
@@ -153,7 +153,7 @@ export function withGroupsCarriedOver(
 ): ClusterState {
   const records = Object.values(state.durable.groups).map((record) => {
     const name = renamed.get(record.name) ?? record.name;
-    const kept = withAwaited(state, keepThings(state, record, next.groups[name]), next.groups[name]);
+    const kept = keepPrerequisites(state, keepThings(state, record, next.groups[name]), next.groups[name]);
     return [name, name === record.name ? kept : called(kept, name)] as const;
   });
   return withNames(withDurable(state, { groups: Object.fromEntries(records) }), renamed);

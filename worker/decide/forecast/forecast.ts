@@ -22,6 +22,7 @@ import { runsEverywhere, servingNodes } from '../everywhere/instances.ts';
 import { restoredUntil } from '../leases/history.ts';
 import { currentOwner, freedom, timingOf } from '../leases/lease.ts';
 import { abstentionDelayMs } from '../leases/outage-windows.ts';
+import { defersStarts } from '../leases/things.ts';
 import { promisingNodes } from '../leases/voters.ts';
 import { startBlocker } from '../operations/pause.ts';
 import { giveWayTimes } from '../placement/giving-way.ts';
@@ -198,9 +199,12 @@ export class Forecast {
       },
       this.#now,
     );
-    for (const { name, lease, run } of leases)
-      if (lease?.incarnation === incarnation)
-        agent.holds(name, lease, run?.epoch === lease.epoch ? run : null, this.#now);
+    for (const group of leases) {
+      const { name, lease, run } = group;
+      if (lease?.incarnation !== incarnation) continue;
+      agent.holds(name, lease, run?.epoch === lease.epoch ? run : null, this.#now);
+      if (defersStarts(group, lease.owner)) agent.deferStart(name);
+    }
     return agent;
   }
 

@@ -422,14 +422,15 @@ export class ModelAgent {
       // what is only added interrupts nothing
       if (ends.length > 0) this.#options.ledger.stops(name, now, stop);
       this.#start(name, held, held.phase === 'starting' ? own : begins, now + stop.ms);
-      if (startsDeferred === true) this.#defer(name);
+      if (startsDeferred === true) this.deferStart(name);
     }
   }
 
-  /** The start that has just begun does not end before a configuration without `startsDeferred` comes. */
-  #defer(group: string): void {
+  /** A start that is under way does not end before a configuration without `startsDeferred` comes. */
+  deferStart(group: string): void {
     const held = this.#held.get(group);
-    if (held !== undefined) this.#held.set(group, { ...held, endsAt: null });
+    if (held?.phase !== 'starting') return;
+    this.#held.set(group, { ...held, endsAt: null });
     this.#deferred.add(group);
   }
 

@@ -11,6 +11,7 @@ import type { ClusterState, Durable, GroupRecord, Restored } from '../state.ts';
 import { withWriterLost } from './adoption.ts';
 import { gathers } from './history.ts';
 import { timingOf } from './lease.ts';
+import { keepPrerequisites } from './prerequisites.ts';
 import { keepThings } from './things.ts';
 
 /**
@@ -73,7 +74,8 @@ function withLeasesOf(backup: ClusterState, present: Durable, now: number): Clus
     const isHeld = group.lease?.released === false;
     const saved = groupOfLease(state.durable, leaseName(group)) ?? (isHeld ? recordFor(state, group, now) : undefined);
     if (saved === undefined) continue;
-    const { lease } = keepThings({ ...backup, durable: present }, group, backup.durable.config?.groups[saved.name]);
+    const [before, next] = [{ ...backup, durable: present }, backup.durable.config?.groups[saved.name]];
+    const { lease } = keepPrerequisites(before, keepThings(before, group, next), next);
     // `shown`: the next change of state must close the incident that the event log has open
     state = withLeaseOf(state, { ...saved, shown: group.shown, since: group.since }, { ...group, lease });
   }

@@ -54,7 +54,7 @@ test('the owner defers its starts until the other group runs the volume, and the
   aliceStopsVolume(cluster);
   equal(isDeferred(cluster), true);
   equal(shown(cluster)?.state, 'starting');
-  match(shown(cluster)?.reason ?? '', /^a resource that it needs has moved; it waits for data, which is starting/);
+  match(shown(cluster)?.reason ?? '', /^waits for data, which is starting \(a resource that has moved there from db/);
   const deferring = revisionFor(cluster.state, 'alice');
   bobStartsVolume(cluster);
   equal(isDeferred(cluster), false);
@@ -78,6 +78,37 @@ test('a paused group without the volume keeps the other one waiting, and status 
   match(shown(cluster)?.reason ?? '', /waits for data.*paused/);
 });
 
+test('a group that is released meanwhile is not granted anew', () => {
+  const cluster = clusterWith();
+  cluster.handle({ type: 'pause', group: 'data', forMs: 60_000, reason: 'work' });
+  cluster.handle({ type: 'apply', config: moved() });
+  cluster.report('alice', { abilities: CURRENT, releases: [{ group: 'db', epoch: 1 }] });
+  deepEqual(cluster.claim('alice').grants, []);
+  cluster.handle({ type: 'resume', group: 'data' });
+  bobStartsVolume(cluster);
+  equal(cluster.claim('alice').grants.length, 1);
+});
+
+test('an earlier report of another resource with the id of the volume does not count', () => {
+  const other = declare({ type: 'ocf', id: 'volume', agent: 'heartbeat:Filesystem', params: { directory: '/b' } });
+  const cluster = clusterWith();
+  const joined = { ...db, resources: [volume, ...db.resources] };
+  cluster.handle({ type: 'apply', config: documentOf(joined, { ...data, resources: [other] }) });
+  cluster.reportWithoutEpochs('bob', { leases: renewals(['data']), groups: [runs(cluster, 'bob', 'data')] });
+  const resources = [volume, { ...other, id: 'volume-2' }];
+  cluster.handle({ type: 'apply', config: documentOf({ ...db, after: ['data'] }, { ...data, resources }) });
+  aliceStopsVolume(cluster);
+  equal(isDeferred(cluster), true);
+});
+
+test('a forecast during the wait does not have the group run', () => {
+  const cluster = clusterWith();
+  cluster.handle({ type: 'group-stop', group: 'data', operation: 'op_1' });
+  cluster.handle({ type: 'apply', config: moved() });
+  aliceStopsVolume(cluster);
+  equal(simulate(cluster, { down: ['carol'] }).groups.db?.after?.state, 'waiting');
+});
+
 test('the wait outlasts a further document, and ends with one that drops the order or takes the volume back', () => {
   for (const [next, waits] of [
     [moved({ after: ['data'], prefer: ['alice'] }), true],
@@ -91,12 +122,21 @@ test('the wait outlasts a further document, and ends with one that drops the ord
   }
 });
 
+const fs = { ...group('fs', ['bob'], []), resources: [volume] };
+const address = declare({ type: 'vip', address: '192.0.2.10/24' });
 const between = { ...group('between', ['bob'], ['proxy']), after: ['data'] };
 for (const [what, next, waits] of [
   ['an order through another group', moved({ after: ['between'] }, between), true],
   ['no order', moved({}), false],
   ['an order of stops', moved({ looselyAfter: [{ group: 'data', only: 'stop' }] }), false],
   ['an optional order', moved({ looselyAfter: [{ group: 'data', optional: true }] }), true],
+  [
+    'an optional order to a new group',
+    documentOf({ ...db, looselyAfter: [{ group: 'fs', optional: true }] }, data, fs),
+    true,
+  ],
+  ['a group that is kept apart', moved({ after: ['data'], apart: ['data'] }), false],
+  ['nothing behind the volume', moved({ after: ['data'], resources: [address] }), false],
   ['a volume that is deleted', documentOf({ ...db, after: ['data'] }, data), false],
 ] as const)
   test(`with ${what} starts are ${waits ? '' : 'not '}deferred`, () => {
@@ -120,6 +160,6 @@ test('plan and forecast show the wait', () => {
 });
 
 test('the forecast has no interruption where the volume is passed on', () => {
-  const local = documentOf({ ...db, after: ['fs'] }, data, { ...group('fs', ['alice'], []), resources: [volume] });
+  const local = documentOf({ ...db, after: ['fs'] }, data, { ...fs, on: ['alice'] });
   equal(simulate(clusterWith([...CURRENT, PASSES_THINGS]), { config: local }).groups.db?.how, 'stays');
 });

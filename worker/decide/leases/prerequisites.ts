@@ -1,7 +1,7 @@
 /**
- * `after` under a running lease. Only a grant obeys `after`, and a document may move a prerequisite (a disk, a mount, an agent) out of an owned group into
- * one that it is `after`. The owner would then restart the services behind it without it. So the lease records the prerequisite, and the owner defers the
- * group's starts until the other group runs it.
+ * `after` across an edit. A document may move a prerequisite (a disk, a mount, an agent) out of a group into one that it is `after`. The owner would then
+ * restart the services behind it without it, because only a grant obeys `after`. So the lease records the prerequisite. Until the other group runs it, the
+ * owner defers the group's starts, and no node is granted the group anew.
  */
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
 import { waitedFor } from '../../../schemas/document/relations.ts';
@@ -12,63 +12,74 @@ import type { Outcome } from '../events.ts';
 import { runOn } from '../everywhere/instances.ts';
 import { staysAsItIs } from '../operations/pause.ts';
 import { outlookOf } from '../placement/outlook.ts';
-import { goingTo } from '../placement/related.ts';
+import { goingTo, relationsOf } from '../placement/related.ts';
 import { withGroup } from '../records.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
 import { coveredElsewhere, declaredThings } from './things.ts';
 
-/** Records the prerequisites that the next document takes out of the group. {@link updateAwaited} drops those that need no wait. */
-export function withAwaited({ durable }: ClusterState, group: GroupRecord, next: GroupConfig | undefined): GroupRecord {
+/** Records the prerequisites that the next document takes out of the group. {@link updatePrerequisites} drops those that need no wait. */
+export function keepPrerequisites(
+  { durable }: ClusterState,
+  group: GroupRecord,
+  next: GroupConfig | undefined,
+): GroupRecord {
   const { lease } = group;
-  if (lease === null || lease.released) return group;
-  if (durable.nodes[lease.owner]?.abilities?.includes(DEFERS_STARTS) !== true) return group;
-  const { resources = [] } = durable.config?.groups[group.name] ?? {};
-  const kept = declaredThings(next);
-  const prerequisites = resources.filter((resource) => dependenceOf(resource) === undefined).flatMap(thingNames);
-  const left = prerequisites.filter((thing) => kept[thing] === undefined);
-  if (left.length === 0) return group;
-  return { ...group, lease: { ...lease, awaited: [...new Set([...(lease.awaited ?? []), ...left])] } };
+  const present = durable.config?.groups[group.name];
+  if (lease === null || present === undefined || next === undefined) return group;
+  if (!lease.released && durable.nodes[lease.owner]?.abilities?.includes(DEFERS_STARTS) !== true) return group;
+  const removed = removedPrerequisites(present, next);
+  if (removed.length === 0) return group;
+  const pendingPrerequisites = [...new Set([...(lease.pendingPrerequisites ?? []), ...removed])];
+  return { ...group, lease: { ...lease, pendingPrerequisites } };
 }
 
-export function updateAwaited(before: ClusterState, now: number): Outcome {
+/** The things of resources that `next` leaves out, and that one of its resources may need: one that did not start before them. */
+function removedPrerequisites({ resources }: GroupConfig, next: GroupConfig): string[] {
+  const kept = declaredThings(next);
+  const dependants = next.resources.filter((resource) => dependenceOf(resource) !== 'independent');
+  return resources.flatMap((resource, index) => {
+    if (dependenceOf(resource) !== undefined) return [];
+    const earlier = new Set(resources.slice(0, index).flatMap(thingNames));
+    const isRequired = dependants.some((dependant) => !thingNames(dependant).some((thing) => earlier.has(thing)));
+    return isRequired ? thingNames(resource).filter((thing) => kept[thing] === undefined) : [];
+  });
+}
+
+export function updatePrerequisites(before: ClusterState, now: number): Outcome {
   let state = before;
   for (const group of Object.values(before.durable.groups)) {
-    if (group.lease?.awaited === undefined) continue;
-    const { awaited, ...lease } = group.lease;
-    const left = awaited.filter((thing) => awaitedGroup(before, group, thing, now) !== undefined);
-    if (left.length === awaited.length) continue;
-    state = withGroup(state, { ...group, lease: left.length === 0 ? lease : { ...lease, awaited: left } });
+    if (group.lease?.pendingPrerequisites === undefined) continue;
+    const { pendingPrerequisites: recorded, ...lease } = group.lease;
+    const pendingPrerequisites = recorded.filter((thing) => awaitedGroup(before, group, thing, now) !== undefined);
+    if (pendingPrerequisites.length === recorded.length) continue;
+    const next = pendingPrerequisites.length === 0 ? lease : { ...lease, pendingPrerequisites };
+    state = withGroup(state, { ...group, lease: next });
   }
   return { state, effects: [] };
 }
 
-/** The groups for which the owner defers the starts of this one. */
+/** The groups that have pending prerequisites of this one. */
 export function awaitedGroups(state: ClusterState, group: GroupRecord, now: number): string[] {
-  const { awaited = [] } = group.lease ?? {};
-  return [...new Set(awaited.flatMap((thing) => awaitedGroup(state, group, thing, now) ?? []))];
+  const pending = group.lease?.pendingPrerequisites ?? [];
+  return [...new Set(pending.flatMap((thing) => awaitedGroup(state, group, thing, now) ?? []))];
 }
 
 /** @returns the group that has the prerequisite now, if this one is `after` it and it does not run the prerequisite yet. */
-function awaitedGroup(
-  state: ClusterState,
-  { name, lease }: GroupRecord,
-  thing: string,
-  now: number,
-): string | undefined {
+function awaitedGroup(state: ClusterState, group: GroupRecord, thing: string, now: number): string | undefined {
   const { config } = state.durable;
-  if (config === null || lease === null || lease.released) return undefined;
-  const hasIt = (other: string) => declaredThings(config.groups[other])[thing] !== undefined;
-  if (hasIt(name) || config.groups[name]?.everywhere === true) return undefined;
-  const optional = waitedFor(config.groups, name, 'start').filter((order) => order.optional === true);
-  const coming = optional.map(({ group }) => group).filter((other) => isGoingToRun(state, other, now));
-  const taker = [...requiredBy(config, name), ...coming].find(hasIt);
-  return taker === undefined || runsThing(state, taker, thing, lease.owner, now) ? undefined : taker;
-}
-
-/** An optional `after` never waits for a group that is stopped, paused, has failed or has no node. */
-function isGoingToRun(state: ClusterState, name: string, now: number): boolean {
-  const group = state.durable.groups[name];
-  return group !== undefined && goingTo(outlookOf(state, now), name).length > 0 && !staysAsItIs(state, group, now);
+  const { name, lease } = group;
+  if (config === null || lease === null || config.groups[name]?.everywhere === true) return undefined;
+  const declares = (other: string) => declaredThings(config.groups[other])[thing] !== undefined;
+  if (declares(name)) return undefined;
+  const { startsAfter, apart } = relationsOf(state, name);
+  const required = requiredBy(config, name).find(declares);
+  const taker = state.durable.groups[required ?? startsAfter.find((order) => declares(order.group))?.group ?? ''];
+  // a group that is kept apart may need the node that this one holds
+  if (taker === undefined || apart.includes(taker.name)) return undefined;
+  const isCovered = coveredElsewhere(state, taker, now).some((covered) => covered.thing === thing);
+  if (required === undefined && !isGoingToRun(state, taker, isCovered, now)) return undefined;
+  const nodes = servingPlaces(config.groups[taker.name], lease.released ? undefined : lease.owner);
+  return !isCovered && nodes.some((node) => runsThing(state, taker, node, thing, now)) ? undefined : taker.name;
 }
 
 /** The groups that have to run before this one starts, directly or through others. */
@@ -79,19 +90,30 @@ function requiredBy({ groups }: Config, name: string): string[] {
   return [...found].slice(1);
 }
 
-/** @param waiting the node that defers its starts. Of a group that runs everywhere its own instance counts, if it has one. */
-function runsThing(state: ClusterState, name: string, thing: string, waiting: string, now: number): boolean {
-  const group = state.durable.groups[name];
-  const config = state.durable.config?.groups[name];
-  const declared = config?.resources.find((resource) => thingNames(resource).includes(thing));
-  if (group === undefined || config === undefined || declared === undefined) return false;
-  // until the old group has let go of it, a report with its id is about another resource
-  if (coveredElsewhere(state, group, now).some((covered) => covered.thing === thing)) return false;
-  const nodes = config.everywhere === true && config.on.includes(waiting) ? [waiting] : config.on;
-  return nodes.some((node) => {
-    const run = runOn(state, group, node, now);
-    const reported = run?.resources.find(({ id }) => id === declared.id);
-    if (reported === undefined || !isServed(run?.state)) return false;
-    return reported.state === 'running' || !isNeeded(declared.policy);
+/**
+ * An optional `after` never waits for a group that is stopped, paused, has failed or has no node.
+ * @param isCovered another lease covers one of its things, so it has no node yet.
+ */
+function isGoingToRun(state: ClusterState, group: GroupRecord, isCovered: boolean, now: number): boolean {
+  if (group.desired === 'stopped' || staysAsItIs(state, group, now)) return false;
+  return isCovered || goingTo(outlookOf(state, now), group.name).length > 0;
+}
+
+/** Of a group that runs everywhere only the instance on the waiting owner counts, if it has one. */
+function servingPlaces(config: GroupConfig | undefined, owner: string | undefined): readonly string[] {
+  const { on = [], everywhere = false } = config ?? {};
+  return everywhere && owner !== undefined && on.includes(owner) ? [owner] : on;
+}
+
+/** True if the node serves the group with this thing. Reports name resources by id, so one counts only if it is complete and no old thing is left. */
+function runsThing(state: ClusterState, group: GroupRecord, node: string, thing: string, now: number): boolean {
+  const run = runOn(state, group, node, now);
+  const cover = group.everywhere?.nodes[node] ?? group.lease;
+  if (run === undefined || !isServed(run.state) || cover?.things !== undefined) return false;
+  const { resources = [] } = state.durable.config?.groups[group.name] ?? {};
+  return resources.every((declared) => {
+    const reported = run.resources.find(({ id }) => id === declared.id);
+    const mustRun = isNeeded(declared.policy) && thingNames(declared).includes(thing);
+    return mustRun ? reported?.state === 'running' : reported !== undefined;
   });
 }

@@ -178,7 +178,7 @@ export function isToldByLease(
 
 /** True if the node owns the group and must start none of its resources (prerequisites.ts). */
 export function defersStarts(group: GroupRecord | undefined, node: string): boolean {
-  return group?.lease?.owner === node && group.lease.awaited !== undefined;
+  return group?.lease?.owner === node && !group.lease.released && group.lease.pendingPrerequisites !== undefined;
 }
 
 /** The revision of the configuration that the node is to work by. */

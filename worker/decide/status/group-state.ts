@@ -176,7 +176,12 @@ const WAIT_DETAIL_CHARACTERS = 400;
 export function waitReasons(state: ClusterState, name: string, now: number, node?: string): Reason[] {
   const group = state.durable.groups[name];
   const held = group === undefined ? [] : coveredElsewhere(state, group, now, node);
-  return [...held.map((one) => heldText(state, one, now)), ...waitsForGroups(state, notReady(state, name, now), now)];
+  const unready = notReady(state, name, now);
+  return [
+    ...held.map((one) => heldText(state, one, now)),
+    ...waitsForGroups(state, unready, now),
+    ...(group === undefined ? [] : prerequisiteWaits(state, group, now, unready)),
+  ];
 }
 
 function heldText(state: ClusterState, { thing, group: name, owner, perhaps }: CoveredThing, now: number): Reason {
@@ -190,9 +195,24 @@ function heldText(state: ClusterState, { thing, group: name, owner, perhaps }: C
   return { rule: 'waits-for', group: name, state: group?.shown ?? 'stopping', detail };
 }
 
-type WaitsFor = Extract<Reason, { rule: 'waits-for' }>;
+/** With the stored states of the other groups: their present ones may depend on this group. */
+function prerequisiteWaits(
+  state: ClusterState,
+  group: GroupRecord,
+  now: number,
+  except: readonly string[] = [],
+): Reason[] {
+  return awaitedGroups(state, group, now).flatMap((name) => {
+    const other = state.durable.groups[name];
+    if (other === undefined || except.includes(name)) return [];
+    const off = handsOff(state, other, now);
+    const why = off === undefined ? '' : `: ${reasonText(off, { group: name })}`;
+    const detail = `a resource that has moved there from ${group.name} does not run yet${why}`;
+    return [{ rule: 'waits-for', group: name, state: other.shown, detail }];
+  });
+}
 
-function waitsForGroups(state: ClusterState, groups: readonly string[], now: number): WaitsFor[] {
+function waitsForGroups(state: ClusterState, groups: readonly string[], now: number): Reason[] {
   return groups.map((other) => {
     const detail = chainText(state, other, now);
     return {
@@ -341,13 +361,9 @@ function ownedGroupState(state: ClusterState, group: GroupRecord, now: number): 
 
 /** A group whose owner defers its starts is `waiting`, unless the groups that it waits for are on their way. */
 function deferredStart(state: ClusterState, group: GroupRecord, now: number): Shown | undefined {
-  const waits = waitsForGroups(state, awaitedGroups(state, group, now), now).map((wait) => {
-    const other = state.durable.groups[wait.group];
-    const off = other === undefined ? undefined : handsOff(state, other, now);
-    return off === undefined ? wait : { ...wait, detail: reasonText(off, { group: wait.group }) };
-  });
+  const waits = prerequisiteWaits(state, group, now);
   if (waits.length === 0) return undefined;
-  const reason = `a resource that it needs has moved; it ${waits.map((wait) => reasonText(wait)).join('; ')}`;
+  const reason = waits.map((wait) => reasonText(wait)).join('; ');
   return { state: areChanging(waits) ? 'starting' : 'waiting', reason };
 }
 
