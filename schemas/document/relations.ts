@@ -68,7 +68,7 @@ export function waitedFor(groups: Config['groups'], name: string, direction: Dir
 }
 
 /** The group and all that it follows over `with` and `after`, but for the optional entries of groups that run everywhere. */
-function comesFirst(groups: Config['groups'], name: string, direction: Direction): Set<string> {
+export function comesFirst(groups: Config['groups'], name: string, direction: Direction): Set<string> {
   const found = new Set([name]);
   for (const each of found) {
     const group = groups[each];

@@ -271,9 +271,9 @@ function settle(original: ClusterState, changed: ClusterState, now: number): Out
   step(findExpired(state, now));
   step(dropRemovedGroups(state, now));
   step(updateThings(state, now));
-  step(updatePrerequisites(state, now));
   step(updateVoters(state, now));
   step(updateInstances(state, now));
+  step(updatePrerequisites(state, now));
   step(updateTurns(state, now));
   step(passOver(state, now));
   step(endTargets(state, now));

@@ -3,13 +3,14 @@ import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
 import { declare } from '../../../schemas/resources/index.ts';
-import { DEFERS_STARTS, PASSES_THINGS, RESTARTS_FEWEST } from '../../../schemas/wire/abilities.ts';
+import { DEFERS_STARTS, PASSES_THINGS, RESTARTS_FEWEST, RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
 import { isLaterRevision } from '../../../schemas/wire/revisions.ts';
 import { planChange } from '../documents/plan.ts';
 import { statusOf } from '../status/status.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
 import { simulate } from '../testing/forecast.ts';
 import { group, renewals, running, runs } from '../testing/things.ts';
+import { awaitedGroups } from './prerequisites.ts';
 import { revisionFor } from './things.ts';
 
 const volume = declare({ type: 'ocf', id: 'volume', agent: 'heartbeat:Filesystem', params: {} });
@@ -38,9 +39,9 @@ function isDeferred(cluster: TestCluster, abilities = CURRENT): boolean {
   return reply.config?.groups.find(({ name }) => name === 'db')?.startsDeferred === true;
 }
 
-function aliceStopsVolume(cluster: TestCluster): void {
+function aliceStopsVolume(cluster: TestCluster, abilities = CURRENT): void {
   const groups = [{ ...runs(cluster, 'alice', 'db'), state: 'starting' as const }];
-  cluster.reportWithoutEpochs('alice', { abilities: CURRENT, leases: renewals(['db']), groups });
+  cluster.reportWithoutEpochs('alice', { abilities, leases: renewals(['db']), groups });
 }
 
 const bobStartsVolume = (cluster: TestCluster) =>
@@ -87,6 +88,30 @@ test('a group that is released meanwhile is not granted anew', () => {
   cluster.handle({ type: 'resume', group: 'data' });
   bobStartsVolume(cluster);
   equal(cluster.claim('alice').grants.length, 1);
+});
+
+test('an optional order does not keep the group from its next owner while the lease of a dead one covers the volume', () => {
+  const cluster = clusterWith();
+  cluster.handle({ type: 'apply', config: moved({ looselyAfter: [{ group: 'data', optional: true }] }) });
+  deepEqual(awaitedGroups(cluster.state, cluster.group(), cluster.now), ['data']);
+  cluster.wait(60_000, ['bob', 'carol']);
+  deepEqual(awaitedGroups(cluster.state, cluster.group(), cluster.now), []);
+});
+
+test('of a group that runs everywhere the instance on the owner counts, and any once the owner is dead', () => {
+  const everywhere: GroupConfig = { ...group('all', ['alice', 'carol'], []), resources: [volume], everywhere: true };
+  const abilities = [...CURRENT, RUNS_EVERYWHERE];
+  const cluster = clusterWith(abilities);
+  cluster.report('carol', { abilities });
+  cluster.handle({ type: 'apply', config: documentOf({ ...db, after: ['all'] }, data, everywhere) });
+  aliceStopsVolume(cluster, abilities);
+  const carolRuns = () =>
+    cluster.reportWithoutEpochs('carol', { abilities, groups: [{ ...runs(cluster, 'carol', 'all'), epoch: 0 }] });
+  carolRuns();
+  deepEqual(awaitedGroups(cluster.state, cluster.group(), cluster.now), ['all']);
+  cluster.tickAfter(60_000);
+  carolRuns();
+  equal(cluster.lease().pendingPrerequisites, undefined);
 });
 
 test('an earlier report of another resource with the id of the volume does not count', () => {
@@ -136,6 +161,11 @@ for (const [what, next, waits] of [
     true,
   ],
   ['a group that is kept apart', moved({ after: ['data'], apart: ['data'] }), false],
+  [
+    'a leader of the new group that is kept apart',
+    documentOf({ ...db, after: ['fs'], apart: ['data'] }, data, { ...fs, with: ['data'] }),
+    false,
+  ],
   ['nothing behind the volume', moved({ after: ['data'], resources: [address] }), false],
   ['a volume that is deleted', documentOf({ ...db, after: ['data'] }, data), false],
 ] as const)

@@ -4,7 +4,7 @@
  * owner defers the group's starts, and no node is granted the group anew.
  */
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
-import { waitedFor } from '../../../schemas/document/relations.ts';
+import { comesFirst, waitedFor } from '../../../schemas/document/relations.ts';
 import { dependenceOf, isNeeded, thingNames } from '../../../schemas/resources/index.ts';
 import { DEFERS_STARTS } from '../../../schemas/wire/abilities.ts';
 import { isServed } from '../../../schemas/words/takeover.ts';
@@ -15,6 +15,7 @@ import { outlookOf } from '../placement/outlook.ts';
 import { goingTo, relationsOf } from '../placement/related.ts';
 import { withGroup } from '../records.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
+import { currentOwner } from './lease.ts';
 import { coveredElsewhere, declaredThings } from './things.ts';
 
 /** Records the prerequisites that the next document takes out of the group. {@link updatePrerequisites} drops those that need no wait. */
@@ -58,9 +59,15 @@ export function updatePrerequisites(before: ClusterState, now: number): Outcome 
   return { state, effects: [] };
 }
 
-/** The groups that have pending prerequisites of this one. */
+/**
+ * The groups that have pending prerequisites of this one. A prerequisite that an expired lease of this group still covers is left out: the next grant
+ * ends that cover (C8), and must not wait for it.
+ */
 export function awaitedGroups(state: ClusterState, group: GroupRecord, now: number): string[] {
-  const pending = group.lease?.pendingPrerequisites ?? [];
+  const { pendingPrerequisites, released, things } = group.lease ?? {};
+  if (pendingPrerequisites === undefined) return [];
+  const hasExpired = !released && currentOwner(state, group, now) === undefined;
+  const pending = pendingPrerequisites.filter((thing) => !hasExpired || things?.[thing] === undefined);
   return [...new Set(pending.flatMap((thing) => awaitedGroup(state, group, thing, now) ?? []))];
 }
 
@@ -74,11 +81,12 @@ function awaitedGroup(state: ClusterState, group: GroupRecord, thing: string, no
   const { startsAfter, apart } = relationsOf(state, name);
   const required = requiredBy(config, name).find(declares);
   const taker = state.durable.groups[required ?? startsAfter.find((order) => declares(order.group))?.group ?? ''];
+  if (taker === undefined) return undefined;
   // a group that is kept apart may need the node that this one holds
-  if (taker === undefined || apart.includes(taker.name)) return undefined;
+  if ([...comesFirst(config.groups, taker.name, 'start')].some((other) => apart.includes(other))) return undefined;
   const isCovered = coveredElsewhere(state, taker, now).some((covered) => covered.thing === thing);
   if (required === undefined && !isGoingToRun(state, taker, isCovered, now)) return undefined;
-  const nodes = servingPlaces(config.groups[taker.name], lease.released ? undefined : lease.owner);
+  const nodes = servingPlaces(config.groups[taker.name], currentOwner(state, group, now));
   return !isCovered && nodes.some((node) => runsThing(state, taker, node, thing, now)) ? undefined : taker.name;
 }
 
@@ -109,7 +117,10 @@ function servingPlaces(config: GroupConfig | undefined, owner: string | undefine
 function runsThing(state: ClusterState, group: GroupRecord, node: string, thing: string, now: number): boolean {
   const run = runOn(state, group, node, now);
   const cover = group.everywhere?.nodes[node] ?? group.lease;
-  if (run === undefined || !isServed(run.state) || cover?.things !== undefined) return false;
+  if (run === undefined || !isServed(run.state)) return false;
+  // an agent of the first release reports no revision, so its lease may cover an old thing for ever
+  const isFirstRelease = state.durable.nodes[node]?.abilities === undefined;
+  if (cover?.things !== undefined && !(isFirstRelease && cover.things[thing] !== undefined)) return false;
   const { resources = [] } = state.durable.config?.groups[group.name] ?? {};
   return resources.every((declared) => {
     const reported = run.resources.find(({ id }) => id === declared.id);
