@@ -162,9 +162,14 @@ for (const [what, next, waits] of [
   ],
   ['a group that is kept apart', moved({ after: ['data'], apart: ['data'] }), false],
   [
-    'a leader of the new group that is kept apart',
-    documentOf({ ...db, after: ['fs'], apart: ['data'] }, data, { ...fs, with: ['data'] }),
+    'a leader of the new group that is kept apart and has no owner',
+    documentOf({ ...db, after: ['fs'], apart: ['between'] }, data, between, { ...fs, with: ['between'] }),
     false,
+  ],
+  [
+    'such a leader that has an owner',
+    documentOf({ ...db, after: ['fs'], apart: ['data'] }, data, { ...fs, with: ['data'] }),
+    true,
   ],
   ['nothing behind the volume', moved({ after: ['data'], resources: [address] }), false],
   ['a volume that is deleted', documentOf({ ...db, after: ['data'] }, data), false],

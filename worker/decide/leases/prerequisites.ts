@@ -15,7 +15,7 @@ import { outlookOf } from '../placement/outlook.ts';
 import { goingTo, relationsOf } from '../placement/related.ts';
 import { withGroup } from '../records.ts';
 import type { ClusterState, GroupRecord } from '../state.ts';
-import { currentOwner } from './lease.ts';
+import { currentOwner, ownerNamed } from './lease.ts';
 import { coveredElsewhere, declaredThings } from './things.ts';
 
 /** Records the prerequisites that the next document takes out of the group. {@link updatePrerequisites} drops those that need no wait. */
@@ -60,15 +60,15 @@ export function updatePrerequisites(before: ClusterState, now: number): Outcome 
 }
 
 /**
- * The groups that have pending prerequisites of this one. A prerequisite that an expired lease of this group still covers is left out: the next grant
+ * The groups that have pending prerequisites of this one. None while an expired lease of this group still covers one of them: the next grant
  * ends that cover (C8), and must not wait for it.
  */
 export function awaitedGroups(state: ClusterState, group: GroupRecord, now: number): string[] {
   const { pendingPrerequisites, released, things } = group.lease ?? {};
   if (pendingPrerequisites === undefined) return [];
   const hasExpired = !released && currentOwner(state, group, now) === undefined;
-  const pending = pendingPrerequisites.filter((thing) => !hasExpired || things?.[thing] === undefined);
-  return [...new Set(pending.flatMap((thing) => awaitedGroup(state, group, thing, now) ?? []))];
+  if (hasExpired && pendingPrerequisites.some((thing) => things?.[thing] !== undefined)) return [];
+  return [...new Set(pendingPrerequisites.flatMap((thing) => awaitedGroup(state, group, thing, now) ?? []))];
 }
 
 /** @returns the group that has the prerequisite now, if this one is `after` it and it does not run the prerequisite yet. */
@@ -82,8 +82,9 @@ function awaitedGroup(state: ClusterState, group: GroupRecord, thing: string, no
   const required = requiredBy(config, name).find(declares);
   const taker = state.durable.groups[required ?? startsAfter.find((order) => declares(order.group))?.group ?? ''];
   if (taker === undefined) return undefined;
-  // a group that is kept apart may need the node that this one holds
-  if ([...comesFirst(config.groups, taker.name, 'start')].some((other) => apart.includes(other))) return undefined;
+  const mayNeedThisNode = (other: string) =>
+    apart.includes(other) && (other === taker.name || ownerNamed(state, other, now) === undefined);
+  if ([...comesFirst(config.groups, taker.name, 'start')].some(mayNeedThisNode)) return undefined;
   const isCovered = coveredElsewhere(state, taker, now).some((covered) => covered.thing === thing);
   if (required === undefined && !isGoingToRun(state, taker, isCovered, now)) return undefined;
   const nodes = servingPlaces(config.groups[taker.name], currentOwner(state, group, now));
