@@ -39,7 +39,7 @@ async function settle(node) {
   node.order('run', true);
   for (const name of LEASED) node.pause(name, false);
   for (let round = 0; round < 4; round++) {
-    await node.clock.pass(round === 1 ? 16_000 : 2_000);
+    await node.clock.pass(round === 1 ? 17_000 : 2_000);
     for (const name of LEASED) node.grant(name);
   }
   await node.clock.pass(3_000);

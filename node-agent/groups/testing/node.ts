@@ -1,5 +1,5 @@
 /** The groups of one node on a machine with a few units. It judges every action and every write of the configuration. */
-import { OPERATION_TIMES } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES, OPERATION_TIMES } from '../../../schemas/limits.ts';
 import { declare } from '../../../schemas/resources/index.ts';
 import { silent } from '../../system/index.ts';
 import { FakeClock } from '../../system/testing/clock.ts';
@@ -43,7 +43,7 @@ export class TestNode {
       ...{ name, on: ['alice'], ...(name === EVERYWHERE ? { everywhere: true } : {}) },
       resources: own.map((id) => declare({ type: 'service', id, unit: unitOf(id) })),
     }));
-    this.#config = { revision: (this.#config?.revision ?? 0) + 1, groups };
+    this.#config = { revision: (this.#config?.revision ?? 0) + 1, timing: LEASE_PROFILES.default, groups };
     this.groups.configure(this.#config);
   }
 
