@@ -46,8 +46,11 @@ function isRepaired(resource: DrbdResourceState | undefined): boolean {
   return resource === undefined || (resource.role === 'Secondary' && !isDetachedSecondary(resource));
 }
 
-/** The fence-peer handler, and with it every write, waits for a look. */
+/** For commands that a report can do without: the fence-peer handler, and with it every write, waits for the probe. */
 const QUICK = { timeoutMs: 1_500 } as const;
+
+/** For commands that a report needs. Without their answer the copy is reported as `Unconfigured`, and if it is the Primary's, no peer may take over. */
+const PATIENT = { timeoutMs: COPY_LOOK_MS } as const;
 
 /** Pause before a command that timed out is repeated. It doubles each time, up to COPY_LOOK_MS, to spare a busy machine. */
 const UNANSWERED_MS = 1_000;
@@ -127,17 +130,17 @@ export class DrbdAttendance implements Attendance {
   async #look(): Promise<boolean> {
     const { drbd, name, host, tell } = this.#options;
     let known = await this.#read();
-    let seen = await drbd.snapshot(QUICK);
+    let seen = await drbd.snapshot(PATIENT);
     if ('state' in seen && (await this.#takeDownDetached(seen.state.resources[name])))
-      seen = await drbd.snapshot(QUICK);
+      seen = await drbd.snapshot(PATIENT);
     if ('state' in seen && drbd.detached.has(name) && isRepaired(seen.state.resources[name]))
       drbd.detached.delete(name);
     if ('state' in seen && this.#isDown(seen.state.resources[name]) && (await this.#raise())) {
       known = await this.#read();
-      seen = await drbd.snapshot(QUICK);
+      seen = await drbd.snapshot(PATIENT);
     }
     const cause = 'state' in seen ? this.#causeToConnect(seen.state.resources[name], known) : undefined;
-    if (cause !== undefined && (await this.#connect(cause))) seen = await drbd.snapshot(QUICK);
+    if (cause !== undefined && (await this.#connect(cause))) seen = await drbd.snapshot(PATIENT);
     if (this.#ended) return false;
     this.#unseen = 'problem' in seen ? this.#unseen + 1 : 0;
     // one failed look (a command that timed out) says nothing about the copy, so the last report stands
@@ -200,7 +203,7 @@ export class DrbdAttendance implements Attendance {
   async #read(): Promise<Known> {
     const { drbd, name } = this.#options;
     if (this.#known !== undefined && performance.now() - this.#readMs < COPY_LOOK_MS / 2) return this.#known;
-    const read = await drbd.config(QUICK);
+    const read = await drbd.config(this.#known?.config === undefined ? PATIENT : QUICK);
     // after a time-out the last known configuration stands
     const config = 'resources' in read ? read.resources.get(name) : this.#known?.config;
     const ours = config !== undefined && isOurHandler(optionOf(config, 'fence-peer', 'handlers'));

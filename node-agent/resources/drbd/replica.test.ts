@@ -117,6 +117,17 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
     assert.match(last()?.problem ?? '', /events2/);
   });
 
+  it('is reported as it is on a machine whose commands are slow', async () => {
+    const fake = fakeDrbd();
+    const resource = await createdOn(fake, cgroups);
+    fake.slowsDown();
+    const reports: CopyFacts[] = [];
+    const attendance = resource.attend((copy) => reports.push(copy));
+    after(() => attendance.end());
+    await until('it is reported', () => reports.length > 0, 30_000);
+    assert.deepEqual([reports[0]?.disk, reports[0]?.problem], ['UpToDate', undefined]);
+  });
+
   it('tells the copy, whether it waits for the coordinator, and every change', async () => {
     const fake = fakeDrbd();
     const { last } = await attended(fake);

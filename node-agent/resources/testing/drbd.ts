@@ -86,11 +86,12 @@ name=$(basename "$0")
 [ "$1" = -d ] && shift
 case "$name $1" in
 "drbdadm dump-xml")
+  [ -e "$dir/slow" ] && sleep 2
   [ -e "$dir/config.err" ] && { cat "$dir/config.err" >&2; exit 10; }
   cat "$dir/config.xml"; exit 0 ;;
 "drbdsetup show") [ -e "$dir/mute" ] && exec sleep 60; cat "$dir/show" 2>/dev/null; exit 0 ;;
 "drbdsetup events2")
-  case "$*" in *--now*) cat "$dir/state"; exit 0 ;; esac
+  case "$*" in *--now*) [ -e "$dir/slow" ] && sleep 2; cat "$dir/state"; exit 0 ;; esac
   exec tail -n +1 -f "$dir/events" ;;
 "drbdadm get-gi") cat "$dir/generation" 2>/dev/null; exit 0 ;;
 esac
@@ -142,6 +143,11 @@ export class FakeDrbd {
   mutes(mute: boolean): void {
     if (mute) this.#write('mute', '');
     else rmSync(join(this.dir, 'mute'));
+  }
+
+  /** Configuration and state take two seconds to read from now on. */
+  slowsDown(): void {
+    this.#write('slow', '');
   }
 
   /** The module is not loaded. */
