@@ -52,7 +52,7 @@ static void sweep(struct group *g)
   /* This and the demotion take time: children do them. */
   for (int i = 0; i < g->holding_count; i++)
     if (g->holdings[i].kind == HOLDING_MOUNT)
-      mount_force(&g->holdings[i].mounted);
+      mount_force(&g->holdings[i].mounted, g->clean ? began : g->held_since_ms);
   bool held = false;
   for (int i = 0; i < g->holding_count; i++)
     held |= g->holdings[i].kind != HOLDING_DRBD && holding_is_held(&g->holdings[i]);

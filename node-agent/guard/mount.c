@@ -31,6 +31,10 @@ enum {
   CHILD_PASSES = 200,  /* then it ends and the guard starts another */
   CHILD_PAUSE_MS = 5,
   CHILD_PATIENCE_MS = 1500, /* one that hangs over another file system's server is killed, and the next one asks no server */
+  /* A child is busy at a high priority. If an unmount fails for long, as on a frozen DRBD, the agent needs the processor to repair that. */
+  BACKOFF_AFTER_MS = 2000,
+  BACKOFF_SHARE = 4, /* from then on children start a quarter of the elapsed time apart … */
+  BACKOFF_MAX_MS = 10000, /* … up to this */
 };
 
 /* The children, by device. */
@@ -362,7 +366,7 @@ _Noreturn static void unmount_and_exit(const struct mounted *m, bool no_server)
   _exit(1);
 }
 
-void mount_force(struct mounted *m)
+void mount_force(struct mounted *m, int64_t held_since_ms)
 {
   int64_t now = boot_ms();
   struct child *running = child_running(m);
@@ -380,6 +384,9 @@ void mount_force(struct mounted *m)
   if (slot == NULL)
     return; /* the next sweep finds a free one */
   int started = slot->major == m->major && slot->minor == m->minor ? slot->started : 0;
+  const int64_t backoff_ms = earlier(BACKOFF_MAX_MS, (now - held_since_ms - BACKOFF_AFTER_MS) / BACKOFF_SHARE);
+  if (started > 0 && now - slot->started_at_ms < backoff_ms)
+    return;
   pid_t pid = fork();
   if (pid == 0)
     unmount_and_exit(m, started % 2 == 1);

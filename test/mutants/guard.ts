@@ -91,7 +91,7 @@ export const GUARD: readonly Mutant[] = [
     rule: 'O4',
     guard: 'firing it unmounts the file systems',
     file: FORCE,
-    find: '      mount_force(&g->holdings[i].mounted);\n',
+    find: '      mount_force(&g->holdings[i].mounted, g->clean ? began : g->held_since_ms);\n',
     replace: '      (void)mount_force;\n',
     why: 'a file system is written to past its lease',
     check: ['node-agent/guard/mount.test.ts', 'takes away what a mount that was under way brings back'],
