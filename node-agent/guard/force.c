@@ -49,10 +49,12 @@ static void sweep(struct group *g)
   for (int i = 0; i < g->holding_count; i++)
     if (g->holdings[i].kind == HOLDING_VIP)
       address_force(&g->holdings[i].vip);
+  /* Retries do not back off before the deadline: an unmount until then spares the node a reset. */
+  const int64_t stuck_since_ms = later(g->deadline_ms, g->clean ? began : g->held_since_ms);
   /* This and the demotion take time: children do them. */
   for (int i = 0; i < g->holding_count; i++)
     if (g->holdings[i].kind == HOLDING_MOUNT)
-      mount_force(&g->holdings[i].mounted, g->clean ? began : g->held_since_ms);
+      mount_force(&g->holdings[i].mounted, stuck_since_ms);
   bool held = false;
   for (int i = 0; i < g->holding_count; i++)
     held |= g->holdings[i].kind != HOLDING_DRBD && holding_is_held(&g->holdings[i]);

@@ -42,7 +42,7 @@ static struct child {
   pid_t pid; /* 0: free */
   unsigned major, minor;
   int64_t started_at_ms;
-  int started; /* how many so far for this device */
+  int started; /* how many for this device since one has succeeded */
 } children[MAX_CHILDREN];
 
 struct mount_line {
@@ -143,9 +143,12 @@ static struct child *child_running(const struct mounted *m)
   for (struct child *c = children; c < children + MAX_CHILDREN; c++) {
     if (c->pid == 0 || c->major != m->major || c->minor != m->minor)
       continue;
-    if (waitpid(c->pid, NULL, WNOHANG) == 0)
+    int status = -1;
+    if (waitpid(c->pid, &status, WNOHANG) == 0)
       return c;
     c->pid = 0;
+    if (status == 0)
+      c->started = 0;
   }
   return NULL;
 }
@@ -366,7 +369,7 @@ _Noreturn static void unmount_and_exit(const struct mounted *m, bool no_server)
   _exit(1);
 }
 
-void mount_force(struct mounted *m, int64_t held_since_ms)
+void mount_force(struct mounted *m, int64_t stuck_since_ms)
 {
   int64_t now = boot_ms();
   struct child *running = child_running(m);
@@ -384,7 +387,7 @@ void mount_force(struct mounted *m, int64_t held_since_ms)
   if (slot == NULL)
     return; /* the next sweep finds a free one */
   int started = slot->major == m->major && slot->minor == m->minor ? slot->started : 0;
-  const int64_t backoff_ms = earlier(BACKOFF_MAX_MS, (now - held_since_ms - BACKOFF_AFTER_MS) / BACKOFF_SHARE);
+  const int64_t backoff_ms = earlier(BACKOFF_MAX_MS, (now - stuck_since_ms - BACKOFF_AFTER_MS) / BACKOFF_SHARE);
   if (started > 0 && now - slot->started_at_ms < backoff_ms)
     return;
   pid_t pid = fork();
