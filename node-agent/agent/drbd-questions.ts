@@ -17,6 +17,9 @@ export interface DrbdQuestionsOptions {
   readonly nodeOf: (host: string) => string | undefined;
 }
 
+/** The handler waits 8 s for an answer (drbd-handler/handler.c). */
+const PROBE_WAIT_MS = 7_000;
+
 export class DrbdQuestions {
   readonly #options: DrbdQuestionsOptions;
   readonly #fences: Fences;
@@ -50,6 +53,18 @@ export class DrbdQuestions {
     this.#thaw.dispose();
   }
 
+  /** False if the probe fails, or is not over while the handler still waits for an answer. */
+  async #probeInTime(resource: string): Promise<boolean> {
+    const { clock } = this.#options;
+    const { promise: timedOut, resolve } = Promise.withResolvers<boolean>();
+    const timer = clock.setTimeout(() => resolve(false), PROBE_WAIT_MS).unref();
+    try {
+      return await Promise.race([this.look(resource), timedOut]);
+    } finally {
+      clock.clear(timer);
+    }
+  }
+
   async #verdictOn(resource: string): Promise<FenceVerdict> {
     const { groups, keep, reportCopies } = this.#options;
     const name = groups.groupOfDrbd(resource);
@@ -59,7 +74,7 @@ export class DrbdQuestions {
       return keep().observed[name]?.claim === 'after'
         ? { verdict: 'owned' }
         : { verdict: 'none', why: `this node has no lease of ${name}` };
-    const seen = await this.look(resource);
+    const seen = await this.#probeInTime(resource);
     const copy = groups.copies().find((one) => one.group === name && one.name === resource);
     // one that could not be looked at may be
     const frozen = seen ? groups.frozen().some((one) => one.name === resource) : copy?.role === 'Primary';

@@ -47,10 +47,10 @@ function isRepaired(resource: DrbdResourceState | undefined): boolean {
 }
 
 /** For commands that a report can do without: the fence-peer handler, and with it every write, waits for the probe. */
-const QUICK = { timeoutMs: 1_500 } as const;
+const OPTIONAL_COMMAND = { timeoutMs: 1_500 } as const;
 
 /** For commands that a report needs. Without their answer the copy is reported as `Unconfigured`, and if it is the Primary's, no peer may take over. */
-const PATIENT = { timeoutMs: COPY_LOOK_MS } as const;
+const REQUIRED_COMMAND = { timeoutMs: COPY_LOOK_MS } as const;
 
 /** Pause before a command that timed out is repeated. It doubles each time, up to COPY_LOOK_MS, to spare a busy machine. */
 const UNANSWERED_MS = 1_000;
@@ -128,19 +128,21 @@ export class DrbdAttendance implements Attendance {
   }
 
   async #look(): Promise<boolean> {
-    const { drbd, name, host, tell } = this.#options;
+    const { drbd, name, host, promoting, tell } = this.#options;
+    // a start may end while the state is being read
+    const wasPromoting = promoting();
     let known = await this.#read();
-    let seen = await drbd.snapshot(PATIENT);
+    let seen = await drbd.snapshot(REQUIRED_COMMAND);
     if ('state' in seen && (await this.#takeDownDetached(seen.state.resources[name])))
-      seen = await drbd.snapshot(PATIENT);
+      seen = await drbd.snapshot(REQUIRED_COMMAND);
     if ('state' in seen && drbd.detached.has(name) && isRepaired(seen.state.resources[name]))
       drbd.detached.delete(name);
     if ('state' in seen && this.#isDown(seen.state.resources[name]) && (await this.#raise())) {
       known = await this.#read();
-      seen = await drbd.snapshot(PATIENT);
+      seen = await drbd.snapshot(REQUIRED_COMMAND);
     }
     const cause = 'state' in seen ? this.#causeToConnect(seen.state.resources[name], known) : undefined;
-    if (cause !== undefined && (await this.#connect(cause))) seen = await drbd.snapshot(PATIENT);
+    if (cause !== undefined && (await this.#connect(cause))) seen = await drbd.snapshot(REQUIRED_COMMAND);
     if (this.#ended) return false;
     this.#unseen = 'problem' in seen ? this.#unseen + 1 : 0;
     // one failed look (a command that timed out) says nothing about the copy, so the last report stands
@@ -156,7 +158,7 @@ export class DrbdAttendance implements Attendance {
     const alone =
       resource !== undefined &&
       (copy.peers.length === 0 || copy.peers.some(({ connection }) => connection === 'StandAlone'));
-    const generation = alone ? await drbd.generation(name, QUICK) : undefined;
+    const generation = alone ? await drbd.generation(name, OPTIONAL_COMMAND) : undefined;
     const problem =
       known.problem ??
       ('problem' in seen
@@ -172,7 +174,7 @@ export class DrbdAttendance implements Attendance {
       name,
       host,
       ...copy,
-      role: copy.role === 'Secondary' && this.#options.promoting() ? 'Promoting' : copy.role,
+      role: copy.role === 'Secondary' && (wasPromoting || promoting()) ? 'Promoting' : copy.role,
       guarded: guarded && resource !== undefined,
       ...(config === undefined ? {} : { config: config.digest }),
       ...(generation === undefined ? {} : { generation }),
@@ -203,11 +205,11 @@ export class DrbdAttendance implements Attendance {
   async #read(): Promise<Known> {
     const { drbd, name } = this.#options;
     if (this.#known !== undefined && performance.now() - this.#readMs < COPY_LOOK_MS / 2) return this.#known;
-    const read = await drbd.config(this.#known?.config === undefined ? PATIENT : QUICK);
+    const read = await drbd.config(this.#known?.config === undefined ? REQUIRED_COMMAND : OPTIONAL_COMMAND);
     // after a time-out the last known configuration stands
     const config = 'resources' in read ? read.resources.get(name) : this.#known?.config;
     const ours = config !== undefined && isOurHandler(optionOf(config, 'fence-peer', 'handlers'));
-    const freezes = ours ? await drbd.freezesWithoutPeer(name, QUICK) : false;
+    const freezes = ours ? await drbd.freezesWithoutPeer(name, OPTIONAL_COMMAND) : false;
     // and so does `guarded`, unless the configuration has changed since; one that is unknown counts as not guarded, and is read again soon
     const before = config?.digest === this.#known?.config?.digest ? this.#known?.guarded : undefined;
     const guarded = freezes ?? before ?? false;
@@ -235,7 +237,7 @@ export class DrbdAttendance implements Attendance {
   async #takeDownDetached(resource: DrbdResourceState | undefined): Promise<boolean> {
     const { drbd, name, log, promoting } = this.#options;
     if (!isDetachedSecondary(resource) || promoting() || !drbd.detached.has(name)) return false;
-    const down = await drbd.setup(['down', name], QUICK);
+    const down = await drbd.setup(['down', name], OPTIONAL_COMMAND);
     if (down.code !== 0) log.warn(`drbd ${name}: its disk is still detached: ${drbdTrouble(name, down).reason}`);
     this.#known = undefined;
     return true;

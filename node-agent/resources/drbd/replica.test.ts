@@ -120,7 +120,7 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
   it('is reported as it is on a machine whose commands are slow', async () => {
     const fake = fakeDrbd();
     const resource = await createdOn(fake, cgroups);
-    fake.slowsDown();
+    fake.delayReads();
     const reports: CopyFacts[] = [];
     const attendance = resource.attend((copy) => reports.push(copy));
     after(() => attendance.end());

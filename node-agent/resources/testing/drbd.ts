@@ -146,7 +146,7 @@ export class FakeDrbd {
   }
 
   /** Configuration and state take two seconds to read from now on. */
-  slowsDown(): void {
+  delayReads(): void {
     this.#write('slow', '');
   }
 
