@@ -1,5 +1,5 @@
 /**
- * The revision that a node is told: the document's revision, plus REVISIONS for each resource that is still withheld from the node (things.ts),
+ * The revision that a node is sent: the document's revision, plus REVISIONS for each resource that is still withheld from the node (things.ts),
  * and for each group whose starts it defers (prerequisites.ts). Their number only shrinks within a revision, so each value stands for one
  * configuration.
  */

@@ -105,7 +105,7 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
     assert.equal(fake.log.length, commands);
   });
 
-  it('one look that fails says nothing of the copy; the next says what is wrong', async () => {
+  it('one failed probe does not change the report; the second reports the problem', async () => {
     const fake = fakeDrbd();
     const { attendance, told, last } = await attended(fake);
     await until('the watch has had it looked at as well', () => told.length >= 2);
@@ -128,7 +128,7 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
     assert.deepEqual([reports[0]?.disk, reports[0]?.problem], ['UpToDate', undefined]);
   });
 
-  it('tells the copy, whether it waits for the coordinator, and every change', async () => {
+  it('reports the copy, whether it waits for the coordinator, and every change', async () => {
     const fake = fakeDrbd();
     const { last } = await attended(fake);
     const { config, ...told } = last() ?? assert.fail('nothing was told');
@@ -162,7 +162,7 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
     await until('the kernel has answered', () => last()?.guarded === true);
   });
 
-  it('a connection that was ended stays ended: it is told, with the generation and the next step', async () => {
+  it('a closed connection stays closed, and is reported with the generation and the next step', async () => {
     const fake = fakeDrbd();
     fake.generation('9F2C6B0D4E8A1357:1111111111111110:2222222222222222:3333333333333332:1:1:0:1:0:0:0');
     fake.shows(events84({ connection: 'StandAlone', peerDisk: 'DUnknown', peerRole: 'Unknown', outOfSync: 2048 }));
@@ -173,14 +173,14 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
     assert.deepEqual(fake.log, []);
   });
 
-  it('a Primary that was left StandAlone on meeting another one connects anew, by itself and not at once again', async () => {
+  it('a Primary that was left StandAlone on meeting another one reconnects by itself, at a limited rate', async () => {
     const fake = fakeDrbd();
     const alone = events84({ role: 'Primary', connection: 'StandAlone', peerDisk: 'Outdated', peerRole: 'Unknown' });
     fake.shows(events84({ role: 'Primary', connection: 'Connecting', peerDisk: 'Outdated', peerRole: 'Unknown' }));
     const { attendance, told, last } = await attended(fake);
     await until('the watch has had it looked at as well', () => told.length >= 2);
     fake.shows(alone);
-    await until('it is connected anew', () => fake.log.includes('drbdadm connect r0'));
+    await until('it reconnects', () => fake.log.includes('drbdadm connect r0'));
     await attendance.look();
     await attendance.look();
     assert.deepEqual(fake.log, ['drbdadm connect r0']);
@@ -193,7 +193,7 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
     const { attendance, told, last } = await attended(fake);
     await until('the watch has had it looked at as well', () => told.length >= 2);
     fake.shows(events84({ role: 'Primary', connection: 'StandAlone', peerDisk: 'Outdated', peerRole: 'Unknown' }));
-    await until('it is told', () => /drbdadm connect r0/.test(last()?.problem ?? ''));
+    await until('it is reported', () => /drbdadm connect r0/.test(last()?.problem ?? ''));
     await attendance.look();
     assert.deepEqual(fake.log, []);
   });

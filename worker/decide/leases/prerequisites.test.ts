@@ -79,7 +79,7 @@ test('a paused group without the volume keeps the other one waiting, and status 
   match(shown(cluster)?.reason ?? '', /waits for data.*paused/);
 });
 
-test('a group that is released meanwhile is not granted anew', () => {
+test('a group that is released meanwhile is not granted again', () => {
   const cluster = clusterWith();
   cluster.handle({ type: 'pause', group: 'data', forMs: 60_000, reason: 'work' });
   cluster.handle({ type: 'apply', config: moved() });

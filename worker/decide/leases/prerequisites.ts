@@ -1,7 +1,7 @@
 /**
  * `after` across an edit. A document may move a prerequisite (a disk, a mount, an agent) out of a group into one that it is `after`. The owner would then
  * restart the services behind it without it, because only a grant obeys `after`. So the lease records the prerequisite. Until the other group runs it, the
- * owner defers the group's starts, and no node is granted the group anew.
+ * owner defers the group's starts, and no node is granted the group again.
  */
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
 import { comesFirst, waitedFor } from '../../../schemas/document/relations.ts';
