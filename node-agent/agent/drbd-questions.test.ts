@@ -1,7 +1,8 @@
 /** What DRBD's fence-peer handler is told while the coordinator is away. */
-import { equal } from 'node:assert/strict';
+import { deepEqual, equal } from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../system/index.ts';
+import { FakeClock } from '../system/testing/clock.ts';
 import { DrbdQuestions } from './drbd-questions.ts';
 
 /** Bob's machine is called hbob, and so on. @returns whether the coordinator had to answer before writes went on. */
@@ -40,4 +41,22 @@ test('writes go on without peers that abstain; any other has to be known to the 
   equal(await asksCoordinator(['bob'], ['bob', 'carol']), true);
   equal(await asksCoordinator(undefined, ['bob']), true);
   equal(await asksCoordinator(['bob'], ['bob'], 0), true, 'it answers again, and bob is about to be needed');
+});
+
+test('a probe that hangs is answered as pending before the handler stops waiting', async () => {
+  const clock = new FakeClock();
+  const questions = new DrbdQuestions({
+    groups: {
+      frozen: () => [],
+      groupOfDrbd: () => 'db',
+      get: () => ({ lookAtCopies: () => new Promise(() => {}) }),
+      copies: () => [{ group: 'db', name: 'r0', role: 'Primary', peers: [] }],
+    },
+    clock,
+    keep: () => ({ leases: { db: { phase: 'active' } } }),
+  });
+  const answer = questions.fencePeer('r0');
+  await clock.pass(7_500);
+  const { verdict, frozen } = await Promise.race([answer, {}]);
+  deepEqual({ verdict, frozen }, { verdict: 'pending', frozen: true });
 });

@@ -94,6 +94,12 @@ function policyOf(pid: string): number {
   }
 }
 
+/** True if the guard has a child that has not exited. */
+function isUnmounting({ guardPid }: Place): boolean {
+  const children = readFileSync(`/proc/${guardPid}/task/${guardPid}/children`, 'utf8').split(' ');
+  return children.some((child) => child !== '' && isAlive(Number(child)));
+}
+
 async function cleanAfterFire({ reader }: Place) {
   let found: Awaited<ReturnType<GuardClient['state']>>['groups'] extends ReadonlyMap<string, infer G>
     ? G | undefined
@@ -164,6 +170,27 @@ describe('the guard and file systems', { skip, timeout: 90_000 }, () => {
         const [child] = readFileSync(`/proc/${at.guardPid}/task/${at.guardPid}/children`, 'utf8').split(' ');
         return child !== undefined && child !== '' && policyOf(child) === SCHED_OTHER;
       });
+    } finally {
+      execFileSync('losetup', ['-d', inner]);
+    }
+    await cleanAfterFire(at);
+  });
+
+  it('backs off from an unmount that keeps failing, and completes it once it can', async (t) => {
+    const at = await place(t, 4_000);
+    const { path } = at.holding;
+    await at.agent.call('hold', 'db', at.holding);
+    at.inside(`mount ${at.loop} ${path} && truncate -s 1M ${path}/inner`);
+    const inner = at.inside(`losetup --find --show ${path}/inner`).trim();
+    try {
+      await until('the guard tries to unmount', () => isUnmounting(at), 30_000);
+      // without a back-off the next child follows with the next sweep, after 50 ms
+      let idleProbes = 0;
+      const isIdle = () => {
+        idleProbes = isUnmounting(at) ? 0 : idleProbes + 1;
+        return idleProbes > 150;
+      };
+      await until('the guard pauses between two attempts', isIdle, 30_000);
     } finally {
       execFileSync('losetup', ['-d', inner]);
     }

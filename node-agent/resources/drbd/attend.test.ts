@@ -2,10 +2,11 @@ import { deepEqual } from 'node:assert/strict';
 import { test } from 'node:test';
 import { COPY_LOOK_MS } from '../../../schemas/limits.ts';
 import { silent } from '../../system/index.ts';
-import { dumpXml } from '../testing/drbd.ts';
+import { dumpXml, events84 } from '../testing/drbd.ts';
 import { DrbdAttendance } from './attend.ts';
 import { Drbd, type ReadConfig } from './command.ts';
 import { parseDrbdConfig } from './config.ts';
+import { drbdSnapshot } from './state.ts';
 import { DrbdWatch } from './watch.ts';
 
 /** Its configuration can be read; whether the kernel freezes it says only when it is told to. */
@@ -62,4 +63,22 @@ test('what was not answered in time is asked again ever later, and no more often
   deepEqual(await askedWithin(2 * every), [every, 2 * every]);
   drbd.answers = undefined;
   deepEqual(await askedWithin(2 * every), [every, every + 1, every + 3, every + 7, 2 * every]);
+});
+
+test('a start that ends during a probe is not reported with the role from before it', async (t) => {
+  const drbd = new Mute();
+  let isStarting = true;
+  t.mock.method(drbd, 'snapshot', async () => {
+    isStarting = false;
+    return { state: drbdSnapshot(`${events84({ role: 'Secondary' }).join('\n')}\n`) };
+  });
+  const roles: string[] = [];
+  const attendance = new DrbdAttendance({
+    ...{ drbd, watch: new DrbdWatch(drbd), name: 'r0', host: 'n1', log: silent },
+    ...{ promoting: () => isStarting, tell: ({ role }) => roles.push(role) },
+    resume: () => drbd.adm(),
+  });
+  t.after(() => attendance.end());
+  await attendance.look();
+  deepEqual(roles, ['Promoting']);
 });
