@@ -43,20 +43,45 @@ test('writes go on without peers that abstain; any other has to be known to the 
   equal(await asksCoordinator(['bob'], ['bob'], 0), true, 'it answers again, and bob is about to be needed');
 });
 
-test('a probe that hangs is answered as pending before the handler stops waiting', async () => {
+/** A frozen Primary whose probes take so long. The coordinator answers at once, or never. */
+function slowPrimary(probeMs, { isAnswered }) {
   const clock = new FakeClock();
+  const writes = { isFrozen: true };
+  const thaw = async () => {
+    writes.isFrozen = false;
+    return true;
+  };
   const questions = new DrbdQuestions({
     groups: {
-      frozen: () => [],
+      frozen: () => [{ name: 'r0', thaw }],
       groupOfDrbd: () => 'db',
-      get: () => ({ lookAtCopies: () => new Promise(() => {}) }),
+      get: () => ({ lookAtCopies: () => clock.sleep(probeMs).then(() => true) }),
       copies: () => [{ group: 'db', name: 'r0', role: 'Primary', peers: [] }],
     },
+    log: { info() {}, warn() {} },
     clock,
-    keep: () => ({ leases: { db: { phase: 'active' } } }),
+    keep: () => ({ leases: { db: { phase: 'active' } }, lastRequest: 1, unanswered: 0 }),
+    reportCopies: () => {
+      if (isAnswered) questions.answered({ leases: [{ group: 'db', verdict: 'renewed', copies: 'stored' }] }, 2);
+    },
   });
-  const answer = questions.fencePeer('r0');
-  await clock.pass(7_500);
-  const { verdict, frozen } = await Promise.race([answer, {}]);
-  deepEqual({ verdict, frozen }, { verdict: 'pending', frozen: true });
+  return { clock, questions, writes };
+}
+
+for (const [cause, probeMs] of [
+  ['a probe that hangs', 60_000],
+  ['a slow probe and a silent coordinator', 6_000],
+])
+  test(`with ${cause} the handler is answered before it stops waiting`, async () => {
+    const { clock, questions } = slowPrimary(probeMs, { isAnswered: false });
+    const answer = questions.fencePeer('r0');
+    await clock.pass(7_500);
+    const { verdict, frozen } = await Promise.race([answer, {}]);
+    deepEqual({ verdict, frozen }, { verdict: 'pending', frozen: true });
+  });
+
+test('without a handler, frozen writes resume after a probe that is too slow for one', async () => {
+  const { clock, writes } = slowPrimary(9_000, { isAnswered: true });
+  await clock.pass(30_000);
+  equal(writes.isFrozen, false);
 });

@@ -18,7 +18,7 @@ export interface DrbdQuestionsOptions {
 }
 
 /** The handler waits 8 s for an answer (drbd-handler/handler.c). */
-const PROBE_WAIT_MS = 7_000;
+const ANSWER_TIMEOUT_MS = 7_000;
 
 export class DrbdQuestions {
   readonly #options: DrbdQuestionsOptions;
@@ -33,8 +33,16 @@ export class DrbdQuestions {
   }
 
   /** The question of the fence-peer handler. */
-  fencePeer(resource: string): Promise<FenceVerdict> {
-    return this.#thaw.handler(resource);
+  async fencePeer(resource: string): Promise<FenceVerdict> {
+    const { clock } = this.#options;
+    const { promise: timedOut, resolve } = Promise.withResolvers<FenceVerdict>();
+    const onTimeout = () => resolve(this.#pendingByLastReport(resource, `the verdict on ${resource} has timed out`));
+    const timer = clock.setTimeout(onTimeout, ANSWER_TIMEOUT_MS).unref();
+    try {
+      return await Promise.race([this.#thaw.handler(resource), timedOut]);
+    } finally {
+      clock.clear(timer);
+    }
   }
 
   /** Looks at a DRBD resource now, so that what it finds is told without delay. @returns whether it could be seen. */
@@ -53,16 +61,10 @@ export class DrbdQuestions {
     this.#thaw.dispose();
   }
 
-  /** False if the probe fails, or is not over while the handler still waits for an answer. */
-  async #probeInTime(resource: string): Promise<boolean> {
-    const { clock } = this.#options;
-    const { promise: timedOut, resolve } = Promise.withResolvers<boolean>();
-    const timer = clock.setTimeout(() => resolve(false), PROBE_WAIT_MS).unref();
-    try {
-      return await Promise.race([this.look(resource), timedOut]);
-    } finally {
-      clock.clear(timer);
-    }
+  /** Without a fresh probe, writes count as frozen if the last report has this node as Primary. */
+  #pendingByLastReport(resource: string, why: string): FenceVerdict {
+    const frozen = this.#options.groups.copies().some(({ name, role }) => name === resource && role === 'Primary');
+    return { verdict: 'pending', frozen, why };
   }
 
   async #verdictOn(resource: string): Promise<FenceVerdict> {
@@ -74,12 +76,10 @@ export class DrbdQuestions {
       return keep().observed[name]?.claim === 'after'
         ? { verdict: 'owned' }
         : { verdict: 'none', why: `this node has no lease of ${name}` };
-    const seen = await this.#probeInTime(resource);
+    const seen = await this.look(resource);
     const copy = groups.copies().find((one) => one.group === name && one.name === resource);
-    // one that could not be looked at may be
-    const frozen = seen ? groups.frozen().some((one) => one.name === resource) : copy?.role === 'Primary';
-    if (!seen || copy === undefined)
-      return { verdict: 'pending', frozen, why: `what has become of ${resource} could not be seen` };
+    if (!seen || copy === undefined) return this.#pendingByLastReport(resource, `the probe of ${resource} has failed`);
+    const frozen = groups.frozen().some((one) => one.name === resource);
     if (this.#isDoneWithout(name, copy)) return { verdict: 'outdated' };
     const answer = this.#fences.wait(name, keep().lastRequest);
     reportCopies();
