@@ -85,3 +85,27 @@ test('without a handler, frozen writes resume after a probe that is too slow for
   await clock.pass(30_000);
   equal(writes.isFrozen, false);
 });
+
+test('a lease that expires during the probe resumes no writes, although the lost peer abstains', async () => {
+  const clock = new FakeClock();
+  const lease = { phase: 'active', voters: { abstaining: ['bob'] } };
+  const lookAtCopies = async () => {
+    lease.phase = 'lost';
+    return true;
+  };
+  const questions = new DrbdQuestions({
+    groups: {
+      frozen: () => [],
+      groupOfDrbd: () => 'db',
+      get: () => ({ lookAtCopies }),
+      copies: () => [{ group: 'db', name: 'r0', role: 'Primary', peers: [{ host: 'bob', connection: 'Connecting' }] }],
+    },
+    clock,
+    keep: () => ({ leases: { db: lease }, lastRequest: 1, unanswered: 2 }),
+    reportCopies() {},
+    nodeOf: (host) => host,
+  });
+  const answer = questions.fencePeer('r0');
+  await clock.pass(7_500);
+  equal((await answer).verdict, 'none');
+});

@@ -80,7 +80,8 @@ export class DrbdQuestions {
     const copy = groups.copies().find((one) => one.group === name && one.name === resource);
     if (!seen || copy === undefined) return this.#pendingByLastReport(resource, `the probe of ${resource} has failed`);
     const frozen = groups.frozen().some((one) => one.name === resource);
-    if (this.#isDoneWithout(name, copy)) return { verdict: 'outdated' };
+    // the lease may have expired during the probe
+    if (holds(keep(), name) && this.#isDoneWithout(name, copy)) return { verdict: 'outdated' };
     const answer = this.#fences.wait(name, keep().lastRequest);
     reportCopies();
     if (await answer) return { verdict: 'outdated' };
