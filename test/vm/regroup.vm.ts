@@ -31,7 +31,8 @@ scenario(
     try {
       const sinceMs = monotonicMs();
       await cluster.apply({ orders: { resources: Object.values(STACK), lines: [`on: [${other.name}]`] } });
-      await cluster.product.settled('orders', 'running', { on: other.name, deadlineMs: 120_000 });
+      // the old owner releases its units meanwhile, and each daemon-reload takes an emulated machine 25 s
+      await cluster.product.settled('orders', 'running', { on: other.name, deadlineMs: 240_000 });
       await writer.acknowledgedAfter(monotonicMs(), 60_000);
       for (const thing of THINGS) deepEqual(watch.turns(thing), [owner.name, other.name], thing);
       say(
