@@ -94,6 +94,14 @@ function policyOf(pid: string): number {
   }
 }
 
+/** Mounts the file system, and keeps it busy with a loop device, which the guard cannot kill. @returns that device. */
+async function mountBusy(at: Place): Promise<string> {
+  const { path } = at.holding;
+  await at.agent.call('hold', 'db', at.holding);
+  at.inside(`mount ${at.loop} ${path} && truncate -s 1M ${path}/inner`);
+  return at.inside(`losetup --find --show ${path}/inner`).trim();
+}
+
 /** True if the guard has a child that has not exited. */
 function isUnmounting({ guardPid }: Place): boolean {
   const children = readFileSync(`/proc/${guardPid}/task/${guardPid}/children`, 'utf8').split(' ');
@@ -161,10 +169,7 @@ describe('the guard and file systems', { skip, timeout: 90_000 }, () => {
 
   it('leaves the processor to what it waits for: who unmounts is not real-time', async (t) => {
     const at = await place(t, 4_000);
-    const { path } = at.holding;
-    await at.agent.call('hold', 'db', at.holding);
-    at.inside(`mount ${at.loop} ${path} && truncate -s 1M ${path}/inner`);
-    const inner = at.inside(`losetup --find --show ${path}/inner`).trim();
+    const inner = await mountBusy(at);
     try {
       await until('the one who cannot unmount it has an ordinary priority', () => {
         const [child] = readFileSync(`/proc/${at.guardPid}/task/${at.guardPid}/children`, 'utf8').split(' ');
@@ -178,10 +183,7 @@ describe('the guard and file systems', { skip, timeout: 90_000 }, () => {
 
   it('backs off from an unmount that keeps failing, and completes it once it can', async (t) => {
     const at = await place(t, 4_000);
-    const { path } = at.holding;
-    await at.agent.call('hold', 'db', at.holding);
-    at.inside(`mount ${at.loop} ${path} && truncate -s 1M ${path}/inner`);
-    const inner = at.inside(`losetup --find --show ${path}/inner`).trim();
+    const inner = await mountBusy(at);
     try {
       await until('the guard tries to unmount', () => isUnmounting(at), 30_000);
       // without a back-off the next child follows with the next sweep, after 50 ms
