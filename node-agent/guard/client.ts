@@ -340,9 +340,12 @@ export class GuardClient {
     if (!/^[ -~]+$/.test(line) || line.length >= LINE_BYTES)
       return Promise.reject(new GuardError('syntax', `not a request for the guard: ${JSON.stringify(line)}`));
     const { promise, resolve, reject } = Promise.withResolvers<readonly string[]>();
-    const timer = setTimeout(() => {
-      this.#end(new GuardError('timeout', `the guard did not answer within ${this.#answerMs} ms`));
-    }, this.#answerMs);
+    const endIfUnanswered = () => {
+      if (this.#pending.some((request) => request.timer === timer))
+        this.#end(new GuardError('timeout', `the guard did not answer within ${this.#answerMs} ms`));
+    };
+    // After a stall of this process, timers run before the socket is read. An immediate runs after it.
+    const timer = setTimeout(() => setImmediate(endIfUnanswered), this.#answerMs);
     this.#pending.push({ multiline, timer, resolve, reject });
     this.#socket.write(`${line}\n`);
     return promise;

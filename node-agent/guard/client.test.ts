@@ -1,0 +1,46 @@
+/** The time-out of a request to the guard. */
+import { doesNotReject, rejects } from 'node:assert/strict';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { createServer, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { GuardClient } from './index.ts';
+
+const ANSWER_MS = 200;
+
+/** Both ends of a connection to a guard's socket. */
+async function connect(t: TestContext): Promise<{ client: GuardClient; guard: Socket }> {
+  const dir = mkdtempSync(join(tmpdir(), 'hf-client-'));
+  const server = createServer().listen(join(dir, 'guard.sock'));
+  await once(server, 'listening');
+  const [[guard], client] = await Promise.all([
+    once(server, 'connection'),
+    GuardClient.connect(dir, { answerMs: ANSWER_MS }),
+  ]);
+  t.after(() => {
+    client.close();
+    guard.destroy();
+    server.close();
+    rmSync(dir, { recursive: true, force: true });
+  });
+  return { client, guard };
+}
+
+test('a guard that does not answer is given up', async (t) => {
+  const { client } = await connect(t);
+  await rejects(client.disarm('db', 1), { code: 'timeout' });
+});
+
+test('an answer that arrives while the agent is stalled counts', async (t) => {
+  const { client, guard } = await connect(t);
+  // the second round shows that the connection has outlived the first time-out
+  for (const epoch of [1, 2]) {
+    await new Promise(setImmediate);
+    const answered = client.disarm('db', epoch);
+    guard.write('ok\n');
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2 * ANSWER_MS);
+    await doesNotReject(answered);
+  }
+});
