@@ -44,12 +44,14 @@ test('writes go on without peers that abstain; any other has to be known to the 
 });
 
 /** A frozen Primary whose probes take so long. The coordinator answers at once, or never. */
-function slowPrimary(probeMs, { isAnswered }) {
+function slowPrimary(probeMs, { isAnswered, thawMs = 1 }) {
   const clock = new FakeClock();
   const writes = { isFrozen: true };
-  const thaw = async () => {
-    writes.isFrozen = false;
-    return true;
+  const lease = { phase: 'active' };
+  const thaw = async (isLeaseHeld) => {
+    await clock.sleep(thawMs);
+    writes.isFrozen = !isLeaseHeld();
+    return !writes.isFrozen;
   };
   const questions = new DrbdQuestions({
     groups: {
@@ -60,12 +62,12 @@ function slowPrimary(probeMs, { isAnswered }) {
     },
     log: { info() {}, warn() {} },
     clock,
-    keep: () => ({ leases: { db: { phase: 'active' } }, lastRequest: 1, unanswered: 0 }),
+    keep: () => ({ leases: { db: lease }, lastRequest: 1, unanswered: 0 }),
     reportCopies: () => {
       if (isAnswered) questions.answered({ leases: [{ group: 'db', verdict: 'renewed', copies: 'stored' }] }, 2);
     },
   });
-  return { clock, questions, writes };
+  return { clock, questions, writes, lease };
 }
 
 for (const [cause, probeMs] of [
@@ -84,6 +86,22 @@ test('without a handler, frozen writes resume after a probe that is too slow for
   const { clock, writes } = slowPrimary(9_000, { isAnswered: true });
   await clock.pass(30_000);
   equal(writes.isFrozen, false);
+});
+
+test('an answer that arrives after the lease has expired resumes no writes', async () => {
+  const { clock, questions, lease } = slowPrimary(1_000, { isAnswered: true });
+  const answer = questions.fencePeer('r0');
+  lease.phase = 'lost';
+  await clock.pass(7_500);
+  equal((await answer).verdict, 'none');
+});
+
+test('without a handler, a lease that expires after the answer resumes no writes', async () => {
+  const { clock, writes, lease } = slowPrimary(1, { isAnswered: true, thawMs: 5_000 });
+  await clock.pass(22_000);
+  lease.phase = 'lost';
+  await clock.pass(8_000);
+  equal(writes.isFrozen, true);
 });
 
 test('a lease that expires during the probe resumes no writes, although the lost peer abstains', async () => {

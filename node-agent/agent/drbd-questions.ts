@@ -27,9 +27,18 @@ export class DrbdQuestions {
 
   constructor(options: DrbdQuestionsOptions) {
     this.#options = options;
-    const { groups, log, clock } = options;
+    const { groups, keep, log, clock } = options;
     this.#fences = new Fences(clock);
-    this.#thaw = new Thaw({ frozen: () => groups.frozen(), ask: (resource) => this.#verdictOn(resource), log, clock });
+    this.#thaw = new Thaw({
+      frozen: () => groups.frozen(),
+      ask: (resource) => this.#verdictOn(resource),
+      isLeaseHeld: (resource) => {
+        const group = groups.groupOfDrbd(resource);
+        return group !== undefined && holds(keep(), group);
+      },
+      log,
+      clock,
+    });
   }
 
   /** The question of the fence-peer handler. */
@@ -84,8 +93,9 @@ export class DrbdQuestions {
     if (holds(keep(), name) && this.#isDoneWithout(name, copy)) return { verdict: 'outdated' };
     const answer = this.#fences.wait(name, keep().lastRequest);
     reportCopies();
-    if (await answer) return { verdict: 'outdated' };
+    const isStored = await answer;
     if (!holds(keep(), name)) return { verdict: 'none', why: `the lease of ${name} has ended` };
+    if (isStored) return { verdict: 'outdated' };
     return { verdict: 'pending', frozen, why: 'the coordinator has not answered' };
   }
 

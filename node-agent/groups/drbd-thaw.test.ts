@@ -20,6 +20,7 @@ function around(t: TestContext) {
       done.push(`asks for ${resource}`);
       return is.verdict;
     },
+    isLeaseHeld: () => true,
     log: { info: () => undefined, warn: () => undefined },
   });
   t.after(() => thawing.dispose());

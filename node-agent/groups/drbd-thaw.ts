@@ -10,14 +10,15 @@ import type { FenceVerdict } from './drbd-fences.ts';
 export interface Frozen {
   /** The name of the DRBD resource. */
   readonly name: string;
-  /** @returns whether it had still waited. */
-  readonly thaw: () => Promise<boolean>;
+  /** @returns whether it has resumed the writes. */
+  readonly thaw: (isLeaseHeld: () => boolean) => Promise<boolean>;
 }
 
 export interface ThawOptions {
   /** As they were last seen. */
   readonly frozen: () => readonly Frozen[];
   readonly ask: (resource: string) => Promise<FenceVerdict>;
+  readonly isLeaseHeld: (resource: string) => boolean;
   readonly log: Log;
   readonly clock?: Clock;
 }
@@ -64,10 +65,10 @@ export class Thaw {
   }
 
   async #goOn({ name, thaw }: Frozen): Promise<void> {
-    const { ask, log } = this.#options;
+    const { ask, isLeaseHeld, log } = this.#options;
     try {
       const { verdict } = await ask(name);
-      if (verdict === 'outdated' && (await thaw()))
+      if (verdict === 'outdated' && (await thaw(() => isLeaseHeld(name))))
         log.info(
           `drbd ${name}: its writes waited and no handler asked for them; the coordinator knows of the lost peer, so they go on`,
         );

@@ -119,7 +119,7 @@ export class Slots extends Map<string, Slot> {
   get frozen(): Frozen[] {
     return [...this.values()].flatMap(({ copy, attendance }) =>
       copy !== undefined && attendance?.frozen === true
-        ? [{ name: copy.name, thaw: async () => (await attendance.thaw?.()) === true }]
+        ? [{ name: copy.name, thaw: async (isLeaseHeld) => (await attendance.thaw?.(isLeaseHeld)) === true }]
         : [],
     );
   }

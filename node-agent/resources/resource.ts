@@ -164,8 +164,8 @@ export interface Attendance {
   look(): Promise<boolean>;
   /** By the last look, writes wait until the coordinator knows that a peer is lost. */
   readonly frozen?: boolean;
-  /** The coordinator knows: lets writes go on without that peer. @returns whether they were still waiting. */
-  thaw?(): Promise<boolean>;
+  /** The coordinator knows: resumes the writes without that peer, unless the lease has ended meanwhile. @returns whether it has. */
+  thaw?(isLeaseHeld: () => boolean): Promise<boolean>;
   end(): void;
 }
 

@@ -115,6 +115,31 @@ scenario('the disk of the secondary fails: the primary goes on, and who has no d
   await other.powerCut();
 });
 
+scenario('the agent dies in the middle of drbdadm up: the next agent attaches the disk', async (stage) => {
+  const { cluster, owner, other } = stage;
+  // leaves what an interrupted `up` has left: a connection and no disk
+  const interrupted = [
+    '#!/bin/sh',
+    '[ "$1" = up ] || exec /sbin/drbdadm.real "$@"',
+    'kill -STOP $PPID',
+    'mv /sbin/drbdadm.real /sbin/drbdadm',
+    'drbdadm up r0 && drbdadm detach r0 && touch /run/up-interrupted',
+    'kill -KILL $PPID',
+  ];
+  await other.mustExec(`cat > /sbin/drbdadm.new <<'END'\n${interrupted.join('\n')}\nEND`);
+  await other.mustExec(
+    'cd /sbin && chmod +x drbdadm.new && cp drbdadm drbdadm.real && mv drbdadm.new drbdadm && drbdsetup down r0',
+  );
+  await until(async () => (await other.exec('rm /run/up-interrupted')).code === 0, {
+    deadlineMs: 120_000,
+    everyMs: 500,
+    what: 'drbdadm up to be interrupted',
+  });
+  await drbdSays(other, 'dstate', (text) => text === 'UpToDate/UpToDate');
+  await cluster.product.healthy(GROUP);
+  equal(await cluster.product.settled(GROUP, 'running'), owner.name);
+});
+
 for (const link of linkNames)
   scenario(`${link} late and lossy: nothing is taken over, nothing is lost`, async (stage) => {
     const { say, cluster, owner, writer } = stage;

@@ -15,7 +15,7 @@ class Mute extends Drbd {
   asked = 0;
 
   constructor() {
-    super({ programs: [], proc: '/nowhere', marks: '/nowhere' });
+    super({ programs: [], proc: '/nowhere', marks: '/dev/null' });
   }
 
   override config(): Promise<ReadConfig> {

@@ -1,6 +1,6 @@
 /**
  * Looks after a DRBD replica on every node: brings it up where the kernel does not know it, and reports its state after each change. Never
- * promotes it. After a split brain or a manual disconnect it stays StandAlone; after a failed `drbdadm up` it is connected once.
+ * promotes it. After a split brain or a manual disconnect it stays StandAlone; a `drbdadm up` that failed or was interrupted is completed.
  */
 import { COPY_LOOK_MS } from '../../../schemas/limits.ts';
 import type { Log, RunResult } from '../../system/index.ts';
@@ -46,6 +46,16 @@ function isRepaired(resource: DrbdResourceState | undefined): boolean {
   return resource === undefined || (resource.role === 'Secondary' && !isDetachedSecondary(resource));
 }
 
+/** True if it has volumes, and each has a disk that is past `Attaching`, which may still fail. */
+function isAttached({ devices }: DrbdResourceState): boolean {
+  const disks = Object.values(devices).map(({ disk }) => disk);
+  return disks.length > 0 && disks.every((disk) => disk !== 'Attaching' && !DETACHED.includes(disk));
+}
+
+function isStandAlone({ connections }: DrbdResourceState): boolean {
+  return Object.values(connections).every(({ connection }) => connection === 'StandAlone');
+}
+
 /** For commands that a report can do without: the fence-peer handler, and with it every write, waits for the probe. */
 const OPTIONAL_COMMAND = { timeoutMs: 1_500 } as const;
 
@@ -68,8 +78,6 @@ export class DrbdAttendance implements Attendance {
   #readMs = Number.NEGATIVE_INFINITY;
   #raisedMs = Number.NEGATIVE_INFINITY;
   #raiseProblem: string | undefined;
-  /** A `drbdadm up` has failed, and the resource has not tried to connect since. */
-  #isUpIncomplete = false;
   #meeting: Meeting = 'unknown';
   #connectedMs = Number.NEGATIVE_INFINITY;
   /** Looks run one after the other, so the last report is the newest. */
@@ -104,11 +112,6 @@ export class DrbdAttendance implements Attendance {
     this.#unlisten();
   }
 
-  /** `drbdadm up` attaches the disk and then connects, so a failure can leave the resource StandAlone. */
-  upFailed(): void {
-    this.#isUpIncomplete = true;
-  }
-
   /** Joins a look that is queued, because that one will see the present state. */
   look(): Promise<boolean> {
     if (this.#queued !== undefined) return this.#queued;
@@ -132,17 +135,18 @@ export class DrbdAttendance implements Attendance {
     // a start may end while the state is being read
     const wasPromoting = promoting();
     let known = await this.#read();
-    let seen = await drbd.snapshot(REQUIRED_COMMAND);
-    if ('state' in seen && (await this.#takeDownDetached(seen.state.resources[name])))
-      seen = await drbd.snapshot(REQUIRED_COMMAND);
-    if ('state' in seen && drbd.detached.has(name) && isRepaired(seen.state.resources[name]))
-      drbd.detached.delete(name);
-    if ('state' in seen && this.#isDown(seen.state.resources[name]) && (await this.#raise())) {
+    let seen = await this.#snapshot();
+    if ('state' in seen && (await this.#takeDownDetached(seen.state.resources[name]))) seen = await this.#snapshot();
+    if (
+      'state' in seen &&
+      this.#isDown(seen.state.resources[name]) &&
+      (await this.#raise(seen.state.resources[name]))
+    ) {
       known = await this.#read();
-      seen = await drbd.snapshot(REQUIRED_COMMAND);
+      seen = await this.#snapshot();
     }
     const cause = 'state' in seen ? this.#causeToConnect(seen.state.resources[name], known) : undefined;
-    if (cause !== undefined && (await this.#connect(cause))) seen = await drbd.snapshot(REQUIRED_COMMAND);
+    if (cause !== undefined && (await this.#connect(cause))) seen = await this.#snapshot();
     if (this.#ended) return false;
     this.#unseen = 'problem' in seen ? this.#unseen + 1 : 0;
     // one failed look (a command that timed out) says nothing about the copy, so the last report stands
@@ -183,18 +187,30 @@ export class DrbdAttendance implements Attendance {
     return 'state' in seen;
   }
 
+  /** Reads the kernel's state, and deletes the pending steps that it shows as done. */
+  async #snapshot(): ReturnType<Drbd['snapshot']> {
+    const { drbd, name } = this.#options;
+    const seen = await drbd.snapshot(REQUIRED_COMMAND);
+    if ('problem' in seen) return seen;
+    const resource = seen.state.resources[name];
+    if (isRepaired(resource)) drbd.pending.delete(name, 'down');
+    if (resource !== undefined && isAttached(resource)) drbd.pending.delete(name, 'attach');
+    if (resource !== undefined && !isStandAlone(resource)) drbd.pending.delete(name, 'connect');
+    return seen;
+  }
+
   /**
    * Only where the loss of a peer alone has frozen the writes, and our handler is configured: `resume-io` ends every freeze. Unnecessary when all
    * peers are back.
    */
-  async thaw(): Promise<boolean> {
+  async thaw(isLeaseHeld: () => boolean): Promise<boolean> {
     const { drbd, name, log, resume } = this.#options;
     const seen = await drbd.snapshot();
     const resource = 'state' in seen ? seen.state.resources[name] : undefined;
     if (resource === undefined || !isFrozen(resource) || resource.suspended !== 'fencing') return false;
     const connections = Object.values(resource.connections);
     const complete = connections.length > 0 && connections.every(({ connection }) => connection === 'Connected');
-    if (complete || this.#known?.guarded !== true) return false;
+    if (complete || this.#known?.guarded !== true || !isLeaseHeld()) return false;
     const resumed = await resume();
     if (resumed.code !== 0) log.warn(`drbd ${name}: its writes stay frozen: ${drbdTrouble(name, resumed).reason}`);
     void this.look();
@@ -236,17 +252,19 @@ export class DrbdAttendance implements Attendance {
   /** Takes it down if a forced stop has detached its disk, so that it can be brought up again. @returns whether that was tried. */
   async #takeDownDetached(resource: DrbdResourceState | undefined): Promise<boolean> {
     const { drbd, name, log, promoting } = this.#options;
-    if (!isDetachedSecondary(resource) || promoting() || !drbd.detached.has(name)) return false;
+    if (!isDetachedSecondary(resource) || promoting() || !drbd.pending.has(name, 'down')) return false;
     const down = await drbd.setup(['down', name], OPTIONAL_COMMAND);
     if (down.code !== 0) log.warn(`drbd ${name}: its disk is still detached: ${drbdTrouble(name, down).reason}`);
     this.#known = undefined;
     return true;
   }
 
-  /** Whether it is down, or only half up after the last try. One that has lost its disk later is left as it is. */
+  /** True if it is down, or a `drbdadm up` has left it without a disk. A disk that failed later stays detached. */
   #isDown(resource: DrbdResourceState | undefined): boolean {
-    const untried = this.#raisedMs === Number.NEGATIVE_INFINITY;
-    return resource === undefined || (isHalfUp(resource) && (untried || this.#raiseProblem !== undefined));
+    const { drbd, name, promoting } = this.#options;
+    if (resource === undefined) return true;
+    if (isHalfUp(resource) && this.#raisedMs === Number.NEGATIVE_INFINITY) return true;
+    return (isHalfUp(resource) || isDetachedSecondary(resource)) && !promoting() && drbd.pending.has(name, 'attach');
   }
 
   /**
@@ -259,14 +277,14 @@ export class DrbdAttendance implements Attendance {
       guarded &&
       config?.hosts.length === 2 &&
       this.#meeting === 'refused' &&
-      Object.values(resource.connections).every(({ connection }) => connection === 'StandAlone')
+      isStandAlone(resource)
     );
   }
 
   #causeToConnect(resource: DrbdResourceState | undefined, known: Known): string | undefined {
     if (resource === undefined || isHalfUp(resource)) return undefined;
-    this.#isUpIncomplete &&= Object.values(resource.connections).every(({ connection }) => connection === 'StandAlone');
-    if (this.#isUpIncomplete) return 'drbdadm up has failed before it connected';
+    const { drbd, name } = this.#options;
+    if (drbd.pending.has(name, 'connect')) return 'drbdadm up has ended before it connected';
     return this.#isRefused(resource, known) ? 'has refused its peer' : undefined;
   }
 
@@ -278,16 +296,20 @@ export class DrbdAttendance implements Attendance {
     const connected = await drbd.adm(['connect', name]);
     const said = connected.code === 0 ? 'connected anew' : drbdTrouble(name, connected).reason;
     log.info(`drbd ${name}: ${cause}; ${said}`);
-    if (connected.code === 0) this.#isUpIncomplete = false;
+    if (connected.code === 0) drbd.pending.delete(name, 'connect');
     return connected.code === 0;
   }
 
-  /** Brings it up. @returns whether that succeeded now. */
-  async #raise(): Promise<boolean> {
+  /** Brings it up; by `adjust` if it has a connection or a disk, on which `up` fails. @returns whether that succeeded now. */
+  async #raise(resource: DrbdResourceState | undefined): Promise<boolean> {
     const { drbd, name, log } = this.#options;
     if (performance.now() - this.#raisedMs < COPY_LOOK_MS / 2) return false;
     this.#raisedMs = performance.now();
-    const raised = await drbd.adm(['up', name]);
+    const verb = resource === undefined || isHalfUp(resource) ? 'up' : 'adjust';
+    if (verb === 'up') drbd.pending.add(name, ['attach', 'connect'], log);
+    const raised = await drbd.adm([verb, name]);
+    // also if it is still Diskless, as a client of DRBD 9 is by its configuration
+    if (raised.code === 0) for (const step of ['attach', 'connect'] as const) drbd.pending.delete(name, step);
     this.#known = undefined;
     const problem = raised.code === 0 ? undefined : drbdTrouble(name, raised).reason;
     if (problem !== this.#raiseProblem)
@@ -295,7 +317,6 @@ export class DrbdAttendance implements Attendance {
         `drbd ${name}: ${problem === undefined ? 'brought up' : `could not be brought up: ${problem}`}`,
       );
     this.#raiseProblem = problem;
-    this.#isUpIncomplete = problem !== undefined;
     return problem === undefined;
   }
 }

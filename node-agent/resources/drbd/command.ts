@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { type RunResult, run, textOf, tolerating } from '../../system/index.ts';
 import { lastLine } from '../mount/release.ts';
 import { type DrbdConfig, parseDrbdConfig } from './config.ts';
-import { DetachMarks } from './detach-marks.ts';
+import { PendingSteps } from './pending-steps.ts';
 import { type DrbdState, drbdSnapshot, NOTHING_TOLD } from './state.ts';
 
 const COMMAND_MS = 20_000;
@@ -15,7 +15,7 @@ export interface DrbdPlaces {
   /** Where the programs are looked for. */
   readonly programs: readonly string[];
   readonly proc: string;
-  /** Directory of the {@link DetachMarks}. */
+  /** Directory of the {@link PendingSteps}. */
   readonly marks: string;
 }
 
@@ -34,12 +34,12 @@ export type ReadConfig =
   | { readonly problem: string; readonly missing?: true };
 
 export class Drbd {
-  readonly detached: DetachMarks;
+  readonly pending: PendingSteps;
   readonly #places: DrbdPlaces;
 
   constructor(places: DrbdPlaces = PLACES) {
     this.#places = places;
-    this.detached = new DetachMarks(places.marks);
+    this.pending = new PendingSteps(places.marks);
   }
 
   path(program: 'drbdadm' | 'drbdsetup'): string | undefined {

@@ -1,7 +1,7 @@
 import { hostname } from 'node:os';
 import { COPY_CONNECT_MS, OPERATION_TIMES } from '../../../schemas/limits.ts';
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
-import { anySignal, type GroupCgroup, pause, type RunResult, textOf } from '../../system/index.ts';
+import { anySignal, type GroupCgroup, pause, type RunResult } from '../../system/index.ts';
 import type {
   Attendance,
   CopyFacts,
@@ -200,9 +200,9 @@ export class DrbdResource implements Resource {
     const seen = await this.#see({ signal });
     if ('problem' in seen) return fail(seen.problem);
     if (seen.resource !== undefined && !isHalfUp(seen.resource)) return { ok: true, fresh: false };
+    this.#drbd.pending.add(this.#name, ['attach', 'connect'], this.#context.log);
     const result = await this.#adm(['up', this.#name], signal);
     if (result.code === 0) return { ok: true, fresh: true };
-    this.#attendance?.upFailed();
     // the attendance may have brought it up meanwhile
     const again = await this.#see({ signal });
     if ('resource' in again && again.resource !== undefined && !isHalfUp(again.resource))
@@ -267,11 +267,7 @@ export class DrbdResource implements Resource {
    * diverge.
    */
   async #detach(resource: DrbdResourceState, signal: AbortSignal): Promise<Outcome | undefined> {
-    try {
-      this.#drbd.detached.add(this.#name);
-    } catch (error) {
-      this.#context.log.warn(`drbd ${this.#name}: its disk may have to be attached by hand: ${textOf(error)}`);
-    }
+    this.#drbd.pending.add(this.#name, ['down'], this.#context.log);
     // skips what an earlier try has detached, because all of it has to fit into the time of one try
     const whole = minorsOf(resource, ({ disk }) => disk !== 'Diskless');
     const detached =

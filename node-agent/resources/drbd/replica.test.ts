@@ -53,6 +53,55 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
       assert.equal(fake.log.filter((line) => line === 'drbdadm connect r0').length, 1);
     });
 
+  /** @param left the kernel's state when the next agent starts. */
+  async function interruptUp(by: string, left: readonly string[]): Promise<FakeDrbd> {
+    const fake = fakeDrbd();
+    fake.knowsNothing();
+    fake.answers('up', 'kill -9 $$');
+    if (by === 'a start') await (await createdOn(fake, cgroups)).start(signal());
+    else (await attended(fake)).attendance.end();
+    fake.shows(left);
+    return fake;
+  }
+  const becomes = (lines: readonly string[]) => `cat > "$1/state" <<'END'\n${lines.join('\n')}\nEND\n`;
+  const secondVolume = 'exists device name:r0 volume:1 minor:1 disk:Diskless';
+
+  for (const by of ['the agent', 'a start'])
+    for (const [state, left, verb] of [
+      ['connected without a disk', events84({ disk: 'Diskless' }), 'adjust'],
+      ['without the disk of one volume', [secondVolume, ...events84()], 'adjust'],
+      ['StandAlone', events84({ connection: 'StandAlone' }), 'connect'],
+    ] as const)
+      it(`the next agent completes a drbdadm up by ${by} that left it ${state}; a later fault is not repaired`, async () => {
+        const fake = await interruptUp(by, left);
+        fake.answers(verb, becomes(events84()));
+        const { attendance, last } = await attended(fake);
+        assert.deepEqual([last()?.disk, last()?.peers[0]?.connection], ['UpToDate', 'Connected']);
+        attendance.end();
+        fake.shows(left);
+        await attended(fake);
+        assert.deepEqual(fake.log, ['drbdadm up r0', `drbdadm ${verb} r0`]);
+      });
+
+  it('reports why an attach fails, and repeats it', async () => {
+    const fake = await interruptUp('the agent', events84({ disk: 'Diskless' }));
+    fake.answers('adjust', 'echo "No valid meta data found" >&2; exit 1');
+    const { attendance, last } = await attended(fake);
+    assert.match(last()?.problem ?? '', /drbdadm create-md r0/);
+    attendance.end();
+    fake.answers('adjust', becomes(events84()));
+    assert.equal((await attended(fake)).last()?.disk, 'UpToDate');
+  });
+
+  it('adjusts neither a Primary, nor twice a client that is configured without a disk', async () => {
+    const primary = await interruptUp('the agent', events84({ role: 'Primary', disk: 'Diskless' }));
+    await attended(primary);
+    assert.deepEqual(primary.log, ['drbdadm up r0']);
+    const client = await interruptUp('the agent', events84({ disk: 'Diskless' }));
+    for (let agents = 0; agents < 2; agents++) (await attended(client)).attendance.end();
+    assert.deepEqual(client.log, ['drbdadm up r0', 'drbdadm adjust r0']);
+  });
+
   it('what was made and then failed is brought up again; what has lost its disk is not', async () => {
     const fake = fakeDrbd();
     fake.shows(events84({ disk: 'Diskless', connection: 'StandAlone', peerDisk: 'DUnknown' }));
@@ -212,17 +261,28 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
       fake.shows(events84(shown));
       const { attendance } = await attended(fake);
       assert.equal(attendance.frozen, frozen, what);
-      assert.equal(await attendance.thaw?.(), goesOn, what);
+      assert.equal(await attendance.thaw?.(() => true), goesOn, what);
       assert.deepEqual(fake.log, goesOn ? ['drbdadm resume-io r0'] : [], what);
     }
     const third = fakeDrbd();
     const connected = 'exists connection name:r0 peer-node-id:2 conn-name:n3 connection:Connected role:Secondary';
     third.shows([...events84(lost).slice(0, -1), connected, 'exists -']);
-    assert.equal(await (await attended(third)).attendance.thaw?.(), true, 'one of two peers is lost');
+    assert.equal(await (await attended(third)).attendance.thaw?.(() => true), true, 'one of two peers is lost');
     const other = fakeDrbd();
     other.configures(dumpXml({ handlers: { 'fence-peer': '/usr/lib/drbd/crm-fence-peer.sh' } }));
     other.shows(events84(lost));
-    assert.equal(await (await attended(other)).attendance.thaw?.(), false, 'another handler has the word');
+    assert.equal(await (await attended(other)).attendance.thaw?.(() => true), false, 'another handler has the word');
+  });
+
+  it('resumes no writes after the lease has expired', async () => {
+    const fake = fakeDrbd();
+    fake.shows(events84({ role: 'Primary', suspended: 'fencing', connection: 'Connecting', peerDisk: 'DUnknown' }));
+    const { attendance } = await attended(fake);
+    let isLeaseHeld = true;
+    const resumed = attendance.thaw?.(() => isLeaseHeld);
+    isLeaseHeld = false;
+    assert.equal(await resumed, false);
+    assert.deepEqual(fake.log, []);
   });
 
   it('says that it is about to be Primary before the kernel can make it so', async () => {

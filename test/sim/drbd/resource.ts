@@ -82,11 +82,11 @@ export class SimulatedDrbd extends SimulatedResource {
       get frozen() {
         return seen?.frozen === true;
       },
-      thaw: () =>
+      thaw: (isLeaseHeld) =>
         process.answer(() => {
-          const { isFrozen } = replica;
-          if (isFrozen) replica.outdatePeer();
-          return isFrozen;
+          const resumes = replica.isFrozen && isLeaseHeld();
+          if (resumes) replica.outdatePeer();
+          return resumes;
         }),
       end: () => {
         if (replica.onChange === onChange) replica.onChange = undefined;
