@@ -123,7 +123,7 @@ scenario('the agent dies in the middle of drbdadm up: the next agent attaches th
     '[ "$1" = up ] || exec /sbin/drbdadm.real "$@"',
     'kill -STOP $PPID',
     'mv /sbin/drbdadm.real /sbin/drbdadm',
-    'drbdadm up r0 && drbdadm detach r0 && touch /run/up-interrupted',
+    'drbdadm up r0 && until drbdadm detach r0; do sleep 0.2; done && touch /run/up-interrupted',
     'kill -KILL $PPID',
   ];
   await other.mustExec(`cat > /sbin/drbdadm.new <<'END'\n${interrupted.join('\n')}\nEND`);

@@ -6,7 +6,7 @@ import { COPY_LOOK_MS } from '../../../schemas/limits.ts';
 import type { Log, RunResult } from '../../system/index.ts';
 import { textOf } from '../../system/index.ts';
 import type { Attendance, CopyFacts } from '../resource.ts';
-import { type Drbd, drbdTrouble } from './command.ts';
+import { type Drbd, drbdTrouble, isDisklessClient } from './command.ts';
 import { type DrbdConfig, optionOf } from './config.ts';
 import { copyFrom, type DrbdResourceState, isHalfUp, type Meeting, meetingAfter } from './state.ts';
 import type { DrbdWatch } from './watch.ts';
@@ -46,10 +46,10 @@ function isRepaired(resource: DrbdResourceState | undefined): boolean {
   return resource === undefined || (resource.role === 'Secondary' && !isDetachedSecondary(resource));
 }
 
-/** True if it has volumes, and each has a disk that is past `Attaching`, which may still fail. */
+/** True if it has volumes, and the attach of each has succeeded. */
 function isAttached({ devices }: DrbdResourceState): boolean {
   const disks = Object.values(devices).map(({ disk }) => disk);
-  return disks.length > 0 && disks.every((disk) => disk !== 'Attaching' && !DETACHED.includes(disk));
+  return disks.length > 0 && disks.every((disk) => ![...DETACHED, 'Attaching', 'Negotiating'].includes(disk));
 }
 
 function isStandAlone({ connections }: DrbdResourceState): boolean {
@@ -163,17 +163,7 @@ export class DrbdAttendance implements Attendance {
       resource !== undefined &&
       (copy.peers.length === 0 || copy.peers.some(({ connection }) => connection === 'StandAlone'));
     const generation = alone ? await drbd.generation(name, OPTIONAL_COMMAND) : undefined;
-    const problem =
-      known.problem ??
-      ('problem' in seen
-        ? seen.problem
-        : this.#isDown(resource)
-          ? this.#raiseProblem
-          : resource === undefined
-            ? undefined
-            : this.#isRefused(resource, known)
-              ? `${name} has refused its peer, as a rule because that was Primary as well; it is connected anew every ${COPY_LOOK_MS / 1_000} s`
-              : troubleOf(name, resource));
+    const problem = known.problem ?? ('problem' in seen ? seen.problem : this.#problemOf(resource, known));
     tell({
       name,
       host,
@@ -185,6 +175,16 @@ export class DrbdAttendance implements Attendance {
       ...(problem === undefined ? {} : { problem: problem.slice(0, 400) }),
     });
     return 'state' in seen;
+  }
+
+  #problemOf(resource: DrbdResourceState | undefined, known: Known): string | undefined {
+    const { name } = this.#options;
+    const raiseProblem = this.#isDown(resource) ? this.#raiseProblem : undefined;
+    if (resource === undefined || (isHalfUp(resource) && this.#isDown(resource))) return raiseProblem;
+    if (this.#isRefused(resource, known))
+      return `${name} has refused its peer, as a rule because that was Primary as well; it is connected anew every ${COPY_LOOK_MS / 1_000} s`;
+    // a split brain comes first: the repair of a missing disk could destroy a diverged copy
+    return troubleOf(name, resource) ?? raiseProblem;
   }
 
   /** Reads the kernel's state, and deletes the pending steps that it shows as done. */
@@ -252,19 +252,19 @@ export class DrbdAttendance implements Attendance {
   /** Takes it down if a forced stop has detached its disk, so that it can be brought up again. @returns whether that was tried. */
   async #takeDownDetached(resource: DrbdResourceState | undefined): Promise<boolean> {
     const { drbd, name, log, promoting } = this.#options;
-    if (!isDetachedSecondary(resource) || promoting() || !drbd.pending.has(name, 'down')) return false;
+    if (this.#ended || !isDetachedSecondary(resource) || promoting() || !drbd.pending.isDue(name, 'down')) return false;
     const down = await drbd.setup(['down', name], OPTIONAL_COMMAND);
     if (down.code !== 0) log.warn(`drbd ${name}: its disk is still detached: ${drbdTrouble(name, down).reason}`);
     this.#known = undefined;
     return true;
   }
 
-  /** True if it is down, or a `drbdadm up` has left it without a disk. A disk that failed later stays detached. */
+  /** True if it is down, or a `drbdadm up` has left it without a disk. A connected resource whose disk failed later stays Diskless. */
   #isDown(resource: DrbdResourceState | undefined): boolean {
-    const { drbd, name, promoting } = this.#options;
+    const { drbd, name } = this.#options;
     if (resource === undefined) return true;
     if (isHalfUp(resource) && this.#raisedMs === Number.NEGATIVE_INFINITY) return true;
-    return (isHalfUp(resource) || isDetachedSecondary(resource)) && !promoting() && drbd.pending.has(name, 'attach');
+    return (isHalfUp(resource) || isDetachedSecondary(resource)) && drbd.pending.isDue(name, 'attach');
   }
 
   /**
@@ -284,14 +284,14 @@ export class DrbdAttendance implements Attendance {
   #causeToConnect(resource: DrbdResourceState | undefined, known: Known): string | undefined {
     if (resource === undefined || isHalfUp(resource)) return undefined;
     const { drbd, name } = this.#options;
-    if (drbd.pending.has(name, 'connect')) return 'drbdadm up has ended before it connected';
+    if (drbd.pending.isDue(name, 'connect')) return 'drbdadm up has ended before it connected';
     return this.#isRefused(resource, known) ? 'has refused its peer' : undefined;
   }
 
   /** @returns whether it succeeded now. */
   async #connect(cause: string): Promise<boolean> {
     const { drbd, name, log } = this.#options;
-    if (performance.now() - this.#connectedMs < COPY_LOOK_MS / 2) return false;
+    if (this.#ended || performance.now() - this.#connectedMs < COPY_LOOK_MS / 2) return false;
     this.#connectedMs = performance.now();
     const connected = await drbd.adm(['connect', name]);
     const said = connected.code === 0 ? 'connected anew' : drbdTrouble(name, connected).reason;
@@ -300,24 +300,47 @@ export class DrbdAttendance implements Attendance {
     return connected.code === 0;
   }
 
-  /** Brings it up; by `adjust` if it has a connection or a disk, on which `up` fails. @returns whether that succeeded now. */
+  /** Brings it up, or attaches the disks that an earlier `up` has not. @returns whether that succeeded now. */
   async #raise(resource: DrbdResourceState | undefined): Promise<boolean> {
     const { drbd, name, log } = this.#options;
+    if (this.#ended || drbd.pending.isUpRunning(name)) return false;
     if (performance.now() - this.#raisedMs < COPY_LOOK_MS / 2) return false;
     this.#raisedMs = performance.now();
-    const verb = resource === undefined || isHalfUp(resource) ? 'up' : 'adjust';
-    if (verb === 'up') drbd.pending.add(name, ['attach', 'connect'], log);
-    const raised = await drbd.adm([verb, name]);
-    // also if it is still Diskless, as a client of DRBD 9 is by its configuration
-    if (raised.code === 0) for (const step of ['attach', 'connect'] as const) drbd.pending.delete(name, step);
+    const hasConnected = drbd.pending.isDue(name, 'attach') && !drbd.pending.isDue(name, 'connect');
+    const failed =
+      resource === undefined || (isHalfUp(resource) && !hasConnected) ? await this.#up() : await this.#attach(resource);
     this.#known = undefined;
-    const problem = raised.code === 0 ? undefined : drbdTrouble(name, raised).reason;
+    const problem = failed && drbdTrouble(name, failed).reason;
     if (problem !== this.#raiseProblem)
       log[problem === undefined ? 'info' : 'warn'](
         `drbd ${name}: ${problem === undefined ? 'brought up' : `could not be brought up: ${problem}`}`,
       );
     this.#raiseProblem = problem;
     return problem === undefined;
+  }
+
+  /** @returns the result if it failed. */
+  async #up(): Promise<RunResult | undefined> {
+    const { drbd, name, log } = this.#options;
+    const result = await drbd.pending.recordUp(name, log, () => drbd.adm(['up', name]));
+    return result.code === 0 ? undefined : result;
+  }
+
+  /**
+   * Not by `drbdadm adjust`, which would also undo a manual disconnect and apply a changed configuration. One command for each volume, because
+   * drbdadm exits with the code of its last argument.
+   * @returns the first failure.
+   */
+  async #attach({ devices }: DrbdResourceState): Promise<RunResult | undefined> {
+    const { drbd, name } = this.#options;
+    let failed: RunResult | undefined;
+    for (const [volume, { disk }] of Object.entries(devices)) {
+      if (!DETACHED.includes(disk)) continue;
+      const result = await drbd.adm(['attach', `${name}/${volume}`]);
+      if (result.code !== 0 && !isDisklessClient(result)) failed ??= result;
+    }
+    if (failed === undefined) drbd.pending.delete(name, 'attach');
+    return failed;
   }
 }
 

@@ -130,6 +130,11 @@ export function drbdTrouble(name: string, result: RunResult): { readonly reason:
   return { is: 'other', reason: result.timedOut || result.aborted ? late : `drbdadm: ${firstLine(result)}` };
 }
 
+/** True if drbdadm has refused a command because the volume is configured with `disk none` (DRBD 9). */
+export function isDisklessClient({ output }: RunResult): boolean {
+  return /requires a local disk/.test(output);
+}
+
 /** For a promotion that waits for the fence-peer handler. */
 export function unfenced(name: string): { readonly reason: string; readonly is: 'unfenced' } {
   const reason = `DRBD does not promote ${name} before its peer is outdated, and the fence-peer handler did not say so; handlers { fence-peer "/usr/lib/holdfast/holdfast-drbd fence-peer"; } in its configuration, and the coordinator has to be reached`;

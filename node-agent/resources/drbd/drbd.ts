@@ -200,8 +200,8 @@ export class DrbdResource implements Resource {
     const seen = await this.#see({ signal });
     if ('problem' in seen) return fail(seen.problem);
     if (seen.resource !== undefined && !isHalfUp(seen.resource)) return { ok: true, fresh: false };
-    this.#drbd.pending.add(this.#name, ['attach', 'connect'], this.#context.log);
-    const result = await this.#adm(['up', this.#name], signal);
+    const up = () => this.#adm(['up', this.#name], signal);
+    const result = await this.#drbd.pending.recordUp(this.#name, this.#context.log, up);
     if (result.code === 0) return { ok: true, fresh: true };
     // the attendance may have brought it up meanwhile
     const again = await this.#see({ signal });
@@ -267,7 +267,7 @@ export class DrbdResource implements Resource {
    * diverge.
    */
   async #detach(resource: DrbdResourceState, signal: AbortSignal): Promise<Outcome | undefined> {
-    this.#drbd.pending.add(this.#name, ['down'], this.#context.log);
+    this.#drbd.pending.add(this.#name, 'down', this.#context.log);
     // skips what an earlier try has detached, because all of it has to fit into the time of one try
     const whole = minorsOf(resource, ({ disk }) => disk !== 'Diskless');
     const detached =

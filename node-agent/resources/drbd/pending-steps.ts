@@ -1,9 +1,11 @@
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Log, textOf } from '../../system/index.ts';
+import { type Log, type RunResult, textOf } from '../../system/index.ts';
 
 /** `down`: after a forced stop has detached the disk. `attach` and `connect`: the steps of `drbdadm up`. */
 export type Step = 'down' | 'attach' | 'connect';
+
+const UP_STEPS: readonly Step[] = ['attach', 'connect'];
 
 /**
  * The steps that complete an operation on a DRBD resource, recorded before it begins. The kernel's state cannot replace this record: a broken disk
@@ -11,27 +13,55 @@ export type Step = 'down' | 'attach' | 'connect';
  */
 export class PendingSteps {
   readonly #directory: string;
+  /** The paths of steps that could not be written. */
+  readonly #unwritten = new Set<string>();
+  readonly #runningUps = new Set<{ readonly name: string }>();
 
   constructor(directory: string) {
     this.#directory = directory;
   }
 
-  has(name: string, step: Step): boolean {
-    return existsSync(this.#path(name, step));
+  /** False while a `drbdadm up` of this agent is running, which may still do the step. */
+  isDue(name: string, step: Step): boolean {
+    const path = this.#path(name, step);
+    return !this.isUpRunning(name) && (this.#unwritten.has(path) || existsSync(path));
+  }
+
+  isUpRunning(name: string): boolean {
+    return [...this.#runningUps].some((up) => up.name === name);
   }
 
   /** Logs a failure instead of throwing: the operation has to run anyway. */
-  add(name: string, steps: readonly Step[], log: Log): void {
+  add(name: string, step: Step, log: Log): void {
+    const path = this.#path(name, step);
     try {
       mkdirSync(this.#directory, { recursive: true });
-      for (const step of steps) writeFileSync(this.#path(name, step), '');
+      writeFileSync(path, '');
     } catch (error) {
-      log.warn(`drbd ${name}: it may have to be repaired by hand (drbdadm adjust ${name}): ${textOf(error)}`);
+      if (!this.#unwritten.has(path))
+        log.warn(`drbd ${name}: if the agent ends, \`drbdadm ${step} ${name}\` may be left to do: ${textOf(error)}`);
+      this.#unwritten.add(path);
     }
   }
 
   delete(name: string, step: Step): void {
-    if (this.has(name, step)) rmSync(this.#path(name, step), { force: true });
+    const path = this.#path(name, step);
+    this.#unwritten.delete(path);
+    if (existsSync(path)) rmSync(path, { force: true });
+  }
+
+  /** Runs a `drbdadm up`. Its steps stay pending unless it succeeds. */
+  async recordUp(name: string, log: Log, run: () => Promise<RunResult>): Promise<RunResult> {
+    const up = { name };
+    for (const step of UP_STEPS) this.add(name, step, log);
+    this.#runningUps.add(up);
+    try {
+      const result = await run();
+      if (result.code === 0) for (const step of UP_STEPS) this.delete(name, step);
+      return result;
+    } finally {
+      this.#runningUps.delete(up);
+    }
   }
 
   #path(name: string, step: Step): string {

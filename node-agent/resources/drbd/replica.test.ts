@@ -1,6 +1,6 @@
 /** What every node does for its DRBD replica, with or without a lease: bring it up, repair it, report it. */
 import assert from 'node:assert/strict';
-import { rmSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
 import { noCgroups, testCgroups, until } from '../../system/testing/system.ts';
@@ -67,10 +67,10 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
   const secondVolume = 'exists device name:r0 volume:1 minor:1 disk:Diskless';
 
   for (const by of ['the agent', 'a start'])
-    for (const [state, left, verb] of [
-      ['connected without a disk', events84({ disk: 'Diskless' }), 'adjust'],
-      ['without the disk of one volume', [secondVolume, ...events84()], 'adjust'],
-      ['StandAlone', events84({ connection: 'StandAlone' }), 'connect'],
+    for (const [state, left, verb, target] of [
+      ['connected without a disk', events84({ disk: 'Diskless' }), 'attach', 'r0/0'],
+      ['without the disk of one volume', [secondVolume, ...events84()], 'attach', 'r0/1'],
+      ['StandAlone', events84({ connection: 'StandAlone' }), 'connect', 'r0'],
     ] as const)
       it(`the next agent completes a drbdadm up by ${by} that left it ${state}; a later fault is not repaired`, async () => {
         const fake = await interruptUp(by, left);
@@ -80,26 +80,94 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
         attendance.end();
         fake.shows(left);
         await attended(fake);
-        assert.deepEqual(fake.log, ['drbdadm up r0', `drbdadm ${verb} r0`]);
+        assert.deepEqual(fake.log, ['drbdadm up r0', `drbdadm ${verb} ${target}`]);
       });
 
   it('reports why an attach fails, and repeats it', async () => {
     const fake = await interruptUp('the agent', events84({ disk: 'Diskless' }));
-    fake.answers('adjust', 'echo "No valid meta data found" >&2; exit 1');
+    fake.answers('attach', 'echo "No valid meta data found" >&2; exit 1');
     const { attendance, last } = await attended(fake);
     assert.match(last()?.problem ?? '', /drbdadm create-md r0/);
     attendance.end();
-    fake.answers('adjust', becomes(events84()));
+    fake.answers('attach', becomes(events84()));
     assert.equal((await attended(fake)).last()?.disk, 'UpToDate');
   });
 
-  it('adjusts neither a Primary, nor twice a client that is configured without a disk', async () => {
-    const primary = await interruptUp('the agent', events84({ role: 'Primary', disk: 'Diskless' }));
-    await attended(primary);
-    assert.deepEqual(primary.log, ['drbdadm up r0']);
-    const client = await interruptUp('the agent', events84({ disk: 'Diskless' }));
-    for (let agents = 0; agents < 2; agents++) (await attended(client)).attendance.end();
-    assert.deepEqual(client.log, ['drbdadm up r0', 'drbdadm adjust r0']);
+  it('attaches no disk of a Primary', async () => {
+    const fake = await interruptUp('the agent', events84({ role: 'Primary', disk: 'Diskless' }));
+    await attended(fake);
+    assert.deepEqual(fake.log, ['drbdadm up r0']);
+  });
+
+  for (const [disk, commands] of [
+    ['Attaching', ['drbdadm attach r0/0']],
+    ['Negotiating', ['drbdadm attach r0/0']],
+    ['UpToDate', []],
+  ] as const)
+    it(`a disk that is lost after an interrupted up has made it ${disk} is attached ${commands.length} times`, async () => {
+      const fake = await interruptUp('the agent', events84({ disk }));
+      const { attendance } = await attended(fake);
+      fake.shows(events84({ disk: 'Diskless' }));
+      await attendance.look();
+      assert.deepEqual(fake.log, ['drbdadm up r0', ...commands]);
+    });
+
+  it('an attach that keeps failing neither undoes nor hides a later disconnect', async () => {
+    const fake = await interruptUp('the agent', [secondVolume, ...events84()]);
+    fake.answers('attach', 'echo "No valid meta data found" >&2; exit 1');
+    (await attended(fake)).attendance.end();
+    fake.shows([secondVolume, ...events84({ connection: 'StandAlone' })]);
+    assert.match((await attended(fake)).last()?.problem ?? '', /^StandAlone/);
+    assert.deepEqual(fake.log, ['drbdadm up r0', 'drbdadm attach r0/1', 'drbdadm attach r0/1']);
+  });
+
+  it('a disconnect of a resource that has no disk yet is not undone', async () => {
+    const fake = await interruptUp('the agent', events84({ disk: 'Diskless' }));
+    fake.answers('attach', 'exit 10');
+    (await attended(fake)).attendance.end();
+    fake.shows(events84({ disk: 'Diskless', connection: 'StandAlone' }));
+    await attended(fake);
+    assert.deepEqual(fake.log, ['drbdadm up r0', 'drbdadm attach r0/0', 'drbdadm attach r0/0']);
+  });
+
+  it('reports the failed attach of one volume although the next succeeds', async () => {
+    const fake = await interruptUp('the agent', [secondVolume, ...events84({ disk: 'Diskless' })]);
+    fake.answers('attach', '[ "$3" = r0/1 ] || { echo "No valid meta data found" >&2; exit 10; }');
+    assert.match((await attended(fake)).last()?.problem ?? '', /drbdadm create-md r0/);
+    assert.deepEqual(fake.log, ['drbdadm up r0', 'drbdadm attach r0/0', 'drbdadm attach r0/1']);
+  });
+
+  it('a client that is configured without a disk has nothing to attach', async () => {
+    const fake = await interruptUp('the agent', events84({ disk: 'Diskless' }));
+    fake.answers('attach', 'echo "The attach command requires a local disk" >&2; exit 10');
+    (await attended(fake)).attendance.end();
+    assert.equal((await attended(fake)).last()?.problem, undefined);
+    assert.deepEqual(fake.log, ['drbdadm up r0', 'drbdadm attach r0/0']);
+  });
+
+  it('does not interfere with the drbdadm up of a start, nor repeat a step of one that has succeeded', async () => {
+    const fake = fakeDrbd();
+    fake.obeys({ connection: 'StandAlone' });
+    fake.knowsNothing();
+    fake.answers('up', 'while [ ! -e "$1/go" ]; do sleep 0.05; done');
+    const start = (await createdOn(fake, cgroups)).start(signal());
+    await until('drbdadm up runs', () => fake.log.length > 0);
+    const { attendance } = await attended(fake);
+    fake.shows(events84({ connection: 'StandAlone' }));
+    await attendance.look();
+    writeFileSync(join(fake.dir, 'go'), '');
+    assert.deepEqual(await start, { ok: true });
+    await attendance.look();
+    assert.deepEqual(fake.log, ['drbdadm up r0', 'drbdadm primary r0']);
+  });
+
+  it('completes a failed drbdadm up whose steps could not be written', async () => {
+    const fake = fakeDrbd();
+    writeFileSync(join(fake.dir, 'marks'), 'not a directory');
+    fake.knowsNothing();
+    fake.answers('up', `${becomes(events84({ connection: 'StandAlone' }))}exit 20`);
+    await (await attended(fake)).attendance.look();
+    assert.deepEqual(fake.log, ['drbdadm up r0', 'drbdadm connect r0']);
   });
 
   it('what was made and then failed is brought up again; what has lost its disk is not', async () => {
