@@ -1,4 +1,7 @@
-/** The time-out of a request to the guard. */
+/**
+ * The time-out of a request to the guard.
+ * Covers: node-agent/guard/client.ts
+ */
 import { doesNotReject, rejects } from 'node:assert/strict';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
