@@ -182,7 +182,7 @@ export class DrbdAttendance implements Attendance {
     const raiseProblem = this.#isDown(resource) ? this.#raiseProblem : undefined;
     if (resource === undefined || (isHalfUp(resource) && this.#isDown(resource))) return raiseProblem;
     if (this.#isRefused(resource, known))
-      return `${name} has refused its peer, as a rule because that was Primary as well; it is connected anew every ${COPY_LOOK_MS / 1_000} s`;
+      return `${name} has refused its peer, usually because both were Primary; the agent reconnects every ${COPY_LOOK_MS / 1_000} s`;
     // a split brain comes first: the repair of a missing disk could destroy a diverged copy
     return troubleOf(name, resource) ?? raiseProblem;
   }
@@ -294,7 +294,7 @@ export class DrbdAttendance implements Attendance {
     if (this.#ended || performance.now() - this.#connectedMs < COPY_LOOK_MS / 2) return false;
     this.#connectedMs = performance.now();
     const connected = await drbd.adm(['connect', name]);
-    const said = connected.code === 0 ? 'connected anew' : drbdTrouble(name, connected).reason;
+    const said = connected.code === 0 ? 'reconnected' : drbdTrouble(name, connected).reason;
     log.info(`drbd ${name}: ${cause}; ${said}`);
     if (connected.code === 0) drbd.pending.delete(name, 'connect');
     return connected.code === 0;

@@ -301,7 +301,7 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
     await attendance.look();
     await attendance.look();
     assert.deepEqual(fake.log, ['drbdadm connect r0']);
-    assert.match(last()?.problem ?? '', /refused its peer.*connected anew every 10 s/);
+    assert.match(last()?.problem ?? '', /refused its peer.*reconnects every 10 s/);
   });
 
   it('a Primary that a person has disconnected from its peer is left so', async () => {
