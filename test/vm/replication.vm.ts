@@ -140,6 +140,14 @@ scenario('the agent dies in the middle of drbdadm up: the next agent attaches th
   equal(await cluster.product.settled(GROUP, 'running'), owner.name);
 });
 
+scenario('a new agent brings up a standby that has neither disk nor connection', async ({ cluster, owner, other }) => {
+  await other.mustExec('drbdadm disconnect r0 && until drbdadm detach r0; do sleep 0.2; done');
+  await other.mustExec('systemctl restart holdfast.service', { deadlineMs: 120_000 });
+  await drbdSays(other, 'dstate', (text) => text === 'UpToDate/UpToDate');
+  await cluster.product.healthy(GROUP);
+  equal(await cluster.product.settled(GROUP, 'running'), owner.name);
+});
+
 for (const link of linkNames)
   scenario(`${link} late and lossy: nothing is taken over, nothing is lost`, async (stage) => {
     const { say, cluster, owner, writer } = stage;

@@ -46,10 +46,10 @@ function isRepaired(resource: DrbdResourceState | undefined): boolean {
   return resource === undefined || (resource.role === 'Secondary' && !isDetachedSecondary(resource));
 }
 
-/** True if it has volumes, and the attach of each has succeeded. */
-function isAttached({ devices }: DrbdResourceState): boolean {
-  const disks = Object.values(devices).map(({ disk }) => disk);
-  return disks.length > 0 && disks.every((disk) => ![...DETACHED, 'Attaching', 'Negotiating'].includes(disk));
+/** The volumes whose attach has succeeded. */
+function attachedVolumes({ devices }: DrbdResourceState): string[] {
+  const unattached = [...DETACHED, 'Attaching', 'Negotiating'];
+  return Object.entries(devices).flatMap(([volume, { disk }]) => (unattached.includes(disk) ? [] : [volume]));
 }
 
 function isStandAlone({ connections }: DrbdResourceState): boolean {
@@ -78,6 +78,8 @@ export class DrbdAttendance implements Attendance {
   #readMs = Number.NEGATIVE_INFINITY;
   #raisedMs = Number.NEGATIVE_INFINITY;
   #raiseProblem: string | undefined;
+  /** Until the kernel's state has been read once. */
+  #isFirstProbe = true;
   #meeting: Meeting = 'unknown';
   #connectedMs = Number.NEGATIVE_INFINITY;
   /** Looks run one after the other, so the last report is the newest. */
@@ -145,6 +147,7 @@ export class DrbdAttendance implements Attendance {
       known = await this.#read();
       seen = await this.#snapshot();
     }
+    if ('state' in seen) this.#isFirstProbe = false;
     const cause = 'state' in seen ? this.#causeToConnect(seen.state.resources[name], known) : undefined;
     if (cause !== undefined && (await this.#connect(cause))) seen = await this.#snapshot();
     if (this.#ended) return false;
@@ -194,8 +197,12 @@ export class DrbdAttendance implements Attendance {
     if ('problem' in seen) return seen;
     const resource = seen.state.resources[name];
     if (isRepaired(resource)) drbd.pending.delete(name, 'down');
-    if (resource !== undefined && isAttached(resource)) drbd.pending.delete(name, 'attach');
-    if (resource !== undefined && !isStandAlone(resource)) drbd.pending.delete(name, 'connect');
+    if (resource === undefined) return seen;
+    const attached = attachedVolumes(resource);
+    for (const volume of attached) drbd.pending.recordAttached(name, volume);
+    if (attached.length > 0 && attached.length === Object.keys(resource.devices).length)
+      drbd.pending.delete(name, 'attach');
+    if (!isStandAlone(resource)) drbd.pending.delete(name, 'connect');
     return seen;
   }
 
@@ -259,11 +266,15 @@ export class DrbdAttendance implements Attendance {
     return true;
   }
 
-  /** True if it is down, or a `drbdadm up` has left it without a disk. A connected resource whose disk failed later stays Diskless. */
+  /**
+   * True if it is down, or a `drbdadm up` has left a Secondary without a disk; one that is half up at the first probe counts as left by an `up` at
+   * boot. A resource whose disk failed later stays Diskless.
+   */
   #isDown(resource: DrbdResourceState | undefined): boolean {
     const { drbd, name } = this.#options;
     if (resource === undefined) return true;
-    if (isHalfUp(resource) && this.#raisedMs === Number.NEGATIVE_INFINITY) return true;
+    if (resource.role !== 'Secondary') return false;
+    if (isHalfUp(resource) && this.#isFirstProbe) return true;
     return (isHalfUp(resource) || isDetachedSecondary(resource)) && drbd.pending.isDue(name, 'attach');
   }
 
@@ -294,7 +305,7 @@ export class DrbdAttendance implements Attendance {
     if (this.#ended || performance.now() - this.#connectedMs < COPY_LOOK_MS / 2) return false;
     this.#connectedMs = performance.now();
     const connected = await drbd.adm(['connect', name]);
-    const said = connected.code === 0 ? 'reconnected' : drbdTrouble(name, connected).reason;
+    const said = connected.code === 0 ? 'connecting' : drbdTrouble(name, connected).reason;
     log.info(`drbd ${name}: ${cause}; ${said}`);
     if (connected.code === 0) drbd.pending.delete(name, 'connect');
     return connected.code === 0;
@@ -302,13 +313,15 @@ export class DrbdAttendance implements Attendance {
 
   /** Brings it up, or attaches the disks that an earlier `up` has not. @returns whether that succeeded now. */
   async #raise(resource: DrbdResourceState | undefined): Promise<boolean> {
-    const { drbd, name, log } = this.#options;
+    const { drbd, name, log, promoting } = this.#options;
     if (this.#ended || drbd.pending.isUpRunning(name)) return false;
     if (performance.now() - this.#raisedMs < COPY_LOOK_MS / 2) return false;
-    this.#raisedMs = performance.now();
     const hasConnected = drbd.pending.isDue(name, 'attach') && !drbd.pending.isDue(name, 'connect');
-    const failed =
-      resource === undefined || (isHalfUp(resource) && !hasConnected) ? await this.#up() : await this.#attach(resource);
+    const needsUp = resource === undefined || (isHalfUp(resource) && !hasConnected);
+    // a start brings it up by itself, and could lose its promotion to the `down` before an `up`
+    if (needsUp && promoting()) return false;
+    this.#raisedMs = performance.now();
+    const failed = needsUp ? await this.#up(resource) : await this.#attach(resource);
     this.#known = undefined;
     const problem = failed && drbdTrouble(name, failed).reason;
     if (problem !== this.#raiseProblem)
@@ -320,9 +333,9 @@ export class DrbdAttendance implements Attendance {
   }
 
   /** @returns the result if it failed. */
-  async #up(): Promise<RunResult | undefined> {
+  async #up(halfUp: DrbdResourceState | undefined): Promise<RunResult | undefined> {
     const { drbd, name, log } = this.#options;
-    const result = await drbd.pending.recordUp(name, log, () => drbd.adm(['up', name]));
+    const result = await drbd.up(name, halfUp, log);
     return result.code === 0 ? undefined : result;
   }
 
@@ -335,7 +348,7 @@ export class DrbdAttendance implements Attendance {
     const { drbd, name } = this.#options;
     let failed: RunResult | undefined;
     for (const [volume, { disk }] of Object.entries(devices)) {
-      if (!DETACHED.includes(disk)) continue;
+      if (!DETACHED.includes(disk) || drbd.pending.wasAttached(name, volume)) continue;
       const result = await drbd.adm(['attach', `${name}/${volume}`]);
       if (result.code !== 0 && !isDisklessClient(result)) failed ??= result;
     }

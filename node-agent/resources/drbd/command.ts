@@ -1,11 +1,11 @@
 /** Runs the commands of drbd-utils, and explains their errors. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type RunResult, run, textOf, tolerating } from '../../system/index.ts';
+import { type Log, type RunResult, run, textOf, tolerating } from '../../system/index.ts';
 import { lastLine } from '../mount/release.ts';
 import { type DrbdConfig, parseDrbdConfig } from './config.ts';
 import { PendingSteps } from './pending-steps.ts';
-import { type DrbdState, drbdSnapshot, NOTHING_TOLD } from './state.ts';
+import { type DrbdResourceState, type DrbdState, drbdSnapshot, NOTHING_TOLD } from './state.ts';
 
 const COMMAND_MS = 20_000;
 const MAX_CONFIG_BYTES = 4 * 1024 * 1024;
@@ -96,6 +96,17 @@ export class Drbd {
   async generation(name: string, bounds: Bounds = {}): Promise<string | undefined> {
     const read = await this.#run('drbdadm', ['get-gi', name], { ...bounds, stdoutLimit: MAX_STATE_BYTES });
     return /\b([0-9A-Fa-f]{16}(?::[0-9A-Fa-f]{16}){1,3})/.exec(read.stdout)?.[1];
+  }
+
+  /**
+   * `drbdadm up`, recorded in {@link pending}.
+   * @param halfUp what an earlier `up` has left. It is taken down first, because DRBD 9 refuses to create a peer twice.
+   */
+  async up(name: string, halfUp: DrbdResourceState | undefined, log: Log, bounds: Bounds = {}): Promise<RunResult> {
+    return await this.pending.recordUp(name, log, async () => {
+      const down = halfUp?.role === 'Secondary' ? await this.setup(['down', name], bounds) : undefined;
+      return down !== undefined && down.code !== 0 ? down : await this.adm(['up', name], bounds);
+    });
   }
 
   /** @param args as `drbdadm` takes them, the name of the resource last. */

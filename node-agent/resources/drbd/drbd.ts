@@ -200,8 +200,13 @@ export class DrbdResource implements Resource {
     const seen = await this.#see({ signal });
     if ('problem' in seen) return fail(seen.problem);
     if (seen.resource !== undefined && !isHalfUp(seen.resource)) return { ok: true, fresh: false };
-    const up = () => this.#adm(['up', this.#name], signal);
-    const result = await this.#drbd.pending.recordUp(this.#name, this.#context.log, up);
+    const result = await this.#group.operate(({ path }) =>
+      this.#drbd.up(this.#name, seen.resource, this.#context.log, {
+        cgroup: path,
+        signal,
+        timeoutMs: this.times.startMs,
+      }),
+    );
     if (result.code === 0) return { ok: true, fresh: true };
     // the attendance may have brought it up meanwhile
     const again = await this.#see({ signal });

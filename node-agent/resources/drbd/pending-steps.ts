@@ -15,6 +15,8 @@ export class PendingSteps {
   readonly #directory: string;
   /** The paths of steps that could not be written. */
   readonly #unwritten = new Set<string>();
+  /** By resource, the volumes that have had their disk since its last `up`. In memory only: a new agent tries each volume once more. */
+  readonly #attached = new Map<string, Set<string>>();
   readonly #runningUps = new Set<{ readonly name: string }>();
 
   constructor(directory: string) {
@@ -50,10 +52,19 @@ export class PendingSteps {
     if (existsSync(path)) rmSync(path, { force: true });
   }
 
+  recordAttached(name: string, volume: string): void {
+    this.#attached.set(name, (this.#attached.get(name) ?? new Set<string>()).add(volume));
+  }
+
+  wasAttached(name: string, volume: string): boolean {
+    return this.#attached.get(name)?.has(volume) === true;
+  }
+
   /** Runs a `drbdadm up`. Its steps stay pending unless it succeeds. */
   async recordUp(name: string, log: Log, run: () => Promise<RunResult>): Promise<RunResult> {
     const up = { name };
     for (const step of UP_STEPS) this.add(name, step, log);
+    this.#attached.delete(name);
     this.#runningUps.add(up);
     try {
       const result = await run();

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { noCgroups, testCgroups, until } from '../../system/testing/system.ts';
 import type { CopyFacts } from '../resource.ts';
 import { dumpXml, events84, type FakeDrbd, type Shown } from '../testing/drbd.ts';
@@ -93,10 +94,56 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
     assert.equal((await attended(fake)).last()?.disk, 'UpToDate');
   });
 
-  it('attaches no disk of a Primary', async () => {
-    const fake = await interruptUp('the agent', events84({ role: 'Primary', disk: 'Diskless' }));
+  for (const connection of ['Connected', 'StandAlone'])
+    it(`attaches no disk of a Primary that is ${connection}`, async () => {
+      const fake = await interruptUp('the agent', events84({ role: 'Primary', disk: 'Diskless', connection }));
+      await attended(fake);
+      assert.deepEqual(fake.log, ['drbdadm up r0']);
+    });
+
+  const halfUp = events84({ disk: 'Diskless', connection: 'StandAlone' });
+
+  for (const by of ['the agent', 'a start'])
+    it(`${by} takes down a half-up resource before drbdadm up, which DRBD 9 refuses otherwise`, async () => {
+      const fake = fakeDrbd('9.2.14');
+      fake.obeys();
+      fake.shows(halfUp);
+      fake.answers('down', becomes(['exists -']));
+      const refuse = 'grep -q connection "$1/state" && { echo "peer connection already exists" >&2; exit 10; }';
+      fake.answers('up', `${refuse}\n${becomes(events84())}`);
+      if (by === 'a start') assert.deepEqual(await (await createdOn(fake, cgroups)).start(signal()), { ok: true });
+      else assert.equal((await attended(fake)).last()?.disk, 'UpToDate');
+      assert.deepEqual(fake.log.slice(0, 2), ['drbdsetup down r0', 'drbdadm up r0']);
+    });
+
+  it('a later detach and disconnect of a resource that was up at the first probe are not undone', async () => {
+    const fake = fakeDrbd();
+    const { attendance, last } = await attended(fake);
+    fake.shows(halfUp);
+    await attendance.look();
+    assert.deepEqual([last()?.disk, fake.log], ['Diskless', []]);
+    assert.match(last()?.problem ?? '', /^StandAlone/);
+  });
+
+  it('a volume that loses its disk is not attached with one whose attach is pending', async () => {
+    const fake = await interruptUp('the agent', [secondVolume, ...events84()]);
+    fake.answers('attach', 'exit 10');
+    (await attended(fake)).attendance.end();
+    fake.shows([secondVolume, ...events84({ disk: 'Diskless' })]);
     await attended(fake);
-    assert.deepEqual(fake.log, ['drbdadm up r0']);
+    assert.deepEqual(fake.log, ['drbdadm up r0', 'drbdadm attach r0/1', 'drbdadm attach r0/1']);
+  });
+
+  it('runs no command after its end', async () => {
+    const fake = fakeDrbd();
+    fake.knowsNothing();
+    const resource = await createdOn(fake, cgroups);
+    const attendance = resource.attend(() => undefined);
+    const probe = attendance.look();
+    await setImmediate();
+    attendance.end();
+    await probe;
+    assert.deepEqual(fake.log, []);
   });
 
   for (const [disk, commands] of [
@@ -175,7 +222,7 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
     fake.shows(events84({ disk: 'Diskless', connection: 'StandAlone', peerDisk: 'DUnknown' }));
     fake.answers('up', 'echo "No valid meta data found" >&2; exit 1');
     const { last } = await attended(fake);
-    assert.deepEqual(fake.log, ['drbdadm up r0']);
+    assert.deepEqual(fake.log, ['drbdsetup down r0', 'drbdadm up r0']);
     assert.match(last()?.problem ?? '', /drbdadm create-md r0/);
     const lost = fakeDrbd();
     lost.shows(events84({ disk: 'Diskless' }));
