@@ -149,8 +149,8 @@ export class VmCluster {
     );
     await (this.disks === 'replicated' ? this.#joinReplicated(first) : this.#joinShared(first));
     await this.configure({});
-    // on the node that first reports a complete copy
-    await this.product.settled(GROUP, 'running', { deadlineMs: 180_000 });
+    // on the node that first reports a complete copy; on a slow host a command may time out, and the group then starts twice
+    await this.product.settled(GROUP, 'running', { deadlineMs: 420_000 });
     await this.product.healthy(GROUP);
   }
 

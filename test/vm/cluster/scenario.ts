@@ -4,7 +4,8 @@ import { vmUnavailable } from '../machines/tools.ts';
 import { type Disks, VmCluster } from './cluster.ts';
 import { playOn, type Stage } from './play.ts';
 
-const SCENARIO_MS = 900_000;
+/** Includes the set-up of a cluster, which takes up to ten minutes on a slow host. */
+const SCENARIO_MS = 1_500_000;
 
 interface SharedScenario {
   readonly name: string;
