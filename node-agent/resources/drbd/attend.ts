@@ -142,7 +142,7 @@ export class DrbdAttendance implements Attendance {
     if (
       'state' in seen &&
       this.#isDown(seen.state.resources[name]) &&
-      (await this.#raise(seen.state.resources[name]))
+      (await this.#raise(seen.state.resources[name], wasPromoting))
     ) {
       known = await this.#read();
       seen = await this.#snapshot();
@@ -312,14 +312,14 @@ export class DrbdAttendance implements Attendance {
   }
 
   /** Brings it up, or attaches the disks that an earlier `up` has not. @returns whether that succeeded now. */
-  async #raise(resource: DrbdResourceState | undefined): Promise<boolean> {
+  async #raise(resource: DrbdResourceState | undefined, wasPromoting: boolean): Promise<boolean> {
     const { drbd, name, log, promoting } = this.#options;
     if (this.#ended || drbd.pending.isUpRunning(name)) return false;
     if (performance.now() - this.#raisedMs < COPY_LOOK_MS / 2) return false;
     const hasConnected = drbd.pending.isDue(name, 'attach') && !drbd.pending.isDue(name, 'connect');
     const needsUp = resource === undefined || (isHalfUp(resource) && !hasConnected);
     // a start brings it up by itself, and could lose its promotion to the `down` before an `up`
-    if (needsUp && promoting()) return false;
+    if (needsUp && (wasPromoting || promoting())) return false;
     this.#raisedMs = performance.now();
     const failed = needsUp ? await this.#up(resource) : await this.#attach(resource);
     this.#known = undefined;

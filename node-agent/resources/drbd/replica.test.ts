@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, describe, it } from 'node:test';
+import { after, describe, it, mock } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { noCgroups, testCgroups, until } from '../../system/testing/system.ts';
 import type { CopyFacts } from '../resource.ts';
@@ -115,6 +115,43 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
       else assert.equal((await attended(fake)).last()?.disk, 'UpToDate');
       assert.deepEqual(fake.log.slice(0, 2), ['drbdsetup down r0', 'drbdadm up r0']);
     });
+
+  it('a start waits for the drbdadm up of the agent', async () => {
+    const fake = fakeDrbd();
+    fake.obeys();
+    fake.knowsNothing();
+    fake.answers('up', `while [ ! -e "$1/go" ]; do sleep 0.05; done\n${becomes(events84())}`);
+    const resource = await createdOn(fake, cgroups);
+    const attendance = resource.attend(() => undefined);
+    after(() => attendance.end());
+    await until('drbdadm up runs', () => fake.log.length > 0);
+    fake.shows(halfUp);
+    const start = resource.start(signal());
+    for (let probes = 0; probes < 5; probes++) await fake.drbd.snapshot();
+    writeFileSync(join(fake.dir, 'go'), '');
+    assert.deepEqual(await start, { ok: true });
+    assert.deepEqual(fake.log, ['drbdadm up r0', 'drbdadm primary r0']);
+  });
+
+  it('a probe that was read before a start ended does not take the new Primary down', async () => {
+    const fake = fakeDrbd();
+    fake.obeys();
+    fake.shows(halfUp);
+    fake.answers('down', 'while [ ! -e "$1/go" ]; do sleep 0.05; done');
+    const resource = await createdOn(fake, cgroups);
+    const start = resource.start(signal());
+    await until('drbdsetup down runs', () => fake.log.length > 0);
+    const stale = await fake.drbd.snapshot();
+    mock.method(fake.drbd, 'snapshot').mock.mockImplementationOnce(async () => {
+      writeFileSync(join(fake.dir, 'go'), '');
+      await start;
+      return stale;
+    });
+    const attendance = resource.attend(() => undefined);
+    after(() => attendance.end());
+    await attendance.look();
+    assert.deepEqual(fake.log, ['drbdsetup down r0', 'drbdadm up r0', 'drbdadm primary r0']);
+  });
 
   it('a later detach and disconnect of a resource that was up at the first probe are not undone', async () => {
     const fake = fakeDrbd();
