@@ -197,13 +197,14 @@ export class DrbdResource implements Resource {
   async #raise(
     signal: AbortSignal,
   ): Promise<(Outcome & { readonly ok: false }) | { readonly ok: true; readonly fresh: boolean }> {
-    // during an `up` of the attendance it is half up, and must not be taken down
+    // while the attendance's `drbdadm up` runs, the resource is half up and must not be taken down
     const wasUpRunning = this.#drbd.pending.isUpRunning(this.#name);
     while (this.#drbd.pending.isUpRunning(this.#name) && !signal.aborted) await this.#change(signal);
+    if (signal.aborted) return fail(`${this.#name} was not promoted: the start was called off`);
     const seen = await this.#see({ signal });
     if ('problem' in seen) return fail(seen.problem);
-    if (seen.resource !== undefined && (!isHalfUp(seen.resource) || seen.resource.role === 'Primary'))
-      return { ok: true, fresh: wasUpRunning };
+    if (seen.resource !== undefined && !isHalfUp(seen.resource)) return { ok: true, fresh: wasUpRunning };
+    if (seen.resource?.role === 'Primary') return fail(`${this.#name} is Primary with neither disk nor peer`, 'hard');
     const result = await this.#group.operate(({ path }) =>
       this.#drbd.up(this.#name, seen.resource, this.#context.log, {
         cgroup: path,

@@ -116,6 +116,14 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
       assert.deepEqual(fake.log.slice(0, 2), ['drbdsetup down r0', 'drbdadm up r0']);
     });
 
+  it('a start fails on a Primary that has neither disk nor peer, and changes nothing', async () => {
+    const fake = fakeDrbd();
+    fake.shows(events84({ role: 'Primary', disk: 'Diskless', connection: 'StandAlone' }));
+    const started = await (await createdOn(fake, cgroups)).start(signal());
+    assert.match(started.ok ? '' : started.reason, /neither disk nor peer/);
+    assert.deepEqual(fake.log, []);
+  });
+
   it('a start waits for the drbdadm up of the agent', async () => {
     const fake = fakeDrbd();
     fake.obeys();
