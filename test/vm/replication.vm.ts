@@ -37,6 +37,15 @@ async function drbdSays(machine: Machine, command: 'cstate' | 'dstate', said: (t
   });
 }
 
+/** Waits for a new agent's start, its repair and the resync. Polls rarely: each ssh command competes with the agent for the one processor. */
+async function untilUpToDate(machine: Machine) {
+  await until(async () => (await machine.exec('drbdadm dstate r0')).stdout.trim() === 'UpToDate/UpToDate', {
+    deadlineMs: 300_000,
+    everyMs: 3_000,
+    what: `the disk of ${machine.name} to be UpToDate`,
+  });
+}
+
 scenario(
   'replication is cut, later the primary dies: the outdated node is not promoted, and the old one serves again',
   async (stage) => {
@@ -135,7 +144,7 @@ scenario('the agent dies in the middle of drbdadm up: the next agent attaches th
     everyMs: 500,
     what: 'drbdadm up to be interrupted',
   });
-  await drbdSays(other, 'dstate', (text) => text === 'UpToDate/UpToDate');
+  await untilUpToDate(other);
   await cluster.product.healthy(GROUP);
   equal(await cluster.product.settled(GROUP, 'running'), owner.name);
 });
@@ -143,7 +152,7 @@ scenario('the agent dies in the middle of drbdadm up: the next agent attaches th
 scenario('a new agent brings up a standby that has neither disk nor connection', async ({ cluster, owner, other }) => {
   await other.mustExec('drbdadm disconnect r0 && until drbdadm detach r0; do sleep 0.2; done');
   await other.mustExec('systemctl restart holdfast.service', { deadlineMs: 120_000 });
-  await drbdSays(other, 'dstate', (text) => text === 'UpToDate/UpToDate');
+  await untilUpToDate(other);
   await cluster.product.healthy(GROUP);
   equal(await cluster.product.settled(GROUP, 'running'), owner.name);
 });
