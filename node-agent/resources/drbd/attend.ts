@@ -78,7 +78,7 @@ export class DrbdAttendance implements Attendance {
   #readMs = Number.NEGATIVE_INFINITY;
   #raisedMs = Number.NEGATIVE_INFINITY;
   #raiseProblem: string | undefined;
-  /** Until the kernel's state has been read once. */
+  /** True until a probe has read the state of the kernel. */
   #isFirstProbe = true;
   #meeting: Meeting = 'unknown';
   #connectedMs = Number.NEGATIVE_INFINITY;

@@ -4,7 +4,7 @@ import { vmUnavailable } from '../machines/tools.ts';
 import { type Disks, VmCluster } from './cluster.ts';
 import { playOn, type Stage } from './play.ts';
 
-/** Includes the set-up of a cluster, which takes up to ten minutes on a slow host. */
+/** Includes the set-up of a cluster, for a scenario that finds none. */
 const SCENARIO_MS = 1_500_000;
 
 interface SharedScenario {
