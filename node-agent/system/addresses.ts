@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs';
 import ipaddr from 'ipaddr.js';
 import { type AddressListener, AddressMonitor, LEASE_METRIC, linkIsUp } from './address-monitor.ts';
-import { IpBatch, type IpOutcome, ipProblem, type Within } from './ip-batch.ts';
+import { IpBatch, type IpOutcome, type Within } from './ip-batch.ts';
+import { readIp } from './ip-read.ts';
 import { keepingLater } from './later-addresses.ts';
 import { type Log, silent } from './log.ts';
-import { run } from './process.ts';
 import { aborted } from './timers.ts';
 import { type Link, linksUp } from './uplinks.ts';
 import { Ways } from './ways.ts';
@@ -47,10 +47,7 @@ export interface AddedAddress extends Pick<Within, 'cgroup'> {
   readonly subnet?: string | undefined;
 }
 
-const IP_TIMEOUT_MS = 5_000;
 const IP_PLACES = ['/usr/sbin/ip', '/sbin/ip', '/usr/bin/ip', '/bin/ip'];
-/** `ip -j address` of a machine with a thousand interfaces is below this. */
-const IP_OUTPUT_LIMIT = 4 * 1024 * 1024;
 
 /** The addresses and links of the network namespace that the agent runs in, through iproute2. */
 export class Addresses {
@@ -108,10 +105,8 @@ export class Addresses {
     const before = this.#lastRead;
     const reading = (async () => {
       await before;
-      const limits = { timeoutMs: IP_TIMEOUT_MS, stdoutLimit: IP_OUTPUT_LIMIT };
-      const command = [this.#ip, '-d', '-j', 'address', 'show'] as const;
-      const result = await run(command, { env: { LC_ALL: 'C' }, ...limits, starting }).finally(starting);
-      if (result.code !== 0 || result.truncated) throw new Error(`ip address show: ${ipProblem(result)}`);
+      const result = await readIp([this.#ip, '-d', '-j', 'address', 'show'], { starting }).finally(starting);
+      if (!result.ok) throw new Error(`ip address show: ${result.reason}`);
       return parseAddresses(result.stdout);
     })();
     this.#reading = reading;
@@ -174,12 +169,8 @@ export class Addresses {
 
   /** Addresses by which this machine has lately spoken with the one of that MAC, so that people know which it is. In doubt none. */
   async addressesOf(mac: string, interfaceName: string): Promise<readonly string[]> {
-    const limits = { timeoutMs: IP_TIMEOUT_MS, stdoutLimit: IP_OUTPUT_LIMIT };
-    const result = await run([this.#ip, '-j', 'neigh', 'show', 'dev', interfaceName], {
-      env: { LC_ALL: 'C' },
-      ...limits,
-    });
-    if (result.code !== 0 || result.truncated) return [];
+    const result = await readIp([this.#ip, '-j', 'neigh', 'show', 'dev', interfaceName]);
+    if (!result.ok) return [];
     const known: unknown = JSON.parse(result.stdout || '[]');
     const entries = Array.isArray(known) ? known.filter(isRecord) : [];
     return entries.flatMap(({ dst, lladdr }) =>

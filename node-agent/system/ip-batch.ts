@@ -10,7 +10,8 @@ export interface Within {
   readonly cgroup?: GroupCgroup | undefined;
 }
 
-const IP_TIMEOUT_MS = 5_000;
+/** Shorter than that of a read: a change that is delayed must not take effect long after its lease. */
+const CHANGE_TIMEOUT_MS = 5_000;
 /** Complaints about some hundred commands. */
 const OUTPUT_LIMIT = 64 * 1024;
 /** What `ip` takes apart or leaves out when it reads commands from a text. */
@@ -78,11 +79,11 @@ export class IpBatch {
   }
 
   async #start(asked: readonly Asked[], where: Pick<RunOptions, 'signal' | 'cgroup'>): Promise<IpOutcome[]> {
-    const options = { env: { LC_ALL: 'C' }, timeoutMs: IP_TIMEOUT_MS, outputLimit: OUTPUT_LIMIT, ...where };
+    const options = { env: { LC_ALL: 'C' }, timeoutMs: CHANGE_TIMEOUT_MS, outputLimit: OUTPUT_LIMIT, ...where };
     const [only, second] = asked;
     if (only !== undefined && second === undefined) {
       const result = await run([...this.#program, ...only.command], options);
-      return [result.code === 0 ? { ok: true } : { ok: false, reason: ipProblem(result) }];
+      return [result.code === 0 ? { ok: true } : { ok: false, reason: ipProblem(result, CHANGE_TIMEOUT_MS) }];
     }
     const input = asked.map(({ command }) => `${command.join(' ')}\n`).join('');
     return outcomesOf(await run([...this.#program, '-force', '-batch', '-'], { ...options, input }), asked.length);
@@ -113,15 +114,15 @@ export function outcomesOf(result: RunResult, count: number): IpOutcome[] {
   }
   const ended = result.code === 0 || (result.code !== null && failed.size > 0 && said === '');
   return Array.from({ length: count }, (_, n) => {
-    const reason = failed.get(n + 1) ?? (ended ? undefined : ipProblem(result));
+    const reason = failed.get(n + 1) ?? (ended ? undefined : ipProblem(result, CHANGE_TIMEOUT_MS));
     return reason === undefined ? { ok: true } : { ok: false, reason };
   });
 }
 
 /** Why `ip` has failed, in its words where it has any. */
-export function ipProblem(result: RunResult): string {
+export function ipProblem(result: RunResult, timeoutMs: number): string {
   if (result.notStarted !== undefined) return result.notStarted;
-  if (result.timedOut) return `no answer from ip within ${IP_TIMEOUT_MS} ms`;
+  if (result.timedOut) return `no answer from ip within ${timeoutMs} ms`;
   if (result.aborted) return ABORTED;
   if (result.truncated) return 'more output than fits';
   return result.output.trim().split('\n').at(-1) || `ip ended with ${result.signal ?? result.code}`;

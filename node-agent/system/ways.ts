@@ -1,15 +1,14 @@
 import { textOf } from './errors.ts';
 import { type Followed, followLines } from './follow.ts';
-import { IpBatch, type IpOutcome, ipProblem, type Within } from './ip-batch.ts';
+import { IpBatch, type IpOutcome, type Within } from './ip-batch.ts';
+import { readIp } from './ip-read.ts';
 import type { Log } from './log.ts';
-import { run } from './process.ts';
 import { numbersOfTables } from './route-tables.ts';
 
 /** What the kernel writes beside every route and rule that belongs to an address, so that it is never taken for the host's own. */
 const PROTOCOL = '74';
 /** Before the table `main`; with a number of its own a rule is never added twice. */
 const RULE_PRIORITY = 7480;
-const IP_TIMEOUT_MS = 5_000;
 /** How `ip` refuses a name that stands in none of its files. */
 const NO_TABLE = /is wrong: (invalid table ID|table id value is invalid)/;
 /** Also what `ip` does not understand: it has never added that. */
@@ -212,9 +211,8 @@ export class WaysOfAddress {
   }
 
   async #read(command: readonly string[]): Promise<readonly Readonly<Record<string, unknown>>[]> {
-    const limits = { timeoutMs: IP_TIMEOUT_MS, stdoutLimit: 1024 * 1024 };
-    const result = await run([this.#ip, ...command], { env: { LC_ALL: 'C' }, ...limits });
-    if (result.code !== 0 || result.truncated) throw new Error(`ip ${command.join(' ')}: ${ipProblem(result)}`);
+    const result = await readIp([this.#ip, ...command]);
+    if (!result.ok) throw new Error(`ip ${command.join(' ')}: ${result.reason}`);
     return JSON.parse(result.stdout || '[]') as Readonly<Record<string, unknown>>[];
   }
 }
