@@ -4,7 +4,7 @@ import type { GuardGroup } from '../guard/index.ts';
 import { type AddedAddress, bootMs, type InterfaceAddress, silent } from '../system/index.ts';
 import { markAddresses } from './address-marks.ts';
 
-test('what the guard was told of by an agent before gets the mark of a lease, and nothing else does', async () => {
+test('only unmarked addresses that the guard holds under a valid lease are marked', async () => {
   const entry = (address: string, prefixLength: number, more: Partial<InterfaceAddress> = {}): InterfaceAddress => ({
     ...{ family: 4, address, prefixLength, finite: true },
     ...more,
@@ -16,6 +16,7 @@ test('what the guard was told of by an agent before gets the mark of a lease, an
     entry('192.0.2.12', 32, { marked: true }),
     entry('192.0.2.13', 32, { finite: false }),
     entry('192.0.2.14', 32),
+    entry('192.0.2.15', 32),
   ];
   const group = (state: 'armed' | 'fired', ...held: string[]) =>
     ({
@@ -25,6 +26,7 @@ test('what the guard was told of by an agent before gets the mark of a lease, an
   const groups = new Map([
     ['web', group('armed', '192.0.2.10/32', '192.0.2.12/32', '192.0.2.13/32', '192.0.2.99/32')],
     ['db', group('fired', '192.0.2.14/32')],
+    ['expired', { ...group('armed', '192.0.2.15/32'), deadlineMs: bootMs() - 1 }],
   ]);
   const marked: AddedAddress[] = [];
   await markAddresses(

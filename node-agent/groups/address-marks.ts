@@ -20,7 +20,10 @@ export async function markAddresses(
       .find((link) => link.name === name)
       ?.addresses.find((one) => one.address === address && one.prefixLength === prefixLength);
     if (entry === undefined || !entry.finite || entry.marked === true) continue;
-    const lifetimeSeconds = Math.floor((deadlineMs - bootMs()) / 1_000);
+    const remainingMs = deadlineMs - bootMs();
+    // the lease expired during the read: `ip address change` would add the address again after the guard has removed it
+    if (remainingMs <= 0) continue;
+    const lifetimeSeconds = Math.floor(remainingMs / 1_000);
     const marked = await addresses.mark({ interface: name, address, prefixLength, lifetimeSeconds });
     if (!marked.ok) log.warn(`${address} on ${name} could not be marked as one of a lease: ${marked.reason}`);
   }
