@@ -1,8 +1,9 @@
 /** The coordinator is away, and one machine after the other is lost: what DRBD, the database and its writer make of that. */
-import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict';
+import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { monotonicMs, until } from '../lab/index.ts';
-import { GROUP, type VmCluster } from './cluster/cluster.ts';
-import { WATCHED_MS } from './cluster/lease.ts';
+import { GROUP } from './cluster/cluster.ts';
+import { assertNotPromoted, untilUpToDate } from './cluster/drbd.ts';
+import { AGENT_START_WAIT, WATCHED_MS } from './cluster/lease.ts';
 import type { Stage } from './cluster/play.ts';
 import { scenario } from './cluster/scenario.ts';
 import type { Machine } from './machines/machine.ts';
@@ -15,18 +16,6 @@ async function leaveAlone({ cluster, owner, other }: Stage): Promise<void> {
   const needsNobody = async () =>
     new RegExp(`^group ${GROUP} .*~${other.name}`, 'm').test((await owner.exec(GUARD_STATE)).stdout);
   await until(needsNobody, { deadlineMs: 60_000, everyMs: 250, what: `${other.name} to keep out` });
-}
-
-/** Both copies are complete, by the word of DRBD on both machines. */
-async function alike(cluster: VmCluster): Promise<void> {
-  let said: string[] = [];
-  const complete = async () => {
-    said = await Promise.all(cluster.machines.map(async (one) => (await one.exec('drbdadm dstate r0')).stdout.trim()));
-    return said.every((text) => text === 'UpToDate/UpToDate');
-  };
-  await until(complete, { deadlineMs: 180_000, everyMs: 500, what: 'both copies to be complete' }).catch((error) => {
-    throw new Error(`${String(error)}; they are ${said.join(' and ')}`, { cause: error });
-  });
 }
 
 const databaseOn = async (machine: Machine) => (await machine.mustExec('pgrep -x mariadbd')).trim();
@@ -52,7 +41,7 @@ scenario(
       await lose();
       await writer.acknowledgedAfter(monotonicMs(), 60_000);
       say(`${other.name} ${what}: longest pause of the writer ${Math.round(writer.longestGap(sinceMs).ms)} ms`);
-      await alike(cluster);
+      await untilUpToDate(cluster.machines);
       await writer.acknowledgedAfter(monotonicMs(), 60_000);
       say(`with its return: ${Math.round(writer.longestGap(sinceMs).ms)} ms`);
     }
@@ -70,13 +59,8 @@ scenario(
 /** The other node reports, and for as long as a takeover would take it serves nothing. */
 async function keepsOut({ cluster, other }: Stage): Promise<void> {
   const reports = async () => typeof (await cluster.product.status()).nodes[other.name]?.lastSeenMs === 'number';
-  await until(reports, { deadlineMs: 180_000, everyMs: 500, what: `${other.name} to report` });
-  const sinceMs = monotonicMs();
-  const watched = async () => {
-    notEqual((await cluster.roles())[other.name], 'Primary', 'what may have old data is not promoted');
-    return monotonicMs() - sinceMs > WATCHED_MS;
-  };
-  await until(watched, { deadlineMs: 2 * WATCHED_MS, everyMs: 500, what: 'a takeover to have had its time' });
+  await until(reports, { ...AGENT_START_WAIT, everyMs: 500, what: `${other.name} to report` });
+  await assertNotPromoted(cluster, other);
   deepEqual(await cluster.holders(), []);
 }
 
@@ -111,7 +95,7 @@ scenario(
     const { say, cluster, owner, other, writer } = stage;
     await leaveAlone(stage);
     await other.reboot();
-    await alike(cluster);
+    await untilUpToDate(cluster.machines);
     await writer.acknowledgedAfter(monotonicMs(), 60_000);
     await owner.powerCut();
     await cluster.product.startCoordinator();

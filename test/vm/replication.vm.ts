@@ -2,6 +2,7 @@
 import { deepEqual, equal, notEqual, ok } from 'node:assert/strict';
 import { monotonicMs, until } from '../lab/index.ts';
 import { GROUP } from './cluster/cluster.ts';
+import { assertNotPromoted, untilUpToDate } from './cluster/drbd.ts';
 import { WATCHED_MS } from './cluster/lease.ts';
 import type { Stage } from './cluster/play.ts';
 import { scenario } from './cluster/scenario.ts';
@@ -10,14 +11,7 @@ import { linkNames } from './machines/network.ts';
 
 /** Asserts that a node without complete data does not get the group, for as long as a takeover would take. */
 async function notTakenOver({ say, cluster, other }: Stage): Promise<void> {
-  const sinceMs = monotonicMs();
-  await until(
-    async () => {
-      notEqual((await cluster.roles())[other.name], 'Primary', 'what has old data is not promoted');
-      return monotonicMs() - sinceMs > WATCHED_MS;
-    },
-    { deadlineMs: 2 * WATCHED_MS, everyMs: 500, what: 'a takeover to have had its time' },
-  );
+  await assertNotPromoted(cluster, other);
   const why = await cluster.product.why(GROUP);
   notEqual(why.state, 'running');
   notEqual(why.lastGrant?.node, other.name, 'no grant to it');
@@ -34,15 +28,6 @@ async function drbdSays(machine: Machine, command: 'cstate' | 'dstate', said: (t
     deadlineMs: 60_000,
     everyMs: 250,
     what: `drbdadm ${command} on ${machine.name}`,
-  });
-}
-
-/** Waits for a new agent's start, its repair and the resync. Polls rarely: each ssh command competes with the agent for the one processor. */
-async function untilUpToDate(machine: Machine) {
-  await until(async () => (await machine.exec('drbdadm dstate r0')).stdout.trim() === 'UpToDate/UpToDate', {
-    deadlineMs: 300_000,
-    everyMs: 3_000,
-    what: `the disk of ${machine.name} to be UpToDate`,
   });
 }
 
@@ -144,7 +129,7 @@ scenario('the agent dies in the middle of drbdadm up: the next agent attaches th
     everyMs: 500,
     what: 'drbdadm up to be interrupted',
   });
-  await untilUpToDate(other);
+  await untilUpToDate([other]);
   await cluster.product.healthy(GROUP);
   equal(await cluster.product.settled(GROUP, 'running'), owner.name);
 });
@@ -152,7 +137,7 @@ scenario('the agent dies in the middle of drbdadm up: the next agent attaches th
 scenario('a new agent brings up a standby that has neither disk nor connection', async ({ cluster, owner, other }) => {
   await other.mustExec('drbdadm disconnect r0 && until drbdadm detach r0; do sleep 0.2; done');
   await other.mustExec('systemctl restart holdfast.service', { deadlineMs: 120_000 });
-  await untilUpToDate(other);
+  await untilUpToDate([other]);
   await cluster.product.healthy(GROUP);
   equal(await cluster.product.settled(GROUP, 'running'), owner.name);
 });

@@ -11,7 +11,7 @@ import type { Machine } from '../machines/machine.ts';
 import { linkNames, type Network, networks } from '../machines/network.ts';
 import { numberOf, Rack } from '../machines/rack.ts';
 import { AddressWatch } from './address-watch.ts';
-import { LEASE, type PATIENT } from './lease.ts';
+import { AGENT_START_WAIT, LEASE, type PATIENT } from './lease.ts';
 import { Product } from './product.ts';
 
 export const VIP = '192.0.2.10';
@@ -242,8 +242,7 @@ export class VmCluster {
    */
   async demoted(machine: Machine): Promise<void> {
     await until(async () => (await this.roles())[machine.name] !== 'Primary', {
-      deadlineMs: 90_000,
-      everyMs: 250,
+      ...AGENT_START_WAIT,
       what: `${machine.name} to be Primary no more`,
     });
   }
