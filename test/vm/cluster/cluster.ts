@@ -213,13 +213,13 @@ export class VmCluster {
     return this.machines.find((machine) => machine.number === number)?.name ?? mac;
   }
 
-  /** The role of each running machine in DRBD. */
+  /** The role of each running machine in DRBD. Throws if a machine cannot be probed. */
   async roles(): Promise<Record<string, string>> {
     const asked = this.machines
       .filter((machine) => machine.on)
       .map(async (machine) => {
-        const said = await machine.exec('drbdadm role r0');
-        return [machine.name, said.code === 0 ? (said.stdout.trim().split('/')[0] ?? '') : 'none'] as const;
+        const roles = await machine.mustExec('roles=$(drbdadm role r0) && echo "$roles" || echo none');
+        return [machine.name, roles.trim().split('/')[0] ?? ''] as const;
       });
     return Object.fromEntries(await Promise.all(asked));
   }
@@ -232,8 +232,8 @@ export class VmCluster {
     }
     const asked = this.machines
       .filter((machine) => machine.on)
-      .map(async (machine) => [machine.name, await machine.exec('test -e /dev/mapper/shop-data')] as const);
-    return (await Promise.all(asked)).filter(([, { code }]) => code === 0).map(([name]) => name);
+      .map(async (machine) => [machine.name, await machine.mustExec('ls -L /dev/mapper/shop-data || true')] as const);
+    return (await Promise.all(asked)).filter(([, device]) => device !== '').map(([name]) => name);
   }
 
   /**

@@ -184,17 +184,16 @@ clusterTest(
     for (const signal of ['SIGUSR2', 'SIGHUP'] as const) {
       const sinceMs = monotonicMs();
       proxy.kill(signal);
-      let renewals = 0;
+      let longestSilenceMs = 0;
       await until(
         async () => {
-          const seen = (await cluster.status()).nodes.alice?.lastSeenMs ?? Number.POSITIVE_INFINITY;
-          ok(seen < 4_000, `alice was seen ${seen} ms ago`);
-          renewals += 1;
+          const silenceMs = (await cluster.status()).nodes.alice?.lastSeenMs ?? Number.POSITIVE_INFINITY;
+          longestSilenceMs = Math.max(longestSilenceMs, silenceMs);
           return monotonicMs() - sinceMs > 10_000;
         },
         { deadlineMs: 20_000, what: 'more than two leases to pass', everyMs: 100 },
       );
-      ok(renewals > 0);
+      ok(longestSilenceMs < 4_000, `alice did not report for ${longestSilenceMs} ms, a whole lease`);
       const status = await cluster.status();
       equal(status.groups.web?.owner, 'alice');
       equal(status.groups.web?.epoch, 1);
