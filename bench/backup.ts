@@ -2,7 +2,7 @@
 import { mkdtemp, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ran } from '../node-agent/cli/testing/terminal.ts';
+import { ran } from '../cli/testing/terminal.ts';
 import { MAX_STORED_AUDIT } from '../schemas/api/access.ts';
 import { MAX_STORED_EVENTS } from '../schemas/limits.ts';
 import { ADMIN_TOKEN, documentOf, startCoordinator } from '../test/coordinator/harness.ts';

@@ -5,10 +5,10 @@
  *   npm run bench:cloudflare -- --only real     ten real minutes on miniflare beside the simulated ones; --quick: one
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { amountText } from '../messages/usage.ts';
 import { startPlayground } from '../playground/index.ts';
 import { type Amounts, amountsOf, DAY_MS, FREE_A_DAY, MEASURES, monthlyUsd } from '../schemas/cloudflare.ts';
 import { LEASE_PROFILES, type LeaseProfile } from '../schemas/limits.ts';
-import { amountText } from '../schemas/words/usage.ts';
 import { Day, type DayOptions } from '../test/sim/day.ts';
 import { benchOptions, wanted } from './lib/options.ts';
 

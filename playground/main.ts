@@ -21,7 +21,7 @@ console.log(`
 
 The page names the command for whatever it does. To try them, paste this line into another terminal:
 
-holdfast() { ${settings} "${process.execPath}" "${join(root, 'node-agent/main.ts')}" "$@"; }
+holdfast() { ${settings} "${process.execPath}" "${join(root, 'cli/main.ts')}" "$@"; }
 
 Ctrl-C ends it.`);
 openBrowser(url);

@@ -77,7 +77,12 @@ const parts: readonly Part[] = [
     output: 'coordinator',
     inputs: async () =>
       (
-        await files('worker/**/*', 'schemas/**/*', 'scripts/{build-coordinator,write-openapi}.ts', 'package-lock.json')
+        await files(
+          'worker/**/*',
+          '{schemas,messages}/**/*',
+          'scripts/{build-coordinator,write-openapi}.ts',
+          'package-lock.json',
+        )
       ).filter((path) => path !== openapiPath),
     async build(output) {
       const { buildCoordinator } = await import('./build-coordinator.ts');
@@ -116,7 +121,7 @@ async function bundled(): Promise<readonly string[]> {
   await mkdir(working, { recursive: true });
   const modules: string[] = [];
   for (const [entry, outfile, plugin] of [
-    ['node-agent/main.ts', bundlePath, withoutImporter],
+    ['cli/main.ts', bundlePath, withoutImporter],
     [IMPORTER_ENTRY, importerPath, asImporter],
   ] as const) {
     const { metafile } = await bundle({

@@ -1,7 +1,7 @@
 /** Writes docs/reference/commands.md: the --help of every command. */
 import type { Command } from 'commander';
-import { processIo } from '../node-agent/cli/io.ts';
-import { buildProgram } from '../node-agent/cli/program.ts';
+import { processIo } from '../cli/io.ts';
+import { buildProgram } from '../cli/program.ts';
 
 /** Characters in a line of the page. */
 const WIDTH = 100;

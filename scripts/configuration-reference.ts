@@ -3,7 +3,7 @@ import type { JSONSchema } from 'zod/v4/core';
 import { durationPattern } from '../schemas/duration.ts';
 import { MAX_BODY_BYTES, MAX_NAME_LENGTH, MAX_VALUE_LENGTH } from '../schemas/limits.ts';
 import { namePattern } from '../schemas/names.ts';
-import { namesText } from '../schemas/words/phrases.ts';
+import { namesText } from '../schemas/phrases.ts';
 import { configurationJsonSchema } from './write-json-schema.ts';
 
 type Schema = JSONSchema.BaseSchema;

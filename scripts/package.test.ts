@@ -15,7 +15,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
-import { EXIT } from '../node-agent/cli/exit.ts';
+import { EXIT } from '../cli/exit.ts';
 import { commandHelps } from './command-reference.ts';
 import { currentRelease, makePackages } from './package.ts';
 import { debianChangelog, nodePackage } from './packaging/contents.ts';

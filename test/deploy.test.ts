@@ -23,7 +23,7 @@ Object.assign(process.env, {
 async function dryRun(t: TestContext, more: string): Promise<{ text: string; out: string }> {
   const dir = mkdtempSync(join(tmpdir(), 'holdfast-deploy-'));
   t.after(() => rmSync(dir, { recursive: true }));
-  for (const part of ['worker', 'schemas', 'scripts', 'package.json'])
+  for (const part of ['worker', 'schemas', 'messages', 'scripts', 'package.json'])
     cpSync(join(repoRoot, part), join(dir, part), {
       recursive: true,
       filter: (path) => path !== join(repoRoot, 'worker/openapi.json'),

@@ -3,7 +3,7 @@ import { deepEqual } from 'node:assert/strict';
 import { existsSync, globSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { describe, test } from 'node:test';
-import { EXIT } from '../node-agent/cli/exit.ts';
+import { EXIT } from '../cli/exit.ts';
 import { PROBLEMS } from '../schemas/api/api.ts';
 import { reasonSchema } from '../schemas/api/decisions.ts';
 import { parseDocument } from '../schemas/document/document.ts';

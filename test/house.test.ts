@@ -48,18 +48,21 @@ function imports(file: string, how = /(?:from|import\()\s*'(\.[^']+)'/g): string
 /** What a folder may import from the project, besides itself. */
 const ALLOWED: Record<string, readonly string[]> = {
   schemas: [],
-  'worker/decide': ['schemas'],
-  'worker/dashboard': ['schemas'],
-  worker: ['schemas'],
-  'node-agent': ['schemas', 'package.json'],
+  'worker/decide': ['schemas', 'messages'],
+  'worker/dashboard': ['schemas', 'messages'],
+  worker: ['schemas', 'messages'],
+  messages: ['schemas'],
+  'node-agent': ['schemas', 'messages', 'package.json'],
+  // `import --compare` has no coordinator to ask, and runs placement itself
+  importer: [
+    'schemas',
+    'messages',
+    'node-agent/policy/index.ts',
+    'node-agent/system/index.ts',
+    'worker/decide/forecast/places.ts',
+  ],
+  cli: ['schemas', 'messages', 'node-agent', 'importer'],
 };
-
-/** Imports that the rules below would refuse. */
-const EXCEPTIONS = [
-  // `import --compare` has no coordinator to ask, and runs its decisions itself
-  'node-agent/import/compare/compare.ts -> worker/decide/forecast/places.ts',
-];
-const isNoException = (stray: string) => !EXCEPTIONS.includes(stray);
 
 for (const [folder, allowed] of Object.entries(ALLOWED))
   test(`${folder}/ imports nothing of the project but itself${allowed.length === 0 ? '' : ` and ${allowed.join(', ')}`}`, () => {
@@ -68,11 +71,11 @@ for (const [folder, allowed] of Object.entries(ALLOWED))
         .filter((target) => ![folder, ...allowed].some((place) => target === place || target.startsWith(`${place}/`)))
         .map((target) => `${file} -> ${target}`),
     );
-    deepEqual(strays.filter(isNoException), []);
+    deepEqual(strays, []);
   });
 
 test('what a browser shows a cluster with loads no package: no zod, nothing of Node', () => {
-  const loaded = new Set([...sources('schemas/words'), 'schemas/duration.ts']);
+  const loaded = new Set([...sources('messages'), 'schemas/duration.ts']);
   // whatever is added to a set while it is gone through is visited as well
   const packages: string[] = [];
   for (const file of loaded)
@@ -106,9 +109,6 @@ const ROOMS: Record<string, readonly string[]> = {
   peers: ['leases', 'link', 'state', 'system'],
   groups: ['conditions', 'guard', 'leases', 'policy', 'resources', 'state', 'system'],
   agent: ['groups', 'guard', 'leases', 'link', 'peers', 'policy', 'resources', 'state', 'system', 'version.ts'],
-  doctor: ['groups', 'guard', 'leases', 'link', 'policy', 'resources', 'state', 'system'],
-  import: ['policy', 'system'],
-  cli: ['agent', 'doctor', 'groups', 'guard', 'import', 'leases', 'link', 'policy', 'state', 'system', 'version.ts'],
 };
 
 test('in node-agent/ a room knows only those it stands on, and enters them by their index', () => {
@@ -124,7 +124,7 @@ test('in node-agent/ a room knows only those it stands on, and enters them by th
           .map((target) => `${file} -> ${target.join('/')}`),
       ),
   );
-  deepEqual(strays.filter(isNoException), []);
+  deepEqual(strays, []);
 });
 
 /** The files that can be reached from each other, in groups (Tarjan). */
@@ -152,7 +152,7 @@ function circles(files: readonly string[], targets: (file: string) => string[] =
 test('no source imports itself by way of others', () => {
   deepEqual(
     circles(
-      ['node-agent', 'schemas', 'scripts', 'worker', 'playground', 'test', 'bench']
+      ['node-agent', 'cli', 'importer', 'messages', 'schemas', 'scripts', 'worker', 'playground', 'test', 'bench']
         .flatMap(sources)
         .filter((file) => !file.startsWith('test/sim/')),
     ),
@@ -176,18 +176,18 @@ test('no C source uses itself by way of others', () => {
 });
 
 test('only node-agent/system and the guard’s client start processes', () => {
-  const starters = sources('node-agent').filter(
-    (file) => !helpsTests(file) && /from 'node:child_process'/.test(readFileSync(join(root, file), 'utf8')),
-  );
+  const starters = ['node-agent', 'cli', 'importer']
+    .flatMap(sources)
+    .filter((file) => !helpsTests(file) && /from 'node:child_process'/.test(readFileSync(join(root, file), 'utf8')));
   const outside = starters.filter((file) => !file.startsWith('node-agent/system/'));
   // the guard's client starts the guard, serve starts workerd: both before anything that the network says is acted upon
-  deepEqual(outside.sort(), ['node-agent/cli/machine/serve.ts', 'node-agent/guard/client.ts']);
+  deepEqual(outside.sort(), ['cli/machine/serve.ts', 'node-agent/guard/client.ts']);
 });
 
 test('the agent combines signals with anySignal alone, which loses no abort', () => {
-  const combining = sources('node-agent').filter(
-    (file) => !helpsTests(file) && /AbortSignal\.any\(/.test(readFileSync(join(root, file), 'utf8')),
-  );
+  const combining = ['node-agent', 'cli', 'importer']
+    .flatMap(sources)
+    .filter((file) => !helpsTests(file) && /AbortSignal\.any\(/.test(readFileSync(join(root, file), 'utf8')));
   deepEqual(combining, ['node-agent/system/timers.ts']);
 });
 

@@ -209,7 +209,7 @@ describe('monitoring', () => {
   });
 
   test('every kind of warning that the rules name is one that status gives', () => {
-    const words = globSync('schemas/words/*.ts', { cwd: repoRoot }).map((file) =>
+    const words = globSync('messages/*.ts', { cwd: repoRoot }).map((file) =>
       readFileSync(join(repoRoot, file), 'utf8'),
     );
     const named = rules.flatMap(({ expr }) =>

@@ -1,7 +1,7 @@
 /** For tests: a release as its users have it, by its own source. What it cannot read makes it throw, as it would have done. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { whyText } from '../node-agent/cli/text/why.ts';
+import type { whyText } from '../cli/text/why.ts';
 import type { Status, statusSchema, whySchema } from '../schemas/api/api.ts';
 import type { incidentListSchema, incidentStorySchema } from '../schemas/api/incident.ts';
 import type { nodeConfigSchema, replySchema } from '../schemas/wire/reply.ts';
@@ -27,7 +27,7 @@ interface Released {
     readonly checkText: (status: Status) => { readonly exit: number; readonly line: string };
   };
   readonly whyText: { readonly whyText: typeof whyText };
-  readonly incidentText: typeof import('../node-agent/cli/text/incident.ts');
+  readonly incidentText: typeof import('../cli/text/incident.ts');
   readonly stateFile: typeof import('../node-agent/state/state-file.ts');
 }
 

@@ -3,8 +3,8 @@ import { deepEqual, ok } from 'node:assert/strict';
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { childCalled, defaultChild, lineage } from '../node-agent/cli/completion/index.ts';
-import { buildProgram } from '../node-agent/cli/program.ts';
+import { childCalled, defaultChild, lineage } from '../cli/completion/index.ts';
+import { buildProgram } from '../cli/program.ts';
 import { repoRoot } from './lab/tools/paths.ts';
 
 /** Stands for whatever is filled in. */
@@ -38,7 +38,9 @@ function mistakeIn(shown: string): string | undefined {
 }
 
 test('every command that the coordinator and its page show exists', () => {
-  const files = globSync('{schemas,worker}/**/*.{ts,tsx}', { cwd: repoRoot }).filter((file) => !file.includes('test'));
+  const files = globSync('{schemas,messages,worker}/**/*.{ts,tsx}', { cwd: repoRoot }).filter(
+    (file) => !file.includes('test'),
+  );
   const shown = files.flatMap((file) => shownIn(readFileSync(join(repoRoot, file), 'utf8')));
   ok(shown.length > 50);
   deepEqual(

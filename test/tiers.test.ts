@@ -11,7 +11,10 @@ import { ACCEPTANCE, filesOf, LAB, PURE, SLOW } from './tiers.ts';
 
 test('every test file is run by one command', () => {
   const run = [PURE, SLOW, ACCEPTANCE, LAB].flatMap(filesOf);
-  const there = globSync('{schemas,scripts,worker,node-agent,playground,test,bench}/**/*.test.ts', { cwd: repoRoot });
+  const there = globSync(
+    '{schemas,messages,scripts,worker,node-agent,cli,importer,playground,test,bench}/**/*.test.ts',
+    { cwd: repoRoot },
+  );
   deepEqual(run.toSorted(), there.toSorted());
 });
 

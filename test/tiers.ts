@@ -24,7 +24,7 @@ export const SLOW: Tier = {
 /** Right on a busy machine too: nothing in them depends on how fast they run. `npm test` runs them side by side. */
 export const PURE: Tier = {
   files: [
-    '{schemas,scripts,worker,node-agent,playground}/**/*.test.ts',
+    '{schemas,messages,scripts,worker,node-agent,cli,importer,playground}/**/*.test.ts',
     'test/*.test.ts',
     'test/{compatibility,import,sim,situations}/*.test.ts',
   ],

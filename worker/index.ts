@@ -2,7 +2,7 @@
 import { Hono } from 'hono';
 import { secureHeaders } from 'hono/secure-headers';
 import { getPathNoStrict } from 'hono/utils/url';
-import { usedUpText } from '../schemas/words/usage.ts';
+import { usedUpText } from '../messages/usage.ts';
 import { refusePlainHttp } from './plain-http.ts';
 import {
   addRoutes,

@@ -12,7 +12,7 @@ import { clusterMigrations, migrate } from '../../worker/cluster/migrations/inde
 import { readReport } from '../../worker/cluster/reports.ts';
 import { AgentSockets, CLOSE } from '../../worker/cluster/sockets.ts';
 import { type ClusterState, emptyState } from '../../worker/decide/index.ts';
-import { newNode, withNode } from '../../worker/decide/records.ts';
+import { newNode, withNode } from '../../worker/decide/model/records.ts';
 
 interface Env {
   readonly GROUP_COMMIT: DurableObjectNamespace<GroupCommit>;

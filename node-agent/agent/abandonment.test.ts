@@ -2,11 +2,11 @@
 
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
+import { successor } from '../../messages/takeover.ts';
 import { RESTS_PAUSED } from '../../schemas/wire/abilities.ts';
 import { replySchema } from '../../schemas/wire/reply.ts';
 import { reportSchema } from '../../schemas/wire/report.ts';
-import { successor } from '../../schemas/words/takeover.ts';
-import { statusOf } from '../../worker/decide/status/status.ts';
+import { statusOf } from '../../worker/decide/cluster-status.ts';
 import { TestCluster } from '../../worker/decide/testing/cluster.ts';
 import { abandonmentProblem, abandonmentReport } from './abandonment.ts';
 

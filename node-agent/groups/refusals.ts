@@ -1,7 +1,8 @@
 /** What this node will not run: by its policy, by what is installed, for an obstacle, or because something of it is not stopped here yet. */
+
+import { ANY_START } from '../../messages/refusals.ts';
 import { MAX_GROUPS } from '../../schemas/limits.ts';
 import type { Refusal } from '../../schemas/wire/report.ts';
-import { ANY_START } from '../../schemas/words/refusals.ts';
 import type { StrayTolerance } from '../leases/index.ts';
 import type { Group } from './group.ts';
 import type { Obstacles } from './obstacles.ts';

@@ -1,7 +1,7 @@
 /** The policy of a running agent: read again whenever it may have changed, copied to disk, and reported if its file has a mistake. */
 
+import { POLICY_FILE } from '../../messages/refusals.ts';
 import type { Refusal } from '../../schemas/wire/report.ts';
-import { POLICY_FILE } from '../../schemas/words/refusals.ts';
 import { drbdResources } from '../resources/index.ts';
 import { identityFiles } from '../state/index.ts';
 import { type Addresses, type Log, type NetworkInterface, subnetsOf, textOf } from '../system/index.ts';

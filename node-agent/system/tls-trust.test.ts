@@ -10,8 +10,8 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { createServer, type SecureVersion } from 'node:tls';
 import { promisify } from 'node:util';
+import { selfSigned, type Validity } from '../../cli/machine/tls/self-signed.ts';
 import { pinOfKey, withPin } from '../../schemas/wire/pin.ts';
-import { selfSigned, type Validity } from '../cli/machine/tls/self-signed.ts';
 import { agentFor, PIN_MISMATCH } from './tls-trust.ts';
 import { TextWebSocket } from './websocket.ts';
 

@@ -1,5 +1,5 @@
 /**
- * Decisions of placement and their reasons. The coordinator stores them with every grant and refusal; schemas/words/reasons.ts has the texts.
+ * Decisions of placement and their reasons. The coordinator stores them with every grant and refusal; messages/reasons.ts has the texts.
  */
 import * as z from 'zod';
 import { nameSchema } from '../names.ts';

@@ -1,4 +1,4 @@
-/** What a coordinator on Cloudflare has used today; schemas/words/usage.ts has the texts. */
+/** What a coordinator on Cloudflare has used today; messages/usage.ts has the texts. */
 import * as z from 'zod';
 import { MEASURES, PLANS } from '../cloudflare.ts';
 

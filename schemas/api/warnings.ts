@@ -1,4 +1,4 @@
-/** Warnings of `plan` and `status`; schemas/words/warnings.ts has the texts. */
+/** Warnings of `plan` and `status`; messages/warnings.ts has the texts. */
 import * as z from 'zod';
 import { nameSchema } from '../names.ts';
 

@@ -1,6 +1,6 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
-import { riskText } from '../words/warnings.ts';
+import { riskText } from '../../messages/warnings.ts';
 import { parseDocument } from './document.ts';
 import { riskOf } from './risk.ts';
 

@@ -5,10 +5,10 @@
 import { stringify } from 'yaml';
 import * as z from 'zod';
 import type { ProblemError } from '../api/api.ts';
+import { namesText } from '../phrases.ts';
 import { RESOURCE_KINDS } from '../resources/index.ts';
 import { nearest } from '../spelling.ts';
 import { slipOfPair } from '../text.ts';
-import { namesText } from '../words/phrases.ts';
 import { keepalivedWord, needMeant } from './keepalived-words.ts';
 import { firstAccepted, firstAcceptedKey, isDuration, knownKeys, schemaAt, spellingsOf } from './keys.ts';
 import { pacemakerWord } from './pacemaker-words.ts';

@@ -1,8 +1,8 @@
 /** `promotable` and `promote`: one group runs the instances on each of its nodes, and another one has the lease under which one of them is promoted. */
 import { MAX_PROMOTABLE } from '../limits.ts';
+import { namesText } from '../phrases.ts';
 import type { DeclarationOf } from '../resources/index.ts';
 import { nearest } from '../spelling.ts';
-import { namesText } from '../words/phrases.ts';
 import type { GroupConfig } from './config.ts';
 import type { PartsOfGroup, Report } from './parts.ts';
 import type { Path } from './source.ts';

@@ -3,6 +3,7 @@
  * directory or unit.
  */
 import { MAX_COPIES, MAX_NAME_LENGTH, MAX_RESOURCES_PER_GROUP } from '../limits.ts';
+import { namesText } from '../phrases.ts';
 import { readCheck } from '../resources/conditions.ts';
 import {
   type BareDeclaration,
@@ -17,7 +18,6 @@ import {
   type Thing,
   thingsOf,
 } from '../resources/index.ts';
-import { namesText } from '../words/phrases.ts';
 import type { PartsOfGroup, Report, WrittenResource } from './parts.ts';
 import { checkPolicy, checkTimes, policyOf, timesOf } from './policy.ts';
 import { type Path, pathText, property } from './source.ts';

@@ -1,7 +1,7 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { riskText } from '../../messages/warnings.ts';
 import { withGroups } from '../testing/document.ts';
-import { riskText } from '../words/warnings.ts';
 import type { GroupConfig } from './config.ts';
 import { parseDocument } from './document.ts';
 import { riskOf } from './risk.ts';

@@ -3,8 +3,8 @@
  * work is refused here, so that what is in force can be trusted to make sense.
  */
 import { MAX_PREFERENCES, MAX_RELATED_GROUPS } from '../limits.ts';
+import { namesText } from '../phrases.ts';
 import { nearest } from '../spelling.ts';
-import { namesText } from '../words/phrases.ts';
 import { findCircles } from './circles.ts';
 import { type GroupConfig, labelSchema, type Nearness, type Order } from './config.ts';
 import type { Parts, PartsOfGroup, Report, WrittenRules } from './parts.ts';

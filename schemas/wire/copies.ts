@@ -1,6 +1,6 @@
 /**
  * A node's copy of replicated data: one DRBD resource of a group, with the states that drbdsetup(8) has. Of several volumes the worst counts.
- * Placement depends on it (worker/decide/placement/copies.ts).
+ * Placement depends on it (worker/decide/leases/copies.ts).
  */
 import * as z from 'zod';
 import { MAX_COPY_PEERS } from '../limits.ts';

@@ -5,12 +5,12 @@
 import { join, resolve } from 'node:path';
 import type { Plugin } from 'esbuild';
 
-export const IMPORTER_ENTRY = 'node-agent/cli/import/index.ts';
+export const IMPORTER_ENTRY = 'cli/import/index.ts';
 export const IMPORTER_ASSET = 'importer.cjs';
 
 const root = resolve(import.meta.dirname, '../..');
 /** Both bundles must use one `CliError`, or the command line would not know the importer's errors. */
-const SHARED = join(root, 'node-agent/cli/exit.ts');
+const SHARED = join(root, 'cli/exit.ts');
 const SHARED_NAME = 'holdfast:exit';
 
 /**
@@ -34,11 +34,9 @@ export const { runImport } = loaded.exports;
 export const withoutImporter: Plugin = {
   name: 'without-importer',
   setup(build) {
-    build.onLoad({ filter: /[/\\]import[/\\]/ }, ({ path }) => {
+    build.onLoad({ filter: /[/\\]import(er)?[/\\]/ }, ({ path }) => {
       if (path === join(root, IMPORTER_ENTRY)) return { contents: LOADER };
-      const isOfImporter = ['import/', 'cli/import/'].some((folder) =>
-        path.startsWith(join(root, 'node-agent', folder)),
-      );
+      const isOfImporter = ['importer/', 'cli/import/'].some((folder) => path.startsWith(join(root, folder)));
       return isOfImporter ? { errors: [{ text: `only ${IMPORTER_ENTRY} may load the importer` }] } : undefined;
     });
   },

@@ -1,5 +1,5 @@
 /** Manual pages: texts of packaging/ with the commands and exit codes filled in. */
-import { EXIT } from '../../node-agent/cli/exit.ts';
+import { EXIT } from '../../cli/exit.ts';
 import { type CommandHelp, commandHelps } from '../command-reference.ts';
 
 /** Characters a line that a terminal of 80 shows with the indentation of a manual page. */

@@ -7,8 +7,8 @@ import { deepEqual, equal } from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
-import { serve } from '../../node-agent/cli/machine/serve.ts';
-import { ran } from '../../node-agent/cli/testing/terminal.ts';
+import { serve } from '../../cli/machine/serve.ts';
+import { ran } from '../../cli/testing/terminal.ts';
 import { until } from '../lab/tools/until.ts';
 
 deepEqual(

@@ -5,10 +5,10 @@
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { basename } from 'node:path';
 import { describe, test } from 'node:test';
-import { table } from '../../node-agent/cli/text/format.ts';
-import type { Imported } from '../../node-agent/import/index.ts';
-import { NOT_UNDERSTOOD } from '../../node-agent/import/output/index.ts';
-import { refusals } from '../../node-agent/import/output/testing/drafts.ts';
+import { table } from '../../cli/text/format.ts';
+import type { Imported } from '../../importer/index.ts';
+import { NOT_UNDERSTOOD } from '../../importer/output/index.ts';
+import { refusals } from '../../importer/output/testing/drafts.ts';
 import { parseDocument } from '../../schemas/document/document.ts';
 import {
   cibOf,

@@ -1,8 +1,8 @@
 /** Real configurations, which lie beside the repository because some are under the GPL, and Pacemaker's own places for them. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { forecast } from '../../node-agent/import/compare/index.ts';
-import { decode, ImportError, type Imported, importFiles, type Source } from '../../node-agent/import/index.ts';
+import { forecast } from '../../importer/compare/index.ts';
+import { decode, ImportError, type Imported, importFiles, type Source } from '../../importer/index.ts';
 import { repoRoot } from '../lab/tools/paths.ts';
 
 const ROOT = process.env.HOLDFAST_IMPORT_CORPUS ?? join(repoRoot, '../shared/import');

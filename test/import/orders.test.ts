@@ -1,8 +1,8 @@
 /** The commands that the report prints, given to the coordinator's decisions with time between any two of them. */
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Draft } from '../../node-agent/import/draft.ts';
-import { group, written } from '../../node-agent/import/output/testing/drafts.ts';
+import type { Draft } from '../../importer/draft.ts';
+import { group, written } from '../../importer/output/testing/drafts.ts';
 import type { Config } from '../../schemas/document/config.ts';
 import { RUNS_EVERYWHERE } from '../../schemas/wire/abilities.ts';
 import type { CoordinatorEvent } from '../../worker/decide/index.ts';

@@ -3,8 +3,8 @@
 import type { Mutant } from './mutant.ts';
 
 const LEASE = 'worker/decide/leases/lease.ts';
-const CLAIMS = 'worker/decide/leases/claims.ts';
-const CONDITIONS = 'worker/decide/leases/grant-conditions.ts';
+const CLAIMS = 'worker/decide/reconcile/claims.ts';
+const CONDITIONS = 'worker/decide/reconcile/grant-conditions.ts';
 const REPORT = 'worker/decide/report.ts';
 const VOTERS = 'worker/decide/leases/voters.ts';
 const DECIDE = 'worker/decide/decide.ts';
@@ -158,7 +158,7 @@ export const COORDINATOR: readonly Mutant[] = [
     name: 'wait-claimant/names',
     rule: 'C2',
     guard: 'every renewal has a name of its own, also that of a request that comes twice',
-    file: 'worker/decide/records.ts',
+    file: 'worker/decide/model/records.ts',
     find: '  const renewalCount = state.volatile.renewalCount + 1;',
     replace: '  const renewalCount = state.volatile.renewalCount;',
     why: 'a claimant counts on over a renewal that it could not tell from the one before',
@@ -168,7 +168,7 @@ export const COORDINATOR: readonly Mutant[] = [
     name: 'wait-claimant/instances',
     rule: 'C2',
     guard: 'no renewal is named like one of an earlier instance',
-    file: 'worker/decide/records.ts',
+    file: 'worker/decide/model/records.ts',
     find: 'id: `${state.volatile.instance.slice(0, 16)}-${renewalCount}`',
     replace: 'id: `renewal-${renewalCount}`',
     why: 'a claimant counts on over a restart and the renewals after it',
@@ -285,7 +285,7 @@ export const COORDINATOR: readonly Mutant[] = [
     name: 'restored/refused',
     rule: 'C7',
     guard: 'also a report that is refused tells of older data',
-    file: 'worker/decide/identity.ts',
+    file: 'worker/decide/reconcile/identity.ts',
     find: '    const learned = learnOfOlder(state, report, now);\n',
     replace: '    const learned = { state, effects: [], with: [learnOfOlder, now] };\n',
     why: 'old data takes the newest owner for a stranger, and grants its epoch again',

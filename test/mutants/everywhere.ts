@@ -1,7 +1,7 @@
 /** Groups that run everywhere, without a lease: who may still have something of them, and whose turn it is to change them. */
 import type { Mutant } from './mutant.ts';
 
-const TEST = 'worker/decide/everywhere/everywhere.test.ts';
+const TEST = 'worker/decide/instances/everywhere.test.ts';
 
 export const EVERYWHERE: readonly Mutant[] = [
   {
@@ -28,7 +28,7 @@ export const EVERYWHERE: readonly Mutant[] = [
     name: 'everywhere/silent-turn',
     rule: 'C8',
     guard: 'a node that falls silent in its turn keeps it',
-    file: 'worker/decide/everywhere/turns.ts',
+    file: 'worker/decide/reconcile/turns.ts',
     find: '  if (state.durable.restored !== null) return true;\n',
     replace: '  if (state.durable.restored !== null || isGone(state, turn.node, now)) return true;\n',
     why: 'a change that breaks one node after the other ends the service',

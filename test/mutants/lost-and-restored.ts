@@ -3,18 +3,18 @@
 import type { Mutant } from './mutant.ts';
 
 const LEASE = 'worker/decide/leases/lease.ts';
-const CONDITIONS = 'worker/decide/leases/grant-conditions.ts';
+const CONDITIONS = 'worker/decide/reconcile/grant-conditions.ts';
 const REPORT = 'worker/decide/report.ts';
 const VOTERS = 'worker/decide/leases/voters.ts';
 const DECIDE = 'worker/decide/decide.ts';
-const CLOCK = 'worker/decide/leases/clock.ts';
+const CLOCK = 'worker/decide/reconcile/clock.ts';
 const HISTORY = 'worker/decide/leases/history.ts';
-const IDENTITY = 'worker/decide/identity.ts';
+const IDENTITY = 'worker/decide/reconcile/identity.ts';
 const ACTIONS = 'worker/decide/operations/node-actions.ts';
 const LEASE_TEST = 'worker/decide/leases/lease.test.ts';
 const VOTERS_TEST = 'worker/decide/leases/voters.test.ts';
 const REPORT_TEST = 'worker/decide/report.test.ts';
-const CLOCK_TEST = 'worker/decide/leases/clock.test.ts';
+const CLOCK_TEST = 'worker/decide/reconcile/clock.test.ts';
 const GUARDS = 'worker/decide/guards.test.ts';
 const RECALL = 'worker/decide/operations/recall.ts';
 const RECALL_TEST = 'worker/decide/operations/recall.test.ts';
@@ -388,7 +388,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     name: 'restored/stays',
     rule: 'C7',
     guard: 'no owner is sent away while nothing is granted',
-    file: 'worker/decide/operations/pause.ts',
+    file: 'worker/decide/leases/maintenance.ts',
     find: "  if (state.durable.restored !== null && group.desired === 'started') return true;\n",
     replace: '',
     why: 'what was decided before the copy was taken stops a group that nobody else is given',
@@ -480,11 +480,11 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     name: 'backup-drops-leases',
     rule: 'C7',
     guard: 'a restore over the same cluster keeps its leases',
-    file: 'worker/decide/leases/backup.ts',
+    file: 'worker/decide/operations/backup.ts',
     find: '  if (lease === null || lease.epoch < savedEpoch) return withGroup(state, saved);',
     replace: '  if (lease === null || savedEpoch >= 0) return withGroup(state, saved);',
     why: 'an owner that is cut off in a pause is overtaken',
-    check: ['worker/decide/leases/backup.test.ts', 'an owner that is cut off in a pause keeps its group'],
+    check: ['worker/decide/operations/backup.test.ts', 'an owner that is cut off in a pause keeps its group'],
   },
   {
     name: 'confirmation-keeps-generation',

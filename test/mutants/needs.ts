@@ -2,7 +2,7 @@
 import type { Mutant } from './mutant.ts';
 
 const NEEDS = 'worker/decide/placement/needs.ts';
-const GIVING_WAY = 'worker/decide/placement/giving-way.ts';
+const GIVING_WAY = 'worker/decide/reconcile/giving-way.ts';
 const TEST = 'worker/decide/placement/needs.test.ts';
 
 export const NEEDED: readonly Mutant[] = [

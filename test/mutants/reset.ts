@@ -282,7 +282,7 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
     name: 'fence/forgotten',
     rule: 'fuse',
     guard: 'what a node told of its fencing ends with its incarnation',
-    file: 'worker/decide/identity.ts',
+    file: 'worker/decide/reconcile/identity.ts',
     find: '  return another || report.agentVersion',
     replace: '  return another && report.agentVersion',
     why: 'a node that came back without its watchdog is taken for one that has it',

@@ -75,7 +75,7 @@ export const UNLEASED: readonly Mutant[] = [
     name: 'first-owner/refused',
     rule: 'C2',
     guard: 'a group that runs only where it may not be taken over is granted to nobody',
-    file: 'worker/decide/leases/grant-conditions.ts',
+    file: 'worker/decide/reconcile/grant-conditions.ts',
     find: 'startBlocker(state, group, now) ?? firstOwnerBlocker(state, group, now)',
     replace: 'startBlocker(state, group, now)',
     why: 'the group starts empty on one node, and the service with its data is stopped on another that refuses the group',

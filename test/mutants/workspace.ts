@@ -16,6 +16,9 @@ export const root = resolve(import.meta.dirname, '../..');
 const COPIED = [
   'node-agent',
   'schemas',
+  'messages',
+  'cli',
+  'importer',
   'scripts',
   'worker',
   'test',

@@ -1,6 +1,7 @@
 /** How a cluster is healed; and what is played on a healed one, with nothing else wrong, to see that it costs what `status` says and no more. */
+
+import { successor } from '../../messages/takeover.ts';
 import { TAKE_PATIENCE_MS } from '../../schemas/limits.ts';
-import { successor } from '../../schemas/words/takeover.ts';
 import { Availability } from './availability.ts';
 import type { Cluster } from './cluster.ts';
 import type { Faults } from './faults/faults.ts';

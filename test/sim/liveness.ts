@@ -2,17 +2,18 @@
  * The referee's judgement of a cluster that nobody attends to: when the faults have ended, every group that could run does so within `unattendedMs`, and
  * `status` shows where. Only the reasons listed here excuse one that does not, and each is held against what is really so.
  */
+
+import { isObjection } from '../../messages/reasons.ts';
+import { isServed } from '../../messages/takeover.ts';
 import type { Status } from '../../schemas/api/api.ts';
 import type { Reason } from '../../schemas/api/decisions.ts';
 import { type LeaseTiming, TAKE_PATIENCE_MS } from '../../schemas/limits.ts';
-import { isObjection } from '../../schemas/words/reasons.ts';
-import { isServed } from '../../schemas/words/takeover.ts';
+import { statusOf } from '../../worker/decide/cluster-status.ts';
+import { startHeldFor } from '../../worker/decide/instances/eligibility.ts';
 import { missingSinceRestore } from '../../worker/decide/leases/history.ts';
-import { startBlocker } from '../../worker/decide/operations/pause.ts';
-import { isDatabase } from '../../worker/decide/roles/databases.ts';
-import { startHeldFor } from '../../worker/decide/roles/eligibility.ts';
+import { startBlocker } from '../../worker/decide/leases/maintenance.ts';
+import { isDatabase } from '../../worker/decide/model/databases.ts';
 import { waitReasons } from '../../worker/decide/status/group-state.ts';
-import { statusOf } from '../../worker/decide/status/status.ts';
 import type { Cluster } from './cluster.ts';
 import { isMember } from './membership.ts';
 

@@ -3,7 +3,7 @@
  * fits if the names are equal.
  */
 import { type Durable, isNews } from '../../worker/decide/index.ts';
-import { memberSince } from '../../worker/decide/records.ts';
+import { memberSince } from '../../worker/decide/model/records.ts';
 import type { Coordinator } from './coordinator.ts';
 import type { Host } from './host.ts';
 

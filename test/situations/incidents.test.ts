@@ -1,7 +1,7 @@
 /** `incident`: outages as the clients of a group saw them, by the coordinator's own decisions and storage. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
-import { incidentText } from '../../node-agent/cli/text/incident.ts';
+import { incidentText } from '../../cli/text/incident.ts';
 import { incidentStorySchema } from '../../schemas/api/incident.ts';
 import { storyText } from '../../worker/dashboard/words/incidents.ts';
 import { ruled } from '../../worker/decide/testing/cluster-with-agents.ts';

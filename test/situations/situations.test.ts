@@ -6,8 +6,8 @@
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';
-import { ANY_START } from '../../schemas/words/refusals.ts';
-import type { Service } from '../../schemas/words/takeover.ts';
+import { ANY_START } from '../../messages/refusals.ts';
+import type { Service } from '../../messages/takeover.ts';
 import { ruled } from '../../worker/decide/testing/cluster-with-agents.ts';
 import { RELEASES, releaseUnavailable } from '../lab/product/released.ts';
 import { released, sent } from '../released.ts';

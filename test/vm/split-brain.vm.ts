@@ -1,6 +1,6 @@
 /** Both copies are written separately, because somebody has promoted the wrong one by hand. */
 import { equal, match, notEqual, ok } from 'node:assert/strict';
-import { DISCARD_RISK } from '../../node-agent/cli/machine/split-brain.ts';
+import { DISCARD_RISK } from '../../cli/machine/split-brain.ts';
 import { monotonicMs, until } from '../lab/index.ts';
 import { GROUP } from './cluster/cluster.ts';
 import { scenario } from './cluster/scenario.ts';

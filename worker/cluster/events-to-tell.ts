@@ -1,6 +1,6 @@
 /** What the webhooks' object reads of a cluster's event log. */
 import { asNodesSay } from '../decide/index.ts';
-import type { Durable } from '../decide/state.ts';
+import type { Durable } from '../decide/model/state.ts';
 import type { Incidents } from './incident-records.ts';
 import type { Ended } from './incident-spans.ts';
 import type { RecordedEvent, Records } from './records.ts';

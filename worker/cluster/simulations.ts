@@ -1,8 +1,9 @@
 /** Runs forecasts (`simulate`) in turns, so that renewals do not wait for them. */
+
+import { doubtText } from '../../messages/warnings.ts';
 import type { Failures, Simulation } from '../../schemas/api/api.ts';
 import type { Config } from '../../schemas/document/config.ts';
 import type { InParts } from '../../schemas/document/in-parts.ts';
-import { doubtText } from '../../schemas/words/warnings.ts';
 import {
   basisOfFailures,
   type ClusterState,

@@ -1,6 +1,6 @@
 /** What stands around every page: where one is, whether it is live, and what it leads to. */
 import type { ComponentChildren } from 'preact';
-import { isExposed } from '../../schemas/words/takeover.ts';
+import { isExposed } from '../../messages/takeover.ts';
 import { hrefOf, type PageName } from './address.ts';
 import { type Silence, silence } from './coordinator/live.ts';
 import { Time } from './parts/time.tsx';

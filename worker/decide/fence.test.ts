@@ -1,9 +1,9 @@
 /** What a group demands of the fuse of its nodes, and what the nodes tell of theirs. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { reasonText } from '../../schemas/words/reasons.ts';
+import { reasonText } from '../../messages/reasons.ts';
+import { statusOf } from './cluster-status.ts';
 import { rank } from './placement/ranking.ts';
-import { statusOf } from './status/status.ts';
 import { TestCluster } from './testing/cluster.ts';
 import { ruled } from './testing/cluster-with-agents.ts';
 

@@ -3,11 +3,11 @@
  * simulator all run them.
  */
 
+export { statusOf, whyOf } from './cluster-status.ts';
 export { decide, emptyState, hasDeadline, hasOnlyDeadlines, nextTick, restart } from './decide.ts';
 export { type Findings, type Foretold, findingsOf, type Inquiry, inquire } from './documents/examine.ts';
-export { asNodesSay } from './documents/group-names.ts';
 export { type PlannedChange, planChange } from './documents/plan.ts';
-export type * from './events.ts';
+export { obstacleToPromotion } from './documents/role-changes.ts';
 export {
   basisOfFailures,
   beginForecast,
@@ -16,17 +16,17 @@ export {
   simulated,
   type WhatIf,
 } from './forecast/index.ts';
-export { takesSpare } from './leases/adoption.ts';
-export { restoredFrom } from './leases/backup.ts';
 export { allHeldAt, timingOf } from './leases/lease.ts';
 export { shortLeaseErrors } from './leases/short.ts';
+export type * from './model/events.ts';
+export { asNodesSay } from './model/group-names.ts';
+export { memberSince } from './model/records.ts';
+export type * from './model/state.ts';
+export { takesSpare } from './operations/adoption.ts';
+export { restoredFrom } from './operations/backup.ts';
 export { deletionProblem, membersOf } from './operations/deletion.ts';
 export { isNews } from './operations/recall.ts';
 export { forgotten, timedOf } from './operations/timed.ts';
 export { onTrial } from './operations/trial.ts';
-export { memberSince } from './records.ts';
 export { buildReply, newestRenewals } from './reply.ts';
-export { obstacleToPromotion } from './roles/changes.ts';
-export type * from './state.ts';
 export { coordinatorPlace, withPlace } from './status/coordinator-place.ts';
-export { statusOf, whyOf } from './status/status.ts';

@@ -5,9 +5,9 @@ import { describe, test } from 'node:test';
 import { INVARIANT_REPEAT_MS } from '../../schemas/invariants.ts';
 import { declare } from '../../schemas/resources/index.ts';
 import { decide, refuseEvent } from './decide.ts';
-import { leaseName } from './documents/group-names.ts';
 import { brokenInvariant } from './invariants.ts';
-import { withDurable, withGroup, withLease } from './records.ts';
+import { leaseName } from './model/group-names.ts';
+import { withDurable, withGroup, withLease } from './model/records.ts';
 import { buildReply } from './reply.ts';
 import { config, TAKEOVER_MS, TestCluster } from './testing/cluster.ts';
 

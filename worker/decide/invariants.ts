@@ -1,11 +1,11 @@
 /** Checks one step of the coordinator against the protocol. Only what the step changes is judged, so stored data that is wrong already refuses nothing. */
 import type { BrokenInvariant } from '../../schemas/invariants.ts';
 import type { Report } from '../../schemas/wire/report.ts';
-import { groupOfLease, leaseName } from './documents/group-names.ts';
-import type { CoordinatorEvent, Outcome } from './events.ts';
 import { waitOrigin } from './leases/lease.ts';
 import { coveredElsewhere } from './leases/things.ts';
-import type { ClusterState, GroupRecord, Lease } from './state.ts';
+import type { CoordinatorEvent, Outcome } from './model/events.ts';
+import { groupOfLease, leaseName } from './model/group-names.ts';
+import type { ClusterState, GroupRecord, Lease } from './model/state.ts';
 
 type Invariant = BrokenInvariant['invariant'];
 

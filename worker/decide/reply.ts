@@ -20,23 +20,23 @@ import {
 } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { documentRevision } from '../../schemas/wire/revisions.ts';
-import { asNodesSay } from './documents/group-names.ts';
-import type { Verdicts } from './events.ts';
-import { canRunEverywhere } from './everywhere/instances.ts';
-import { ordersFor } from './everywhere/orders.ts';
+import { canRunEverywhere } from './instances/instances.ts';
 import { abstentionsOver, leasesAwaited } from './leases/abstentions.ts';
-import { mayClaim } from './leases/grant-conditions.ts';
 import { gathers, inDoubt, mustTellEpochs, unknownMembers } from './leases/history.ts';
 import { isHeldBy, takeoverMs, timingOf, waitOrigin } from './leases/lease.ts';
+import { handsOff, maintenance } from './leases/maintenance.ts';
 import { abstainAfterMs } from './leases/outage-windows.ts';
 import { timingFor } from './leases/short.ts';
 import { defersStarts, isToldByLease, revisionFor, withheldFrom } from './leases/things.ts';
+import { droppedPrimary } from './model/databases.ts';
+import type { Verdicts } from './model/events.ts';
+import { asNodesSay } from './model/group-names.ts';
+import { peersOf } from './model/peers.ts';
+import type { ClusterState, GroupRecord } from './model/state.ts';
 import { drillFor } from './operations/drill.ts';
-import { handsOff, maintenance } from './operations/pause.ts';
-import { peersOf } from './peers.ts';
-import { droppedPrimary } from './roles/databases.ts';
-import { rolesFor } from './roles/view.ts';
-import type { ClusterState, GroupRecord } from './state.ts';
+import { mayClaim } from './reconcile/grant-conditions.ts';
+import { ordersFor } from './reconcile/instance-orders.ts';
+import { rolesFor } from './reconcile/role-view.ts';
 
 /** Every profile has at least so many renewals in the length of a lease. */
 const RENEWALS_IN_A_LEASE = 4;

@@ -2,8 +2,8 @@ import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { LEASE_PROFILES } from '../../schemas/limits.ts';
 import type { Report } from '../../schemas/wire/report.ts';
-import type { CoordinatorEvent } from './events.ts';
-import { statusOf } from './status/status.ts';
+import { statusOf } from './cluster-status.ts';
+import type { CoordinatorEvent } from './model/events.ts';
 import { config, TAKEOVER_MS, TestCluster } from './testing/cluster.ts';
 
 const { leaseMs } = LEASE_PROFILES.default;

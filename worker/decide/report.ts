@@ -1,38 +1,39 @@
 /** What a report of an agent changes: its leases, releases and claims, and what it says of its groups and of itself. */
+
+import { refusalsShown, refusalText } from '../../messages/refusals.ts';
+import { isServed } from '../../messages/takeover.ts';
 import { MAX_GROUPS, REFUSAL_FORGET_MS } from '../../schemas/limits.ts';
 import type { Grant, LeaseAnswer } from '../../schemas/wire/reply.ts';
 import type { GroupReport, HeldLease, Refusal, Release, Report } from '../../schemas/wire/report.ts';
-import { refusalsShown, refusalText } from '../../schemas/words/refusals.ts';
-import { isServed } from '../../schemas/words/takeover.ts';
-import { acceptsAgain } from './accepts.ts';
-import { nameNow } from './documents/group-names.ts';
-import type { Effect, Outcome } from './events.ts';
-import { enterStarted, onInstances } from './everywhere/instances.ts';
-import { identify, overtaken } from './identity.ts';
+import { enterStarted, onInstances } from './instances/instances.ts';
+import { onRoles } from './instances/store.ts';
 import { onAbstained, onLetGo } from './leases/abstentions.ts';
-import { answerGathering } from './leases/adoption.ts';
-import { onClaim } from './leases/claims.ts';
+import { copiesStored, onCopies } from './leases/copies.ts';
 import { enterOwner, gathers, learnEpochs } from './leases/history.ts';
 import { countedLeaseMs, isHeldBy, renewalProblem } from './leases/lease.ts';
+import { handsOff } from './leases/maintenance.ts';
 import { endRests, isLonger, pauseTold, withoutEndedRest, withRest } from './leases/paused.ts';
-import { releaseOrder } from './leases/release.ts';
 import { judgeLease } from './leases/short.ts';
 import { onNothingTold, onThingsHeld, onThingsTold } from './leases/things.ts';
 import { newestVoters, withVotersTold } from './leases/voters.ts';
-import { handsOff } from './operations/pause.ts';
+import { acceptsAgain } from './model/accepts.ts';
+import { startsOf, withPlannedStops } from './model/durations.ts';
+import type { Effect, Outcome } from './model/events.ts';
+import { nameNow } from './model/group-names.ts';
+import { event } from './model/outcome.ts';
+import { withDurable, withGroup, withLease, withLive, withNode, withRenewal, withVolatile } from './model/records.ts';
+import type { ClusterState, GroupRecord, Halt, Lease, NodeRecord } from './model/state.ts';
+import { answerGathering } from './operations/adoption.ts';
 import { restartTold, withRestartReported } from './operations/restart.ts';
-import { event } from './outcome.ts';
-import { copiesStored, onCopies } from './placement/copies.ts';
 import { voidMended, withFailure } from './placement/failure.ts';
-import { giveWay } from './placement/giving-way.ts';
 import { onLacks } from './placement/lacks.ts';
 import { wayGiven, wayText } from './placement/needs.ts';
 import { onStrays } from './placement/strays.ts';
-import { withDurable, withGroup, withLease, withLive, withNode, withRenewal, withVolatile } from './records.ts';
-import { onRoles } from './roles/store.ts';
-import type { ClusterState, GroupRecord, Halt, Lease, NodeRecord } from './state.ts';
+import { onClaim } from './reconcile/claims.ts';
+import { giveWay } from './reconcile/giving-way.ts';
+import { identify, overtaken } from './reconcile/identity.ts';
+import { releaseOrder } from './reconcile/release.ts';
 import { onLeaseLost } from './status/served.ts';
-import { startsOf, withPlannedStops } from './took.ts';
 
 const noVerdicts = { leases: [], grants: [], refused: [] };
 

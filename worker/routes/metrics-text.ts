@@ -1,13 +1,14 @@
 /** The metrics of a cluster in the text format of Prometheus, version 0.0.4. Pure. */
+
+import { servedBy } from '../../messages/place.ts';
+import { serviceOf, staysPut, successor } from '../../messages/takeover.ts';
+import { usageRows } from '../../messages/usage.ts';
+import { type Level, verdictOf } from '../../messages/verdict.ts';
 import { groupStates, nodeStates, type Status } from '../../schemas/api/api.ts';
 import type { Reason } from '../../schemas/api/decisions.ts';
 import { replicationStates } from '../../schemas/api/status.ts';
 import type { Webhook } from '../../schemas/api/webhook.ts';
 import { resourceStates } from '../../schemas/wire/report.ts';
-import { servedBy } from '../../schemas/words/place.ts';
-import { serviceOf, staysPut, successor } from '../../schemas/words/takeover.ts';
-import { usageRows } from '../../schemas/words/usage.ts';
-import { type Level, verdictOf } from '../../schemas/words/verdict.ts';
 import type { PastOutage } from '../cluster/index.ts';
 import type { Caller } from './context.ts';
 

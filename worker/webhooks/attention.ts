@@ -2,11 +2,8 @@
  * What needs a person: for the word `attention`. Most events tell of something that ends by itself: in each failover a group is not served
  * for some seconds. So people are told at once only of what nothing will help, and of the rest if it goes on. Pure.
  */
-import type { Status } from '../../schemas/api/api.ts';
-import type { Notice } from '../../schemas/api/webhook.ts';
-import type { EventKind } from '../../schemas/events.ts';
-import { isUnattended } from '../../schemas/words/operations.ts';
-import { namesText, someOf } from '../../schemas/words/phrases.ts';
+
+import { isUnattended } from '../../messages/operations.ts';
 import {
   drainedFor,
   lacksSuccessor,
@@ -15,7 +12,11 @@ import {
   staysPut,
   successor,
   unheard,
-} from '../../schemas/words/takeover.ts';
+} from '../../messages/takeover.ts';
+import type { Status } from '../../schemas/api/api.ts';
+import type { Notice } from '../../schemas/api/webhook.ts';
+import type { EventKind } from '../../schemas/events.ts';
+import { namesText, someOf } from '../../schemas/phrases.ts';
 import { outageText, readable, textOf, titleOf } from './formats/index.ts';
 
 const SECOND_MS = 1_000;

@@ -1,8 +1,8 @@
 /** What is told some time after its event, of clusters with the coordinator's real decisions and storage. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';
+import { ANY_START } from '../../messages/refusals.ts';
 import { ATTENTION, FAILOVER, noticeSchema } from '../../schemas/api/webhook.ts';
-import { ANY_START } from '../../schemas/words/refusals.ts';
 import { Cluster } from '../../test/situations/cluster.ts';
 import { newDatabase } from '../cluster/testing/storage.ts';
 import { endsAlarm, subjectOf } from './formats/index.ts';

@@ -4,7 +4,7 @@ import type { Decision } from '../../schemas/api/decisions.ts';
 import type { Incident } from '../../schemas/api/incident.ts';
 import { type Delivery, FAILOVER, type Notice } from '../../schemas/api/webhook.ts';
 import type { ClusterEvent } from '../../schemas/events.ts';
-import { someOf } from '../../schemas/words/phrases.ts';
+import { someOf } from '../../schemas/phrases.ts';
 import type { Outcome } from '../cluster/incident-records.ts';
 import type { RecordedEvent } from '../cluster/records.ts';
 import { outageText, readable } from './formats/index.ts';

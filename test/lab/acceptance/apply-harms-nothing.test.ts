@@ -1,6 +1,6 @@
 /** A document with a typing mistake, applied to a cluster whose service runs: nodes are asked first, and nobody who uses the service notices. */
 import { deepEqual, equal, match } from 'node:assert/strict';
-import { EXIT } from '../../../node-agent/cli/exit.ts';
+import { EXIT } from '../../../cli/exit.ts';
 import { documentOf, resources } from '../index.ts';
 import { Watch } from '../scenarios/outage-steps.ts';
 import { clusterTest } from '../scenarios/steps.ts';

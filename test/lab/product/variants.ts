@@ -30,7 +30,7 @@ function protocol(major: number, minor: number): Plugin {
 export async function agentOfVersion(major: number, minor: number): Promise<string> {
   const outfile = join(variantsDir, `agent-${major}.${minor}-${ownedName()}.cjs`);
   await build({
-    entryPoints: [join(repoRoot, 'node-agent/main.ts')],
+    entryPoints: [join(repoRoot, 'cli/main.ts')],
     outfile,
     bundle: true,
     platform: 'node',

@@ -8,9 +8,9 @@
  */
 import { whyStops } from '../../../node-agent/groups/runner/state.ts';
 import { REPLICATION_PROBE_MS, STANDBY_LAG_MS } from '../../../schemas/limits.ts';
-import { groupOfLease } from '../../../worker/decide/documents/group-names.ts';
 import { isGone } from '../../../worker/decide/leases/liveness.ts';
-import { hasFailedNeed } from '../../../worker/decide/roles/succession.ts';
+import { groupOfLease } from '../../../worker/decide/model/group-names.ts';
+import { hasFailedNeed } from '../../../worker/decide/placement/succession.ts';
 import type { Database } from './database.ts';
 import { type Branch, type Copy, contains } from './history.ts';
 import type { Server } from './server.ts';

@@ -1,6 +1,6 @@
 /** A person who looks after the database, and does for it only what `status` says. */
 
-import { statusOf } from '../../../worker/decide/status/status.ts';
+import { statusOf } from '../../../worker/decide/cluster-status.ts';
 import { DATA } from '../features.ts';
 import type { Database } from './database.ts';
 import { contains } from './history.ts';

@@ -1,5 +1,5 @@
 /** Operations that go on by the coordinator's clock: restarts, drills, schedules and trials. */
-import type { Schedulable } from '../../../worker/decide/events.ts';
+import type { Schedulable } from '../../../worker/decide/model/events.ts';
 import type { Faults, Kinds } from './faults.ts';
 
 function anySchedulable(faults: Faults): Schedulable {

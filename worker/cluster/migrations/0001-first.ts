@@ -1,7 +1,7 @@
 import type { Migration } from './migrate.ts';
 
 /**
- * One row per record, each the JSON of its type in worker/decide/state.ts. Sequence numbers are rowids: the newest row is never
+ * One row per record, each the JSON of its type in worker/decide/model/state.ts. Sequence numbers are rowids: the newest row is never
  * deleted, so they only grow, without the second write per row that AUTOINCREMENT costs.
  */
 export const first: Migration = {

@@ -1,8 +1,8 @@
 /** Counting and sleeping on real workerd, with the binding that Cloudflare has. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { consequencesOf } from '../../../node-agent/cli/backup/contents.ts';
-import { checkText, statusText } from '../../../node-agent/cli/text/status.ts';
+import { consequencesOf } from '../../../cli/backup/contents.ts';
+import { checkText, statusText } from '../../../cli/text/status.ts';
 import { restoredSchema } from '../../../schemas/api/backup.ts';
 import { copyPageSchema } from '../../../schemas/api/copy.ts';
 import { statusSchema } from '../../../schemas/api/status.ts';

@@ -1,6 +1,7 @@
 /** Connects the meter to a cluster's object on Cloudflare: to its database, its calls and its event log. */
+
+import { exceedsText, isExceededToday, usageAdvice } from '../../../messages/usage.ts';
 import type { Usage } from '../../../schemas/api/usage.ts';
-import { exceedsText, isExceededToday, usageAdvice } from '../../../schemas/words/usage.ts';
 import { realTime } from '../clock.ts';
 import { KnownStandbys } from '../copy/known-standbys.ts';
 import type { Engine } from '../engine.ts';
@@ -21,7 +22,7 @@ export interface UsageEnv {
 const LEDGER_NAME = 'account';
 /** The key of the last warning. It is in the object's key-value storage, which no standby copies. */
 const WARNED = 'usage-warned';
-/** A standby asks the registry for the list of clusters this often (node-agent/cli/machine/standby.ts). */
+/** A standby asks the registry for the list of clusters this often (cli/machine/standby.ts). */
 const STANDBY_LISTS_MS = 5_000;
 
 /** @returns undefined where the coordinator is not on Cloudflare. */

@@ -1,8 +1,8 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';
+import { exceedsText, isExceededToday, usageRemarks } from '../../../messages/usage.ts';
 import type { Usage } from '../../../schemas/api/usage.ts';
 import { DAY_MS, monthlyUsd, NOTHING } from '../../../schemas/cloudflare.ts';
-import { exceedsText, isExceededToday, usageRemarks } from '../../../schemas/words/usage.ts';
 import { usageOf } from './forecast.ts';
 import { accountOf, type Entry, entered } from './ledger.ts';
 

@@ -1,5 +1,5 @@
 /** What somebody may do to a group. */
-import { successor } from '../../../schemas/words/takeover.ts';
+import { successor } from '../../../messages/takeover.ts';
 import type { Form } from '../parts/form-dialog.tsx';
 import type { Group, View } from '../view.ts';
 import { names } from '../words/names.ts';

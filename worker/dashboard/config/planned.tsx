@@ -1,7 +1,8 @@
 /** The effects first, then the button, then the lines. */
+
+import { adviceOf } from '../../../messages/note.ts';
+import { planNotes } from '../../../messages/warnings.ts';
 import type { Plan } from '../../../schemas/api/api.ts';
-import { adviceOf } from '../../../schemas/words/note.ts';
-import { planNotes } from '../../../schemas/words/warnings.ts';
 import { Card } from '../parts/card.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { Rich } from '../parts/rich.tsx';

@@ -4,11 +4,11 @@
  */
 
 import { signal } from '@preact/signals';
+import { isAtWork } from '../../../messages/operations.ts';
+import { serviceOf } from '../../../messages/takeover.ts';
 import type { Me } from '../../../schemas/api/access.ts';
 import type { Failures, Operation, Status } from '../../../schemas/api/api.ts';
 import type { Incident } from '../../../schemas/api/incident.ts';
-import { isAtWork } from '../../../schemas/words/operations.ts';
-import { serviceOf } from '../../../schemas/words/takeover.ts';
 import type { View } from '../view.ts';
 import { CallError, call, send } from './call.ts';
 

@@ -1,10 +1,11 @@
 /** One group: where it runs and why, what it is made of, who else may have it, and how two nodes are kept from running it at once. */
+
+import { outageWindowsText } from '../../../messages/outage.ts';
+import { whatWouldChange } from '../../../messages/remedies.ts';
+import { isServed, successor } from '../../../messages/takeover.ts';
 import type { Why } from '../../../schemas/api/api.ts';
 import type { IncidentStory } from '../../../schemas/api/incident.ts';
-import { outageWindowsText } from '../../../schemas/words/outage.ts';
-import { because } from '../../../schemas/words/phrases.ts';
-import { whatWouldChange } from '../../../schemas/words/remedies.ts';
-import { isServed, successor } from '../../../schemas/words/takeover.ts';
+import { because } from '../../../schemas/phrases.ts';
 import { Ask } from '../actions/ask.tsx';
 import { useAnswer } from '../coordinator/answer.ts';
 import { Outages } from '../incidents/outages.tsx';

@@ -1,8 +1,8 @@
 /** What happened, as one story: who had each group when, step by step, why this node took over, and who was told. */
 
+import { begunAt } from '../../../messages/incident.ts';
 import type { Incident, IncidentStory } from '../../../schemas/api/incident.ts';
 import type { Webhook } from '../../../schemas/api/webhook.ts';
-import { begunAt } from '../../../schemas/words/incident.ts';
 import { may } from '../actions/question.ts';
 import { useAnswer } from '../coordinator/answer.ts';
 import { Card } from '../parts/card.tsx';

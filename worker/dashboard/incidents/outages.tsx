@@ -1,6 +1,7 @@
 /** Draws the outages of one incident below each other, on one scale. */
+
+import { begunAt } from '../../../messages/incident.ts';
 import type { IncidentStory } from '../../../schemas/api/incident.ts';
-import { begunAt } from '../../../schemas/words/incident.ts';
 import { Link } from '../parts/link.tsx';
 import { type Outage, outagesOf } from '../words/outage.ts';
 import { seconds, span } from '../words/times.ts';

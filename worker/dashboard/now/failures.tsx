@@ -1,6 +1,6 @@
 /** What if one thing more fails, or is rebooted without a drain? */
 import type { ComponentChildren } from 'preact';
-import { isServed, serviceOf } from '../../../schemas/words/takeover.ts';
+import { isServed, serviceOf } from '../../../messages/takeover.ts';
 import { Card } from '../parts/card.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { Link } from '../parts/link.tsx';

@@ -1,6 +1,7 @@
 /** What the coordinator has used of Cloudflare today. */
+
+import { amountText, usageRemarks, usageRows, usageTitle } from '../../../messages/usage.ts';
 import type { Usage } from '../../../schemas/api/usage.ts';
-import { amountText, usageRemarks, usageRows, usageTitle } from '../../../schemas/words/usage.ts';
 import { Card } from '../parts/card.tsx';
 
 export function UsageToday({ usage }: { usage: Usage }) {

@@ -1,5 +1,5 @@
 /** What the map says of a group on a node. Solid: it runs there. Dashed: would take over. Hatched: cannot. */
-import { isServed, serviceOf, staysPut, successor } from '../../../schemas/words/takeover.ts';
+import { isServed, serviceOf, staysPut, successor } from '../../../messages/takeover.ts';
 import type { Group, View } from '../view.ts';
 import { briefly } from './objections.ts';
 import { shortSpan } from './times.ts';

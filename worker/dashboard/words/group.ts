@@ -1,7 +1,7 @@
 /** The heading of one group. */
-import { isAtWork } from '../../../schemas/words/operations.ts';
-import { shareText } from '../../../schemas/words/place.ts';
-import { isServed, staysPut, successor } from '../../../schemas/words/takeover.ts';
+import { isAtWork } from '../../../messages/operations.ts';
+import { shareText } from '../../../messages/place.ts';
+import { isServed, staysPut, successor } from '../../../messages/takeover.ts';
 import type { Group, Tone, View } from '../view.ts';
 import { isDown } from './cells.ts';
 import { sentence } from './names.ts';

@@ -1,9 +1,9 @@
 /** The first thing to read: is everything served, and if not, since when and must somebody get up? */
 
+import { isAtWork } from '../../../messages/operations.ts';
+import { isServed, lacksSuccessor, serviceOf, staysPut } from '../../../messages/takeover.ts';
+import { verdictOf } from '../../../messages/verdict.ts';
 import type { Operation } from '../../../schemas/api/api.ts';
-import { isAtWork } from '../../../schemas/words/operations.ts';
-import { isServed, lacksSuccessor, serviceOf, staysPut } from '../../../schemas/words/takeover.ts';
-import { verdictOf } from '../../../schemas/words/verdict.ts';
 import type { Group, Tone, View } from '../view.ts';
 import { isDown } from './cells.ts';
 import { are, names } from './names.ts';

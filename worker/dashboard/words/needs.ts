@@ -2,10 +2,11 @@
  * What needs a person, worst first: the notes of `holdfast status`, with the consequences of a lost node told beside it instead of one by one, and
  * what other parts of the page already say left out.
  */
+
+import type { Note } from '../../../messages/note.ts';
+import { livesOnPromises, serviceOf } from '../../../messages/takeover.ts';
+import { verdictOf } from '../../../messages/verdict.ts';
 import type { Status } from '../../../schemas/api/status.ts';
-import type { Note } from '../../../schemas/words/note.ts';
-import { livesOnPromises, serviceOf } from '../../../schemas/words/takeover.ts';
-import { verdictOf } from '../../../schemas/words/verdict.ts';
 import type { Group, View } from '../view.ts';
 import { storyText } from './incidents.ts';
 import { are, names, sentence } from './names.ts';

@@ -1,6 +1,7 @@
 /** Why a node cannot run a group: in a sentence, and in two words for a cell of the map. Commands are left out where the page has a button. */
+
+import { isObjection, reasonText } from '../../../messages/reasons.ts';
 import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
-import { isObjection, reasonText } from '../../../schemas/words/reasons.ts';
 import { clock, ownTimes } from './times.ts';
 
 /** @returns predicates of the node: `is lost, last seen 22:53:29`. */

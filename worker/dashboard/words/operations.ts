@@ -1,6 +1,7 @@
 /** What somebody asked for: while it goes on, and when it has just ended. */
+
+import { title } from '../../../messages/operations.ts';
 import type { Operation } from '../../../schemas/api/api.ts';
-import { title } from '../../../schemas/words/operations.ts';
 import type { View } from '../view.ts';
 import { sentence } from './names.ts';
 import { ownTimes } from './times.ts';

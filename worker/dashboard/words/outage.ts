@@ -1,7 +1,8 @@
 /** The picture of one outage as data: who had the group, how long nobody had it and why, what started when. Every figure also stands in words. */
+
+import { begunAt } from '../../../messages/incident.ts';
 import type { Decision } from '../../../schemas/api/decisions.ts';
 import type { Incident, IncidentStory } from '../../../schemas/api/incident.ts';
-import { begunAt } from '../../../schemas/words/incident.ts';
 import { names, number } from './names.ts';
 import { seconds } from './times.ts';
 

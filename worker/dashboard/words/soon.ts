@@ -1,8 +1,9 @@
 /** Does the cluster help itself in a moment? Then nobody has to do anything yet. */
+
+import { isObjection } from '../../../messages/reasons.ts';
+import { staysPut, successor } from '../../../messages/takeover.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Status } from '../../../schemas/api/status.ts';
-import { isObjection } from '../../../schemas/words/reasons.ts';
-import { staysPut, successor } from '../../../schemas/words/takeover.ts';
 import type { Group } from '../view.ts';
 
 /** What speaks against a node for seconds alone. */

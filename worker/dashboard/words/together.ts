@@ -1,5 +1,5 @@
 /** Needs that say the same of several groups, as one of all of them. */
-import { saidTogether } from '../../../schemas/words/together.ts';
+import { saidTogether } from '../../../messages/together.ts';
 import { names } from './names.ts';
 
 interface Told {

@@ -1,12 +1,12 @@
 /** Puts a document in force. */
 import type { Config } from '../../../schemas/document/config.ts';
-import { count } from '../../../schemas/words/phrases.ts';
-import type { Outcome } from '../events.ts';
+import { count } from '../../../schemas/phrases.ts';
 import { nextRevision } from '../leases/history.ts';
-import { event } from '../outcome.ts';
+import type { Outcome } from '../model/events.ts';
+import { event } from '../model/outcome.ts';
+import { withDurable } from '../model/records.ts';
+import type { ClusterState } from '../model/state.ts';
 import { corrected } from '../placement/failure.ts';
-import { withDurable } from '../records.ts';
-import type { ClusterState } from '../state.ts';
 import { succeed } from './successors.ts';
 
 export function onApply(state: ClusterState, config: Config, now: number): Outcome {

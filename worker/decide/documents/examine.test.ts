@@ -1,13 +1,13 @@
 /** Which nodes are asked about a new document, and what follows from their answers. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { doubtText } from '../../../messages/warnings.ts';
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
 import { CHECK_PACE } from '../../../schemas/limits.ts';
 import { needDeclaration } from '../../../schemas/resources/conditions.ts';
 import { DEFAULT_POLICY, declare } from '../../../schemas/resources/index.ts';
 import { CHECKS, EXAMINES, RUNS_SCRIPTS } from '../../../schemas/wire/abilities.ts';
 import type { Examined } from '../../../schemas/wire/report.ts';
-import { doubtText } from '../../../schemas/words/warnings.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
 import { ruled } from '../testing/cluster-with-agents.ts';
 import { type Findings, findingsOf, inquire } from './examine.ts';

@@ -3,19 +3,19 @@
  * judged (`findingsOf`). Nothing of this is stored, and no claim depends on it.
  */
 
+import { isServed } from '../../../messages/takeover.ts';
 import type { ProblemError } from '../../../schemas/api/api.ts';
 import { type Doubt, UNABLE_RISK } from '../../../schemas/api/warnings.ts';
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
 import { pathText } from '../../../schemas/document/source.ts';
+import { namesText } from '../../../schemas/phrases.ts';
 import { isNeeded, type ResourceDeclaration, thingNames } from '../../../schemas/resources/index.ts';
 import { asKnownBy, EXAMINES, knowsType } from '../../../schemas/wire/abilities.ts';
 import { type NodeGroup, nodeGroups } from '../../../schemas/wire/reply.ts';
 import type { Examined, Lacking, Refusal, Standing } from '../../../schemas/wire/report.ts';
-import { namesText } from '../../../schemas/words/phrases.ts';
-import { isServed } from '../../../schemas/words/takeover.ts';
-import { servingNodes } from '../everywhere/instances.ts';
+import { servingNodes } from '../instances/instances.ts';
 import { lostSince, unheardYet } from '../leases/liveness.ts';
-import type { ClusterState } from '../state.ts';
+import type { ClusterState } from '../model/state.ts';
 import { areEqual, isSame } from './members.ts';
 import { formerNames } from './successors.ts';
 

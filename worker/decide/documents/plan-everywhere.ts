@@ -3,9 +3,9 @@
 import type { Plan } from '../../../schemas/api/api.ts';
 import type { GroupConfig } from '../../../schemas/document/config.ts';
 import { holdsFor, ordersOf } from '../../../schemas/document/relations.ts';
-import { namesText } from '../../../schemas/words/phrases.ts';
-import { canRunEverywhere, nodesWith } from '../everywhere/instances.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
+import { namesText } from '../../../schemas/phrases.ts';
+import { canRunEverywhere, nodesWith } from '../instances/instances.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { areEqual, changedMembers, changeText, memberChange } from './members.ts';
 
 type Effect = Omit<Plan['effects'][number], 'group'>;

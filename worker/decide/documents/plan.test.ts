@@ -5,7 +5,7 @@ import { LEASE_PROFILES } from '../../../schemas/limits.ts';
 import { needDeclaration } from '../../../schemas/resources/conditions.ts';
 import { DEFAULT_POLICY } from '../../../schemas/resources/index.ts';
 import { PASSES_THINGS, RESTARTS_FEWEST, TELLS_NEEDS } from '../../../schemas/wire/abilities.ts';
-import { withDurable } from '../records.ts';
+import { withDurable } from '../model/records.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
 import { ruled, settled } from '../testing/cluster-with-agents.ts';
 import { clusterRunning, documentOf, renewals, running } from '../testing/things.ts';

@@ -1,30 +1,30 @@
 /** `plan`: what a new document would do to each group. */
 
+import { reasonText } from '../../../messages/reasons.ts';
 import type { Plan } from '../../../schemas/api/api.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
 import { formatDuration } from '../../../schemas/duration.ts';
 import { canBePassed, onNode, type ResourceDeclaration, thingNames } from '../../../schemas/resources/index.ts';
 import { PASSES_THINGS } from '../../../schemas/wire/abilities.ts';
-import { reasonText } from '../../../schemas/words/reasons.ts';
-import { awaitedGroups } from '../leases/prerequisites.ts';
-import { reasonToLeave } from '../leases/release.ts';
+import { handsOff } from '../leases/maintenance.ts';
 import { declaredThings } from '../leases/things.ts';
-import { handsOff } from '../operations/pause.ts';
+import { newGroup, withDurable } from '../model/records.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { alreadyRunning } from '../placement/already-running.ts';
-import { betterNode } from '../placement/failback.ts';
 import { corrected } from '../placement/failure.ts';
 import { outlookOf } from '../placement/outlook.ts';
+import { awaitedGroups } from '../placement/prerequisites.ts';
 import { rank } from '../placement/ranking.ts';
 import { wayToBeGiven } from '../placement/yielding.ts';
-import { newGroup, withDurable } from '../records.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
+import { betterNode } from '../reconcile/failback.ts';
+import { reasonToLeave } from '../reconcile/release.ts';
 import { objectionText } from '../status/group-state.ts';
+import { riskOfNext } from '../status/risks.ts';
 import { uncheckedNodes } from '../status/unchecked.ts';
 import type { Foretold } from './examine.ts';
 import { areEqual, changedMembers, changeText, isSame, type MemberChange, memberChange } from './members.ts';
 import { afterText, effectEverywhere } from './plan-everywhere.ts';
-import { riskOfNext } from './risks.ts';
 import { formerNames, succeed } from './successors.ts';
 
 type Effect = Plan['effects'][number];

@@ -2,11 +2,11 @@
 import type { Config } from '../../../schemas/document/config.ts';
 import type { Things } from '../../../schemas/resources/index.ts';
 import { hasOlderConfig } from '../leases/history.ts';
-import { keepPrerequisites } from '../leases/prerequisites.ts';
 import { declaredThings, keepThings } from '../leases/things.ts';
-import { newGroup, withDurable, withVolatile } from '../records.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
-import { freeLeaseName, leaseName } from './group-names.ts';
+import { freeLeaseName, leaseName } from '../model/group-names.ts';
+import { newGroup, withDurable, withVolatile } from '../model/records.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
+import { keepPrerequisites } from '../placement/prerequisites.ts';
 
 interface Likeness {
   readonly heir: string;

@@ -1,13 +1,14 @@
 /** The assumptions of a forecast: checks them, and puts them into the state. */
+
+import { isUpcoming } from '../../../messages/operations.ts';
 import type { ProblemCode } from '../../../schemas/api/api.ts';
 import type { Config } from '../../../schemas/document/config.ts';
 import { nearest } from '../../../schemas/spelling.ts';
-import { isUpcoming } from '../../../schemas/words/operations.ts';
 import { decide } from '../decide.ts';
 import type { Foretold } from '../documents/examine.ts';
 import { timingOf } from '../leases/lease.ts';
-import { withDurable, withoutKeys } from '../records.ts';
-import type { ClusterState } from '../state.ts';
+import { withDurable, withoutKeys } from '../model/records.ts';
+import type { ClusterState } from '../model/state.ts';
 import { presentStatus } from './present.ts';
 
 export interface WhatIf {

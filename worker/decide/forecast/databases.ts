@@ -1,10 +1,11 @@
 /** Databases in a forecast. Its agents report no probes, so each instance is taken to stay as fit for a promotion as it is now. */
-import { withGroup } from '../records.ts';
-import { isDatabase, isMultiPrimary, promoterOf } from '../roles/databases.ts';
-import { objectionToPromotion } from '../roles/eligibility.ts';
-import type { Member } from '../roles/state.ts';
-import { needsDecision } from '../roles/words.ts';
-import type { ClusterState } from '../state.ts';
+
+import { objectionToPromotion } from '../instances/eligibility.ts';
+import { needsDecision } from '../instances/words.ts';
+import { isDatabase, isMultiPrimary, promoterOf } from '../model/databases.ts';
+import { withGroup } from '../model/records.ts';
+import type { Member } from '../model/role-state.ts';
+import type { ClusterState } from '../model/state.ts';
 
 export function withoutProbes(before: ClusterState, now: number): ClusterState {
   let state = before;

@@ -2,13 +2,14 @@
  * What each single failure would do now, one forecast for each. A forecast of the largest cluster takes long, and most groups have nothing to do with the node
  * that fails: only those that have are simulated.
  */
+
+import { isServed } from '../../../messages/takeover.ts';
 import type { Failures, Simulation } from '../../../schemas/api/api.ts';
 import type { Config } from '../../../schemas/document/config.ts';
 import type { InParts } from '../../../schemas/document/in-parts.ts';
-import { isServed } from '../../../schemas/words/takeover.ts';
-import { computedOnce } from '../memo.ts';
-import { iso } from '../records.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
+import { computedOnce } from '../model/memo.ts';
+import { iso } from '../model/records.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
 import type { NotAssumed, WhatIf } from './assume.ts';
 import { beginForecast } from './forecast.ts';
 import { presentStatus } from './present.ts';

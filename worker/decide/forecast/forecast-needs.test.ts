@@ -1,9 +1,9 @@
 import { deepEqual, match } from 'node:assert/strict';
 import { test } from 'node:test';
+import { reasonText } from '../../../messages/reasons.ts';
 import { needDeclaration } from '../../../schemas/resources/conditions.ts';
 import { TELLS_NEEDS } from '../../../schemas/wire/abilities.ts';
 import type { Standing } from '../../../schemas/wire/report.ts';
-import { reasonText } from '../../../schemas/words/reasons.ts';
 import { TestCluster } from '../testing/cluster.ts';
 import { ruled } from '../testing/cluster-with-agents.ts';
 import { db, measured, running, simulate } from '../testing/forecast.ts';

@@ -2,7 +2,7 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { RESTS_PAUSED } from '../../../schemas/wire/abilities.ts';
-import { statusOf } from '../status/status.ts';
+import { statusOf } from '../cluster-status.ts';
 import { TAKEOVER_MS } from '../testing/cluster.ts';
 import { db, running, simulate } from '../testing/forecast.ts';
 

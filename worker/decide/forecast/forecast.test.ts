@@ -1,9 +1,9 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { reasonText } from '../../../messages/reasons.ts';
 import type { Simulation } from '../../../schemas/api/api.ts';
 import { LEASE_PROFILES, MAX_GROUPS, MAX_NODES } from '../../../schemas/limits.ts';
 import type { Release } from '../../../schemas/wire/report.ts';
-import { reasonText } from '../../../schemas/words/reasons.ts';
 import { cpuMs } from '../../../test/cost.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { ruled } from '../testing/cluster-with-agents.ts';

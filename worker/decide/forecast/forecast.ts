@@ -11,26 +11,26 @@
  * document can name (200 groups on 16 nodes) is decided in about 0.3 s; MAX_WORK ends whatever would take longer than about a second.
  */
 
+import { isServed } from '../../../messages/takeover.ts';
 import type { Simulation } from '../../../schemas/api/api.ts';
 import type { Config } from '../../../schemas/document/config.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
-import { isServed } from '../../../schemas/words/takeover.ts';
+import { statusOf } from '../cluster-status.ts';
 import { decide, nextTick } from '../decide.ts';
 import { calledAnew } from '../documents/successors.ts';
-import type { Effect, Outcome, Verdicts } from '../events.ts';
-import { runsEverywhere, servingNodes } from '../everywhere/instances.ts';
+import { runsEverywhere, servingNodes } from '../instances/instances.ts';
 import { restoredUntil } from '../leases/history.ts';
 import { currentOwner, freedom, timingOf } from '../leases/lease.ts';
+import { startBlocker } from '../leases/maintenance.ts';
 import { abstentionDelayMs } from '../leases/outage-windows.ts';
 import { defersStarts } from '../leases/things.ts';
 import { promisingNodes } from '../leases/voters.ts';
-import { startBlocker } from '../operations/pause.ts';
-import { giveWayTimes } from '../placement/giving-way.ts';
+import type { Effect, Outcome, Verdicts } from '../model/events.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { lacksOf } from '../placement/lacks.ts';
+import { giveWayTimes } from '../reconcile/giving-way.ts';
 import { buildReply } from '../reply.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
 import { isLeftAlone, outageOf } from '../status/outage.ts';
-import { statusOf } from '../status/status.ts';
 import {
   assumed,
   assumptionProblem,

@@ -1,9 +1,9 @@
 /** For how long each group is not served in a forecast, and why. */
 import type { ResourceDeclaration } from '../../../schemas/resources/index.ts';
 import type { ResourceReport } from '../../../schemas/wire/report.ts';
-import type { NewDecision } from '../events.ts';
-import type { ClusterState } from '../state.ts';
-import { resourcesOf } from '../took.ts';
+import { resourcesOf } from '../model/durations.ts';
+import type { NewDecision } from '../model/events.ts';
+import type { ClusterState } from '../model/state.ts';
 
 /** How long something takes. `known`: all of it was measured; what was not counts 0. */
 export interface Lasting {

@@ -8,7 +8,7 @@ import { PASSES_THINGS } from '../../../schemas/wire/abilities.ts';
 import type { LeaseAnswer, NodeConfig, Observation, Reply } from '../../../schemas/wire/reply.ts';
 import type { Claim, GroupReport, HeldLease, Release, Report, Voters } from '../../../schemas/wire/report.ts';
 import { isSame, memberChange } from '../documents/members.ts';
-import type { GroupRun, NodeLive } from '../state.ts';
+import type { GroupRun, NodeLive } from '../model/state.ts';
 import type { ActionTimes, Interruptions } from './interruptions.ts';
 import { ModelInstances } from './model-instances.ts';
 import type { Obstacles } from './obstacles.ts';

@@ -1,11 +1,11 @@
 /** What a node of a forecast does with groups that run everywhere: it starts and stops them by its orders, and takes down what runs in its turn. */
 
+import { isServed } from '../../../messages/takeover.ts';
 import type { GroupConfig } from '../../../schemas/document/config.ts';
 import type { EverywhereOrder, Reply } from '../../../schemas/wire/reply.ts';
 import type { GroupReport } from '../../../schemas/wire/report.ts';
-import { isServed } from '../../../schemas/words/takeover.ts';
 import { changedMembers } from '../documents/members.ts';
-import type { NodeLive } from '../state.ts';
+import type { NodeLive } from '../model/state.ts';
 import type { ActionTimes } from './interruptions.ts';
 import type { Obstacles } from './obstacles.ts';
 

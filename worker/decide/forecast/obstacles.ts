@@ -3,7 +3,7 @@
 import type { NodeConfig } from '../../../schemas/wire/reply.ts';
 import type { Lacking, Refusal, Report, Standing } from '../../../schemas/wire/report.ts';
 import type { Judged } from '../documents/examine.ts';
-import type { NodeLive, NodeRecord } from '../state.ts';
+import type { NodeLive, NodeRecord } from '../model/state.ts';
 
 export interface ObstaclesOptions {
   readonly refusals: NodeRecord['refusals'];

@@ -1,13 +1,14 @@
 /** The result of a forecast, as the API gives it. */
+
+import { isServed, lacksSuccessor } from '../../../messages/takeover.ts';
 import type { SimulatedEnd, Simulation, Status } from '../../../schemas/api/api.ts';
 import { formatDuration } from '../../../schemas/duration.ts';
-import { isServed, lacksSuccessor } from '../../../schemas/words/takeover.ts';
+import { statusOf } from '../cluster-status.ts';
 import { changedMembers } from '../documents/members.ts';
 import { timingOf } from '../leases/lease.ts';
 import { abstentionDelayMs, windowsOfGroups } from '../leases/outage-windows.ts';
-import { iso } from '../records.ts';
-import type { ClusterState } from '../state.ts';
-import { statusOf } from '../status/status.ts';
+import { iso } from '../model/records.ts';
+import type { ClusterState } from '../model/state.ts';
 import type { Liveliness, WhatIf } from './assume.ts';
 import type { Entry, Interruptions } from './interruptions.ts';
 import { presentStatus } from './present.ts';

@@ -1,11 +1,11 @@
 /** A3, A5: what the coordinator makes of nodes that abstain. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { successor } from '../../../messages/takeover.ts';
+import { verdictOf } from '../../../messages/verdict.ts';
 import { ABSTAINS, RELEASES_ON_REQUEST } from '../../../schemas/wire/abilities.ts';
-import { successor } from '../../../schemas/words/takeover.ts';
-import { verdictOf } from '../../../schemas/words/verdict.ts';
-import { withLease } from '../records.ts';
-import { statusOf } from '../status/status.ts';
+import { statusOf } from '../cluster-status.ts';
+import { withLease } from '../model/records.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { promised } from '../testing/forecast.ts';
 

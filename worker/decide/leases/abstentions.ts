@@ -8,11 +8,11 @@ import { MAX_GROUPS } from '../../../schemas/limits.ts';
 import { RELEASES_ON_REQUEST } from '../../../schemas/wire/abilities.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
-import { asNodesSay, groupOfLease, leaseName } from '../documents/group-names.ts';
-import { computedOnce } from '../memo.ts';
-import { lacksCopy } from '../placement/copies.ts';
-import { isDeclaredDead, withGroup, withLive } from '../records.ts';
-import type { ClusterState, GroupRecord, NodeLive } from '../state.ts';
+import { asNodesSay, groupOfLease, leaseName } from '../model/group-names.ts';
+import { computedOnce } from '../model/memo.ts';
+import { isDeclaredDead, withGroup, withLive } from '../model/records.ts';
+import type { ClusterState, GroupRecord, NodeLive } from '../model/state.ts';
+import { lacksCopy } from './copies.ts';
 import { isHeldBy } from './lease.ts';
 import { liveNode, ownerReports } from './liveness.ts';
 

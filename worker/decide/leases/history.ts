@@ -9,14 +9,14 @@ import { RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
 import type { HeldLease, Report } from '../../../schemas/wire/report.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
 import { compareSpares, isLaterSpare } from '../../../schemas/wire/spare.ts';
-import { asNodesSay, groupOfLease, unknownLease } from '../documents/group-names.ts';
-import type { Effect, Outcome } from '../events.ts';
-import { event } from '../outcome.ts';
-import { newGroup, withDurable, withGroup, withNode, withoutKeys, withVolatile } from '../records.ts';
-import { withoutRestoredRoles } from '../roles/life.ts';
-import type { ClusterState, Durable, GroupRecord, Lease, Restored } from '../state.ts';
+import type { Effect, Outcome } from '../model/events.ts';
+import { asNodesSay, groupOfLease, unknownLease } from '../model/group-names.ts';
+import { event } from '../model/outcome.ts';
+import { newGroup, withDurable, withGroup, withNode, withoutKeys, withVolatile } from '../model/records.ts';
+import type { ClusterState, Durable, GroupRecord, Lease, Restored } from '../model/state.ts';
 import { currentOwner, timingOf, unknownVoters } from './lease.ts';
 import { liveNode } from './liveness.ts';
+import { withoutRestoredRoles } from './role-lifetime.ts';
 
 /**
  * C7: a node that knows another history is a proof of old data, too. It counts once for each node, or one wrong node could hold grants back for ever.

@@ -9,8 +9,8 @@ import type { Cause, Reason } from '../../../schemas/api/decisions.ts';
 import { LEASE_PROFILES, type LeaseTiming, takeoverWaitMs } from '../../../schemas/limits.ts';
 import type { Claim, Report } from '../../../schemas/wire/report.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
-import { leaseName } from '../documents/group-names.ts';
-import type { ClusterState, GroupRecord, Lease, Renewal } from '../state.ts';
+import { leaseName } from '../model/group-names.ts';
+import type { ClusterState, GroupRecord, Lease, Renewal } from '../model/state.ts';
 
 export function timingOf(state: ClusterState): LeaseTiming {
   return state.durable.config?.timing ?? LEASE_PROFILES.default;

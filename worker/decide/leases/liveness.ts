@@ -1,9 +1,9 @@
 /** Which nodes are alive, silent or lost. */
 
-import type { Effect, Outcome } from '../events.ts';
-import { event } from '../outcome.ts';
-import { withNode } from '../records.ts';
-import type { ClusterState, Lease, NodeLive } from '../state.ts';
+import type { Effect, Outcome } from '../model/events.ts';
+import { event } from '../model/outcome.ts';
+import { withNode } from '../model/records.ts';
+import type { ClusterState, Lease, NodeLive } from '../model/state.ts';
 import { timingOf } from './lease.ts';
 
 /** What this instance has heard of the node; undefined: nothing, or that incarnation has ended. */

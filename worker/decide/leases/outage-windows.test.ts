@@ -1,12 +1,12 @@
 /** A1, C3: `outage.abstainAfter` from the document to the agents and to `status`, also in a cluster of several versions. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { test } from 'node:test';
+import { outageWindowsText } from '../../../messages/outage.ts';
 import { parseDocument } from '../../../schemas/document/document.ts';
 import { customTiming } from '../../../schemas/limits.ts';
 import { ABSTAINS, DELAYS_ABSTENTION, DRILLS } from '../../../schemas/wire/abilities.ts';
-import { outageWindowsText } from '../../../schemas/words/outage.ts';
+import { statusOf } from '../cluster-status.ts';
 import { drillFor } from '../operations/drill.ts';
-import { statusOf } from '../status/status.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
 import { voterTimeoutMs } from './outage-windows.ts';
 

@@ -2,7 +2,7 @@
 import type { OutageWindows } from '../../../schemas/api/status.ts';
 import { ABSTAIN_AFTER_MS, noticesOutageMs, VOTER_LOST_MS } from '../../../schemas/limits.ts';
 import { ABSTAINS, DELAYS_ABSTENTION } from '../../../schemas/wire/abilities.ts';
-import type { ClusterState, Lease } from '../state.ts';
+import type { ClusterState, Lease } from '../model/state.ts';
 import { timingOf } from './lease.ts';
 
 /** `outage.abstainAfter` of the document; null: `never`. */

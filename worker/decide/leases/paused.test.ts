@@ -4,10 +4,10 @@ import { describe, test } from 'node:test';
 import { ABANDONED_MS, LEASE_PROFILES } from '../../../schemas/limits.ts';
 import { RESTS_PAUSED } from '../../../schemas/wire/abilities.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
+import { statusOf } from '../cluster-status.ts';
 import { restart } from '../decide.ts';
-import type { CoordinatorEvent } from '../events.ts';
-import { withLease } from '../records.ts';
-import { statusOf } from '../status/status.ts';
+import type { CoordinatorEvent } from '../model/events.ts';
+import { withLease } from '../model/records.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 
 const { leaseMs } = LEASE_PROFILES.default;

@@ -8,11 +8,11 @@ import type { Status } from '../../../schemas/api/api.ts';
 import { ABANDONED_MS } from '../../../schemas/limits.ts';
 import { RESTS_PAUSED } from '../../../schemas/wire/abilities.ts';
 import type { HeldLease, Report } from '../../../schemas/wire/report.ts';
-import { leaseName } from '../documents/group-names.ts';
-import { frozenUntil } from '../operations/pause.ts';
-import { withGroup } from '../records.ts';
-import type { ClusterState, GroupRecord, Lease } from '../state.ts';
+import { leaseName } from '../model/group-names.ts';
+import { withGroup } from '../model/records.ts';
+import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
 import { currentOwner, waitOrigin } from './lease.ts';
+import { frozenUntil } from './maintenance.ts';
 
 type CutOff = NonNullable<Status['groups'][string]['cutOff']>;
 

@@ -2,7 +2,7 @@ import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { type Config, NO_RULES } from '../../../schemas/document/config.ts';
 import { declare } from '../../../schemas/resources/index.ts';
-import { statusOf } from '../status/status.ts';
+import { statusOf } from '../cluster-status.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { running } from '../testing/things.ts';
 

@@ -3,8 +3,8 @@
  * report do. Only one node mounts such a disk.
  */
 import type { Reason } from '../../../schemas/api/decisions.ts';
-import { memoized } from '../memo.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
+import { memoized } from '../model/memo.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { isOver } from './things.ts';
 
 interface Mounted {

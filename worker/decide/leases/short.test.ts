@@ -3,8 +3,8 @@ import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { LEASE_PROFILES } from '../../../schemas/limits.ts';
 import { SHORT_LEASES } from '../../../schemas/wire/abilities.ts';
+import { statusOf } from '../cluster-status.ts';
 import { restart } from '../decide.ts';
-import { statusOf } from '../status/status.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
 import { shortLeaseErrors } from './short.ts';
 

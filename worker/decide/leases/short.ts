@@ -7,11 +7,11 @@ import type { Config } from '../../../schemas/document/config.ts';
 import { isShort, LEASE_PROFILES, type LeaseTiming } from '../../../schemas/limits.ts';
 import { SHORT_LEASES } from '../../../schemas/wire/abilities.ts';
 import { fencingProblem, type HostReset } from '../../../schemas/wire/fencing.ts';
-import { acceptsAgain } from '../accepts.ts';
-import type { Outcome } from '../events.ts';
-import { event } from '../outcome.ts';
-import { withNode } from '../records.ts';
-import type { ClusterState, NodeRecord } from '../state.ts';
+import { acceptsAgain } from '../model/accepts.ts';
+import type { Outcome } from '../model/events.ts';
+import { event } from '../model/outcome.ts';
+import { withNode } from '../model/records.ts';
+import type { ClusterState, NodeRecord } from '../model/state.ts';
 import { timingOf } from './lease.ts';
 import { liveNode } from './liveness.ts';
 

@@ -1,9 +1,9 @@
 /** A voter is a name, and the owner's list of peers says which machine has it. */
 import { deepEqual, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { peersOf } from '../peers.ts';
-import { withDurable, withNode } from '../records.ts';
-import { statusOf } from '../status/status.ts';
+import { statusOf } from '../cluster-status.ts';
+import { peersOf } from '../model/peers.ts';
+import { withDurable, withNode } from '../model/records.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
 import { endpoint } from '../testing/forecast.ts';
 import { eligibleVoters } from './voters.ts';

@@ -4,10 +4,10 @@
  */
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Voters } from '../../../schemas/wire/report.ts';
-import type { Outcome } from '../events.ts';
-import { peersOf } from '../peers.ts';
-import { withDurable, withLease } from '../records.ts';
-import type { ClusterState, EarlierOwner, GroupRecord, Lease } from '../state.ts';
+import type { Outcome } from '../model/events.ts';
+import { peersOf } from '../model/peers.ts';
+import { withDurable, withLease } from '../model/records.ts';
+import type { ClusterState, EarlierOwner, GroupRecord, Lease } from '../model/state.ts';
 import { inDoubt } from './history.ts';
 import { unknownVoters } from './lease.ts';
 import { lostSince, ownerReports } from './liveness.ts';

@@ -1,8 +1,8 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { LEASE_PROFILES, MAX_DETAIL_LENGTH } from '../../../schemas/limits.ts';
-import type { CoordinatorEvent, Outcome } from '../events.ts';
-import { statusOf } from '../status/status.ts';
+import { statusOf } from '../cluster-status.ts';
+import type { CoordinatorEvent, Outcome } from '../model/events.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
 import { ClusterWithAgents, ruled } from '../testing/cluster-with-agents.ts';
 

@@ -1,18 +1,18 @@
 /** Actions of operators: all of them are dispatched here, and the simple ones on groups done. An action is refused or done as a whole. */
-import { isServed } from '../../../schemas/words/takeover.ts';
-import type { CoordinatorEvent, Outcome } from '../events.ts';
-import { onAdopt } from '../leases/adoption.ts';
+import { isServed } from '../../../messages/takeover.ts';
+import { obstacleToRestored } from '../documents/role-changes.ts';
 import { yetToReport } from '../leases/history.ts';
-import { event, refuse, unknownGroup, withJoinedNode, withKnownGroup } from '../outcome.ts';
-import { withDurable, withGroup, withOperation, withVolatile } from '../records.ts';
-import { obstacleToRestored } from '../roles/changes.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
+import { inTheWay } from '../leases/maintenance.ts';
+import type { CoordinatorEvent, Outcome } from '../model/events.ts';
+import { event, refuse, unknownGroup, withJoinedNode, withKnownGroup } from '../model/outcome.ts';
+import { withDurable, withGroup, withOperation, withVolatile } from '../model/records.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
+import { onAdopt } from './adoption.ts';
 import { onCancel } from './cancel.ts';
 import { onDrill } from './drill.ts';
 import { onGroupDrill } from './group-drill.ts';
 import { onMove } from './move.ts';
 import { formerMember, onConfirmDead, onEnrol, onReady, onRekey, onRemove, onStandby } from './node-actions.ts';
-import { inTheWay } from './pause.ts';
 import { onMaintenance, onPause, onResume } from './pause-actions.ts';
 import { onRecall } from './recall.ts';
 import { onRestart } from './restart.ts';

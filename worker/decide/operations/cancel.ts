@@ -1,12 +1,13 @@
 /** Cancels an operation: what it has done by then stays, the rest is not done. */
+
+import { drilledText } from '../../../messages/drill.ts';
+import { isUpcoming } from '../../../messages/operations.ts';
 import type { Operation } from '../../../schemas/api/api.ts';
-import { drilledText } from '../../../schemas/words/drill.ts';
-import { isUpcoming } from '../../../schemas/words/operations.ts';
-import type { Outcome } from '../events.ts';
 import { currentOwner } from '../leases/lease.ts';
-import { refuse } from '../outcome.ts';
-import { withGroup, withNode } from '../records.ts';
-import type { ClusterState } from '../state.ts';
+import type { Outcome } from '../model/events.ts';
+import { refuse } from '../model/outcome.ts';
+import { withGroup, withNode } from '../model/records.ts';
+import type { ClusterState } from '../model/state.ts';
 import { finish } from './operations.ts';
 
 /** @param id of a running operation. The caller looks up those that have ended. */

@@ -1,9 +1,9 @@
 /** Whether a cluster may be deleted. Owners outlive their coordinator, so a group that runs at the deletion would run on with nobody to stop or move it. */
-import { someOf } from '../../../schemas/words/phrases.ts';
-import { nodesWith } from '../everywhere/instances.ts';
+import { someOf } from '../../../schemas/phrases.ts';
+import { nodesWith } from '../instances/instances.ts';
 import { isGone, liveNode } from '../leases/liveness.ts';
 import { isOver } from '../leases/things.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
 
 const NODES_ARE_OFF = 'If every node is off for good: --accept-risk=not-really-off';
 

@@ -2,23 +2,24 @@
  * Drills: would each group go on if the coordinator were away? For the time of a drill the agents judge their leases as if it were, and tell what they would
  * have stopped (node-agent/leases/keeper/drill.ts). Nothing that is granted, renewed or ordered depends on a drill: only `operations` know of it.
  */
+
+import { drilledText, untold, wouldStop } from '../../../messages/drill.ts';
 import type { Operation } from '../../../schemas/api/api.ts';
 import type { Drilled, DrilledGroup } from '../../../schemas/api/drill.ts';
 import type { GroupConfig } from '../../../schemas/document/config.ts';
 import { formatDuration, lasting } from '../../../schemas/duration.ts';
 import { noticesOutageMs } from '../../../schemas/limits.ts';
+import { namesText } from '../../../schemas/phrases.ts';
 import { ABSTAINS, DELAYS_ABSTENTION, DRILLS } from '../../../schemas/wire/abilities.ts';
 import type { DrillOrder } from '../../../schemas/wire/drill.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
-import { drilledText, untold, wouldStop } from '../../../schemas/words/drill.ts';
-import { namesText } from '../../../schemas/words/phrases.ts';
-import { asPeopleSay } from '../documents/group-names.ts';
-import type { Outcome } from '../events.ts';
 import { currentOwner, isHeldBy, timingOf } from '../leases/lease.ts';
 import { abstainAfterMs, abstentionDelayMs, windowsOfGroups } from '../leases/outage-windows.ts';
-import { refuse } from '../outcome.ts';
-import { iso, withChanged, withOperation } from '../records.ts';
-import type { ClusterState, Durable } from '../state.ts';
+import type { Outcome } from '../model/events.ts';
+import { asPeopleSay } from '../model/group-names.ts';
+import { refuse } from '../model/outcome.ts';
+import { iso, withChanged, withOperation } from '../model/records.ts';
+import type { ClusterState, Durable } from '../model/state.ts';
 import { finish } from './operations.ts';
 
 type Drill = Operation & { readonly drill: Drilled };

@@ -2,20 +2,21 @@
  * The drill of a group: moves it to another node, watches it there, moves it back, and keeps what it measured as the operation's report. The
  * coordinator runs all of it, so the group also returns if the command that began the drill has ended.
  */
+
+import { unwellIn } from '../../../messages/checks.ts';
+import { isAtWork } from '../../../messages/operations.ts';
+import { isServed } from '../../../messages/takeover.ts';
 import type { Operation, RoundTrip } from '../../../schemas/api/api.ts';
 import { lasting } from '../../../schemas/duration.ts';
 import { DRILL_PATIENCE_MS } from '../../../schemas/limits.ts';
-import { unwellIn } from '../../../schemas/words/checks.ts';
-import { isAtWork } from '../../../schemas/words/operations.ts';
-import { because } from '../../../schemas/words/phrases.ts';
-import { isServed } from '../../../schemas/words/takeover.ts';
-import type { Effect, GroupDrill, Outcome } from '../events.ts';
+import { because } from '../../../schemas/phrases.ts';
 import { isVouchedFor } from '../leases/history.ts';
 import { currentOwner } from '../leases/lease.ts';
-import { refuse } from '../outcome.ts';
+import type { Effect, GroupDrill, Outcome } from '../model/events.ts';
+import { refuse } from '../model/outcome.ts';
+import { iso, withChanged } from '../model/records.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { relationsOf } from '../placement/relations.ts';
-import { iso, withChanged } from '../records.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
 import { groupState } from '../status/group-state.ts';
 import { onHarmlessMove, onMove, refusalByDocument } from './move.ts';
 import { advance, finish } from './operations.ts';

@@ -1,24 +1,24 @@
 /** Begins the planned move of a group, or says why it cannot move. */
 
+import { reasonText } from '../../../messages/reasons.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import { inTurn } from '../../../schemas/in-turn.ts';
 import { namesOffered } from '../../../schemas/spelling.ts';
-import { reasonText } from '../../../schemas/words/reasons.ts';
-import type { CoordinatorEvent, Outcome } from '../events.ts';
-import { runsEverywhere } from '../everywhere/instances.ts';
+import { startHeldFor } from '../instances/eligibility.ts';
+import { runsEverywhere } from '../instances/instances.ts';
+import { onBootstrap } from '../instances/quorum.ts';
 import { currentOwner } from '../leases/lease.ts';
-import { event, refuse } from '../outcome.ts';
+import { inTheWay } from '../leases/maintenance.ts';
+import { databasesOf, isDatabase, isMultiPrimary } from '../model/databases.ts';
+import type { CoordinatorEvent, Outcome } from '../model/events.ts';
+import { event, refuse } from '../model/outcome.ts';
+import { withGroup, withOperation, withoutKeys } from '../model/records.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { outlookOf } from '../placement/outlook.ts';
 import { rank } from '../placement/ranking.ts';
 import { adviceFor, objections } from '../placement/rules.ts';
-import { withGroup, withOperation, withoutKeys } from '../records.ts';
-import { databasesOf, isDatabase, isMultiPrimary } from '../roles/databases.ts';
-import { startHeldFor } from '../roles/eligibility.ts';
-import { onBootstrap } from '../roles/quorum.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
 import { objectionText, waitReasons } from '../status/group-state.ts';
 import { finish } from './operations.ts';
-import { inTheWay } from './pause.ts';
 import { strandedByMove } from './stranded.ts';
 
 type Move = Pick<Extract<CoordinatorEvent, { type: 'move' }>, 'to' | 'operation' | 'acceptsLoss'>;

@@ -1,12 +1,13 @@
 /** Actions on nodes: join, standby, ready, remove, confirm-dead. */
 
+import { unconfirmedText } from '../../../messages/reasons.ts';
 import { MAX_NODES } from '../../../schemas/limits.ts';
-import { unconfirmedText } from '../../../schemas/words/reasons.ts';
-import type { Outcome } from '../events.ts';
-import { groupsOn, instancesOn, withoutInstances } from '../everywhere/instances.ts';
+import { groupsOn, instancesOn, withoutInstances } from '../instances/instances.ts';
 import { incarnationsAlone, unknownLeasesOf } from '../leases/abstentions.ts';
+import { withWriterCopies } from '../leases/copies.ts';
 import { currentOwner, freeAtOnce, remainingMs, timingOf } from '../leases/lease.ts';
 import { lostSince } from '../leases/liveness.ts';
+import { requiredFirst, startBlocker } from '../leases/maintenance.ts';
 import { isAbandoned } from '../leases/paused.ts';
 import {
   earlierOwnerNames,
@@ -16,8 +17,8 @@ import {
   newestVoters,
   withoutEarlierOwners,
 } from '../leases/voters.ts';
-import { event, refuse, unknownNode } from '../outcome.ts';
-import { withWriterCopies } from '../placement/copies.ts';
+import type { Outcome } from '../model/events.ts';
+import { event, refuse, unknownNode } from '../model/outcome.ts';
 import {
   deadIncarnations,
   iso,
@@ -29,9 +30,8 @@ import {
   withOperation,
   withoutKeys,
   withVolatile,
-} from '../records.ts';
-import type { ClusterState, EarlierOwner, NodeLive, NodeRecord } from '../state.ts';
-import { requiredFirst, startBlocker } from './pause.ts';
+} from '../model/records.ts';
+import type { ClusterState, EarlierOwner, NodeLive, NodeRecord } from '../model/state.ts';
 
 export function onEnrol(state: ClusterState, name: string, publicKey: string, now: number): Outcome {
   const known = state.durable.nodes[name];

@@ -1,27 +1,28 @@
 /** Progress and end of operations, by the state of groups and nodes. */
+
+import { finishedText, isAtWork } from '../../../messages/operations.ts';
+import { reasonText } from '../../../messages/reasons.ts';
+import { isServed } from '../../../messages/takeover.ts';
 import type { Operation } from '../../../schemas/api/api.ts';
-import { finishedText, isAtWork } from '../../../schemas/words/operations.ts';
-import { because } from '../../../schemas/words/phrases.ts';
-import { reasonText } from '../../../schemas/words/reasons.ts';
-import { isServed } from '../../../schemas/words/takeover.ts';
-import type { Effect, Outcome } from '../events.ts';
-import { instancesOn, runsEverywhere } from '../everywhere/instances.ts';
-import { progressEverywhere } from '../everywhere/progress.ts';
+import { because } from '../../../schemas/phrases.ts';
+import { instancesOn, runsEverywhere } from '../instances/instances.ts';
+import { unfitness } from '../instances/scores.ts';
+import { causeText } from '../instances/words.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { lostSince } from '../leases/liveness.ts';
-import { awaitsStandby, leavingFirst, reasonToLeave } from '../leases/release.ts';
+import { handsOff, maintenance, startBlocker } from '../leases/maintenance.ts';
 import { promisingNodes } from '../leases/voters.ts';
-import { event } from '../outcome.ts';
+import type { Effect, Outcome } from '../model/events.ts';
+import { event } from '../model/outcome.ts';
+import { iso, withDurable, withoutKeys } from '../model/records.ts';
+import type { ClusterState, GroupRecord, Pause } from '../model/state.ts';
 import { failureInForce } from '../placement/failure.ts';
 import { rank } from '../placement/ranking.ts';
-import { iso, withDurable, withoutKeys } from '../records.ts';
-import { handoverFailure } from '../roles/handover.ts';
-import { unfitness } from '../roles/scores.ts';
-import { causeText } from '../roles/words.ts';
-import type { ClusterState, GroupRecord, Pause } from '../state.ts';
+import { handoverFailure } from '../reconcile/handover.ts';
+import { awaitsStandby, leavingFirst, reasonToLeave } from '../reconcile/release.ts';
 import { groupState, objectionText, silenceOf, waitReasons } from '../status/group-state.ts';
 import { mayLiveOn } from '../status/outage.ts';
-import { handsOff, maintenance, startBlocker } from './pause.ts';
+import { progressEverywhere } from './instance-progress.ts';
 import { isUnderWay } from './restart.ts';
 
 export function endOperations(before: ClusterState, now: number): Outcome {

@@ -1,11 +1,11 @@
 /** The actions pause, resume and maintenance. */
 
-import type { CoordinatorEvent, Effect, Outcome } from '../events.ts';
-import { event, refuse, unknownGroup } from '../outcome.ts';
-import { iso, withGroup, withNode } from '../records.ts';
-import { groupsOfDatabase } from '../roles/databases.ts';
-import type { ClusterState, GroupRecord, NodeRecord, Pause } from '../state.ts';
-import { handsOff, inForce, requiredFirst } from './pause.ts';
+import { handsOff, inForce, requiredFirst } from '../leases/maintenance.ts';
+import { groupsOfDatabase } from '../model/databases.ts';
+import type { CoordinatorEvent, Effect, Outcome } from '../model/events.ts';
+import { event, refuse, unknownGroup } from '../model/outcome.ts';
+import { iso, withGroup, withNode } from '../model/records.ts';
+import type { ClusterState, GroupRecord, NodeRecord, Pause } from '../model/state.ts';
 
 type Event<T extends CoordinatorEvent['type']> = Extract<CoordinatorEvent, { type: T }>;
 

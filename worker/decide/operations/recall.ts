@@ -3,12 +3,12 @@
  * (schemas/wire/session.ts). A removal on record that is later than the proof counts.
  */
 import { MAX_NODES } from '../../../schemas/limits.ts';
-import type { CoordinatorEvent, Outcome } from '../events.ts';
 import { olderData } from '../leases/history.ts';
 import { timingOf } from '../leases/lease.ts';
-import { event, refuse } from '../outcome.ts';
-import { memberSince, newNode, withNode, withoutKeys, withVolatile } from '../records.ts';
-import type { ClusterState, NodeRecord } from '../state.ts';
+import type { CoordinatorEvent, Outcome } from '../model/events.ts';
+import { event, refuse } from '../model/outcome.ts';
+import { memberSince, newNode, withNode, withoutKeys, withVolatile } from '../model/records.ts';
+import type { ClusterState, NodeRecord } from '../model/state.ts';
 import { withBarred } from './node-actions.ts';
 
 type Proof = Omit<Extract<CoordinatorEvent, { type: 'recall' }>, 'type' | 'node'>;

@@ -5,7 +5,7 @@ import { RESTARTS } from '../../../schemas/wire/abilities.ts';
 import type { Restart } from '../../../schemas/wire/reply.ts';
 import type { GroupReport } from '../../../schemas/wire/report.ts';
 import { restart } from '../decide.ts';
-import type { CoordinatorEvent } from '../events.ts';
+import type { CoordinatorEvent } from '../model/events.ts';
 import { TestCluster } from '../testing/cluster.ts';
 
 const asked = (more: { operation?: string; resource?: string } = {}): CoordinatorEvent => ({

@@ -6,14 +6,14 @@ import { namesOffered } from '../../../schemas/spelling.ts';
 import { RESTARTS } from '../../../schemas/wire/abilities.ts';
 import type { Restart } from '../../../schemas/wire/reply.ts';
 import type { GroupReport } from '../../../schemas/wire/report.ts';
-import type { CoordinatorEvent, Outcome } from '../events.ts';
-import { runsEverywhere } from '../everywhere/instances.ts';
-import { restartEverywhere, yetToRestart } from '../everywhere/restart.ts';
+import { runsEverywhere } from '../instances/instances.ts';
 import { currentOwner } from '../leases/lease.ts';
-import { releaseOrder } from '../leases/release.ts';
-import { event, refuse } from '../outcome.ts';
-import { withGroup, withOperation } from '../records.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
+import type { CoordinatorEvent, Outcome } from '../model/events.ts';
+import { event, refuse } from '../model/outcome.ts';
+import { withGroup, withOperation } from '../model/records.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
+import { releaseOrder } from '../reconcile/release.ts';
+import { restartEverywhere, yetToRestart } from './instance-restart.ts';
 
 type Action = Extract<CoordinatorEvent, { type: 'group-restart' }>;
 

@@ -1,11 +1,11 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';
+import { finishedText, isUnattended } from '../../../messages/operations.ts';
 import { MAX_SCHEDULED, SCHEDULE_GRACE_MS, SCHEDULE_MAX_MS } from '../../../schemas/limits.ts';
-import { finishedText, isUnattended } from '../../../schemas/words/operations.ts';
+import { statusOf } from '../cluster-status.ts';
 import { nextTick } from '../decide.ts';
-import type { Schedulable } from '../events.ts';
 import { withoutPlans } from '../forecast/assume.ts';
-import { statusOf } from '../status/status.ts';
+import type { Schedulable } from '../model/events.ts';
 import { ruled, SOON_MS, settledEverywhere, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
 import { ClusterWithOperations as Cluster } from '../testing/operations.ts';
 

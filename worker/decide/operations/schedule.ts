@@ -2,21 +2,22 @@
  * `--at`: moves, drains and drills at a later time. Nobody watches them, so they are stricter than the same command typed by hand: they do nothing
  * that has become needless, take no group down for want of a node, and never begin long after their time.
  */
+
+import { isUpcoming, title } from '../../../messages/operations.ts';
 import type { Operation, Upcoming } from '../../../schemas/api/api.ts';
 import { lasting } from '../../../schemas/duration.ts';
 import { MAX_SCHEDULED, SCHEDULE_GRACE_MS, SCHEDULE_MAX_MS } from '../../../schemas/limits.ts';
-import { isUpcoming, title } from '../../../schemas/words/operations.ts';
-import type { CoordinatorEvent, Effect, Outcome, Schedulable } from '../events.ts';
 import { isVouchedFor } from '../leases/history.ts';
 import { currentOwner } from '../leases/lease.ts';
-import { refuse, withJoinedNode, withKnownGroup } from '../outcome.ts';
-import { iso, withChanged, withOperation } from '../records.ts';
-import type { ClusterState, Durable, NodeRecord } from '../state.ts';
+import { inTheWay, maintenance } from '../leases/maintenance.ts';
+import type { CoordinatorEvent, Effect, Outcome, Schedulable } from '../model/events.ts';
+import { refuse, withJoinedNode, withKnownGroup } from '../model/outcome.ts';
+import { iso, withChanged, withOperation } from '../model/records.ts';
+import type { ClusterState, Durable, NodeRecord } from '../model/state.ts';
 import { newRoundTrip, onGroupDrill } from './group-drill.ts';
 import { onHarmlessMove, refusalByDocument } from './move.ts';
 import { onStandby } from './node-actions.ts';
 import { finish } from './operations.ts';
-import { inTheWay, maintenance } from './pause.ts';
 import { strandedByDrain } from './stranded.ts';
 
 type Waiting = Operation & { readonly scheduled: NonNullable<Operation['scheduled']> };

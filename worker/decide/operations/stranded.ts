@@ -1,17 +1,17 @@
 /** Finds the groups that a move or a drain would leave without a node. An operator who types the command sees that happen; a schedule has to ask first. */
 
+import { isObjection, reasonText } from '../../../messages/reasons.ts';
+import { isServed } from '../../../messages/takeover.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
-import { isObjection, reasonText } from '../../../schemas/words/reasons.ts';
-import { isServed } from '../../../schemas/words/takeover.ts';
-import { runsEverywhere, servingNodes } from '../everywhere/instances.ts';
+import { runsEverywhere, servingNodes } from '../instances/instances.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { isSilent, lostSince } from '../leases/liveness.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { inTheWayOn } from '../placement/displacement.ts';
 import { outlookOf } from '../placement/outlook.ts';
 import { rank } from '../placement/ranking.ts';
 import { leadersOf, relationsOf } from '../placement/relations.ts';
 import { objectionsOfNode } from '../placement/rules.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
 import { objectionText, waitReasons } from '../status/group-state.ts';
 
 const nodesOf = ({ durable }: ClusterState, group: string) => durable.config?.groups[group]?.on ?? [];

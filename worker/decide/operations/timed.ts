@@ -1,9 +1,10 @@
 /** What a coordinator is to do by the clock. Data that replaces its own may lack some of that, and then people have to hear of it. */
+
+import { forgottenText } from '../../../messages/operations.ts';
 import type { Spare } from '../../../schemas/wire/spare.ts';
-import { forgottenText } from '../../../schemas/words/operations.ts';
-import type { Effect } from '../events.ts';
-import { event } from '../outcome.ts';
-import type { Durable } from '../state.ts';
+import type { Effect } from '../model/events.ts';
+import { event } from '../model/outcome.ts';
+import type { Durable } from '../model/state.ts';
 import { upcoming } from './schedule.ts';
 import { onTrial } from './trial.ts';
 

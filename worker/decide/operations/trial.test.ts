@@ -2,8 +2,8 @@ import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Config } from '../../../schemas/document/config.ts';
 import { MAX_STORED_REVISIONS } from '../../../schemas/limits.ts';
+import { statusOf } from '../cluster-status.ts';
 import { emptyState } from '../decide.ts';
-import { statusOf } from '../status/status.ts';
 import { ruled, SOON_MS, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
 import { ClusterWithOperations as Cluster } from '../testing/operations.ts';
 

@@ -2,18 +2,19 @@
  * `apply --confirm`: a document is on trial until somebody confirms it. Otherwise the last confirmed document returns, however late the coordinator
  * gets to it. The trial is an operation, stored in one transaction with its document, so a restart confirms nothing.
  */
+
+import { trialText } from '../../../messages/operations.ts';
 import type { Operation, Trial } from '../../../schemas/api/api.ts';
 import type { Config } from '../../../schemas/document/config.ts';
 import { MAX_STORED_REVISIONS } from '../../../schemas/limits.ts';
-import { trialText } from '../../../schemas/words/operations.ts';
 import { onApply } from '../documents/apply.ts';
+import { obstacleToPromotion } from '../documents/role-changes.ts';
 import { formerNames } from '../documents/successors.ts';
-import type { CoordinatorEvent, Outcome } from '../events.ts';
 import { isVouchedFor } from '../leases/history.ts';
-import { refuse } from '../outcome.ts';
-import { iso, withDurable, withGroup, withOperation } from '../records.ts';
-import { obstacleToPromotion } from '../roles/changes.ts';
-import type { ClusterState, Durable } from '../state.ts';
+import type { CoordinatorEvent, Outcome } from '../model/events.ts';
+import { refuse } from '../model/outcome.ts';
+import { iso, withDurable, withGroup, withOperation } from '../model/records.ts';
+import type { ClusterState, Durable } from '../model/state.ts';
 import { finish } from './operations.ts';
 
 type OnTrial = Operation & { readonly trial: Trial };

@@ -1,8 +1,8 @@
 /** What nodes report of groups that never had an owner: whether they have looked, and which resources run there already. */
 import type { Found, Report } from '../../../schemas/wire/report.ts';
 import { lostSince } from '../leases/liveness.ts';
-import { haveSameEntries } from '../records.ts';
-import type { ClusterState, GroupRecord, NodeLive } from '../state.ts';
+import { haveSameEntries } from '../model/records.ts';
+import type { ClusterState, GroupRecord, NodeLive } from '../model/state.ts';
 
 const NOTHING: readonly string[] = [];
 

@@ -4,12 +4,12 @@
  */
 
 import type { Reason } from '../../../schemas/api/decisions.ts';
-import { namesText } from '../../../schemas/words/phrases.ts';
+import { namesText } from '../../../schemas/phrases.ts';
 import { currentOwner, ownerNamed } from '../leases/lease.ts';
 import { ownerReports, unheardYet } from '../leases/liveness.ts';
-import { memoized } from '../memo.ts';
-import { staysAsItIs } from '../operations/pause.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
+import { staysAsItIs } from '../leases/maintenance.ts';
+import { memoized } from '../model/memo.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { alreadyRunning } from './already-running.ts';
 import { choosesBefore } from './precedence.ts';
 import { goingTo, isUpAnyway, leadersOf, type Outlook, relationsOf } from './related.ts';

@@ -3,14 +3,14 @@
  * business.
  */
 
+import { isServed } from '../../../messages/takeover.ts';
 import type { GroupConfig } from '../../../schemas/document/config.ts';
 import { holdsFor } from '../../../schemas/document/relations.ts';
 import { FAILURE_WINDOW_MS, RETRY_FORGET_MS, retryMs } from '../../../schemas/limits.ts';
 import type { Release, Report } from '../../../schemas/wire/report.ts';
-import { isServed } from '../../../schemas/words/takeover.ts';
-import type { Outcome } from '../events.ts';
-import { withGroup, withoutKeys } from '../records.ts';
-import type { ClusterState, Failure, GroupRecord } from '../state.ts';
+import type { Outcome } from '../model/events.ts';
+import { withGroup, withoutKeys } from '../model/records.ts';
+import type { ClusterState, Failure, GroupRecord } from '../model/state.ts';
 
 type GivenUp = NonNullable<Release['failure']>;
 

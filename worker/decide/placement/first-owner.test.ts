@@ -3,7 +3,7 @@ import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { FIRST_LOOK_MS } from '../../../schemas/limits.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
-import { statusOf } from '../status/status.ts';
+import { statusOf } from '../cluster-status.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
 
 const runs = (...resources: string[]): Partial<Report> => ({ found: [{ group: 'db', resources }] });

@@ -5,9 +5,9 @@
 
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import { FIRST_LOOK_MS } from '../../../schemas/limits.ts';
-import { runsEverywhere } from '../everywhere/instances.ts';
+import { runsEverywhere } from '../instances/instances.ts';
 import { lostSince } from '../leases/liveness.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { hasYetToTell } from './needs.ts';
 import { isUndecided, outlookOf } from './outlook.ts';
 import { precedenceOf } from './precedence.ts';

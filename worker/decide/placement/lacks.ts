@@ -4,11 +4,11 @@
  */
 import { EXAMINES } from '../../../schemas/wire/abilities.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
-import { acceptsAgain } from '../accepts.ts';
-import type { Effect, Outcome } from '../events.ts';
-import { event } from '../outcome.ts';
-import { withNode } from '../records.ts';
-import type { ClusterState, NodeRecord } from '../state.ts';
+import { acceptsAgain } from '../model/accepts.ts';
+import type { Effect, Outcome } from '../model/events.ts';
+import { event } from '../model/outcome.ts';
+import { withNode } from '../model/records.ts';
+import type { ClusterState, NodeRecord } from '../model/state.ts';
 
 type Lack = NonNullable<NodeRecord['lacks']>[number];
 

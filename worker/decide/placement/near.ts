@@ -1,7 +1,7 @@
 /** `near`: what speaks for a node because of the groups that run there, or are about to. It never speaks against one. */
 
 import type { Reason } from '../../../schemas/api/decisions.ts';
-import type { ClusterState } from '../state.ts';
+import type { ClusterState } from '../model/state.ts';
 import { choosesBefore } from './precedence.ts';
 import { goingTo, type Outlook, steadyNode } from './related.ts';
 

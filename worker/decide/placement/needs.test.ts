@@ -1,10 +1,10 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { reasonsText } from '../../../messages/reasons.ts';
 import { NEEDS_CALM_MS, NEEDS_FORGET_MS, NEEDS_STEADY_MS } from '../../../schemas/limits.ts';
 import { TELLS_NEEDS } from '../../../schemas/wire/abilities.ts';
-import { reasonsText } from '../../../schemas/words/reasons.ts';
+import { statusOf } from '../cluster-status.ts';
 import { nextTick } from '../decide.ts';
-import { statusOf } from '../status/status.ts';
 import { TAKEOVER_MS } from '../testing/cluster.ts';
 import { type ClusterWithAgents, reasonOf, SOON_MS, stateOf } from '../testing/cluster-with-agents.ts';
 import { Conditions, unmet } from '../testing/conditions.ts';

@@ -14,12 +14,12 @@ import {
   isServedOn,
   outsideOfQuorum,
   runsEverywhere,
-} from '../everywhere/instances.ts';
+} from '../instances/instances.ts';
+import { awaitsSuccessor } from '../instances/rolling.ts';
 import { currentOwner } from '../leases/lease.ts';
-import { computedOnce } from '../memo.ts';
-import { haveSameEntries, iso } from '../records.ts';
-import { awaitsSuccessor } from '../roles/rolling.ts';
-import type { ClusterState, GroupRecord, NodeLive, Volatile } from '../state.ts';
+import { computedOnce } from '../model/memo.ts';
+import { haveSameEntries, iso } from '../model/records.ts';
+import type { ClusterState, GroupRecord, NodeLive, Volatile } from '../model/state.ts';
 import { alreadyRunning } from './already-running.ts';
 
 export type Fitness =

@@ -5,18 +5,18 @@
  * the conditions of a grant look at the leases themselves.
  */
 
+import { isObjection } from '../../../messages/reasons.ts';
 import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
 import { FIRST_LOOK_MS } from '../../../schemas/limits.ts';
-import { isObjection } from '../../../schemas/words/reasons.ts';
-import { hasBegun, isServedOn, runsEverywhere } from '../everywhere/instances.ts';
-import { isOnItsWay } from '../everywhere/objections.ts';
+import { hasBegun, isServedOn, runsEverywhere } from '../instances/instances.ts';
 import { currentOwner } from '../leases/lease.ts';
+import { handsOff, inForce, maintenance, startBlocker } from '../leases/maintenance.ts';
 import { coveredElsewhere } from '../leases/things.ts';
-import { memoized } from '../memo.ts';
-import { handsOff, inForce, maintenance, startBlocker } from '../operations/pause.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
+import { memoized } from '../model/memo.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { alreadyRunning } from './already-running.ts';
 import { apartOn, canGiveWay, claimantOf, missingFor } from './displacement.ts';
+import { isOnItsWay } from './instance-rules.ts';
 import { precedenceOf } from './precedence.ts';
 import { areBesideEachOther, goingTo, holderOf, leadersOf, type Outlook, relationsOf, steadyNode } from './related.ts';
 import { objectionsOfNode } from './rules.ts';

@@ -4,8 +4,8 @@
  */
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
 import { waitedFor } from '../../../schemas/document/relations.ts';
-import { computedOnce } from '../memo.ts';
-import type { ClusterState } from '../state.ts';
+import { computedOnce } from '../model/memo.ts';
+import type { ClusterState } from '../model/state.ts';
 
 interface Precedence {
   /** The groups whose next node matters to a rule, each behind all that choose before it. Most clusters have none. */

@@ -3,12 +3,12 @@
  */
 
 import type { Candidate } from '../../../schemas/api/decisions.ts';
-import { reasonToRunUnleased } from '../everywhere/beginning.ts';
-import { canRunEverywhere } from '../everywhere/instances.ts';
+import { reasonToRunUnleased } from '../instances/beginning.ts';
+import { canRunEverywhere } from '../instances/instances.ts';
 import { liveNode } from '../leases/liveness.ts';
+import { staysAsItIs } from '../leases/maintenance.ts';
 import { coveredElsewhere } from '../leases/things.ts';
-import { staysAsItIs } from '../operations/pause.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { wayGiven, wayText } from './needs.ts';
 import { outlookOf } from './outlook.ts';
 import { notReady } from './relations.ts';

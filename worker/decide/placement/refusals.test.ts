@@ -1,12 +1,12 @@
 /** What a node refuses to run: told once, and again only when it is news. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { reasonText } from '../../../messages/reasons.ts';
+import { ANY_START } from '../../../messages/refusals.ts';
 import { REFUSAL_FORGET_MS } from '../../../schemas/limits.ts';
 import { declare } from '../../../schemas/resources/index.ts';
 import { EXAMINES, KNOWS_PATIENCE, ROUTES, RUNS_SCRIPTS } from '../../../schemas/wire/abilities.ts';
-import { reasonText } from '../../../schemas/words/reasons.ts';
-import { ANY_START } from '../../../schemas/words/refusals.ts';
-import { statusOf } from '../status/status.ts';
+import { statusOf } from '../cluster-status.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
 
 describe('refusals of a node', () => {

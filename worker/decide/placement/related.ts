@@ -1,16 +1,16 @@
 /** Which groups have rules with each other, and how each stands by itself: what is known before it is worked out where they are going (outlook.ts). */
 
+import { isServed } from '../../../messages/takeover.ts';
 import type { Config, Order } from '../../../schemas/document/config.ts';
 import { waitedFor } from '../../../schemas/document/relations.ts';
-import { isServed } from '../../../schemas/words/takeover.ts';
-import { runsEverywhere, servingNodes } from '../everywhere/instances.ts';
+import { runsEverywhere, servingNodes } from '../instances/instances.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { isGone, ownerReports, unheardYet } from '../leases/liveness.ts';
+import { staysAsItIs } from '../leases/maintenance.ts';
 import { isIncomplete } from '../leases/things.ts';
 import { promisingNodes } from '../leases/voters.ts';
-import { computedOnce, memoized } from '../memo.ts';
-import { staysAsItIs } from '../operations/pause.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
+import { computedOnce, memoized } from '../model/memo.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { wayGiven } from './needs.ts';
 
 /** The groups that depend on a group, and those that may not run beside it. */

@@ -1,11 +1,11 @@
 /** How groups depend on each other (`after`, `with`, `apart`): what a group waits for before it may start on any node. */
 
-import { runsEverywhere } from '../everywhere/instances.ts';
+import { runsEverywhere } from '../instances/instances.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { ownerReports } from '../leases/liveness.ts';
-import { memoized } from '../memo.ts';
-import { staysAsItIs } from '../operations/pause.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
+import { staysAsItIs } from '../leases/maintenance.ts';
+import { memoized } from '../model/memo.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { alreadyRunning } from './already-running.ts';
 import { outlookOf } from './outlook.ts';
 import { goingTo, isLeavingAnyway, isUpAnyway, leadersOf, relationsOf } from './related.ts';

@@ -1,6 +1,6 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { reasonsText } from '../../../schemas/words/reasons.ts';
+import { reasonsText } from '../../../messages/reasons.ts';
 import { strandedByDrain } from '../operations/stranded.ts';
 import { TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { ClusterWithAgents, reasonOf, ruled, SOON_MS, settled, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';

@@ -1,8 +1,8 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { reasonsText } from '../../../schemas/words/reasons.ts';
-import { successor } from '../../../schemas/words/takeover.ts';
-import { statusOf } from '../status/status.ts';
+import { reasonsText } from '../../../messages/reasons.ts';
+import { successor } from '../../../messages/takeover.ts';
+import { statusOf } from '../cluster-status.ts';
 import { TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { ruled, SOON_MS, settled, settledEverywhere, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
 import { rank } from './ranking.ts';

@@ -1,8 +1,8 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Order } from '../../../schemas/document/config.ts';
-import { servingNodes } from '../everywhere/instances.ts';
-import { orderFor } from '../everywhere/orders.ts';
+import { servingNodes } from '../instances/instances.ts';
+import { orderFor } from '../reconcile/instance-orders.ts';
 import {
   ClusterWithAgents,
   reasonOf,

@@ -1,6 +1,6 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { whyOf } from '../status/status.ts';
+import { whyOf } from '../cluster-status.ts';
 import { reasonOf, ruled, SOON_MS, settled, stateOf, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
 
 describe('with', () => {

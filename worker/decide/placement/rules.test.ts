@@ -1,8 +1,8 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { reasonText } from '../../../messages/reasons.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
-import { reasonText } from '../../../schemas/words/reasons.ts';
-import { statusOf } from '../status/status.ts';
+import { statusOf } from '../cluster-status.ts';
 import { config, TAKEOVER_MS } from '../testing/cluster.ts';
 import {
   ClusterWithAgents,

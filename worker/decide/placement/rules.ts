@@ -3,24 +3,24 @@
  * wait for on whatever node is in `relations.ts`, when it leaves its node in `../leases/release.ts`.
  */
 
+import { FENCE } from '../../../messages/refusals.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { GroupConfig } from '../../../schemas/document/config.ts';
 import { MAX_NODES } from '../../../schemas/limits.ts';
 import type { ResourceDeclaration } from '../../../schemas/resources/index.ts';
 import { knowsType, RESETS_ALWAYS, ROUTES } from '../../../schemas/wire/abilities.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
-import { FENCE } from '../../../schemas/words/refusals.ts';
+import { inFavourByScore, objectionsByScore } from '../instances/scores.ts';
 import { objectionByAbstention } from '../leases/abstentions.ts';
+import { inFavourByCopy, objectionsByCopy } from '../leases/copies.ts';
 import { currentOwner, ownerNamed } from '../leases/lease.ts';
 import { lostSince, unheardYet } from '../leases/liveness.ts';
+import { maintenance } from '../leases/maintenance.ts';
 import { objectionByDisk } from '../leases/same-disk.ts';
 import { runningElsewhere } from '../leases/things.ts';
-import { maintenance } from '../operations/pause.ts';
-import { iso } from '../records.ts';
-import { inFavourByScore, objectionsByScore } from '../roles/scores.ts';
-import type { ClusterState, GroupRecord, NodeRecord } from '../state.ts';
+import { iso } from '../model/records.ts';
+import type { ClusterState, GroupRecord, NodeRecord } from '../model/state.ts';
 import { alreadyRunning } from './already-running.ts';
-import { inFavourByCopy, objectionsByCopy } from './copies.ts';
 import { inFavourByWay, inTheWayOn, objectionsByApart } from './displacement.ts';
 import { failureInForce } from './failure.ts';
 import { inFavourByNear, mostByNear } from './near.ts';

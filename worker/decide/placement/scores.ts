@@ -1,11 +1,11 @@
 /** The ranking itself, for an outlook that is given. ranking.ts has it for the outlook in force. */
 
+import { reasonText } from '../../../messages/reasons.ts';
 import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
-import { reasonText } from '../../../schemas/words/reasons.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { liveNode, lostSince } from '../leases/liveness.ts';
 import { objectionByVoters } from '../leases/voters.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { alreadyRunning } from './already-running.ts';
 import { lacksOf } from './lacks.ts';
 import { gaveWay, isByNeeds } from './needs.ts';

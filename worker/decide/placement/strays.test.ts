@@ -1,6 +1,6 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { statusOf, whyOf } from '../status/status.ts';
+import { statusOf, whyOf } from '../cluster-status.ts';
 import { TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 
 const left = { leftovers: [{ group: 'db', resource: 'pool', reason: 'its stop has not ended yet' }] };

@@ -3,18 +3,18 @@
  * node keeps nothing from others.
  */
 
+import { reasonText } from '../../../messages/reasons.ts';
+import { isServed } from '../../../messages/takeover.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Leftover, Report } from '../../../schemas/wire/report.ts';
-import { reasonText } from '../../../schemas/words/reasons.ts';
-import { isServed } from '../../../schemas/words/takeover.ts';
-import type { Effect, Outcome } from '../events.ts';
-import { nodesWith, runsEverywhere } from '../everywhere/instances.ts';
+import { nodesWith, runsEverywhere } from '../instances/instances.ts';
 import { ownerNamed } from '../leases/lease.ts';
 import { isGone, liveNode, lostSince } from '../leases/liveness.ts';
-import { computedOnce } from '../memo.ts';
-import { event } from '../outcome.ts';
-import { withLive } from '../records.ts';
-import type { ClusterState, GroupRecord, NodeLive } from '../state.ts';
+import type { Effect, Outcome } from '../model/events.ts';
+import { computedOnce } from '../model/memo.ts';
+import { event } from '../model/outcome.ts';
+import { withLive } from '../model/records.ts';
+import type { ClusterState, GroupRecord, NodeLive } from '../model/state.ts';
 
 type Waits = Extract<Reason, { rule: 'refuses' }> & { readonly holder: string };
 

@@ -1,12 +1,12 @@
 /** `givesWay`: when a group leaves its node for another, and what that one waits for meanwhile. The ranking of both is in displacement.ts. */
 
 import { FIRST_LOOK_MS } from '../../../schemas/limits.ts';
-import type { Effect } from '../events.ts';
 import { oldDataBlocker } from '../leases/history.ts';
 import { currentOwner, ownerNamed } from '../leases/lease.ts';
 import { ownerReports } from '../leases/liveness.ts';
-import { memoized } from '../memo.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
+import type { Effect } from '../model/events.ts';
+import { memoized } from '../model/memo.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { canGiveWay, claimantOf, inTheWayOn, missingFor } from './displacement.ts';
 import { othersYetToChoose, yetToLook } from './first-owner.ts';
 import { isUndecided, outlookOf } from './outlook.ts';

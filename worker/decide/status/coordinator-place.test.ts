@@ -1,9 +1,9 @@
 import { deepEqual, equal } from 'node:assert/strict';
 import { test } from 'node:test';
-import { hasNoTakeover, successor } from '../../../schemas/words/takeover.ts';
+import { hasNoTakeover, successor } from '../../../messages/takeover.ts';
+import { statusOf } from '../cluster-status.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
 import { coordinatorPlace, withPlace } from './coordinator-place.ts';
-import { statusOf } from './status.ts';
 
 const wanted = config({ db: ['alice', 'bob'] });
 const [address = ''] = (wanted.groups.db?.resources ?? []).flatMap((one) =>

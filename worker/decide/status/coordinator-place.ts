@@ -2,7 +2,7 @@
 import type { Status } from '../../../schemas/api/api.ts';
 import type { CoordinatorPlace } from '../../../schemas/api/warnings.ts';
 import type { Config } from '../../../schemas/document/config.ts';
-import type { ClusterState } from '../state.ts';
+import type { ClusterState } from '../model/state.ts';
 
 /**
  * @param machine that of the coordinator; undefined: it has none.

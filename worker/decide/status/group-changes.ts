@@ -1,11 +1,11 @@
 /** Stores the state of each group when it changes, and writes an event. */
 import type { GroupState } from '../../../schemas/api/api.ts';
-import type { Effect, NewEvent, Outcome } from '../events.ts';
 import { currentOwner } from '../leases/lease.ts';
-import { event } from '../outcome.ts';
+import type { Effect, NewEvent, Outcome } from '../model/events.ts';
+import { event } from '../model/outcome.ts';
+import { iso, withGroup } from '../model/records.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { chosen, rank } from '../placement/ranking.ts';
-import { iso, withGroup } from '../records.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
 import { groupState } from './group-state.ts';
 import { downWhileLeftAlone, lastServed } from './served.ts';
 

@@ -1,34 +1,34 @@
 /** The state of each group as `status` and `why` show it, with the reason; and what a group waits for. */
 
+import { unwellText } from '../../../messages/checks.ts';
+import { reasonText } from '../../../messages/reasons.ts';
+import { isServed } from '../../../messages/takeover.ts';
 import type { GroupState } from '../../../schemas/api/api.ts';
 import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
 import { MAX_LEASE_MS, NEEDS_STEADY_MS } from '../../../schemas/limits.ts';
+import { because, namesText, stateText } from '../../../schemas/phrases.ts';
 import { RELEASES_ON_REQUEST } from '../../../schemas/wire/abilities.ts';
-import { unwellText } from '../../../schemas/words/checks.ts';
-import { because, namesText, stateText } from '../../../schemas/words/phrases.ts';
-import { reasonText } from '../../../schemas/words/reasons.ts';
-import { isServed } from '../../../schemas/words/takeover.ts';
-import { everywhereState } from '../everywhere/state.ts';
 import { missingSinceRestore, oldDataBlocker } from '../leases/history.ts';
 import { currentOwner, freeAtOnce, remainingMs, timingOf } from '../leases/lease.ts';
 import { isGone, liveNode, lostSince, ownerReports, unheardYet } from '../leases/liveness.ts';
+import { frozenUntil, haltedReason, handsOff, startBlocker } from '../leases/maintenance.ts';
 import { isAbandoned } from '../leases/paused.ts';
-import { awaitedGroups } from '../leases/prerequisites.ts';
-import { awaitsStandby, leavingFirst, reasonToLeave } from '../leases/release.ts';
 import { type CoveredThing, coveredElsewhere, isIncomplete, withheld } from '../leases/things.ts';
 import { promisingNodes } from '../leases/voters.ts';
-import { memoized } from '../memo.ts';
-import { frozenUntil, haltedReason, handsOff, startBlocker } from '../operations/pause.ts';
+import { memoized } from '../model/memo.ts';
+import { iso } from '../model/records.ts';
+import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
 import { isUnderWay } from '../operations/restart.ts';
 import { firstOwnerBlocker } from '../placement/first-owner.ts';
-import { replacement } from '../placement/giving-way.ts';
 import { fitness, unmetText, wayGiven } from '../placement/needs.ts';
+import { awaitedGroups } from '../placement/prerequisites.ts';
 import { rank } from '../placement/ranking.ts';
 import { notReady } from '../placement/relations.ts';
 import { objectionByStray } from '../placement/strays.ts';
-import { iso } from '../records.ts';
-import { handoverProblem } from '../roles/handover.ts';
-import type { ClusterState, GroupRecord, Lease } from '../state.ts';
+import { replacement } from '../reconcile/giving-way.ts';
+import { handoverProblem } from '../reconcile/handover.ts';
+import { awaitsStandby, leavingFirst, reasonToLeave } from '../reconcile/release.ts';
+import { everywhereState } from './instances.ts';
 import { mayLiveOn } from './outage.ts';
 import { needsPerson, withReplicationState } from './roles.ts';
 

@@ -1,11 +1,11 @@
 import { deepEqual, doesNotMatch, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
+import { ANY_START } from '../../../messages/refusals.ts';
 import type { Outage } from '../../../schemas/api/api.ts';
 import { LEASE_PROFILES, VOTER_LOST_MS } from '../../../schemas/limits.ts';
-import { ANY_START } from '../../../schemas/words/refusals.ts';
+import { statusOf, whyOf } from '../cluster-status.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
 import { ruled } from '../testing/cluster-with-agents.ts';
-import { statusOf, whyOf } from './status.ts';
 
 const { leaseMs, takeoverMs } = LEASE_PROFILES.default;
 const endpoint = { addresses: ['198.51.100.1'], port: 7480, key: 'A'.repeat(43) };

@@ -8,11 +8,11 @@ import { noticesOutageMs } from '../../../schemas/limits.ts';
 import { abstainingNodes } from '../leases/abstentions.ts';
 import { currentOwner, isSuperseded, timingOf } from '../leases/lease.ts';
 import { isGone, isSilent, isSucceeded, liveNode, lostSince, ownerReports } from '../leases/liveness.ts';
+import { frozenUntil } from '../leases/maintenance.ts';
 import { voterTimeoutMs, windowsOfGroups } from '../leases/outage-windows.ts';
 import { isAbandoned } from '../leases/paused.ts';
 import { eligibleVoters, hasCurrentPeers, promisingNodes } from '../leases/voters.ts';
-import { frozenUntil } from '../operations/pause.ts';
-import type { ClusterState, GroupRecord, Lease } from '../state.ts';
+import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
 
 /** The node that has the lease, or runs the group on by promises without reaching the coordinator. */
 export function ownerOf(state: ClusterState, group: GroupRecord, now: number): string | undefined {

@@ -3,8 +3,8 @@ import { deepEqual, equal } from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseDocument } from '../../../schemas/document/document.ts';
 import { LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { statusOf } from '../cluster-status.ts';
 import { TestCluster } from '../testing/cluster.ts';
-import { statusOf } from './status.ts';
 
 const read = parseDocument(`cluster: shop
 nodes: [alice, bob]

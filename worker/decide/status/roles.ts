@@ -1,18 +1,19 @@
 /** The role, the promotion score and the replication state of each instance of a promotable agent, and what they mean for the state of its two groups. */
+
+import { isServed } from '../../../messages/takeover.ts';
 import type { GroupState } from '../../../schemas/api/api.ts';
 import type { Candidate } from '../../../schemas/api/decisions.ts';
 import type { EverywhereShown, ReplicationShown } from '../../../schemas/api/status.ts';
-import { namesText } from '../../../schemas/words/phrases.ts';
-import { isServed } from '../../../schemas/words/takeover.ts';
-import { attributeOf, type Database, databasesOf, isDatabase, isMultiPrimary, primaryOf } from '../roles/databases.ts';
-import { objectionToPromotion } from '../roles/eligibility.ts';
-import { canDetach, instanceNodes, isReporting, isRunning } from '../roles/presence.ts';
-import { quorumOf } from '../roles/quorum.ts';
-import { scoreOn } from '../roles/scores.ts';
-import { healthOf, probedOn } from '../roles/standbys.ts';
-import type { Member, Standing } from '../roles/state.ts';
-import { acceptRiskCommand, needsDecision } from '../roles/words.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
+import { namesText } from '../../../schemas/phrases.ts';
+import { objectionToPromotion } from '../instances/eligibility.ts';
+import { quorumOf } from '../instances/quorum.ts';
+import { scoreOn } from '../instances/scores.ts';
+import { healthOf, probedOn } from '../instances/standbys.ts';
+import { acceptRiskCommand, needsDecision } from '../instances/words.ts';
+import { canDetach, instanceNodes, isReporting, isRunning } from '../leases/role-presence.ts';
+import { attributeOf, type Database, databasesOf, isDatabase, isMultiPrimary, primaryOf } from '../model/databases.ts';
+import type { Member, Standing } from '../model/role-state.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
 
 interface Shown {
   readonly state: GroupState;

@@ -1,9 +1,9 @@
 import { deepEqual, equal } from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { serviceOf } from '../../../messages/takeover.ts';
 import { RESTS_PAUSED } from '../../../schemas/wire/abilities.ts';
-import { serviceOf } from '../../../schemas/words/takeover.ts';
+import { statusOf } from '../cluster-status.ts';
 import { ClusterWithAgents, ruled, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
-import { statusOf } from './status.ts';
 
 /** alice runs db, and has heard of its pause if there is one. */
 function onAlice(options: { paused?: boolean } = {}): ClusterWithAgents {

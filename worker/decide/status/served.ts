@@ -1,14 +1,15 @@
 /** Whether clients are served, where the state of the group does not say it: while its owner is silent, and in a pause. */
+
+import { isServed } from '../../../messages/takeover.ts';
 import type { GroupState, Status } from '../../../schemas/api/api.ts';
 import type { AgentEvent } from '../../../schemas/events.ts';
 import { isNeeded } from '../../../schemas/resources/index.ts';
-import { isServed } from '../../../schemas/words/takeover.ts';
 import { lastHeldAt } from '../leases/lease.ts';
 import { isSilent, liveNode, lostSince, ownerReports } from '../leases/liveness.ts';
+import { frozenUntil } from '../leases/maintenance.ts';
 import { whenCutOff } from '../leases/paused.ts';
-import { frozenUntil } from '../operations/pause.ts';
-import { iso, withGroup } from '../records.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
+import { iso, withGroup } from '../model/records.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { ownerOf } from './outage.ts';
 
 type Doubts = Pick<Status['groups'][string], 'unheardMs' | 'down'>;

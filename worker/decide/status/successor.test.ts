@@ -1,9 +1,9 @@
 import { deepEqual, equal } from 'node:assert/strict';
 import { test } from 'node:test';
-import { ruledOut, successor } from '../../../schemas/words/takeover.ts';
+import { ruledOut, successor } from '../../../messages/takeover.ts';
+import { statusOf } from '../cluster-status.ts';
 import { ruled, settled, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
 import { ClusterWithDatabase, databaseDocument } from '../testing/database.ts';
-import { statusOf } from './status.ts';
 
 const after = (group: string) => ({ after: [group] });
 

@@ -1,16 +1,16 @@
 /** The successor of a group whose placement depends on other groups: those on the same owner move as well when that is lost. */
 
+import { isObjection } from '../../../messages/reasons.ts';
 import type { Candidate } from '../../../schemas/api/decisions.ts';
-import { isObjection } from '../../../schemas/words/reasons.ts';
-import { runsEverywhere } from '../everywhere/instances.ts';
+import { runsEverywhere } from '../instances/instances.ts';
 import { currentOwner } from '../leases/lease.ts';
-import { memoized } from '../memo.ts';
-import { staysAsItIs } from '../operations/pause.ts';
+import { staysAsItIs } from '../leases/maintenance.ts';
+import { memoized } from '../model/memo.ts';
+import { withVolatile } from '../model/records.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { precedenceOf } from '../placement/precedence.ts';
 import { chosen, rank } from '../placement/ranking.ts';
 import { holderOf, isUpAnyway, leadersOf, relationsOf } from '../placement/related.ts';
-import { withVolatile } from '../records.ts';
-import type { ClusterState, GroupRecord } from '../state.ts';
 
 /** The state once the node is lost and the promises to it have expired. */
 const withLostNode = memoized((state, lost): ClusterState => {

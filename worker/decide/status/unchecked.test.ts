@@ -3,10 +3,10 @@ import { test } from 'node:test';
 import { CHECK_PACE } from '../../../schemas/limits.ts';
 import { declare } from '../../../schemas/resources/index.ts';
 import { CHECKS } from '../../../schemas/wire/abilities.ts';
+import { statusOf } from '../cluster-status.ts';
 import { planChange } from '../documents/plan.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
 import { ruled } from '../testing/cluster-with-agents.ts';
-import { statusOf } from './status.ts';
 
 test('an agent that makes no checks is told of in plan and status, and only where there are checks', () => {
   const { db } = config({ db: ['alice', 'bob', 'carol'] }).groups;

@@ -1,7 +1,7 @@
 /** Nodes whose agents cannot look at checks: they are told the resources without them, and run them all the same. */
 import type { Config } from '../../../schemas/document/config.ts';
 import { CHECKS } from '../../../schemas/wire/abilities.ts';
-import type { ClusterState } from '../state.ts';
+import type { ClusterState } from '../model/state.ts';
 
 /** Those of the document whose groups have checks. */
 export function uncheckedNodes({ durable }: ClusterState, config: Config | null): string[] {

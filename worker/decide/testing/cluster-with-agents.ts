@@ -3,7 +3,7 @@ import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
 import { PASSES_THINGS, RESTARTS, RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
 import type { Observation, Reply } from '../../../schemas/wire/reply.ts';
 import type { GroupReport, Release, Report } from '../../../schemas/wire/report.ts';
-import { statusOf } from '../status/status.ts';
+import { statusOf } from '../cluster-status.ts';
 import { config, TAKEOVER_MS, TestCluster } from './cluster.ts';
 import { Instances } from './instances.ts';
 

@@ -5,9 +5,9 @@ import { declare } from '../../../schemas/resources/index.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { Claim, Report } from '../../../schemas/wire/report.ts';
 import { decide, emptyState, restart } from '../decide.ts';
-import type { CoordinatorEvent, Effect, NewDecision, NewEvent, Outcome } from '../events.ts';
+import type { CoordinatorEvent, Effect, NewDecision, NewEvent, Outcome } from '../model/events.ts';
+import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
 import { buildReply } from '../reply.ts';
-import type { ClusterState, GroupRecord, Lease } from '../state.ts';
 
 /** Each group has an address of its own, by which it is recognised under another name. */
 const addressOf = (group: string) =>

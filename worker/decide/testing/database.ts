@@ -12,7 +12,7 @@ import type { Demotion, Persistence, ReplicationReport, Sample } from '../../../
 import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import type { Role, RoleReport, RoleView } from '../../../schemas/wire/roles.ts';
-import { statusOf } from '../status/status.ts';
+import { statusOf } from '../cluster-status.ts';
 import { ruled } from './cluster-with-agents.ts';
 import { ClusterWithOperations } from './operations.ts';
 

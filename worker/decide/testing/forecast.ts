@@ -4,7 +4,7 @@ import { type Simulation, simulationSchema } from '../../../schemas/api/api.ts';
 import type { Config } from '../../../schemas/document/config.ts';
 import type { ResourceReport } from '../../../schemas/wire/report.ts';
 import { beginForecast, type WhatIf } from '../forecast/index.ts';
-import type { ClusterState } from '../state.ts';
+import type { ClusterState } from '../model/state.ts';
 import { TestCluster } from './cluster.ts';
 
 /** Nothing happens. */

@@ -1,6 +1,6 @@
 /** For tests of operations that last: a cluster with agents that remembers how each operation ended. */
 import type { Operation } from '../../../schemas/api/api.ts';
-import type { CoordinatorEvent, Outcome } from '../events.ts';
+import type { CoordinatorEvent, Outcome } from '../model/events.ts';
 import { ClusterWithAgents, ruled, SOON_MS } from './cluster-with-agents.ts';
 
 const ENDED = new WeakMap<object, Map<string, Operation>>();

@@ -5,7 +5,7 @@ import { declare } from '../../../schemas/resources/index.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { GroupReport } from '../../../schemas/wire/report.ts';
 import { revisionFor } from '../leases/things.ts';
-import type { GroupRecord } from '../state.ts';
+import type { GroupRecord } from '../model/state.ts';
 import { config, TAKEOVER_MS, TestCluster } from './cluster.ts';
 
 const unit = (name: string) => declare({ type: 'service', unit: `${name}.service` });

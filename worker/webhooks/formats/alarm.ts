@@ -1,6 +1,7 @@
 /** What an alarm is about, and which events end it: for receivers that keep alarms open. */
+
+import { isUnattended } from '../../../messages/operations.ts';
 import type { Notice } from '../../../schemas/api/webhook.ts';
-import { isUnattended } from '../../../schemas/words/operations.ts';
 
 /** Events that end the alarm about the same group, node or copy. */
 const ENDING: readonly string[] = [

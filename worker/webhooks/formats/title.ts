@@ -1,8 +1,9 @@
 /** A few words about a notice, as the title of a message on a phone. */
+
+import { finishedTitle } from '../../../messages/operations.ts';
 import type { Notice } from '../../../schemas/api/webhook.ts';
 import { lasting } from '../../../schemas/duration.ts';
-import { finishedTitle } from '../../../schemas/words/operations.ts';
-import { someOf } from '../../../schemas/words/phrases.ts';
+import { someOf } from '../../../schemas/phrases.ts';
 
 type Phrase = (notice: Notice & { readonly what: string; readonly is: string; readonly where: string }) => string;
 

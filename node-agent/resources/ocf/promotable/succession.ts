@@ -2,8 +2,9 @@
  * When an instance may start. A primary that has crashed waits, however long, until no standby follows it any more: Redis comes back with old data or
  * none, and as a primary for a moment, and its replicas would drop theirs.
  */
+
+import { namesText } from '../../../../schemas/phrases.ts';
 import { allowsPromotion, type RoleView, scoreName } from '../../../../schemas/wire/roles.ts';
-import { namesText } from '../../../../schemas/words/phrases.ts';
 import { anySignal, type Clock } from '../../../system/index.ts';
 import type { Outcome } from '../../resource.ts';
 import type { Agent } from './agent.ts';

@@ -1,6 +1,6 @@
 /**
  * Backup, restore and deletion of a cluster with real agents: clients notice no restore, and the group fails over afterwards.
- * Covers: worker/cluster/lifecycle worker/cluster/copy worker/decide/leases/backup worker/decide/operations/deletion worker/routes/backups node-agent/cli/backup node-agent/cli/commands/cluster-backup node-agent/cli/commands/cluster-delete
+ * Covers: worker/cluster/lifecycle worker/cluster/copy worker/decide/operations/backup worker/decide/operations/deletion worker/routes/backups cli/backup cli/commands/cluster-backup cli/commands/cluster-delete
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { join } from 'node:path';

@@ -1,6 +1,6 @@
 /**
  * What a coordinator's clock that jumps, and a change of the lease's timing, do to leases: nothing is ever granted early.
- * Covers: worker/cluster/clock worker/decide/leases/clock
+ * Covers: worker/cluster/clock worker/decide/reconcile/clock
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { LEASE_PROFILES, type LeaseProfile } from '../../../../schemas/limits.ts';

@@ -1,7 +1,7 @@
 /**
  * The owner dies while the coordinator is away and the others keep out: the group waits, everybody says for what, and its boot or one word of an
  * operator brings it back (A3, A5).
- * Covers: node-agent/leases/keeper/abstentions worker/decide/leases/abstentions worker/decide/status node-agent/agent/local-status schemas/words
+ * Covers: node-agent/leases/keeper/abstentions worker/decide/leases/abstentions worker/decide/status node-agent/agent/local-status messages
  */
 import { equal, match, ok } from 'node:assert/strict';
 import { type Cluster, type Host, monotonicMs, until } from '../../index.ts';

@@ -1,7 +1,7 @@
 /**
  * The two windows around an outage of the coordinator: voters abstain only after `outage.abstainAfter` (A1), and a lost voter is dropped only after its
  * timeout (C3).
- * Covers: node-agent/leases/keeper/abstentions worker/decide/leases/outage-windows worker/decide/leases/voters schemas/words/outage
+ * Covers: node-agent/leases/keeper/abstentions worker/decide/leases/outage-windows worker/decide/leases/voters messages/outage
  */
 import { deepEqual, match } from 'node:assert/strict';
 import { ABSTAIN_AFTER_MS, VOTER_LOST_MS } from '../../../../schemas/limits.ts';

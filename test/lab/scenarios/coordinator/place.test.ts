@@ -1,6 +1,6 @@
 /**
  * A coordinator on the machine of a node: the cluster does not fail over when that dies, and everybody who looks is told.
- * Covers: worker/decide/status/coordinator-place schemas/words/warnings node-agent/cli/machine/serve node-agent/cli/commands/join
+ * Covers: worker/decide/status/coordinator-place messages/warnings cli/machine/serve cli/commands/join
  */
 import { deepEqual, doesNotMatch, match } from 'node:assert/strict';
 import { test } from 'node:test';

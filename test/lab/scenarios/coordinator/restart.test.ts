@@ -1,6 +1,6 @@
 /**
  * What becomes of a running cluster when its coordinator dies, restarts or stays away, and which coordinators do not start at all.
- * Covers: worker/cluster/storage worker/cluster/migrations node-agent/cli/machine/serve node-agent/link/transport
+ * Covers: worker/cluster/storage worker/cluster/migrations cli/machine/serve node-agent/link/transport
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { LEASE_PROFILES } from '../../../../schemas/limits.ts';

@@ -1,6 +1,6 @@
 /**
  * A second coordinator stands by on another machine. The first one is lost for good, and one command puts the second in its place.
- * Covers: node-agent/cli/machine/standby worker/cluster/copy worker/routes/copy
+ * Covers: cli/machine/standby worker/cluster/copy worker/routes/copy
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { join } from 'node:path';

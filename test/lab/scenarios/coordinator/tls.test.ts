@@ -1,6 +1,6 @@
 /**
  * The coordinator behind a TLS proxy, set up as docs/coordinator.md says.
- * Covers: docs/coordinator.md node-agent/cli/commands/join schemas/wire/session node-agent/link/transport
+ * Covers: docs/coordinator.md cli/commands/join schemas/wire/session node-agent/link/transport
  */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { Client, type Cluster, documentOf, monotonicMs, resources, VIP } from '../../index.ts';

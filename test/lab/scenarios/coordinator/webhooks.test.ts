@@ -1,6 +1,6 @@
 /**
  * Webhooks from the coordinator as it is installed, to a receiver beside it.
- * Covers: worker/webhooks worker/cluster/follower worker/cluster/incident node-agent/cli/commands/webhook node-agent/cli/commands/incident
+ * Covers: worker/webhooks worker/cluster/follower worker/cluster/incident cli/commands/webhook cli/commands/incident
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { join } from 'node:path';

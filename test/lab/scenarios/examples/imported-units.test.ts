@@ -1,10 +1,10 @@
 /**
  * What an import of keepalived and Heartbeat generates runs under systemd, after the steps of its report.
- * Covers: node-agent/import/keepalived node-agent/import/heartbeat node-agent/import/commands.ts node-agent/import/output/steps.ts
+ * Covers: importer/keepalived importer/heartbeat importer/commands.ts importer/output/steps.ts
  */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
-import { filesOf, importFiles } from '../../../../node-agent/import/index.ts';
+import { filesOf, importFiles } from '../../../../importer/index.ts';
 import { labUnavailable } from '../../hosts/available.ts';
 import { packagesUnavailable } from '../../hosts/packages.ts';
 import { systemdPackages } from '../../hosts/systemd.ts';

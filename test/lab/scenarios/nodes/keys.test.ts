@@ -1,6 +1,6 @@
 /**
  * What makes nodes and coordinator sure of each other, on whole machines: a machine in between that lies, and keys that are changed.
- * Covers: schemas/wire/session worker/cluster/cluster-keys worker/cluster/sessions node-agent/link/rekey node-agent/link/signed-http node-agent/cli/commands/rekey
+ * Covers: schemas/wire/session worker/cluster/cluster-keys worker/cluster/sessions node-agent/link/rekey node-agent/link/signed-http cli/commands/rekey
  */
 import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict';
 import { type Cluster, type Host, until } from '../../index.ts';

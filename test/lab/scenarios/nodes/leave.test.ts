@@ -1,6 +1,6 @@
 /**
  * One node leaves with its group running, and the other stays a member.
- * Covers: node-agent/agent/leave.ts node-agent/agent/abandonment.ts node-agent/cli/commands/leave.ts node-agent/link/report-once.ts
+ * Covers: node-agent/agent/leave.ts node-agent/agent/abandonment.ts cli/commands/leave.ts node-agent/link/report-once.ts
  */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { type Cluster, type Host, until } from '../../index.ts';

@@ -1,6 +1,6 @@
 /**
  * Who may be a node: tokens that do not fit, joins repeated, nodes added before and after they are named, nodes removed.
- * Covers: worker/cluster/enrolment worker/cluster/tokens node-agent/cli/commands/join node-agent/cli/commands/node node-agent/link/identity node-agent/link/membership
+ * Covers: worker/cluster/enrolment worker/cluster/tokens cli/commands/join cli/commands/node node-agent/link/identity node-agent/link/membership
  */
 import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';

@@ -4,8 +4,8 @@
  */
 import { equal, match } from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { reasonsText } from '../../../../messages/reasons.ts';
 import { NEEDS_STEADY_MS } from '../../../../schemas/limits.ts';
-import { reasonsText } from '../../../../schemas/words/reasons.ts';
 import { packagesUnavailable } from '../../hosts/packages.ts';
 import { systemdPackages } from '../../hosts/systemd.ts';
 import { type Answer, Client, Cluster, labUnavailable, monotonicMs, until, VIP } from '../../index.ts';

@@ -1,6 +1,6 @@
 /**
  * Hosts that are shut down, with systemd as PID 1: groups that come after each other leave in order before the host is gone.
- * Covers: node-agent/agent/shutdown worker/decide/leases/release
+ * Covers: node-agent/agent/shutdown worker/decide/reconcile/release
  */
 import { deepEqual, doesNotMatch, equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';

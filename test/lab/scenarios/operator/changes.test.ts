@@ -1,6 +1,6 @@
 /**
  * What an operator asks for while groups run: changes that interrupt, actions repeated, moves that cannot be, looking on.
- * Covers: worker/decide/operations/actions worker/decide/documents/plan worker/decide/documents/members node-agent/groups/runner/declare schemas/wire/restarts worker/decide/operations node-agent/cli/client/operation node-agent/cli/commands/watch node-agent/cli/commands/events node-agent/cli/client/local
+ * Covers: worker/decide/operations/actions worker/decide/documents/plan worker/decide/documents/members node-agent/groups/runner/declare schemas/wire/restarts worker/decide/operations cli/client/operation cli/commands/watch cli/commands/events cli/client/local
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';

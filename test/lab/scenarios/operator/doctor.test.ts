@@ -1,11 +1,11 @@
 /**
  * The doctor on real hosts: what is broken is named with its fix, the fix is carried out as it stands, and the doctor is content.
- * Covers: node-agent/doctor node-agent/cli/commands/doctor docs/units.md
+ * Covers: cli/doctor cli/commands/doctor docs/units.md
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { Finding } from '../../../../node-agent/doctor/index.ts';
+import type { Finding } from '../../../../cli/doctor/index.ts';
 import { lanMac } from '../../hosts/network.ts';
 import {
   type Cluster,

@@ -1,6 +1,6 @@
 /**
  * A drill tells what an outage of the coordinator would cost, and costs nothing itself: a client asks every 20 ms, while a voter's LAN is cut.
- * Covers: worker/decide/operations/drill node-agent/leases/keeper/drill node-agent/agent/drills node-agent/cli/commands/drill node-agent/cli/text/drill
+ * Covers: worker/decide/operations/drill node-agent/leases/keeper/drill node-agent/agent/drills cli/commands/drill cli/text/drill
  */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import type { Operation } from '../../../../schemas/api/api.ts';

@@ -1,6 +1,6 @@
 /**
  * README.md and docs/guide.md, walked (walk.ts) on three hosts with systemd.
- * Covers: README.md docs/guide.md node-agent/doctor node-agent/resources/service packaging
+ * Covers: README.md docs/guide.md cli/doctor node-agent/resources/service packaging
  */
 import { equal, match } from 'node:assert/strict';
 import { readFileSync } from 'node:fs';

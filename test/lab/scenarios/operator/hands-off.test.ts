@@ -1,6 +1,6 @@
 /**
  * Hands off: what people paused or put into maintenance is left exactly as it is, shown as it is, and mended when that ends.
- * Covers: worker/decide/operations/pause-actions worker/decide/operations/pause node-agent/groups/runner/unmanaged node-agent/groups/runner node-agent/cli/commands/pause
+ * Covers: worker/decide/operations/pause-actions worker/decide/leases/maintenance node-agent/groups/runner/unmanaged node-agent/groups/runner cli/commands/pause
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { LEASE_PROFILES } from '../../../../schemas/limits.ts';

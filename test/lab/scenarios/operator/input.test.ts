@@ -1,6 +1,6 @@
 /**
  * What is wrong in a document or on a command line is refused with its place and its reason, and nothing that runs is touched.
- * Covers: schemas/document node-agent/cli/commands/config
+ * Covers: schemas/document cli/commands/config
  */
 import { deepEqual, doesNotMatch, equal, match, ok } from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';

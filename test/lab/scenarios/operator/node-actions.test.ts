@@ -1,6 +1,6 @@
 /**
  * What an operator does with a group that runs: move it, drain its node, say that its node is dead.
- * Covers: worker/decide/operations/node-actions worker/decide/operations node-agent/cli/client/operation
+ * Covers: worker/decide/operations/node-actions worker/decide/operations cli/client/operation
  */
 import { deepEqual, equal, notEqual, ok } from 'node:assert/strict';
 import { documentOf, monotonicMs, resources, until, VIP } from '../../index.ts';

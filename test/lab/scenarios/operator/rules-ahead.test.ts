@@ -1,6 +1,6 @@
 /**
  * The rules that go by where another group is going, on real agents: `givesWay`, `near`, and `after` of a group that runs everywhere.
- * Covers: worker/decide/placement/displacement worker/decide/placement/near worker/decide/placement/outlook worker/decide/everywhere/after
+ * Covers: worker/decide/placement/displacement worker/decide/placement/near worker/decide/placement/outlook worker/decide/placement/instance-order
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { type Cluster, everyEvent, until } from '../../index.ts';

@@ -1,6 +1,6 @@
 /**
  * Documents with random rules, under random failures and orders, in the pure core: too slow for `npm test`. `RULES_SEEDS=5000` tries more of them.
- * Covers: worker/decide/placement worker/decide/leases/release worker/decide/everywhere/after
+ * Covers: worker/decide/placement worker/decide/reconcile/release worker/decide/placement/instance-order
  */
 
 import { deepEqual, ok } from 'node:assert/strict';
@@ -9,10 +9,10 @@ import fc from 'fast-check';
 import type { Config } from '../../../../schemas/document/config.ts';
 import { parseDocument } from '../../../../schemas/document/document.ts';
 import { RUNS_EVERYWHERE } from '../../../../schemas/wire/abilities.ts';
-import { awaitedOn } from '../../../../worker/decide/everywhere/after.ts';
+import { statusOf } from '../../../../worker/decide/cluster-status.ts';
+import { awaitedOn } from '../../../../worker/decide/placement/instance-order.ts';
 import { choosesBefore } from '../../../../worker/decide/placement/precedence.ts';
 import { notReady, relationsOf } from '../../../../worker/decide/placement/relations.ts';
-import { statusOf } from '../../../../worker/decide/status/status.ts';
 import { ClusterWithAgents } from '../../../../worker/decide/testing/cluster-with-agents.ts';
 
 const NODES = ['alice', 'bob', 'carol'];

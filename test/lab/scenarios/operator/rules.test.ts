@@ -1,6 +1,6 @@
 /**
  * Rules between groups on real processes: who starts after whom, beside whom, never beside whom, and who waits for a person.
- * Covers: schemas/document/rules worker/decide/placement/rules worker/decide/placement/failback worker/decide/leases/release node-agent/leases/keeper/pace
+ * Covers: schemas/document/rules worker/decide/placement/rules worker/decide/reconcile/failback worker/decide/reconcile/release node-agent/leases/keeper/pace
  */
 import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict';
 import { test } from 'node:test';

@@ -1,6 +1,6 @@
 /**
  * `simulate` is asked first, then the same is really done: what it foretold is compared with what came, group by group.
- * Covers: worker/decide/forecast worker/cluster/simulations node-agent/cli/commands/simulate
+ * Covers: worker/decide/forecast worker/cluster/simulations cli/commands/simulate
  */
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import type { TestContext } from 'node:test';

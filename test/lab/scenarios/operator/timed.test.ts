@@ -1,6 +1,6 @@
 /**
  * What the coordinator does by the clock, seen by a client and by the addresses of the hosts: rollbacks, scheduled moves and drains, the drill of a group.
- * Covers: worker/decide/operations/trial worker/decide/operations/schedule worker/decide/operations/group-drill node-agent/cli/moment node-agent/cli/commands/drill node-agent/cli/commands/apply node-agent/cli/client/operation
+ * Covers: worker/decide/operations/trial worker/decide/operations/schedule worker/decide/operations/group-drill cli/moment cli/commands/drill cli/commands/apply cli/client/operation
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import type { Operation } from '../../../../schemas/api/api.ts';

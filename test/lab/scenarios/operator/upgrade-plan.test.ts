@@ -1,12 +1,12 @@
 /**
  * `holdfast upgrade` leads from the first release to this one.
- * Covers: node-agent/doctor/upgrade node-agent/cli/commands/upgrade node-agent/cli/text/upgrade worker/routes/versions
+ * Covers: cli/doctor/upgrade cli/commands/upgrade cli/text/upgrade worker/routes/versions
  */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
-import type { UpgradePlan } from '../../../../node-agent/doctor/index.ts';
+import type { UpgradePlan } from '../../../../cli/doctor/index.ts';
 import { Cluster, documentOf, labUnavailable, repoRoot, resources, until } from '../../index.ts';
 import { releasedBinary, releaseUnavailable } from '../../product/released.ts';
 import { names, runningOnAlice } from '../steps.ts';

@@ -1,10 +1,10 @@
 /**
  * A Pacemaker cluster changes over to Holdfast and back, by the commands of the page, while clients use it.
- * Covers: docs/pacemaker.md node-agent/import node-agent/agent/leave.ts node-agent/cli/commands/leave.ts node-agent/resources/ocf/found.ts node-agent/resources/vip/leave.ts node-agent/doctor/managers.ts
+ * Covers: docs/pacemaker.md importer node-agent/agent/leave.ts cli/commands/leave.ts node-agent/resources/ocf/found.ts node-agent/resources/vip/leave.ts cli/doctor/managers.ts
  */
 import { deepEqual, doesNotMatch, equal, match, ok } from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import type { Finding } from '../../../../node-agent/doctor/index.ts';
+import type { Finding } from '../../../../cli/doctor/index.ts';
 import { type Host, until, VIP } from '../../index.ts';
 import { freezeAgent, startAgentAgain } from '../../product/packaged-node.ts';
 import { pacemakerState } from '../../services/pacemaker.ts';

@@ -5,7 +5,7 @@
 import { deepEqual, doesNotMatch, equal, match, notEqual, ok } from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { EXIT } from '../../../../node-agent/cli/exit.ts';
+import { EXIT } from '../../../../cli/exit.ts';
 import { slowGeneratorCommand } from '../../../../node-agent/resources/testing/slow-generator.ts';
 import {
   Client,

@@ -10,7 +10,7 @@ import type { Report } from '../../../../schemas/wire/report.ts';
 import { buildReply, type ClusterState, decide, emptyState, restart } from '../../../../worker/decide/index.ts';
 import { freedom, timingOf } from '../../../../worker/decide/leases/lease.ts';
 import { eligibleVoters, newestVoters } from '../../../../worker/decide/leases/voters.ts';
-import type { Lease } from '../../../../worker/decide/state.ts';
+import type { Lease } from '../../../../worker/decide/model/state.ts';
 import { GROUP } from './guard.ts';
 
 const HOUR_MS = 3_600_000;

@@ -1,0 +1,108 @@
+/** Reads and writes backup files and their keys. */
+import { createReadStream } from 'node:fs';
+import { open, readlink, realpath, stat } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
+import { errnoOf, FileWriteError, writeFileDurably } from '../../node-agent/system/index.ts';
+import { CliError, EXIT, whyUnreadable } from '../exit.ts';
+import type { Io } from '../io.ts';
+import { type Fault, MAGIC, MAX_UNPACKED_BYTES, type Unpacked, unpack } from './format.ts';
+
+const KEY_BYTES = { least: 16, most: 4_096 };
+/** The first two lines of a backup name its cluster within so many bytes. */
+const HEAD_BYTES = 256;
+const MAKE_KEY = 'make one: (umask 077; head -c 32 /dev/urandom | base64 > FILE)';
+
+const FAULTS: Readonly<Record<Fault, readonly [what: string, next: string]>> = {
+  foreign: ['is no backup of Holdfast', '`holdfast cluster backup FILE` writes one; unpack a compressed one first'],
+  newer: ['was written by a newer release, in a format that this one cannot read', 'upgrade this command'],
+  truncated: ['is truncated: it ends before its checksum', 'copy it again, or take another backup'],
+  altered: ['is damaged or was altered: it does not fit its checksum', 'copy it again, or take another backup'],
+  'key-needed': ['is encrypted', 'give its key: --key-file FILE'],
+  'key-wrong': [
+    'cannot be decrypted: the key is not the one that it was written with, or somebody has altered the file and its checksum',
+    'give the right key: --key-file FILE',
+  ],
+  'not-encrypted': ['is not encrypted, so the key cannot prove who wrote it', 'if you trust it, leave --key-file out'],
+};
+
+/** @returns undefined if there are more than `limit` bytes. */
+async function bytesOf(source: AsyncIterable<Uint8Array>, limit: number): Promise<Buffer | undefined> {
+  const parts: Uint8Array[] = [];
+  let length = 0;
+  for await (const part of source) {
+    length += part.byteLength;
+    if (length > limit) return undefined;
+    parts.push(part);
+  }
+  return Buffer.concat(parts);
+}
+
+async function read(io: Io, file: string, what: string, limit: number): Promise<Buffer> {
+  const bytes = await bytesOf(file === '-' ? io.stdinBytes() : createReadStream(file), limit).catch((error) => {
+    throw new CliError(EXIT.refused, `cannot read ${what} ${file}: ${whyUnreadable(error)}`, { cause: error });
+  });
+  if (bytes === undefined) throw new CliError(EXIT.refused, `${what} ${file} has more than ${limit} bytes`);
+  return bytes;
+}
+
+/** @param file `-`: standard input. @returns its bytes without line breaks at the end, which editors and `echo` add. */
+export async function readKey(io: Io, file: string | undefined): Promise<Uint8Array | undefined> {
+  if (file === undefined) return undefined;
+  const bytes = await read(io, file, 'the key file', KEY_BYTES.most);
+  const key = Buffer.from(bytes.toString('latin1').replace(/[\r\n]+$/, ''), 'latin1');
+  if (key.length < KEY_BYTES.least)
+    throw new CliError(EXIT.refused, `the key in ${file} has ${key.length} bytes, and needs ${KEY_BYTES.least}`, {
+      next: MAKE_KEY,
+    });
+  const found = file === '-' ? undefined : await stat(file);
+  if (found?.isFile() === true && (found.mode & 0o077) !== 0)
+    io.note(`warning: ${file} can be read by others; chmod 600 ${file}`);
+  return key;
+}
+
+/** @param file `-`: standard input. @throws {CliError} that names the fault. */
+export async function readBackupFile(io: Io, file: string, key?: Uint8Array): Promise<Unpacked & { ok: true }> {
+  const unpacked = unpack(await read(io, file, 'the backup', MAX_UNPACKED_BYTES), key);
+  if (unpacked.ok) return unpacked;
+  const [what, next] = FAULTS[unpacked.fault];
+  throw new CliError(EXIT.refused, `${file === '-' ? 'standard input' : file} ${what}; nothing was changed`, { next });
+}
+
+/**
+ * A backup replaces only an empty file or an earlier backup of its cluster: never a document, a key or a device that was named by mistake.
+ * @returns the path to write to, behind symbolic links.
+ */
+export async function targetOf(file: string, cluster: string): Promise<string> {
+  let what: string | undefined;
+  try {
+    const path = await realpath(file);
+    what = await occupant(path, cluster);
+    if (what === undefined) return path;
+  } catch (error) {
+    if (errnoOf(error) !== 'ENOENT')
+      throw new CliError(EXIT.refused, `cannot write ${file}: ${whyUnreadable(error)}`, { cause: error });
+    const link = await readlink(file).catch(() => undefined);
+    return link === undefined ? file : await targetOf(resolve(await realpath(dirname(file)), link), cluster);
+  }
+  throw new CliError(EXIT.refused, `${file} exists and is ${what}, so it is not replaced`, {
+    next: 'name another file, or - for standard output',
+  });
+}
+
+/** What the file is, in words; undefined: it may be replaced. */
+async function occupant(path: string, cluster: string): Promise<string | undefined> {
+  if (!(await stat(path)).isFile()) return 'no backup';
+  await using existing = await open(path);
+  const { buffer, bytesRead } = await existing.read(Buffer.alloc(HEAD_BYTES));
+  const top = buffer.toString('latin1', 0, bytesRead);
+  if (bytesRead > 0 && !top.startsWith(MAGIC)) return 'no backup';
+  const [, of = cluster] = /"cluster":"([^"]+)"/.exec(top) ?? [];
+  return of === cluster ? undefined : `a backup of the cluster ${of}`;
+}
+
+/** Whole or not at all, and for its owner alone. */
+export async function writeBackupFile(path: string, text: string): Promise<void> {
+  await writeFileDurably(path, text, 0o600).catch((error: unknown) => {
+    throw error instanceof FileWriteError ? new CliError(EXIT.unwritten, error.message, { cause: error }) : error;
+  });
+}

@@ -1,0 +1,331 @@
+/**
+ * Requests to the coordinator, by node:http (undici, behind fetch, costs memory and start-up time). Answers are checked by their schema, and
+ * every failure tells the operator what to do.
+ */
+import { request as httpRequest, type IncomingHttpHeaders, type RequestOptions } from 'node:http';
+import { setTimeout as pause } from 'node:timers/promises';
+import type * as z from 'zod';
+import {
+  agentFor,
+  errnoOf,
+  isByDate,
+  PIN_MISMATCH,
+  parseJson,
+  readAnswer,
+  unreachableBecause,
+  withSystemAuthorities,
+} from '../../node-agent/system/index.ts';
+import { type Problem, type ProblemCode, problemSchema } from '../../schemas/api/api.ts';
+import { nameSchema } from '../../schemas/names.ts';
+import { CliError, EXIT, type ExitCode } from '../exit.ts';
+import { oneLine } from '../text/format.ts';
+import type { Connection } from './context.ts';
+import { askAsMember, MEMBER_ADVICE } from './member.ts';
+
+const CONNECT_TIMEOUT_MS = 5_000;
+const ANSWER_TIMEOUT_MS = 20_000;
+/** For a coordinator that answers 429. */
+const PATIENCE_MS = 60_000;
+/** Larger than any answer of the API. */
+const MAX_ANSWER_BYTES = 32 * 1024 * 1024;
+
+const CLOCK_ADVICE =
+  'if the clock is wrong, set it (timedatectl set-time, or an NTP service) and run the same command again; if it is right, the certificate is to be renewed';
+
+const UNKNOWN_ADVICE = '`holdfast status` and `holdfast events` show whether it was';
+const MEANWHILE =
+  'meanwhile a group goes on by the promises of the nodes, or stops when its lease ends: `holdfast status` on its node says which';
+
+export interface Request {
+  readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
+  /** Below the base, without a leading slash: `v1/clusters`. */
+  readonly path: string;
+  readonly query?: Readonly<Record<string, string | number | undefined>> | undefined;
+  /** An object goes as JSON, a text as YAML. */
+  readonly body?: object | string;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** What to do if the request does not arrive, or its answer does not; left out: the usual advice. */
+  readonly advice?: { readonly unreachable: string; readonly unknown: string };
+  /** Added to the usual time-out, for a long poll. */
+  readonly extraTimeMs?: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The body of a successful answer: as it was sent (for --json), and as the schema reads it. */
+export interface Answer<T> {
+  readonly sent: unknown;
+  readonly value: T;
+  readonly status: number;
+}
+
+/** The coordinator refused the request. Has the problem document, for callers that can explain more. */
+export class Refused extends CliError {
+  readonly problem: Problem;
+  /** By what the request was to be allowed: a token, or the key of the node on which it was made. */
+  readonly by: 'nothing' | 'token' | 'node';
+  constructor(problem: Problem, by: Refused['by'], next = NEXT[problem.code]) {
+    super(exitOf(problem), oneLine(problem.detail), { next });
+    this.problem = problem;
+    this.by = by;
+  }
+}
+
+export class Client {
+  readonly #connection: Connection;
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+  }
+
+  get base(): URL {
+    return this.#connection.url;
+  }
+
+  /** The cluster that commands act on. */
+  get cluster(): string {
+    const { cluster } = this.#connection;
+    if (cluster === undefined) {
+      const usual = 'give --cluster, set HOLDFAST_CLUSTER, or save it: holdfast context set --cluster NAME';
+      const apart = clusterApart(this.base);
+      throw new CliError(EXIT.notSetUp, 'no cluster is named', {
+        next: apart === undefined ? usual : `${apart}; else ${usual}`,
+      });
+    }
+    if (!nameSchema.safeParse(cluster).success)
+      throw new CliError(EXIT.usage, `“${cluster}” is not the name of a cluster`);
+    return cluster;
+  }
+
+  get<T>(schema: z.ZodType<T>, path: string, query?: Request['query']): Promise<Answer<T>> {
+    return this.call(schema, { method: 'GET', path, query });
+  }
+
+  post<T>(schema: z.ZodType<T>, path: string, body: object = {}): Promise<Answer<T>> {
+    return this.call(schema, { method: 'POST', path, body });
+  }
+
+  /** @throws {CliError} with the exit code and what to do; {@link Refused} if the coordinator refused. */
+  async call<T>(schema: z.ZodType<T>, request: Request): Promise<Answer<T>> {
+    const answer = await this.#exchange(request);
+    const sent = parseJson(answer.text);
+    if (answer.status >= 200 && answer.status < 300) {
+      const parsed = schema.safeParse(sent);
+      if (parsed.success) return { sent, value: parsed.data, status: answer.status };
+      throw this.#stranger(answer, parsed.error.issues[0]);
+    }
+    const problem = problemSchema.safeParse(sent);
+    if (problem.success) {
+      const { code, detail } = problem.data;
+      // a coordinator behind a proxy, which has a path of its own, names the path without that
+      const isAstray = code === 'not-found' && detail.includes(`${this.base.pathname}${request.path}`);
+      const { token, member } = this.#connection;
+      const by = member !== undefined ? 'node' : token === undefined ? 'nothing' : 'token';
+      const isRemoved = by === 'node' && code === 'unauthorized';
+      throw new Refused(
+        problem.data,
+        by,
+        isAstray
+          ? (clusterApart(this.base) ?? OLDER)
+          : isRemoved
+            ? 'until then, give a token: --token-file FILE'
+            : code === 'invalid-value' && UNKNOWN_TO_IT.test(detail)
+              ? OLDER
+              : undefined,
+      );
+    }
+    if (isOfProxy(answer)) throw this.#unanswered(answer, request);
+    throw this.#stranger(answer);
+  }
+
+  #unanswered({ status }: RawAnswer, { method, advice }: Request): CliError {
+    const what = `the coordinator behind the proxy at ${this.base.origin} does not answer: the proxy says ${status}`;
+    // 503: a proxy had no server for the request
+    if (method !== 'GET' && status !== 503)
+      return new CliError(EXIT.outcomeUnknown, `${what}; whether the request was carried out is unknown`, {
+        next: advice?.unknown ?? UNKNOWN_ADVICE,
+      });
+    return new CliError(EXIT.unreachable, what, {
+      next: `look at the coordinator itself, and at where the proxy sends requests; ${MEANWHILE}`,
+    });
+  }
+
+  #stranger(answer: RawAnswer, issue?: z.core.$ZodIssue): CliError {
+    const { location } = answer.headers;
+    if (answer.status >= 300 && answer.status < 400 && location !== undefined)
+      return new CliError(EXIT.unreachable, `${this.base.origin} sends requests on to ${location}`, {
+        next: 'if that is the coordinator, give its URL; Holdfast follows no redirection',
+      });
+    const at = issue === undefined ? '' : ` (${issue.path.join('.') || 'the body'}: ${issue.message})`;
+    const retry = answer.status === 429;
+    return new CliError(
+      retry ? EXIT.tryAgain : EXIT.unreachable,
+      `${this.base.origin} answered ${answer.status} in a way that this version does not understand${at}`,
+      {
+        next: retry
+          ? 'try again in a moment'
+          : 'check that the URL is that of a Holdfast coordinator, and that both are of the same version',
+      },
+    );
+  }
+
+  /** Repeats a request that was answered with 429, after the time that the answer gives. */
+  async #exchange(request: Request): Promise<RawAnswer> {
+    const until = performance.now() + PATIENCE_MS;
+    for (;;) {
+      const answer = await this.#ask(request);
+      const seconds = answer.status === 429 ? Number(answer.headers['retry-after']) : Number.NaN;
+      if (!(seconds >= 0 && performance.now() + seconds * 1_000 <= until)) return answer;
+      await pause(seconds * 1_000, undefined, { signal: request.signal });
+    }
+  }
+
+  async #ask(request: Request): Promise<RawAnswer> {
+    const url = new URL(request.path, this.base);
+    const { member } = this.#connection;
+    if (member !== undefined) {
+      try {
+        return await askAsMember(member, request);
+      } catch (error) {
+        if (error instanceof CliError || request.signal?.aborted) throw error;
+        throw transportError(error, url, {
+          ...request,
+          advice: { unreachable: MEMBER_ADVICE, unknown: UNKNOWN_ADVICE },
+        });
+      }
+    }
+    for (const [key, value] of Object.entries(request.query ?? {}))
+      if (value !== undefined) url.searchParams.set(key, String(value));
+    const body = typeof request.body === 'object' ? JSON.stringify(request.body) : request.body;
+    const headers: Record<string, string> = {
+      accept: 'application/json, application/problem+json',
+      ...request.headers,
+    };
+    const { token, socketPath } = this.#connection;
+    if (token !== undefined) headers.authorization = `Bearer ${token}`;
+    if (body !== undefined) {
+      headers['content-type'] = typeof request.body === 'object' ? 'application/json' : 'application/yaml';
+      headers['content-length'] = String(Buffer.byteLength(body));
+    }
+    const { method, signal, extraTimeMs = 0 } = request;
+    try {
+      const options = { method, headers, signal, socketPath, agent: agentFor(this.base) };
+      return await withSystemAuthorities(() => send(url, options, body, ANSWER_TIMEOUT_MS + extraTimeMs));
+    } catch (error) {
+      if (signal?.aborted) throw error;
+      throw transportError(error, url, request);
+    }
+  }
+}
+
+/** What to do if a URL ends with the cluster, as `join` takes it; undefined: it does not. */
+function clusterApart(url: URL): string | undefined {
+  const name = url.pathname.split('/').at(-2);
+  if (!nameSchema.safeParse(name).success) return undefined;
+  return `if ${name} is the cluster, give it apart from the URL: --url ${new URL('..', url).href} --cluster ${name}`;
+}
+
+/** Statuses of proxies in front of the coordinator, whose own errors are problem documents. */
+function isOfProxy({ status, headers }: RawAnswer): boolean {
+  const isPage = headers['content-type']?.includes('html') === true;
+  return [502, 503, 504].includes(status) || (status >= 500 && isPage);
+}
+
+interface RawAnswer {
+  readonly status: number;
+  readonly headers: IncomingHttpHeaders;
+  readonly text: string;
+}
+
+/** A request that failed on its way; `connected` tells whether it may have arrived. */
+class TransportFailure extends Error {
+  readonly connected: boolean;
+  constructor(cause: Error, connected: boolean) {
+    super(cause.message, { cause });
+    this.connected = connected;
+  }
+}
+
+function send(url: URL, options: RequestOptions, body: string | undefined, timeoutMs: number): Promise<RawAnswer> {
+  const secure = url.protocol === 'https:';
+  return new Promise((resolve, reject) => {
+    let connected = false;
+    const outgoing = httpRequest(url, options);
+    const timer = setTimeout(
+      () =>
+        outgoing.destroy(new Error('no connection within 5 s: its machine is off, or a firewall on the way drops it')),
+      CONNECT_TIMEOUT_MS,
+    );
+    const answered = setTimeout(
+      () => outgoing.destroy(new Error(`it took the connection, and has not answered within ${timeoutMs / 1_000} s`)),
+      timeoutMs,
+    );
+    const fail = (error: Error) => {
+      clearTimeout(timer);
+      clearTimeout(answered);
+      reject(new TransportFailure(error, connected));
+    };
+    outgoing.on('socket', (socket) =>
+      socket.once(secure ? 'secureConnect' : 'connect', () => {
+        // one that fails the pin is destroyed by now
+        connected = !socket.destroyed;
+        clearTimeout(timer);
+      }),
+    );
+    outgoing.on('error', fail);
+    outgoing.on('response', (incoming) => {
+      readAnswer(incoming, MAX_ANSWER_BYTES).then((bytes) => {
+        clearTimeout(timer);
+        clearTimeout(answered);
+        resolve({ status: incoming.statusCode ?? 0, headers: incoming.headers, text: bytes.toString('utf8') });
+      }, fail);
+    });
+    outgoing.end(body);
+  });
+}
+
+function transportError(error: unknown, url: URL, { method, advice }: Request): CliError {
+  const failure = error instanceof TransportFailure ? error : undefined;
+  const cause = failure?.cause ?? error;
+  const reason = unreachableBecause(cause, url);
+  if (failure?.connected && method !== 'GET')
+    return new CliError(
+      EXIT.outcomeUnknown,
+      `${url.origin} took the request but did not answer (${reason}); whether it was carried out is unknown`,
+      { next: advice?.unknown ?? UNKNOWN_ADVICE, cause },
+    );
+  return new CliError(EXIT.unreachable, `the coordinator at ${url.origin} cannot be reached: ${reason}`, {
+    next:
+      certificateAdvice(cause) ?? advice?.unreachable ?? `check the URL, the network and the coordinator; ${MEANWHILE}`,
+    cause,
+  });
+}
+
+function certificateAdvice(cause: unknown): string | undefined {
+  if (errnoOf(cause) === PIN_MISMATCH)
+    return 'nothing was sent to it; `holdfast coordinator url`, on the coordinator’s machine, prints its URL with the present fingerprint';
+  return isByDate(cause) ? CLOCK_ADVICE : undefined;
+}
+
+function exitOf(problem: Problem): ExitCode {
+  if (problem.code === 'invalid-configuration') return EXIT.badConfiguration;
+  if (problem.code === 'revision-mismatch') return EXIT.tryAgain;
+  if (problem.status === 401 || problem.status === 403) return EXIT.notAllowed;
+  if (problem.status === 429 || problem.status === 503) return EXIT.tryAgain;
+  if (problem.status >= 500) return EXIT.unreachable;
+  return EXIT.refused;
+}
+
+/** A path or method that the coordinator does not know. */
+const OLDER = 'the coordinator is older than this command and does not know that yet: upgrade it';
+
+/** This command composes its requests, so a key or parameter that the coordinator does not know is newer than the coordinator. */
+const UNKNOWN_TO_IT = /^(unknown (key|query parameter)|Unrecognized key)/;
+
+/** What to do about a refusal. */
+const NEXT: Partial<Record<ProblemCode, string>> = {
+  'method-not-allowed': OLDER,
+  unauthorized:
+    'give a token: --token-file FILE or HOLDFAST_TOKEN_FILE (`holdfast serve` wrote one to DIR/admin.token); on a node root needs none to look',
+  'cluster-unknown': '`holdfast cluster list` shows the clusters, `holdfast cluster create NAME` makes one',
+  'revision-mismatch': 'look at the new configuration (`holdfast config get`) and run the command again',
+};

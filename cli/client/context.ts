@@ -1,0 +1,307 @@
+/**
+ * Coordinator, cluster and token: from the command line, else the environment, else the saved context, else from the coordinator on this machine. The token itself is never an argument,
+ * which the process list would show, and is never saved: only the path of its file.
+ */
+import { existsSync } from 'node:fs';
+import { chmod, mkdir, readFile, rename, stat, writeFile } from 'node:fs/promises';
+import { isIP } from 'node:net';
+import { homedir } from 'node:os';
+import { dirname, join, resolve } from 'node:path';
+import * as z from 'zod';
+import { type Reader, readNodeFile } from '../../node-agent/link/index.ts';
+import { DEFAULT_STATE_DIR } from '../../node-agent/state/index.ts';
+import { errnoOf, handshakeWith, parseJson, textOf } from '../../node-agent/system/index.ts';
+import { plainValue, readText } from '../../schemas/text.ts';
+import { pinIn, withPin } from '../../schemas/wire/pin.ts';
+import { CliError, EXIT, whyUnreadable } from '../exit.ts';
+import type { Io } from '../io.ts';
+import {
+  byTls,
+  type CoordinatorHere,
+  coordinatorIn,
+  DEFAULT_DATA_DIR,
+  isSamePort,
+  lacksName,
+  leadsTo,
+  urlsOf,
+} from '../machine/endpoint.ts';
+import { variable } from '../machine/environment.ts';
+import { bare, isLoopback } from '../machine/own-addresses.ts';
+import { readerHere } from './member.ts';
+
+export interface ConnectionOptions {
+  readonly url?: string | undefined;
+  readonly cluster?: string | undefined;
+  readonly tokenFile?: string | undefined;
+  /** Of the node on this machine. */
+  readonly stateDir?: string | undefined;
+  /** Of the coordinator on this machine. */
+  readonly data?: string | undefined;
+}
+
+type ConnectionIo = Pick<Io, 'env' | 'note' | 'readStdin'>;
+
+export interface Connection {
+  readonly url: URL;
+  readonly cluster: string | undefined;
+  readonly token: string | undefined;
+  /** In place of a token, for commands that only look. */
+  readonly member?: Reader;
+  /** A Unix socket to connect to, in place of the URL's host. */
+  readonly socketPath?: string | undefined;
+}
+
+const savedSchema = z.strictObject({
+  url: z.string().optional(),
+  cluster: z.string().optional(),
+  tokenFile: z.string().optional(),
+});
+type SavedContext = z.infer<typeof savedSchema>;
+
+export function contextPath(env: Io['env']): string {
+  const home = env.XDG_CONFIG_HOME || join(env.HOME || homedir(), '.config');
+  return join(home, 'holdfast', 'context.json');
+}
+
+/** @returns the saved context; an empty one if nothing was saved. */
+export async function readContext(env: Io['env']): Promise<SavedContext> {
+  const path = contextPath(env);
+  let text: string;
+  try {
+    text = await readFile(path, 'utf8');
+  } catch (error) {
+    if (codeOf(error) === 'ENOENT' || codeOf(error) === 'ENOTDIR') return {};
+    throw new CliError(EXIT.notSetUp, `cannot read ${path}: ${whyUnreadable(error)}`);
+  }
+  const parsed = savedSchema.safeParse(parseJson(text));
+  if (parsed.success) return parsed.data;
+  throw new CliError(EXIT.notSetUp, `${path} is not a saved context`, {
+    next: '`holdfast context set` writes it anew after you have removed it',
+  });
+}
+
+/** The options that are saved. */
+export function contextOf({ url, cluster, tokenFile }: ConnectionOptions): SavedContext {
+  return {
+    ...(url === undefined ? {} : { url: coordinatorUrl(url).href }),
+    ...(cluster === undefined ? {} : { cluster }),
+    ...(tokenFile === undefined ? {} : { tokenFile: resolve(tokenFile) }),
+  };
+}
+
+export async function saveContext(env: Io['env'], context: SavedContext): Promise<string> {
+  const path = contextPath(env);
+  await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+  await writeFile(`${path}.new`, `${JSON.stringify(context, null, 2)}\n`, { mode: 0o600 });
+  await chmod(`${path}.new`, 0o600);
+  await rename(`${path}.new`, path);
+  return path;
+}
+
+/**
+ * For a command that only looks: on a node its coordinator and cluster need not be named, and where no token is given, the node's key takes its
+ * place.
+ * @throws {CliError} as {@link connectionFrom}.
+ */
+export async function readingConnectionFrom(options: ConnectionOptions, io: ConnectionIo): Promise<Connection> {
+  const saved = await readContext(io.env);
+  const named = options.url ?? variable(io.env, 'HOLDFAST_URL') ?? saved.url;
+  const given = named === undefined ? undefined : await connectionFrom(options, io);
+  if (given?.token !== undefined) return given;
+  const member = await readerHere(options.stateDir ?? DEFAULT_STATE_DIR);
+  if (typeof member === 'string') {
+    if (given !== undefined) return given;
+    if (member === 'not-joined') return await connectionFrom(options, io);
+    throw new CliError(EXIT.notSetUp, 'no coordinator is named, and the key of this node is for root', {
+      next: 'run it as root, or give --url, --cluster and --token-file',
+    });
+  }
+  const url = new URL(member.identity.url);
+  const cluster = clusterFrom(options, saved, io) ?? member.identity.cluster;
+  const token = await tokenFrom(options, saved, io);
+  const isOwnUrl = named === undefined || [given?.url.href, coordinatorUrl(named).href].includes(url.href);
+  const isOwn = isOwnUrl && cluster === member.identity.cluster;
+  if (token === undefined && isOwn) return { url, cluster, token, member };
+  return given ?? { url, cluster, token };
+}
+
+/** @throws {CliError} `notSetUp` if no coordinator is named anywhere. */
+export async function connectionFrom(options: ConnectionOptions, io: ConnectionIo): Promise<Connection> {
+  const saved = await readContext(io.env);
+  const fromVariable = options.url === undefined ? variable(io.env, 'HOLDFAST_URL') : undefined;
+  const urlText = options.url ?? fromVariable ?? saved.url;
+  const cluster = clusterFrom(options, saved, io);
+  if (urlText !== undefined) {
+    const named = coordinatorUrl(urlText, fromVariable === undefined ? '' : 'HOLDFAST_URL: ');
+    return { url: await withKnownTls(named, options, io), cluster, token: await tokenFrom(options, saved, io) };
+  }
+  const here = await coordinatorHere(options, io);
+  if (here === undefined) throw await nobodyToAsk(options);
+  const token = (await tokenFrom(options, saved, io)) ?? (await readToken(here.tokenFile, io));
+  return { url: urlsOf(here)[0], cluster, token };
+}
+
+/** @returns the coordinator on this machine: that of `--data`, else the one beside the token file, else the package's. */
+export async function coordinatorHere(
+  { data, tokenFile }: ConnectionOptions,
+  { env }: Pick<Io, 'env'>,
+): Promise<CoordinatorHere | undefined> {
+  if (data !== undefined) return coordinatorIn(data);
+  const file = tokenFile ?? variable(env, 'HOLDFAST_TOKEN_FILE') ?? (await readContext(env)).tokenFile;
+  const beside = file === undefined || file === '-' ? undefined : coordinatorIn(dirname(file));
+  return beside ?? coordinatorIn(DEFAULT_DATA_DIR);
+}
+
+/**
+ * Adds the pin to an https URL without one, if the coordinator here, the context or the node here has one for that server. A saved pin is
+ * left out if the server has changed to a certificate that an authority vouches for.
+ */
+export async function withKnownPin(url: URL, options: ConnectionOptions, io: Pick<Io, 'env'>): Promise<URL> {
+  if (url.protocol !== 'https:' || pinIn(url) !== undefined) return url;
+  const here = await coordinatorHere(options, io);
+  if (here?.scheme === 'https' && (await leadsTo(url, here))) return withPin(url, here.pin);
+  const pin = (await savedTlsUrls(url, options, io)).map(pinIn).find((one) => one !== undefined);
+  if (pin === undefined) return url;
+  const shown = await handshakeWith(url);
+  return shown.is === 'tls' && shown.isVouchedFor && shown.pin !== pin ? url : withPin(url, pin);
+}
+
+/** For a URL that tokens go to: as {@link withKnownPin}, and http becomes https where that port is known to speak TLS and still does. */
+export async function withKnownTls(url: URL, options: ConnectionOptions, io: Pick<Io, 'env'>): Promise<URL> {
+  if (url.protocol === 'https:') return await withKnownPin(url, options, io);
+  const here = await coordinatorHere(options, io);
+  if (here !== undefined && (await leadsTo(url, here))) return bestUrlOf(here, url);
+  if ((await savedTlsUrls(url, options, io)).length === 0) return url;
+  const secure = byTls(url);
+  return (await handshakeWith(secure)).is === 'plain' ? url : await withKnownPin(secure, options, io);
+}
+
+/** @param plain an http URL of that coordinator. */
+function bestUrlOf(here: CoordinatorHere, plain: URL): URL {
+  if (here.scheme === 'http') return plain;
+  const secure = byTls(plain);
+  if (here.pin !== undefined) return withPin(secure, here.pin);
+  // this machine may not know the authority of the administrator's certificate yet
+  if (here.allowsHttp === true) return plain;
+  const isAddress = isLoopback(plain.hostname) || isIP(bare(plain.hostname)) !== 0;
+  return isAddress && !lacksName(here) ? new URL(plain.pathname, urlsOf(here)[0]) : secure;
+}
+
+/** @returns the https URLs of context and node that have this host and port. */
+async function savedTlsUrls(url: URL, { stateDir }: ConnectionOptions, { env }: Pick<Io, 'env'>): Promise<URL[]> {
+  const node = await readNodeFile(stateDir ?? DEFAULT_STATE_DIR).catch(() => undefined);
+  return [(await readContext(env)).url, node?.url]
+    .flatMap((text) => URL.parse(text ?? '') ?? [])
+    .filter((saved) => saved.protocol === 'https:' && isSamePort(saved, url));
+}
+
+/** For commands that set something up; the others would repeat it in every script. */
+export function warnIfPlain(url: URL, io: Pick<Io, 'note'>): void {
+  if (url.protocol === 'http:' && !isLoopback(url.hostname))
+    io.note(
+      `warning: ${url.origin} is plain HTTP, so the network can read tokens; docs/coordinator.md, “TLS”, says how to change over`,
+    );
+}
+
+/** Who could look at the cluster of this node without a token is told where that is. */
+async function nobodyToAsk({ stateDir = DEFAULT_STATE_DIR }: ConnectionOptions): Promise<CliError> {
+  const here = await readNodeFile(stateDir).catch(() => undefined);
+  if (here !== undefined)
+    return new CliError(
+      EXIT.notSetUp,
+      'no coordinator is named with a token, and the key of this node is only to look',
+      {
+        next: `holdfast context set --url ${here.url} --cluster ${here.cluster} --token-file FILE`,
+      },
+    );
+  return new CliError(EXIT.notSetUp, 'no coordinator is named', {
+    next: existsSync(DEFAULT_DATA_DIR)
+      ? 'for the coordinator on this machine, start it (systemctl start holdfast-coordinator) and run this as root; for another one give --url'
+      : 'give --url, set HOLDFAST_URL, or save it: holdfast context set --url https://… --cluster NAME --token-file FILE',
+  });
+}
+
+const clusterFrom = (options: ConnectionOptions, saved: SavedContext, { env }: Pick<Io, 'env'>) =>
+  options.cluster ?? variable(env, 'HOLDFAST_CLUSTER') ?? saved.cluster;
+
+/** @param where its source, for the error message. @returns the base URL of the API, ending in a slash, with its pin if it has one. */
+export function coordinatorUrl(text: string, where = ''): URL {
+  let url: URL;
+  try {
+    url = new URL(/^[a-z]+:\/\//i.test(text) ? text : `${text.includes('#sha256') ? 'https' : 'http'}://${text}`);
+  } catch {
+    throw new CliError(EXIT.usage, `${where}“${text}” is not a URL`, {
+      next: 'write it as https://coordinator.example.org',
+    });
+  }
+  if (url.protocol !== 'http:' && url.protocol !== 'https:')
+    throw new CliError(EXIT.usage, `${where}the coordinator speaks http or https, not ${url.protocol}//`);
+  if (url.username !== '' || url.password !== '')
+    throw new CliError(EXIT.usage, 'a URL with a password in it would show in the process list', {
+      next: 'put the token into a file and give --token-file',
+    });
+  url.search = '';
+  if (!url.pathname.endsWith('/')) url.pathname += '/';
+  return withPin(url, writtenPin(url, where));
+}
+
+/** Takes capitals and colons too, as browsers and openssl show a fingerprint. A damaged one is never taken for none. */
+function writtenPin(url: URL, where: string): string | undefined {
+  if (!/^#sha/i.test(url.hash)) return undefined;
+  const pin = /^#sha256=?([0-9a-f]{64})$/.exec(url.hash.toLowerCase().replaceAll(':', ''))?.[1];
+  const next = 'copy the whole URL that `holdfast coordinator url` prints on the coordinator’s machine';
+  if (pin === undefined)
+    throw new CliError(EXIT.usage, `${where}the fingerprint in the URL is not #sha256= and 64 hex digits`, { next });
+  if (url.protocol !== 'https:')
+    throw new CliError(EXIT.usage, `${where}a URL with a fingerprint begins with https://`, { next });
+  return pin;
+}
+
+/** People write the URL as for `join`, with the cluster behind it. */
+export function withoutCluster(url: URL, cluster: string): URL {
+  const end = `/${cluster}/`;
+  const base = new URL(url);
+  if (url.pathname.endsWith(end)) base.pathname = url.pathname.slice(0, 1 - end.length);
+  return base;
+}
+
+async function tokenFrom(
+  options: ConnectionOptions,
+  saved: SavedContext,
+  io: ConnectionIo,
+): Promise<string | undefined> {
+  if (options.tokenFile !== undefined) return readToken(options.tokenFile, io);
+  const token = variable(io.env, 'HOLDFAST_TOKEN');
+  if (token !== undefined) return checkedToken(token, 'HOLDFAST_TOKEN');
+  const file = variable(io.env, 'HOLDFAST_TOKEN_FILE') ?? saved.tokenFile;
+  return file === undefined ? undefined : readToken(file, io);
+}
+
+/** Reads a token from a file, or from standard input for `-`. Warns if others can read the file. */
+export async function readToken(file: string, io: ConnectionIo, check = checkedToken): Promise<string> {
+  if (file === '-') return check(await io.readStdin(), 'standard input');
+  const path = resolve(file);
+  try {
+    const read = readText(await readFile(path));
+    const { mode } = await stat(path);
+    if ((mode & 0o077) !== 0 && (mode & 0o170000) === 0o100000)
+      io.note(`warning: ${path} can be read by others; chmod 600 ${path}`);
+    return check(read.ok ? read.text : '', path);
+  } catch (error) {
+    if (error instanceof CliError) throw error;
+    throw new CliError(EXIT.notSetUp, `cannot read the token file ${path}: ${whyUnreadable(error)}`, {
+      next: 'name a file that holds the token alone: --token-file FILE',
+    });
+  }
+}
+
+function checkedToken(text: string, where: string): string {
+  const token = plainValue(text);
+  if (token === '') throw new CliError(EXIT.notSetUp, `${where} holds no token`);
+  if (!/^[\x21-\x7e]+$/.test(token)) throw new CliError(EXIT.notSetUp, `${where} holds more than one token`);
+  return token;
+}
+
+function codeOf(error: unknown): string {
+  return errnoOf(error) ?? textOf(error);
+}

@@ -1,0 +1,292 @@
+/**
+ * Asks the agent of this machine when the coordinator does not answer: one line of JSON over its socket. Output names the source, because one
+ * node does not see the whole cluster.
+ */
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import * as z from 'zod';
+import { readNodeFile, removedText } from '../../node-agent/link/index.ts';
+import { lasting } from '../../schemas/duration.ts';
+import { someOf } from '../../schemas/phrases.ts';
+import { CliError, EXIT } from '../exit.ts';
+import { printJson, type Setting } from '../setting.ts';
+import { oneLine, table } from '../text/format.ts';
+import { type Client, Refused } from './client.ts';
+import { TellsNodesNothing } from './member.ts';
+
+const ANSWER_WITHIN_MS = 2_000;
+/** It may have to wait for the coordinator. */
+const DONE_WITHIN_MS = 20_000;
+const MAX_ANSWER_BYTES = 4 * 1024 * 1024;
+
+/** All optional: agents of other versions send more or less. */
+const localStatusSchema = z.looseObject({
+  cluster: z.string().optional(),
+  node: z.string().optional(),
+  revision: z.int().optional(),
+  /** Present instead of everything else while the agent is starting. */
+  error: z.string().optional(),
+  connected: z.boolean().optional(),
+  /** The coordinator no longer accepts this node as a member. */
+  removed: z.boolean().optional(),
+  coordinator: z.looseObject({ lastAnswerMs: z.number().optional(), trouble: z.string().optional() }).optional(),
+  quarantineMs: z.number().optional(),
+  /** Why the running guard is of another version than the agent; null: it is the same. */
+  oldGuard: z.string().nullable().optional(),
+  /** By peer: how long ago it was last heard; null: not since the agent started. */
+  peersHeardMs: z.record(z.string(), z.number().nullable()).optional(),
+  groups: z
+    .array(
+      z.looseObject({
+        group: z.string(),
+        state: z.string(),
+        epoch: z.int().optional(),
+        reason: z.string().optional(),
+        leaseRemainingMs: z.number().nullable().optional(),
+        phase: z.string().nullable().optional(),
+        voters: z.array(z.string()).optional(),
+        livesOnPromises: z.boolean().optional(),
+        /** Voters that the owner does without. */
+        abstaining: z.array(z.string()).optional(),
+        /** The owner from whose lease this node abstains. */
+        abstainsFrom: z.string().nullable().optional(),
+        /** The node that has the group, and asks this one to keep out. */
+        promisedTo: z.string().nullable().optional(),
+        copies: z.array(z.looseObject({ name: z.string() })).optional(),
+        /** Its strays: what runs here without a lease. */
+        unleased: z.array(z.looseObject({ resource: z.string(), reason: z.string() })).optional(),
+        resources: z
+          .array(z.looseObject({ id: z.string(), state: z.string(), reason: z.string().optional() }))
+          .optional(),
+      }),
+    )
+    .optional(),
+});
+export type LocalStatus = z.infer<typeof localStatusSchema>;
+
+/** @returns undefined when no agent answers on this machine. */
+export async function askLocalAgent(stateDir: string): Promise<LocalStatus | undefined> {
+  try {
+    const line = await oneLineFrom(join(stateDir, 'agent.sock'), '{"query":"status"}\n');
+    return localStatusSchema.parse(JSON.parse(line));
+  } catch (error) {
+    // no socket, no permission, no answer or an invalid one
+    if (error instanceof Error) return undefined;
+    throw error;
+  }
+}
+
+const toldSchema = z.looseObject({ error: z.string().optional() });
+
+/** Asks the agent to do something. @returns its answer; undefined when none answers on this machine. */
+export async function tellLocalAgent(stateDir: string, what: object): Promise<z.infer<typeof toldSchema> | undefined> {
+  try {
+    const line = await oneLineFrom(join(stateDir, 'agent.sock'), `${JSON.stringify(what)}\n`, DONE_WITHIN_MS);
+    return toldSchema.parse(JSON.parse(line));
+  } catch (error) {
+    if (error instanceof Error) return undefined;
+    throw error;
+  }
+}
+
+function oneLineFrom(path: string, question: string, withinMs = ANSWER_WITHIN_MS): Promise<string> {
+  return new Promise((resolve, reject) => {
+    let answer = '';
+    const socket = connect(path, () => socket.write(question));
+    const timer = setTimeout(() => socket.destroy(new Error('no answer')), withinMs);
+    socket.setEncoding('utf8');
+    socket.on('data', (text: string) => {
+      answer += text;
+      if (answer.length > MAX_ANSWER_BYTES) socket.destroy(new Error('the answer is too long'));
+      const end = answer.indexOf('\n');
+      if (end === -1) return;
+      resolve(answer.slice(0, end));
+      socket.destroy();
+    });
+    socket.on('error', reject);
+    socket.on('close', () => {
+      clearTimeout(timer);
+      reject(new Error('closed without an answer'));
+    });
+  });
+}
+
+/** @returns whether an agent should run here, as far as this user may know. */
+async function hasJoined(stateDir: string): Promise<boolean> {
+  return (await readNodeFile(stateDir).catch(() => undefined)) !== undefined;
+}
+
+/** @returns why the coordinator could not answer; undefined if it did answer, such as with a refusal of the token. */
+function unanswered(failure: unknown): string | undefined {
+  if (failure instanceof TellsNodesNothing) return 'The coordinator tells nothing without a token, and none was given';
+  if (failure instanceof Refused && failure.problem.code === 'unauthorized') {
+    if (failure.by === 'nothing') return 'The coordinator tells nothing without a token, and none was given';
+    if (failure.by === 'node') return 'The coordinator does not know this machine any more, and tells it nothing';
+  }
+  if (!(failure instanceof CliError)) return undefined;
+  if (failure.exit === EXIT.unreachable) return 'The coordinator did not answer';
+  return failure.exit === EXIT.notSetUp ? `The coordinator was not asked: ${oneLine(failure.message)}` : undefined;
+}
+
+/**
+ * Asks the coordinator; where that does not answer, prints what the agent on this machine knows.
+ * @param group the only one to tell of.
+ * @throws the coordinator's failure, also when the agent answered.
+ */
+export async function orLocally<T>(setting: Setting, ask: (client: Client) => Promise<T>, group?: string): Promise<T> {
+  let client: Client | undefined;
+  try {
+    client = await setting.connectToRead();
+    return await ask(client);
+  } catch (failure) {
+    await answerLocally(setting, failure, group);
+    if (client !== undefined && failure instanceof CliError) await tellWhereItIs(setting, client);
+    throw failure;
+  }
+}
+
+/** What is saved for commands may name a coordinator that has been replaced since. */
+async function tellWhereItIs({ io, stateDir }: Setting, { base, cluster }: Client): Promise<void> {
+  const here = await readNodeFile(stateDir).catch(() => undefined);
+  if (here === undefined || here.cluster !== cluster || here.url === base.href) return;
+  io.note(
+    `asked was ${base.href}, but the coordinator of this node is ${here.url}: holdfast context set --url ${here.url} --cluster ${cluster} --token-file FILE`,
+  );
+}
+
+async function answerLocally({ io, json, stateDir }: Setting, failure: unknown, group?: string): Promise<void> {
+  const why = unanswered(failure);
+  const local = why === undefined ? undefined : await askLocalAgent(stateDir);
+  if (local === undefined) {
+    if (why !== undefined && (await hasJoined(stateDir)))
+      io.note('The agent on this machine does not answer either; look at it: systemctl status holdfast');
+    return;
+  }
+  io.note(`${why}; this is only what the agent on this machine knows:`);
+  if (json) printJson(io, { schema: 'holdfast/local-status/v1', source: 'local-agent', ...local });
+  else io.data(localText(local, group));
+}
+
+export function localText(local: LocalStatus, only?: string): string {
+  if (local.error !== undefined) return oneLine(local.error);
+  const { cluster = 'unknown cluster', node = 'this node' } = local;
+  const groups = (local.groups ?? []).filter(({ group }) => only === undefined || group === only);
+  const head = [
+    `${cluster}  seen from ${node} alone${local.revision === undefined ? '' : `  (revision ${local.revision})`}`,
+    ...contact(local),
+    ...outlook(local, only),
+    ...(local.quarantineMs ? [`it restarted and may activate in ${lasting(local.quarantineMs)}`] : []),
+  ].join('\n');
+  if (groups.length === 0) return `${head}\n\nit knows ${only === undefined ? 'no groups' : `nothing of ${only}`}`;
+  const parts = [head, groupTable(groups)];
+  const peers = Object.entries(local.peersHeardMs ?? {});
+  if (peers.length > 0) parts.push(peerTable(peers));
+  return parts.join('\n\n');
+}
+
+type LocalGroup = NonNullable<LocalStatus['groups']>[number];
+
+function groupTable(groups: readonly LocalGroup[]): string {
+  const votes = groups.some(({ voters = [] }) => voters.length > 0);
+  const rows = groups.map((group) => [
+    group.group,
+    group.state,
+    group.epoch === undefined ? '-' : String(group.epoch),
+    typeof group.leaseRemainingMs === 'number' ? lasting(group.leaseRemainingMs) : '-',
+    ...(votes ? [(group.voters ?? []).join(' ') || '-'] : []),
+    oneLine(noteOf(group)),
+  ]);
+  return table(['GROUP', 'HERE', 'EPOCH', 'LEASE', ...(votes ? ['VOTERS'] : []), 'NOTE'], rows);
+}
+
+function noteOf({ promisedTo, abstainsFrom, reason, resources = [] }: LocalGroup): string {
+  const said = reason ?? resources.map(({ id, state }) => `${id} ${state}`).join(', ');
+  if (promisedTo == null && abstainsFrom != null) return `kept out of it: ${abstainsFrom} had it last`;
+  if (promisedTo == null) return said;
+  // that nothing of it runs here is as it should be
+  const isIdle = reason === undefined && resources.every(({ state }) => state === 'stopped');
+  return `${promisedTo} has it${isIdle ? '' : `; ${said}`}`;
+}
+
+function peerTable(peers: readonly (readonly [string, number | null])[]): string {
+  const heard = (agoMs: number | null) => (agoMs === null ? 'not since the agent started' : `${lasting(agoMs)} ago`);
+  return table(
+    ['PEER', 'HEARD'],
+    peers.map(([node, agoMs]) => [node, heard(agoMs)]),
+  );
+}
+
+/** What will happen to each group that runs here while the coordinator is away. */
+export function outlook({ groups = [], node = 'this node', connected }: LocalStatus, only?: string): string[] {
+  const shown = groups.filter(({ group }) => only === undefined || group === only);
+  const needed =
+    connected === false
+      ? shown.filter(({ promisedTo, abstainsFrom }) => promisedTo != null && abstainsFrom == null)
+      : [];
+  const names = someOf(
+    needed.map(({ group }) => group),
+    ', ',
+  );
+  return [
+    ...shown.flatMap((group) => livesOn(group, node, connected === false)),
+    ...shown.flatMap((group) => waitsForOwner(group, connected !== false)),
+    ...(connected === false ? shown.flatMap(runsNowhereKnown) : []),
+    ...(needed.length === 0 ? [] : [`${names} on other nodes would stop without ${node}: DO NOT RESTART IT now`]),
+  ];
+}
+
+/** Does this node know that one of its groups is down? */
+export function knowsDown({ groups = [] }: LocalStatus, only?: string): boolean {
+  return groups.some(
+    (group) => (only === undefined || group.group === only) && group.abstainsFrom != null && group.promisedTo == null,
+  );
+}
+
+/** Its owner is not heard any more, and this node has given its word that nobody else takes it. */
+function waitsForOwner({ group, promisedTo, abstainsFrom }: LocalGroup, connected: boolean): string[] {
+  if (abstainsFrom == null || promisedTo != null) return [];
+  const off = `if it is off, \`holdfast confirm-dead ${abstainsFrom}\``;
+  const way = connected ? `boot it; or, ${off}` : `boot it, and bring the coordinator back; or, ${off} then`;
+  return [`${group} waits for ${abstainsFrom}, which ran it without this node: ${way}`];
+}
+
+/** This node has had it, and its lease may have ended because a voter did not answer. */
+function runsNowhereKnown({ group, state, epoch, phase, promisedTo, abstainsFrom }: LocalGroup): string[] {
+  const isFree = phase === null && promisedTo === null && abstainsFrom === null;
+  if (state !== 'stopped' || !isFree || (epoch ?? 0) === 0) return [];
+  return [
+    `${group} does not run here, nor on another node that this one hears: nobody starts it before the coordinator is back`,
+  ];
+}
+
+/** Whose promises keep a group running, and how long the lease from the coordinator still lasts. */
+function livesOn(
+  { group, voters = [], abstaining = [], livesOnPromises, leaseRemainingMs }: LocalGroup,
+  node: string,
+  cutOff: boolean,
+): string[] {
+  if (livesOnPromises !== true) {
+    if (!cutOff || typeof leaseRemainingMs !== 'number') return [];
+    const promised = voters.length === 0 ? '' : ' or its voters promise that it may go on';
+    return [
+      `${group} stops when its lease ends, in ${lasting(leaseRemainingMs)}, unless the coordinator answers${promised}`,
+    ];
+  }
+  const needed = voters.filter((voter) => voter !== node && !abstaining.includes(voter));
+  if (needed.length > 0)
+    return [`${group} goes on by the promises of ${needed.join(', ')}, for as long as each of them answers`];
+  const others = voters.filter((voter) => voter !== node);
+  return [
+    others.length === 0
+      ? `${group} goes on without the coordinator: no other node may take it over`
+      : `${group} goes on alone, whatever becomes of ${others.join(', ')}: ${others.length === 1 ? 'it keeps' : 'they keep'} out`,
+  ];
+}
+
+function contact({ connected, coordinator, removed, node = 'NODE', cluster = 'CLUSTER' }: LocalStatus): string[] {
+  if (removed === true) return [removedText(node, cluster)];
+  if (connected === undefined) return [];
+  const heard = coordinator?.lastAnswerMs === undefined ? '' : `, last answer ${lasting(coordinator.lastAnswerMs)} ago`;
+  const why = connected || coordinator?.trouble === undefined ? '' : `: ${coordinator.trouble}`;
+  return [`the agent ${connected ? 'reaches' : 'does not reach'} the coordinator${heard}${why}`];
+}

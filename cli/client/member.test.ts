@@ -1,0 +1,145 @@
+import assert from 'node:assert/strict';
+import { chmod, mkdtemp, rm } from 'node:fs/promises';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { joinCluster } from '../../node-agent/link/index.ts';
+import { testCluster } from '../../node-agent/link/testing/cluster.ts';
+import { joinRequest } from '../../node-agent/link/testing/join.ts';
+import { healthy } from '../../schemas/testing/status.ts';
+import { SIGNATURE_HEADERS } from '../../schemas/wire/session.ts';
+import { type Asked, problem, ran, type StubAnswer, stubCoordinator } from '../testing/terminal.ts';
+import { connectionFrom } from './context.ts';
+
+const SIGNED = '/v1/clusters/shop/agent/';
+
+/** As the cluster that the node has joined. */
+function authentic(
+  asked: Asked,
+  body: unknown,
+  { status = 200, code }: { status?: number; code?: string } = {},
+): StubAnswer {
+  const text = JSON.stringify(body);
+  const signed = testCluster.signed({ url: asked.path, headers: asked.headers }, text, code);
+  return { status, text, headers: { ...signed, [SIGNATURE_HEADERS.nextNonce]: 'n2' } };
+}
+
+/** The machine alice of the cluster shop. @param read answers what it reads. */
+async function node(t: TestContext, read: (question: Record<string, unknown>, asked: Asked) => StubAnswer | undefined) {
+  const stateDir = await mkdtemp(join(tmpdir(), 'holdfast-member-'));
+  t.after(() => rm(stateDir, { recursive: true }));
+  const stub = await stubCoordinator((question, asked) => {
+    if (question === `POST ${SIGNED}nonce`) return authentic(asked, { nonce: 'n1' });
+    if (question === `POST ${SIGNED}read`) return read(JSON.parse(asked.body), asked);
+    return asked.headers.authorization === undefined ? undefined : { body: healthy };
+  });
+  t.after(() => stub.close());
+  await joinCluster(joinRequest(stateDir, { url: `${stub.url}/` }));
+  return { stateDir, stub, here: ['--state-dir', stateDir] };
+}
+
+test('on a node nobody needs a token to look', async (t) => {
+  const questions: unknown[] = [];
+  const { here, stub } = await node(t, (question, asked) => {
+    questions.push(question);
+    return authentic(asked, healthy);
+  });
+  for (const env of [{}, { HOLDFAST_URL: stub.url }]) {
+    const { exit, out, err } = await ran(['status', ...here], { env });
+    assert.deepEqual([exit, err], [0, '']);
+    assert.match(out, /^shop .*\n[\s\S]*db +running/);
+  }
+  assert.equal((await ran(['status', '--check', ...here])).exit, 0);
+  assert.deepEqual(questions, [{ path: 'status' }, { path: 'status' }, { path: 'status' }]);
+});
+
+test('watch goes on by the node’s key, and ends when it is told to', async (t) => {
+  const stop = new AbortController();
+  const { here } = await node(t, ({ path, wait }, asked) => {
+    if (wait !== undefined) stop.abort();
+    return authentic(asked, path === 'events' ? { schema: 'holdfast/events/v1', events: [], next: 7 } : healthy);
+  });
+  const { exit, out } = await ran(['watch', ...here], { interrupted: stop.signal });
+  assert.equal(exit, 0);
+  assert.match(out, /group db: running on alice/);
+});
+
+test('a token that is given is the one that is used', async (t) => {
+  const { here, stub } = await node(t, () => assert.fail('the node’s key was used'));
+  const { exit } = await ran(['status', ...here], { env: stub.env });
+  assert.equal(exit, 0);
+  assert.equal(stub.asked.at(-1)?.headers.authorization, 'Bearer secret');
+});
+
+test('an answer that the cluster has not signed is not shown', async (t) => {
+  const { here } = await node(t, () => ({ body: healthy }));
+  const { exit, out, err } = await ran(['status', ...here]);
+  assert.deepEqual([exit, out], [69, '']);
+  assert.match(err, /does not have the key of this cluster/);
+});
+
+test('a coordinator of an earlier version is named as that, and so is an agent that does not answer', async (t) => {
+  const { here } = await node(t, () => undefined);
+  const { exit, err } = await ran(['status', ...here]);
+  assert.equal(exit, 77);
+  assert.match(
+    err,
+    /^The agent on this machine does not answer either; .*\nError: .* is of an earlier version, .*\nNext: /,
+  );
+});
+
+test('a node that was removed is told so, and its agent says what it knows', async (t) => {
+  const { here, stateDir } = await node(t, (_, asked) => {
+    const refusal = problem('unauthorized', 401, 'node alice is no member of this cluster');
+    return authentic(asked, refusal, { status: 401, code: 'unauthorized' });
+  });
+  const known = { cluster: 'shop', node: 'alice', removed: true, groups: [] };
+  const agent = createServer((socket) => socket.on('data', () => socket.end(`${JSON.stringify(known)}\n`)));
+  await new Promise<void>((resolve) => agent.listen(join(stateDir, 'agent.sock'), resolve));
+  t.after(() => agent.close());
+  const { exit, out, err } = await ran(['status', ...here]);
+  assert.equal(exit, 77);
+  assert.match(err, /node alice is no member of this cluster/);
+  assert.match(out, /this machine was removed from cluster shop/);
+});
+
+test('a coordinator that has moved, or made the cluster anew, is not taken for the old one', async (t) => {
+  const moved = await node(t, () => ({ status: 301, headers: { location: 'https://new.example.org/' } }));
+  const { exit, err } = await ran(['events', ...moved.here]);
+  assert.deepEqual([exit, /sends requests on to https:\/\/new\.example\.org/.test(err)], [69, true], err);
+  const anew = await node(t, () => ({ status: 401, body: problem('unauthorized', 401, 'alice is no member') }));
+  assert.match((await ran(['status', ...anew.here])).err, /does not have the key of this cluster/);
+});
+
+test('a token alone is enough on a node, which knows its coordinator and cluster', async (t) => {
+  const { here, stub } = await node(t, () => assert.fail('the node’s key was used'));
+  assert.equal((await ran(['status', ...here], { env: { HOLDFAST_TOKEN: 'secret' } })).exit, 0);
+  assert.equal(stub.asked.at(-1)?.headers.authorization, 'Bearer secret');
+});
+
+test('who may not read the node’s key is told to ask as root', { skip: process.getuid?.() !== 0 }, async (t) => {
+  const { stateDir, here } = await node(t, () => assert.fail('the node’s key was used'));
+  await chmod(stateDir, 0o700);
+  process.seteuid?.(65_534);
+  t.after(() => process.seteuid?.(0));
+  const { exit, err } = await ran(['why', 'db', ...here]);
+  process.seteuid?.(0);
+  assert.equal(exit, 78);
+  assert.match(err, /the key of this node is for root\.\nNext: run it as root/);
+});
+
+test('what changes something needs a token, also on a node, which tells the rest of what to save', async (t) => {
+  const { stateDir, stub } = await node(t, () => assert.fail('the node’s key was used'));
+  const io = { env: { XDG_CONFIG_HOME: '/nonexistent' }, note() {}, readStdin: async () => '' };
+  await assert.rejects(connectionFrom({ stateDir }, io), {
+    exit: 78,
+    next: `holdfast context set --url ${stub.url}/ --cluster shop --token-file FILE`,
+  });
+});
+
+test('names are completed by the node’s key', async (t) => {
+  const { here } = await node(t, (_, asked) => authentic(asked, healthy));
+  const { out } = await ran(['complete', '--', 'why', ...here, '']);
+  assert.match(out, /^words\ndb\t/);
+});

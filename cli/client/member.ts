@@ -1,0 +1,61 @@
+/**
+ * Commands that only look, on a node without a token: the node's key signs what they ask (link/reader.ts). The answers are read as those to a
+ * token are.
+ */
+import type { IncomingHttpHeaders } from 'node:http';
+import { IdentityError, Reader } from '../../node-agent/link/index.ts';
+import { errnoOf } from '../../node-agent/system/index.ts';
+import { CliError, EXIT } from '../exit.ts';
+
+const ANSWER_TIMEOUT_MS = 10_000;
+
+/** What to do where the coordinator does not answer at the address that the node has of it. */
+export const MEMBER_ADVICE =
+  'check the network and the coordinator; if that is lost or has moved: holdfast coordinator adopt URL';
+
+/** A coordinator of an earlier version, which answers a node's reports alone. */
+export class TellsNodesNothing extends CliError {
+  constructor(origin: string) {
+    super(EXIT.notAllowed, `the coordinator at ${origin} is of an earlier version, and answers only who has a token`, {
+      next: 'upgrade the coordinator, or give a token: --token-file FILE',
+    });
+  }
+}
+
+/** @returns what signs for people on this machine, or why nothing does. @throws {CliError} if the node's identity is damaged. */
+export async function readerHere(stateDir: string): Promise<Reader | 'not-joined' | 'not-allowed'> {
+  try {
+    return await Reader.of(stateDir);
+  } catch (error) {
+    if (errnoOf(error) === 'EACCES') return 'not-allowed';
+    if (!(error instanceof IdentityError)) throw error;
+    if (error.reason === 'not-joined') return 'not-joined';
+    throw new CliError(EXIT.notSetUp, error.message, { cause: error });
+  }
+}
+
+/** As the client has it of a command. */
+interface Question {
+  readonly path: string;
+  readonly query?: Readonly<Record<string, string | number | undefined>> | undefined;
+  readonly extraTimeMs?: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** @throws {CliError}; Error when the coordinator cannot be reached. */
+export async function askAsMember(
+  reader: Reader,
+  { path, query = {}, signal, extraTimeMs = 0 }: Question,
+): Promise<{ readonly status: number; readonly headers: IncomingHttpHeaders; readonly text: string }> {
+  const { url, cluster } = reader.identity;
+  const { origin } = new URL(url);
+  const below = path.slice(`v1/clusters/${cluster}/`.length);
+  const answer = await reader.ask({ ...query, path: below }, ANSWER_TIMEOUT_MS + extraTimeMs, signal);
+  const { status, headers, body, authentic, code } = answer;
+  if (status === 404 && code === 'not-found' && !authentic) throw new TellsNodesNothing(origin);
+  if ([200, 401].includes(status) && !authentic)
+    throw new CliError(EXIT.unreachable, `what answers at ${origin} does not have the key of this cluster`, {
+      next: 'holdfast doctor',
+    });
+  return { status, headers, text: body };
+}

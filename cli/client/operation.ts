@@ -1,0 +1,219 @@
+/** Follows operations until they end, and shows their progress. An unknown result is never reported as a failure. */
+import { setTimeout as pause } from 'node:timers/promises';
+import * as z from 'zod';
+import { wouldStop } from '../../messages/drill.ts';
+import { isAtWork, isUpcoming, title } from '../../messages/operations.ts';
+import {
+  type Drilled,
+  doneSchema,
+  type Operation,
+  operationListSchema,
+  operationSchema,
+} from '../../schemas/api/api.ts';
+import { durationMeant, lasting, parseDuration } from '../../schemas/duration.ts';
+import { CliError, EXIT } from '../exit.ts';
+import { momentText } from '../moment.ts';
+import { print, printTable, type Register, type Setting } from '../setting.ts';
+import { drillText, roundTripText } from '../text/drill.ts';
+import { oneLine } from '../text/format.ts';
+import type { Answer, Client } from './client.ts';
+import { persistently } from './retry.ts';
+import { routes } from './routes.ts';
+
+export const DEFAULT_WAIT = '60s';
+/** Longest wait of one request: the coordinator answers when the operation ends, or after this time with its progress. */
+const LOOK_SECONDS = 2;
+/** Of an operation that may last for days. */
+const LOOK_LONG_SECONDS = 15;
+
+/** @throws {CliError} `usage` */
+export function durationOption(text: string, option: string): number {
+  const ms = parseDuration(text);
+  if (ms !== undefined) return ms;
+  const meant = durationMeant(text);
+  throw new CliError(EXIT.usage, `${option}: “${text}” is not a duration`, {
+    next: meant === undefined ? 'write it with its unit: 500ms, 30s, 5m' : `did you mean ${meant}?`,
+  });
+}
+
+/** A longer timer would fire at once. */
+const LONGEST_TIMER_MS = 2 ** 31 - 1;
+
+const maybeOperation = z.union([operationSchema, doneSchema]);
+
+/**
+ * Asks for an action, and follows its operation if there is one.
+ * @param done what to print if the action was completed at once.
+ */
+export async function act(
+  setting: Setting,
+  client: Client,
+  path: string,
+  done: string,
+  { body = {}, waitMs = 0 }: { readonly body?: object; readonly waitMs?: number } = {},
+): Promise<void> {
+  const answer = await client.post(maybeOperation, path, body);
+  const { value } = answer;
+  if (!('id' in value)) printDone(setting, done);
+  else if (isUpcoming(value) && waitMs > 0) printScheduled(setting, value, answer.sent);
+  else await follow(setting, client, { ...answer, value }, waitMs);
+}
+
+/** Names the moment in the operator's zone, and how far ahead it is by the coordinator's clock: a mistake shows in one of them. */
+function printScheduled(setting: Setting, operation: Operation, sent: unknown): void {
+  const { io } = setting;
+  const at = Date.parse(operation.scheduled?.at ?? '');
+  const when = `${momentText(at, io)}, in ${lasting(at - Date.parse(operation.startedAt))}`;
+  printOperation(setting, sent, `${title(operation)}: scheduled for ${when} (${operation.id})`);
+  const [, ...warning] = operation.progress.split('; ');
+  if (warning.length > 0) io.note(`warning: ${warning.join('; ')}`);
+  io.note(`to take it back: holdfast op cancel ${operation.id}`);
+}
+
+export function printDone(setting: Setting, detail: string): void {
+  print(setting, { schema: 'holdfast/done/v1', detail }, detail);
+}
+
+function printOperation(setting: Setting, sent: unknown, text: string): void {
+  print(setting, { schema: 'holdfast/operation/v1', ...(sent as object) }, text);
+}
+
+async function follow(setting: Setting, client: Client, first: Answer<Operation>, waitMs: number): Promise<void> {
+  const { io } = setting;
+  if (waitMs === 0) return printOperation(setting, first.sent, first.value.id);
+  const until = io.now() + waitMs;
+  let { value: operation, sent } = first;
+  let shown = '';
+  while (operation.state === 'running') {
+    const line = `${title(operation)}: still running: ${operation.progress}`;
+    if (line !== shown) io.note(line);
+    shown = line;
+    const left = until - io.now();
+    if (left <= 0) throw stillRunning(operation, waitMs);
+    ({ value: operation, sent } = await look(client, operation, left));
+  }
+  if (operation.drill !== undefined) return drilled(setting, operation, operation.drill, sent);
+  if (operation.roundTrip?.home != null && operation.state !== 'cancelled') {
+    printOperation(setting, sent, roundTripText(operation, operation.roundTrip, io));
+    if (operation.state === 'failed') io.exit.code = EXIT.wouldBeDown;
+    return;
+  }
+  const succeeded = operation.state === 'succeeded';
+  if (setting.json || succeeded) printOperation(setting, sent, `${title(operation)}: done: ${operation.progress}`);
+  if (succeeded) return;
+  const how = operation.state === 'failed' ? 'failed' : 'was cancelled';
+  throw new CliError(EXIT.refused, `${title(operation)} ${how}: ${operation.progress}`, {
+    next: operation.group === null ? 'holdfast status' : `holdfast why ${operation.group}`,
+  });
+}
+
+/** Its findings are the exit code. */
+function drilled(setting: Setting, operation: Operation, drill: Drilled, sent: unknown): void {
+  const { io } = setting;
+  const isBrokenOff = operation.state === 'cancelled';
+  printOperation(setting, sent, isBrokenOff ? `drill: ${operation.progress}` : drillText(drill, io));
+  if (wouldStop(drill).length > 0) io.exit.code = EXIT.wouldBeDown;
+  else if (operation.state !== 'succeeded') io.exit.code = EXIT.refused;
+}
+
+async function look(client: Client, operation: Operation, leftMs: number): Promise<Answer<Operation>> {
+  const lasts = !isAtWork(operation);
+  const wait = Math.min(lasts ? LOOK_LONG_SECONDS : LOOK_SECONDS, Math.floor(leftMs / 1_000));
+  if (wait === 0) await pause(leftMs);
+  const ask = () => client.get(operationSchema, routes.operation(client.cluster, operation.id), { wait });
+  try {
+    // a coordinator that restarts goes on with it
+    return await (lasts ? persistently(ask, AbortSignal.timeout(Math.min(leftMs, LONGEST_TIMER_MS)), () => {}) : ask());
+  } catch (error) {
+    if (!(error instanceof CliError) || error.exit !== EXIT.unreachable) throw error;
+    throw new CliError(
+      EXIT.outcomeUnknown,
+      `${title(operation)} was still running when the coordinator stopped answering (${error.message})`,
+      { next: `it goes on without this command: holdfast op wait ${operation.id}`, cause: error },
+    );
+  }
+}
+
+function stillRunning(operation: Operation, waitMs: number): CliError {
+  const what = `${title(operation)} is still running after ${waitMs / 1_000} s: ${operation.progress}`;
+  return new CliError(EXIT.timedOut, what, {
+    lines: operation.group === null ? [] : [`-> holdfast why ${operation.group}`],
+    next: `it goes on without this command: holdfast op wait ${operation.id}`,
+  });
+}
+
+async function listOperations(setting: Setting): Promise<void> {
+  const client = await setting.connect();
+  const { value, sent } = await client.get(operationListSchema, routes.operations(client.cluster));
+  const header = ['ID', 'WHAT', 'STATE', 'STARTED', 'PROGRESS'];
+  const rows = value.operations.map((one) => [
+    one.id,
+    title(one),
+    stateText(one),
+    one.startedAt,
+    oneLine(one.progress),
+  ]);
+  printTable(setting, sent, header, rows, 'no operation yet; move, stop, start, standby and drill make one');
+}
+
+const stateText = (operation: Operation): string => (isUpcoming(operation) ? 'scheduled' : operation.state);
+
+async function showOperation(setting: Setting, id: string): Promise<void> {
+  const client = await setting.connect();
+  const { value, sent } = await client.get(operationSchema, routes.operation(client.cluster, id));
+  printOperation(setting, sent, operationText(value, setting.io));
+}
+
+function operationText(operation: Operation, io: Setting['io']): string {
+  const ended = operation.finishedAt === null ? '' : `, ended ${operation.finishedAt}`;
+  const { drill, roundTrip } = operation;
+  const report = drill ? drillText(drill, io) : roundTrip?.home == null ? '' : roundTripText(operation, roundTrip, io);
+  const findings = report === '' || operation.state === 'running' ? '' : `\n${report}`;
+  return `${title(operation)} (${operation.id}): ${stateText(operation)}: ${operation.progress}\nstarted ${operation.startedAt}${ended}${findings}`;
+}
+
+async function waitFor(setting: Setting, id: string, { wait }: { readonly wait: string }): Promise<void> {
+  const waitMs = durationOption(wait, '--wait');
+  const client = await setting.connect();
+  const first = await client.get(operationSchema, routes.operation(client.cluster, id));
+  await follow(setting, client, first, waitMs);
+}
+
+async function cancelOperation(setting: Setting, id: string): Promise<void> {
+  const client = await setting.connect();
+  const request = { method: 'POST', path: routes.cancelOperation(client.cluster, id) } as const;
+  const { value, sent } = await client.call(operationSchema, request);
+  printOperation(setting, sent, `${title(value)}: cancelled: ${value.progress}`);
+}
+
+export const registerOperation: Register = (program, action) => {
+  const op = program.command('op').description('Look at long actions, wait for the end of one, or take one back');
+  op.command('list')
+    .description('Show the newest actions, newest first')
+    .addHelpText('after', '\nExample: holdfast op list')
+    .action(action(listOperations));
+  op.command('show')
+    .argument('<id>', 'as printed by the command that started it')
+    .description('Show how far an action has come')
+    .addHelpText('after', '\nExample: holdfast op show op_5f0c2b7e91d3a648')
+    .action(action(showOperation));
+  op.command('wait')
+    .argument('<id>', 'as printed by the command that started it')
+    .option('--wait <duration>', 'how long', DEFAULT_WAIT)
+    .description('Wait until an action has ended; its outcome is the exit code')
+    .addHelpText('after', '\nExample: holdfast op wait op_5f0c2b7e91d3a648 --wait 5m')
+    .action(action(waitFor));
+  op.command('cancel')
+    .argument('<id>', 'as printed by the command that started it')
+    .description('Take back what an action has not done yet; what it has done stays')
+    .addHelpText(
+      'after',
+      `
+A move: the group stays where it is, or goes where it would by itself. A stop: the group is meant to run again.
+A standby: the node may run groups again. A drill: it ends at once, and its group stays where it is.
+A scheduled operation: it never begins. A start is ended by \`holdfast group stop\`.
+
+Example: holdfast op cancel op_5f0c2b7e91d3a648`,
+    )
+    .action(action(cancelOperation));
+};

@@ -1,0 +1,126 @@
+/** Applies a document: shows the plan, and asks before it interrupts a service. */
+import { Option } from 'commander';
+import { trialText } from '../../messages/operations.ts';
+import { appliedSchema, type Plan, planSchema, type Trial } from '../../schemas/api/api.ts';
+import { UNABLE_RISK } from '../../schemas/api/warnings.ts';
+import { type Answer, type Client, Refused } from '../client/client.ts';
+import { revisionTag, routes } from '../client/routes.ts';
+import { CliError, EXIT } from '../exit.ts';
+import type { Io } from '../io.ts';
+import { momentText } from '../moment.ts';
+import { print, printJson, type Setting } from '../setting.ts';
+import { planText, problemLines } from '../text/plan.ts';
+import type { Written } from './document-file.ts';
+
+export function badDocument(document: Written, errors: NonNullable<Refused['problem']['errors']>): CliError {
+  const [risk] = errors.map(({ acceptRisk }) => acceptRisk);
+  return new CliError(EXIT.badConfiguration, `${document.name} is refused; the configuration in force stays as it is`, {
+    lines: problemLines(document, errors),
+    next: risk && `correct it; or, if you know better, the same with --accept-risk=${risk}`,
+  });
+}
+
+export const riskOption = () =>
+  new Option(
+    '--accept-risk <name>',
+    `${UNABLE_RISK}: also where every node of a group says that it could not run it`,
+  ).choices([UNABLE_RISK]);
+
+/** What the options of a command accept. */
+export interface Accepting {
+  readonly acceptRisk?: typeof UNABLE_RISK | undefined;
+}
+
+/** Shows the errors of a refused document with their places. */
+export async function explainingRefusal<T>(document: Written, attempt: () => Promise<T>): Promise<T> {
+  try {
+    return await attempt();
+  } catch (error) {
+    if (
+      error instanceof Refused &&
+      error.problem.code === 'invalid-configuration' &&
+      error.problem.errors !== undefined
+    )
+      throw badDocument(document, error.problem.errors);
+    if (error instanceof Refused && error.problem.code === 'body-too-large')
+      throw new CliError(
+        EXIT.badConfiguration,
+        `${document.name} is too large (${error.problem.detail}); the configuration in force stays as it is`,
+        { cause: error },
+      );
+    throw error;
+  }
+}
+
+export function planOf(client: Client, document: Written, { acceptRisk }: Accepting): Promise<Answer<Plan>> {
+  const request = { path: routes.plan(client.cluster), query: { acceptRisk }, body: document.text };
+  return explainingRefusal(document, () => client.call(planSchema, { method: 'POST', ...request }));
+}
+
+/** Effects that interrupt a service. */
+const INTERRUPTING: readonly Plan['effects'][number]['effect'][] = ['removed', 'moves', 'restarts'];
+
+interface Applying extends Accepting {
+  readonly yes: boolean;
+  /** For the message where no question can be asked: the call with `--yes`. */
+  readonly command: string;
+  /** The document is rolled back unless somebody confirms it within this time. */
+  readonly confirmMs?: number | undefined;
+}
+
+/** @returns the applied plan; undefined if nothing changes. */
+export async function putInForce(
+  setting: Setting,
+  client: Client,
+  document: Written,
+  { yes, command, acceptRisk, confirmMs }: Applying,
+): Promise<Plan | undefined> {
+  const { io, json } = setting;
+  const { value: planned } = await planOf(client, document, { acceptRisk });
+  io.note(planText(planned, io));
+  if (planned.unconfirmed !== undefined) io.note(earlierTrialText(planned.unconfirmed, planned.changed, confirmMs));
+  if (!planned.changed) {
+    if (json) printJson(io, { ...planned, schema: 'holdfast/applied/v1', newRevision: planned.revision });
+    return undefined;
+  }
+  if (!yes) await agreed(io, planned, acceptRisk === undefined ? command : `${command} --accept-risk=${acceptRisk}`);
+  const answer = await explainingRefusal(document, () =>
+    client.call(appliedSchema, {
+      method: 'PUT',
+      path: routes.config(client.cluster),
+      query: { acceptRisk, confirmMs },
+      body: document.text,
+      headers: { 'if-match': revisionTag(planned.revision) },
+    }),
+  );
+  print(setting, answer.sent, `applied: ${client.cluster} is at revision ${answer.value.newRevision}`);
+  const { unconfirmed } = answer.value;
+  if (unconfirmed !== undefined)
+    io.note(
+      `NOT CONFIRMED: the document of revision ${unconfirmed.backTo} returns at ${momentText(Date.parse(unconfirmed.until), io)}\n` +
+        `to keep this one: holdfast config confirm ${unconfirmed.revision}`,
+    );
+  return planned;
+}
+
+/** What this apply does to a document that waits for its confirmation. */
+function earlierTrialText(trial: Trial, isChanged: boolean, confirmMs: number | undefined): string {
+  if (!isChanged) return `warning: ${trialText(trial)}; holdfast config confirm ${trial.revision} keeps it`;
+  const then =
+    confirmMs === undefined ? 'nothing is rolled back any more' : `a rollback still goes to revision ${trial.backTo}`;
+  return `warning: revision ${trial.revision} is not confirmed; this document replaces it, and ${then}`;
+}
+
+async function agreed(io: Io, planned: Plan, command: string): Promise<void> {
+  const interrupted = planned.effects
+    .filter(({ effect, interrupts }) => interrupts ?? INTERRUPTING.includes(effect))
+    .map(({ group }) => group);
+  if (interrupted.length === 0) return;
+  const question = `This interrupts ${interrupted.join(', ')}.`;
+  if (!io.mayAsk)
+    throw new CliError(EXIT.refused, `${question} Nothing was changed, because nobody could be asked`, {
+      next: command,
+    });
+  const answer = await io.ask(`${question} Apply? [y/N] `);
+  if (!/^y(es)?$/i.test(answer.trim())) throw new CliError(EXIT.refused, 'Nothing was changed');
+}

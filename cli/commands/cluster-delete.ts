@@ -1,0 +1,97 @@
+/** `cluster delete`. */
+import { Option } from 'commander';
+import { textOf } from '../../node-agent/system/index.ts';
+import { clusterDeletedSchema, type Deletable, deletionAnswerSchema } from '../../schemas/api/backup.ts';
+import { nameSchema } from '../../schemas/names.ts';
+import { someOf } from '../../schemas/phrases.ts';
+import { contextPath, coordinatorUrl, readContext, saveContext } from '../client/context.ts';
+import { routes } from '../client/routes.ts';
+import { CliError, EXIT } from '../exit.ts';
+import { isSamePort } from '../machine/endpoint.ts';
+import { print, type Register, type Setting } from '../setting.ts';
+import { askForName, CONFIRM, checkConfirmation } from './confirm-name.ts';
+
+interface DeleteOptions {
+  readonly confirm?: string;
+  readonly acceptRisk?: string;
+}
+
+const DELETES: Readonly<Record<Deletable['has'], string>> = {
+  cluster: 'its document, nodes, keys, tokens, webhooks, events and audit are gone; only a backup brings them back',
+  copy: 'this coordinator is a standby: only its copy is deleted',
+  unreadable: 'its data is of a newer release, which this coordinator cannot read',
+  nothing: 'an earlier deletion broke off; this completes it',
+};
+
+async function deleteCluster(setting: Setting, name: string, options: DeleteOptions): Promise<void> {
+  const { io } = setting;
+  if (!nameSchema.safeParse(name).success) throw new CliError(EXIT.usage, `“${name}” is not the name of a cluster`);
+  const { cluster: named = name } = setting.options;
+  if (named !== name)
+    throw new CliError(EXIT.usage, `--cluster ${named} names another cluster than ${name}`, {
+      next: 'leave --cluster out',
+    });
+  checkConfirmation(name, options.confirm);
+  const client = await setting.connect();
+  const again = 'run the same command again: it completes a deletion that broke off';
+  const advice = { unreachable: `check the URL and the coordinator, and ${again}`, unknown: again };
+  const request = { method: 'DELETE', path: routes.cluster(name), advice } as const;
+  const force = options.acceptRisk === undefined ? undefined : 1;
+  const { value: found } = await client.call(deletionAnswerSchema, { ...request, query: { dryRun: 1, force } });
+  if (found.schema === 'holdfast/cluster-deleted/v1') {
+    print(setting, { ...found, nodes: [], standbys: [] }, `cluster ${name} was deleted already, at ${found.deletedAt}`);
+    return await leaveContext(setting, client.base, name);
+  }
+  if (options.confirm === undefined)
+    await askForName(io, name, `This deletes the cluster ${name} at ${client.base}`, [`- ${DELETES[found.has]}`]);
+  const { value } = await client.call(clusterDeletedSchema, { ...request, query: { confirm: name, force } });
+  const { has, nodes, standbys } = found;
+  print(
+    setting,
+    { ...value, nodes, standbys },
+    `${has === 'copy' ? 'the copy of cluster' : 'cluster'} ${name} is deleted`,
+  );
+  await leaveContext(setting, client.base, name);
+  if (nodes.length > 0)
+    io.note(
+      `next, on ${someOf(nodes, ', ')}: apt-get purge holdfast. Until then the agents run nothing, and keep asking for the cluster`,
+    );
+  for (const host of standbys)
+    io.note(`the standby at ${host} keeps its copy; to delete that too: holdfast cluster delete ${name} --url STANDBY`);
+}
+
+/** Takes the cluster out of the saved context. Coordinator and token stay, for the next cluster. An error is only printed: the cluster is gone already. */
+async function leaveContext({ io }: Setting, url: URL, name: string): Promise<void> {
+  try {
+    const { cluster, ...rest } = await readContext(io.env);
+    if (cluster !== name || (rest.url !== undefined && !isSamePort(coordinatorUrl(rest.url), url))) return;
+    io.note(`${await saveContext(io.env, rest)} no longer names it`);
+  } catch (error) {
+    io.note(`warning: ${contextPath(io.env)} may still name it: ${textOf(error)}`);
+  }
+}
+
+/** @param cluster the family of commands. */
+export const registerDelete: Register = (cluster, action) => {
+  cluster
+    .command('delete')
+    .argument('<cluster>', 'its name')
+    .option(...CONFIRM)
+    .addOption(
+      new Option(
+        '--accept-risk <risk>',
+        'every node is off for good, whatever it ran; refused while one reports',
+      ).choices(['not-really-off']),
+    )
+    .description('Delete a cluster with all its data')
+    .addHelpText(
+      'after',
+      `
+Refused while groups run or may run: first apply the document with \`groups: {}\`. It needs the administrator's token, and asks for the name.
+The name can be used again; the old nodes and tokens are strangers to the new cluster.
+
+Example: holdfast cluster delete shop
+Example: holdfast cluster delete shop --confirm shop   (in a script)`,
+    )
+    .action(action(deleteCluster));
+};

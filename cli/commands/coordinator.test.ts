@@ -1,0 +1,77 @@
+/** `coordinator adopt` on a node without an agent, before a real coordinator. */
+import { equal, match } from 'node:assert/strict';
+import { createPrivateKey } from 'node:crypto';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { joinCluster, readNodeFile, updateNodeFile } from '../../node-agent/link/identity.ts';
+import { joinRequest } from '../../node-agent/link/testing/join.ts';
+import { identityFiles, StateFile } from '../../node-agent/state/index.ts';
+import { publicHalf } from '../../schemas/wire/session.ts';
+import type { Spare } from '../../schemas/wire/spare.ts';
+import { ADMIN_TOKEN, type Coordinator, documentOf, startCoordinator } from '../../test/coordinator/harness.ts';
+import { ran } from '../testing/terminal.ts';
+
+/** Nothing listens there. */
+const LOST = 'http://127.0.0.1:1/';
+let coordinator: Coordinator;
+let stateDir: string;
+let tokenFile: string;
+before(async () => {
+  coordinator = await startCoordinator();
+  stateDir = await mkdtemp(join(tmpdir(), 'holdfast-adopt-'));
+  tokenFile = join(stateDir, 'admin.token');
+  await writeFile(tokenFile, ADMIN_TOKEN, { mode: 0o600 });
+});
+after(async () => {
+  await coordinator.close();
+  await rm(stateDir, { recursive: true });
+});
+
+const adopt = (url: string, ...more: string[]) =>
+  ran(['coordinator', 'adopt', url, '--state-dir', stateDir, '--token-file', tokenFile, '--wait', '0s', ...more], {});
+
+test('a machine that has kept nothing is told what to do', async () => {
+  const none = await adopt(coordinator.origin);
+  equal(none.exit, 78);
+  match(none.err, /no node of a cluster/);
+  await joinCluster(joinRequest(stateDir, { url: LOST }));
+  const nothing = await adopt(coordinator.origin);
+  equal(nothing.exit, 1);
+  match(nothing.err, /kept nothing for a new coordinator/);
+});
+
+test('a node takes what it has kept to the new coordinator, and goes over', async () => {
+  const publicKey = publicHalf(createPrivateKey(await readFile(identityFiles(stateDir).key)));
+  const spare: Spare = {
+    ...{ version: '1.1.0123456789abcdef', cluster: 'shop', history: 'h1', revision: 3, tokens: [], webhooks: true },
+    document: documentOf('shop', ['alice', 'bob']),
+    nodes: ['alice', 'bob'].map((name) => ({ name, publicKey, mode: 'ready' })),
+    groups: [{ name: 'web', desired: 'started' }],
+  };
+  await new StateFile(stateDir).saveSpare(spare);
+  const { exit, out, err } = await adopt(coordinator.origin);
+  equal(exit, 75, err);
+  equal(out, '');
+  match(err, /has cluster shop now: revision 3, 1 group, 2 nodes, 0 tokens/);
+  match(err, /WEBHOOKS ARE GONE/);
+  match(err, /alice, bob do not follow yet/);
+  equal((await readNodeFile(stateDir))?.url, `${coordinator.origin}/`, 'for the agent that starts next');
+  const again = await adopt(`${coordinator.origin}/shop`, '--json');
+  equal(again.exit, 75);
+  equal(JSON.parse(again.out).missing.length, 2);
+});
+
+test('is refused for another cluster, while the node hears its coordinator, and for an address that means another machine elsewhere', async () => {
+  const another = await adopt('http://127.0.0.1:2', '--cluster', 'depot');
+  equal(another.exit, 64);
+  match(another.err, /a node of shop, not of depot/);
+  const heard = await adopt('http://127.0.0.1:2');
+  equal(heard.exit, 1);
+  match(heard.err, /still answers this node[\s\S]*stop that one for good first/);
+  await updateNodeFile(stateDir, { url: 'http://192.0.2.1:8443/' });
+  const local = await adopt('http://localhost:8443');
+  equal(local.exit, 64);
+  match(local.err, /would look for the coordinator at localhost too/);
+});

@@ -1,0 +1,215 @@
+/** `coordinator`: replaces a coordinator that is lost, while everything runs. */
+import { setTimeout as pause } from 'node:timers/promises';
+import { findElsewhere, membership, type NodeFile, readNodeFile, updateNodeFile } from '../../node-agent/link/index.ts';
+import { DEFAULT_STATE_DIR, StateFile } from '../../node-agent/state/index.ts';
+import { errnoOf } from '../../node-agent/system/index.ts';
+import { adoptedSchema, doneSchema, type Status, statusSchema } from '../../schemas/api/api.ts';
+import { pinIn } from '../../schemas/wire/pin.ts';
+import type { Adoption } from '../../schemas/wire/spare.ts';
+import { Client } from '../client/client.ts';
+import { connectionFrom, coordinatorHere, coordinatorUrl, withKnownPin, withoutCluster } from '../client/context.ts';
+import { askLocalAgent, tellLocalAgent } from '../client/local.ts';
+import { durationOption, printDone } from '../client/operation.ts';
+import { routes } from '../client/routes.ts';
+import { CliError, EXIT } from '../exit.ts';
+import { DEFAULT_DATA_DIR, urlsOf } from '../machine/endpoint.ts';
+import { isLoopback } from '../machine/own-addresses.ts';
+import { print, type Register, type Setting } from '../setting.ts';
+
+const LOOK_EVERY_MS = 1_000;
+/** So soon does an agent notice that its coordinator has been stopped. */
+const NOTICED_WITHIN_MS = 10_000;
+
+interface AdoptOptions {
+  readonly wait: string;
+}
+
+async function adopt(setting: Setting, urlText: string, options: AdoptOptions): Promise<void> {
+  const { io, stateDir } = setting;
+  const waitMs = durationOption(options.wait, '--wait');
+  const node = await nodeHere(stateDir, 'run it on a node of the cluster whose coordinator is lost');
+  const { cluster: named = node.cluster } = setting.options;
+  if (named !== node.cluster)
+    throw new CliError(EXIT.usage, `this machine is a node of ${node.cluster}, not of ${named}`, {
+      next: `run it on a node of ${named}; each cluster is taken over on its own`,
+    });
+  const url = await withKnownPin(withoutCluster(coordinatorUrl(urlText), node.cluster), setting.options, io);
+  if (isLoopback(url.hostname) && !isLoopback(new URL(node.url).hostname))
+    throw new CliError(EXIT.usage, `the other nodes would look for the coordinator at ${url.hostname} too`, {
+      next: 'give the address or name by which all nodes reach it',
+    });
+  const adoption = await keptHere(stateDir, node);
+  const connection = await connectionFrom({ ...setting.options, url: url.href, cluster: node.cluster }, io);
+  if (node.url !== url.href) await refuseWhileHeard(setting, node);
+  const client = new Client(connection);
+  const { value } = await client.call(adoptedSchema, {
+    method: 'POST',
+    path: routes.adopt(node.cluster),
+    body: adoption,
+    advice: {
+      unreachable: 'start it (`holdfast serve`, or its package), let TCP through to it, and run the same command again',
+      unknown: 'run the same command again: what was adopted already is not adopted twice',
+    },
+  });
+  io.note(
+    `${url.href} has cluster ${node.cluster} now: revision ${value.revision}, ${count(value.groups, 'group')}, ${count(value.nodes.length, 'node')}, ${count(value.tokens, 'token')}`,
+  );
+  await goOver(stateDir, { url: url.href, clusterKey: value.clusterKey });
+  const missing = await othersFollow(setting, client, waitMs);
+  if (value.lostWebhooks)
+    io.note('WEBHOOKS ARE GONE: their URLs were known to the lost coordinator alone; holdfast webhook create URL');
+  for (const { what } of adoption.spare.timed ?? [])
+    io.note(`warning: ${what} will not happen: the lost coordinator was to do it`);
+  const { cluster, revision } = value;
+  const answer = { schema: 'holdfast/adopted/v1', cluster, url: url.href, revision, nodes: value.nodes, missing };
+  const lostWebhooks = value.lostWebhooks;
+  if (setting.json || missing.length === 0)
+    print(setting, { ...answer, lostWebhooks }, 'every node follows it, and it renews what runs');
+  io.note(`for commands to come: holdfast context set --url ${url.href} --cluster ${cluster} --token-file FILE`);
+  if (missing.length > 0)
+    throw new CliError(
+      EXIT.tryAgain,
+      `${missing.join(', ')} ${missing.length === 1 ? 'does' : 'do'} not follow yet: what runs goes on, and nothing fails over meanwhile`,
+      {
+        lines: [
+          '-> a node follows when it has not heard its coordinator for 10 s and reaches another node, or when this command is run on it',
+          '-> for one that is off, and stays off until the old coordinator is gone for good: holdfast cluster confirm-history',
+        ],
+        next: 'holdfast status',
+      },
+    );
+}
+
+/** @param next what to do on a machine that is no node. @throws {CliError} */
+export async function nodeHere(stateDir: string, next: string): Promise<NodeFile> {
+  try {
+    const node = await readNodeFile(stateDir);
+    if (node !== undefined) return node;
+  } catch (error) {
+    if (errnoOf(error) !== 'EACCES') throw error;
+    throw new CliError(EXIT.notAllowed, 'what this node has kept is for root', { next: 'run it as root' });
+  }
+  throw new CliError(EXIT.notSetUp, 'this machine is no node of a cluster', { next });
+}
+
+/** What this node can tell a new coordinator. @throws {CliError} */
+async function keptHere(stateDir: string, { cluster, history }: NodeFile): Promise<Adoption> {
+  const files = new StateFile(stateDir);
+  const [spare, { epochs, coordinator }] = await Promise.all([files.spare(), files.epochs()]);
+  const isOwn = spare?.cluster === cluster && (history === null || spare.history === history);
+  if (spare === undefined || !isOwn)
+    throw new CliError(EXIT.refused, 'this node has kept nothing for a new coordinator', {
+      next: 'try another node; agents and coordinators of earlier versions keep nothing: docs/operations.md, “Replace the coordinator”',
+    });
+  return { spare, epochs, coordinator };
+}
+
+/** Two coordinators at once cost a failover, and this one needs no replacement. @throws {CliError} */
+async function refuseWhileHeard({ io, stateDir }: Setting, { url }: NodeFile): Promise<void> {
+  const untilMs = io.now() + NOTICED_WITHIN_MS;
+  for (;;) {
+    const { is } = await membership(stateDir);
+    const answers = is !== 'unknown' && is !== 'stranger';
+    if (!answers && (await askLocalAgent(stateDir))?.connected !== true) return;
+    if (answers || io.now() >= untilMs) break;
+    await pause(LOOK_EVERY_MS);
+  }
+  throw new CliError(EXIT.refused, `the coordinator at ${url} still answers this node`, {
+    next: 'to move the cluster, stop that one for good first (`systemctl disable --now holdfast-coordinator` there; on Cloudflare `npx wrangler delete`), and run the same command again',
+  });
+}
+
+/** By the agent, which goes on meanwhile; where none runs, the next one finds it written down. @throws {CliError} */
+async function goOver(stateDir: string, place: { readonly url: string; readonly clusterKey: string }): Promise<void> {
+  const told = await tellLocalAgent(stateDir, { query: 'follow', ...place });
+  let problem = told?.error;
+  if (told === undefined) {
+    const found = await findElsewhere(stateDir, place);
+    if ('problem' in found) problem = found.problem;
+    else await updateNodeFile(stateDir, place);
+  }
+  if (problem === undefined) return;
+  throw new CliError(EXIT.refused, `this node does not go over to ${place.url}: ${problem}`, {
+    next: 'holdfast doctor --node-only',
+  });
+}
+
+/** @returns who has not come within this time. */
+async function othersFollow({ io }: Setting, client: Client, waitMs: number): Promise<readonly string[]> {
+  const untilMs = io.now() + waitMs;
+  let missing: readonly string[] | undefined;
+  for (;;) {
+    const { value } = await client.get(statusSchema, routes.status(client.cluster));
+    const now = missingIn(value);
+    for (const name of (missing ?? Object.keys(value.nodes)).filter((one) => !now.includes(one)))
+      io.note(`${name} follows it`);
+    missing = now;
+    if (now.length === 0 || io.now() >= untilMs) return now;
+    await pause(Math.min(LOOK_EVERY_MS, Math.max(1, untilMs - io.now())));
+  }
+}
+
+async function forgetStandby(setting: Setting, host: string): Promise<void> {
+  const client = await setting.connect();
+  await client.call(doneSchema, { method: 'DELETE', path: routes.standby(client.cluster, host) });
+  printDone(setting, `the standby at ${host} is missed no more`);
+}
+
+async function printUrl(setting: Setting): Promise<void> {
+  const here = await coordinatorHere(setting.options, setting.io);
+  if (here === undefined)
+    throw new CliError(
+      EXIT.notSetUp,
+      `no coordinator has started in ${setting.options.data ?? DEFAULT_DATA_DIR}, or this user may not read it`,
+      {
+        next: 'run it as root on the coordinator’s machine; --data names another directory',
+      },
+    );
+  const [url, ...others] = urlsOf(here);
+  const answer = { url: url.href, fingerprint: pinIn(url) ?? null, others: others.map(({ href }) => href) };
+  print(setting, { schema: 'holdfast/coordinator-url/v1', ...answer }, url.href);
+  if (others.length > 0) setting.io.note(`it also listens on ${others.map(({ hostname }) => hostname).join(', ')}`);
+}
+
+const missingIn = ({ restored }: Status) => (restored?.gathers === undefined ? [] : restored.waitingFor);
+
+const count = (number: number, noun: string) => `${number} ${noun}${number === 1 ? '' : 's'}`;
+
+export const registerCoordinator: Register = (program, action) => {
+  const coordinator = program
+    .command('coordinator')
+    .description('Show the coordinator’s URL; replace a coordinator that is lost');
+  coordinator
+    .command('url')
+    .option('--data <dir>', `of the coordinator (default: ${DEFAULT_DATA_DIR})`)
+    .description('Print the URL of the coordinator on this machine, with the fingerprint of its certificate')
+    .addHelpText(
+      'after',
+      `
+The fingerprint follows #sha256=. Every command that takes a URL takes it too, and then talks only to the server with that key.
+
+Example: holdfast coordinator url`,
+    )
+    .action(action(printUrl));
+  coordinator
+    .command('adopt')
+    .argument('<url>', 'of the new coordinator, as all nodes reach it; `holdfast coordinator url` prints it there')
+    .option('--state-dir <dir>', 'of the node here', DEFAULT_STATE_DIR)
+    .option('--wait <duration>', 'how long to wait for the other nodes to follow', '30s')
+    .description('Have a new coordinator take the place of the lost one, while everything runs')
+    .addHelpText(
+      'after',
+      `
+Run it as root on any one node, with the administrator's token of the new coordinator. That needs no cluster: an empty data directory will do, or a fresh
+deployment to Cloudflare. This node brings what it has kept of document, nodes, tokens and leases; the other nodes follow. It fails over again when every node has come.
+
+Example: holdfast coordinator adopt "$(ssh root@spare holdfast coordinator url)" --token-file admin.token`,
+    )
+    .action(action(adopt));
+  coordinator
+    .command('forget-standby')
+    .argument('<host>', 'as `holdfast status` names it')
+    .description('Miss a standby coordinator no more, because it is gone for good')
+    .addHelpText('after', '\nExample: holdfast coordinator forget-standby spare')
+    .action(action(forgetStandby));
+};

@@ -1,0 +1,304 @@
+/** `doctor`: gathers facts of this node and the cluster for the checks in cli/doctor/. */
+import { hostname } from 'node:os';
+import { isServed } from '../../messages/takeover.ts';
+import { IdentityError, type NodeFile, readNodeFile } from '../../node-agent/link/index.ts';
+import { DEFAULT_STATE_DIR } from '../../node-agent/state/index.ts';
+import { errnoOf } from '../../node-agent/system/index.ts';
+import type { Status } from '../../schemas/api/api.ts';
+import { type Webhook, webhookListSchema } from '../../schemas/api/webhook.ts';
+import type { Config } from '../../schemas/document/config.ts';
+import { parseDocument } from '../../schemas/document/document.ts';
+import { riskOf } from '../../schemas/document/risk.ts';
+import { PEER_PORT } from '../../schemas/limits.ts';
+import { documentRevision } from '../../schemas/wire/revisions.ts';
+import { Client } from '../client/client.ts';
+import { type Connection, connectionFrom } from '../client/context.ts';
+import { askLocalAgent, type LocalStatus } from '../client/local.ts';
+import { routes } from '../client/routes.ts';
+import type { Declared, Finding, Owner, UpgradePlan } from '../doctor/index.ts';
+import { CliError, EXIT } from '../exit.ts';
+import { besideExecutable } from '../installed.ts';
+import { print, type Register, type Setting } from '../setting.ts';
+import { doctorText } from '../text/doctor.ts';
+import { problemLines } from '../text/plan.ts';
+import { readDocument } from './document-file.ts';
+import { fetchEvents, type ShownEvent } from './events.ts';
+import { fetchStatus } from './status.ts';
+import { fetchConfig, fetchUpgradePlan } from './upgrade.ts';
+
+interface DoctorOptions {
+  readonly stateDir: string;
+  readonly document?: string;
+  readonly name?: string;
+  readonly nodeOnly?: boolean;
+  readonly clusterOnly?: boolean;
+}
+
+/** Answers of the coordinator; undefined: refused. */
+interface Asked {
+  readonly status: Status;
+  readonly config: Config | undefined;
+  readonly events: readonly ShownEvent[];
+  readonly upgrade: UpgradePlan;
+  /** Undefined: the token may not read them. */
+  readonly webhooks: readonly Webhook[] | undefined;
+}
+
+async function doctor(setting: Setting, options: DoctorOptions): Promise<void> {
+  const { io } = setting;
+  if (options.nodeOnly === true && options.clusterOnly === true)
+    throw new CliError(EXIT.usage, '--node-only and --cluster-only leave nothing to look at', {
+      next: 'give one of them, or none for both',
+    });
+  const { clusterFindings, examineNode, exitOf, riskFinding, unleasedFindings, versionFindings, worst } = await import(
+    '../doctor/index.ts'
+  );
+  const document = options.document === undefined ? undefined : await readConfig(setting, options.document);
+  const joined = options.clusterOnly === true ? undefined : await joinedNode(options.stateDir);
+  const connection =
+    options.nodeOnly === true ? undefined : await connectionOf(setting, joined, options.clusterOnly === true);
+  const examinesNode = options.clusterOnly !== true && (joined !== undefined || document !== undefined);
+  if (!examinesNode && connection === undefined) throw nothingToExamine(options);
+
+  const asked = connection === undefined ? { findings: [] } : await askCoordinator(connection);
+  const answer = 'status' in asked ? asked : undefined;
+  const findings: Finding[] = [];
+  const head: string[] = [];
+  let node: { name: string; stateDir: string; declaredBy: string | null } | null = null;
+  if (examinesNode) {
+    const name = nodeName(joined, document, options);
+    const declared = await declaredFor(name, document, options, answer);
+    const local = joined === undefined ? undefined : await askLocalAgent(options.stateDir);
+    findings.push(
+      ...(await examineNode({
+        stateDir: options.stateDir,
+        joined,
+        declared,
+        agentAnswers: local !== undefined,
+        peers:
+          joined === undefined
+            ? undefined
+            : {
+                node: name,
+                listen: joined.lan ?? { port: PEER_PORT },
+                agentSays: local === undefined ? undefined : { heardMs: local.peersHeardMs },
+                exchanges: exchangesOf(name, local, answer?.status),
+                told: toldOf(answer?.status.nodes[name]),
+              },
+        guardPath: besideExecutable('holdfast-guard'),
+        oldGuard: local?.oldGuard ?? undefined,
+        ownerOf: (group) => ownerOf(group, name, answer?.status, declared, joined),
+      })),
+      ...unleasedFindings(local?.groups ?? []),
+    );
+    node = { name, stateDir: options.stateDir, declaredBy: declared?.source ?? null };
+    const where = joined === undefined ? ', which has not joined' : ` of ${joined.cluster} (${options.stateDir})`;
+    head.push(`node ${name}${where}${declared === undefined ? '' : `, against ${declared.source}`}`);
+  }
+  for (const [name, group] of Object.entries(document?.groups ?? {})) {
+    // an applied document is checked with the cluster
+    const risk = group.failover === 'manual' ? undefined : riskOf(group);
+    if (risk !== undefined && answer?.status.groups[name]?.risk === undefined)
+      findings.push(...riskFinding(name, risk));
+  }
+  if ('status' in asked) {
+    const { status, events, webhooks } = asked;
+    findings.push(
+      ...clusterFindings({ status, timing: asked.config?.timing, events, webhooks }),
+      ...versionFindings(asked.upgrade),
+    );
+    head.push(`cluster ${status.cluster}, as its coordinator sees it (revision ${status.revision})`);
+    if (webhooks === undefined) head.push('its webhooks were not looked at: they are for tokens of the role admin');
+  } else findings.push(...asked.findings);
+  if (connection === undefined && options.nodeOnly !== true)
+    head.push('the cluster was not looked at: no token for its coordinator (HOLDFAST_TOKEN_FILE, --token-file)');
+
+  const level = worst(findings);
+  io.exit.code = exitOf(level);
+  const result = { schema: 'holdfast/doctor/v1', level, node, cluster: answer?.status.cluster ?? null, findings };
+  print(setting, result, doctorText(head, findings, io));
+}
+
+function nothingToExamine({ stateDir, nodeOnly }: DoctorOptions): CliError {
+  const what = nodeOnly === true ? '' : ', and no coordinator is named with a token';
+  return new CliError(EXIT.notSetUp, `there is nothing to look at: ${stateDir} is not that of a node${what}`, {
+    next: 'on a node: holdfast join, or --state-dir DIR; before it has joined: --document FILE --name NODE; for the cluster: --url, --cluster and --token-file, or `holdfast context set`',
+  });
+}
+
+async function readConfig(setting: Setting, file: string): Promise<Config> {
+  const document = await readDocument(setting, file);
+  const parsed = parseDocument(document.text);
+  if (parsed.ok) return parsed.config;
+  throw new CliError(EXIT.badConfiguration, `${document.name} is not a valid document`, {
+    lines: problemLines(document, parsed.errors),
+  });
+}
+
+/** @returns undefined where no node has joined in this directory. */
+async function joinedNode(stateDir: string): Promise<NodeFile | undefined> {
+  try {
+    return await readNodeFile(stateDir);
+  } catch (error) {
+    if (error instanceof IdentityError) throw new CliError(EXIT.notSetUp, error.message, { cause: error });
+    if (errnoOf(error) === 'EACCES' || errnoOf(error) === 'EPERM')
+      throw new CliError(EXIT.notAllowed, `${stateDir} may not be read by this user`, {
+        next: 'run the doctor as root, or look at the cluster alone: --cluster-only',
+        cause: error,
+      });
+    throw error;
+  }
+}
+
+/** The coordinator from the options, else that of this node. Needs a token. */
+async function connectionOf(
+  setting: Setting,
+  joined: NodeFile | undefined,
+  needed: boolean,
+): Promise<Connection | undefined> {
+  const { options, io } = setting;
+  let connection: Connection;
+  try {
+    connection = await connectionFrom(options, io);
+  } catch (error) {
+    if (needed || !(error instanceof CliError) || error.exit !== EXIT.notSetUp) throw error;
+    if (joined === undefined) return undefined;
+    connection = await connectionFrom({ ...options, url: joined.url }, io);
+  }
+  const cluster = connection.cluster ?? joined?.cluster;
+  return !needed && (connection.token === undefined || cluster === undefined) ? undefined : { ...connection, cluster };
+}
+
+/** A coordinator that does not answer becomes a finding; the node is checked all the same. */
+async function askCoordinator(connection: Connection): Promise<Asked | { readonly findings: readonly Finding[] }> {
+  const client = new Client(connection);
+  const { sayer } = await import('../doctor/index.ts');
+  try {
+    const { value: status } = await fetchStatus(client);
+    const config = await fetchConfig(client);
+    const { events } = await fetchEvents(client, {});
+    return {
+      status,
+      config,
+      upgrade: await fetchUpgradePlan(client, status, config),
+      events: events.map(({ event }) => event),
+      webhooks: await webhooksOf(client),
+    };
+  } catch (error) {
+    if (!(error instanceof CliError) || error.exit === EXIT.usage) throw error;
+    const what = `the cluster was not looked at: ${error.message}`;
+    return { findings: sayer('coordinator').unknown(connection.url.href, what, error.next) };
+  }
+}
+
+/** @returns undefined if this token may not read them. */
+async function webhooksOf(client: Client): Promise<readonly Webhook[] | undefined> {
+  try {
+    return (await client.get(webhookListSchema, routes.webhooks(client.cluster))).value.webhooks;
+  } catch (error) {
+    if (error instanceof CliError && error.exit === EXIT.notAllowed) return undefined;
+    throw error;
+  }
+}
+
+function nodeName(joined: NodeFile | undefined, document: Config | undefined, options: DoctorOptions): string {
+  if (joined !== undefined) {
+    if (options.name !== undefined && options.name !== joined.node)
+      throw new CliError(EXIT.usage, `--name ${options.name}: this machine has joined as ${joined.node}`, {
+        next: 'leave --name out',
+      });
+    if (document !== undefined && document.cluster !== joined.cluster)
+      throw new CliError(
+        EXIT.usage,
+        `the document is for cluster ${document.cluster}, and this machine is a node of ${joined.cluster}`,
+      );
+  }
+  const name = joined?.node ?? options.name ?? hostname();
+  if (document === undefined || document.nodes.includes(name)) return name;
+  throw new CliError(EXIT.usage, `${name} is none of the document's nodes: ${document.nodes.join(', ')}`, {
+    next: joined === undefined ? 'give the name that this machine will have: --name NODE' : `add ${name} to its nodes`,
+  });
+}
+
+/** The document that was given, else what the agent has saved, else what the coordinator has. */
+async function declaredFor(
+  name: string,
+  document: Config | undefined,
+  { stateDir, document: file }: DoctorOptions,
+  asked: Asked | undefined,
+): Promise<Declared | undefined> {
+  const { fromDocument, fromNodeConfig } = await import('../doctor/index.ts');
+  if (document !== undefined) return fromDocument(document, name, file ?? 'the document');
+  const { StateFile } = await import('../../node-agent/state/state-file.ts');
+  const saved = await new StateFile(stateDir).config();
+  const { config, status } = asked ?? {};
+  const isNewer = status !== undefined && documentRevision(saved?.revision ?? 0) < status.revision;
+  if (saved !== undefined && (config === undefined || !isNewer)) return fromNodeConfig(saved);
+  return config && fromDocument(config, name, `revision ${status?.revision} of the coordinator`);
+}
+
+/** The node that may have the addresses of a group. */
+function ownerOf(
+  group: string,
+  node: string,
+  status: Status | undefined,
+  declared: Declared | undefined,
+  joined: NodeFile | undefined,
+): Owner {
+  if (status === undefined) {
+    if (joined === undefined)
+      return { is: 'unknown', why: 'this machine has not joined, and no coordinator was asked' };
+    const on = declared?.groups.find(({ name }) => name === group)?.on ?? [];
+    // a group that may run here alone runs nowhere else
+    return on.every((one) => one === node) ? { is: 'nobody' } : { is: 'unknown', why: 'the coordinator was not asked' };
+  }
+  const found = status.groups[group];
+  if (found === undefined || found.owner === null || found.owner === node) return { is: 'nobody' };
+  return { is: 'node', node: found.owner, running: isServed(found.state) };
+}
+
+/** Nodes with which this one exchanges promises: voters for its leases, and owners for which it is a voter. */
+function exchangesOf(
+  node: string,
+  local: LocalStatus | undefined,
+  status: Status | undefined,
+): ReadonlyMap<string, readonly string[]> {
+  const found = new Map<string, string[]>();
+  const add = (peer: string, group: string) => {
+    const groups = found.get(peer) ?? [];
+    if (peer !== node && !groups.includes(group)) found.set(peer, [...groups, group]);
+  };
+  for (const { group, phase, voters = [] } of local?.groups ?? [])
+    if (phase === 'active' && status?.groups[group]?.outage?.requires !== 'uplink')
+      for (const peer of voters) add(peer, group);
+  for (const [group, { owner, outage }] of Object.entries(status?.groups ?? {}))
+    if (owner !== null && outage?.requires !== 'uplink' && outage?.voters.includes(node) === true) add(owner, group);
+  return found;
+}
+
+function toldOf(node: Status['nodes'][string] | undefined): boolean | undefined {
+  return node?.listens === undefined ? undefined : node.listens !== null;
+}
+
+export const registerDoctor: Register = (program, action) => {
+  program
+    .command('doctor')
+    .option('--state-dir <dir>', 'of the node on this machine', DEFAULT_STATE_DIR)
+    .option('--document <file>', 'look at this machine against a document that is not applied yet; - is standard input')
+    .option('--name <node>', 'name of this machine in the document, while it has not joined (default: the host name)')
+    .option('--node-only', 'only this machine')
+    .option('--cluster-only', 'only the cluster, as its coordinator sees it')
+    .description('Examine this node, and the cluster where there is a token; name what is wrong, each with its fix')
+    .addHelpText(
+      'after',
+      `
+Changes nothing. A node that has joined is examined against the configuration that its agent has saved. Exit codes as of status --check:
+0 nothing is wrong, 1 warnings, 2 errors, 3 something could not be looked at and nothing is wrong otherwise.
+
+Examples:
+  holdfast doctor
+  holdfast doctor --document shop.yaml --name bob     before bob joins
+  holdfast doctor --json | jq '.findings[] | select(.level != "ok")'`,
+    )
+    .action(action(doctor));
+};

@@ -1,0 +1,58 @@
+/** Reads a document from a file, a pipe or standard input, and checks its size and encoding. */
+import { open } from 'node:fs/promises';
+import { unwrappedDocument } from '../../schemas/document/wrapped.ts';
+import { MAX_BODY_BYTES, MAX_DOCUMENT_FILE_BYTES } from '../../schemas/limits.ts';
+import { readText, withPlainLines } from '../../schemas/text.ts';
+import { CliError, EXIT, whyUnreadable } from '../exit.ts';
+import type { Setting } from '../setting.ts';
+
+/** A document as it was read, with the name to call it by in messages. */
+export interface Written {
+  readonly name: string;
+  readonly text: string;
+}
+
+/** @throws {CliError} `badConfiguration`; `usage` when there is no such file. */
+export async function readDocument({ io }: Pick<Setting, 'io'>, file: string): Promise<Written> {
+  const name = file === '-' ? 'standard input' : file;
+  const bytes = file === '-' ? await joined(io.stdinBytes(), name) : await readBytes(file);
+  const read = readText(bytes);
+  if (!read.ok) throw refused(name, read.detail);
+  // otherwise the plan would show CRLF as a change of every line
+  const text = withPlainLines(unwrappedDocument(read.text));
+  if (Buffer.byteLength(text) > MAX_BODY_BYTES) throw tooLarge(name);
+  return { name, text };
+}
+
+async function readBytes(file: string): Promise<Uint8Array> {
+  try {
+    await using handle = await open(file);
+    const found = await handle.stat();
+    if (found.isFile() && found.size > MAX_DOCUMENT_FILE_BYTES) throw tooLarge(file, found.size);
+    return await joined(handle.createReadStream({ end: MAX_DOCUMENT_FILE_BYTES, autoClose: false }), file);
+  } catch (error) {
+    if (error instanceof CliError) throw error;
+    throw new CliError(EXIT.usage, `cannot read ${file}: ${whyUnreadable(error)}`, { cause: error });
+  }
+}
+
+/** Stops reading when it is too large: the length of a pipe is unknown. */
+async function joined(chunks: AsyncIterable<Uint8Array>, name: string): Promise<Uint8Array> {
+  const parts: Uint8Array[] = [];
+  let length = 0;
+  for await (const chunk of chunks) {
+    length += chunk.byteLength;
+    if (length > MAX_DOCUMENT_FILE_BYTES) throw tooLarge(name);
+    parts.push(chunk);
+  }
+  return Buffer.concat(parts);
+}
+
+function tooLarge(name: string, bytes?: number): CliError {
+  const size = bytes === undefined ? '' : `, not ${bytes}`;
+  return refused(name, `too large (at most ${MAX_BODY_BYTES} bytes${size})`);
+}
+
+function refused(name: string, why: string): CliError {
+  return new CliError(EXIT.badConfiguration, `${name} is ${why}; the configuration in force stays as it is`);
+}

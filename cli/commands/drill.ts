@@ -1,0 +1,120 @@
+/** `drill`: moves a group away and back on purpose, or finds out whether everything would go on without the coordinator. */
+import { operationListSchema } from '../../schemas/api/api.ts';
+import { formatDuration } from '../../schemas/duration.ts';
+import { DRILL_MAX_MS, DRILL_PATIENCE_MS, DRILL_STAY_DEFAULT_MS, DRILL_STAY_MAX_MS } from '../../schemas/limits.ts';
+import { act, durationOption } from '../client/operation.ts';
+import { routes } from '../client/routes.ts';
+import { addDefaultChild } from '../completion/index.ts';
+import { CliError, EXIT } from '../exit.ts';
+import { AT_OPTION, atOption } from '../moment.ts';
+import { printTable, type Register, type Setting } from '../setting.ts';
+import { oneLine } from '../text/format.ts';
+
+/** How long after its time a drill may end: the agents begin with their next reports, and the coordinator may be away for a moment. */
+const SLACK_MS = 60_000;
+
+interface DrillOptions {
+  readonly for: string;
+  readonly wait?: string;
+}
+
+async function drillCoordinator(setting: Setting, { for: text, wait }: DrillOptions): Promise<void> {
+  const forMs = durationOption(text, '--for');
+  if (forMs === 0 || forMs > DRILL_MAX_MS)
+    throw new CliError(EXIT.usage, `--for ${text}: a drill lasts some seconds at least, and 14 days at most`, {
+      next: 'minutes will do: --for 2m',
+    });
+  const waitMs = wait === undefined ? forMs + SLACK_MS : durationOption(wait, '--wait');
+  const client = await setting.connect();
+  await act(setting, client, routes.drill(client.cluster), 'the drill is over', { waitMs, body: { forMs } });
+}
+
+interface GroupDrillOptions {
+  readonly to?: string;
+  readonly stay: string;
+  readonly at?: string;
+  readonly wait?: string;
+}
+
+async function drillGroup(setting: Setting, group: string, options: GroupDrillOptions): Promise<void> {
+  const stayMs = durationOption(options.stay, '--stay');
+  if (stayMs > DRILL_STAY_MAX_MS)
+    throw new CliError(
+      EXIT.usage,
+      `--stay ${options.stay}: a drill stays ${formatDuration(DRILL_STAY_MAX_MS)} at most`,
+      {
+        next: `for longer: holdfast move ${group}, and a move back with --at`,
+      },
+    );
+  const waitMs = options.wait === undefined ? stayMs + 2 * DRILL_PATIENCE_MS : durationOption(options.wait, '--wait');
+  const body = { to: options.to, stayMs, at: atOption(options.at, setting.io) };
+  const client = await setting.connect();
+  await act(setting, client, routes.group(client.cluster, group, 'drill'), 'the drill is over', { waitMs, body });
+}
+
+async function listReports(setting: Setting): Promise<void> {
+  const client = await setting.connect();
+  const { value, sent } = await client.get(operationListSchema, routes.drills(client.cluster));
+  const rows = value.operations.map(({ id, group, state, finishedAt, progress }) => [
+    group ?? '(coordinator)',
+    state === 'succeeded' ? 'OK' : 'FAILED',
+    finishedAt ?? '-',
+    id,
+    oneLine(progress),
+  ]);
+  const header = ['OF', 'RESULT', 'ENDED', 'REPORT', 'FOUND'];
+  printTable(setting, sent, header, rows, 'no drill yet; holdfast drill GROUP makes one');
+}
+
+export const registerDrill: Register = (program, action) => {
+  const drill = program
+    .command('drill')
+    .usage('[options] <group> | <command>')
+    .description('Try out the move of a group, or an outage of the coordinator')
+    .addHelpText('after', '\nExample: holdfast drill web   (the same as holdfast drill group web)');
+  addDefaultChild(drill, 'group')
+    .argument('<group>', 'what to move; the word `group` before it may be left out')
+    .option('--to <node>', 'where to; left out: the best other node')
+    .option('--stay <duration>', 'how long it has to run there', formatDuration(DRILL_STAY_DEFAULT_MS))
+    .option(...AT_OPTION)
+    .option(
+      '--wait <duration>',
+      'how long to wait for the report; 0s: print the id of the drill at once (default: until it is over)',
+    )
+    .description('Move a group to another node and back, measure both moves, and file the report')
+    .addHelpText(
+      'after',
+      `
+This interrupts the group twice, and the groups that depend on it. The coordinator runs the drill: the group also returns if this command ends.
+
+Exit codes: 0 it ran well on both nodes; 3 the drill found something; 1 it was refused or broken off.
+
+Example: holdfast drill web
+Example: holdfast drill web --to bob --stay 5m --at "Sun 04:00"`,
+    )
+    .action(action(drillGroup));
+  drill
+    .command('coordinator')
+    .option('--for <duration>', 'how long it is to be away, up to 14d', '2m')
+    .option(
+      '--wait <duration>',
+      'how long to wait for the result; 0s: print the id of the drill at once (default: until it is over)',
+    )
+    .description('Find out whether each group would go on if the coordinator were away for some time')
+    .addHelpText(
+      'after',
+      `
+Nothing is touched: every lease is renewed as ever, and the nodes note what they would have stopped otherwise.
+It ends by itself, also without this command, and at once when something really fails.
+
+Exit codes: 0 everything would have gone on; 3 something would have stopped; 1 or more than 3: it could not be told.
+
+Example: holdfast drill coordinator --for 10m`,
+    )
+    .action(action(drillCoordinator));
+  drill
+    .command('list')
+    .description('Show the last drill of each group and of the coordinator')
+    .addHelpText('after', '\nExample: holdfast drill list')
+    .action(action(listReports));
+};

@@ -1,0 +1,140 @@
+/** `events`: prints events, oldest first; with --follow also new ones. */
+import * as z from 'zod';
+import { eventPageSchema } from '../../schemas/api/api.ts';
+import { durationMeant, parseDuration } from '../../schemas/duration.ts';
+import { eventSchema } from '../../schemas/events.ts';
+import { MAX_EVENTS_PER_PAGE } from '../../schemas/limits.ts';
+import { plainValue } from '../../schemas/text.ts';
+import type { Client } from '../client/client.ts';
+import { orLocally } from '../client/local.ts';
+import { persistently } from '../client/retry.ts';
+import { routes } from '../client/routes.ts';
+import { CliError, EXIT } from '../exit.ts';
+import type { Io } from '../io.ts';
+import { NODE_HERE, printJson, type Register, type Setting } from '../setting.ts';
+import { oneLine } from '../text/format.ts';
+
+/** As the API's, but with any kind: a newer coordinator may have more. */
+const pageSchema = eventPageSchema.extend({ events: z.array(eventSchema.extend({ kind: z.string() })) });
+export type ShownEvent = z.infer<typeof pageSchema>['events'][number];
+
+interface EventPage {
+  readonly events: readonly { readonly event: ShownEvent; readonly sent: unknown }[];
+  readonly next: number;
+}
+
+/** How many events are shown when nothing else is said. */
+const NEWEST = 50;
+/** How long one request waits for new events. */
+const WAIT_SECONDS = 25;
+
+/** @param after sequence number to go on from; undefined asks for the newest. */
+export async function fetchEvents(
+  client: Client,
+  query: { after?: number; limit?: number; wait?: number },
+  signal?: AbortSignal,
+): Promise<EventPage> {
+  const { value, sent } = await client.call(pageSchema, {
+    method: 'GET',
+    path: routes.events(client.cluster),
+    query,
+    extraTimeMs: (query.wait ?? 0) * 1_000,
+    signal,
+  });
+  const bodies = (sent as { events: readonly unknown[] }).events;
+  return { events: value.events.map((event, index) => ({ event, sent: bodies[index] })), next: value.next };
+}
+
+async function events(setting: Setting, options: { follow: boolean; since?: string }): Promise<void> {
+  const { io, json } = setting;
+  const since = options.since === undefined ? undefined : sinceMs(options.since, io.now());
+  const show = (page: EventPage) => {
+    for (const { event, sent } of page.events) {
+      if (since !== undefined && Date.parse(event.at) < since) continue;
+      if (json) printJson(io, { schema: 'holdfast/event/v1', ...(sent as object) });
+      else io.data(eventLine(event, io));
+    }
+  };
+  const stored = await orLocally(setting, async (client) => ({ client, next: await showStored(client, since, show) }));
+  if (!options.follow) return;
+  const { client } = stored;
+  let { next } = stored;
+  const signal = io.interrupted;
+  const page = () => fetchEvents(client, { after: next, wait: WAIT_SECONDS }, signal);
+  try {
+    for (;;) {
+      const more = await persistently(page, signal, (reason) => io.note(connectionLost(io, reason)));
+      show(more);
+      next = more.next;
+    }
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  }
+}
+
+/** Printed on standard error when a stream has to reconnect. */
+export function connectionLost(io: Io, reason: string): string {
+  return `${new Date(io.now()).toISOString()} connection lost: ${reason}; trying again`;
+}
+
+/** Prints stored events: the newest, or all since a time. @returns the sequence number to continue from. */
+async function showStored(client: Client, since: number | undefined, show: (page: EventPage) => void): Promise<number> {
+  if (since === undefined) {
+    const page = await fetchEvents(client, { limit: NEWEST });
+    show(page);
+    return page.next;
+  }
+  let next = 0;
+  for (;;) {
+    const page = await fetchEvents(client, { after: next, limit: MAX_EVENTS_PER_PAGE });
+    show(page);
+    next = page.next;
+    if (page.events.length < MAX_EVENTS_PER_PAGE) return next;
+  }
+}
+
+/**
+ * `2h` ago, or a point in time; also as journalctl takes them: `-2h`, `2 hours ago`, `yesterday`.
+ * @throws {CliError} `usage`
+ */
+export function sinceMs(text: string, now: number): number {
+  const plain = plainValue(text);
+  const ago = parseDuration(plain.replace(/^-(?=\d)| +ago$/g, ''));
+  if (ago !== undefined) return now - ago;
+  if (plain === 'today' || plain === 'yesterday') {
+    const day = new Date(now);
+    day.setDate(day.getDate() - (plain === 'today' ? 0 : 1));
+    return day.setHours(0, 0, 0, 0);
+  }
+  const at = Date.parse(plain);
+  if (!Number.isNaN(at) && /^\d{4}-/.test(plain)) return at;
+  const meant = durationMeant(plain);
+  throw new CliError(EXIT.usage, `--since: “${text}” is neither a duration nor a time`, {
+    next: meant === undefined ? 'write 2h, 30m, or 2026-11-22T09:00:00Z' : `did you mean ${meant}?`,
+  });
+}
+
+function eventLine(event: ShownEvent, { paint }: Pick<Io, 'paint'>): string {
+  const who = [event.node, event.group, event.resource].filter((part) => part !== undefined).join('/');
+  const kind =
+    event.severity === 'error'
+      ? paint('red', event.kind)
+      : event.severity === 'warning'
+        ? paint('yellow', event.kind)
+        : event.kind;
+  const severity = event.severity === 'info' ? '' : ` ${event.severity.toUpperCase()}`;
+  // what runs everywhere has no lease
+  const epoch = event.epoch === undefined || event.epoch === 0 ? '' : ` (epoch ${event.epoch})`;
+  return `${event.at}${severity} ${kind}${who === '' ? '' : ` ${who}`}${epoch}${event.detail === '' ? '' : `: ${oneLine(event.detail)}`}`;
+}
+
+export const registerEvents: Register = (program, action) => {
+  program
+    .command('events')
+    .option('-f, --follow', 'go on with what happens from now on, until interrupted', false)
+    .option('--since <when>', `a duration (2h) or a time; left out: the newest ${NEWEST}`)
+    .option(...NODE_HERE)
+    .description('Show what happened, oldest first; with --json one object a line')
+    .addHelpText('after', '\nExample: holdfast events --since 2h --follow')
+    .action(action(events));
+};

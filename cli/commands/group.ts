@@ -1,0 +1,171 @@
+/** `move` and `group`: moves, stops, starts and pauses groups, and forgives their failures. */
+import { doneSchema } from '../../schemas/api/api.ts';
+import { formatDuration } from '../../schemas/duration.ts';
+import { namesText } from '../../schemas/phrases.ts';
+import { NEWER_WRITES_RISK } from '../../schemas/wire/copies.ts';
+import type { Client } from '../client/client.ts';
+import { act, DEFAULT_WAIT, durationOption, printDone } from '../client/operation.ts';
+import { routes } from '../client/routes.ts';
+import { CliError, EXIT } from '../exit.ts';
+import { AT_OPTION, atOption } from '../moment.ts';
+import type { Register, Setting } from '../setting.ts';
+import { DEFAULT_FOR, type PauseOptions, pauseBody } from './pause.ts';
+import { groupsChangedBy, untilHeard, untilLeftAlone } from './pause-confirmation.ts';
+
+interface MoveOptions {
+  readonly to?: string;
+  readonly acceptRisk?: string;
+  readonly at?: string;
+  readonly wait: string;
+}
+
+async function move(setting: Setting, group: string, options: MoveOptions): Promise<void> {
+  const { to, acceptRisk, wait } = options;
+  if (acceptRisk !== undefined && (acceptRisk !== NEWER_WRITES_RISK || to === undefined))
+    throw new CliError(
+      EXIT.usage,
+      `--accept-risk=${acceptRisk}: the only risk here is ${NEWER_WRITES_RISK}, with --to`,
+      {
+        next: `holdfast move ${group} --to NODE --accept-risk=${NEWER_WRITES_RISK}`,
+      },
+    );
+  const waitMs = durationOption(wait, '--wait');
+  const at = atOption(options.at, setting.io);
+  const client = await setting.connect();
+  const path = routes.group(client.cluster, group, 'move');
+  await act(setting, client, path, `${group} is moved`, { waitMs, body: { to, acceptRisk, at } });
+}
+
+type GroupAction = 'stop' | 'start' | 'cleanup';
+
+interface RestartOptions {
+  readonly resource?: string;
+  readonly wait: string;
+}
+
+async function restart(setting: Setting, group: string, { resource, wait }: RestartOptions): Promise<void> {
+  const waitMs = durationOption(wait, '--wait');
+  const client = await setting.connect();
+  const path = routes.group(client.cluster, group, 'restart');
+  await act(setting, client, path, `${group} is restarted`, { waitMs, body: { resource } });
+}
+
+const change = (what: GroupAction) => async (setting: Setting, group: string, options: { readonly wait: string }) => {
+  const waitMs = durationOption(options.wait, '--wait');
+  const client = await setting.connect();
+  await act(setting, client, routes.group(client.cluster, group, what), DONE[what](group), { waitMs });
+};
+
+const DONE: Readonly<Record<GroupAction, (group: string) => string>> = {
+  stop: (group) => `${group} is stopped`,
+  start: (group) => `${group} is started`,
+  cleanup: (group) => `the failures of ${group} are forgiven`,
+};
+
+const EXPLAINED: Readonly<Record<GroupAction, string>> = {
+  stop: 'Stop a group, with what runs `with` it, and keep it stopped until `group start`',
+  start: 'Let a group run again that is stopped or has failed: what keeps it down is forgiven',
+  cleanup: 'Forgive the failures of a group at once; after a failure that waits for a person, let it go on',
+};
+
+interface Meant {
+  readonly all: boolean;
+}
+
+/** @throws {CliError} `usage` unless it is one group, or all of them. */
+function meant(group: string | undefined, { all }: Meant, action: 'pause' | 'resume'): string {
+  if ((group !== undefined) !== all) return group ?? '--all';
+  throw new CliError(EXIT.usage, `name a group, or --all for every group${all ? ', not both' : ''}`, {
+    next: `holdfast group ${action} --help`,
+  });
+}
+
+/** @returns the groups that the action covered; undefined: all. */
+async function request(
+  client: Client,
+  group: string | undefined,
+  action: 'pause' | 'resume',
+  body: object = {},
+): Promise<string[] | undefined> {
+  const post = (path: string) => client.post(doneSchema, path, body);
+  if (group !== undefined)
+    return await groupsChangedBy(client, group, () => post(routes.group(client.cluster, group, action)));
+  await post(routes.allGroups(client.cluster, action));
+  return undefined;
+}
+
+const groupsAre = (groups: readonly string[]) => `${namesText(groups)} ${groups.length === 1 ? 'is' : 'are'}`;
+
+async function pause(setting: Setting, group: string | undefined, options: PauseOptions & Meant): Promise<void> {
+  const words = meant(group, options, 'pause');
+  const body = pauseBody(options, `holdfast group pause ${words}`);
+  const client = await setting.connect();
+  const groups = await request(client, group, 'pause', body);
+  const done = `${groupsAre(groups ?? ['every group'])} paused for ${formatDuration(body.forMs)}: nothing is started, stopped or taken over meanwhile; \`holdfast group resume ${words}\` ends it`;
+  printDone(setting, done);
+  await untilLeftAlone(setting, client, (name) => groups?.includes(name) ?? true);
+}
+
+async function resume(setting: Setting, group: string | undefined, options: Meant): Promise<void> {
+  meant(group, options, 'resume');
+  const client = await setting.connect();
+  const groups = await request(client, group, 'resume');
+  printDone(setting, groups === undefined ? 'no group is paused any more' : `${groupsAre(groups)} no longer paused`);
+  await untilHeard(setting, client, (name) => groups?.includes(name) ?? true);
+}
+
+export const registerMove: Register = (program, action) => {
+  program
+    .command('move')
+    .argument('<group>', 'what to move')
+    .option('--to <node>', 'where to; left out: the best other node')
+    .option(
+      '--accept-risk <risk>',
+      `${NEWER_WRITES_RISK}: take a node whose copy of the data may lack what was written last, when nobody has the group`,
+    )
+    .option(...AT_OPTION)
+    .option('--wait <duration>', 'how long to wait for the end; 0s: not at all', DEFAULT_WAIT)
+    .description('Move a group to another node, in order: stop, release, start')
+    .addHelpText(
+      'after',
+      '\nExample: holdfast move db --to bob\nExample: holdfast move db --to bob --at "Sun 04:00"   (returns at once)',
+    )
+    .action(action(move));
+};
+
+export const registerGroup: Register = (program, action) => {
+  const group = program.command('group').description('Stop, start, restart or pause a group, or forgive its failures');
+  for (const what of ['stop', 'start', 'cleanup'] as const) {
+    group
+      .command(what)
+      .argument('<group>', 'its name')
+      .option('--wait <duration>', 'how long to wait for the end; 0s: not at all', DEFAULT_WAIT)
+      .description(EXPLAINED[what])
+      .addHelpText('after', `\nExample: holdfast group ${what} db`)
+      .action(action(change(what)));
+  }
+  group
+    .command('restart')
+    .argument('<group>', 'its name')
+    .option('--resource <id>', 'only this resource, with what depends on it; `holdfast status GROUP` lists them')
+    .option('--wait <duration>', 'how long to wait for the end; 0s: not at all', DEFAULT_WAIT)
+    .description('Restart a group where it runs: stop it in order and start it again, without a move')
+    .addHelpText('after', '\nExample: holdfast group restart db --resource mariadb')
+    .action(action(restart));
+  group
+    .command('pause')
+    .argument('[group]', 'its name')
+    .option('--all', 'every group there is', false)
+    .option('--reason <text>', 'why, for whoever finds it paused')
+    .option('--for <duration>', 'when it ends by itself', DEFAULT_FOR)
+    .description('Leave a group exactly as it is: nothing of it is started, stopped, mended or taken over')
+    .addHelpText('after', '\nExample: holdfast group pause db --reason "resizing the volume" --for 30m')
+    .action(action(pause));
+  group
+    .command('resume')
+    .argument('[group]', 'its name')
+    .option('--all', 'every group that is paused', false)
+    .description('End a pause')
+    .addHelpText('after', '\nExample: holdfast group resume db')
+    .action(action(resume));
+};

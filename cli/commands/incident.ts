@@ -1,0 +1,38 @@
+/** `incident`: lists and shows incidents. */
+import { incidentListSchema, incidentStorySchema } from '../../schemas/api/incident.ts';
+import { orLocally } from '../client/local.ts';
+import { routes } from '../client/routes.ts';
+import { NODE_HERE, print, type Register, type Setting } from '../setting.ts';
+import { incidentTable, incidentText } from '../text/incident.ts';
+
+async function list(setting: Setting): Promise<void> {
+  const { value, sent } = await orLocally(setting, (client) =>
+    client.get(incidentListSchema, routes.incidents(client.cluster)),
+  );
+  if (setting.json || value.incidents.length > 0) print(setting, sent, incidentTable(value.incidents));
+  else setting.io.note('no incident: no group failed, or lost its node, as far back as events are kept');
+}
+
+async function show(setting: Setting, id: string): Promise<void> {
+  const { value, sent } = await orLocally(setting, (client) =>
+    client.get(incidentStorySchema, routes.incident(client.cluster, id)),
+  );
+  print(setting, sent, incidentText(value));
+}
+
+export const registerIncident: Register = (program, action) => {
+  const incident = program.command('incident').description('Failovers and failures, each told as one story');
+  incident
+    .command('list')
+    .option(...NODE_HERE)
+    .description('Show the newest incidents, with their outage')
+    .addHelpText('after', '\nExample: holdfast incident list')
+    .action(action(list));
+  incident
+    .command('show')
+    .argument('<incident>', 'its id, or `last`')
+    .option(...NODE_HERE)
+    .description('Tell one incident: what happened when, who was passed over and why, who was told')
+    .addHelpText('after', '\nExample: holdfast incident show last')
+    .action(action(show));
+};

@@ -1,0 +1,142 @@
+/** What `join` is told: a long token alone, or a URL and a token of either form. */
+import { hostname } from 'node:os';
+import { handshakeWith } from '../../node-agent/system/index.ts';
+import { nameSchema } from '../../schemas/names.ts';
+import { plainValue } from '../../schemas/text.ts';
+import { isShortJoinToken, type JoinAddress, type JoinToken, readJoinToken } from '../../schemas/wire/join-token.ts';
+import { pinIn, withPin } from '../../schemas/wire/pin.ts';
+import { type ConnectionOptions, coordinatorUrl, readToken } from '../client/context.ts';
+import { CliError, EXIT } from '../exit.ts';
+import type { Io } from '../io.ts';
+import { isSamePort } from '../machine/endpoint.ts';
+
+export interface Invitation {
+  readonly url: URL;
+  readonly cluster: string;
+  readonly node: string;
+  /** In the short form, which every coordinator accepts. */
+  readonly token: string;
+}
+
+interface Options extends ConnectionOptions {
+  readonly name: string | undefined;
+}
+
+const COPY_AGAIN = 'copy the whole token that `holdfast node token create` printed; it has not been used';
+
+/**
+ * Checks the arguments, and reads no token yet.
+ * @param words a token that was wrapped may be several.
+ * @returns what reads the token. Both throw {CliError}, which never shows the token.
+ */
+export function invitationFrom(words: readonly string[], options: Options, io: Io): () => Promise<Invitation> {
+  const [first = '', ...rest] = words;
+  if (first === '' || first === '-' || looksLikeToken(first))
+    return async () => namedByToken(await tokenFrom(words, options.tokenFile, io), options);
+  const { url, cluster } = addressed(first, options.cluster);
+  const node = options.name ?? hostname().split('.')[0]?.toLowerCase() ?? '';
+  if (!nameSchema.safeParse(node).success)
+    throw new CliError(EXIT.usage, `“${node}” cannot be the name of a node`, {
+      next: 'give one with --name: lower-case letters, digits, - _ .',
+    });
+  return async () => {
+    const { short, address } = await tokenFrom(rest, options.tokenFile, io);
+    return { url: await pinned(url, address), cluster, node, token: short };
+  };
+}
+
+async function namedByToken({ short, address }: JoinToken, options: Options): Promise<Invitation> {
+  if (address === undefined)
+    throw isShortJoinToken(short)
+      ? new CliError(EXIT.usage, 'this token names no coordinator: it is of an earlier version, or cut off', {
+          next: 'copy the whole token, or name the coordinator: holdfast join https://HOST/CLUSTER --token-file FILE',
+        })
+      : new CliError(EXIT.notAllowed, 'this is no complete join token', { next: COPY_AGAIN });
+  const { name: node = address.node, cluster = address.cluster } = options;
+  if (node !== address.node || cluster !== address.cluster)
+    throw new CliError(
+      EXIT.usage,
+      `this token is for node ${address.node} of cluster ${address.cluster}, not for ${node} of ${cluster}`,
+      {
+        next: `leave --name and --cluster out, or make another: holdfast --cluster ${cluster} node token create --node ${node}`,
+      },
+    );
+  return { url: await pinned(coordinatorUrl(options.url ?? address.url), address), cluster, node, token: short };
+}
+
+/** Also one that has lost its beginning: unlike a host name, it has a long secret or address, or ends with its checksum. */
+function looksLikeToken(word: string): boolean {
+  const text = plainValue(word);
+  if (/^hfj\d_|_[0-9a-f]{64}/.test(text)) return true;
+  return !/[/:#]/.test(text) && /[0-9a-f]{33}|[\w-]{64}|\.aHR0c|\.[0-9a-f]{8}$/.test(text);
+}
+
+async function tokenFrom(words: readonly string[], tokenFile: string | undefined, io: Io): Promise<JoinToken> {
+  const typed = words.join('');
+  if (typed !== '' && tokenFile !== undefined)
+    throw new CliError(EXIT.usage, 'join takes the token as an argument or in --token-file, not both');
+  const file = typed === '-' ? '-' : tokenFile;
+  if (typed === '' && file === undefined)
+    throw new CliError(EXIT.usage, 'join needs the one-time token, which begins with hfj1_', {
+      next: 'holdfast join TOKEN, or --token-file FILE, or - and the token on standard input; `holdfast node token create --node NAME` makes one',
+    });
+  const text = file === undefined ? withoutCommand(plainValue(typed)) : await readToken(file, io, oneToken);
+  const token = readJoinToken(text);
+  if (token !== undefined) return token;
+  throw new CliError(EXIT.notAllowed, 'this is no complete join token: it is cut off or changed', { next: COPY_AGAIN });
+}
+
+function oneToken(text: string, where: string): string {
+  const token = plainValue(text);
+  if (token === '') throw new CliError(EXIT.notSetUp, `${where} holds no token`);
+  const alone = withoutCommand(token);
+  if (/\shfj1_/.test(alone)) throw new CliError(EXIT.notSetUp, `${where} holds more than one token`);
+  return alone;
+}
+
+/** `cluster create --nodes` prints the token in a command, below the name of its node. */
+const withoutCommand = (text: string) => text.replace(/^(on \S+:\s+)?(sudo\s+)?holdfast\s+join\s+/, '');
+
+/**
+ * The token's pin holds at every address of that coordinator, and also where a script names its TLS port with http://. A proxy at
+ * another address has a key of its own, for which an authority has to vouch.
+ */
+async function pinned(url: URL, address: JoinAddress | undefined): Promise<URL> {
+  if (address === undefined || pinIn(url) !== undefined) return url;
+  const named = new URL(address.url);
+  if (url.protocol === 'http:') return isSamePort(named, url) ? named : url;
+  const pin = pinIn(named);
+  if (pin === undefined || isSamePort(named, url)) return withPin(url, pin);
+  const shown = await handshakeWith(url);
+  if (shown.is !== 'tls' || shown.pin === pin) return withPin(url, pin);
+  if (shown.isVouchedFor) return url;
+  throw new CliError(
+    EXIT.unreachable,
+    `${url.origin} has another key than the token pins for ${named.origin}, and no authority that is known here vouches for it`,
+    {
+      next: 'nothing was sent to it; for a proxy, add its authority to the system’s store, or make a token for it: holdfast node token create --node NAME --join-url URL',
+    },
+  );
+}
+
+/** `https://host/shop`, or `https://host` with --cluster. */
+function addressed(text: string, given: string | undefined): { url: URL; cluster: string } {
+  const url = coordinatorUrl(text);
+  const segments = url.pathname.split('/').filter((segment) => segment !== '');
+  let cluster = given;
+  const last = segments.at(-1);
+  if (last !== undefined && (cluster === undefined || last === cluster)) {
+    cluster = last;
+    url.pathname = `/${segments
+      .slice(0, -1)
+      .map((segment) => `${segment}/`)
+      .join('')}`;
+  }
+  if (cluster === undefined)
+    throw new CliError(EXIT.usage, 'which cluster?', {
+      next: `write it behind the URL, ${url.origin}${url.pathname}CLUSTER${url.hash}, or give --cluster`,
+    });
+  if (!nameSchema.safeParse(cluster).success)
+    throw new CliError(EXIT.usage, `“${cluster}” is not the name of a cluster`);
+  return { url, cluster };
+}

@@ -1,0 +1,243 @@
+/** `join`: makes this machine a node of a cluster. */
+
+import { ANOTHER_PLACE, placeWarnings } from '../../messages/warnings.ts';
+import { IdentityError, joinCluster, membership, type NodeFile } from '../../node-agent/link/index.ts';
+import { allowCommand } from '../../node-agent/policy/index.ts';
+import { DEFAULT_STATE_DIR, identityFiles, resetFile } from '../../node-agent/state/index.ts';
+import {
+  errnoOf,
+  FileWriteError,
+  isByDate,
+  machineIdentity,
+  PIN_MISMATCH,
+  textOf,
+} from '../../node-agent/system/index.ts';
+import { enrolledSchema, healthSchema } from '../../schemas/api/api.ts';
+import { PEER_PORT } from '../../schemas/limits.ts';
+import { Client } from '../client/client.ts';
+import { warnIfPlain } from '../client/context.ts';
+import { routes } from '../client/routes.ts';
+import { CliError, EXIT } from '../exit.ts';
+import type { Io } from '../io.ts';
+import { type LanAddress, lanAddress, sameAddress } from '../machine/lan-address.ts';
+import { startUnit, type UnitStart, unitsArePackaged } from '../machine/packaged.ts';
+import { printJson, type Register, type Setting } from '../setting.ts';
+import { invitationFrom } from './join-invitation.ts';
+import { ALLOW_FORMS } from './policy.ts';
+import { RESET_OPTION, WATCHDOG_OPTION } from './serve-and-agent.ts';
+
+interface JoinOptions {
+  readonly name?: string;
+  readonly allow: readonly string[];
+  readonly lanAddress?: string;
+  readonly stateDir: string;
+  readonly reset?: string;
+  readonly watchdog?: string;
+}
+
+const ADVICE = {
+  unreachable: 'check the URL and the network, and run the same join again: the token has not been used',
+  unknown: 'run the same join again: with the key that this machine has made, the token is taken once more',
+} as const;
+
+/** What the system answers where the state directory cannot be one. */
+const STATE_DIR_TROUBLE = new Set(['EACCES', 'EEXIST', 'ENAMETOOLONG', 'ENOSPC', 'ENOTDIR', 'EPERM', 'EROFS']);
+
+async function join(setting: Setting, words: readonly string[], options: JoinOptions): Promise<void> {
+  const { io } = setting;
+  const invitation = invitationFrom(words, { ...setting.options, name: options.name }, io);
+  const { guardArguments, resetChoice, resetFileText, resetObstacle } = await import(
+    '../../node-agent/leases/index.ts'
+  );
+  // the token is valid once, so everything else is checked first
+  const policy = await policyText(options.allow);
+  const reset = resetChoice(options.reset ?? 'none', options.watchdog);
+  if ('problem' in reset) throw new CliError(EXIT.usage, reset.problem);
+  const obstacle = resetObstacle(reset);
+  if (obstacle !== undefined) throw new CliError(EXIT.refused, obstacle.what, { next: obstacle.next });
+  const lan = options.lanAddress === undefined ? undefined : lanAddress(options.lanAddress);
+  const { url, cluster, node, token } = await invitation();
+  warnIfPlain(url, io);
+  const client = new Client({ url, cluster, token: undefined });
+  const { stateDir } = options;
+  const result = await joined(io.env, () =>
+    joinCluster({
+      stateDir,
+      url: url.href,
+      cluster,
+      node,
+      token,
+      policy,
+      lan,
+      reset: { text: resetFileText(reset), chosen: options.reset !== undefined },
+      membership: () => membership(stateDir),
+      enrol: async (body) => {
+        const request = { method: 'POST', path: routes.enrol(cluster), body, advice: ADVICE } as const;
+        return (await client.call(enrolledSchema, request)).value;
+      },
+    }),
+  );
+  const { outcome } = result;
+  if (!setting.json)
+    io.data(
+      outcome === 'joined'
+        ? `joined: this machine is node ${node} of cluster ${cluster}`
+        : `already joined: this machine is node ${node} of cluster ${cluster}; nothing was changed`,
+    );
+  if (await runsHere(client))
+    io.note(`${io.paint('red', 'warning:')} ${placeWarnings({ node }).join()}\n  ${ANOTHER_PLACE}`);
+  const { node: nodeFile, policy: path } = identityFiles(stateDir);
+  if (result.outcome === 'already-joined') {
+    if (lan !== undefined && !sameLan(lan, result.identity.lan))
+      io.note(`--lan-address was not applied: to change it, edit \`lan\` in ${nodeFile} and restart the agent`);
+    if (result.identity.url !== url.href)
+      io.note(`it reaches the coordinator at ${result.identity.url}; holdfast node set-url URL --here changes that`);
+    if (options.reset !== undefined) io.note(`--reset was not applied: ${resetFile(stateDir)} says how to change it`);
+  } else {
+    if (reset.kind !== 'none')
+      io.note(
+        `${resetFile(stateDir)} says that this machine is reset (--reset=${reset.kind}) when something held cannot be taken away`,
+      );
+    io.note(
+      result.policy === 'written'
+        ? `${path} says what this node may be asked to run`
+        : `${path} was there and is kept as it is${notAllowed(options.allow, stateDir)}`,
+    );
+    io.note(
+      `its agent listens for the other nodes on UDP port ${lan?.port ?? PEER_PORT} of ${lan?.address ?? 'every address'}; let that through between the nodes`,
+    );
+  }
+  const unit = unitsArePackaged(stateDir) ? await startUnit() : undefined;
+  if (setting.json) {
+    const agent = unit === undefined ? {} : { agent: unit.outcome };
+    printJson(io, { schema: 'holdfast/joined/v1', cluster, node, stateDir, outcome, ...agent });
+  }
+  io.note(whatNext(unit, stateDir, guardArguments(reset)));
+}
+
+/** Requested permissions that the existing policy does not have. */
+function notAllowed(allow: readonly string[], stateDir: string): string {
+  return allow.length === 0 ? '' : `; --allow was not applied: ${allowCommand(allow, stateDir)}`;
+}
+
+/** Whether the coordinator runs on this machine; false if it does not answer or is older. */
+async function runsHere(client: Client): Promise<boolean> {
+  const machine = machineIdentity();
+  const health = await client.get(healthSchema, 'healthz').catch((error: unknown) => {
+    if (error instanceof CliError) return undefined;
+    throw error;
+  });
+  return machine !== undefined && health?.value.machine === machine;
+}
+
+/** @throws {CliError} if the package's unit does not start; the node has joined by then. */
+function whatNext(unit: UnitStart | undefined, stateDir: string, guardOptions: readonly string[]): string {
+  const options = guardOptions.map((option) => ` ${option}`).join('');
+  switch (unit?.outcome) {
+    case undefined:
+      return stateDir === DEFAULT_STATE_DIR
+        ? `next: holdfast units install; with a unit of your own: systemctl enable --now holdfast; without a unit: holdfast agent${options}`
+        : `next: holdfast agent --state-dir ${stateDir}${options}`;
+    case 'started':
+      return 'its agent runs, now and after every boot (holdfast.service)\nnext: holdfast doctor';
+    case 'starts-at-boot':
+      return 'systemd does not run here: the agent starts at the next boot (holdfast.service)';
+    case 'failed':
+      throw new CliError(EXIT.refused, `this machine has joined, but its agent does not start: ${unit.why}`, {
+        next: 'journalctl -u holdfast -n 20 says why; when that is mended: systemctl enable --now holdfast',
+      });
+    default:
+      return unit satisfies never;
+  }
+}
+
+/** A machine that is to use a proxy is not expected to reach the coordinator without. */
+function withProxy(error: CliError, env: Io['env']): CliError {
+  if (isByDate(error.cause) || errnoOf(error.cause) === PIN_MISMATCH) return error;
+  const proxy = ['https_proxy', 'HTTPS_PROXY', 'http_proxy', 'HTTP_PROXY'].find((name) => (env[name] ?? '') !== '');
+  if (proxy === undefined) return error;
+  return new CliError(error.exit, `${error.message}; ${proxy} is set, and Holdfast uses no proxy`, {
+    next: 'let this machine reach the coordinator directly: its agent needs that all the time; then run the same join again',
+    cause: error,
+  });
+}
+
+function sameLan(asked: LanAddress, has: NodeFile['lan']): boolean {
+  const { address, port } = has ?? { port: PEER_PORT };
+  if (asked.port !== port) return false;
+  return asked.address === undefined || address === undefined
+    ? asked.address === address
+    : sameAddress(asked.address, address);
+}
+
+async function policyText(allow: readonly string[]): Promise<string> {
+  const { renderPolicy } = await import('../../node-agent/policy/policy.ts');
+  try {
+    return renderPolicy(allow);
+  } catch (error) {
+    throw new CliError(EXIT.usage, textOf(error), {
+      next: `--allow takes ${ALLOW_FORMS}; \`holdfast join --help\` has examples`,
+      cause: error,
+    });
+  }
+}
+
+async function joined<T>(env: Io['env'], attempt: () => Promise<T>): Promise<T> {
+  try {
+    return await attempt();
+  } catch (error) {
+    if (error instanceof CliError && error.exit === EXIT.unreachable) throw withProxy(error, env);
+    if (error instanceof IdentityError) {
+      const denied = error.reason === 'bad-token' || error.reason === 'not-the-coordinator';
+      throw new CliError(denied ? EXIT.notAllowed : EXIT.refused, error.message, { cause: error });
+    }
+    if (error instanceof FileWriteError || STATE_DIR_TROUBLE.has(errnoOf(error) ?? ''))
+      throw new CliError(EXIT.refused, textOf(error), {
+        next: 'join runs as root, or with a --state-dir that it can write to; the same token can be used again from here',
+        cause: error,
+      });
+    throw error;
+  }
+}
+
+export const registerJoin: Register = (program, action) => {
+  program
+    .command('join')
+    .argument(
+      '[token|url...]',
+      'the join token, or - to read it from standard input; or the coordinator as https://host/CLUSTER, with --token-file',
+    )
+    .option('--name <node>', 'name of this node (default: the token’s; with a URL, the host name)')
+    .option(
+      '--allow <what>',
+      'what this node may be asked to run: vip=CIDR, drbd=NAME, mount=DIRECTORY, service=UNIT, ocf=provider:type[:parameter=value]; repeatable (default: addresses of its own subnets and the DRBD resources of its own /etc/drbd.d)',
+      (one: string, all: string[]) => [...all, one],
+      [],
+    )
+    .option(
+      '--lan-address <ip[:port]>',
+      `where its agent listens for the other nodes (default: every address, UDP port ${PEER_PORT})`,
+    )
+    .option(...RESET_OPTION)
+    .option(...WATCHDOG_OPTION)
+    .option('--state-dir <dir>', 'where key, identity and policy are kept', DEFAULT_STATE_DIR)
+    .description('Make this machine a node: makes a key pair, enrols it with a join token, writes its files')
+    .addHelpText(
+      'after',
+      `
+The token of \`holdfast node token create\` names coordinator, cluster and node, and pins the coordinator's certificate. It is good once. Other users of
+this machine can see arguments: where that matters, give the token on standard input or in a file.
+
+Agents promise each other over the LAN to keep out of what another runs, so that services go on while the coordinator is away. For that each
+listens on UDP port ${PEER_PORT} of every address, or where --lan-address says; a firewall has to let it through between the nodes, both ways.
+Without it everything works but that.
+
+Examples:
+  holdfast join hfj1_…
+  holdfast join - --lan-address 192.0.2.7 < /root/token
+  holdfast join --token-file /root/token --allow mount=/srv/mysql --allow service=mariadb.service
+  holdfast join https://ha.example.org/shop --name bob --token-file - \\
+    --allow vip=192.0.2.0/24 --allow ocf=heartbeat:nginx:configfile=/etc/nginx/*`,
+    )
+    .action(action(join));
+};

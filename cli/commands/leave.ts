@@ -1,0 +1,107 @@
+/** `leave`: this machine stops being a node, and what runs here goes on. */
+
+import { existsSync } from 'node:fs';
+import { Option } from 'commander';
+import { DEFAULT_STATE_DIR, identityFiles } from '../../node-agent/state/index.ts';
+import { textOf } from '../../node-agent/system/index.ts';
+import { formatDuration } from '../../schemas/duration.ts';
+import { TWICE_RISK } from '../../schemas/resources/kind.ts';
+import { CliError, EXIT } from '../exit.ts';
+import { AGENT_UNIT, failureOf, systemdRuns } from '../machine/packaged.ts';
+import { print, type Register, type Setting } from '../setting.ts';
+
+const GUARD_UNIT = 'holdfast-guard.service';
+const HOUR_MS = 3_600_000;
+
+async function systemctl(...words: readonly string[]): Promise<void> {
+  const why = await failureOf(['/usr/bin/systemctl', '--quiet', ...words]);
+  if (why !== undefined) throw new Error(`systemctl ${words.join(' ')}: ${why}`);
+}
+
+function brokenOff(error: unknown): never {
+  throw new CliError(EXIT.refused, `this machine has not left completely: ${textOf(error)}`, {
+    next: 'mend that, and run holdfast leave again; until then keep the groups paused, as nothing may be watching what runs here',
+    cause: error,
+  });
+}
+
+async function leaveCluster(setting: Setting, { acceptRisk }: { readonly acceptRisk?: string }): Promise<void> {
+  const { node } = identityFiles(DEFAULT_STATE_DIR);
+  if (process.getuid?.() !== 0) throw new CliError(EXIT.notAllowed, 'leave runs as root');
+  if (!existsSync(node) && !existsSync(`${node}.left`))
+    throw new CliError(EXIT.refused, `this machine is no node: there is no ${node}`);
+  if (!systemdRuns()) throw new CliError(EXIT.refused, `leave needs systemd, with the agent as ${AGENT_UNIT}`);
+  const { leave } = await import('../../node-agent/agent/leave.ts');
+  const agent = { stop: () => systemctl('stop', AGENT_UNIT), start: () => systemctl('start', AGENT_UNIT) };
+  const left = await leave(DEFAULT_STATE_DIR, agent, acceptRisk === TWICE_RISK).catch(brokenOff);
+  if (left.outcome === 'not-paused')
+    throw new CliError(
+      EXIT.refused,
+      `this node runs ${left.groups.join(', ')} without a pause of more than a day: another node would start a second copy; nothing was changed`,
+      {
+        next: 'holdfast group pause --all --for 30d, and leave a few seconds later; if holdfast status says that the guard here is of another version, replace it first (docs/upgrade.md)',
+      },
+    );
+  if (left.outcome === 'not-reported')
+    throw new CliError(
+      EXIT.refused,
+      `the coordinator has not acknowledged that ${left.groups.join(', ')} will go on running here (${left.why}): another node would start a second copy when the pause ends; nothing was changed`,
+      {
+        next: `holdfast leave again when the coordinator answers; if it is gone for good, holdfast leave --accept-risk=${TWICE_RISK} on every node`,
+      },
+    );
+  if (left.outcome === 'old-guard')
+    throw new CliError(EXIT.refused, 'the guard that runs here is too old to leave a group running', {
+      next: `systemctl reload ${GUARD_UNIT}, then holdfast leave again`,
+    });
+  await systemctl('disable', AGENT_UNIT).catch(brokenOff);
+  await systemctl('stop', GUARD_UNIT).catch(brokenOff);
+  const { groups, addresses } = left;
+  print(setting, { schema: 'holdfast/left/v1', groups, addresses }, leftText(left));
+  if (!setting.json)
+    setting.io.note('next: holdfast leave on every other node, then holdfast cluster delete (docs/pacemaker.md)');
+}
+
+interface Remains {
+  readonly groups: readonly { readonly group: string; readonly pauseLeftMs: number }[];
+  readonly addresses: readonly string[];
+  readonly reportError?: string;
+}
+
+/** Without `groups` nothing was reported, although something may run: the guard is gone, or has forgotten them in an earlier run. */
+export function leftText({ groups, addresses, reportError }: Remains): string {
+  const why = reportError === undefined ? '' : `the coordinator has not acknowledged this (${reportError}). `;
+  return [
+    'left: agent and guard have ended, and do not start at boot',
+    ...groups.map(
+      ({ group, pauseLeftMs }) =>
+        `${group} goes on running; its pause ends in ${formatDuration(Math.floor(pauseLeftMs / HOUR_MS) * HOUR_MS)}`,
+    ),
+    ...addresses.map((address) => `${address} is permanent now`),
+    groups.length > 0 && reportError === undefined
+      ? 'warning: the cluster takes this node for lost. Nodes that have not left may start a second copy of what runs here if you confirm this node dead or let it join again'
+      : `warning: ${why}Nodes that have not left may start a second copy of what runs here when its pause ends`,
+  ].join('\n');
+}
+
+export const registerLeave: Register = (program, action) => {
+  program
+    .command('leave')
+    .addOption(
+      new Option('--accept-risk <risk>', 'leave although the coordinator does not acknowledge it').choices([
+        TWICE_RISK,
+      ]),
+    )
+    .description('Take this machine out of its cluster and leave what it runs, for another cluster manager')
+    .addHelpText(
+      'after',
+      `
+Run it on every node, as root, and then delete the cluster. Groups that run here must be paused for more than a day. They are reported to the
+coordinator, which grants them to no other node, also after the pause. Agent and guard end and are disabled; addresses become permanent, with the prefix
+length of the document; units get their own settings back. Nothing is stopped, and nothing watches it afterwards.
+To take one node out of a cluster that goes on: holdfast node drain, then holdfast node remove.
+
+Example: holdfast leave`,
+    )
+    .action(action(leaveCluster));
+};

@@ -1,0 +1,159 @@
+/** `node` and `confirm-dead`: join tokens, draining, maintenance, removal, and the confirmation that a node is off. */
+
+import { DEFAULT_STATE_DIR } from '../../node-agent/state/index.ts';
+import { doneSchema } from '../../schemas/api/api.ts';
+import { formatDuration } from '../../schemas/duration.ts';
+import { act, DEFAULT_WAIT, durationOption, printDone } from '../client/operation.ts';
+import { routes } from '../client/routes.ts';
+import { CliError, EXIT } from '../exit.ts';
+import { AT_OPTION, atOption } from '../moment.ts';
+import { print, type Register, type Setting } from '../setting.ts';
+import { nodeTable } from '../text/status.ts';
+import { createToken } from './join-token.ts';
+import { setUrl } from './node-set-url.ts';
+import { DEFAULT_FOR, type PauseOptions, pauseBody } from './pause.ts';
+import { untilHeard, untilLeftAlone } from './pause-confirmation.ts';
+import { fetchStatus } from './status.ts';
+
+async function list(setting: Setting): Promise<void> {
+  const client = await setting.connect();
+  const { value } = await fetchStatus(client);
+  print(setting, { schema: 'holdfast/nodes/v1', nodes: value.nodes }, nodeTable(value, setting.io));
+}
+
+async function standby(
+  setting: Setting,
+  node: string,
+  options: { readonly wait: string; readonly at?: string },
+): Promise<void> {
+  const waitMs = durationOption(options.wait, '--wait');
+  const at = atOption(options.at, setting.io);
+  const client = await setting.connect();
+  const path = routes.nodeAction(client.cluster, node, 'standby');
+  await act(setting, client, path, `${node} is drained`, { waitMs, body: { at } });
+}
+
+async function ready(setting: Setting, node: string): Promise<void> {
+  const client = await setting.connect();
+  const path = routes.nodeAction(client.cluster, node, 'ready');
+  await act(setting, client, path, `${node} may run groups again`);
+  await untilHeard(setting, client, (_, { owner }) => owner === node);
+}
+
+async function maintenance(setting: Setting, node: string, options: PauseOptions): Promise<void> {
+  const body = pauseBody(options, `holdfast node maintenance ${node}`);
+  const client = await setting.connect();
+  const path = routes.nodeAction(client.cluster, node, 'maintenance');
+  const done = `${node} is in maintenance for ${formatDuration(body.forMs)}: what it runs stays as it is and nobody takes it over; \`holdfast node ready ${node}\` ends it`;
+  await act(setting, client, path, done, { body });
+  await untilLeftAlone(setting, client, (_, { owner }) => owner === node);
+}
+
+async function remove(setting: Setting, node: string, { force }: { readonly force: boolean }): Promise<void> {
+  const client = await setting.connect();
+  await client.call(doneSchema, { method: 'DELETE', path: routes.node(client.cluster, node), body: { force } });
+  printDone(setting, `${node} is removed; its key is no longer accepted`);
+}
+
+const RISK = 'not-really-off';
+
+async function confirmDead(setting: Setting, node: string, options: { readonly acceptRisk?: string }): Promise<void> {
+  const { acceptRisk } = options;
+  if (acceptRisk !== RISK)
+    throw new CliError(
+      EXIT.unsafe,
+      acceptRisk === undefined
+        ? `confirm-dead gives everything that ${node} runs to other nodes at once`
+        : `“${acceptRisk}” is not the name of the risk`,
+      {
+        lines: [
+          `If ${node} is in truth still running, two machines then hold the same address and write to the same data.`,
+          'Without this word the groups move by themselves when its leases have run out: in seconds, or after a pause at the time that `holdfast status` says.',
+          `Only what ${node} may have run alone while the coordinator was away waits for this word, or for ${node} to start.`,
+        ],
+        next: `make sure that it has no power (not only no network), then: holdfast confirm-dead ${node} --accept-risk=${RISK}`,
+      },
+    );
+  const client = await setting.connect();
+  const path = routes.nodeAction(client.cluster, node, 'confirm-dead');
+  await act(setting, client, path, `${node} is declared dead`, { body: { acceptRisk } });
+}
+
+export const registerNode: Register = (program, action) => {
+  const node = program.command('node').description('Tokens for joining, draining, maintenance, removing');
+  node
+    .command('list')
+    .description('Show the nodes of the cluster')
+    .addHelpText('after', '\nExample: holdfast node list')
+    .action(action(list));
+  node
+    .command('standby')
+    .alias('drain')
+    .argument('<node>', 'its name')
+    .option(...AT_OPTION)
+    .option('--wait <duration>', 'how long to wait until its groups have moved; 0s: not at all', DEFAULT_WAIT)
+    .description('Drain a node: its groups move away, and none comes back until `node ready`')
+    .addHelpText(
+      'after',
+      '\nExample: holdfast node drain alice --wait 5m\nExample: holdfast node drain alice --at "Sun 04:00"   (returns at once)\nThe way back: holdfast node ready alice',
+    )
+    .action(action(standby));
+  node
+    .command('ready')
+    .argument('<node>', 'its name')
+    .description('End standby and maintenance: the node may run groups again')
+    .addHelpText('after', '\nExample: holdfast node ready alice')
+    .action(action(ready));
+  node
+    .command('maintenance')
+    .argument('<node>', 'its name')
+    .option('--reason <text>', 'why, for whoever finds it so')
+    .option('--for <duration>', 'when it ends by itself', DEFAULT_FOR)
+    .description('Leave what a node runs as it is while somebody works on it, and give it nothing more')
+    .addHelpText('after', '\nExample: holdfast node maintenance alice --reason "new kernel" --for 30m')
+    .action(action(maintenance));
+  node
+    .command('remove')
+    .argument('<node>', 'its name')
+    .option('--force', 'also while it runs groups: they move when its leases have run out', false)
+    .description('Take a node out of the cluster for good')
+    .addHelpText('after', '\nExample: holdfast node remove carol')
+    .action(action(remove));
+  node
+    .command('set-url')
+    .argument('<url>', 'of the same coordinator, as the nodes reach it; `holdfast coordinator url` prints it there')
+    .option('--wait <duration>', 'how long to wait for the nodes to move', '30s')
+    .option('--no-check', 'do not try the URL from this machine first')
+    .option('--here', 'move only the node on this machine; as root, without a token')
+    .option('--state-dir <dir>', 'of the node here', DEFAULT_STATE_DIR)
+    .description('Move all nodes to another URL of their coordinator, or from HTTP to TLS, while everything runs')
+    .addHelpText(
+      'after',
+      `
+The coordinator has to answer at both URLs. Each node checks that the same coordinator answers at the new one, and stays otherwise. A node that is off
+follows when it is back. The saved context gets the new URL. Exit code 75: some nodes have not moved yet, and it says what to do for each.
+
+Example: holdfast node set-url https://198.51.100.11:8443
+Example: holdfast node set-url https://ha.example.org --here   (on a node that cannot reach the old URL)`,
+    )
+    .action(action(setUrl));
+  const token = node.command('token').description('One-time tokens for joining');
+  token
+    .command('create')
+    .requiredOption('--node <name>', 'the node that may join with it')
+    .option('--ttl <duration>', 'how long it is good (the coordinator’s default: 30m)')
+    .option('--join-url <url>', 'where that node reaches the coordinator (default: where this command does)')
+    .description('Make a token with which one machine can join once; it stands alone on standard output')
+    .addHelpText('after', '\nExample: holdfast node token create --node bob | ssh bob holdfast join -')
+    .action(action(createToken));
+};
+
+export const registerConfirmDead: Register = (program, action) => {
+  program
+    .command('confirm-dead')
+    .argument('<node>', 'the machine that has no power')
+    .option('--accept-risk <name>', `must be ${RISK}`)
+    .description('Give your word that a machine is powered off, so that its groups move at once')
+    .addHelpText('after', `\nExample: holdfast confirm-dead alice --accept-risk=${RISK}`)
+    .action(action(confirmDead));
+};

@@ -1,0 +1,146 @@
+/** `policy`: shows and extends policy.yaml, which limits what this node may run. Needs no coordinator. */
+import { stat } from 'node:fs/promises';
+import type { Allowed } from '../../node-agent/policy/index.ts';
+import { DEFAULT_STATE_DIR, identityFiles } from '../../node-agent/state/index.ts';
+import { errnoOf, FileWriteError, textOf } from '../../node-agent/system/index.ts';
+import { CliError, EXIT } from '../exit.ts';
+import { print, type Register, type Setting } from '../setting.ts';
+import { table } from '../text/format.ts';
+
+export const ALLOW_FORMS =
+  'vip=CIDR, drbd=NAME, mount=DIRECTORY, service=UNIT, ocf=provider:type, ocf=provider:type:parameter=value, check=URL, route=own|default|rules, script=NAME=COMMAND';
+
+async function inForce(path: string) {
+  const { policyInForce } = await import('../../node-agent/policy/in-force.ts');
+  const { PolicyError } = await import('../../node-agent/policy/file.ts');
+  return await policyInForce(path).catch((error: unknown) => {
+    if (!(error instanceof PolicyError)) throw error;
+    throw new CliError(EXIT.refused, error.message, { next: `mend ${path}; until then this node runs nothing` });
+  });
+}
+
+async function show(setting: Setting, { stateDir }: { readonly stateDir: string }): Promise<void> {
+  const { policy: path } = identityFiles(stateDir);
+  const { rules, mistake, path: from } = await inForce(path);
+  const { LIST_TYPES, LISTS } = await import('../../node-agent/policy/types.ts');
+  const lists = await Promise.all(
+    LISTS.map(async (list) => {
+      const listed = rules.lists[list];
+      const own = listed === undefined ? await LIST_TYPES[list].defaults?.read() : undefined;
+      const values = own ?? (listed ?? []).map(({ value }) => value);
+      return { list, values, by: listed?.[0]?.line, own: own !== undefined };
+    }),
+  );
+  const agents = [...rules.agents].map(([agent, { line, params }]) => ({
+    ...{ agent, line },
+    params: Object.fromEntries([...params].map(([name, { values }]) => [name, values.map(({ value }) => value)])),
+  }));
+  if (mistake !== undefined) setting.io.note(`! ${mistake.message}; until that is mended, ${from} holds`);
+  const allow = {
+    ...Object.fromEntries(lists.map(({ list, values }) => [list, values])),
+    ocf: Object.fromEntries(agents.map(({ agent, params }) => [agent, params])),
+  };
+  const scripts = Object.fromEntries([...rules.scripts].map(([name, { value }]) => [name, value]));
+  const result = { schema: 'holdfast/policy/v1', path: from, allow, scripts, mistake: mistake?.message };
+  const rows = lists.map(({ list, values, by, own }) => [
+    list,
+    values.join(', ') || 'nothing',
+    by === undefined ? (own ? 'left out: what this node has' : '') : `line ${by}`,
+  ]);
+  const ocf = agents.map(({ agent, line, params }) => [
+    'ocf',
+    [agent, ...Object.entries(params).map(([name, values]) => `${name}=${values.join('|')}`)].join(' '),
+    `line ${line}`,
+  ]);
+  const named = [...rules.scripts].map(([name, { value, line }]) => ['script', `${name}: ${value}`, `line ${line}`]);
+  const all = [...rows, ...(ocf.length === 0 ? [['ocf', 'nothing', '']] : ocf), ...named];
+  print(setting, result, table(['KIND', 'ALLOWED', from], all));
+}
+
+async function allow(
+  setting: Setting,
+  options: readonly string[],
+  { stateDir }: { readonly stateDir: string },
+): Promise<void> {
+  const { readAllowed } = await import('../../node-agent/policy/option.ts');
+  const wanted = options.map((option): Allowed => {
+    const allowed = readAllowed(option);
+    if ('problem' in allowed)
+      throw new CliError(EXIT.usage, `${option}: ${allowed.problem}`, { next: `write ${ALLOW_FORMS}` });
+    return allowed;
+  });
+  const { policy: path } = identityFiles(stateDir);
+  const { text: before, mistake } = await inForce(path);
+  const mode = await stat(path).then(
+    (found) => found.mode & 0o777,
+    () => undefined,
+  );
+  // a file that is gone is written anew out of what holds; one that is wrong is for its administrator to mend
+  if (mistake !== undefined && mode !== undefined)
+    throw new CliError(EXIT.refused, mistake.message, { next: `mend ${path}, then run the same command again` });
+  const { renderPolicy } = await import('../../node-agent/policy/text.ts');
+  const text = await added(before ?? renderPolicy([]), wanted, path);
+  const changed = text !== before || mode === undefined;
+  if (changed) await write(path, text, mode ?? 0o644);
+  const done = changed ? `${path} allows it now; the agent reads it at once` : `${path} allows it already`;
+  print(setting, { schema: 'holdfast/policy-changed/v1', path, changed }, done);
+}
+
+async function added(before: string, wanted: readonly Allowed[], path: string): Promise<string> {
+  const { withAllowed } = await import('../../node-agent/policy/edit.ts');
+  const { PolicyError } = await import('../../node-agent/policy/file.ts');
+  const { LIST_TYPES } = await import('../../node-agent/policy/types.ts');
+  let text = before;
+  for (const one of wanted) {
+    const own = 'list' in one ? await LIST_TYPES[one.list].defaults?.read() : undefined;
+    try {
+      text = withAllowed(text, one, path, own);
+    } catch (error) {
+      if (error instanceof PolicyError) throw new CliError(EXIT.refused, error.message, { cause: error });
+      throw error;
+    }
+  }
+  return text;
+}
+
+async function write(path: string, text: string, mode: number): Promise<void> {
+  const { writeFileDurably } = await import('../../node-agent/system/index.ts');
+  await writeFileDurably(path, text, mode).catch((error: unknown) => {
+    const code = error instanceof FileWriteError ? error.code : errnoOf(error);
+    if (code === undefined) throw error;
+    const isElsewhere = ['EACCES', 'EPERM', 'ENOENT'].includes(code);
+    throw new CliError(EXIT.refused, textOf(error), {
+      next: isElsewhere
+        ? 'run it as root, on a machine that has joined (`holdfast join`)'
+        : 'mend that, then run the same command again; until then what was allowed before holds',
+      cause: error,
+    });
+  });
+}
+
+export const registerPolicy: Register = (program, action) => {
+  const family = program.command('policy').description('What this node may be asked to run: its policy.yaml');
+  const stateDir = ['--state-dir <dir>', 'where `holdfast join` put the policy', DEFAULT_STATE_DIR] as const;
+  family
+    .command('show')
+    .option(...stateDir)
+    .description('Show what this node allows, and by which line')
+    .addHelpText('after', '\nRun it on the node, as root.\n\nExample: holdfast policy show')
+    .action(action(show));
+  family
+    .command('allow')
+    .argument('<what...>', ALLOW_FORMS)
+    .option(...stateDir)
+    .description('Allow this node to run more')
+    .addHelpText(
+      'after',
+      `
+As \`--allow\` of \`holdfast join\`. The rest of policy.yaml stays as it is, with its comments; the agent reads it at once. To take something away,
+edit the file. Run it on the node, as root.
+
+Examples: holdfast policy allow service=nginx 'mount=/srv/*'
+          holdfast policy allow ocf=heartbeat:nginx:port=80 ocf=heartbeat:nginx:configfile=/etc/nginx/nginx.conf
+          holdfast policy allow 'script=replication=/usr/local/sbin/replicates --quiet'`,
+    )
+    .action(action(allow));
+};

@@ -1,0 +1,98 @@
+/** `simulate`: what each single failure would do, or what would happen if nodes died, groups were moved, a document were applied, and more. */
+import { failuresSchema, simulationSchema } from '../../schemas/api/api.ts';
+import { routes } from '../client/routes.ts';
+import { EXIT } from '../exit.ts';
+import { print, type Register, type Setting } from '../setting.ts';
+import { failuresText } from '../text/failures.ts';
+import { simulationText } from '../text/simulation.ts';
+import { type Accepting, explainingRefusal, riskOption } from './apply.ts';
+import { connectFor } from './config.ts';
+import { readDocument } from './document-file.ts';
+
+interface SimulateOptions extends Accepting {
+  readonly down: readonly string[];
+  readonly standby: readonly string[];
+  readonly move: readonly Moved[];
+  readonly stop: readonly string[];
+  readonly coordinatorDown: boolean;
+  readonly document?: string;
+}
+
+interface Moved {
+  readonly group: string;
+  readonly to?: string;
+}
+
+/** Without assumptions. */
+async function eachFailure(setting: Setting): Promise<void> {
+  const client = await setting.connect();
+  const { value, sent } = await client.get(failuresSchema, routes.simulate(client.cluster));
+  print(setting, sent, failuresText(value, setting.io));
+  const isDown = value.failures.some(({ groups }) => Object.values(groups).some(({ how }) => how === 'down'));
+  if (isDown) setting.io.exit.code = EXIT.wouldBeDown;
+}
+
+async function simulate(setting: Setting, options: SimulateOptions): Promise<void> {
+  const { down, standby, move, stop, coordinatorDown, acceptRisk } = options;
+  const isNothing = [down, standby, move, stop].every(({ length }) => length === 0) && !coordinatorDown;
+  if (isNothing && options.document === undefined) return await eachFailure(setting);
+  const document = options.document === undefined ? undefined : await readDocument(setting, options.document);
+  const client = document === undefined ? await setting.connect() : await connectFor(setting, document);
+  const ask = () =>
+    client.call(simulationSchema, {
+      method: 'POST',
+      path: routes.simulate(client.cluster),
+      body: {
+        down,
+        standby,
+        // what an older coordinator does not know is not sent without need
+        ...(move.length === 0 ? {} : { move }),
+        ...(stop.length === 0 ? {} : { stop }),
+        coordinatorDown,
+        document: document?.text,
+        acceptRisk,
+      },
+      advice: {
+        unreachable: 'check the URL and the network: only the coordinator can tell',
+        unknown: 'nothing was changed; ask again',
+      },
+    });
+  const { value, sent } = await (document === undefined ? ask() : explainingRefusal(document, ask));
+  print(setting, sent, simulationText(value, setting.io));
+  if (value.down.length > 0) setting.io.exit.code = EXIT.wouldBeDown;
+}
+
+const another = (name: string, before: readonly string[]) => [...before, name];
+
+function moved(text: string, before: readonly Moved[]): readonly Moved[] {
+  const at = text.indexOf('=');
+  return [...before, at === -1 ? { group: text } : { group: text.slice(0, at), to: text.slice(at + 1) }];
+}
+
+export const registerSimulate: Register = (program, action) => {
+  program
+    .command('simulate')
+    .option('--down <node>', 'this node loses power; may be given several times', another, [])
+    .option('--standby <node>', 'this node is drained; may be given several times', another, [])
+    .option('--move <group>', 'this group is moved; GROUP=NODE: to this node; may be given several times', moved, [])
+    .option('--stop <group>', 'this group is stopped; may be given several times', another, [])
+    .option(
+      '--coordinator-down',
+      'the coordinator goes away and stays away; what people do has taken effect by then',
+      false,
+    )
+    .option('--document <file>', 'this document is applied; - is standard input')
+    .addOption(riskOption())
+    .description(
+      'Tell what would become of each group if this happened, all of it at once; without options what each single failure would do; changes nothing',
+    )
+    .addHelpText(
+      'after',
+      '\nExit codes: 0 everything would be served; 3 something would be down; 1 or more than 3: it could not be told.' +
+        '\n\nExamples: holdfast simulate' +
+        '\n          holdfast simulate --down alice' +
+        '\n          holdfast simulate --move web=bob --stop db' +
+        '\n          holdfast simulate --document shop.yaml --standby bob',
+    )
+    .action(action(simulate));
+};

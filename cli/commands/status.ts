@@ -1,0 +1,75 @@
+/** `status`: is everything served, by whom, and would it survive the next failure? */
+import { type Status, statusSchema } from '../../schemas/api/api.ts';
+import { namesOffered } from '../../schemas/spelling.ts';
+import type { Answer, Client } from '../client/client.ts';
+import { askLocalAgent, knowsDown, orLocally, outlook } from '../client/local.ts';
+import { routes } from '../client/routes.ts';
+import { CliError, EXIT } from '../exit.ts';
+import { NODE_HERE, print, type Register, type Setting } from '../setting.ts';
+import { checkText, groupText, statusText } from '../text/status.ts';
+
+export function fetchStatus(client: Client, signal?: AbortSignal): Promise<Answer<Status>> {
+  return client.call(statusSchema, { method: 'GET', path: routes.status(client.cluster), signal });
+}
+
+async function status(
+  setting: Setting,
+  group: string | undefined,
+  options: { readonly check: boolean },
+): Promise<void> {
+  const { io, json } = setting;
+  if (options.check && json)
+    throw new CliError(EXIT.usage, '--check prints one line for a monitor, --json one object', {
+      next: 'give one of them',
+    });
+  if (options.check) return check(setting, group);
+  const { value, sent } = await orLocally(setting, (client) => fetchStatus(client), group);
+  if (group === undefined) return print(setting, sent, statusText(value, io));
+  const found = value.groups[group] ?? unknownGroup(group, value);
+  print(setting, onlyGroup(sent, group), groupText(group, found, value.at, io));
+}
+
+function onlyGroup(sent: unknown, group: string): unknown {
+  const { groups, ...rest } = sent as { groups: Record<string, unknown> };
+  return { ...rest, groups: { [group]: groups[group] } };
+}
+
+export function unknownGroup(group: string, status: Status): never {
+  const names = Object.keys(status.groups);
+  throw new CliError(EXIT.refused, `no group ${group} in the configuration${namesOffered(group, names)}`, {
+    next: names.length === 0 ? 'holdfast apply FILE' : 'holdfast status',
+  });
+}
+
+/** `--check`, for monitors: always one line on standard output, and the exit codes of Nagios plug-ins. */
+async function check({ io, stateDir, connectToRead }: Setting, group: string | undefined): Promise<void> {
+  let status: Status;
+  try {
+    status = (await fetchStatus(await connectToRead())).value;
+    if (group !== undefined)
+      status = { ...status, groups: { [group]: status.groups[group] ?? unknownGroup(group, status) } };
+  } catch (error) {
+    if (!(error instanceof CliError)) throw error;
+    const local = error.exit === EXIT.unreachable ? await askLocalAgent(stateDir) : undefined;
+    const known = local === undefined ? [] : outlook(local, group);
+    const here = known.length === 0 ? '' : `; by the agent on ${local?.node ?? 'this node'}: ${known.join(', ')}`;
+    const isDown = local !== undefined && knowsDown(local, group);
+    io.data(`HOLDFAST ${isDown ? 'CRITICAL' : 'UNKNOWN'} - ${error.message}${here}`.replaceAll('|', '/'));
+    io.exit.code = isDown ? 2 : 3;
+    return;
+  }
+  const { exit, line } = checkText(status);
+  io.data(line);
+  io.exit.code = exit;
+}
+
+export const registerStatus: Register = (program, action) => {
+  program
+    .command('status')
+    .argument('[group]', 'only this one, with its resources')
+    .option('--check', 'one line and the exit codes of a Nagios plug-in: 0 ok, 1 warning, 2 critical, 3 unknown', false)
+    .option(...NODE_HERE)
+    .description('Show whether everything is served, by which node, and who would take over')
+    .addHelpText('after', '\nExample: holdfast status db')
+    .action(action(status));
+};

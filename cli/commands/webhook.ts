@@ -1,0 +1,186 @@
+/** `webhook`: creates, lists, tests and removes webhooks, and shows their deliveries. */
+import { readFile } from 'node:fs/promises';
+import { Option } from 'commander';
+import { textOf } from '../../node-agent/system/index.ts';
+import { doneSchema } from '../../schemas/api/api.ts';
+import {
+  DEFAULT_WEBHOOK_EVENTS,
+  type Delivery,
+  deliveriesSchema,
+  deliverySchema,
+  MAX_WEBHOOK_DELIVERED,
+  OWN_HOST,
+  webhookCreatedSchema,
+  webhookFormats,
+  webhookListSchema,
+  webhookSchema,
+  webhookSecretSchema,
+} from '../../schemas/api/webhook.ts';
+import { plainValue } from '../../schemas/text.ts';
+import { printDone } from '../client/operation.ts';
+import { routes } from '../client/routes.ts';
+import { CliError, EXIT } from '../exit.ts';
+import { decoded } from '../io.ts';
+import { handOver, print, printTable, type Register, type Setting } from '../setting.ts';
+import { oneLine } from '../text/format.ts';
+
+interface CreateOptions {
+  readonly events?: string;
+  readonly format: string;
+  readonly allowPrivate?: boolean;
+  readonly keyFile?: string;
+}
+
+async function create(setting: Setting, url: string, options: CreateOptions): Promise<void> {
+  const key = options.keyFile === undefined ? undefined : await keyFrom(setting, options.keyFile);
+  const events = options.events?.split(',').map((event) => event.trim());
+  const client = await setting.connect();
+  const body = { url, format: options.format, events, allowPrivate: options.allowPrivate, key };
+  const { value, sent } = await client.post(webhookCreatedSchema, routes.webhooks(client.cluster), body);
+  const { webhook, secret } = value;
+  const text = secret === null ? webhook.id : `${webhook.id}  ${secret}`;
+  const ifLost = `the webhook is there, and its secret is lost; for another: holdfast webhook rotate-secret ${webhook.id}`;
+  if (!(await handOver(setting, text, sent, ifLost))) return;
+  if (secret !== null)
+    setting.io.note('the secret is shown this once: give it to the receiver, which verifies each call with it');
+  if (OWN_HOST.test(client.base.hostname))
+    setting.io.note(
+      `links in what it sends lead to ${client.base.origin}, which opens on that machine alone: create it with --url, the address that people use`,
+    );
+  setting.io.note(`next: holdfast webhook test ${webhook.id}`);
+}
+
+async function keyFrom({ io }: Setting, file: string): Promise<string> {
+  try {
+    return plainValue(file === '-' ? await io.readStdin() : decoded(await readFile(file)));
+  } catch (error) {
+    throw new CliError(EXIT.usage, `--key-file ${file}: ${textOf(error)}`, {
+      next: 'put the integration key or token into a file, one line',
+    });
+  }
+}
+
+async function list(setting: Setting): Promise<void> {
+  const client = await setting.connect();
+  const { value, sent } = await client.get(webhookListSchema, routes.webhooks(client.cluster));
+  const header = ['WEBHOOK', 'STATE', 'FORMAT', 'WAITING', 'DROPPED', 'LAST ATTEMPT', 'URL'];
+  const rows = value.webhooks.map(({ id, state, format, sendsAs = format, pending, dropped, last, url }) => {
+    const attempt = last === null ? '-' : oneLine(last.detail).slice(0, 60);
+    return [id, state === 'disabled' ? 'DISABLED' : state, sendsAs, String(pending), String(dropped), attempt, url];
+  });
+  printTable(setting, sent, header, rows, 'no webhook yet; holdfast webhook create URL makes one');
+  for (const { id, reason } of value.webhooks)
+    if (reason !== undefined && !setting.json)
+      setting.io.note(
+        `! ${id} is DISABLED and tells nothing: ${oneLine(reason)} -> mend the receiver, then: holdfast webhook enable ${id}`,
+      );
+}
+
+async function remove(setting: Setting, id: string): Promise<void> {
+  const client = await setting.connect();
+  await client.call(doneSchema, { method: 'DELETE', path: routes.webhook(client.cluster, id) });
+  printDone(setting, `${id} is removed, with everything that waited for it`);
+}
+
+async function test(setting: Setting, id: string): Promise<void> {
+  const client = await setting.connect();
+  const { value, sent } = await client.post(deliverySchema, routes.webhookAction(client.cluster, id, 'test'));
+  const result = { schema: 'holdfast/webhook-delivery/v1', ...(sent as object) };
+  if (setting.json || value.ok) print(setting, result, `${oneLine(value.detail)} after ${value.latencyMs} ms`);
+  if (value.ok) return;
+  const answer = `${oneLine(answered(value))} (${value.latencyMs} ms)`;
+  throw new CliError(EXIT.refused, `the receiver did not take it: ${answer}`, {
+    next: 'it must answer 2xx within 10 s; its own log says what arrived',
+  });
+}
+
+async function deliveries(setting: Setting, id: string): Promise<void> {
+  const client = await setting.connect();
+  const { value, sent } = await client.get(deliveriesSchema, routes.webhookAction(client.cluster, id, 'deliveries'));
+  const header = ['AT', 'NOTICE', 'EVENT', 'TOOK', 'ANSWER'];
+  const rows = value.deliveries.map((one) => [one.at, one.id, one.kind, `${one.latencyMs} ms`, oneLine(answered(one))]);
+  printTable(setting, sent, header, rows, 'nothing was sent yet');
+}
+
+function answered({ detail, said }: Delivery): string {
+  return said === undefined ? detail : `${detail}: ${said}`;
+}
+
+async function enable(setting: Setting, id: string): Promise<void> {
+  const client = await setting.connect();
+  const { value, sent } = await client.post(webhookSchema, routes.webhookAction(client.cluster, id, 'enable'));
+  const result = { schema: 'holdfast/webhook/v1', ...(sent as object) };
+  print(setting, result, `${id} is active; ${value.pending} that waited are delivered now`);
+}
+
+async function replay(setting: Setting, id: string, notice: string): Promise<void> {
+  const client = await setting.connect();
+  await client.post(doneSchema, routes.webhookAction(client.cluster, id, 'replay'), { id: notice });
+  printDone(setting, `${notice} is sent again`);
+}
+
+async function rotate(setting: Setting, id: string): Promise<void> {
+  const client = await setting.connect();
+  const path = routes.webhookAction(client.cluster, id, 'rotate-secret');
+  const { value, sent } = await client.post(webhookSecretSchema, path);
+  const ifLost = `the new secret is lost, and the one before it signs until ${value.previousUntil}: run the same command again`;
+  if (!(await handOver(setting, value.secret, sent, ifLost))) return;
+  setting.io.note(`shown this once; until ${value.previousUntil} the secret before it signs every call as well`);
+}
+
+export const registerWebhook: Register = (program, action) => {
+  const webhook = program.command('webhook').description('Be told of failovers and failures by HTTP');
+  webhook
+    .command('create')
+    .argument('<url>', 'where the receiver listens: https://…')
+    .option(
+      '--events <list>',
+      'failover,attention is what most people want; or kinds of events: `group.*` is all of groups, `*` is all',
+    )
+    .addOption(new Option('--format <format>', 'how it is written').choices(webhookFormats).default('standard'))
+    .option(
+      '--key-file <file>',
+      'holds the key for --format pagerduty, or a token for ntfy or alertmanager; - is standard input',
+    )
+    .option('--allow-private', 'a receiver on a private address or by plain http; a coordinator of your own only')
+    .description('Tell a receiver of every failover; the secret that signs the calls is printed once')
+    .addHelpText(
+      'after',
+      `
+Left out, --events is: ${DEFAULT_WEBHOOK_EVENTS.join(' ')}
+What a receiver gets and how it verifies it: docs/webhooks.md
+
+\`failover\` is one notice for each failover, when it is over; \`attention\` is what needs a person, and its end.
+
+Example: holdfast webhook create https://hooks.example.org/holdfast --events failover,attention
+Example: holdfast webhook create https://hooks.slack.com/services/T…/B…/… --format slack --events failover,attention
+Example: holdfast webhook create https://events.pagerduty.com/v2/enqueue --format pagerduty --key-file pagerduty.key --events failover,attention
+Example: holdfast webhook create https://ntfy.sh/TOPIC --format ntfy --events failover,attention
+Example: holdfast webhook create http://10.0.0.9:9000/alerts --allow-private --events 'group.*,node.*'`,
+    )
+    .action(action(create));
+  webhook
+    .command('list')
+    .description('Show the webhooks of the cluster, and whether they arrive')
+    .addHelpText('after', '\nExample: holdfast webhook list')
+    .action(action(list));
+  const one = (name: string, description: string, act: (setting: Setting, id: string) => Promise<void>) =>
+    webhook
+      .command(name)
+      .argument('<webhook>', 'its id')
+      .description(description)
+      .addHelpText('after', `\nExample: holdfast webhook ${name} wh_0123456789abcdef`)
+      .action(action(act));
+  one('test', 'Send a test now, and say what the receiver answered', test);
+  one('deliveries', 'Show the newest attempts, with what was answered and how long it took', deliveries);
+  one('enable', 'Let a disabled one deliver again, beginning with what has waited', enable);
+  webhook
+    .command('replay')
+    .argument('<webhook>', 'its id')
+    .argument('<notice>', `its id, as \`deliveries\` shows it; the newest ${MAX_WEBHOOK_DELIVERED} are kept`)
+    .description('Send a notice that was delivered once more')
+    .addHelpText('after', '\nExample: holdfast webhook replay wh_0123456789abcdef msg_0123456789abcdef01234567')
+    .action(action(replay));
+  one('rotate-secret', 'Make a new secret; for a day the old one signs as well', rotate);
+  one('delete', 'Tell this receiver nothing any more', remove);
+};

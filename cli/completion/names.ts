@@ -1,0 +1,87 @@
+/** Gets names from the coordinator for a completion, within a time that a person waits. */
+
+import { title } from '../../messages/operations.ts';
+import { onText } from '../../messages/place.ts';
+import { accessTokenListSchema } from '../../schemas/api/access.ts';
+import type { Status } from '../../schemas/api/api.ts';
+import { clusterListSchema, operationListSchema, revisionListSchema, statusSchema } from '../../schemas/api/api.ts';
+import { incidentListSchema } from '../../schemas/api/incident.ts';
+import { webhookListSchema } from '../../schemas/api/webhook.ts';
+import { Client } from '../client/client.ts';
+import { type ConnectionOptions, readingConnectionFrom } from '../client/context.ts';
+import { routes } from '../client/routes.ts';
+import type { Io } from '../io.ts';
+import type { NameKind, Suggestion } from './values.ts';
+
+const ANSWER_WITHIN_MS = 1_000;
+
+/** Words that need no quotes in a shell. Others are dropped: bash would not quote them, and the text comes from another machine. */
+const PLAIN = /^[A-Za-z0-9][A-Za-z0-9._-]*$/;
+
+/**
+ * @returns the names; none without a coordinator, a token or an answer in time. A completion cannot show errors; the command itself will.
+ */
+export async function namesOf(kind: NameKind, options: ConnectionOptions, io: Io): Promise<readonly Suggestion[]> {
+  const signal = AbortSignal.timeout(ANSWER_WITHIN_MS);
+  const late = new Promise<readonly Suggestion[]>((resolve) => signal.addEventListener('abort', () => resolve([])));
+  const names = await Promise.race([ask(kind, options, io, signal).catch(() => []), late]);
+  return names.filter(({ value }) => PLAIN.test(value));
+}
+
+async function ask(kind: NameKind, options: ConnectionOptions, io: Io, signal: AbortSignal): Promise<Suggestion[]> {
+  const silent = { env: io.env, note() {}, readStdin: async () => '' };
+  const client = new Client(await readingConnectionFrom(options, silent));
+  const get = { method: 'GET', signal } as const;
+  switch (kind) {
+    case 'clusters': {
+      const { value } = await client.call(clusterListSchema, { ...get, path: routes.clusters });
+      return value.clusters.map(({ name, createdAt }) => ({ value: name, description: `made ${createdAt}` }));
+    }
+    case 'operations': {
+      const path = routes.operations(client.cluster);
+      const { value } = await client.call(operationListSchema, { ...get, path });
+      return value.operations.map((one) => ({ value: one.id, description: `${title(one)}: ${one.state}` }));
+    }
+    case 'revisions': {
+      const { value } = await client.call(revisionListSchema, { ...get, path: routes.history(client.cluster) });
+      return value.revisions.map(({ revision, at }) => ({ value: String(revision), description: `since ${at}` }));
+    }
+    case 'tokens': {
+      const { value } = await client.call(accessTokenListSchema, { ...get, path: routes.tokens(client.cluster) });
+      return value.tokens.map(({ name, role }) => ({ value: name, description: role }));
+    }
+    case 'incidents': {
+      const { value } = await client.call(incidentListSchema, { ...get, path: routes.incidents(client.cluster) });
+      const each = value.incidents.map(({ id, group, openedAt }) => ({
+        value: id,
+        description: `${group} ${openedAt}`,
+      }));
+      return [{ value: 'last', description: 'the newest' }, ...each];
+    }
+    case 'webhooks': {
+      const { value } = await client.call(webhookListSchema, { ...get, path: routes.webhooks(client.cluster) });
+      return value.webhooks.map((one) => ({ value: one.id, description: `${one.state}: ${one.url}` }));
+    }
+    case 'groups':
+    case 'nodes': {
+      const { value } = await client.call(statusSchema, { ...get, path: routes.status(client.cluster) });
+      return kind === 'groups' ? groupsIn(value) : nodesIn(value);
+    }
+    default:
+      return kind satisfies never;
+  }
+}
+
+function groupsIn({ groups }: Status): Suggestion[] {
+  return Object.entries(groups).map(([value, group]) => ({
+    value,
+    description: `${group.state}${onText(group)}`,
+  }));
+}
+
+function nodesIn({ nodes }: Status): Suggestion[] {
+  return Object.entries(nodes).map(([value, { state, joined }]) => ({
+    value,
+    description: joined ? state : 'not joined',
+  }));
+}

@@ -1,0 +1,225 @@
+/** Checks the agent, its guard, and the disk that keeps their state. */
+
+import { AGENT_UNIT } from '../../node-agent/resources/index.ts';
+import type { Supervision } from '../../node-agent/system/index.ts';
+import type { LeaseTiming } from '../../schemas/limits.ts';
+import { type Finding, sayer } from './finding.ts';
+
+export interface AgentProcessFacts {
+  readonly stateDir: string;
+  /** Something answers on its socket. */
+  readonly answers: boolean;
+  readonly pid: number | undefined;
+  /** The service unit of its cgroup. */
+  readonly unit: string | undefined;
+  /** The state of that unit in systemd (without one: of the unit with the usual name), or why systemd could not be asked. */
+  readonly supervision: Supervision | { readonly unreadable: string };
+  /** A declared resource is a service of systemd. */
+  readonly runsServices: boolean;
+}
+
+const { ok, warning, error, unknown } = sayer('agent');
+const UNIT_TEXT = 'docs/units.md has the unit';
+
+export function agentFindings(facts: AgentProcessFacts, timing: LeaseTiming | undefined): Finding[] {
+  const { answers, pid, stateDir } = facts;
+  const found = [...unitFindings(facts, timing)];
+  if (!answers) {
+    const log = `look at its log: journalctl -u ${facts.unit ?? AGENT_UNIT}`;
+    const running =
+      pid === undefined
+        ? error('agent', `none runs for ${stateDir}: this node takes no group`, startOf(facts))
+        : error('agent', `process ${pid} does not answer on ${stateDir}/agent.sock`, log);
+    return [...running, ...found];
+  }
+  if (found.length > 0) return found;
+  return ok('agent', `runs as ${facts.unit}, and is started again whenever it ends`);
+}
+
+/** Reports strays that the agent does not stop, or has not stopped yet. */
+export function unleasedFindings(
+  groups: readonly {
+    readonly group: string;
+    readonly unleased?: readonly { readonly resource: string; readonly reason: string }[] | undefined;
+  }[],
+): Finding[] {
+  return groups.flatMap(({ group, unleased = [] }) =>
+    unleased.flatMap(({ resource, reason }) =>
+      warning(
+        `${group}/${resource}`,
+        reason,
+        `if it is not meant to run here, stop it; holdfast why ${group} says who may have it`,
+      ),
+    ),
+  );
+}
+
+function startOf({ supervision }: AgentProcessFacts): string {
+  const known = !('unreadable' in supervision) && supervision.load === 'loaded';
+  return known ? `systemctl enable --now ${AGENT_UNIT}` : `holdfast agent, or as a unit (${UNIT_TEXT})`;
+}
+
+function* unitFindings(
+  { unit, supervision, answers, runsServices }: AgentProcessFacts,
+  timing?: LeaseTiming,
+): Generator<Finding, void> {
+  if ('unreadable' in supervision)
+    return yield* unknown('agent', `what supervises it was not looked at: ${supervision.unreadable}`);
+  if (unit === undefined || supervision.load !== 'loaded') {
+    const fix = `run it as ${AGENT_UNIT} (${UNIT_TEXT})`;
+    if (answers) yield* warning('agent', 'no unit of systemd runs it: nothing starts it again when it ends', fix);
+    return;
+  }
+  const set = (setting: string) => dropIn(unit, setting);
+  if (supervision.killMode !== 'process')
+    yield* error(
+      unit,
+      `KillMode=${supervision.killMode}: stopping or upgrading the agent kills the guard and every service with it`,
+      set('KillMode=process'),
+    );
+  if (!supervision.delegate)
+    yield* warning(
+      unit,
+      'Delegate= is off: systemd may move what the agent runs to other cgroups',
+      set('Delegate=yes'),
+    );
+  if (supervision.restart !== 'always')
+    yield* warning(unit, `Restart=${supervision.restart}: an agent that ends stays ended`, set('Restart=always'));
+  const left = timing === undefined ? undefined : timing.leaseMs - timing.stopMs - timing.renewMs;
+  if (left !== undefined && supervision.restart !== 'no' && supervision.restartMs >= left)
+    yield* warning(
+      unit,
+      `RestartSec=${supervision.restartMs} ms: an agent that ends is not back within ${left} ms (lease ${timing?.leaseMs} − forced stop ${timing?.stopMs} − age of the last renewal, up to ${timing?.renewMs}), and its services are taken down`,
+      set('RestartSec=200ms'),
+    );
+  if (!supervision.file.startsWith('enabled'))
+    yield* warning(
+      unit,
+      `is ${supervision.file || 'not installed'}: it does not start at boot`,
+      `systemctl enable ${unit}`,
+    );
+  if (runsServices && unit !== AGENT_UNIT)
+    yield* warning(
+      unit,
+      `is not called ${AGENT_UNIT}, which services are ordered by: when the machine goes down they are stopped beside the agent instead of after it`,
+      `rename it: mv /etc/systemd/system/${unit} /etc/systemd/system/${AGENT_UNIT}, systemctl daemon-reload, stop the old and enable the new one`,
+    );
+}
+
+/** Each setting in a file of its own, so that one fix does not undo another. */
+function dropIn(unit: string, setting: string): string {
+  const directory = `/etc/systemd/system/${unit}.d`;
+  const file = `${directory}/holdfast-${setting.split('=', 1)[0]?.toLowerCase()}.conf`;
+  const write = `mkdir -p ${directory} && printf '[Service]\\n%s\\n' ${setting} >${file}`;
+  return `${write} && systemctl daemon-reload && systemctl restart ${unit}`;
+}
+
+export interface GuardFacts {
+  readonly pid: number | undefined;
+  /** Of the running guard, from /proc. */
+  readonly locked: boolean;
+  readonly realtime: boolean;
+  readonly spared: boolean;
+  /** Why another build of the guard runs than the one installed with the agent; undefined where it is that one. */
+  readonly old: string | undefined;
+}
+
+export function guardFindings(facts: GuardFacts): Finding[] {
+  const say = sayer('guard');
+  if (facts.pid === undefined)
+    return say.unknown('guard', 'none runs, so its protections cannot be looked at; the agent starts it');
+  const lacks = [
+    [
+      facts.locked,
+      'its memory is not locked: it may be late on a machine that swaps',
+      'CAP_IPC_LOCK, LimitMEMLOCK=infinity',
+    ],
+    [
+      facts.realtime,
+      'it has no real-time priority: it may be late on a loaded machine',
+      'CAP_SYS_NICE, LimitRTPRIO=10; where the kernel shares real-time by cgroup, cpu.rt_runtime_us',
+    ],
+    [facts.spared, 'the kernel may end it when memory runs out', 'CAP_SYS_RESOURCE'],
+  ] as const;
+  const found = lacks.flatMap(([has, what, needs]) =>
+    has
+      ? []
+      : say.warning(
+          'guard',
+          what,
+          `run the agent as root, with ${needs}; with nothing held here, end the guard (kill ${facts.pid}) and the agent starts it anew`,
+        ),
+  );
+  if (facts.old !== undefined)
+    found.push(
+      ...say.warning(
+        'guard',
+        `is of another version than the agent, so that an upgrade has mended nothing in it: ${facts.old}`,
+        'systemctl restart holdfast, which has it replaced; what runs here goes on',
+      ),
+    );
+  return found.length > 0
+    ? found
+    : say.ok('guard', 'has its memory locked, real-time priority, and is spared when memory runs out');
+}
+
+export interface StateDirFacts {
+  readonly path: string;
+  readonly mode: number;
+  readonly uid: number;
+  /** Why the key cannot be used. */
+  readonly identityProblem: string | undefined;
+  readonly fileSystem: string;
+  readonly readOnly: boolean;
+  readonly freeBytes: number;
+  /** Infinity where the file system does not count files. */
+  readonly freeFiles: number;
+}
+
+/** The state itself needs a few hundred bytes; the rest is time to react, a day or so, when something else fills the disk. */
+const LOW_BYTES = 64 << 20;
+const NO_BYTES = 1 << 20;
+
+export function stateDirFindings(facts: StateDirFacts): Finding[] {
+  const files = facts.freeFiles === Number.POSITIVE_INFINITY ? 'no limit of' : facts.freeFiles;
+  const free = `${Math.floor(facts.freeBytes / (1 << 20))} MiB and ${files} files are free`;
+  const found = [...stateDirTroubles(facts, free)];
+  return found.length > 0 ? found : sayer('state-directory').ok(facts.path, `private, on ${facts.fileSystem}; ${free}`);
+}
+
+function* stateDirTroubles(facts: StateDirFacts, free: string): Generator<Finding, void> {
+  const say = sayer('state-directory');
+  const { path, mode, uid, fileSystem, freeBytes, freeFiles } = facts;
+  if (uid !== 0) yield* say.error(path, `belongs to uid ${uid}, who could write the policy`, `chown root ${path}`);
+  if ((mode & 0o022) !== 0)
+    yield* say.error(path, 'can be written by group or others, who could replace the policy', `chmod go-w ${path}`);
+  if (facts.identityProblem !== undefined) yield* say.error(path, facts.identityProblem, identityFix(facts));
+  if (fileSystem === 'tmpfs' || fileSystem === 'ramfs')
+    yield* say.error(
+      path,
+      `is on a ${fileSystem}: key and epochs are forgotten at a reboot`,
+      'move it to a disk: holdfast join --state-dir',
+    );
+  if (facts.readOnly)
+    yield* say.error(
+      path,
+      'is on a file system that is read-only',
+      'look in dmesg for errors of the disk; mount it writable',
+    );
+  if (freeBytes < NO_BYTES || freeFiles < 8)
+    yield* say.error(
+      path,
+      `${free}: no epoch can be written, so no group can be started here`,
+      `free space there: df -h ${path}; df -i ${path}`,
+    );
+  else if (freeBytes < LOW_BYTES || freeFiles < 1_000)
+    yield* say.warning(
+      path,
+      `${free}: when nothing is left no group can be started here`,
+      `free space there: df -h ${path}; df -i ${path}`,
+    );
+}
+
+function identityFix({ identityProblem = '' }: StateDirFacts): string {
+  return /chmod \d+ \S+$/.exec(identityProblem)?.[0] ?? 'holdfast node remove NODE, then join again';
+}

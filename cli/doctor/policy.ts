@@ -1,0 +1,73 @@
+/** Checks whether the node's policy allows the declared resources, and names the command that would allow a refused one. */
+import { dirname } from 'node:path';
+import { allowCommand, type Policy, type PolicyError } from '../../node-agent/policy/index.ts';
+import { shellWord } from '../../node-agent/system/index.ts';
+import { conditionText } from '../../schemas/resources/index.ts';
+import type { NodeGroup } from '../../schemas/wire/reply.ts';
+import type { Declared } from './declared.ts';
+import { type Finding, sayer } from './finding.ts';
+
+export type PolicyFacts = {
+  readonly path: string;
+  /** `join` writes the policy, so a machine that has not joined has none. */
+  readonly joined: boolean;
+} & ({ readonly policy: Policy } | { readonly problem: string });
+
+const { ok, warning, error } = sayer('policy');
+
+export function policyFindings(facts: PolicyFacts, declared: Declared): Finding[] {
+  const { path } = facts;
+  if ('problem' in facts) return error(path, facts.problem, `mend ${path}; until then this node runs nothing`);
+  const { policy } = facts;
+  const misread = policy.mistake === undefined ? [] : misreadFinding(path, policy, policy.mistake);
+  const all = declared.groups.flatMap((group) =>
+    group.resources.map((declaration) => ({
+      ...{ subject: `${group.name}/${declaration.id}`, declaration },
+      group: group.resources,
+    })),
+  );
+  const fix = fixOf(facts, optionsFor(policy, declared));
+  const refused = all.flatMap(({ subject, declaration, group }) => {
+    const verdict = policy.checkWhole(declaration, group);
+    if (verdict.allowed) return [];
+    const where = verdict.line === undefined ? policy.path : `${policy.path}:${verdict.line}`;
+    const detail = facts.joined ? `${where}: ${verdict.reason}` : verdict.reason;
+    return error(subject, detail, policy.isAllowable(declaration, group) ? fix : NEVER);
+  });
+  refused.push(...declared.groups.flatMap((group) => needsNotAsked(facts, policy, group)));
+  if (refused.length > 0) return [...misread, ...refused];
+  return [
+    ...misread,
+    ...ok(
+      policy.path,
+      all.length === 0 ? 'nothing is declared for this node' : 'allows everything that is declared here',
+    ),
+  ];
+}
+
+/** `needs` that this node may not look at, so that it never meets them. */
+function needsNotAsked(facts: PolicyFacts, policy: Policy, { name, needs = [], resources }: NodeGroup): Finding[] {
+  return needs.flatMap((need) => {
+    const verdict = policy.checkCondition(need, resources);
+    if (verdict.allowed) return [];
+    const options = policy.optionsToLookAt([need], resources);
+    const detail = `${name} does not start here, as it needs ${conditionText(need)}: ${verdict.reason}`;
+    return warning(name, detail, options.length === 0 ? NEVER : fixOf(facts, options));
+  });
+}
+
+function optionsFor(policy: Policy, { groups }: Declared): string[] {
+  return [...new Set(groups.flatMap(({ resources }) => policy.optionsNeeded(resources, resources)))];
+}
+
+function misreadFinding(path: string, { path: copy }: Policy, { line, problem }: PolicyError): Finding[] {
+  const what = line === undefined ? problem : `line ${line}: ${problem}`;
+  return warning(path, what, `mend ${path}; until then ${copy} holds, the last policy that could be read`);
+}
+
+const NEVER = 'no policy can allow this: change the document';
+
+function fixOf({ path, joined }: PolicyFacts, options: readonly string[]): string {
+  if (joined) return allowCommand(options, dirname(path));
+  return `join with ${options.map((option) => `--allow ${shellWord(option)}`).join(' ')}`;
+}

@@ -1,0 +1,154 @@
+/** Which version each part of a cluster runs, and which parts are older than others. Pure. */
+
+import { abilitiesWith } from '../../../node-agent/leases/index.ts';
+import type { Status } from '../../../schemas/api/api.ts';
+import type { Release, Versions } from '../../../schemas/api/versions.ts';
+import type { LeaseTiming } from '../../../schemas/limits.ts';
+import * as can from '../../../schemas/wire/abilities.ts';
+
+export interface UpgradeFacts {
+  /** Of this executable. */
+  readonly command: Release;
+  readonly status: Status;
+  /** Undefined: the coordinator is too old to tell them. */
+  readonly versions: Versions | undefined;
+  /** Where the coordinator runs; undefined: it does not say. */
+  readonly platform: Versions['coordinator']['platform'] | undefined;
+  /** Of the document in force; undefined before the first. */
+  readonly timing: LeaseTiming | undefined;
+}
+
+export interface Part {
+  readonly kind: 'command' | 'standby' | 'coordinator' | 'agent' | 'guard';
+  /** The node, or the host of a standby. */
+  readonly name: string | null;
+  /** Null: it does not say. */
+  readonly version: string | null;
+  /** Compared with the newest part. */
+  readonly state: 'current' | 'older' | 'unknown';
+  /** Why it is older or unknown. */
+  readonly detail: string | null;
+  /** Abilities that it lacks. */
+  readonly lacks: readonly string[];
+}
+
+const AGENT_ABILITIES = abilitiesWith({ resets: false, passes: false, rests: false }, false);
+const ALL_ABILITIES = abilitiesWith({ resets: true, passes: true, rests: true }, false);
+const GUARD_ABILITIES = ALL_ABILITIES.filter((ability) => !AGENT_ABILITIES.includes(ability));
+
+/** What users miss while a node lacks an ability. */
+const FEATURES: Readonly<Record<string, string>> = {
+  [can.ABSTAINS]: 'outliving a lost node while the coordinator is away',
+  [can.DELAYS_ABSTENTION]: '`outage.abstainAfter`',
+  [can.RELEASES_ON_REQUEST]: 'releasing a removed group after a restart of the agent',
+  [can.KEEPS_SPARE]: '`coordinator adopt`',
+  [can.CHECKS]: '`check` of a resource',
+  [can.TELLS_NEEDS]: '`needs` of a group',
+  [can.RUNS_EVERYWHERE]: '`everywhere: true`',
+  [can.PROMOTES]: '`promotable` and `promote`',
+  [can.PROBES_REPLICATION]: 'probes of a database’s replication',
+  [can.RUNS_SCRIPTS]: '`onStart` and `onStop`',
+  [can.ROUTES]: 'routes and rules beside an address',
+  [can.SHORT_LEASES]: '`lease: lan`',
+  [can.RESTARTS]: '`group restart`',
+  [can.DRILLS]: '`drill coordinator`',
+  [can.EXAMINES]: 'examining a document before it is applied',
+  [can.RESTARTS_FEWEST]: 'restarting only what a document changes',
+  [can.DEFERS_STARTS]: 'obeying `after` when a document takes a disk out of a running group',
+  [can.KNOWS_PATIENCE]: 'waiting for a link that is down for a moment',
+  [can.RESETS_ALWAYS]: '`fence: always`',
+  [can.PASSES_THINGS]: 'moving a resource to another group without a stop',
+  [can.RESTS_PAUSED]: 'a paused group outliving a cut from the coordinator',
+};
+
+export const featureOf = (ability: string): string => FEATURES[ability] ?? ability;
+
+/** As semantic versions: 0.9.0 < 0.10.0-rc.1 < 0.10.0. */
+function byVersion(a: string, b: string): number {
+  const split = (version: string) => /^([^-+]*)(?:-([^+]*))?/.exec(version)?.slice(1) ?? [];
+  const [[coreA = '', preA], [coreB = '', preB]] = [split(a), split(b)];
+  const compare = (x: string, y: string) => x.localeCompare(y, 'en', { numeric: true });
+  if (compare(coreA, coreB) !== 0) return compare(coreA, coreB);
+  return preA === undefined || preB === undefined
+    ? Number(preA === undefined) - Number(preB === undefined)
+    : compare(preA, preB);
+}
+
+/** The newest release that any part runs. */
+export function newestOf({ command, versions, status }: UpgradeFacts): Release {
+  const others =
+    versions === undefined ? [] : [versions.coordinator, ...versions.standbys.flatMap(({ release }) => release ?? [])];
+  const releases = [command, ...others];
+  const named = [...releases.map(({ version }) => version), ...agentsIn(status).map(({ version }) => version)];
+  return {
+    version: named.toSorted(byVersion).at(-1) ?? command.version,
+    dataVersion: Math.max(...releases.map(({ dataVersion }) => dataVersion)),
+  };
+}
+
+function agentsIn({ nodes }: Status) {
+  return Object.entries(nodes).flatMap(([name, { agentVersion, joined, oldGuard }]) =>
+    agentVersion === null || !joined ? [] : [{ name, version: agentVersion, oldGuard: oldGuard === true }],
+  );
+}
+
+/** In the order in which they are upgraded. */
+export function partsOf(facts: UpgradeFacts): Part[] {
+  const { command, versions, status } = facts;
+  const newest = newestOf(facts);
+  const judged = (kind: Part['kind'], name: string | null, { version, dataVersion }: Release): Part => {
+    const data = `stores data of version ${dataVersion}, not ${newest.dataVersion}`;
+    const why = olderNumber(version, newest) ?? (dataVersion < newest.dataVersion ? data : null);
+    return { kind, name, version, state: why === null ? 'current' : 'older', detail: why, lacks: [] };
+  };
+  const untold = { version: null, state: 'older', detail: 'is too old to tell its version', lacks: [] } as const;
+  const standbys = (status.standbys ?? []).map(({ host }): Part => {
+    const release = versions?.standbys.find((one) => one.host === host)?.release;
+    if (release != null) return judged('standby', host, release);
+    const detail = 'has not told its version: it is older, or has not asked since the coordinator started';
+    return { ...untold, kind: 'standby', name: host, state: 'unknown', detail };
+  });
+  return [
+    judged('command', null, command),
+    ...standbys,
+    versions === undefined
+      ? { kind: 'coordinator', name: null, ...untold }
+      : judged('coordinator', null, versions.coordinator),
+    ...agentsIn(status).flatMap((agent) => nodeParts(agent, versions, newest)),
+  ];
+}
+
+const olderNumber = (version: string, newest: Release) =>
+  byVersion(version, newest.version) < 0 ? `is ${version}, the newest part is ${newest.version}` : null;
+
+function nodeParts(
+  { name, version, oldGuard }: ReturnType<typeof agentsIn>[number],
+  versions: Versions | undefined,
+  newest: Release,
+): Part[] {
+  const abilities = versions?.nodes[name]?.abilities;
+  const lacking = (all: readonly string[]) => all.filter((ability) => abilities?.includes(ability) === false);
+  const lacks = lacking(AGENT_ABILITIES);
+  const build = `is an older build of ${version}`;
+  const why = olderNumber(version, newest) ?? (lacks.length > 0 ? build : null);
+  const unknown = { state: 'unknown', detail: 'the coordinator is too old to tell which build it is' } as const;
+  const known =
+    why === null ? ({ state: 'current', detail: null } as const) : ({ state: 'older', detail: why } as const);
+  const agent: Part = {
+    kind: 'agent',
+    name,
+    version,
+    ...(why === null && abilities === undefined ? unknown : known),
+    lacks,
+  };
+  const guard: Part = { ...agent, kind: 'guard', lacks: lacking(GUARD_ABILITIES) };
+  if (oldGuard || (agent.state === 'current' && guard.lacks.length > 0))
+    return [agent, { ...guard, version: null, state: 'older', detail: 'is of another version than its agent' }];
+  return [agent, { ...guard, detail: agent.state === 'current' ? null : 'as its agent' }];
+}
+
+/** `the coordinator`, `the agent of alice` */
+export function partText({ kind, name }: Pick<Part, 'kind' | 'name'>): string {
+  if (name === null) return kind === 'command' ? 'this command' : `the ${kind}`;
+  return kind === 'standby' ? `the standby at ${name}` : `the ${kind} of ${name}`;
+}

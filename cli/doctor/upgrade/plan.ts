@@ -1,0 +1,100 @@
+/** What `holdfast upgrade` shows and `holdfast doctor` checks. Pure. */
+
+import { isUpcoming } from '../../../messages/operations.ts';
+import { isServed } from '../../../messages/takeover.ts';
+import type { Operation, Status } from '../../../schemas/api/api.ts';
+import { type Finding, sayer } from '../finding.ts';
+import { featureOf, newestOf, type Part, partsOf, partText, type UpgradeFacts } from './parts.ts';
+import { type Step, stepsFor } from './steps.ts';
+
+/** A reason to wait with the next step. */
+export interface Obstacle {
+  readonly subject: string;
+  readonly detail: string;
+  readonly fix: string;
+}
+
+export interface UpgradePlan {
+  /** The newest version that any part runs. */
+  readonly newest: string;
+  /** Every part is known to run it. */
+  readonly upToDate: boolean;
+  readonly parts: readonly Part[];
+  /** For the parts that are older or unknown. If there are none: for a release yet to come. */
+  readonly steps: readonly Step[];
+  /** Features that wait for the agents or guards of these nodes. */
+  readonly waiting: readonly {
+    readonly ability: string;
+    readonly feature: string;
+    readonly nodes: readonly string[];
+  }[];
+  readonly obstacles: readonly Obstacle[];
+}
+
+export function upgradePlan(facts: UpgradeFacts, operations: readonly Operation[]): UpgradePlan {
+  const parts = partsOf(facts);
+  const due = parts.filter(({ state }) => state !== 'current');
+  const lacks = parts.flatMap(({ name, lacks }) => lacks.map((ability) => ({ ability, node: name ?? '' })));
+  return {
+    newest: newestOf(facts).version,
+    upToDate: due.length === 0,
+    parts,
+    steps: stepsFor(due.length > 0 ? due : parts.filter(({ kind }) => kind !== 'command'), facts),
+    waiting: [...Map.groupBy(lacks, ({ ability }) => ability)].map(([ability, all]) => ({
+      ability,
+      feature: featureOf(ability),
+      nodes: all.map(({ node }) => node),
+    })),
+    obstacles: obstaclesOf(facts.status, operations),
+  };
+}
+
+function obstaclesOf(status: Status, operations: readonly Operation[]): Obstacle[] {
+  const found: Obstacle[] = [];
+  const add = (subject: string, detail: string, fix: string) => found.push({ subject, detail, fix });
+  if (status.restored !== undefined)
+    add('the coordinator', 'was restored, and each restart begins its wait for the nodes anew', 'holdfast status');
+  for (const [name, { joined, agentVersion, state, silent, maintenance }] of Object.entries(status.nodes)) {
+    if (!joined || agentVersion === null) continue;
+    if (state === 'lost' || silent === true)
+      add(name, 'does not report, so it could not take over', `start it; or, for good: holdfast node remove ${name}`);
+    if (maintenance !== undefined)
+      add(name, 'is in maintenance, so nobody would take over what it runs', `holdfast node ready ${name}`);
+  }
+  for (const [name, { paused, state }] of Object.entries(status.groups)) {
+    if (paused !== undefined) add(name, 'is paused, so nobody would take it over', `holdfast group resume ${name}`);
+    else if (state !== 'stopped' && !isServed(state)) add(name, `is not served (${state})`, `holdfast why ${name}`);
+  }
+  for (const operation of operations) {
+    const { id, state, progress, trial } = operation;
+    // one that waits for its time outlives an upgrade
+    if (state !== 'running' || isUpcoming(operation)) continue;
+    add(
+      id,
+      `is still running: ${progress}`,
+      trial === undefined ? `holdfast op wait ${id}` : 'holdfast config confirm',
+    );
+  }
+  return found;
+}
+
+/** The doctor's check `versions`. */
+export function versionFindings({ upToDate, newest, parts, steps, waiting, obstacles }: UpgradePlan): Finding[] {
+  const { ok, warning } = sayer('versions');
+  if (upToDate) return ok('all parts', `are ${newest}`);
+  const fix = 'holdfast upgrade';
+  // a guard without a step of its own is upgraded with its agent
+  const due = parts.filter((part) => steps.some(({ kind, name }) => kind === part.kind && name === part.name));
+  const isCoordinatorOld = due.some(({ kind }) => kind === 'coordinator');
+  return [
+    ...due.flatMap((part) => {
+      if (part.state === 'unknown' && isCoordinatorOld) return [];
+      const missed = waiting.filter(({ nodes }) => part.kind !== 'standby' && nodes.includes(part.name ?? ''));
+      const features = missed.length === 0 ? '' : `; features that wait for it: ${missed.length}`;
+      return warning(partText(part), `${part.detail}${features}`, fix);
+    }),
+    ...obstacles.flatMap(({ subject, detail, fix }) =>
+      warning(subject, `is in the way of the upgrade: it ${detail}`, fix),
+    ),
+  ];
+}

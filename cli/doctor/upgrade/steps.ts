@@ -1,0 +1,153 @@
+/** The steps of an upgrade in their order, each with its commands and what it costs. Pure. */
+
+import { ruledOut, successor } from '../../../messages/takeover.ts';
+import type { Status } from '../../../schemas/api/api.ts';
+import { lasting } from '../../../schemas/duration.ts';
+import { LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { someOf } from '../../../schemas/phrases.ts';
+import { newestOf, type Part, partText, type UpgradeFacts } from './parts.ts';
+
+export interface Step {
+  readonly kind: Part['kind'] | 'backup';
+  /** The node, or the host of a standby. */
+  readonly name: string | null;
+  /** What to do and where. */
+  readonly title: string;
+  readonly commands: readonly string[];
+  readonly costs: readonly string[];
+}
+
+/** With less time than this for its restart, the agent of a slow or busy machine loses its leases. */
+const TIGHT_MS = 2_000;
+const DATA = '/var/lib/holdfast-coordinator';
+const DEPLOY = 'git pull && npm install && npx wrangler deploy';
+
+const install = (packages: string) => `apt-get update && apt-get install --only-upgrade ${packages}`;
+
+/** @param parts those to upgrade. */
+export function stepsFor(parts: readonly Part[], facts: UpgradeFacts): Step[] {
+  const { status } = facts;
+  const of = (kind: Part['kind']) => parts.filter((part) => part.kind === kind);
+  const agents = of('agent').map(({ name }) => name ?? '');
+  // the nodes that run least come first, so that a bad release shows there
+  const inOrder = agents.toSorted((a, b) => groupsOn(a, status).length - groupsOn(b, status).length);
+  return [
+    // before the command: on the coordinator's machine, apt upgrades both together
+    ...(of('coordinator').length > 0 ? backupSteps(facts) : []),
+    ...of('command').map((part) =>
+      plain(
+        part,
+        [install('holdfast')],
+        [
+          'this also upgrades an agent or a coordinator on this machine: if there is one, leave it to its own step',
+          'then run `holdfast upgrade` again',
+        ],
+      ),
+    ),
+    ...of('standby').map((part) =>
+      plain(
+        part,
+        [install('holdfast holdfast-coordinator')],
+        [
+          'it restarts and copies everything anew; the cluster does not notice',
+          'it comes before the coordinator, because it refuses data of a newer version',
+        ],
+      ),
+    ),
+    ...of('coordinator').map((part) => coordinatorStep(part, facts)),
+    ...inOrder.map((node) => agentStep(node, facts)),
+    ...of('guard').flatMap((part) => (agents.includes(part.name ?? '') ? [] : guardStep(part))),
+  ];
+}
+
+function plain(part: Pick<Part, 'kind' | 'name'>, commands: readonly string[], costs: readonly string[]): Step {
+  return { kind: part.kind, name: part.name, title: `upgrade ${partText(part)}`, commands, costs };
+}
+
+function groupsOn(node: string, { groups }: Status): string[] {
+  return Object.keys(groups).filter((name) => groups[name]?.owner === node);
+}
+
+function backupSteps({ versions, platform, status }: UpgradeFacts): Step[] {
+  const step = { kind: 'backup', name: null } as const;
+  const { cluster } = status;
+  if (versions !== undefined) {
+    const costs = ['nothing stops. Do the same for every other cluster of this coordinator'];
+    return [
+      {
+        ...step,
+        title: 'take a backup',
+        commands: [`holdfast --cluster ${cluster} cluster backup ${cluster}.backup`],
+        costs,
+      },
+    ];
+  }
+  const save = `holdfast --cluster ${cluster} config get > ${cluster}.yaml`;
+  const copy = `systemctl stop holdfast-coordinator && cp -a ${DATA} /var/backups/holdfast-$(date +%F); systemctl start holdfast-coordinator`;
+  return [
+    {
+      ...step,
+      title: 'save what this coordinator has; it is too old for `cluster backup`',
+      commands: [save, ...(platform === 'own' ? [copy] : [`${copy}   # on its machine, unless it is on Cloudflare`])],
+      costs: ['the copy is an outage of the coordinator, as its upgrade is'],
+    },
+  ];
+}
+
+function coordinatorStep(part: Part, facts: UpgradeFacts): Step {
+  const { status, platform, versions } = facts;
+  const packages = install('holdfast holdfast-coordinator');
+  const either = [`${packages}   # on its machine`, `${DEPLOY}   # or on Cloudflare`];
+  const commands = platform === undefined ? either : [platform === 'own' ? packages : DEPLOY];
+  const exposed = Object.entries(status.groups).flatMap(([name, { owner, outage }]) =>
+    owner !== null && outage?.survives !== true ? [name] : [],
+  );
+  const { leaseMs, stopMs, renewMs } = facts.timing ?? LEASE_PROFILES.default;
+  const [from, to] = [versions?.coordinator.dataVersion, newestOf(facts).dataVersion];
+  const back = versions === undefined ? 'the copy of its data' : 'the backup';
+  return plain(part, commands, [
+    'it restarts; nothing fails over until it is back and has heard the nodes',
+    exposed.length === 0
+      ? 'what runs goes on by the promises of the nodes'
+      : `these groups stop if it is away for more than ${lasting(leaseMs - stopMs - renewMs)}, and start again afterwards: ${someOf(exposed, ', ')}`,
+    from !== undefined && from < to
+      ? `it migrates its data from version ${from} to ${to}, and that cannot be undone: the way back is the older release with ${back}`
+      : `if it migrates its data, that cannot be undone: the way back is the older release with ${back}`,
+  ]);
+}
+
+function agentStep(node: string, { status, timing = LEASE_PROFILES.default }: UpgradeFacts): Step {
+  const groups = groupsOn(node, status);
+  const leftMs = timing.leaseMs - timing.stopMs;
+  const stranded = Object.entries(status.groups).flatMap(([name, group]) =>
+    group.owner === node && (successor(group) ?? ruledOut(group)) === undefined ? [name] : [],
+  );
+  // a drain would stop these for the whole step
+  const isTight = groups.length > 0 && stranded.length === 0 && leftMs < TIGHT_MS;
+  const upgrade = `${install('holdfast')}   # on ${node}`;
+  const running = `${someOf(groups, ', ')} ${groups.length === 1 ? 'goes' : 'go'} on if the new agent starts within ${lasting(leftMs)}; otherwise the lease ends and ${stranded.length === 0 ? 'another node takes over' : `${someOf(stranded, ', ')} ${stranded.length === 1 ? 'is' : 'are'} down until then, because no other node would take over`}`;
+  return plain(
+    { kind: 'agent', name: node },
+    isTight ? [`holdfast node drain ${node}`, upgrade, `holdfast node ready ${node}`] : [upgrade],
+    [
+      `the agent restarts and replaces its guard; ${node} takes over nothing meanwhile`,
+      ...(groups.length === 0
+        ? []
+        : [
+            isTight
+              ? `the lease leaves only ${lasting(leftMs)} for that, so the drain moves ${someOf(groups, ', ')} first`
+              : running,
+          ]),
+    ],
+  );
+}
+
+function guardStep(part: Part): Step {
+  return plain(
+    part,
+    [`systemctl restart holdfast   # on ${part.name}`],
+    [
+      'the new guard takes over leases and watchdog, and nothing stops; if the old one stays, `holdfast doctor` there says why',
+    ],
+  );
+}

@@ -1,0 +1,72 @@
+/** Checks the watchdog: whether there is one, what has it open, and whether it fits the lease and the demands of groups. */
+
+import { LOAD_SOFTDOG } from '../../node-agent/leases/index.ts';
+import type { WatchdogDevice } from '../../node-agent/system/index.ts';
+import { fencingProblem } from '../../schemas/wire/fencing.ts';
+import type { Declared } from './declared.ts';
+import { type Finding, sayer } from './finding.ts';
+
+export interface WatchdogFacts {
+  readonly devices: readonly WatchdogDevice[];
+  /** What has a watchdog open, other than the guard: `systemd (process 1)`. */
+  readonly holder: string | undefined;
+  /** With which the running guard was started; without one, as chosen at `join`. */
+  readonly chosen: 'none' | 'watchdog' | 'sysrq';
+  readonly device: string;
+}
+
+const { ok, warning, error } = sayer('watchdog');
+const CHOOSE = '--reset=watchdog in reset.env of the state directory, which says how (docs/operations.md, Watchdog)';
+
+export function watchdogFindings(facts: WatchdogFacts, declared: Declared | undefined): Finding[] {
+  return [...deviceFindings(facts, declared), ...demandFindings(facts, declared)];
+}
+
+function deviceFindings(facts: WatchdogFacts, declared: Declared | undefined): Finding[] {
+  const { devices, chosen, device } = facts;
+  if (devices.length === 0)
+    return chosen === 'watchdog'
+      ? error('none', `there is none, and the guard is to use ${device}: it does not start`, LOAD_SOFTDOG)
+      : ok('none', 'there is none; nothing here would reset this machine if it hung');
+  return devices.flatMap((one) => deviceFinding(one, facts, declared));
+}
+
+function deviceFinding(fact: WatchdogDevice, facts: WatchdogFacts, declared: Declared | undefined): Finding[] {
+  const { name, identity, leastS, mostS, noWayOut, flaw } = fact;
+  const range = leastS === undefined || mostS === undefined ? 'time-outs unknown' : `${leastS} to ${mostS} s`;
+  const stop = noWayOut ? ', cannot be stopped once armed (nowayout)' : '';
+  const what = `${identity}, ${range}${stop}`;
+  const mine =
+    facts.chosen === 'watchdog' &&
+    (facts.device === `/dev/${name}` || (facts.device === '/dev/watchdog' && name === 'watchdog0'));
+  if (facts.holder !== undefined)
+    return mine
+      ? error(
+          name,
+          `${what}; in use by ${facts.holder}`,
+          facts.holder.startsWith('systemd ')
+            ? 'RuntimeWatchdogSec=off in /etc/systemd/system.conf, and systemctl daemon-reexec'
+            : `end ${facts.holder}, or give the guard another one: --watchdog`,
+        )
+      : ok(name, `${what}; in use by ${facts.holder}`);
+  if (flaw !== undefined)
+    return mine
+      ? error(name, `${what}; no watchdog for this: ${flaw}`, `give the guard another one: --watchdog; ${LOAD_SOFTDOG}`)
+      : ok(name, `${what}; not used, and no watchdog for this: ${flaw}`);
+  const problem =
+    declared === undefined ? undefined : fencingProblem(declared.timing, { kind: 'watchdog', leastS, mostS });
+  if (mine && problem !== undefined)
+    return error(name, `${what}; ${problem}`, '`lease:` in the document, or --reset=none on this node');
+  if (mine) return ok(name, `${what}; the guard arms it with the first lease`);
+  return ok(name, `${what}; not used${problem === undefined ? '' : `, and too slow for this lease: ${problem}`}`);
+}
+
+/** Groups that demand a watchdog, on a node that has none. */
+function demandFindings({ chosen }: WatchdogFacts, declared: Declared | undefined): Finding[] {
+  if (chosen === 'watchdog') return [];
+  return (declared?.groups ?? [])
+    .filter(({ fence }) => fence === 'watchdog')
+    .flatMap(({ name }) =>
+      warning(name, 'demands a watchdog (`fence`, or a shared disk), so it does not start here', CHOOSE),
+    );
+}

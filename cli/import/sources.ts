@@ -1,0 +1,163 @@
+/** Reads the files of an import, and those that they refer to, within the limits of an import. */
+import { createReadStream, readdirSync, readFileSync, statSync } from 'node:fs';
+import { basename, dirname, isAbsolute, join, normalize } from 'node:path';
+import { decode, MAX_IMPORT_BYTES, MAX_IMPORT_FILES, MAX_IMPORT_LINES, type Source } from '../../importer/index.ts';
+import { errnoOf } from '../../node-agent/system/index.ts';
+import { CliError, EXIT, whyUnreadable } from '../exit.ts';
+import type { Io } from '../io.ts';
+
+export interface NamedFile {
+  /** `-` is standard input. */
+  readonly path: string;
+  readonly node?: string;
+}
+
+const STANDARD_INPUT = 'standard input';
+const MAX_PATH_LENGTH = 4096;
+const SMALLER =
+  'leave out what is not configuration: `cibadmin --query --scope configuration` prints a CIB without its status';
+
+export class Sources {
+  /** Texts by the names of their files. A file is read and counted once. */
+  readonly #texts = new Map<string, string>();
+  #bytes = 0;
+  #lines = 0;
+
+  /** @throws {CliError} `usage` if a file cannot be read; `badConfiguration` beyond a limit. */
+  async read(files: readonly NamedFile[], io: Pick<Io, 'stdinBytes'>): Promise<Source[]> {
+    if (files.length > MAX_IMPORT_FILES) throw tooManyFiles();
+    const sources: Source[] = [];
+    for (const { path, node } of files) {
+      const name = path === '-' ? STANDARD_INPUT : path;
+      const text = this.#texts.get(name) ?? this.#take(name, await this.#bytesOf(path, name, io));
+      sources.push({ name, text, ...(node === undefined ? {} : { node }) });
+    }
+    return sources;
+  }
+
+  /** `Given.find`. The first place that has such files counts. */
+  readonly find = (pattern: string, from: Source): Source[] => {
+    if (pattern.length > MAX_PATH_LENGTH) return [];
+    for (const place of placesOf(pattern, from.name)) {
+      const found = regularFiles(place);
+      if (found.length > MAX_IMPORT_FILES) throw tooManyFiles();
+      if (found.length > 0) return found.map(({ name, size }) => ({ ...from, name, text: this.#textOf(name, size) }));
+    }
+    return [];
+  };
+
+  #textOf(name: string, size: number): string {
+    const known = this.#texts.get(name);
+    if (known !== undefined) return known;
+    this.#refuseBeyond(size, name);
+    return this.#take(
+      name,
+      reading(name, () => readFileSync(name)),
+    );
+  }
+
+  async #bytesOf(path: string, name: string, io: Pick<Io, 'stdinBytes'>): Promise<Buffer> {
+    const found = path === '-' ? undefined : reading(name, () => statSync(path));
+    if (found?.isDirectory() === true)
+      throw new CliError(EXIT.usage, `${name} is a directory`, {
+        next: 'name the files in it, such as cib.xml, keepalived.conf, or haresources and ha.cf',
+      });
+    this.#refuseBeyond(found?.size ?? 0, name);
+    const parts: Uint8Array[] = [];
+    let length = 0;
+    try {
+      // the length of a pipe is known only at its end
+      for await (const part of path === '-' ? io.stdinBytes() : createReadStream(path, { highWaterMark: 1 << 20 })) {
+        length += part.byteLength;
+        this.#refuseBeyond(length, name);
+        parts.push(part);
+      }
+    } catch (error) {
+      throw error instanceof CliError ? error : unreadable(name, error);
+    }
+    return Buffer.concat(parts);
+  }
+
+  #refuseBeyond(bytes: number, name: string): void {
+    if (this.#bytes + bytes > MAX_IMPORT_BYTES) throw this.#tooLarge(name, `${MAX_IMPORT_BYTES / 2 ** 20} MiB`);
+  }
+
+  #tooLarge(name: string, limit: string): CliError {
+    const what = this.#texts.size === 0 ? `${name} is too large` : `with ${name} the files are too large`;
+    return new CliError(EXIT.badConfiguration, `${what}: an import reads at most ${limit}`, { next: SMALLER });
+  }
+
+  #take(name: string, bytes: Buffer): string {
+    if (this.#texts.size === MAX_IMPORT_FILES) throw tooManyFiles();
+    const text = decode(bytes, name);
+    for (let at = text.indexOf('\n'); at !== -1; at = text.indexOf('\n', at + 1))
+      if (++this.#lines > MAX_IMPORT_LINES) throw this.#tooLarge(name, `${MAX_IMPORT_LINES} lines`);
+    this.#bytes += bytes.length;
+    this.#texts.set(name, text);
+    return text;
+  }
+}
+
+const tooManyFiles = () =>
+  new CliError(EXIT.badConfiguration, `an import reads at most ${MAX_IMPORT_FILES} files`, {
+    next: 'join some of them into one',
+  });
+
+const unreadable = (name: string, cause: unknown) =>
+  new CliError(EXIT.usage, `cannot read ${name}: ${whyUnreadable(cause)}`, { cause });
+
+function reading<Result>(name: string, read: () => Result): Result {
+  try {
+    return read();
+  } catch (error) {
+    throw unreadable(name, error);
+  }
+}
+
+/** For `/etc/keepalived/conf.d/*.conf`: `etc/keepalived/conf.d/*.conf` beside the file, then ever shorter ends of it, then the path itself. */
+function placesOf(pattern: string, from: string): string[] {
+  const beside = (path: string) => join(dirname(from), path);
+  if (!isAbsolute(pattern)) return [beside(pattern)];
+  const steps = normalize(pattern).split('/').slice(1);
+  const ends = steps.map((_, index) => steps.slice(index).join('/'));
+  // a bare `*.conf` would take the file itself, and those of the other nodes
+  const fitsItself = fits(basename(from), basename(pattern));
+  return [...(fitsItself ? ends.slice(0, -1) : ends).map(beside), pattern];
+}
+
+/** Devices and pipes are left alone: a configuration must not make the import wait. */
+function regularFiles(pattern: string): { readonly name: string; readonly size: number }[] {
+  const [directory, last] = [dirname(pattern), basename(pattern)];
+  const inside = () => (ifThere(directory, () => readdirSync(directory)) ?? []).filter((one) => fits(one, last));
+  const names = /[*?]/.test(last)
+    ? inside()
+        .sort()
+        .map((one) => join(directory, one))
+    : [pattern];
+  return names.flatMap((name) => {
+    const found = ifThere(name, () => statSync(name));
+    return found?.isFile() === true ? [{ name, size: found.size }] : [];
+  });
+}
+
+function ifThere<Result>(name: string, read: () => Result): Result | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (['ENOENT', 'ENOTDIR', 'ENAMETOOLONG', 'ELOOP'].includes(errnoOf(error) ?? '')) return undefined;
+    throw unreadable(name, error);
+  }
+}
+
+/** Whether a file's name fits a pattern with `*` and `?`. As in a shell, they do not stand for a leading dot. */
+function fits(name: string, pattern: string): boolean {
+  if (name.startsWith('.') && !pattern.startsWith('.')) return false;
+  let [inName, inPattern, star, resumeAt] = [0, 0, -1, 0];
+  while (inName < name.length)
+    if (pattern[inPattern] === '*') [star, resumeAt] = [inPattern++, inName];
+    else if (pattern[inPattern] === '?' || pattern[inPattern] === name[inName])
+      [inName, inPattern] = [inName + 1, inPattern + 1];
+    else if (star === -1) return false;
+    else [inName, inPattern] = [++resumeAt, star + 1];
+  return /^\**$/.test(pattern.slice(inPattern));
+}

@@ -1,0 +1,102 @@
+/** Input and output of the command line, passed in so that tests can read them. */
+import { createInterface } from 'node:readline/promises';
+import { styleText } from 'node:util';
+import { readText } from '../schemas/text.ts';
+import { writeOut } from './output-errors.ts';
+import { printable, printableInColour } from './text/format.ts';
+
+export type Style = 'bold' | 'dim' | 'red' | 'green' | 'yellow';
+
+export interface Io {
+  /** Data: standard output, a line break is added. */
+  readonly data: (text: string) => void;
+  /** Data that cannot be requested again, and what to do if it cannot be written. Resolves when it is written. */
+  readonly once: (text: string, ifLost: string) => Promise<void>;
+  /** Everything that is not data: standard error, a line break is added. */
+  readonly note: (text: string) => void;
+  /** Text to standard output exactly as given: redrawing. */
+  readonly raw: (text: string) => void;
+  /** Colours a word if the terminal wants colours. The text must be clear without them. */
+  readonly paint: (style: Style, text: string) => string;
+  readonly outIsTerminal: boolean;
+  readonly mayAsk: boolean;
+  readonly rows: () => number;
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly readStdin: () => Promise<string>;
+  /** The bytes as they are. */
+  readonly stdinBytes: () => AsyncIterable<Uint8Array>;
+  readonly ask: (question: string) => Promise<string>;
+  /** Milliseconds of the wall clock. */
+  readonly now: () => number;
+  /** Exit code of a command that did not fail: 0 unless the command sets it. */
+  readonly exit: { code: number };
+  /** Aborted when the operator interrupts. */
+  readonly interrupted: AbortSignal;
+}
+
+/** Removes control characters from everything that is printed. */
+export function readable(io: Io): Io {
+  const shown = io.paint('bold', '') === '' ? printable : printableInColour;
+  const guarded: Partial<Io> = {
+    data: (text) => io.data(shown(text)),
+    note: (text) => io.note(shown(text)),
+    ask: (question) => io.ask(shown(question)),
+  };
+  // not copied: reading `interrupted` installs a handler
+  return Object.assign(Object.create(io), guarded);
+}
+
+/** The process's own streams. */
+export function processIo(): Io {
+  const { stdin, stdout, stderr, env } = process;
+  const wantsColour = stdout.isTTY && (env.NO_COLOR ?? '') === '' && env.TERM !== 'dumb';
+  let interrupted: AbortSignal | undefined;
+  return {
+    data: (text) => void writeOut(`${text}\n`),
+    once: (text, ifLost) => writeOut(`${text}\n`, ifLost),
+    note: (text) => void stderr.write(`${text}\n`),
+    raw: (text) => void writeOut(text),
+    paint: (style, text) => (wantsColour ? styleText(style, text, { validateStream: false }) : text),
+    outIsTerminal: stdout.isTTY === true,
+    mayAsk: stdin.isTTY === true && stderr.isTTY === true,
+    rows: () => stdout.rows ?? 24,
+    env,
+    readStdin,
+    stdinBytes: () => stdin,
+    async ask(question) {
+      const lines = createInterface({ input: stdin, output: stderr });
+      try {
+        return await lines.question(question);
+      } finally {
+        lines.close();
+      }
+    },
+    now: Date.now,
+    exit: { code: 0 },
+    // only commands that run until they are interrupted read it; SIGINT ends the others
+    get interrupted() {
+      interrupted ??= abortOnInterrupt();
+      return interrupted;
+    },
+  };
+}
+
+async function readStdin(): Promise<string> {
+  const parts: Uint8Array[] = [];
+  for await (const part of process.stdin) parts.push(part);
+  return decoded(Buffer.concat(parts));
+}
+
+/** What cannot be read is left for whoever checks it. */
+export function decoded(bytes: Uint8Array): string {
+  const read = readText(bytes);
+  return read.ok ? read.text : Buffer.from(bytes).toString();
+}
+
+function abortOnInterrupt(): AbortSignal {
+  const controller = new AbortController();
+  const abort = () => controller.abort();
+  process.once('SIGINT', abort);
+  process.once('SIGTERM', abort);
+  return controller.signal;
+}

@@ -1,0 +1,52 @@
+/** `agent`: runs the agent in the foreground, without loading the rest of the command line. */
+import { parseArgs } from 'node:util';
+import { resetChoice } from '../../node-agent/leases/index.ts';
+import { IdentityError } from '../../node-agent/link/index.ts';
+import { DEFAULT_STATE_DIR } from '../../node-agent/state/index.ts';
+import { FileWriteError } from '../../node-agent/system/index.ts';
+import { CliError, EXIT, type ExitCode } from '../exit.ts';
+import { besideExecutable } from '../installed.ts';
+import { agentOptionsPlace } from './environment.ts';
+
+export interface AgentOptions {
+  readonly stateDir: string;
+  readonly reset: string;
+  readonly watchdog?: string | undefined;
+}
+
+/** @returns undefined if the full parser has to explain the arguments. */
+export function agentOptions(args: readonly string[]): AgentOptions | undefined {
+  try {
+    const { values } = parseArgs({
+      args: [...args],
+      options: { 'state-dir': { type: 'string' }, reset: { type: 'string' }, watchdog: { type: 'string' } },
+      strict: true,
+    });
+    const { reset = 'none', watchdog } = values;
+    return { stateDir: values['state-dir'] ?? DEFAULT_STATE_DIR, reset, watchdog };
+  } catch {
+    return undefined;
+  }
+}
+
+/** Runs until the agent ends. @throws {CliError} */
+export async function startAgent({ stateDir, reset, watchdog }: AgentOptions): Promise<ExitCode | number> {
+  const choice = resetChoice(reset, watchdog);
+  if ('problem' in choice) throw new CliError(EXIT.usage, choice.problem, { next: agentOptionsPlace(process.env) });
+  const { runAgent } = await import('../../node-agent/agent/index.ts');
+  try {
+    return await runAgent({ stateDir, guardPath: besideExecutable('holdfast-guard'), reset: choice });
+  } catch (error) {
+    throw await explained(error);
+  }
+}
+
+/** Errors of the start, without a stack trace. By the exit code systemd decides whether to restart the unit. */
+async function explained(error: unknown): Promise<unknown> {
+  if (!(error instanceof Error)) return error;
+  const { GuardError } = await import('../../node-agent/guard/index.ts');
+  const { StateFileError } = await import('../../node-agent/state/state-file.ts');
+  if (error instanceof IdentityError) return new CliError(EXIT.notSetUp, error.message, { cause: error });
+  const expected = [GuardError, StateFileError, FileWriteError].some((kind) => error instanceof kind);
+  return expected ? new CliError(EXIT.refused, error.message, { cause: error }) : error;
+}

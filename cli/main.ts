@@ -1,0 +1,57 @@
+/**
+ * The `holdfast` executable: agent, command line and coordinator host in one. What is not needed is not loaded: `--version` loads
+ * nothing, the agent does not load the command line.
+ */
+
+import { VERSION } from '../node-agent/version.ts';
+import { CliError, errorText } from './exit.ts';
+import { watchOutput } from './output-errors.ts';
+
+/** What an agent that has ended still writes. */
+const LAST_WRITES_MS = 500;
+
+async function main(args: readonly string[]): Promise<number> {
+  const [first, ...rest] = args;
+  if (args.length === 1 && (first === '--version' || first === '-V')) {
+    process.stdout.write(`${VERSION}\n`);
+    return 0;
+  }
+  if (first === 'agent') {
+    const { agentOptions, startAgent } = await import('./machine/agent.ts');
+    const options = agentOptions(rest);
+    if (options !== undefined) {
+      const code = await startAgent(options);
+      // a stop command that still runs goes on without it, and its successor is waited for
+      setTimeout(() => process.exit(code), LAST_WRITES_MS).unref();
+      return code;
+    }
+  }
+  const [{ run }, { processIo }] = await Promise.all([import('./program.ts'), import('./io.ts')]);
+  const code = await run(args, processIo());
+  // a shell waits for the end of this process: a name server that does not answer must not keep it
+  if (first === 'complete') process.exit(code);
+  return code;
+}
+
+watchOutput({ goesOn: ['agent', 'serve'].includes(process.argv[2] ?? '') });
+
+main(process.argv.slice(2)).then(
+  (code) => {
+    process.exitCode = code;
+  },
+  async (error: unknown) => {
+    const { journalReads, logLine } = await import('../node-agent/system/index.ts');
+    // the journal takes a priority at the beginning of each line
+    const forJournal = (line: string) => `<3>${logLine(line)}`;
+    const say = (text: string) =>
+      process.stderr.write(`${journalReads() ? text.split('\n').map(forJournal).join('\n') : text}\n`);
+    if (error instanceof CliError) {
+      say(errorText(error));
+      process.exitCode = error.exit;
+    } else {
+      const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
+      say(`Error: this is a mistake in Holdfast itself, please report it.\n${text}`);
+      process.exitCode = 70;
+    }
+  },
+);

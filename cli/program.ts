@@ -1,0 +1,171 @@
+/** The `holdfast` program: its commands, their common options, and its errors. */
+import { Command, CommanderError } from 'commander';
+import { VERSION } from '../node-agent/version.ts';
+import { nearest } from '../schemas/spelling.ts';
+import { registerOperation } from './client/operation.ts';
+import { misplaced, withHelp } from './command-suggestions.ts';
+import { registerAudit } from './commands/audit.ts';
+import { registerCluster } from './commands/cluster.ts';
+import { registerApply, registerConfig, registerPlan } from './commands/config.ts';
+import { registerContext } from './commands/context.ts';
+import { registerCoordinator } from './commands/coordinator.ts';
+import { registerDoctor } from './commands/doctor.ts';
+import { registerDrbd } from './commands/drbd.ts';
+import { registerDrill } from './commands/drill.ts';
+import { registerEvents } from './commands/events.ts';
+import { registerGroup, registerMove } from './commands/group.ts';
+import { registerImport } from './commands/import.ts';
+import { registerIncident } from './commands/incident.ts';
+import { registerJoin } from './commands/join.ts';
+import { registerLeave } from './commands/leave.ts';
+import { registerConfirmDead, registerNode } from './commands/node.ts';
+import { registerPlanned } from './commands/planned.ts';
+import { registerPolicy } from './commands/policy.ts';
+import { registerRekey } from './commands/rekey.ts';
+import { registerAgent, registerServe } from './commands/serve-and-agent.ts';
+import { registerSimulate } from './commands/simulate.ts';
+import { registerStatus } from './commands/status.ts';
+import { registerToken, registerWhoami } from './commands/token.ts';
+import { registerUnits } from './commands/units.ts';
+import { registerUpgrade } from './commands/upgrade.ts';
+import { registerWatch } from './commands/watch.ts';
+import { registerWebhook } from './commands/webhook.ts';
+import { registerWhy } from './commands/why.ts';
+import { defaultChild, lineage, readLine, registerCompletion } from './completion/index.ts';
+import { CliError, EXIT, errorText } from './exit.ts';
+import { type Io, readable } from './io.ts';
+import { agentOptionsPlace } from './machine/environment.ts';
+import { actionsWith, type Register } from './setting.ts';
+import { asTyped } from './typed-arguments.ts';
+
+/** In the order of --help: what is needed in an emergency comes first. */
+const FAMILIES: readonly (readonly [heading: string, registers: readonly Register[]])[] = [
+  [
+    'Look:',
+    [
+      ...[registerStatus, registerWatch, registerWhy, registerSimulate, registerDrill, registerEvents],
+      ...[registerIncident, registerDoctor, registerUpgrade],
+    ],
+  ],
+  ['Act:', [registerMove, registerGroup, registerConfirmDead, registerOperation]],
+  ['Configure:', [registerPlan, registerApply, registerConfig, registerImport, registerWebhook]],
+  [
+    'Machines:',
+    [
+      registerNode,
+      registerJoin,
+      registerLeave,
+      registerPolicy,
+      registerRekey,
+      registerAgent,
+      registerUnits,
+      registerDrbd,
+    ],
+  ],
+  ['Coordinator:', [registerServe, registerCoordinator, registerCluster, registerToken, registerAudit]],
+  ['This command:', [registerContext, registerWhoami, registerCompletion]],
+];
+
+const UNKNOWN_COMMAND = 'error: unknown command';
+
+export function buildProgram(io: Io): Command {
+  const program = new Command('holdfast');
+  program
+    .description('High availability for a handful of Linux machines')
+    .version(VERSION, '-V, --version', 'print the version')
+    .helpOption('-h, --help', 'explain a command')
+    .helpCommand(false)
+    .option('--url <url>', 'the coordinator (HOLDFAST_URL)')
+    .option('--cluster <name>', 'the cluster (HOLDFAST_CLUSTER)')
+    .option('--token-file <file>', 'holds the token; - is standard input (HOLDFAST_TOKEN, HOLDFAST_TOKEN_FILE)')
+    .option('--json', 'print one object with a `schema`, or one object a line')
+    .configureHelp({ showGlobalOptions: true })
+    .configureOutput({
+      writeOut: (text) => io.data(text.trimEnd()),
+      writeErr: (text) => io.note(text.trimEnd()),
+      outputError(text, write) {
+        // `usage` adds similar commands
+        if (!text.startsWith(UNKNOWN_COMMAND)) write(text.replace(/^error: /, 'Error: '));
+      },
+    })
+    .showSuggestionAfterError()
+    .exitOverride();
+  for (const [heading, registers] of FAMILIES) {
+    program.commandsGroup(heading);
+    for (const register of registers) register(program, actionsWith(io));
+  }
+  program
+    .command('version')
+    .description('Print the version')
+    .action(() => io.data(VERSION));
+  registerPlanned(program);
+  withoutHelpCommand(program);
+  return program;
+}
+
+/** `help` is handled as `--help`, so that it is not a command of each family. */
+function withoutHelpCommand(command: Command): void {
+  command.helpCommand(false);
+  for (const child of command.commands) withoutHelpCommand(child);
+}
+
+/**
+ * Runs one command.
+ * @param args without the name of the program.
+ * @returns the exit code.
+ */
+export async function run(args: readonly string[], terminal: Io): Promise<number> {
+  const io = readable(terminal);
+  const program = buildProgram(io);
+  const words = helpOfDefault(program, withHelp(program, asTyped(args)));
+  try {
+    await program.parseAsync([...words], { from: 'user' });
+    return io.exit.code;
+  } catch (error) {
+    const place = words[0] === 'agent' ? agentOptionsPlace(io.env) : undefined;
+    if (error instanceof CommanderError) {
+      const exit = usage(error, program, words, io);
+      if (exit === EXIT.usage && place !== undefined) io.note(place);
+      return exit;
+    }
+    if (error instanceof CliError) {
+      io.note(errorText(error));
+      return error.exit;
+    }
+    throw error;
+  }
+}
+
+/** Commander answers `drill web --help` with the help of `drill`; the options are those of `drill group`. */
+function helpOfDefault(program: Command, words: readonly string[]): readonly string[] {
+  if (!words.includes('--help') && !words.includes('-h')) return words;
+  const { command } = readLine(program, [...words, '']);
+  if (command.parent === null || defaultChild(command.parent) !== command) return words;
+  const [, ...path] = lineage(command);
+  return [...path.map((one) => one.name()), '--help'];
+}
+
+function usage(error: CommanderError, program: Command, args: readonly string[], io: Io): number {
+  if (error.code === 'commander.helpDisplayed' || error.code === 'commander.version') return EXIT.ok;
+  // a family without a command, such as `holdfast node`, has shown its help
+  if (error.code === 'commander.help') return EXIT.usage;
+  const { command } = readLine(program, [...args, '']);
+  const path = lineage(command)
+    .map((one) => one.name())
+    .join(' ');
+  if (error.code === 'commander.unknownCommand') {
+    const { word, meant = [], line } = misplaced(program, args) ?? {};
+    io.note(`Error: unknown command '${word}'`);
+    if (line === undefined && meant.length > 0) io.note(`(Did you mean ${meant.join(', or ')}?)`);
+    io.note(`Next: ${line ?? `${path} --help`}`);
+    return EXIT.usage;
+  }
+  if (error.code === 'commander.unknownOption' && !error.message.includes('Did you mean')) {
+    const flag = /'(--[^'=]+)=/.exec(error.message)?.[1];
+    const known = command.options.map((option) => option.long ?? '').filter((option) => option !== '');
+    const meant = flag === undefined ? undefined : nearest(flag, known);
+    if (meant !== undefined) io.note(`(Did you mean ${meant}?)`);
+  }
+  io.note(`Next: ${path} --help`);
+  return EXIT.usage;
+}

@@ -1,0 +1,74 @@
+/** The setting in which a command runs: input and output, and a connection to the coordinator on demand. */
+import type { Command } from 'commander';
+import { DEFAULT_STATE_DIR } from '../node-agent/state/index.ts';
+import { Client } from './client/client.ts';
+import { type ConnectionOptions, connectionFrom, readingConnectionFrom } from './client/context.ts';
+import type { Io } from './io.ts';
+import { jsonText, table } from './text/format.ts';
+
+export interface Setting {
+  readonly io: Io;
+  readonly json: boolean;
+  readonly options: ConnectionOptions;
+  /** Of the node on this machine. */
+  readonly stateDir: string;
+  /** @throws {CliError} `notSetUp` if no coordinator is named. */
+  readonly connect: () => Promise<Client>;
+  /** For a command that only looks: on a node it needs no token. @throws {CliError} as `connect`. */
+  readonly connectToRead: () => Promise<Client>;
+}
+
+/** The option of a command that only looks. */
+export const NODE_HERE = [
+  '--state-dir <dir>',
+  'of the node here: its key is used when no token is given, and its agent asked when the coordinator does not answer',
+  DEFAULT_STATE_DIR,
+] as const;
+
+/** @returns what makes the action of a command out of a function that takes the setting, the arguments and the options. */
+export function actionsWith(io: Io) {
+  return <Given extends unknown[]>(act: (setting: Setting, ...given: Given) => void | Promise<void>) =>
+    async (...words: unknown[]): Promise<void> => {
+      // commander passes the command itself last
+      const command = words.pop() as Command;
+      const options = command.optsWithGlobals<ConnectionOptions & { readonly json?: boolean }>();
+      const { json = false, stateDir = DEFAULT_STATE_DIR } = options;
+      const connect = async () => new Client(await connectionFrom(options, io));
+      const connectToRead = async () => new Client(await readingConnectionFrom(options, io));
+      await act({ io, json, options, stateDir, connect, connectToRead }, ...(words as Given));
+    };
+}
+
+/** Adds a command, or a family of commands, to the program. */
+export type Register = (program: Command, action: ReturnType<typeof actionsWith>) => void;
+
+export function printJson(io: Io, value: unknown): void {
+  io.data(jsonText(value));
+}
+
+/** Prints a result: with `--json` the object, else the text. */
+export function print({ io, json }: Setting, value: unknown, text: string): void {
+  io.data(json ? jsonText(value) : text);
+}
+
+/** Prints a list: with `--json` the object, else a table, or what to say of an empty one. */
+export function printTable(
+  setting: Setting,
+  value: unknown,
+  header: readonly string[],
+  rows: readonly (readonly string[])[],
+  ifEmpty: string,
+): void {
+  if (setting.json || rows.length > 0) print(setting, value, table(header, rows));
+  else setting.io.note(ifEmpty);
+}
+
+/**
+ * Prints what the coordinator answers only once, such as a secret.
+ * @param sent the whole answer, for `--json`. @param ifLost what to do if it cannot be written.
+ * @returns whether the output is text for a person, which may be followed by more.
+ */
+export async function handOver({ io, json }: Setting, text: string, sent: unknown, ifLost: string): Promise<boolean> {
+  await io.once(json ? jsonText(sent) : text, ifLost);
+  return !json;
+}

@@ -1,0 +1,59 @@
+/** What drills have found, as text. Pure. */
+
+import { fateText, untold, wouldStop } from '../../messages/drill.ts';
+import { outageWindowsText } from '../../messages/outage.ts';
+import type { Drilled, Operation, RoundTrip } from '../../schemas/api/api.ts';
+import { formatDuration } from '../../schemas/duration.ts';
+import { count } from '../../schemas/phrases.ts';
+import type { Io } from '../io.ts';
+import { oneLine, table, took } from './format.ts';
+import { named } from './simulation.ts';
+
+export function drillText(drilled: Drilled, { paint }: Pick<Io, 'paint'>): string {
+  const { forMs, groups, windows } = drilled;
+  const [stopped, unknown] = [wouldStop(drilled), untold(drilled)];
+  const of = (names: readonly string[]) => `${names.length} of ${count(Object.keys(groups).length, 'group')}`;
+  const verdict = [
+    ...(stopped.length === 0 ? [] : [`${paint('red', 'STOPS')}: ${of(stopped)} would have stopped: ${named(stopped)}`]),
+    ...(unknown.length === 0
+      ? []
+      : [`${paint('yellow', 'UNKNOWN')}: nobody could tell of ${of(unknown)}: ${named(unknown)}`]),
+  ];
+  const rows = Object.entries(groups)
+    .toSorted(([a], [b]) => rank(drilled, a) - rank(drilled, b))
+    .map(([name, group]) => [name, group.node ?? '-', oneLine(fateText(group))]);
+  return [
+    `as if the coordinator had been away for ${formatDuration(forMs)} (nothing was touched)`,
+    ...(verdict.length === 0 ? [`${paint('green', 'OK')}: every group that is to go on would have gone on`] : verdict),
+    '',
+    table(['GROUP', 'ON', 'WITHOUT THE COORDINATOR IT'], rows),
+    ...(windows === undefined ? [] : ['', ...outageWindowsText(windows)]),
+  ].join('\n');
+}
+
+const rank = (drilled: Drilled, name: string): number =>
+  wouldStop(drilled).includes(name) ? 0 : untold(drilled).includes(name) ? 1 : 2;
+
+/** The report of a group's drill that has ended. */
+export function roundTripText(
+  { id, group, state, progress }: Operation,
+  { moves, along }: RoundTrip,
+  { paint }: Pick<Io, 'paint'>,
+): string {
+  const verdict =
+    state === 'succeeded' ? paint('green', 'OK') : paint(state === 'failed' ? 'red' : 'yellow', state.toUpperCase());
+  const times = (list: RoundTrip['moves'][number]['stops']) =>
+    list.map(({ resource, ms }) => `${resource} ${took(ms)}`).join(', ') || '-';
+  const rows = moves.map(({ from, to, outageMs, stops, starts }) => [
+    `${from} -> ${to}`,
+    took(outageMs),
+    times(stops),
+    times(starts),
+  ]);
+  const notes = [
+    ...(along.length === 0 || moves.length === 0 ? [] : [`interrupted with ${group}: ${named(along)}`]),
+    `filed: holdfast op show ${id}`,
+  ];
+  const measured = rows.length === 0 ? [] : [table(['MOVE', 'OUTAGE AT MOST', 'STOPPED IN', 'STARTED IN'], rows)];
+  return [`${verdict}: ${oneLine(progress)}`, ...measured, notes.join('\n')].join('\n\n');
+}

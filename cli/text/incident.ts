@@ -1,0 +1,77 @@
+/** Incidents as text. Pure. */
+
+import { begunAt, endText, ownersText, sinceText } from '../../messages/incident.ts';
+import type { Decision } from '../../schemas/api/decisions.ts';
+import type { Incident, IncidentStory } from '../../schemas/api/incident.ts';
+import { lasting } from '../../schemas/duration.ts';
+import { count, someOf } from '../../schemas/phrases.ts';
+import { oneLine, table } from './format.ts';
+import { candidateLines, refusedBecause } from './why.ts';
+
+export function incidentTable(incidents: readonly Incident[]): string {
+  return table(
+    ['INCIDENT', 'AT', 'GROUP', 'STATE', 'OUTAGE', 'OWNER', 'TRIGGER'],
+    incidents.map((one) => [
+      one.id,
+      one.lastServedAt ?? one.openedAt,
+      someOf(one.groups ?? [one.group], ', '),
+      one.unserved === undefined ? one.state : `${one.state}: ${someOf(one.unserved, ', ')}`,
+      outage(one),
+      ownersText(one),
+      oneLine(one.trigger),
+    ]),
+  );
+}
+
+function outage({ outageMs }: Incident): string {
+  return outageMs === null ? '-' : lasting(outageMs);
+}
+
+export function incidentText(story: IncidentStory): string {
+  const { incident, grants, refusals, outages = [] } = story;
+  const begun = begunAt(story);
+  const one = `${incident.group}  ${ownersText(incident)}  ${endText(incident)}`;
+  const parts = [
+    `${incident.id}  ${outages.length === 0 ? one : count(outages.length, 'group')}\n  ${oneLine(incident.trigger)}`,
+    ...(outages.length === 0 ? [] : [groupTable(outages)]),
+    timelineText(story, begun),
+    ...grants.map((grant) => grantText(grant)),
+  ];
+  const refused = refusals.map((refusal) => `  ${sinceText(refusal.at, begun)}  ${refusedBecause(refusal)}`);
+  if (refused.length > 0) parts.push(['Refused meanwhile:', ...refused].join('\n'));
+  parts.push(alertsText(story, begun));
+  return parts.join('\n\n');
+}
+
+function groupTable(outages: readonly Incident[]): string {
+  const rows = outages.map((outage) => [outage.group, ownersText(outage), endText(outage)]);
+  return table(['GROUP', 'OWNER', 'OUTAGE'], rows);
+}
+
+function timelineText({ incident, lastRenewalAt, timeline }: IncidentStory, begun: string): string {
+  const head =
+    lastRenewalAt === begun
+      ? [['+0.00 s', incident.from ?? '', 'last renewal', 'the last proof that the owner had it']]
+      : incident.lastServedAt === undefined
+        ? []
+        : [['+0.00 s', incident.from ?? '', 'last served', 'as far as is known']];
+  const rows = timeline.map((event) => [
+    sinceText(event.at, begun),
+    event.node ?? '',
+    event.resource === undefined ? event.kind : `${event.kind} ${event.resource}`,
+    oneLine(event.detail),
+  ]);
+  return table(['AFTER', 'NODE', 'WHAT', 'DETAIL'], [...head, ...rows]);
+}
+
+function grantText(grant: Decision): string {
+  const { group, node, epoch, cause, candidates } = grant;
+  const head = `Granted to ${node}, epoch ${epoch}${cause === undefined ? '' : ` (${cause})`}, of these:`;
+  return [head, ...candidates.map((candidate) => `  ${candidateLines(candidate, group, '    ')}`)].join('\n');
+}
+
+function alertsText({ alerts }: IncidentStory, begun: string): string {
+  if (alerts.length === 0) return 'No attempt to tell somebody is on record (holdfast webhook list).';
+  const rows = alerts.map((one) => [sinceText(one.at, begun), one.webhook, one.kind, oneLine(one.detail)]);
+  return `Told:\n${table(['AFTER', 'WEBHOOK', 'EVENT', 'ANSWER'], rows)}`;
+}

@@ -1,0 +1,331 @@
+/** `status` as text, for people and for monitors. Pure. */
+
+import { unwellIn } from '../../messages/checks.ts';
+import { adviceOf, type Note } from '../../messages/note.ts';
+import { trialText } from '../../messages/operations.ts';
+import { outageWindowsText } from '../../messages/outage.ts';
+import { onText, servedBy, shareText } from '../../messages/place.ts';
+import { reasonLines, reasonText } from '../../messages/reasons.ts';
+import { ruledOut, serviceOf, staysPut, successor, unheard } from '../../messages/takeover.ts';
+import { saidTogether } from '../../messages/together.ts';
+import { amountText, usageRemarks, usageRows, usageTitle } from '../../messages/usage.ts';
+import { type Group, haltedNote, isAwaited, type Node, neverStarted, verdictOf } from '../../messages/verdict.ts';
+import { riskNote } from '../../messages/warnings.ts';
+import type { Status } from '../../schemas/api/api.ts';
+import type { ReplicationShown } from '../../schemas/api/status.ts';
+import type { Usage } from '../../schemas/api/usage.ts';
+import { lasting } from '../../schemas/duration.ts';
+import { because, someOf } from '../../schemas/phrases.ts';
+import type { Io } from '../io.ts';
+import { oneLine, table, took } from './format.ts';
+
+export const noteLine = (note: Note) => oneLine(`${note.text} -> ${adviceOf(note)}`);
+
+type Paint = Pick<Io, 'paint'>;
+type Resource = Group['resources'][number];
+
+/** @param order notes stand last, or before the tables where the end may be cut off. */
+export function statusText(status: Status, io: Paint, order: 'notes-last' | 'notes-first' = 'notes-last'): string {
+  const verdict = verdictOf(status);
+  const colour = verdict.level === 'OK' ? 'green' : verdict.level === 'DOWN' ? 'red' : 'yellow';
+  const parts = [
+    `${status.cluster}  ${io.paint(colour, verdict.level)}: ${verdict.text}  (revision ${status.revision})`,
+  ];
+  const notes = notesText(verdict.notes, status);
+  if (order === 'notes-first') parts.push(notes);
+  if (Object.keys(status.groups).length > 0) parts.push(groupTable(status, io));
+  if (Object.keys(status.nodes).length > 0) parts.push(nodeTable(status, io));
+  const standbys = (status.standbys ?? []).map(({ host, behindMs }) => `${host}, copy ${lasting(behindMs)} old`);
+  if (standbys.length > 0) parts.push(oneLine(`standby coordinator: ${standbys.join('; ')}`));
+  parts.push(timedText(status));
+  if (status.usage !== undefined) parts.push(usageText(status.usage));
+  if (order === 'notes-last') parts.push(notes);
+  return parts.filter((part) => part !== '').join('\n\n');
+}
+
+/** What the coordinator will do by the clock. It is no trouble, so it is no note. */
+function timedText({ unconfirmed, scheduled = [], at: now }: Status): string {
+  const left = (at: string) => (at > now ? `in ${lasting(Date.parse(at) - Date.parse(now))}` : 'due');
+  return [
+    ...(unconfirmed === undefined
+      ? []
+      : [`${trialText(unconfirmed)}, ${left(unconfirmed.until)} -> holdfast config confirm`]),
+    ...scheduled.map(({ operation, what, at }) => `scheduled: ${what} at ${at}, ${left(at)} (${operation})`),
+  ].join('\n');
+}
+
+/** What is the same of several groups is told once, with the command for the first of them. */
+function notesText(notes: readonly Note[], { groups }: Status): string {
+  const about = ({ kind, subject, text }: Note) => ({ kind, subject, texts: [text] });
+  return saidTogether(notes, about, groups, (all) => someOf(all, ', '))
+    .map(({ item, texts: [text = ''] }) => `! ${noteLine({ ...item, text })}`)
+    .join('\n');
+}
+
+function usageText(usage: Usage): string {
+  const rows = usageRows(usage).map(({ name, used, forecast, limit }) => [
+    name,
+    ...[used, forecast, limit].map(amountText),
+  ]);
+  const figures = table([usageTitle(usage), 'TODAY', 'BY 00:00 UTC', 'LIMIT'], rows);
+  return [figures, ...usageRemarks(usage).map((remark) => `(${oneLine(remark)})`)].join('\n');
+}
+
+function groupTable(status: Status, io: Paint): string {
+  const now = Date.parse(status.at);
+  const rows = Object.entries(status.groups).map(([name, group]) => [
+    name,
+    groupState(group, io),
+    group.everywhere === undefined ? (group.owner ?? '-') : `runs on ${shareText(group.everywhere)}`,
+    lasting(now - Date.parse(group.since)),
+    group.everywhere === undefined ? String(group.epoch) : '-',
+    group.owner === null ? '-' : takesOver(group, status, io),
+  ]);
+  return table(['GROUP', 'STATE', 'NODE', 'FOR', 'EPOCH', 'TAKES OVER'], rows);
+}
+
+function takesOver(group: Group, status: Status, { paint }: Paint): string {
+  const nobody = paint('yellow', 'nobody');
+  if (staysPut(group, status.nodes)) return nobody;
+  return successor(group) ?? ruledOut(group) ?? (unheard(group) ? '?' : nobody);
+}
+
+function groupState(group: Group, io: Paint): string {
+  const state = bareState(group, io);
+  const aside = [
+    ...(group.halted?.kind === 'hold' ? [io.paint('red', 'ON HOLD')] : []),
+    ...(group.paused === undefined ? [] : [io.paint('yellow', 'paused')]),
+  ];
+  return [state, ...aside].join(', ');
+}
+
+function bareState(group: Group, { paint }: Paint): string {
+  const service = serviceOf(group);
+  if (service === 'unheard') return paint('yellow', service);
+  if (group.down !== undefined) return paint('red', service);
+  switch (group.state) {
+    case 'running':
+      return paint('green', group.state);
+    case 'failed':
+    case 'waiting':
+      return paint('red', group.state);
+    case 'degraded':
+    case 'starting':
+    case 'stopping':
+    case 'moving':
+      return paint('yellow', group.state);
+    case 'stopped':
+      return group.state;
+    default:
+      return group.state satisfies never;
+  }
+}
+
+export function nodeTable(status: Status, io: Paint): string {
+  const rows = Object.entries(status.nodes).map(([name, node]) => [
+    name,
+    neverStarted(node) && isAwaited(status, name) ? io.paint('yellow', 'awaited') : nodeState(node, io),
+    node.lastSeenMs === null ? '-' : `${lasting(node.lastSeenMs)} ago`,
+    node.agentVersion ?? '-',
+    runsOf(status, name),
+  ]);
+  return table(['NODE', 'STATE', 'SEEN', 'AGENT', 'RUNS'], rows);
+}
+
+function runsOf({ groups }: Status, node: string): string {
+  const runs = Object.entries(groups).filter(([, group]) => servedBy(group).includes(node));
+  return someOf(runs.map(([name]) => name)) || '-';
+}
+
+function nodeState(node: Node, { paint }: Paint): string {
+  if (!node.joined && node.state !== 'removed') return paint('yellow', 'not joined');
+  if (neverStarted(node)) return paint('yellow', 'joined, agent not started');
+  const resting = node.maintenance === undefined ? '' : `, ${paint('yellow', 'maintenance')}`;
+  return `${bareNodeState(node, { paint })}${resting}`;
+}
+
+function bareNodeState(node: Node, { paint }: Paint): string {
+  switch (node.state) {
+    case 'ready':
+      if (node.silent === true) return paint('yellow', 'silent');
+      return node.note === undefined ? paint('green', node.state) : paint('yellow', `${node.state} (${node.note})`);
+    case 'standby':
+      return paint('yellow', 'drained');
+    case 'lost':
+      return paint('red', node.note === undefined ? 'LOST' : `LOST (${node.note})`);
+    case 'removed':
+      return node.state;
+    default:
+      return node.state satisfies never;
+  }
+}
+
+/** One group with its resources and candidates. */
+export function groupText(name: string, group: Group, at: string, io: Paint): string {
+  const since = lasting(Date.parse(at) - Date.parse(group.since));
+  const epoch = group.everywhere === undefined ? `, epoch ${group.epoch}` : '';
+  const parts = [
+    `${name}  ${groupState(group, io)}${onText(group)} for ${since}${epoch}${withoutDetails(oneLine(because(group.reason)), name, group.candidates)}`,
+  ];
+  const { paused } = group;
+  if (paused !== undefined)
+    parts.push(`paused until ${paused.until} (${oneLine(paused.reason)}); \`holdfast group resume ${name}\` ends it`);
+  const notes = [haltedNote(name, group), group.risk && riskNote(name, group.risk)];
+  parts.push(...notes.flatMap((note) => (note === undefined ? [] : `! ${noteLine(note)}`)));
+  if (group.state === 'degraded' && isTriedAgain(group))
+    parts.push(
+      `what is not well is tried again by itself, less and less often; \`holdfast group cleanup ${name}\` tries it at once`,
+    );
+  if (group.resources.length > 0) parts.push(resourceTable(group));
+  if (group.outage !== undefined && group.owner !== null) parts.push(outageText(group, group.outage));
+  parts.push(
+    group.everywhere === undefined
+      ? candidateTable(name, group.candidates, group.owner)
+      : everywhereText(group.everywhere, io),
+  );
+  return parts.join('\n\n');
+}
+
+/** The columns of times are left out while no node has measured any. */
+function resourceTable({ resources }: Group): string {
+  const times = [
+    { header: 'STARTED IN', of: ({ startMs }: Resource) => startMs },
+    { header: 'STOPPED IN', of: ({ stopMs }: Resource) => stopMs },
+  ].filter(({ of }) => resources.some((resource) => of(resource) !== undefined));
+  const rows = resources.map((resource) => {
+    const measured = times.map(({ of }) => of(resource)).map((ms) => (ms === undefined ? '-' : took(ms)));
+    return [resource.id, resource.state, ...measured, oneLine(resource.reason ?? '')];
+  });
+  return table(['RESOURCE', 'STATE', ...times.map(({ header }) => header), 'NOTE'], rows);
+}
+
+/** Not what only a check calls failed, nor a group whose node does not meet its needs. */
+function isTriedAgain({ resources }: Group): boolean {
+  return resources.some(({ reason, check }) => reason !== undefined && check === undefined);
+}
+
+/** A group that runs on each of its nodes: how it fares there, and who waits for whom. */
+export function everywhereText(
+  { nodes, heldUp }: NonNullable<Group['everywhere']>,
+  { paint }: Paint,
+  only?: string,
+): string {
+  const shown = Object.entries(nodes).filter(([node]) => only === undefined || node === only);
+  const rows = shown.map(([node, { served, state, revision, waits, resources, reason = unwellIn(resources) }]) => [
+    node,
+    served ? paint('green', state ?? 'running') : paint('yellow', state ?? '-'),
+    `${revision ?? '-'}${waits === true ? ', waits' : ''}`,
+    oneLine(reason ?? '') || '-',
+  ]);
+  const hasRoles = shown.some(([, { role }]) => role !== undefined);
+  if (hasRoles)
+    for (const [index, [, { role, score }]] of shown.entries()) rows[index]?.splice(2, 0, role ?? '-', score ?? '-');
+  const text = table(['NODE', 'STATE', ...(hasRoles ? ['ROLE', 'SCORE'] : []), 'REVISION', 'WHY'], rows);
+  const probed = shown.flatMap(([node, { replication }]) =>
+    replication === undefined ? [] : { node, ...replication },
+  );
+  return [
+    text,
+    ...(probed.length === 0 ? [] : [replicationText(probed, { paint })]),
+    ...(heldUp === undefined ? [] : [`! ${oneLine(heldUp)}`]),
+  ].join('\n\n');
+}
+
+/** Position and lag have no unit: each database has its own. */
+function replicationText(instances: readonly (ReplicationShown & { node: string })[], { paint }: Paint): string {
+  const rows = instances.map(({ node, state, synchronous, condition, position, lag }) => [
+    node,
+    [
+      paint(state === 'primary' || state === 'replicating' ? 'green' : 'yellow', state),
+      ...(synchronous === true ? ['synchronous'] : []),
+      ...(condition === undefined ? [] : [paint('red', condition)]),
+    ].join(', '),
+    String(position ?? '-'),
+    String(lag ?? '-'),
+  ]);
+  const errors = instances.flatMap(({ node, error }) =>
+    error === undefined ? [] : `! the replication probe failed on ${node}: ${oneLine(error)}`,
+  );
+  return [table(['NODE', 'REPLICATION', 'POSITION', 'LAG'], rows), ...errors].join('\n');
+}
+
+/** What would happen if the coordinator or the owner failed. */
+function outageText({ owner, candidates, cutOff }: Group, outage: NonNullable<Group['outage']>): string {
+  const { survives, alone, windows, takeover, settling, reason } = outage;
+  const others = outage.voters.filter((node) => node !== owner);
+  const promised = others.length === 0 ? 'it needs nobody’s promise' : `by the promises of ${others.join(', ')}`;
+  const by = cutOff === 'runs-on' ? 'its owner leaves it as it is until the pause ends' : promised;
+  const lines = [
+    `voters    ${outage.voters.join(', ') || '-'}`,
+    `outage    ${survives ? `if the coordinator fails now, it goes on: ${by}` : `if the coordinator fails now, it stops${oneLine(because(reason))}`}`,
+  ];
+  if (windows !== undefined && owner !== null)
+    lines.push(...outageWindowsText(windows, owner).map((line) => `          ${line}`));
+  // a coordinator that sends no windows has voters abstain at once
+  else if (alone === true)
+    lines.push(
+      `          from the third second on it needs no other node; if ${owner} is lost then, it waits for ${owner} or \`holdfast confirm-dead ${owner}\``,
+    );
+  if (!takeover) {
+    // the reason stands in the line above
+    const why = survives ? oneLine(because(reason)) : '';
+    lines.push(
+      `takeover  ${candidates.length > 1 ? `no automatic takeover${why}` : `none: it may run on ${owner} alone`}`,
+    );
+  }
+  if (settling === true) lines.push('(not settled yet: ask again in a few seconds)');
+  return lines.join('\n');
+}
+
+/** Removes from a sentence above the table of candidates what the table says as well: the output of failed services, when they are tried again, and what is wrong with needs. */
+export function withoutDetails(text: string, group: string, shown: Group['candidates']): string {
+  const said = shown.flatMap(({ node, reasons }) =>
+    reasons.flatMap((reason) => {
+      if (reason.rule !== 'failed-here' && (reason.rule !== 'refuses' || reason.needs !== 'unmet')) return [];
+      const detail = `: ${oneLine(reason.detail)}`;
+      const all = oneLine(reasonText(reason, { group, node }));
+      return [all.slice(all.indexOf(detail)), detail, ...(reason.rule === 'refuses' ? [` since ${reason.since}`] : [])];
+    }),
+  );
+  // two nodes may have failed in the same way
+  return said.toSorted((a, b) => b.length - a.length).reduce((rest, some) => rest.replaceAll(some, ''), text);
+}
+
+/** Every candidate with its score and reasons. */
+export function candidateTable(group: string, candidates: Group['candidates'], owner: string | null): string {
+  const scored = candidates.some(({ score }) => score !== undefined);
+  const rows = candidates.flatMap((candidate) => {
+    const [why = '', ...more] = reasonsOf(candidate, group).map(oneLine);
+    const first = [
+      candidate.node,
+      candidate.node === owner ? 'runs it' : candidate.eligible ? (candidate.chosen ? 'yes, next' : 'yes') : 'NO',
+      ...(scored ? [String(candidate.score ?? '-')] : []),
+    ];
+    return [[...first, why || '-'], ...more.map((line) => [...first.map(() => ''), line])];
+  });
+  return table(['NODE', 'ELIGIBLE', ...(scored ? ['SCORE'] : []), 'WHY'], rows);
+}
+
+function reasonsOf({ node, eligible, reasons, lacks = [] }: Group['candidates'][number], group: string): string[] {
+  const without = lacks.map(({ resource, reason }) => `would run it without ${resource}: ${reason}`);
+  const why = reasonLines(reasons, { group, node });
+  // for a node that cannot take the group, the reason comes first
+  const lines = (eligible ? [...without, ...why] : [...why, ...without]).filter((part) => part !== '');
+  return why.length > 1 ? lines : [lines.join('; ')];
+}
+
+/** `--check`: the exit code and the line of a Nagios plug-in, with performance data. */
+export function checkText(status: Status): { exit: 0 | 1 | 2; line: string } {
+  const { level, text, notes } = verdictOf(status);
+  const groups = Object.values(status.groups);
+  const nodes = Object.values(status.nodes);
+  const running = groups.filter((group) => serviceOf(group) === 'served').length;
+  const ready = nodes.filter(
+    (node) => node.state === 'ready' && node.silent !== true && node.joined && node.maintenance === undefined,
+  ).length;
+  const word = level === 'OK' ? 'OK' : level === 'DEGRADED' ? 'WARNING' : 'CRITICAL';
+  const more = notes[0] === undefined ? '' : `; ${oneLine(notes[0].text)}`;
+  const line = `HOLDFAST ${word} - ${status.cluster}: ${text}${more}`.replaceAll('|', '/');
+  const data = `groups=${groups.length} groups_running=${running} nodes=${nodes.length} nodes_ready=${ready}`;
+  return { exit: level === 'OK' ? 0 : level === 'DEGRADED' ? 1 : 2, line: `${line} | ${data}` };
+}

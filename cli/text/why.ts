@@ -1,0 +1,148 @@
+/** `why` as text: every candidate with its reasons, and the last grant. Pure. */
+
+import { causeText } from '../../messages/incident.ts';
+import { onText } from '../../messages/place.ts';
+import { reasonLines, reasonText } from '../../messages/reasons.ts';
+import { whatWouldChange } from '../../messages/remedies.ts';
+import { serviceOf } from '../../messages/takeover.ts';
+import type { Why } from '../../schemas/api/api.ts';
+import type { Decision } from '../../schemas/api/decisions.ts';
+import { lasting } from '../../schemas/duration.ts';
+import { someOf, stateText } from '../../schemas/phrases.ts';
+import type { Io } from '../io.ts';
+import { oneLine } from './format.ts';
+import { candidateTable, everywhereText, withoutDetails } from './status.ts';
+
+export function whyText(why: Why, only: string | undefined, io: Pick<Io, 'paint'>): string {
+  const candidates = only === undefined ? why.candidates : why.candidates.filter(({ node }) => node === only);
+  const once = (text: string) => withoutDetails(text, why.group, candidates);
+  const { everywhere } = why;
+  const nodes =
+    everywhere === undefined ? candidateTable(why.group, candidates, why.owner) : everywhereText(everywhere, io, only);
+  const parts = [once(headline(why, io)), nodes];
+  if (everywhere !== undefined) return parts.join('\n\n');
+  if (only !== undefined) {
+    const changes = whatWouldChange(why, only);
+    if (changes.length > 0)
+      parts.push(`For ${only} to be chosen:\n${changes.map(({ text }) => `  ${text}`).join('\n')}`);
+  }
+  if (only === undefined && why.lastGrant !== null) parts.push(once(story(why.lastGrant)));
+  const refusals = why.refusals.filter((one) => (only === undefined || one.node === only) && !isRoutine(one));
+  if (refusals.length > 0) parts.push(`Refused since then:\n${refusals.map(refusalLine).join('\n')}`);
+  return parts.join('\n\n');
+}
+
+function headline(why: Why, { paint }: Pick<Io, 'paint'>): string {
+  const aside = `${pausedLine(why)}${maintenanceLine(why)}`;
+  // of an unheard group that is paused or in maintenance those lines say everything
+  const isTold = why.reason === undefined || (serviceOf(why) === 'unheard' && aside !== '');
+  // what speaks against a group that runs is no reason for it
+  const link = why.state === 'running' ? 'but' : 'because';
+  const start = why.state === 'stopped' ? `; \`holdfast group start ${why.group}\` starts it` : '';
+  const reason = `${isTold ? '' : `\n  ${link} ${oneLine(why.reason ?? '')}${start}`}${aside}`;
+  const is = stateText(why.state);
+  if (why.everywhere !== undefined) {
+    const where = why.state === 'running' ? onText(why) : `: it runs${onText(why)}`;
+    return `${paint('bold', why.group)} ${is}${where}${isInTable(why) ? aside : reason}`;
+  }
+  if (why.owner === null) return `${paint('bold', why.group)} ${is} and runs nowhere${reason}`;
+  const hold = why.halted?.kind === 'hold' ? `, ${paint('red', 'ON HOLD')},` : '';
+  const name = paint('bold', why.group);
+  const where = `on ${why.owner}, epoch ${why.epoch}`;
+  if (why.down !== undefined)
+    return `${name} is ${paint('red', 'not served')} ${where}: ${why.down.join(', ')} does not run, and nobody starts it meanwhile${reason}`;
+  if (serviceOf(why) === 'unheard') return `${name} ran ${where}, ${unheardText(why)}${reason}`;
+  return `${name} is ${why.state}${hold} ${where}${reason}`;
+}
+
+/** Of a group that is to run everywhere the table has what is the matter on each node. */
+function isInTable({ state, everywhere }: Why): boolean {
+  const isWanted = state !== 'stopping' && state !== 'stopped';
+  return isWanted && Object.values(everywhere?.nodes ?? {}).some(({ reason }) => reason !== undefined);
+}
+
+/** For a group whose owner is silent. */
+function unheardText({ owner, candidates, unheardMs, state, paused }: Why): string {
+  const since = `when ${owner} was last heard of, which has not answered for ${lasting(unheardMs ?? 0)}`;
+  if (state === 'waiting' || paused !== undefined) return `${since}, and may run there still`;
+  const next = candidates.find(({ node, eligible }) => eligible && node !== owner)?.node ?? 'nobody';
+  return `${since}; if that lasts, ${next} takes it over`;
+}
+
+function maintenanceLine({ owner, candidates }: Why): string {
+  const reasons = candidates.find(({ node }) => node === owner)?.reasons ?? [];
+  const resting = reasons.find((reason) => reason.rule === 'maintenance');
+  if (resting === undefined || owner === null) return '';
+  return `\n  ${owner} is in maintenance until ${resting.until} (${oneLine(resting.detail)}): nothing there is started, stopped or taken over; \`holdfast node ready ${owner}\` ends it`;
+}
+
+function pausedLine({ group, paused }: Why): string {
+  if (paused === undefined) return '';
+  return `\n  paused until ${paused.until} (${oneLine(paused.reason)}): nothing is started, stopped or taken over; \`holdfast group resume ${group}\` ends it`;
+}
+
+/** Two nodes ask at once, or one asks a moment too late: that explains nothing. */
+function isRoutine({ reasons }: Decision): boolean {
+  return reasons.length > 0 && reasons.every(({ rule }) => rule === 'renewal-not-newest' || rule === 'owner-has-it');
+}
+
+function refusalLine(refusal: Decision): string {
+  return `  ${refusal.at}  ${refusedBecause(refusal)}`;
+}
+
+export function refusedBecause(refusal: Decision): string {
+  const reasons = refusal.reasons.map((reason) => reasonText(reason, refusal)).join('; ');
+  return `${refusal.node}: ${oneLine(reasons) || 'no reason recorded'}`;
+}
+
+/** A candidate of a grant with its reasons. @param indent of all lines but the first. */
+export function candidateLines(
+  { node, reasons }: Decision['candidates'][number],
+  group: string,
+  indent: string,
+): string {
+  const lines = reasonLines(reasons, { group, node }).map(oneLine);
+  return `${node}: ${lines.join(`\n${indent}`) || 'no reason recorded'}`;
+}
+
+/** The last grant: why the lease was free, which node got it, and how long the group was not served. */
+export function story(grant: Decision): string {
+  const before = grant.lastServedBy ?? grant.from;
+  const from = before === undefined || before === grant.node ? '' : `${before} -> `;
+  const start = grant.lastRenewalAt ?? grant.at;
+  const after = (at: string) => `+${seconds(Date.parse(at) - Date.parse(start))} s`;
+  const lines = [
+    `Last change: ${causeText(grant)}`,
+    `  ${from}${grant.node}, epoch ${grant.epoch}, decision ${grant.seq}`,
+    ...(grant.lastRenewalAt === null ? [] : [`  last renewal  ${grant.lastRenewalAt}`]),
+    ...actionsLine('stops', grant.stops),
+    `  granted       ${grant.at}${grant.lastRenewalAt === null ? '' : `  ${after(grant.at)}`}`,
+    ...actionsLine('starts', grant.starts),
+    grant.runningAt === null
+      ? '  running       not yet'
+      : `  running       ${grant.runningAt}  ${after(grant.runningAt)}`,
+    ...outageLine(grant),
+  ];
+  const others = grant.candidates.filter((candidate) => candidate.node !== grant.node);
+  if (others.length === 0) return lines.join('\n');
+  const passedOver = others.map((candidate) => `    ${candidateLines(candidate, grant.group, '      ')}`);
+  return [...lines, '  passed over then:', ...passedOver].join('\n');
+}
+
+const seconds = (ms: number) => (ms / 1_000).toFixed(2);
+
+/** How long each resource took, in their order. */
+function actionsLine(what: 'starts' | 'stops', actions: Decision['starts']): string[] {
+  if (actions === undefined) return [];
+  const each = actions.map(({ resource, ms }) => `${resource} ${seconds(ms)} s`);
+  return [`  ${what.padEnd(12)}  ${someOf(each, ', ')}`];
+}
+
+/** Time from the last sign that it was served to the report that it runs again. For a lost owner that sign is its last renewal. */
+function outageLine({ lastServedAt, lastRenewalAt, runningAt, cause }: Decision): string[] {
+  const since = lastServedAt ?? lastRenewalAt;
+  if (since === null || runningAt === null || cause === 'first-start') return [];
+  const from = since === lastRenewalAt ? 'last renewal' : 'last served';
+  const ms = Math.max(0, Date.parse(runningAt) - Date.parse(since));
+  return [`  outage        ${seconds(ms)} s at most (${from} to running)`];
+}

@@ -1,0 +1,143 @@
+/** One line of haresources as a group. */
+import ipaddr from 'ipaddr.js';
+import { MAX_RESOURCES_PER_GROUP } from '../../schemas/limits.ts';
+import type { DraftResource, Finding } from '../draft.ts';
+import { deviceOf, protection } from '../resources/index.ts';
+import { ImportError } from '../source.ts';
+import type { Line, Word } from './files.ts';
+import type { Running } from './repeated.ts';
+import { fromWord, isService, type Surroundings } from './resources.ts';
+import { FAILBACK, type Settings } from './settings.ts';
+
+/** Of one line. A group may have fewer; one with too many is shown as a comment. */
+const MAX_WORDS_OF_LINE = 4 * MAX_RESOURCES_PER_GROUP;
+/** Scripts that, by their name, hold a disk or run a guest. */
+const HOLDS_STORAGE = /mount|drbd|disk|lvm|^vg|zfs|zpool|raid|scsi|crypt|xen|kvm|vserver|openvz|^vz|fs$/i;
+
+interface Members {
+  readonly resources: DraftResource[];
+  readonly findings: Finding[];
+  /** Names of the administrator's own scripts. */
+  readonly scripts: string[];
+  lacks?: string;
+}
+
+/** @param first the node that the line begins with. */
+export function addGroup(
+  line: Line,
+  first: string,
+  settings: Settings,
+  surroundings: Surroundings,
+  running: Running,
+): void {
+  const { sheet } = surroundings;
+  if (line.rest.length > MAX_WORDS_OF_LINE)
+    throw new ImportError(`the line has more than ${MAX_WORDS_OF_LINE} resources`, 'divide it into several', line.at);
+  const followed = new Set<string>();
+  const own = line.rest.filter(({ text, at }) => {
+    const runner = running.get(text);
+    if (runner === undefined || (runner.first ?? first) !== first) return true;
+    const where =
+      runner.first === undefined ? ' on every node, so it has to start without the addresses' : ' once for all lines';
+    sheet.say(at, text, 'differently', `the group ${runner.group} runs it${where}; this line is \`with\` that group`);
+    followed.add(runner.group);
+    return false;
+  });
+  const members = membersOf(own, surroundings);
+  if (members.resources.length === 0 && members.lacks === undefined) {
+    sheet.say(line.at, line.first.text, 'not needed', 'the line has nothing that a group would run');
+    sheet.add(members.findings);
+    return;
+  }
+  const on = [first, ...sheet.nodes.map(({ name }) => name).filter((name) => name !== first)];
+  const name = sheet.groupNames.take(nameOf(members));
+  const safe = protection(members.resources, { nodes: on.length });
+  const fence = safe.fence?.why ?? whyFenced(members, settings);
+  const isLed = [...running.values()].some((one) => one.first !== undefined && followed.has(one.group));
+  const failback = settings.movesBack && on.length > 1 && !isLed;
+  for (const { text } of own)
+    if (!running.has(text) && isService(text, surroundings)) running.set(text, { group: name, first });
+  sheet.say(line.at, line.first.text, 'over', `the group ${name}, in this order; ${first} is first in \`on\``, name);
+  sheet.add([...members.findings, ...safe.findings], name);
+  if (fence !== undefined && safe.fence === undefined)
+    sheet.say(line.at, line.first.text, 'differently', `fence: watchdog: ${fence}`, name);
+  sheet.group({
+    ...{ name, resources: safe.resources, at: line.at },
+    rules: {
+      on,
+      ...(followed.size === 0 ? {} : { with: [...followed] }),
+      ...(failback ? { failback: FAILBACK } : {}),
+      ...(settings.needs.length === 0 ? {} : { needs: [...settings.needs] }),
+      ...(fence === undefined ? {} : { fence: 'watchdog' }),
+    },
+    comments: {
+      ...(failback ? { failback: 'auto_failback' } : {}),
+      ...(settings.needs.length === 0 ? {} : { needs: 'ipfail' }),
+      ...(fence === undefined ? {} : { fence }),
+    },
+    ...(members.lacks === undefined ? {} : { leftOut: `it lacks ${members.lacks}` }),
+  });
+}
+
+function membersOf(words: readonly Word[], surroundings: Surroundings): Members {
+  const members: Members = { resources: [], findings: [], scripts: [] };
+  const { resources, findings, scripts } = members;
+  for (const word of words) {
+    const { text, at } = word;
+    const route = /^IProute::/.test(text) ? addRoute(word, resources) : undefined;
+    if (route !== undefined) {
+      findings.push(route);
+      continue;
+    }
+    const made = fromWord(word, surroundings);
+    findings.push(...made.findings);
+    if (made.is === 'impossible') members.lacks ??= made.why;
+    if (made.is !== 'carried') continue;
+    const { written, comment, script } = made;
+    const device = deviceOf(written) ?? '';
+    const isPromoted = scripts.length > 0 || resources.some((one) => one.written.drbd !== undefined);
+    if (device.startsWith('/dev/drbd') && !isPromoted && members.lacks === undefined) {
+      const what = 'nothing before it on the line makes the device Primary: put drbddisk::NAME there and import again';
+      findings.push({ at, old: device, verdict: 'not possible', what });
+      members.lacks = `the DRBD resource of ${device}`;
+    }
+    if (script !== undefined) scripts.push(script);
+    resources.push({ written, ...(comment === undefined ? {} : { comment }), old: [text.split('::')[0] ?? text], at });
+  }
+  return members;
+}
+
+/** Gives the default route to an address before it that is in the gateway's subnet, if there is one. */
+function addRoute({ text, at }: Word, resources: DraftResource[]): Finding | undefined {
+  const gateway = text.slice('IProute::'.length);
+  if (!ipaddr.IPv4.isValidFourPartDecimal(gateway)) return undefined;
+  for (const [index, resource] of resources.entries()) {
+    const { vip } = resource.written;
+    const long = typeof vip === 'string' || Array.isArray(vip) ? { address: vip } : vip;
+    if (typeof long?.address !== 'string' || 'route' in long || !ipaddr.IPv4.isValidCIDR(long.address)) continue;
+    if (!ipaddr.IPv4.parse(gateway).match(ipaddr.IPv4.parseCIDR(long.address))) continue;
+    const route = `default via ${gateway}`;
+    resources[index] = { ...resource, written: { vip: { ...long, route } } };
+    const what = `route: ${route}, with ${long.address}; the script is taken to set the default route. One of the host needs a higher metric`;
+    return { at, old: text, verdict: 'differently', what };
+  }
+  return undefined;
+}
+
+/** A line has no name. People call it after its service, or else after its disk or address. */
+function nameOf({ resources }: Members): string {
+  const service = resources.findLast(({ written }) => written.service !== undefined)?.old[0];
+  const drbd = resources.map(({ written }) => written.drbd).find((name) => typeof name === 'string');
+  const agent = resources.findLast(({ written }) => written.ocf !== undefined)?.old[0];
+  const vip = resources.find(({ written }) => written.vip !== undefined)?.written.vip;
+  const address = typeof vip === 'object' && !Array.isArray(vip) ? vip.address : vip;
+  return service ?? drbd ?? agent ?? (address === undefined ? 'group' : `ip-${String(address).split('/')[0]}`);
+}
+
+function whyFenced({ resources, scripts }: Members, { hasStonith, hasWatchdog }: Settings): string | undefined {
+  if (hasWatchdog) return 'ha.cf has a watchdog';
+  const hasMore = resources.some(({ written }) => written.vip === undefined && written.service === undefined);
+  if (hasStonith && (hasMore || scripts.length > 0)) return 'it takes the place of stonith';
+  const holder = scripts.find((script) => HOLDS_STORAGE.test(script));
+  return holder && `by its name ${holder} holds a disk or a guest, which the guard cannot take away`;
+}

@@ -1,0 +1,153 @@
+/** ha.cf: the nodes, and what holds for every group. */
+import { MAX_NEEDS } from '../../schemas/limits.ts';
+import { readNeed } from '../../schemas/resources/conditions.ts';
+import { shellLine, unitLine, unitPath } from '../commands.ts';
+import type { Verdict, WrittenRules } from '../draft.ts';
+import { plainName } from '../names.ts';
+import { isFalse, isTrue } from '../resources/index.ts';
+import type { Sheet } from '../sheet.ts';
+import { ImportError } from '../source.ts';
+import { type Line, OF_THE_DAEMON } from './files.ts';
+
+type Need = NonNullable<WrittenRules['needs']>[number];
+
+export interface Settings {
+  readonly movesBack: boolean;
+  readonly needs: readonly Need[];
+  readonly hasStonith: boolean;
+  readonly hasWatchdog: boolean;
+}
+
+export const FAILBACK = '1m';
+const MOVED_BACK = `failback: ${FAILBACK}; Heartbeat moved back at once, Holdfast when the better node has been well for so long`;
+/** Heartbeat's own clients. */
+const CLIENTS = /^(ccm|cib|crmd|lrmd|attrd|stonithd|mgmtd|pingd|hbagent|apphbd|ha_logd|quorumd|evmsd)$/;
+
+const wordOf = ({ first }: Line) => first.text.toLowerCase();
+const valuesOf = ({ rest }: Line) => rest.map(({ text }) => text);
+const programOf = (line: Line) => valuesOf(line)[1]?.split('/').at(-1) ?? '';
+const isRespawn = (line: Line) => wordOf(line) === 'respawn' || wordOf(line) === 'failfast';
+
+export const valuesIn = (lines: readonly Line[], word: string): string[] =>
+  lines.filter((line) => wordOf(line) === word).flatMap(valuesOf);
+
+/** @throws {ImportError} if Heartbeat only carried Pacemaker's messages. */
+export function refusePacemaker(lines: readonly Line[]): void {
+  const found = lines.find((line) => /^(crm|pacemaker)$/.test(wordOf(line)) && !isFalse(valuesOf(line)[0]));
+  if (found === undefined) return;
+  throw new ImportError(
+    'Pacemaker runs the resources of this cluster, and Heartbeat ignores haresources',
+    'import the CIB: cibadmin --query > cib.xml && holdfast import cib.xml',
+    found.at,
+  );
+}
+
+export function readSettings(lines: readonly Line[], sheet: Sheet): Settings {
+  const [auto, nice] = [valuesIn(lines, 'auto_failback').at(-1), valuesIn(lines, 'nice_failback').at(-1)];
+  const movesBack = auto === undefined ? !isTrue(nice) : !isFalse(auto);
+  if (auto === undefined && nice === undefined)
+    sheet.say(undefined, 'auto_failback (not in ha.cf)', 'differently', MOVED_BACK);
+  const hasIpfail = lines.some((line) => isRespawn(line) && programOf(line) === 'ipfail');
+  const needs = new Map<string, Need>();
+  const programs = new Set<string>();
+  const verdictOf = (line: Line): [Verdict, string] => {
+    const word = wordOf(line);
+    if (OF_THE_DAEMON.has(word))
+      return ['not needed', 'it sets up Heartbeat’s daemons; nodes find each other by the coordinator'];
+    if (/^(ping6?|ping_group|hbaping|deadping)$/.test(word) && !hasIpfail)
+      return ['not needed', 'without ipfail it moved nothing'];
+    if (isRespawn(line)) return respawned(line, programs, sheet);
+    if (/^(ping6?|ping_group)$/.test(word)) return pinged(line, needs, sheet);
+    if (word.endsWith('_failback'))
+      return movesBack ? ['differently', MOVED_BACK] : ['over', 'no failback: a group stays where it is'];
+    return VERDICTS.get(word) ?? ['not needed', 'it is no directive of ha.cf'];
+  };
+  for (const line of lines) {
+    // the arguments of a stonith device and of a program may hold passwords
+    const isPublic = /^(node|ping.*|\w+_failback|watchdog)$/.test(wordOf(line));
+    sheet.say(line.at, [line.first.text, ...(isPublic ? valuesOf(line) : [])].join(' '), ...verdictOf(line));
+  }
+  const has = (pattern: RegExp) => lines.some((line) => pattern.test(wordOf(line)));
+  return { movesBack, needs: [...needs.values()], hasStonith: has(/^stonith/), hasWatchdog: has(/^watchdog$/) };
+}
+
+const TIMES: [Verdict, string] = ['not needed', '`lease` sets how soon another node takes over: 4s by default'];
+const STONITH: [Verdict, string] = [
+  'differently',
+  'no node switches another off: the guard takes addresses and processes away, and groups with a disk, an agent or a script get fence: watchdog',
+];
+const NO_PACEMAKER: [Verdict, string] = ['not needed', 'Pacemaker is off'];
+const VERDICTS = new Map<string, [Verdict, string]>([
+  ['node', ['over', 'in `nodes`']],
+  ['cluster', ['over', 'the name of the cluster']],
+  ['crm', NO_PACEMAKER],
+  ['pacemaker', NO_PACEMAKER],
+  ['keepalive', TIMES],
+  ['deadtime', TIMES],
+  ['warntime', TIMES],
+  [
+    'deadping',
+    ['differently', 'three pings in a row must fail, one a second; `every` and `fall` of the need change that'],
+  ],
+  ['hbaping', ['not possible', 'write a script that asks the adapter, and name it in `needs` of each group']],
+  ['stonith', STONITH],
+  ['stonith_host', STONITH],
+  [
+    'watchdog',
+    ['differently', 'fence: watchdog for every group; the guard feeds the device once Heartbeat has let go'],
+  ],
+  ['include', ['not possible', 'the file was not read: put its lines in place of this one and import again']],
+]);
+
+/** A `ping_group` answers if any of its members does. */
+function pinged(line: Line, needs: Map<string, Need>, sheet: Sheet): [Verdict, string] {
+  const values = valuesOf(line);
+  const sets = wordOf(line) === 'ping_group' ? [values.slice(1)] : values.map((host) => [host]);
+  const made: string[] = [];
+  for (const hosts of sets) {
+    const [host, other] = hosts;
+    if (host === undefined) continue;
+    const key = hosts.join(' ');
+    if (!needs.has(key) && needs.size === MAX_NEEDS)
+      return ['not possible', `a group has at most ${MAX_NEEDS} needs; put the other hosts into one script`];
+    if (other === undefined && readNeed({ ping: host }, () => undefined) !== undefined) {
+      needs.set(key, { ping: host });
+      made.push(`ping: ${host}`);
+      continue;
+    }
+    const command = hosts.map((one) => shellLine(['ping', '-c1', '-W1', '--', one])).join(' || ');
+    const script = sheet.script(
+      `ping-${values[0] === hosts[0] || sets.length > 1 ? host : values[0]}`,
+      sheet.onEveryNode(command),
+    );
+    needs.set(key, { script, timeout: `${hosts.length + 1}s` });
+    made.push(`script: ${script}`);
+  }
+  if (made.length === 0) return ['not needed', 'it names no host'];
+  const how = 'ipfail chose the node that reached more hosts; now a node has to reach all before it starts a group';
+  return ['differently', `needs: ${made.join(', ')}; ${how}`];
+}
+
+/** Heartbeat kept a program running on every node. @param programs those that have their group. */
+function respawned(line: Line, programs: Set<string>, sheet: Sheet): [Verdict, string] {
+  const [user, ...command] = valuesOf(line);
+  const program = programOf(line);
+  if (program === 'ipfail') return ['differently', 'the hosts of `ping` and `ping_group` are `needs` of every group'];
+  if (program === 'dopd') return ['not needed', 'Holdfast’s fence-peer handler keeps an outdated DRBD copy back'];
+  if (user === undefined || program === '' || CLIENTS.test(program)) return ['not needed', 'it served Heartbeat'];
+  const what = 'a generated unit runs the program on every node, in a group of its own, which restarts it';
+  if (programs.has(command.join(' '))) return ['differently', what];
+  programs.add(command.join(' '));
+  const name = sheet.groupNames.take(program);
+  const unit = `heartbeat-${name}`;
+  // Heartbeat gave the line to a shell
+  const words =
+    command.some((word) => /[^\w@%+=:,./-]/.test(word)) || !/^[\w/]/.test(command[0] ?? '')
+      ? ['sh', '-c', command.join(' ')]
+      : command;
+  const text = `[Unit]\nDescription=${name}, which Heartbeat respawned\n\n[Service]\nUser=${/^[\w.-]+$/.test(user) ? user : plainName(user)}\nExecStart=${unitLine(words)}\n`;
+  sheet.file(unitPath(unit), sheet.onEveryNode(text));
+  const resources = [{ written: { service: unit }, comment: 'generated', old: [program], at: line.at }];
+  sheet.group({ name, comment: 'respawn', rules: { everywhere: true }, comments: {}, resources, at: line.at });
+  return ['differently', what];
+}

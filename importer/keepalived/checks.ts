@@ -1,0 +1,197 @@
+/** What `vrrp_script`, `vrrp_track_process`, `track_file` and `bfd_instance` look at, and how often. */
+
+import { shellWord } from '../../node-agent/system/index.ts';
+import { formatDuration } from '../../schemas/duration.ts';
+import { MAX_MONITORS_IN_A_ROW, MAX_OPERATION_MS, NEED_PACE } from '../../schemas/limits.ts';
+import { needSchema, readNeed } from '../../schemas/resources/conditions.ts';
+import { shellLine } from '../commands.ts';
+import type { Verdict } from '../draft.ts';
+import type { Machine } from './machines.ts';
+import { commandOf, needsShell, runnerOf, seesItsShell, type Target, targetOf, unitOfProcess } from './scripts.ts';
+import { lastOf, numberOf, type Statement, settingOf } from './syntax.ts';
+
+export interface Pace {
+  readonly every?: string;
+  readonly timeout?: string;
+  readonly fall?: number;
+  readonly rise?: number;
+}
+
+export interface Check {
+  /** The same as `command` in the document's own words, where it has them. */
+  readonly target: Target | undefined;
+  /** For /bin/sh: ends with 0 where the node is fit. */
+  readonly command: string;
+  /** What differs from the defaults of a need. */
+  readonly pace: Pace;
+  /** Who runs the command. */
+  readonly who: string;
+  /** How it differs from what keepalived did. */
+  readonly differences: readonly string[];
+}
+
+/** The blocks that define what each list of an instance names. */
+export const DEFINED_BY: Readonly<Record<string, readonly string[]>> = {
+  track_script: ['vrrp_script'],
+  track_process: ['vrrp_track_process'],
+  track_file: ['track_file', 'vrrp_track_file'],
+  track_bfd: ['bfd_instance'],
+};
+
+/** @returns undefined: the definition names nothing to look at, and keepalived drops it. */
+export function checkOf(
+  definition: Statement,
+  weight: number,
+  isReverse: boolean,
+  machine: Machine,
+): Check | undefined {
+  const { word, block = [] } = definition;
+  if (word.endsWith('track_file')) return fileCheck(block, weight, isReverse);
+  const check =
+    word === 'vrrp_script'
+      ? scriptCheck(block, machine, isReverse)
+      : word === 'bfd_instance'
+        ? bfdCheck(block)
+        : processCheck(block);
+  if (check === undefined) return undefined;
+  if (isReverse) return { ...check, target: undefined, command: `! ${check.command}` };
+  return check.target === undefined || isAccepted(check.target) ? check : { ...check, target: undefined };
+}
+
+function isAccepted(target: Target): boolean {
+  const { data } = needSchema.safeParse(target);
+  return data !== undefined && readNeed(data, () => undefined) !== undefined;
+}
+
+const within = (value: number, most: number) => Math.min(Math.max(Math.trunc(value), 1), most);
+const MAX_SECONDS = MAX_OPERATION_MS / 1_000;
+
+function paceOf(seconds: number, timeout: number, fall: number, rise: number): Pace {
+  return {
+    ...(seconds * 1_000 === NEED_PACE.everyMs ? {} : { every: formatDuration(seconds * 1_000) }),
+    ...(timeout * 1_000 === NEED_PACE.timeoutMs ? {} : { timeout: formatDuration(timeout * 1_000) }),
+    fall,
+    ...(rise === NEED_PACE.rise ? {} : { rise }),
+  };
+}
+
+function scriptCheck(block: readonly Statement[], machine: Machine, isReverse: boolean): Check | undefined {
+  const [command = '', ...ignored] = lastOf(block, 'script')?.values ?? [];
+  if (command.trim() === '') return undefined;
+  const seconds = within(numberOf(block, 'interval') ?? 1, MAX_SECONDS);
+  const inARow = (word: string) => within(numberOf(block, word) ?? 1, MAX_MONITORS_IN_A_ROW);
+  const runner = runnerOf(lastOf(block, 'user')?.values ?? [], machine);
+  // people who leave the quotes out mean the whole line
+  const whole = ignored.length === 0 || /\s/.test(command) ? command : [command, ...ignored].join(' ');
+  const target = targetOf(whole);
+  return {
+    target,
+    command: (seesItsShell(whole) && !isReverse ? 'exec ' : '') + commandOf(whole, runner),
+    pace: paceOf(seconds, within(numberOf(block, 'timeout') || seconds, MAX_SECONDS), inARow('fall'), inARow('rise')),
+    who: runner.who,
+    differences: [
+      whole !== command && 'without quotes keepalived ran only the first word, and now the whole line runs',
+      target === undefined &&
+        needsShell(whole) &&
+        'a shell runs it, whereas keepalived 2 hands operators such as | to the program as arguments',
+    ].filter((text) => text !== false),
+  };
+}
+
+/** The kernel keeps so many characters of the name of a process. */
+const PROCESS_NAME_LENGTH = 15;
+
+function processCheck(block: readonly Statement[]): Check | undefined {
+  const [name, ...parameters] = lastOf(block, 'process')?.values ?? [];
+  if (name === undefined) return undefined;
+  const literal = (text: string) => text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
+  const match = settingOf(block, 'param_match');
+  const isFull = parameters.length > 0 || match !== undefined || lastOf(block, 'full_command') !== undefined;
+  const end = match === 'partial' ? '' : match === 'initial' || parameters.length === 0 ? '( |$)' : '$';
+  const pattern = isFull
+    ? ['-f', `^${literal([name, ...parameters].join(' '))}${end}`]
+    : ['-x', literal(name.slice(0, PROCESS_NAME_LENGTH))];
+  const most = numberOf(block, 'quorum_max');
+  const least = numberOf(block, 'quorum') ?? (most === 0 ? 0 : 1);
+  const count = `"$(${shellLine(['pgrep', '-c', ...pattern])})"`;
+  const isAny = least === 1 && most === undefined;
+  const unit = isAny && !isFull ? unitOfProcess(name) : undefined;
+  const looks = (word: string) =>
+    within(Math.ceil(numberOf(block, word) ?? numberOf(block, 'delay') ?? 0) + 1, MAX_MONITORS_IN_A_ROW);
+  return {
+    target: unit === undefined ? undefined : { service: unit },
+    command: isAny
+      ? shellLine(['pgrep', ...pattern])
+      : `{ [ ${count} -ge ${least} ]${most === undefined ? '' : ` && [ ${count} -le ${most} ]`}; }`,
+    pace: paceOf(1, 1, looks('terminate_delay'), looks('fork_delay')),
+    who: 'as root',
+    differences: unit === undefined ? ['pgrep looks once a second, whereas the kernel told keepalived at once'] : [],
+  };
+}
+
+function fileCheck(block: readonly Statement[], weight: number, isReverse: boolean): Check | undefined {
+  const file = settingOf(block, 'file');
+  if (file === undefined) return undefined;
+  const initial = Math.trunc(numberOf(block, 'init_file') ?? 0);
+  const test = weight === 0 ? (isReverse ? '-ne' : '-eq') : weight < 0 !== isReverse ? '-le' : '-ge';
+  return {
+    target: undefined,
+    command: `value=$(cat ${shellWord(file)} 2>/dev/null || echo ${initial}); [ "\${value:-0}" ${test} 0 ]`,
+    pace: paceOf(1, 1, 1, 1),
+    who: 'as root',
+    differences: [
+      weight === 0
+        ? 'the file is read once a second'
+        : 'the node is unfit while the number in the file would lower its priority; one that would raise it does not draw the group, `holdfast move` does',
+    ],
+  };
+}
+
+function bfdCheck(block: readonly Statement[]): Check | undefined {
+  const neighbour = settingOf(block, 'neighbor_ip');
+  if (neighbour === undefined) return undefined;
+  return {
+    target: { ping: neighbour },
+    command: shellLine(['ping', '-c1', '-W1', neighbour]),
+    pace: {},
+    who: 'as root',
+    differences: ['the neighbour is pinged once a second; it no longer has a BFD session with this node'],
+  };
+}
+
+/** The verdict on a statement of a definition, but for its weight. Undefined: keepalived does not know the word there. */
+export function verdictInDefinition(kind: string, { word, values }: Statement): [Verdict, string] | undefined {
+  if (kind === 'bfd_instance') return ['differently', 'a ping stands in for BFD'];
+  switch (`${kind.replace(/^vrrp_/, '')} ${word}`) {
+    case 'script interval':
+    case 'script timeout':
+      return Number(values[0]) > MAX_SECONDS
+        ? ['differently', `at most ${formatDuration(MAX_OPERATION_MS)}`]
+        : ['over', `\`${word === 'interval' ? 'every' : word}\` of the need; a service tells of a change at once`];
+    case 'script fall':
+    case 'script rise':
+      return Number(values[0]) > MAX_MONITORS_IN_A_ROW
+        ? ['differently', `${word}: ${MAX_MONITORS_IN_A_ROW}, which is the most`]
+        : ['over', `\`${word}\` of the need`];
+    case 'script init_fail':
+      return ['not needed', 'a node always has to meet a need before it gets the group'];
+    case 'script user':
+      return ['over', 'a script of the policy changes to this user; the other needs run no command'];
+    case 'track_process delay':
+    case 'track_process fork_delay':
+    case 'track_process terminate_delay':
+      return ['differently', `\`fall\` and \`rise\` of the need: up to ${MAX_MONITORS_IN_A_ROW} looks, one a second`];
+    case 'track_file init_file':
+      return ['differently', 'nobody writes the file; while it is missing, this value counts'];
+    case 'script script':
+    case 'track_process process':
+    case 'track_process param_match':
+    case 'track_process full_command':
+    case 'track_process quorum':
+    case 'track_process quorum_max':
+    case 'track_file file':
+      return ['over', 'what the need looks at'];
+    default:
+      return undefined;
+  }
+}

@@ -1,0 +1,201 @@
+/** Which file is that of which node. */
+import { MAX_NODES } from '../../schemas/limits.ts';
+import { Sheet } from '../sheet.ts';
+import { type Given, ImportError, type Source } from '../source.ts';
+import { Budget, type Expanded, expand } from './expand.ts';
+import { MAX_INSTANCES, MAX_SETTINGS, MAX_VRRP_STATEMENTS } from './limits.ts';
+import { entriesOf, lastOf, numberOf, parse, type Statement, settingOf } from './syntax.ts';
+
+/** What keepalived reads on one node. */
+export interface Machine {
+  /** Its name in the document. */
+  readonly node: string;
+  readonly top: readonly Statement[];
+  /** What all `global_defs` have. */
+  readonly globals: readonly Statement[];
+}
+
+export interface Machines {
+  readonly sheet: Sheet;
+  readonly machines: readonly Machine[];
+  /** Nodes without a file. They are taken to be like the first machine. */
+  readonly unseen: readonly string[];
+}
+
+interface Reading {
+  readonly source: Source;
+  /** The old name of its node, where that is known. */
+  readonly name: string | undefined;
+  readonly expanded: Expanded;
+}
+
+export const DEFAULT_PRIORITY = 100;
+export const priorityOf = (instance: Statement) => numberOf(instance.block, 'priority') ?? DEFAULT_PRIORITY;
+export const isMaster = (instance: Statement) => settingOf(instance.block, 'state') === 'MASTER';
+export const instancesOf = (top: readonly Statement[]) =>
+  top.filter(({ word, block }) => word === 'vrrp_instance' && block !== undefined);
+const globalsOf = (top: readonly Statement[]) =>
+  top.flatMap(({ word, block = [] }) => (word === 'global_defs' ? block : []));
+
+/** Guesses from one file alone for which of its instances the machine is the best node. */
+export function leading(instances: readonly Statement[]): Set<Statement> {
+  const masters = instances.filter(isMaster);
+  const hasBackup = instances.some(({ block }) => settingOf(block, 'state') === 'BACKUP');
+  if (masters.length > 0 && (hasBackup || masters.length === instances.length)) return new Set(masters);
+  const highest = Math.max(...instances.map(priorityOf));
+  const best = instances.filter((instance) => priorityOf(instance) === highest);
+  return new Set(best.length < instances.length || masters.length > 0 || highest > DEFAULT_PRIORITY ? best : []);
+}
+
+export function readMachines(sources: readonly Source[], given: Given): Machines {
+  const budget = new Budget();
+  const readings = readAll(sources, given, budget);
+  const tops = readings.map(({ expanded }) => parse(expanded.lines, budget));
+  checkSize(tops);
+  const { own, all, isGuessed } =
+    readings.length === 1 ? nameAlone(readings[0]?.name, tops[0] ?? [], given) : nameEach(readings, tops, given);
+  const sheet = new Sheet(all);
+  const nameOf = (old: string | undefined) => sheet.nodes.find((node) => node.old === old)?.name ?? '';
+  const machines = tops.map((top, index) => ({ node: nameOf(own[index]), top, globals: globalsOf(top) }));
+  const unseen = all.filter((old) => !own.includes(old)).map(nameOf);
+  const whose = readings.map(({ source }, index) => `${source.name} is that of ${nameOf(own[index])}`).join(', ');
+  const again = 'import the file of each node: --node NAME=FILE --node NAME=FILE';
+  if (isGuessed)
+    sheet.say(
+      undefined,
+      'names of the nodes',
+      'differently',
+      `keepalived has none, so ${all.map(nameOf).join(', ')} stand in for them, and ${whose}; rename them, or ${again}`,
+    );
+  if (unseen.length > 0)
+    sheet.say(
+      undefined,
+      `no file of ${unseen.join(', ')}`,
+      'differently',
+      `${whose}; the others are taken to have the same interfaces and scripts; to be sure, ${again}`,
+    );
+  tellOfLines(readings, sheet);
+  return { sheet, machines, unseen };
+}
+
+function checkSize(tops: readonly (readonly Statement[])[]): void {
+  const refuse = (what: string, excess: Statement | undefined) => {
+    if (excess !== undefined) throw new ImportError(`there are more than ${what}`, 'import them in parts', excess.at);
+  };
+  const flat = (one: Statement): Statement[] => [one, ...(one.block ?? []).flatMap(flat)];
+  const vrrp = tops.flat().filter(({ word }) => !word.startsWith('virtual_server'));
+  refuse(`${MAX_VRRP_STATEMENTS} statements outside virtual_server`, vrrp.flatMap(flat)[MAX_VRRP_STATEMENTS]);
+  for (const { word, block = [] } of vrrp)
+    if (/^(vrrp_|track_file|bfd_)/.test(word)) refuse(`${MAX_SETTINGS} settings in one block`, block[MAX_SETTINGS]);
+  for (const top of tops) {
+    refuse(`${MAX_INSTANCES} instances`, instancesOf(top)[MAX_INSTANCES]);
+    refuse(`${MAX_SETTINGS} global settings`, globalsOf(top)[MAX_SETTINGS]);
+  }
+}
+
+function tellOfLines(readings: readonly Reading[], sheet: Sheet): void {
+  for (const { expanded } of readings) {
+    for (const { at, old, verdict, what } of expanded.findings) sheet.say(at, old, verdict, what);
+    for (const { at, text } of expanded.skipped)
+      sheet.say(at, text, 'not needed', 'the line counts only for the nodes that its condition selects');
+  }
+}
+
+function readAll(sources: readonly Source[], given: Given, budget: Budget): Reading[] {
+  const read = (source: Source, name: string | undefined, id = name?.split('.')[0] ?? ''): Reading => ({
+    ...{ source, name },
+    expanded: expand(source, id, given.find, budget),
+  });
+  const first = sources.map((source) => read(source, source.node));
+  // `keepalived.conf conf.d/*` names files that the first includes
+  const parts = new Set(first.flatMap(({ expanded }) => expanded.included.map(({ text }) => text)));
+  const mains = first.filter(({ source }) => source.node !== undefined || !parts.has(source.text));
+  const [only] = mains;
+  if (only === undefined) throw new ImportError('there is no main file', 'name the keepalived.conf of each node');
+  if (mains.length > MAX_NODES)
+    throw new ImportError(`${mains.length} files are more than ${MAX_NODES} nodes`, 'name one file for each node');
+  if (mains.every(({ expanded }) => expanded.ids.size === 0)) return mains;
+  const ids = [...new Set(mains.flatMap(({ expanded }) => [...expanded.ids]))];
+  const names = mains.length > 1 ? mains.map(({ name }, index) => name ?? given.nodes?.[index]) : given.nodes;
+  const pairs = withIds(names ?? (only.name === undefined ? [] : [only.name]), ids, mains.length === 1);
+  return pairs.slice(0, MAX_NODES + 1).map(([name, id], index) => read((mains[index] ?? only).source, name, id));
+}
+
+/**
+ * Gives each node the id that its `@` lines go by: its name, or else the ids in the order in which they occur, as `--config-id` may have set them.
+ * @param isShared one file is that of all nodes, so each id that is left over is a further node.
+ */
+function withIds(
+  names: readonly (string | undefined)[],
+  ids: readonly string[],
+  isShared: boolean,
+): [name: string | undefined, id: string][] {
+  const idOf = (name: string | undefined) => {
+    const lower = name?.toLowerCase();
+    return ids.find((id) => id.toLowerCase() === lower || id.toLowerCase() === lower?.split('.')[0]);
+  };
+  const own = names.map(idOf);
+  const free = ids.filter((id) => !own.includes(id));
+  const pairs = names.map((name, index): [string | undefined, string] => {
+    const id = own[index] ?? free.shift();
+    return [name ?? id, id ?? ''];
+  });
+  if (!isShared || names.length > 1) return pairs;
+  const all = [...pairs, ...free.map((id): [string, string] => [id, id])];
+  // `@main` and `@^main` describe two machines
+  return all.length > 1 ? all : [...all, [undefined, '']];
+}
+
+interface Naming {
+  /** Of each reading. */
+  readonly own: readonly string[];
+  readonly all: readonly string[];
+  readonly isGuessed: boolean;
+}
+
+function placeholders(count: number, taken: readonly (string | undefined)[]): string[] {
+  const names = Array.from({ length: count + taken.length }, (_, index) => `node${index + 1}`);
+  return names.filter((name) => !taken.includes(name)).slice(0, count);
+}
+
+/** The nodes are best first, so the file is that of the first or of the second. */
+function nameAlone(name: string | undefined, top: readonly Statement[], given: Given): Naming {
+  const instances = instancesOf(top);
+  const [first] = instances;
+  const place = first === undefined || leading(instances).has(first) ? 0 : 1;
+  const named = [...new Set(given.nodes)];
+  const known = named.find((one) => one.toLowerCase() === name?.toLowerCase());
+  if (named.length > 0 && (name === undefined || known !== undefined))
+    return { own: [known ?? named[place] ?? named[0] ?? ''], all: named, isGuessed: false };
+  const peers = lastOf(first?.block, 'unicast_peer');
+  const self = settingOf(first?.block, 'unicast_src_ip');
+  const listed = peers === undefined ? 0 : entriesOf(peers).filter(({ word }) => word !== self).length;
+  const count = Math.min(Math.max(listed, 1), MAX_NODES - 1);
+  if (name === undefined) {
+    const all = placeholders(count + 1, []);
+    return { own: all.slice(place, place + 1), all, isGuessed: true };
+  }
+  const others = named.length > 0 ? named : placeholders(count, [name]);
+  return { own: [name], all: others.toSpliced(place, 0, name), isGuessed: named.length === 0 };
+}
+
+function nameEach(readings: readonly Reading[], tops: readonly (readonly Statement[])[], given: Given): Naming {
+  const stated = readings.map(({ name }) => name);
+  const isStated = (name: string) => stated.some((one) => one?.toLowerCase() === name.toLowerCase());
+  const free = [...new Set(given.nodes)].filter((name) => !isStated(name));
+  const named = stated.map((name) => name ?? free.shift());
+  const twice = named.find((name, index) => name !== undefined && named.indexOf(name) !== index);
+  if (twice !== undefined)
+    throw new ImportError(`${twice} has two files`, 'name one keepalived.conf for each node; it includes the others');
+  const paths = readings.map(({ source }) => source.name.split('/'));
+  const guesses = [
+    paths.map((path) => (path.at(-1) ?? '').replace(/[._-]?keepalived[._-]?|\.conf\b/g, '')),
+    paths.map((path) => path.findLast((part) => !/keepalived|^etc$|^\.*$/.test(part)) ?? ''),
+    tops.map((top) => settingOf(globalsOf(top), 'router_id') ?? ''),
+  ];
+  const filled = (guess: readonly string[]) => named.map((name, index) => name ?? guess[index] ?? '');
+  const own =
+    guesses.map(filled).find((names) => !names.includes('') && new Set(names).size === names.length) ??
+    filled(placeholders(named.length, named));
+  return { own, all: [...own, ...free], isGuessed: named.includes(undefined) };
+}

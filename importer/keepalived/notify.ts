@@ -1,0 +1,135 @@
+/** `notify` and its relatives as `onStart` and `onStop`. */
+import { readUnitName } from '../../schemas/resources/unit-name.ts';
+import { splitWords } from '../commands.ts';
+import type { DraftResource, WrittenRules } from '../draft.ts';
+import { type Bundle, nameOf, type Part } from './bundles.ts';
+import { byNode, type Context, statementsOf } from './context.ts';
+import { priorityOf } from './machines.ts';
+import { commandOf, runnerOf } from './scripts.ts';
+import { lastOf, type Statement } from './syntax.ts';
+
+export const NOTIFY_WORDS = ['notify', 'notify_master', 'notify_backup', 'notify_fault', 'notify_stop'];
+
+type State = 'MASTER' | 'BACKUP' | 'FAULT' | 'STOP';
+
+const hasCommand = (statement: Statement | undefined): statement is Statement =>
+  splitWords(statement?.values[0] ?? '').length > 0;
+
+/** The script of this state, then `notify` with keepalived's four arguments; those of the instances before those of their sync group. */
+function commandsOf(part: Part, state: State, scriptOf: State = state): string[] {
+  return [...part.instances, ...part.syncGroups].flatMap((owner) => {
+    const isInstance = owner.word === 'vrrp_instance';
+    const more = [isInstance ? 'INSTANCE' : 'GROUP', nameOf(owner), state, `${isInstance ? priorityOf(owner) : 0}`];
+    const run = (statement: Statement | undefined, words: readonly string[]) => {
+      if (!hasCommand(statement)) return [];
+      const [command = '', ...user] = statement.values;
+      return [commandOf(command, runnerOf(user, part.machine), words)];
+    };
+    return [
+      ...run(lastOf(owner.block, `notify_${scriptOf.toLowerCase()}`), []),
+      ...run(lastOf(owner.block, 'notify'), more),
+    ];
+  });
+}
+
+const has = (part: Part, word: string) => statementsOf(part, word).some(hasCommand);
+
+export const notifies = (part: Part): boolean => NOTIFY_WORDS.some((word) => has(part, word));
+
+/** The script that undoes `notify_master`. People who have none for BACKUP use another. */
+function undoing(part: Part): State {
+  return (['BACKUP', 'FAULT', 'STOP'] as const).find((state) => has(part, `notify_${state.toLowerCase()}`)) ?? 'BACKUP';
+}
+
+function stopCommand(part: Part): string {
+  const usual = commandsOf(part, 'BACKUP', undoing(part)).join('; ');
+  if (undoing(part) !== 'BACKUP' || !has(part, 'notify_fault')) return usual;
+  const fault = commandsOf(part, 'FAULT').join('; ');
+  return fault === usual ? usual : `if [ "$HOLDFAST_REASON" = failure ]; then ${fault}; else ${usual}; fi`;
+}
+
+const SERVICE_COMMAND =
+  /^(?:(?:\/usr)?\/s?bin\/)?(?:systemctl (?<verb>\w+) (?<unit>\w[\w@.-]*)|(?:service |\/etc\/init\.d\/)(?<name>\w[\w@.-]*) (?<action>\w+))$/;
+
+/** @returns the unit that the statement starts as MASTER, or stops in another state. */
+function unitOf({ word, values: [command = ''] }: Statement): string | undefined {
+  const found = SERVICE_COMMAND.exec(command.trim())?.groups ?? {};
+  const { action, name, verb = action, unit = name } = found;
+  const fits = word !== 'notify' && (word === 'notify_master' ? /^(re)?start$/ : /^stop$/).test(verb ?? '');
+  const read = fits && unit !== undefined ? readUnitName(unit) : undefined;
+  return read?.ok ? read.unit.slice(0, -'.service'.length) : undefined;
+}
+
+/** The units that do not run on a backup. */
+export function stoppedUnits({ parts }: Bundle): string[] {
+  return [...new Set(parts.flatMap((part) => statementsOf(part, 'notify_backup')).flatMap((one) => unitOf(one) ?? []))];
+}
+
+/**
+ * Scripts that do nothing but start and stop one unit are a resource, which the guard can take away.
+ * @param taken the units of other groups; this one is added.
+ */
+export function notifiedService({ bundle, say }: Context, taken: Set<string>): DraftResource | undefined {
+  const statements = bundle.parts.flatMap((part) => statementsOf(part, ...NOTIFY_WORDS));
+  const [unit, ...others] = new Set(statements.map(unitOf));
+  const [first] = statements;
+  const isPair = bundle.parts.every((part) => has(part, 'notify_master') && has(part, 'notify_backup'));
+  if (first === undefined || unit === undefined || others.length > 0 || !isPair || taken.has(unit)) return undefined;
+  taken.add(unit);
+  const what = `service: ${unit}; Holdfast starts and stops it with the group, and restarts it when it fails`;
+  for (const statement of statements) say(statement, 'differently', what, statement.word);
+  return { written: { service: unit }, comment: 'notify_master started it', old: [unit], at: first.at };
+}
+
+/** @param hasAddress without one the script is what moves the service, as at a cloud provider. */
+export function readNotify(context: Context, hasAddress: boolean): Pick<WrittenRules, 'onStart' | 'onStop'> {
+  const { bundle, group, sheet } = context;
+  const starts = byNode(context, (part) => {
+    const commands = commandsOf(part, 'MASTER');
+    // keepalived never looked at the exit code, so many scripts end with any; that must not take an address down
+    return hasAddress && commands.length > 0 ? `${commands.join('; ')} || true` : commands.join('; ');
+  });
+  const stops = byNode(context, stopCommand);
+  const script = (state: string, commands: ReadonlyMap<string, string>) =>
+    sheet.script(`${group}-${state}`, new Map([...commands].map(([node, command]) => [node, command || 'true'])));
+  const isUsed = (commands: ReadonlyMap<string, string>) => [...commands.values()].some((command) => command !== '');
+  const onStart = isUsed(starts) || (!hasAddress && isUsed(stops)) ? script('master', starts) : undefined;
+  const onStop = isUsed(stops) ? script('backup', stops) : undefined;
+  for (const part of bundle.parts) tell(part, { onStart, onStop, hasAddress }, context);
+  return {
+    ...(onStart === undefined ? {} : { onStart }),
+    ...(onStop === undefined ? {} : { onStop: hasAddress ? { script: onStop, acceptRisk: 'may-run-twice' } : onStop }),
+  };
+}
+
+interface Made {
+  readonly onStart: string | undefined;
+  readonly onStop: string | undefined;
+  readonly hasAddress: boolean;
+}
+
+function tell(part: Part, { onStart, onStop, hasAddress }: Made, { say }: Context): void {
+  const start = hasAddress
+    ? `onStart: ${onStart}; it may take 20s, what it leaves running ends with the group, and its exit code is ignored as before`
+    : `onStart: ${onStart}; it may take 20s, and if it fails it is repeated, then on another node; the guard cannot take back what it does, so an address at a provider stays with a silent node until the next one claims it`;
+  const risk = hasAddress
+    ? '`acceptRisk: may-run-twice` accepts that; if it stops something that must never run twice, make that a resource of the group'
+    : 'so what it takes back may run twice, and `plan` warns until the group has `fence: watchdog` or `acceptRisk: may-run-twice`';
+  const stop = `onStop: ${onStop}; it runs when the group stops, not when a node starts as backup, nor on a node that loses its lease: ${risk}`;
+  const undoes = `notify_${undoing(part).toLowerCase()}`;
+  const whats: Readonly<Record<string, string>> = {
+    notify_fault: `onStop: ${onStop} runs it when the group has failed on the node; after a need that is not met it runs the script for BACKUP`,
+    notify_stop: `a node that shuts down stops the group and runs onStop: ${onStop}, which has ${undoes} in its place; add this command there if it does more`,
+    notify: `with keepalived's arguments for MASTER and BACKUP: ${start}; ${stop}`,
+    notify_master: start,
+    [undoes]: stop,
+  };
+  for (const statement of statementsOf(part, ...NOTIFY_WORDS)) {
+    const { word, values } = statement;
+    const { who } = runnerOf(values.slice(1), part.machine);
+    const quotes =
+      values.length > 1 ? '; if that word was meant as an argument, quote the command and import again' : '';
+    if (hasCommand(statement)) say(statement, 'differently', `${whats[word]}; it runs ${who}${quotes}`, word);
+    else say(statement, 'not needed', 'it names no script', word);
+  }
+}

@@ -1,0 +1,125 @@
+/** `priority`, `nopreempt` and `preempt_delay` as `on` and `failback`. */
+import { formatDuration } from '../../schemas/duration.ts';
+import type { Bundle, Part } from './bundles.ts';
+import { type Context, statementsOf } from './context.ts';
+import { instancesOf, isMaster, leading, type Machines, priorityOf } from './machines.ts';
+import { lastOf, numberOf, type Statement, settingOf } from './syntax.ts';
+
+/** keepalived takes its addresses back at once. Holdfast first wants to see the node well for a while. */
+const FAILBACK = '1m';
+/** keepalived's own limit. */
+const MAX_DELAY_SECONDS = 1_000;
+/** The priority of the owner of the addresses: it always preempts, and no weight changes it. */
+export const OWNER = 255;
+
+export const priorityIn = ({ instances: [first] }: Part) => (first === undefined ? 0 : priorityOf(first));
+
+/** Between equal priorities the higher address wins. */
+function addressOf({ instances: [first] }: Part): string {
+  return settingOf(first?.block, 'unicast_src_ip') ?? settingOf(first?.block, 'mcast_src_ip') ?? '';
+}
+
+/** @returns a function that gives the nodes of a bundle, best first. */
+export function ranking({ sheet, machines, unseen }: Machines): (bundle: Bundle) => Map<string, Part> {
+  const [only, second] = machines;
+  const instances = instancesOf(only?.top ?? []);
+  const leads = leading(instances);
+  const isLed = (instance: Statement | undefined) => instance !== undefined && leads.has(instance);
+  return ({ parts }) => {
+    const [first] = parts;
+    if (first === undefined) return new Map();
+    if (second !== undefined) {
+      const ranked = parts.toSorted(
+        (a, b) =>
+          priorityIn(b) - priorityIn(a) ||
+          Number(b.instances.some(isMaster)) - Number(a.instances.some(isMaster)) ||
+          addressOf(b).localeCompare(addressOf(a), 'en', { numeric: true }),
+      );
+      const seen = ranked.map((part) => [part.machine.node, part] as const);
+      return new Map([...seen, ...unseen.map((node) => [node, first] as const)]);
+    }
+    const nodes = sheet.nodes.map(({ name }) => name);
+    const own = first.machine.node;
+    const isCrossed = leads.size > 0 && leads.size < instances.length;
+    const others = nodes.filter((node) => node !== own);
+    const place = isLed(first.instances[0]) ? 0 : Math.max(1, nodes.indexOf(own));
+    return new Map((isCrossed ? others.toSpliced(place, 0, own) : nodes).map((node) => [node, first]));
+  };
+}
+
+/** keepalived ignores `nopreempt` of an instance that starts as MASTER. */
+function stays(instance: Statement): boolean {
+  const last = instance.block?.findLast(({ word }) => word === 'nopreempt' || word === 'preempt');
+  return last?.word === 'nopreempt' && !isMaster(instance) && priorityOf(instance) !== OWNER;
+}
+
+export const preempts = (part: Part) => !part.instances.some(stays);
+
+export interface Failback {
+  readonly failback?: string;
+  readonly why?: string;
+}
+
+/** The node that comes back decides, so the best node's file counts. */
+export function placementOf(context: Context): Failback {
+  const { bundle, on, say } = context;
+  const [best] = on.values();
+  if (best === undefined) return {};
+  const isFlat = bundle.parts.length === on.size && new Set(bundle.parts.map(priorityIn)).size === 1;
+  const seconds = Math.max(...best.instances.map(({ block }) => numberOf(block, 'preempt_delay') ?? 0));
+  const delay = seconds > 0 && seconds <= MAX_DELAY_SECONDS ? Math.max(1_000, Math.round(seconds * 1_000)) : undefined;
+  const failback = isFlat || !preempts(best) ? undefined : delay === undefined ? FAILBACK : formatDuration(delay);
+  for (const part of bundle.parts) {
+    tellOfPriorities(context, part);
+    tellOfPreemption(context, part, failback);
+  }
+  if (failback === undefined) return {};
+  if (delay !== undefined) return { failback, why: 'preempt_delay' };
+  const what = `failback: ${failback}; keepalived moved back at once, Holdfast when the better node has been well for so long`;
+  for (const instance of best.instances)
+    if (lastOf(instance.block, 'nopreempt') === undefined && lastOf(instance.block, 'preempt') === undefined)
+      context.sheet.say(
+        { ...instance.at, lastLine: instance.at.line },
+        'no nopreempt',
+        'differently',
+        what,
+        context.group,
+      );
+  for (const statement of statementsOf(best, 'preempt')) say(statement, 'differently', what);
+  return { failback, why: 'keepalived preempted' };
+}
+
+function tellOfPriorities({ bundle, on, say }: Context, part: Part): void {
+  const order = `on: [${[...on.keys()].join(', ')}]`;
+  const isTied = bundle.parts.some((other) => other !== part && priorityIn(other) === priorityIn(part));
+  for (const statement of statementsOf(part, 'priority'))
+    if (isTied)
+      say(statement, 'differently', `${order}; among equal priorities the higher address won, now this order decides`);
+    else if (bundle.parts.length === on.size) say(statement, 'over', `${order}, in the order of the priorities`);
+    else say(statement, 'over', `${order}; the priorities of nodes without a file are not known: check the order`);
+}
+
+function tellOfPreemption({ say }: Context, part: Part, failback: string | undefined): void {
+  const decided = `${failback === undefined ? 'no failback' : `failback: ${failback}`}, as the file of the best node says`;
+  for (const instance of part.instances)
+    for (const statement of instance.block ?? []) {
+      const { word } = statement;
+      if (word === 'nopreempt' && failback === undefined)
+        say(statement, 'over', 'no failback: the group stays where it is');
+      else if (word === 'nopreempt' && !stays(instance))
+        say(
+          statement,
+          'differently',
+          `keepalived ignored it beside state MASTER or priority ${OWNER} and moved back, so failback: ${failback}; take that out if the group is to stay`,
+        );
+      else if (word === 'nopreempt') say(statement, 'differently', `a group has one rule for all nodes: ${decided}`);
+      else if (word !== 'preempt' && word !== 'preempt_delay') continue;
+      else if (failback === undefined) say(statement, 'not needed', 'no node took the addresses back: no failback');
+      else if (word === 'preempt') say(statement, 'over', decided);
+      else if (failback !== formatDuration(Math.round((Number(statement.values[0]) || 0) * 1_000)))
+        say(statement, 'differently', decided);
+      else if (isMaster(instance))
+        say(statement, 'differently', `failback: ${failback}; keepalived ignored the delay beside state MASTER`);
+      else say(statement, 'over', `failback: ${failback}`);
+    }
+}

@@ -1,0 +1,178 @@
+/** Leaves groups out of a draft until `apply` accepts its document and a policy can allow it. */
+import type { ProblemError } from '../../schemas/api/api.ts';
+import type { Config } from '../../schemas/document/config.ts';
+import { parseDocument } from '../../schemas/document/document.ts';
+import { property } from '../../schemas/document/source.ts';
+import { MAX_BODY_BYTES, MAX_GROUPS, MAX_RESOURCES_PER_GROUP } from '../../schemas/limits.ts';
+import type { DraftGroup, Finding } from '../draft.ts';
+import { ImportError, type Place } from '../source.ts';
+import { documentText, groupText, type Head } from './document.ts';
+import { policyRefusal, type Scripts } from './policy.ts';
+import { flow } from './yaml.ts';
+
+export interface Accepted {
+  readonly text: string;
+  readonly config: Config;
+  /** All groups of the draft. */
+  readonly groups: readonly DraftGroup[];
+  /** Of the groups and rules that were left out here. */
+  readonly findings: readonly Finding[];
+}
+
+/** The rest of a document is for its head and for the comments that show left-out groups. */
+const MAX_BYTES_OF_GROUPS = MAX_BODY_BYTES / 2;
+const DIVIDE = 'divide the groups among several clusters';
+const RELATIONS = ['with', 'after', 'near', 'apart'];
+
+/** @throws {ImportError} if the names of the cluster or its nodes are refused. */
+export function accepted(head: Head, drafted: readonly DraftGroup[], scripts: Scripts): Accepted {
+  const bare = parseDocument(documentText(head, []).text);
+  if (!bare.ok)
+    throw new ImportError(
+      `no document can be written: ${bare.errors.map(({ path, detail }) => `${path}: ${detail}`).join('; ')}`,
+      'name the nodes with --nodes, and the cluster with --cluster',
+    );
+  const groups = new Groups(drafted);
+  groups.keepWithinLimits();
+  for (;;) {
+    const all = groups.withoutDanglingRules();
+    const { text, origins } = documentText(head, all);
+    const parsed = parseDocument(text);
+    const before = groups.findings.length;
+    if (parsed.ok) {
+      for (const group of groups.kept()) {
+        const config = parsed.config.groups[group.name];
+        const refused = config && policyRefusal(config, scripts);
+        if (refused === undefined) continue;
+        const at = group.resources[refused.resource ?? -1]?.at;
+        groups.leaveOut(group.name, `no policy can allow it: ${refused.reason}`, at);
+      }
+      if (groups.findings.length === before)
+        return { text, config: parsed.config, groups: all, findings: groups.findings };
+      continue;
+    }
+    for (const error of parsed.errors) {
+      const origin = origins.get(error.line ?? 0);
+      if (origin !== undefined) groups.leaveOut(origin.group.name, refusalText(error), origin.resource?.at);
+    }
+    if (groups.findings.length > before) continue;
+    // no single group is to blame, so the document is too large
+    const kept = groups.kept();
+    const detail = parsed.errors[0]?.detail;
+    if (kept.length === 0) throw new ImportError(`no document can be written: ${detail}`, DIVIDE);
+    for (const { name } of kept.slice(Math.floor(0.75 * kept.length)))
+      groups.leaveOut(name, detail ?? '', undefined, DIVIDE);
+  }
+}
+
+function refusalText({ path, detail }: ProblemError): string {
+  const key = /([A-Za-z]\w*)(?:\[\d+\])?$/.exec(path.slice(-100))?.[1];
+  return `\`apply\` would refuse ${key === undefined || key === 'resources' ? 'it' : `its \`${key}\``}: ${detail}`;
+}
+
+/** The group that an entry of `with`, `after`, `near` or `apart` names. */
+const named = (entry: unknown) =>
+  typeof entry === 'string' ? entry : (property(entry, 'group') ?? property(entry, 'not'));
+
+const entriesIn = ({ rules }: DraftGroup, relation: string): unknown[] => [property(rules, relation) ?? []].flat();
+
+/** The groups without which this one cannot start. */
+function needed(group: DraftGroup): unknown[] {
+  const isWaitedFor = (entry: unknown) => property(entry, 'optional') !== true && property(entry, 'only') !== 'stop';
+  return [
+    ...[...entriesIn(group, 'with'), ...entriesIn(group, 'after').filter(isWaitedFor)].map(named),
+    ...group.resources.flatMap(({ written }) => property(written, 'promote') ?? []),
+  ];
+}
+
+class Groups {
+  readonly findings: Finding[] = [];
+  readonly #groups = new Map<string, DraftGroup>();
+  /** By group, those that need it. */
+  readonly #dependents = new Map<unknown, string[]>();
+
+  constructor(drafted: readonly DraftGroup[]) {
+    for (const group of drafted) {
+      if (this.#groups.has(group.name)) throw new Error(`the draft has two groups named ${group.name}`);
+      this.#groups.set(group.name, group);
+      for (const other of needed(group)) {
+        const known = this.#dependents.get(other);
+        if (known === undefined) this.#dependents.set(other, [group.name]);
+        else known.push(group.name);
+      }
+    }
+    for (const { name, leftOut } of drafted) if (leftOut !== undefined) this.#leaveOutDependents(name);
+  }
+
+  kept(): DraftGroup[] {
+    return [...this.#groups.values()].filter(({ leftOut }) => leftOut === undefined);
+  }
+
+  /** Spares the parser a document that it would refuse as a whole. */
+  keepWithinLimits(): void {
+    let [groups, bytes] = [0, 0];
+    for (const group of this.#groups.values()) {
+      const { name, resources, leftOut } = group;
+      if (leftOut !== undefined) continue;
+      if (resources.length > MAX_RESOURCES_PER_GROUP) {
+        const reason = `it has ${resources.length} resources, and a group has at most ${MAX_RESOURCES_PER_GROUP}`;
+        this.leaveOut(name, reason, undefined, 'divide it into groups that are `with` and `after` each other');
+      } else if (groups === MAX_GROUPS)
+        this.leaveOut(name, `a cluster has at most ${MAX_GROUPS} groups`, undefined, DIVIDE);
+      else {
+        if (bytes <= MAX_BYTES_OF_GROUPS) bytes += Buffer.byteLength(groupText(group));
+        if (bytes <= MAX_BYTES_OF_GROUPS) groups += 1;
+        else
+          this.leaveOut(
+            name,
+            `an import writes at most ${MAX_BYTES_OF_GROUPS / 1024} KiB of groups`,
+            undefined,
+            DIVIDE,
+          );
+      }
+    }
+  }
+
+  /** Leaves out the group and all that need it. Does nothing if it is left out already. */
+  leaveOut(name: string, reason: string, at?: Place, next = 'correct the group and add it to the document'): void {
+    if (this.#mark(name, reason, at, next)) this.#leaveOutDependents(name);
+  }
+
+  #leaveOutDependents(first: string): void {
+    const gone = [first];
+    for (const name of gone)
+      for (const other of this.#dependents.get(name) ?? [])
+        if (this.#mark(other, `it needs ${name}, which is left out`, undefined, 'add both to the document together'))
+          gone.push(other);
+  }
+
+  #mark(name: string, reason: string, at: Place | undefined, next: string): boolean {
+    const group = this.#groups.get(name);
+    if (group === undefined || group.leftOut !== undefined) return false;
+    this.#groups.set(name, { ...group, leftOut: reason });
+    const what = `left out, because ${reason}; ${next}`;
+    this.findings.push({ at: at ?? group.at, old: `group ${name}`, verdict: 'not possible', what, group: name });
+    return true;
+  }
+
+  /** Drops the rules that name a left-out group and that a group can run without. @returns all groups. */
+  withoutDanglingRules(): DraftGroup[] {
+    const dangles = (entry: unknown) => this.#groups.get(String(named(entry)))?.leftOut !== undefined;
+    for (const { name, at } of this.kept())
+      for (const relation of RELATIONS) {
+        const group = this.#groups.get(name);
+        const entries = group === undefined ? [] : entriesIn(group, relation);
+        if (group === undefined || !entries.some(dangles)) continue;
+        for (const entry of entries.filter(dangles)) {
+          const what = `dropped, because ${named(entry)} is left out; write it again when you add that group`;
+          this.findings.push({ at, old: `${relation}: ${flow(entry)} of ${name}`, verdict: 'not possible', what });
+        }
+        const rest = entries.filter((entry) => !dangles(entry));
+        this.#groups.set(name, {
+          ...group,
+          rules: { ...group.rules, [relation]: rest.length === 0 ? undefined : rest },
+        });
+      }
+    return [...this.#groups.values()];
+  }
+}

@@ -1,0 +1,159 @@
+/** What a person does before and after `apply`. The commands are run in the directory that `--out` has written. */
+import { posix } from 'node:path';
+import { shellWord } from '../../node-agent/system/index.ts';
+import type { Config, GroupConfig } from '../../schemas/document/config.ts';
+import { namesText, someOf } from '../../schemas/phrases.ts';
+import type { Draft, DraftFile, DraftGroup } from '../draft.ts';
+
+export interface Instruction {
+  /** Left out: wherever `holdfast` reaches the coordinator. */
+  readonly nodes?: readonly string[];
+  readonly why: string;
+  readonly commands: readonly string[];
+}
+
+export interface Instructions {
+  readonly before: readonly Instruction[];
+  readonly apply: Instruction;
+  readonly after: readonly Instruction[];
+}
+
+export const DOCUMENT_NAME = 'cluster.yaml';
+export const policyName = (node: string): string => `policy/${node}.yaml`;
+/** Below the output directory, whatever the path has in it. */
+export const fileName = ({ path, node }: DraftFile): string =>
+  `files${node === undefined ? '' : `-${node}`}${posix.resolve('/', path)}`;
+
+const LONGEST_PAUSE = '--for 30d';
+
+export function instructionsOf(draft: Draft, groups: readonly DraftGroup[], config: Config): Instructions {
+  const { before, after } = ordersOf(draft, groups);
+  const { drbd, watchdog } = demands(config);
+  const join = 'Join the cluster under this name (docs/install.md), then install the policy';
+  return {
+    before: [
+      ...leftOut(groups),
+      ...watchdog,
+      ...config.nodes.map((node, index) => ({
+        nodes: [node],
+        why: index === 0 ? join : 'The same',
+        commands: [`install -m 600 ${policyName(node)} /var/lib/holdfast/policy.yaml`],
+      })),
+      ...installations(draft.files, config),
+      ...units(draft.files, config),
+      ...draft.steps.map(({ why, command }) => ({
+        nodes: config.nodes,
+        why,
+        commands: command?.split('\n') ?? [],
+      })),
+      ...drbd,
+      ...before,
+    ],
+    apply: {
+      why: 'Look at the plan, then apply',
+      commands: ['plan', 'apply'].map((word) => `holdfast ${word} ${DOCUMENT_NAME}`),
+    },
+    after: [...after, { why: 'See that each group runs where you expect it', commands: ['holdfast status'] }],
+  };
+}
+
+function leftOut(groups: readonly DraftGroup[]): Instruction[] {
+  const names = groups.filter((group) => group.leftOut !== undefined).map(({ name }) => name);
+  const why = `First mend what is left out (${someOf(names, ', ')}): nothing runs it once the old cluster manager has ended`;
+  return names.length === 0 ? [] : [{ why, commands: [] }];
+}
+
+function installations(files: readonly DraftFile[], { nodes }: Config): Instruction[] {
+  return [...Map.groupBy(files, ({ node }) => node)].map(([node, own]) => {
+    const isUnit = ({ path }: DraftFile) => path.includes('/systemd/');
+    const modeOf = (file: DraftFile) => (file.text.startsWith('#!') ? 700 : isUnit(file) ? 644 : 600);
+    const commands = own.map(
+      (file) => `install -D -b -m ${modeOf(file)} ${shellWord(fileName(file))} ${shellWord(file.path)}`,
+    );
+    return {
+      nodes: node === undefined ? nodes : [node],
+      why: 'Read the generated files, and install them',
+      commands: own.some(isUnit) ? [...commands, 'systemctl daemon-reload'] : commands,
+    };
+  });
+}
+
+/** One instruction for each set of nodes that has the same units. */
+function units(files: readonly DraftFile[], { nodes, groups }: Config): Instruction[] {
+  const generated = new Set(files.map(({ path }) => posix.basename(path)));
+  const unitsOn = (node: string) =>
+    Object.values(groups)
+      .filter(({ on, everywhere }) => everywhere !== true && on.includes(node))
+      .flatMap(({ resources }) => resources)
+      .flatMap((one) => (one.type === 'service' && !generated.has(one.unit) ? [shellWord(one.unit)] : []))
+      .join(' ');
+  const why = 'Only Holdfast may start these units. Without --now, what runs goes on';
+  return [...Map.groupBy(nodes, unitsOn)].flatMap(([names, same]) =>
+    names === '' ? [] : [{ nodes: same, why, commands: [`systemctl disable ${names}`] }],
+  );
+}
+
+/** What DRBD and `fence` demand of the nodes. */
+function demands({ nodes, groups }: Config): Record<'drbd' | 'watchdog', Instruction[]> {
+  const nodesOf = (some: readonly GroupConfig[]) => nodes.filter((node) => some.some(({ on }) => on.includes(node)));
+  const drbdOf = ({ resources }: GroupConfig) =>
+    resources.flatMap((one) => (one.type === 'drbd' ? [one.resource] : []));
+  const replicated = Object.values(groups).filter((group) => drbdOf(group).length > 0);
+  const fenced = Object.values(groups).filter(({ fence }) => fence === 'watchdog');
+  const drbd = {
+    nodes: nodesOf(replicated),
+    why: `In /etc/drbd.d give ${namesText(replicated.flatMap(drbdOf))} \`fencing resource-and-stonith\`, the handlers \`fence-peer\` and \`unfence-peer\` of /usr/lib/holdfast/holdfast-drbd in place of the old ones, and in DRBD 9 \`auto-promote no\` (docs/drbd.md). Do it once the old cluster manager has let go. \`doctor\` checks it`,
+    commands: [...replicated.flatMap(drbdOf).map((name) => `drbdadm adjust ${shellWord(name)}`), 'holdfast doctor'],
+  };
+  const watchdog = {
+    nodes: nodesOf(fenced),
+    why: `Give the node a watchdog: ${namesText(fenced.map(({ name }) => name))} start${fenced.length === 1 ? 's' : ''} only where one resets a node that cannot let go. Join with --reset=watchdog (docs/operations.md, Watchdog); sbd must not hold the device. \`doctor\` lists the devices`,
+    commands: ['holdfast doctor'],
+  };
+  return { drbd: replicated.length === 0 ? [] : [drbd], watchdog: fenced.length === 0 ? [] : [watchdog] };
+}
+
+/**
+ * Carries over what was stopped, paused, in standby or in maintenance. A group can be stopped or paused only after `apply`, which would start it; so every
+ * node is in maintenance meanwhile. All groups are paused while the nodes return, or the first node would get them all.
+ */
+function ordersOf({ nodes }: Draft, groups: readonly DraftGroup[]): Pick<Instructions, 'before' | 'after'> {
+  const kept = groups.filter(({ leftOut }) => leftOut === undefined);
+  const groupsThat = (state: DraftGroup['state']) => kept.filter((one) => one.state === state).map(({ name }) => name);
+  const nodesIn = (state?: string) => nodes.filter((one) => one.state === state).map(({ name }) => name);
+  const [stopped, paused] = [groupsThat('stopped'), groupsThat('paused')];
+  const held = stopped.length + paused.length === 0 ? [] : nodesIn(undefined);
+  const each = (names: readonly string[], words: string, options = '') =>
+    names.map((name) => `holdfast ${words} ${name} ${options}`.trimEnd());
+  const asBefore = `--reason 'as before the import' ${LONGEST_PAUSE}`;
+  const meanwhile = '--reason import --for 24h';
+  const resume =
+    paused.length === 0
+      ? ['holdfast group resume --all']
+      : each([...stopped, ...groupsThat(undefined)], 'group resume');
+  const before = [
+    { why: 'These nodes were in standby', commands: each(nodesIn('standby'), 'node standby') },
+    {
+      why: 'These nodes were in maintenance. Here that ends by itself, after 30 days at most',
+      commands: each(nodesIn('maintenance'), 'node maintenance', asBefore),
+    },
+    {
+      why: 'Keep `apply` from starting the groups that were stopped or unmanaged. What runs goes on',
+      commands: each(held, 'node maintenance', meanwhile),
+    },
+  ];
+  const after = [
+    { why: 'These groups were stopped', commands: each(stopped, 'group stop') },
+    {
+      why: 'End the maintenance. The pause keeps the first node that is ready from getting every group',
+      commands:
+        held.length === 0 ? [] : [`holdfast group pause --all ${meanwhile}`, ...each(held, 'node ready'), ...resume],
+    },
+    {
+      why: 'These groups were unmanaged. A pause ends by itself, after 30 days at most',
+      commands: each(paused, 'group pause', asBefore),
+    },
+  ];
+  const isNeeded = ({ commands }: Instruction) => commands.length > 0;
+  return { before: before.filter(isNeeded), after: after.filter(isNeeded) };
+}

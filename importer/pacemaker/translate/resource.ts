@@ -1,0 +1,170 @@
+/** What one part becomes: which type of resource, or why none. */
+
+import { ofOneNode } from '../../../schemas/resources/ocf-remainders.ts';
+import type { Finding } from '../../draft.ts';
+import {
+  type AgentCall,
+  fromAgent,
+  fromUnit,
+  impossible,
+  isDrbdAgent,
+  isTrue,
+  type Translation,
+} from '../../resources/index.ts';
+import type { Clone, Pair } from '../model.ts';
+import { cloneNumber, META_AMONG_PARAMS, ownersOf, type Part, promotesSeveral } from './parts.ts';
+import { hasDate } from './rule.ts';
+import { isSensor } from './sensors.ts';
+import { valueIn } from './values.ts';
+
+/** By type, agents that have no job without Pacemaker. */
+const POINTLESS: ReadonlyMap<string, string> = new Map([
+  ['SysInfo', 'it only writes node attributes for Pacemaker'],
+  ['NodeUtilization', 'it only writes node attributes for Pacemaker'],
+  ['machine-info', 'it only writes node attributes for Pacemaker'],
+  [
+    'azure-events',
+    'it only puts nodes of Pacemaker into standby; call `holdfast node standby` before planned maintenance',
+  ],
+  ...['HealthCPU', 'HealthIOWait', 'HealthSMART', 'SystemHealth'].map(
+    (type) => [type, 'it only writes a node attribute; see node-health-strategy'] as const,
+  ),
+]);
+
+/** Promotable agents that docs/replicated.md describes. */
+const KNOWN_PROMOTABLE = new Set(['pgsql', 'pgsqlms', 'redis', 'galera']);
+
+export interface Surroundings {
+  /** How many nodes the cluster has. */
+  readonly nodes: number;
+  /** A constraint names it. */
+  readonly isNamed: (id: string) => boolean;
+}
+
+export function translationOf(part: Part, surroundings: Surroundings): Translation {
+  const { primitive, around } = part;
+  const { id, standard, provider = 'heartbeat', type, at } = primitive;
+  const statement = { old: `${standard === 'stonith' ? 'stonith device' : 'primitive'} ${id}`, at };
+  const dropped = (what: string): Translation => ({
+    is: 'dropped',
+    findings: [{ ...statement, verdict: 'not needed', what }],
+  });
+  if (standard === 'stonith') return dropped('a lease ends by itself, and the guard or a watchdog enforces that');
+  if (around?.kind === 'bundle')
+    return impossible(statement, 'it runs in a bundle: start the container by a systemd unit, and write `service`');
+  if (isSensor(primitive)) return { is: 'dropped', findings: [] };
+  const pointless = standard === 'ocf' ? POINTLESS.get(type.replace(/^azure-events-az$/, 'azure-events')) : undefined;
+  if (pointless !== undefined) return dropped(pointless);
+  if (type === 'Dummy' && part.group?.members.some((one) => one.type !== 'Dummy') === true && !surroundings.isNamed(id))
+    return dropped('it does nothing, and no constraint names it');
+  const obstacle = around === undefined ? undefined : obstacleOfClone(part, around, surroundings);
+  if (obstacle !== undefined) return impossible(statement, obstacle);
+  if (standard === 'systemd' || standard === 'service') return fromUnit(type, 'unit', statement);
+  if (standard === 'lsb' || standard === 'upstart') return fromUnit(type, 'script', statement);
+  if (type === 'rabbitmq-cluster') return asRabbitUnit(statement);
+  if (type === 'drbddisk') {
+    const params = primitive.params.slice(0, 1).map((pair) => ({ ...pair, name: 'drbd_resource' }));
+    return fromAgent({ ...statement, provider: 'linbit', type: 'drbd', params });
+  }
+  if (standard === 'unknown')
+    return impossible(
+      statement,
+      'the import has not read its declaration: correct that, or import the whole configuration',
+    );
+  if (standard !== 'ocf')
+    return impossible(
+      statement,
+      `Holdfast runs no resources of the class ${standard}: write a systemd unit for it, or a \`check\``,
+    );
+
+  const { params, findings } = parametersOf(part);
+  // Pacemaker's own copy goes with its package
+  const call = { ...statement, provider: type === 'Dummy' ? 'heartbeat' : provider, type, params };
+  const translation =
+    findings.length > 0 ? { is: 'impossible' as const, why: statement.old, findings } : fromAgent(call);
+  return translation.is === 'carried' && around?.kind === 'clone'
+    ? asCloned(translation, part, around, call)
+    : translation;
+}
+
+/** The agent finds the other nodes in Pacemaker's CIB. RabbitMQ can do that by itself. */
+function asRabbitUnit(statement: Pick<AgentCall, 'old' | 'at'>): Translation {
+  const what =
+    'service: rabbitmq-server, because the agent needs the CIB. List the nodes as cluster_formation.classic_config.nodes in rabbitmq.conf, set its policy with rabbitmqctl, and stop it in Pacemaker before you change over';
+  return {
+    is: 'carried',
+    written: { service: 'rabbitmq-server' },
+    findings: [{ ...statement, verdict: 'differently', what }],
+  };
+}
+
+/** Its own parameters and those that it inherits. One that depends on a rule is a finding. */
+function parametersOf(part: Part): { params: Pair[]; findings: Finding[] } {
+  const params = new Map<string, Pair>();
+  const findings: Finding[] = [];
+  for (const pair of ownersOf(part).flatMap((owner) => owner.params)) {
+    if (params.has(pair.name) || META_AMONG_PARAMS.test(pair.name)) continue;
+    if (pair.rule === undefined) params.set(pair.name, pair);
+    else {
+      const what = hasDate(pair.rule)
+        ? 'parameters do not change with the time: choose one value'
+        : 'parameters are the same on every node: choose one value; only `interface` of a `vip` can be given for each node';
+      findings.push({ at: pair.at, old: pair.name, verdict: 'not possible', what });
+    }
+  }
+  return { params: [...params.values()], findings };
+}
+
+function obstacleOfClone({ primitive }: Part, clone: Clone, { nodes }: Surroundings): string | undefined {
+  if (isDrbdAgent(primitive)) {
+    if (promotesSeveral(clone))
+      return 'Holdfast makes one node Primary, never two: keep Pacemaker for it, or use one Primary';
+    if (cloneNumber(clone, 'clone-max') === 1)
+      return 'this DRBD resource is stacked or floats with an address, which Holdfast does not run: one resource of DRBD 9 can span all nodes';
+    return undefined;
+  }
+  if (isTrue(valueIn(clone.meta, 'globally-unique')) && (cloneNumber(clone, 'clone-node-max') ?? 1) > 1)
+    return 'a group runs at most once on a node: write a group for each instance';
+  if (!clone.promotable) return undefined;
+  if (primitive.standard !== 'ocf') return 'only an OCF agent can be promoted';
+  if (primitive.type === 'mysql' || primitive.type === 'mariadb')
+    return 'this agent passes values between nodes that Holdfast refuses (docs/replicated.md): use Galera, or one server on DRBD';
+  if (primitive.type.startsWith('SAPHana'))
+    return 'HANA’s replication hook writes into Pacemaker’s CIB, and the agent decides by that: keep Pacemaker for it';
+  const instances = Math.min(cloneNumber(clone, 'clone-max') ?? nodes, nodes);
+  if (promotesSeveral(clone) && (cloneNumber(clone, 'promoted-max') ?? 1) < instances)
+    return 'Holdfast promotes one instance or all of them: choose one of the two';
+  return undefined;
+}
+
+function asCloned(
+  translation: Extract<Translation, { is: 'carried' }>,
+  part: Part,
+  clone: Clone,
+  call: AgentCall,
+): Translation {
+  const { written } = translation;
+  if (written.drbd !== undefined) return translation;
+  if (part.runs === 'everywhere') {
+    const params = Object.fromEntries(call.params.map(({ name, value }) => [name, value]));
+    const what = ofOneNode(`${call.provider}:${call.type}`, params);
+    if (what !== undefined)
+      return impossible(
+        call,
+        `${what} belongs to one node at a time, and the clone has it on several: run it once, or set it up outside of the cluster`,
+      );
+  }
+  if (!clone.promotable) return translation;
+  if (written.ocf === undefined) return impossible(call, `${call.type} cannot be promoted`);
+  if (part.runs === 'role') return { is: 'carried', written: { promote: clone.id }, findings: [] };
+  const promotable = promotesSeveral(clone) ? ('all' as const) : true;
+  const tried = KNOWN_PROMOTABLE.has(call.type)
+    ? ''
+    : '; try a failover first: Holdfast answers only some calls of Pacemaker’s tools';
+  const what = `ocf: ${written.ocf.agent} with promotable: ${promotable} (docs/replicated.md)${tried}`;
+  return {
+    is: 'carried',
+    written: { ocf: { ...written.ocf, promotable } },
+    findings: [{ at: call.at, old: call.old, verdict: 'differently', what }],
+  };
+}

@@ -1,0 +1,59 @@
+/** `IPaddr2`, `IPaddr` and `IPv6addr` as a `vip`. */
+import { readVirtualAddress } from '../../schemas/resources/address.ts';
+import type { Finding } from '../draft.ts';
+import { type AgentCall, asAgent, impossible, isTrue, parameterOf, type Translation } from './translation.ts';
+
+const CARRIED = new Set(['ip', 'ipv6addr', 'cidr_netmask', 'netmask', 'nic']);
+
+/** Why a `vip` does without a parameter. */
+const NOT_NEEDED: readonly (readonly [RegExp, string])[] = [
+  [/^iflabel$/, 'an address has no label'],
+  [/^broadcast$/, 'the address is added alone, and the subnet keeps its broadcast address'],
+  [/^(?:arp_|ARP_|send_arp_opts$|run_arping$)/, 'Holdfast asks for conflicts and announces the address by itself'],
+  [/^(?:lvs_support|lvs_ipv6_addrlabel(?:_value)?)$/, 'Holdfast touches no other address, also none on lo'],
+  [
+    /^(?:flush_routes|noprefixroute|nodad|preferred_lft|monitor_retries)$/,
+    'Holdfast sets the address up in its own way',
+  ],
+  [/^(?:clusterip_hash|mac|unique_clone_address)$/, 'it counts only for an address with several owners'],
+];
+
+/** A `vip` cannot do what these do. */
+const OF_THE_AGENT = new Set(['network_namespace', 'table', 'metric', 'local_start_script', 'local_stop_script']);
+
+export function fromAddressAgent(call: AgentCall): Translation {
+  const written = parameterOf(call, 'ip') ?? parameterOf(call, 'ipv6addr');
+  if (written === undefined) return impossible(call, 'it names no address: write a `vip` for it');
+  const [ip = '', ownMask] = written.split('/');
+  const mask = parameterOf(call, 'cidr_netmask') ?? parameterOf(call, 'netmask') ?? ownMask;
+  const read = readVirtualAddress(`${ip}/${mask ?? (ip.includes(':') ? 128 : 32)}`);
+  if (!read.ok) return impossible(call, `${read.detail}; write a \`vip\` for it`);
+  const special = call.params.find(({ name, value }) => OF_THE_AGENT.has(name) && value !== '');
+  if (special !== undefined) return asAgent(call, 'differently', `a \`vip\` has nothing for ${special.name}`);
+
+  const address = `${read.address.ip}/${read.address.prefix}`;
+  // eth0:1 is a label on eth0
+  const device = parameterOf(call, 'nic')?.split(':')[0];
+  const what = `vip: ${address}${device === undefined ? '' : ` on ${device}`}`;
+  const findings: Finding[] = [{ at: call.at, old: call.old, verdict: 'over', what }];
+  for (const { name, value, at } of call.params) {
+    if (CARRIED.has(name)) continue;
+    const why = NOT_NEEDED.find(([names]) => names.test(name))?.[1] ?? `${call.type} does not read it`;
+    findings.push(
+      name === 'lvs_support' && isTrue(value)
+        ? {
+            at,
+            old: name,
+            verdict: 'differently',
+            what: `${why}: a real server of LVS needs its copy on lo from elsewhere`,
+          }
+        : { at, old: name, verdict: 'not needed', what: why },
+    );
+  }
+  return {
+    is: 'carried',
+    written: { vip: device === undefined ? address : { address, interface: device } },
+    ...(mask === undefined ? { comment: 'no netmask was given: the interface knows its subnet' } : {}),
+    findings,
+  };
+}

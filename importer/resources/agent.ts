@@ -1,0 +1,53 @@
+/** An OCF agent as the type of resource that does its job best. */
+import { drbdSchema } from '../../schemas/resources/drbd.ts';
+import type { Finding } from '../draft.ts';
+import { fromAddressAgent } from './address.ts';
+import { fromFilesystemAgent } from './filesystem.ts';
+import { type AgentCall, asAgent, impossible, parameterOf, type Translation } from './translation.ts';
+
+const LOCKS = 'it serves a lock manager, which needs Corosync and fencing: keep Pacemaker for what depends on it';
+
+/** By type, what to do about agents that cannot run without Pacemaker. */
+const OF_PACEMAKER: ReadonlyMap<string, string> = new Map([
+  ...['controld', 'o2cb', 'clvm', 'clvmd', 'cmirrord', 'lvmlockd'].map((type) => [type, LOCKS] as const),
+  ['CTDB', 'CTDB is a cluster manager of its own: let systemd start it on every node'],
+  ['remote', 'Holdfast has no remote nodes: install the agent on that machine, and name it in `nodes`'],
+  ['booth-site', 'Holdfast has no tickets: one cluster with `lease: wan` can span the sites'],
+  ['attribute', 'Holdfast has no rules on node attributes: write `with` or `apart` for what the attribute told'],
+  ['drbd-attr', 'Holdfast follows DRBD by itself: put `drbd:` first into the group that uses it'],
+]);
+
+export const isDrbdAgent = ({ provider, type }: { provider?: string; type: string }) =>
+  type === 'drbd' && (provider === 'linbit' || provider === 'heartbeat');
+
+export function fromAgent(call: AgentCall): Translation {
+  const { provider, type, at, old } = call;
+  if (isDrbdAgent(call)) return fromDrbdAgent(call);
+  const advice = OF_PACEMAKER.get(type);
+  if (advice !== undefined) return impossible(call, advice);
+  if (type === 'MailTo' || type === 'ClusterMon') {
+    const to =
+      parameterOf(call, 'email') ?? /(?:--mail-to|-T)[ =](\S+)/.exec(parameterOf(call, 'extra_options') ?? '')?.[1];
+    const what = `a webhook tells of every failover${to === undefined ? '' : `; mail went to ${to}`}: \`holdfast webhook add\``;
+    return { is: 'dropped', findings: [{ at, old, verdict: 'differently', what }] };
+  }
+  if (provider !== 'heartbeat') return asAgent(call);
+  if (type === 'IPaddr' || type === 'IPaddr2' || type === 'IPv6addr') return fromAddressAgent(call);
+  if (type === 'Filesystem') return fromFilesystemAgent(call);
+  if (type === 'LVM-activate' && /^(?:lvmlockd|clvmd)$/.test(parameterOf(call, 'vg_access_mode') ?? ''))
+    return impossible(call, 'its volume group needs a lock manager: change it to vg_access_mode=system_id');
+  return asAgent(call);
+}
+
+function fromDrbdAgent(call: AgentCall): Translation {
+  const name = drbdSchema.safeParse(parameterOf(call, 'drbd_resource'));
+  if (!name.success) return impossible(call, 'it names no DRBD resource: write `drbd: NAME` for it');
+  const what = `drbd: ${name.data}; in /etc/drbd.d set fencing, handlers and auto-promote as \`holdfast doctor\` asks, and remove crm-fence-peer`;
+  const findings: Finding[] = [{ at: call.at, old: call.old, verdict: 'differently', what }];
+  for (const { name: old, value, at } of call.params)
+    if (old === 'drbdconf' && value !== '/etc/drbd.conf')
+      findings.push({ at, old, verdict: 'differently', what: `Holdfast reads /etc/drbd.conf: include ${value} there` });
+    else if (old !== 'drbd_resource')
+      findings.push({ at, old, verdict: 'not needed', what: 'Holdfast runs DRBD without the agent' });
+  return { is: 'carried', written: { drbd: name.data }, findings };
+}

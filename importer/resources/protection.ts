@@ -1,0 +1,87 @@
+/** What ends a group on a node that falls silent. The old cluster may have fenced that node; an import must not leave less. */
+import { readMountLine } from '../../schemas/resources/mount-fields.ts';
+import { remainderOf } from '../../schemas/resources/ocf-remainders.ts';
+import type { DraftResource, Finding, WrittenResource } from '../draft.ts';
+
+/** Agents, of whatever provider, that hold a disk or run a guest, and that `remainderOf` does not know. */
+const HOLDS_STORAGE =
+  /lvm|zfs|zpool|raid|iscsi|scst|scsi|sfex|_?persist$|multipath|nvme|aoe|rbd|asm$|crypt|filesystem|mount|volume|disk|kvm|qemu|xen|virtualdomain|lxc|lxd|nspawn|lustre|vdo|pd-move/i;
+/** Units that hand a disk to the kernel or to a hypervisor. */
+const UNIT_HOLDS_STORAGE = /^(?:target|rtslib-fb-targetctl|scst|nvmet|libvirt-guests|xendomains|zfs-.*)$/;
+
+export interface Protection {
+  /** The same, with `disk: shared` where several nodes reach the device. */
+  readonly resources: readonly DraftResource[];
+  /** Left out: the guard is enough. */
+  readonly fence?: { readonly value: 'watchdog'; readonly why: string };
+  readonly findings: readonly Finding[];
+}
+
+export interface Surroundings {
+  /** How many nodes may run the group. */
+  readonly nodes: number;
+  /** It runs with another group that has a DRBD resource. */
+  readonly withDrbd?: boolean;
+}
+
+/** The device that a resource mounts, by `mount` or by the agent. */
+export function deviceOf({ mount, ocf }: WrittenResource): string | undefined {
+  if (typeof mount === 'string') return mount.split(' ')[0];
+  return mount?.device ?? (ocf?.agent === 'heartbeat:Filesystem' ? ocf.params?.device?.toString() : undefined);
+}
+
+export function protection(resources: readonly DraftResource[], { nodes, withDrbd = false }: Surroundings): Protection {
+  if (nodes < 2) return { resources, findings: [] };
+  const hasDrbd = withDrbd || resources.some(({ written }) => written.drbd !== undefined);
+  const hasVolumesOnDrbd = hasDrbd && resources.some(({ written }) => /:LVM/.test(written.ocf?.agent ?? ''));
+  const findings: Finding[] = [];
+  let why: string | undefined;
+  const protectedResources = resources.map((resource) => {
+    const { written, at } = resource;
+    const old = resource.old[0] ?? 'resource';
+    const left = leftBehind(written);
+    if (left !== undefined) {
+      why ??= `the guard cannot take ${old} away`;
+      const what = `fence: watchdog, because the guard cannot take it away (${left}): a node that falls silent resets itself`;
+      findings.push({ at, old, verdict: 'differently', what });
+    }
+    const fields = typeof written.mount === 'string' ? readMountLine(written.mount) : written.mount;
+    if (fields === undefined || 'detail' in fields || fields.device.startsWith('/dev/drbd')) return resource;
+    if (hasVolumesOnDrbd && isLogicalVolume(fields.device)) {
+      const what = `${fields.device} counts as a volume on the group’s DRBD resource; if several nodes reach its disk, write \`disk: shared\``;
+      findings.push({ at, old, verdict: 'over', what });
+      return resource;
+    }
+    why ??= `several nodes reach ${fields.device}`;
+    const what = `disk: shared and fence: watchdog: a node that cannot let go of ${fields.device} resets itself. Leave both out only if each node has a disk of its own there`;
+    findings.push({ at, old, verdict: 'differently', what });
+    return { ...resource, written: { ...written, mount: { ...fields, disk: 'shared' as const } } };
+  });
+  return {
+    resources: protectedResources,
+    findings,
+    ...(why === undefined ? {} : { fence: { value: 'watchdog', why } }),
+  };
+}
+
+/** /dev/GROUP/VOLUME or /dev/mapper/GROUP-VOLUME. Other names below /dev/mapper are multipath devices. */
+function isLogicalVolume(device: string): boolean {
+  const [, , folder = '', name, more] = device.split('/');
+  if (name === undefined || more !== undefined || ['disk', 'md', 'rbd', 'zvol'].includes(folder)) return false;
+  return folder !== 'mapper' || (name.includes('-') && !/-part\d+$/.test(name));
+}
+
+/** @returns what stays of the resource when the guard has killed its processes. */
+function leftBehind({ ocf, service }: WrittenResource): string | undefined {
+  if (typeof service === 'string' && UNIT_HOLDS_STORAGE.test(service)) return 'no process of its own holds the disk';
+  if (ocf === undefined) return undefined;
+  const params = Object.fromEntries(Object.entries(ocf.params ?? {}).map(([name, value]) => [name, String(value)]));
+  const remainder = remainderOf(ocf.agent, params);
+  if (remainder === 'nothing') return undefined;
+  if (remainder !== 'unknown') return remainder.why;
+  if (HOLDS_STORAGE.test(ocf.agent.split(':')[1] ?? '')) return 'by its name it holds a disk or a guest';
+  const disk = Object.values(params).find((value) =>
+    /^\/dev\/(?:[shv]d|xvd|nvme|md|dm-|mapper\/|disk\/|mpath)/.test(value),
+  );
+  return disk === undefined ? undefined : `it is given the disk ${disk}`;
+}

@@ -1,0 +1,110 @@
+/** Collects the parts of a draft while a translator works. */
+import { MAX_GROUPS, MAX_NODES } from '../schemas/limits.ts';
+import type { Draft, DraftFile, DraftGroup, DraftNode, DraftScript, Finding, Step, Verdict } from './draft.ts';
+import { Names } from './names.ts';
+import { ImportError, type Place } from './source.ts';
+
+/** A text for each node, by the node's name. */
+export type ByNode = ReadonlyMap<string, string>;
+
+/** The longest `old` of a finding. */
+const MAX_OLD_LENGTH = 120;
+
+export class Sheet {
+  readonly nodes: readonly DraftNode[];
+  readonly groupNames = new Names();
+  readonly #groups: DraftGroup[] = [];
+  readonly #scripts: DraftScript[] = [];
+  readonly #scriptNames = new Names();
+  /** Names of scripts by what they run, so that groups share them. */
+  readonly #scriptsByContent = new Map<string, string>();
+  readonly #files: DraftFile[] = [];
+  readonly #steps = new Map<string, Step>();
+  readonly #findings: Finding[] = [];
+
+  /** @param nodes their old names. @throws {ImportError} when there are too many. */
+  constructor(nodes: readonly string[]) {
+    if (nodes.length > MAX_NODES)
+      throw new ImportError(
+        `there are ${nodes.length} nodes, and a cluster has at most ${MAX_NODES}`,
+        'import the files of one cluster at a time',
+      );
+    const names = new Names();
+    this.nodes = nodes.map((old) => ({ name: names.take(old), old }));
+  }
+
+  say(at: Place | undefined, old: string, verdict: Verdict, what: string, group?: string): void {
+    const short = old.length > MAX_OLD_LENGTH ? `${old.slice(0, MAX_OLD_LENGTH - 1)}…` : old;
+    this.#findings.push({
+      ...(at === undefined ? {} : { at }),
+      ...{ old: short, verdict, what },
+      ...(group === undefined ? {} : { group }),
+    });
+  }
+
+  add(findings: readonly Finding[], group?: string): void {
+    for (const { at, old, verdict, what } of findings) this.say(at, old, verdict, what, group);
+  }
+
+  /** @throws {ImportError} when there are too many. */
+  group(group: DraftGroup): void {
+    if (this.#groups.length === MAX_GROUPS)
+      throw new ImportError(
+        `this would be group ${MAX_GROUPS + 1}, and a cluster has at most ${MAX_GROUPS}`,
+        'put what moves together into one group, or split the configuration into several clusters',
+        group.at,
+      );
+    this.#groups.push(group);
+  }
+
+  step(why: string, command?: string): void {
+    this.#steps.set(`${why}\n${command}`, command === undefined ? { why } : { why, command });
+  }
+
+  /** Adds a script to the policy of the nodes. @returns the name by which the document calls it. */
+  script(wanted: string, commands: ByNode): string {
+    const content = JSON.stringify([wanted, ...[...commands].sort()]);
+    const known = this.#scriptsByContent.get(content);
+    if (known !== undefined) return known;
+    const name = this.#scriptNames.take(wanted);
+    this.#scriptsByContent.set(content, name);
+    for (const { text, ...node } of this.#spread(commands)) this.#scripts.push({ name, command: text, ...node });
+    return name;
+  }
+
+  file(path: string, texts: ByNode): void {
+    for (const one of this.#spread(texts)) this.#files.push({ path, ...one });
+  }
+
+  onEveryNode(text: string): ByNode {
+    return new Map(this.nodes.map(({ name }) => [name, text]));
+  }
+
+  /** One entry for all nodes if they agree, else one for each. */
+  #spread(texts: ByNode): { text: string; node?: string }[] {
+    const [text, other] = new Set(texts.values());
+    if (text !== undefined && other === undefined && texts.size === this.nodes.length) return [{ text }];
+    return [...texts].map(([node, text]) => ({ text, node }));
+  }
+
+  draft(cluster: string | undefined): Draft {
+    return {
+      ...(cluster === undefined ? {} : { cluster }),
+      nodes: this.nodes,
+      groups: this.#groups,
+      scripts: this.#scripts,
+      files: this.#files,
+      steps: [...this.#steps.values()],
+      findings: withoutRepeats(this.#findings),
+    };
+  }
+}
+
+/** A file that several nodes share is read once for each of them. */
+function withoutRepeats(findings: readonly Finding[]): Finding[] {
+  const seen = new Set<string>();
+  return findings.filter(({ at, old, what, group }) => {
+    const key = `${at?.line} ${at?.lastLine}\n${at?.file}\n${old}\n${what}\n${group}`;
+    return !seen.has(key) && seen.add(key);
+  });
+}

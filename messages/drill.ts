@@ -1,0 +1,42 @@
+/** What a drill has found, in words. */
+import type { Drilled, DrilledGroup } from '../schemas/api/drill.ts';
+import { lasting } from '../schemas/duration.ts';
+import { because, namesText, someOf } from '../schemas/phrases.ts';
+
+/** Groups that an outage of the coordinator would have stopped, although nobody wants that. */
+export function wouldStop({ groups }: Pick<Drilled, 'groups'>): string[] {
+  return Object.keys(groups).filter((name) => groups[name]?.verdict === 'stops' && groups[name].wanted !== true);
+}
+
+/** Groups of which nobody could tell. */
+export function untold({ groups }: Pick<Drilled, 'groups'>): string[] {
+  return Object.keys(groups).filter((name) => groups[name]?.verdict === 'unknown');
+}
+
+/** `would have stopped after 12.4s: bob did not promise to keep out` */
+export function fateText({ verdict, afterMs, wanted, reason, needs }: DrilledGroup): string {
+  switch (verdict) {
+    case 'goes-on':
+      return `goes on${because(reason)}${needs === undefined ? '' : `; not without ${namesText(needs)}, whose agents are too old to abstain`}`;
+    case 'stops': {
+      const after = afterMs === undefined ? '' : ` after ${lasting(afterMs)}`;
+      return `${wanted === true ? 'stops' : 'would have stopped'}${after}${because(reason)}`;
+    }
+    case 'unknown':
+      return `cannot be told${because(reason)}`;
+    case 'idle':
+      return `did not run${because(reason)}`;
+    default:
+      return verdict satisfies never;
+  }
+}
+
+/** The whole in one sentence, the worst first. */
+export function drilledText(drilled: Pick<Drilled, 'groups'>): string {
+  const { groups } = drilled;
+  const told = [...wouldStop(drilled), ...untold(drilled)].flatMap((name) => {
+    const group = groups[name];
+    return group === undefined ? [] : [`${name} ${fateText(group)}`];
+  });
+  return told.length === 0 ? 'every group that is to go on would have gone on' : someOf(told, '; ');
+}

@@ -1,0 +1,44 @@
+/** What an incident, and a lease that changed hands, are told by. */
+import type { Decision } from '../schemas/api/decisions.ts';
+import type { Incident, IncidentStory } from '../schemas/api/incident.ts';
+
+/** Who served it and who does, `alice -> bob`. */
+export function ownersText({ from, to }: Incident): string {
+  if (to === null || to === from) return from ?? '-';
+  return from === null ? to : `${from} -> ${to}`;
+}
+
+export function endText({ outageMs }: Incident): string {
+  return outageMs === null ? 'not over yet' : `over; outage ${(outageMs / 1_000).toFixed(2)} s at most`;
+}
+
+/** When something that the incident hit was last served; by older coordinators: the last renewal. */
+export function begunAt({ incident, lastRenewalAt, outages = [] }: IncidentStory): string {
+  const served = [incident, ...outages].flatMap(({ lastServedAt }) => lastServedAt ?? []);
+  return served.toSorted()[0] ?? lastRenewalAt ?? incident.openedAt;
+}
+
+/** Since the beginning, in seconds: what is earlier by the coordinator's clock has a minus. */
+export function sinceText(at: string, begun: string): string {
+  const seconds = (Date.parse(at) - Date.parse(begun)) / 1_000;
+  return `${seconds < 0 ? '-' : '+'}${Math.abs(seconds).toFixed(2)} s`;
+}
+
+/** Why the lease was free. */
+export function causeText(grant: Decision): string {
+  const from = grant.from ?? 'the previous owner';
+  switch (grant.cause) {
+    case undefined:
+      return 'granted';
+    case 'first-start':
+      return 'first start';
+    case 'released':
+      return `released by ${from}`;
+    case 'lease-expired':
+      return `the lease of ${from} expired: it stopped renewing`;
+    case 'declared-dead':
+      return `${from} was declared dead by an operator`;
+    default:
+      return grant.cause satisfies never;
+  }
+}

@@ -1,0 +1,24 @@
+/** What the loss of a node costs around an outage of the coordinator. `status`, `simulate`, the drill and the page all use these sentences. */
+import type { OutageWindows } from '../schemas/api/status.ts';
+import { formatDuration } from '../schemas/duration.ts';
+import { namesText } from '../schemas/phrases.ts';
+
+/** @param owner of the one group that is meant. Left out: any group. */
+export function outageWindowsText(windows: OutageWindows, owner?: string): string[] {
+  const { voterTimeoutMs, abstainAfterMs, failoverWithinMs, early, unable } = windows;
+  const [group, who, name] = owner === undefined ? ['its groups', 'an owner', 'NODE'] : ['the group', owner, owner];
+  const during = abstainAfterMs === null ? 'during it' : `in its first ${formatDuration(abstainAfterMs)}`;
+  const failover = 'failover works as usual when the coordinator is back';
+  return [
+    `a voter that is lost in the ${formatDuration(voterTimeoutMs)} before the outage, or ${during}, stops ${group} until the coordinator is back`,
+    failoverWithinMs === null
+      ? `if ${who} is lost during the outage, ${failover}`
+      : `if ${who} is lost in the first ${formatDuration(failoverWithinMs)}, ${failover}; if later, or after its voters have shut down, it has to boot, or \`holdfast confirm-dead ${name}\``,
+    ...(early === undefined ? [] : [olderAgents(early, 'without `outage.abstainAfter`')]),
+    ...(unable === undefined ? [] : [olderAgents(unable, 'without abstentions')]),
+  ];
+}
+
+function olderAgents(nodes: readonly string[], lacking: string): string {
+  return `${namesText(nodes)} ${nodes.length === 1 ? 'has an older agent' : 'have older agents'}, ${lacking}`;
+}

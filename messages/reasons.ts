@@ -1,0 +1,218 @@
+/** Texts for the reasons of placement, which are data in schemas/api/decisions.ts. */
+import type { Reason } from '../schemas/api/decisions.ts';
+import { stateText } from '../schemas/phrases.ts';
+import { restoredText } from './restored.ts';
+
+/** The group and node of a reason, for the commands in its text. */
+interface About {
+  readonly group?: string;
+  readonly node?: string;
+}
+
+/** For a stray: what to do on the node that has it, or why another node has to wait. */
+function leftoverText(
+  holder: string,
+  { resource, detail }: { resource: string; detail: string },
+  about: About,
+): string {
+  const { group = 'the group', node } = about;
+  const still = `still has ${resource} of ${group} without a lease`;
+  if (node !== holder) return `has to wait for ${holder}, which ${still}`;
+  return `${still} (${detail}); stop it there; or switch ${holder} off, and \`holdfast confirm-dead ${holder}\``;
+}
+
+/** C6: what keeps a group whose dead owner had not confirmed its lease. */
+export function unconfirmedText(voters: readonly string[], earlierOwners: readonly string[]): string {
+  const earlier = earlierOwners.length === 0 ? 'an earlier owner' : earlierOwners.join(' or ');
+  const proofs = earlierOwners.map((node) => `\`holdfast confirm-dead ${node}\``).join(' and ');
+  const remedies = [
+    ...(voters.length === 0 ? [] : [`only ${voters.join(' or ')} may take over`]),
+    ...(proofs === '' ? [] : [`${proofs}, if the machine that ran the group is off, frees it for any node`]),
+  ];
+  return [`the last owner had not confirmed its lease, so ${earlier} may still run the group`, ...remedies].join('; ');
+}
+
+/** @returns the command that removes the reason, to type as it stands; undefined if no single one does. */
+export function commandAgainst(reason: Reason, { group = 'GROUP', node = 'NODE' }: About = {}): string | undefined {
+  switch (reason.rule) {
+    case 'not-joined':
+    case 'removed':
+      return `holdfast node token create --node ${node}`;
+    case 'standby':
+      return `holdfast node ready ${node}`;
+    case 'maintenance':
+      return `holdfast node ready ${reason.node ?? node}`;
+    case 'refuses':
+      return reason.abstains === undefined ? undefined : `holdfast confirm-dead ${reason.abstains}`;
+    case 'failed-here':
+    case 'group-halted':
+      return `holdfast group cleanup ${group}`;
+    case 'manual-failover':
+      return `holdfast move ${group} --to ${node}`;
+    case 'not-with':
+      return reason.owner === null ? undefined : `holdfast move ${reason.group} --to ${node}`;
+    case 'not-apart':
+      return reason.givesWay === 'comes' ? undefined : `holdfast move ${reason.group}`;
+    case 'copy-behind':
+      return `holdfast move ${group} --to ${node} --accept-risk=lose-newer-writes`;
+    case 'split-brain':
+      return `holdfast drbd resolve-split-brain ${reason.name}`;
+    case 'group-stopped':
+      return `holdfast group start ${group}`;
+    case 'group-paused':
+      return `holdfast group resume ${group}`;
+    case 'restored':
+      return 'holdfast cluster confirm-history';
+    default:
+      return undefined;
+  }
+}
+
+/** @returns the predicate of a sentence about the node: `is drained`. */
+export function reasonText(reason: Reason, about: About = {}): string {
+  const { group = 'GROUP' } = about;
+  const command = `\`${commandAgainst(reason, about)}\``;
+  switch (reason.rule) {
+    case 'not-listed':
+      return 'is not in the group’s `on` list';
+    case 'not-joined':
+      return 'is named in the configuration, but has not joined';
+    case 'removed':
+      return 'was removed from the cluster';
+    case 'standby':
+      return 'is drained';
+    case 'lost':
+      return reason.lastSeen === null
+        ? 'has not reported since the coordinator started'
+        : `is lost, last seen ${reason.lastSeen}`;
+    case 'not-started':
+      return 'has joined, but its agent has not started';
+    case 'unheard':
+      return 'has not reported yet: the coordinator started a moment ago';
+    case 'agent-ended':
+      return `has no agent: it ended ${reason.since} (its guard was lost) and has not started again`;
+    case 'refuses':
+      if (reason.holder !== undefined) return leftoverText(reason.holder, reason, about);
+      if (reason.rejoined === true)
+        return `keeps out, as ${reason.detail}, and has joined again: if the machine that ran the group is off or has rebooted, ${command}`;
+      if (reason.abstains !== undefined)
+        return `keeps out, as ${reason.detail}: boot ${reason.abstains}, or, if it is off, ${command}`;
+      if (reason.promotion === true) return `cannot be promoted: ${reason.detail}`;
+      if (reason.needs === 'unknown') return reason.detail;
+      if (reason.needs === 'unmet')
+        return `does not meet \`${reason.resource}\`${reason.since === undefined ? '' : ` since ${reason.since}`}: ${reason.detail}`;
+      return `${reason.ofNode === true ? 'could start nothing' : `refuses ${reason.resource}`}: ${reason.detail}`;
+    case 'failed-here':
+      return `failed to run ${reason.resource} at ${reason.since}: ${reason.detail}; it tries again ${reason.until === undefined ? '' : `at ${reason.until}, or at once `}after ${command}`;
+    case 'quarantine':
+      return `restarted; may activate in ${(reason.remainingMs / 1000).toFixed(1)} s`;
+    case 'outdated-config':
+      return `works by revision ${reason.revision}, not yet ${reason.wanted}`;
+    case 'declared-dead':
+      return `was declared dead ${reason.since} and has not restarted since`;
+    case 'maintenance':
+      return `${reason.node === undefined ? '' : `${reason.node}, which has it, `}is in maintenance until ${reason.until} (${reason.detail}); ${command} ends it`;
+    case 'leaving':
+      return 'is shutting down';
+    case 'no-watchdog':
+      return `has no watchdog${reason.has === 'sysrq' ? ', only a reset by sysrq' : ''}, and ${group} starts only on nodes that have one (\`fence\`, or a disk that is shared)`;
+    case 'fuse-unfit':
+      return `cannot use the watchdog that it is to have, so it starts nothing: ${reason.detail}`;
+    case 'not-with':
+      return reason.owner === null
+        ? `has to wait for ${reason.group}, with which it runs and which runs nowhere`
+        : `is not where ${reason.group} runs (${reason.owner})`;
+    case 'not-apart':
+      if (reason.givesWay === undefined) return `runs ${reason.group}, from which it is kept apart`;
+      return `${reason.givesWay === 'runs' ? 'runs' : 'is about to run'} ${reason.group}, to which it gives way`;
+    case 'manual-failover':
+      return `takes it only by ${command} (failover: manual)`;
+    case 'not-voter':
+      if (reason.earlierOwners !== undefined)
+        return `has to wait: ${unconfirmedText(reason.voters, reason.earlierOwners)}`;
+      return reason.voters.length === 0
+        ? 'was no voter when the owner was last heard of, nor was any machine that is here now: `holdfast confirm-dead` of the owner, if the machine that ran the group is off, frees it'
+        : `was no voter when the owner was last heard of (${reason.voters.join(', ')}), so only these may take over: \`holdfast confirm-dead\` of the owner, if it is off or has rebooted, frees the group; so does a document with one of them in \`on\`, which takes it first`;
+    case 'promised':
+      return `has promised ${reason.owner}, which asks it and runs the group, to keep out of epoch ${reason.epoch}; it takes over when that asks no more`;
+    case 'lives-on-promises':
+      return `${reason.owner} runs the group, unheard by the coordinator, by the promise of ${reason.voters.join(', ')}`;
+    case 'copy-unknown':
+      return `has not told the state of ${reason.resource} yet`;
+    case 'copy-unfit':
+      return `has no complete copy: ${reason.resource} is ${reason.disk} here${reason.detail === undefined ? '' : `; ${reason.detail}`}`;
+    case 'copy-behind':
+      return `may lack writes: ${reason.owner}, which wrote last, had it as ${reason.connection}, ${reason.disk} for ${reason.resource}; when it has caught up it may take the group, or by ${command}`;
+    case 'split-brain':
+      return `its copy of ${reason.resource} and that of ${reason.other} have diverged (split brain): ${reason.detail}; choose whose writes are lost, on that node: ${command}`;
+    case 'copy':
+      return `${reason.resource} is ${reason.disk} here, ${reason.replicas} of its peers connected and UpToDate`;
+    case 'prefer':
+      return reason.displaces === undefined ? `preferred (${reason.entry})` : `${reason.entry} to it there`;
+    case 'owner':
+      return reason.runs === undefined
+        ? 'has it, or had it last (stay put)'
+        : `runs it already (${reason.runs.join(', ')}), and takes it over as it is`;
+    case 'target':
+      if (reason.unmetBy !== undefined) return `takes it from ${reason.unmetBy}, which does not meet its needs`;
+      return `an operator moves it here (${reason.operation})`;
+    case 'preference':
+      return `number ${reason.position} of the \`on\` list`;
+    case 'group-stopped':
+      return `the group is stopped by an operator; ${command} starts it`;
+    case 'group-paused':
+      return `the group is paused until ${reason.until} (${reason.detail}); ${command} ends it`;
+    case 'group-halted':
+      return `${reason.resource} failed on ${reason.node} (${reason.since}): ${reason.detail}; by its policy a person decides: ${command} starts it again`;
+    case 'waits-for':
+      return `waits for ${reason.group}, which ${stateText(reason.state)}${reason.detail === undefined ? '' : ` (${reason.detail})`}`;
+    case 'group-removed':
+      return 'the group is no longer in the configuration';
+    case 'lease-runs':
+      return `the lease of ${reason.owner} may run for another ${reason.remainingMs} ms by the ${reason.clock}’s clock`;
+    case 'renewal-not-newest':
+      return 'asked before it had heard of the newest renewal';
+    case 'owner-has-it':
+      return 'holds a valid lease on it';
+    case 'owner-let-lapse':
+      return 'did not renew its lease in time';
+    case 'better-candidate':
+      return reason.runs === undefined
+        ? `${reason.node} ranks higher`
+        : `${reason.runs.join(', ')} of it runs on ${reason.node} already, which ${reason.detail ?? 'cannot take it'}; mend that, and it is taken over as it is, or stop it there; \`holdfast move ${group} --to NODE\` starts it elsewhere all the same, and then it is stopped on ${reason.node}`;
+    case 'restored':
+      return `${restoredText(reason)}, or ${command}`;
+    case 'instance-new':
+      if (reason.looking === true)
+        return `${reason.waitingFor.join(', ')} may run it already and has yet to look; that is waited for another ${(reason.remainingMs / 1000).toFixed(1)} s at most`;
+      return `the coordinator started anew; by what it may have forgotten, ${reason.waitingFor.join(', ')} may still run it; it waits for another ${(reason.remainingMs / 1000).toFixed(1)} s at most`;
+    case 'epochs-unreported':
+      return 'has not yet reported the epochs it has seen';
+    default:
+      return reason satisfies never;
+  }
+}
+
+/** @returns the reasons in one line, each with its weight. */
+export function reasonsText(reasons: readonly Reason[], about: About): string {
+  const words = reasons.map((reason) => {
+    const weight = 'weight' in reason ? reason.weight : undefined;
+    return weight === undefined || (weight === 0 && reason.rule === 'prefer')
+      ? reasonText(reason, about)
+      : `${reasonText(reason, about)} +${weight}`;
+  });
+  return words.join('; ');
+}
+
+const FOR_A_NODE: ReadonlySet<Reason['rule']> = new Set(['copy', 'owner', 'target', 'prefer', 'preference']);
+
+/** @returns whether it is a reason against a node, or against the group as a whole. */
+export const isObjection = ({ rule }: Reason): boolean => !FOR_A_NODE.has(rule);
+
+/** As {@link reasonsText}, but where several things speak against a node, a line for each, and one for what speaks for it. */
+export function reasonLines(reasons: readonly Reason[], about: About): string[] {
+  const objections = reasons.filter(isObjection);
+  if (objections.length < 2) return [reasonsText(reasons, about)];
+  const rest = reasons.filter(({ rule }) => FOR_A_NODE.has(rule));
+  return [...objections.map((one) => reasonText(one, about)), ...(rest.length === 0 ? [] : [reasonsText(rest, about)])];
+}

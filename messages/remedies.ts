@@ -1,0 +1,128 @@
+/** `why GROUP --on NODE`: what would have to change for this node to be chosen. Pure. */
+import type { Why } from '../schemas/api/api.ts';
+import type { Candidate, Reason } from '../schemas/api/decisions.ts';
+import type { Note } from './note.ts';
+import { commandAgainst, unconfirmedText } from './reasons.ts';
+
+/** @returns a note for each condition that is missing; none if the node has the group, or is next. */
+export function whatWouldChange(why: Why, node: string): Note[] {
+  const mine = why.candidates.find((candidate) => candidate.node === node);
+  if (mine === undefined || why.owner === node) return [];
+  const against = new Map(
+    mine.reasons.flatMap((reason): [string, Note][] => {
+      const text = remedy(reason, why.group, node);
+      const command = commandAgainst(reason, { group: why.group, node });
+      return text === undefined ? [] : [[text, { kind: reason.rule, subject: node, text, command }]];
+    }),
+  );
+  if (against.size > 0) return [...against.values()];
+  const best = why.candidates.find((candidate) => candidate.chosen && candidate.node !== node);
+  return best === undefined || !mine.eligible ? [] : [outranked(mine, best, why)];
+}
+
+const isFor = ({ reasons }: Candidate, near: string) =>
+  reasons.some((one) => one.rule === 'prefer' && one.near === near);
+
+function outranked(mine: Candidate, best: Candidate, why: Why): Note {
+  const scores =
+    mine.score === undefined || best.score === undefined
+      ? `${best.node} ranks higher`
+      : `${best.node} ranks higher, ${best.score} to ${mine.score}`;
+  const about = { kind: 'better-candidate', subject: mine.node };
+  const near = best.reasons.flatMap((reason) =>
+    reason.rule === 'prefer' && reason.near !== undefined && !isFor(mine, reason.near) ? [reason.entry] : [],
+  );
+  if (why.owner === null && near.length > 0)
+    return { ...about, text: `${scores}: it is ${near.join(' and ')} (\`near\`)` };
+  if (why.owner === null) return { ...about, text: `${scores}; an earlier place in \`on\` or \`prefer\` changes that` };
+  const command = `holdfast move ${why.group} --to ${mine.node}`;
+  return { ...about, text: `${scores}; \`${command}\` moves it here`, command };
+}
+
+/** @returns undefined for reasons that are not against the node. */
+function remedy(reason: Reason, group: string, node: string): string | undefined {
+  const command = `\`${commandAgainst(reason, { group, node })}\``;
+  switch (reason.rule) {
+    case 'not-listed':
+      return `${node} has to be in the group’s \`on\` list`;
+    case 'not-joined':
+    case 'removed':
+      return `it has to join: ${command}`;
+    case 'standby':
+    case 'maintenance':
+    case 'manual-failover':
+      return command;
+    case 'lost':
+    case 'agent-ended':
+    case 'declared-dead':
+    case 'not-started':
+      return 'its agent has to run there and reach the coordinator';
+    case 'unheard':
+    case 'quarantine':
+    case 'outdated-config':
+    case 'epochs-unreported':
+    case 'instance-new':
+      return 'nothing: it passes by itself in a moment';
+    case 'leaving':
+      return 'it has to come back from its shutdown';
+    case 'refuses':
+      if (reason.holder !== undefined)
+        return `${reason.resource} has to be gone from ${reason.holder}: stop it there; or switch that node off, and \`holdfast confirm-dead ${reason.holder}\``;
+      if (reason.rejoined === true) return `the machine that ran the group has to be off or rebooted; then ${command}`;
+      if (reason.abstains !== undefined) return `${reason.abstains} has to report again; or, if it is off, ${command}`;
+      if (reason.promotion === true) return 'its instance has to run, and to catch up with the promoted one';
+      if (reason.needs === 'unknown')
+        return 'it has to say whether it meets the needs: it does in a moment, or lacks a newer agent';
+      if (reason.needs === 'unmet') return `\`${reason.resource}\` has to be well there: ${reason.detail}`;
+      if (reason.ofNode === true) return 'that has to be mended there; the node sees it within seconds';
+      return `its administrator has to allow or mend ${reason.resource} there, \`holdfast doctor\` says how; it is looked at again every ten seconds`;
+    case 'failed-here':
+      return `when ${reason.resource} is mended: ${command}${reason.until === undefined ? '' : `, or by itself ${reason.until}`}`;
+    case 'no-watchdog':
+      return `it has to have a watchdog: on ${node}, \`--reset=watchdog\` in reset.env of its state directory, with \`holdfast doctor\` to say what there is; or, for a disk that is shared, \`acceptRisk\` in the document`;
+    case 'fuse-unfit':
+      return `its watchdog has to fit the lease, or to be given up there (\`--reset=none\`): \`holdfast doctor\` on ${node}`;
+    case 'not-with':
+      return reason.owner === null
+        ? `${reason.group} has to run here`
+        : `${reason.group} has to come here, this group follows: ${command}`;
+    case 'not-apart':
+      if (reason.givesWay === 'comes') return `${reason.group} has to go to another node: it chooses first`;
+      return `${reason.group} has to leave: ${command}`;
+    case 'not-voter':
+      if (reason.earlierOwners !== undefined) return unconfirmedText(reason.voters, reason.earlierOwners);
+      return 'its owner has to report again, or an operator to say that it is off: `holdfast confirm-dead OWNER`';
+    case 'promised':
+      return `${reason.owner} has to stop asking it to keep out: when it is down, or hears from the coordinator that it is to give the group back`;
+    case 'lives-on-promises':
+      return `${reason.owner} has to be down, or to hear from the coordinator`;
+    case 'owner-let-lapse':
+      return 'it has to renew its lease again, or another node takes over';
+    case 'copy-unknown':
+      return `its agent has to tell of ${reason.resource}; \`holdfast doctor\` on the node says what DRBD lacks there`;
+    case 'copy-unfit':
+      return `${reason.resource} has to be UpToDate there: \`drbdadm status\` on the node`;
+    case 'copy-behind':
+      return `${reason.resource} has to be connected to ${reason.owner} and UpToDate there; or, giving up what may be missing, ${command}`;
+    case 'split-brain':
+      return `somebody has to choose whose writes are lost, on that node: ${command}`;
+    case 'copy':
+    case 'owner':
+    case 'target':
+    case 'prefer':
+    case 'preference':
+    case 'owner-has-it':
+    case 'better-candidate':
+    case 'group-stopped':
+    case 'group-paused':
+    case 'group-halted':
+    case 'group-removed':
+    case 'waits-for':
+    case 'lease-runs':
+    case 'renewal-not-newest':
+    case 'restored':
+      return undefined;
+    default:
+      return reason satisfies never;
+  }
+}

@@ -1,0 +1,240 @@
+/** The answers to `status` and `why`, made of the decisions themselves. The sentences for their reasons are in messages/reasons.ts. */
+
+import { refusalsShown } from '../../messages/refusals.ts';
+import type { NodeState, Part, Status, Why } from '../../schemas/api/api.ts';
+import type { Candidate, Decision } from '../../schemas/api/decisions.ts';
+import type { GroupConfig } from '../../schemas/document/config.ts';
+import { addressesOf, keyOf } from '../../schemas/resources/index.ts';
+import { OLD_GUARD } from '../../schemas/wire/abilities.ts';
+import { runsEverywhere } from './instances/instances.ts';
+import { missingSinceRestore } from './leases/history.ts';
+import { timingOf } from './leases/lease.ts';
+import { isGone, isSilent, liveNode, lostSince } from './leases/liveness.ts';
+import { inForce } from './leases/maintenance.ts';
+import { whenCutOff } from './leases/paused.ts';
+import { unkeptLease } from './leases/short.ts';
+import { promisingNodes } from './leases/voters.ts';
+import { resourcesOf } from './model/durations.ts';
+import { computedOnce } from './model/memo.ts';
+import { iso } from './model/records.ts';
+import type { ClusterState, GroupRecord, Pause } from './model/state.ts';
+import { upcoming } from './operations/schedule.ts';
+import { onTrial } from './operations/trial.ts';
+import { rank } from './placement/ranking.ts';
+import { groupState, isDeclaredDead } from './status/group-state.ts';
+import { nodesAsCandidates, nodesShown } from './status/instances.ts';
+import { outageOf, ownerOf } from './status/outage.ts';
+import { riskNow } from './status/risks.ts';
+import { withRolesShown } from './status/roles.ts';
+import { doubtsOf, unservedOf } from './status/served.ts';
+import { successorOf } from './status/successor.ts';
+import { uncheckedNodes } from './status/unchecked.ts';
+
+type Shown = Status['groups'][string];
+
+/** @param failedAt by group, when its open incident began. */
+export function statusOf(state: ClusterState, now: number, failedAt?: ReadonlyMap<string, number>): Status {
+  const { durable } = state;
+  const { renewMs, takeoverMs } = timingOf(state);
+  const groups: Status['groups'] = {};
+  // as the document has them: after a start of the coordinator the records are in another order
+  const configured = Object.keys(durable.config?.groups ?? {});
+  for (const groupName of new Set([...configured, ...Object.keys(durable.groups)])) {
+    const group = durable.groups[groupName];
+    if (group === undefined) continue;
+    const shown = groupState(state, group, now);
+    const candidates = candidatesOf(state, group, now);
+    const config = durable.config?.groups[group.name];
+    groups[group.name] = {
+      state: shown.state,
+      owner: ownerOf(state, group, now) ?? null,
+      epoch: group.lease?.epoch ?? 0,
+      since: iso(group.since),
+      ...(shown.reason === undefined ? {} : { reason: shown.reason }),
+      ...unservedOf(state, group, shown.state, now, failedAt?.get(group.name)),
+      ...doubtsOf(state, group, now),
+      ...asideOf(state, group, now),
+      ...cutOffOf(state, group, now),
+      ...fenceOf(state, group, now),
+      ...everywhereOf(state, group, now),
+      ...(config === undefined ? {} : { parts: partsOf(config) }),
+      resources: [...resourcesOf(group)],
+      candidates,
+      ...successorOf(state, group, candidates, now),
+    };
+  }
+  const nodes: Status['nodes'] = {};
+  const unchecked = new Set(uncheckedNodes(state, durable.config));
+  const names = new Set([...(durable.config?.nodes ?? []), ...Object.keys(durable.nodes)]);
+  for (const name of names) {
+    const record = durable.nodes[name];
+    if (record?.removed === true && !(durable.config?.nodes.includes(name) ?? false)) continue;
+    const live = state.volatile.nodes[name];
+    const resting = pausedOf(record?.maintenance ?? null, now);
+    nodes[name] = {
+      state: nodeState(state, name, now),
+      lastSeenMs: live === undefined ? null : Math.max(0, now - live.lastSeenAt),
+      ...(isSilent(state, name, now) ? { silent: true } : {}),
+      joined: record !== undefined && !record.removed,
+      agentVersion: record?.agentVersion ?? null,
+      listens: record?.endpoint == null ? null : { addresses: record.endpoint.addresses, port: record.endpoint.port },
+      refusals: refusalsShown(record?.refusals ?? []),
+      ...leftoversOf(state, name, now),
+      ...(record?.fuse === undefined ? {} : { fuse: record.fuse }),
+      ...leaseOf(state, name),
+      ...(record?.abilities?.includes(OLD_GUARD) === true ? { oldGuard: true } : {}),
+      ...(unchecked.has(name) ? { unchecked: true } : {}),
+      ...(record?.copies === undefined || record.copies.length === 0 ? {} : { copies: [...record.copies] }),
+      ...nodeNote(state, name),
+      ...(resting === undefined ? {} : { maintenance: resting }),
+    };
+  }
+  return {
+    schema: 'holdfast/status/v1',
+    cluster: durable.cluster,
+    at: iso(now),
+    revision: durable.revision,
+    timing: { renewMs, takeoverMs },
+    ...(durable.restored === null
+      ? {}
+      : { restored: { since: iso(durable.restored.since), ...missingSinceRestore(state) } }),
+    ...timedOf(state),
+    groups,
+    nodes,
+  };
+}
+
+const partsOf = computedOnce(({ resources }: GroupConfig): Part[] =>
+  resources.map((one) => {
+    const addresses = addressesOf(one);
+    return { id: one.id, kind: keyOf(one), ...(addresses.length === 0 ? {} : { addresses: [...addresses] }) };
+  }),
+);
+
+/** A group that runs everywhere needs neither coordinator nor takeover. */
+function everywhereOf(state: ClusterState, group: GroupRecord, now: number): Pick<Shown, 'everywhere' | 'outage'> {
+  return isEverywhere(state, group)
+    ? { everywhere: withRolesShown(state, group, nodesShown(state, group, now)) }
+    : { outage: outageOf(state, group, now) };
+}
+
+function isEverywhere(state: ClusterState, { name, everywhere }: GroupRecord): boolean {
+  const config = state.durable.config?.groups[name];
+  return config === undefined ? everywhere !== undefined : config.everywhere === true;
+}
+
+/** What the group demands for fencing, and what could run twice without it. */
+function fenceOf(state: ClusterState, group: GroupRecord, now: number): Pick<Shown, 'fence' | 'resetAlways' | 'risk'> {
+  const { fence, resetAlways } = state.durable.config?.groups[group.name] ?? {};
+  const risk = riskNow(state, group, now);
+  return {
+    ...(fence === 'watchdog' ? { fence } : {}),
+    ...(resetAlways === true ? { resetAlways } : {}),
+    ...(risk === undefined ? {} : { risk }),
+  };
+}
+
+/** All nodes as placement ranks them now, and which of them have promised to keep out. */
+/** What the coordinator will do by the clock. */
+function timedOf({ durable }: ClusterState): Pick<Status, 'scheduled' | 'unconfirmed'> {
+  const scheduled = upcoming(durable);
+  const unconfirmed = onTrial(durable)?.trial;
+  return { ...(scheduled.length === 0 ? {} : { scheduled }), ...(unconfirmed === undefined ? {} : { unconfirmed }) };
+}
+
+function candidatesOf(state: ClusterState, group: GroupRecord, now: number): Candidate[] {
+  if (runsEverywhere(state, group.name)) return nodesAsCandidates(state, group, now);
+  const candidates = rank(state, group, now);
+  const { lease } = group;
+  const promised = lease === null ? [] : promisingNodes(state, group, now);
+  if (lease === null || promised.length === 0) return candidates;
+  const { owner, epoch } = lease;
+  return candidates.map((candidate) =>
+    promised.includes(candidate.node)
+      ? { ...candidate, reasons: [{ rule: 'promised', owner, epoch }, ...candidate.reasons] }
+      : candidate,
+  );
+}
+
+/** Whether the group is paused or waits for a cleanup. */
+function asideOf(state: ClusterState, group: GroupRecord, now: number): Pick<Shown, 'paused' | 'halted'> {
+  const paused = pausedOf(group.pause, now);
+  const aside = paused === undefined ? {} : { paused };
+  // a hold ends with the lease
+  if (group.halt === null || (group.halt.kind === 'hold' && ownerOf(state, group, now) === undefined)) return aside;
+  const { at, ...halted } = group.halt;
+  return { ...aside, halted: { ...halted, since: iso(at) } };
+}
+
+function cutOffOf(state: ClusterState, group: GroupRecord, now: number): Pick<Shown, 'cutOff'> {
+  const cutOff = whenCutOff(state, group, now);
+  return cutOff === undefined ? {} : { cutOff };
+}
+
+function pausedOf(pause: Pause | null, now: number): Status['groups'][string]['paused'] {
+  const lasting = inForce(pause, now);
+  if (lasting === null) return undefined;
+  return { since: iso(lasting.since), until: iso(lasting.until), reason: lasting.reason };
+}
+
+function nodeState(state: ClusterState, name: string, now: number): NodeState {
+  const record = state.durable.nodes[name];
+  if (record?.removed === true) return 'removed';
+  if (record === undefined) return 'lost';
+  if (isGone(state, name, now)) return 'lost';
+  return record.mode;
+}
+
+function leaseOf(state: ClusterState, name: string): Pick<Status['nodes'][string], 'unkeptLease'> {
+  const why = unkeptLease(state, name);
+  return why === undefined ? {} : { unkeptLease: why };
+}
+
+/** The strays of a node that reports. */
+function leftoversOf(state: ClusterState, name: string, now: number): Pick<Status['nodes'][string], 'leftovers'> {
+  const leftovers = lostSince(state, name, now) === undefined ? (liveNode(state, name)?.leftovers ?? []) : [];
+  if (leftovers.length === 0) return {};
+  return { leftovers: leftovers.map(({ group, resource, reason }) => ({ group, resource, reason })) };
+}
+
+/** Why a node does not report, where its state does not say it. */
+function nodeNote(state: ClusterState, name: string): Pick<Status['nodes'][string], 'note'> {
+  const record = state.durable.nodes[name];
+  if (record === undefined || record.removed) return {};
+  if (isDeclaredDead(state, name)) return { note: 'declared dead' };
+  const live = state.volatile.nodes[name];
+  if (live?.ended === 'retired') return { note: 'agent ended' };
+  if (live?.leaving === true) return { note: 'shutting down' };
+  return live === undefined && record.agentVersion === null ? { note: 'joined, agent not started' } : {};
+}
+
+/** @returns null for a group that is not known. */
+export function whyOf(
+  state: ClusterState,
+  name: string,
+  now: number,
+  stored: { readonly lastGrant: Decision | null; readonly refusals: readonly Decision[] },
+): Why | null {
+  const group = state.durable.groups[name];
+  if (group === undefined) return null;
+  const shown = groupState(state, group, now);
+  return {
+    schema: 'holdfast/why/v1',
+    group: name,
+    state: shown.state,
+    owner: ownerOf(state, group, now) ?? null,
+    epoch: group.lease?.epoch ?? 0,
+    ...(shown.reason === undefined ? {} : { reason: shown.reason }),
+    ...doubtsOf(state, group, now),
+    ...asideOf(state, group, now),
+    ...(isEverywhere(state, group) ? { everywhere: withRolesShown(state, group, nodesShown(state, group, now)) } : {}),
+    candidates: candidatesOf(state, group, now),
+    lastGrant: isOfNow(stored.lastGrant, group) ? stored.lastGrant : null,
+    refusals: [...stored.refusals],
+  };
+}
+
+/** Is this the grant of the present lease? An earlier group may have had the name, and restored data may lack the grant (C7). */
+function isOfNow(grant: Decision | null, { lease }: GroupRecord): boolean {
+  return lease !== null && (grant?.epoch ?? 0) >= lease.epoch;
+}

@@ -1,0 +1,97 @@
+/** Which of two copies of a database is newer: that of the later promotion, then that with the higher position. */
+import type { Sample } from '../../../schemas/wire/replication.ts';
+import type { Copy, Member, Origin, Promotion, Roles } from '../model/role-state.ts';
+
+/** Places the sample of an instance that is not the primary in the history of the database. */
+export function copyBy(
+  sample: Sample,
+  before: Copy | undefined,
+  current: Promotion | undefined,
+  isWriter = false,
+): Copy {
+  const { timeline, position, parent, link } = sample;
+  const known = before?.is === 'known' ? before : undefined;
+  // a promotion need not begin a new timeline, so only an instance that replicates gets to the new one that way
+  const promotionOf = (id: string, recorded: Origin | undefined = known) => {
+    if (id === current?.timeline && (link === 'up' || id !== recorded?.timeline)) return current.count;
+    return id === recorded?.timeline ? recorded.promotion : undefined;
+  };
+  if (before?.is === 'unknown' && before.was?.timeline === timeline && link !== 'up') return before;
+  const own = promotionOf(timeline);
+  if (own !== undefined) return knownCopy(own, timeline, position);
+  // no probe of the primary has succeeded, so this may be its timeline
+  const isUnrecorded = current !== undefined && current.count > 0 && current.timeline === undefined;
+  if (isUnrecorded && sample.isEmpty !== true && position !== parent?.position)
+    return { is: 'unknown', promotion: current.count };
+  const was = before?.is === 'unknown' && before.was?.timeline !== current?.timeline ? before.was : known;
+  const inherited = parent === undefined || link === 'up' ? undefined : promotionOf(parent.timeline, was);
+  if (parent !== undefined && inherited !== undefined) return knownCopy(inherited, parent.timeline, parent.position);
+  if (sample.isEmpty === true) return { is: 'empty' };
+  // without a write of its own it is the copy that its file had
+  const origin = parent !== undefined && parent.position === position && link !== 'up' ? parent.timeline : timeline;
+  if (before === undefined || before.is === 'empty') return knownCopy(0, origin, position);
+  // Redis's append-only file has the data, but not its timeline; nor has a snapshot before Redis 7. After a crash either may end before the last promotion
+  const mayEndEarlier = known?.promotion === current?.count && known?.position === undefined;
+  const holdsPromotion = isWriter && current?.isOnDisk === true && sample.isAppendOnly === true;
+  const lacksTimeline = parent === undefined && sample.persistence === 'stop';
+  if (known !== undefined && lacksTimeline && (!mayEndEarlier || holdsPromotion)) return known;
+  return { is: 'unknown', promotion: current?.count ?? 0 };
+}
+
+export function knownCopy(promotion: number, timeline: string | undefined, position?: number): Copy {
+  return {
+    ...{ is: 'known', promotion },
+    ...(timeline === undefined ? {} : { timeline }),
+    ...(position === undefined ? {} : { position }),
+  };
+}
+
+/** For a copy that may have changed since it was probed. */
+export function withoutPosition(copy: Copy | undefined): Copy | undefined {
+  return copy?.is === 'known' ? knownCopy(copy.promotion, copy.timeline) : copy;
+}
+
+/** True if the copy on record is from before the last promotion, but the instance may have replicated writes of it since, directly or in a chain. */
+export function mayHaveCaughtUp(
+  { members, promotion, writer }: Roles,
+  { probe, mayFollow = Object.keys(members) }: Partial<Member> = {},
+): boolean {
+  const isOfLast = (copy: Copy | undefined) =>
+    copy !== undefined && copy.is !== 'empty' && copy.promotion === promotion?.count;
+  if (probe === undefined || probe.persistence === 'crash' || isOfLast(probe.copy)) return false;
+  const sources = new Set(mayFollow);
+  for (const source of sources) {
+    const upstream = members[source]?.mayFollow ?? [];
+    // a source may have lost the writes that it passed on, and a detach erases the record of whom it followed
+    if (source === writer || upstream.length === 0 || isOfLast(members[source]?.probe?.copy)) return true;
+    for (const next of upstream) sources.add(next);
+  }
+  return false;
+}
+
+/** The position of a copy of this promotion; undefined: it is of another, or unknown. */
+export function positionIn(copy: Copy | undefined, promotion: Promotion): number | undefined {
+  return copy?.is === 'known' && copy.promotion === promotion.count ? copy.position : undefined;
+}
+
+/**
+ * @param mayBeTruncated a crash may have cut the first off before its promotion. Where promotions share a timeline, only the positions show that.
+ * @returns `newest`: the first is shown to be at least as new as the second. `older`: it is shown not to be.
+ */
+export function compareCopies(
+  own: Copy | undefined,
+  other: Copy | undefined,
+  mayBeTruncated = false,
+): 'newest' | 'older' | 'unknown' {
+  if (other?.is === 'empty') return 'newest';
+  if (own === undefined || other === undefined || own.is === 'unknown') return 'unknown';
+  if (own.is === 'empty') return 'older';
+  if (mayBeTruncated && other.promotion < own.promotion && other.is === 'known' && other.timeline === own.timeline)
+    return (own.position ?? -1) >= (other.position ?? Number.POSITIVE_INFINITY) ? 'newest' : 'unknown';
+  if (other.promotion < own.promotion) return 'newest';
+  if (other.is === 'unknown') return 'unknown';
+  if (other.promotion > own.promotion) return 'older';
+  const isComparable = own.promotion > 0 || own.timeline === other.timeline;
+  if (!isComparable || own.position === undefined || other.position === undefined) return 'unknown';
+  return own.position >= other.position ? 'newest' : 'older';
+}

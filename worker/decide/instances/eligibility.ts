@@ -1,0 +1,264 @@
+/**
+ * Whether the instance on a node may be promoted, by its data and its promotion score. Asked at the grant of the group, and again just before the
+ * promote, when the last primary is certain to be gone.
+ */
+import { PROBES_REPLICATION } from '../../../schemas/wire/abilities.ts';
+import { allowsPromotion, scoreOf } from '../../../schemas/wire/roles.ts';
+import {
+  canDetach,
+  instanceNodes,
+  isPrimaryGone,
+  isReporting,
+  isRunning,
+  otherCopies,
+  rivalCopies,
+  withRelays,
+} from '../leases/role-presence.ts';
+import { attributeOf, type Database, primaryOf, scoreAttribute } from '../model/databases.ts';
+import type { Copy, Member, Promotion } from '../model/role-state.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
+import { compareCopies, mayHaveCaughtUp, positionIn, withoutPosition } from './copies.ts';
+import { instanceOn } from './instances.ts';
+
+export type Objection =
+  /** `heldFor`: it has not started, because these may still follow it. */
+  | { readonly kind: 'stopped'; readonly heldFor: readonly string[] }
+  /** The position of this node's instance will be known in a moment. */
+  | { readonly kind: 'pending'; readonly node: string }
+  | { readonly kind: 'restored' }
+  | { readonly kind: 'score'; readonly score: string | undefined }
+  | { readonly kind: 'not-replicating' }
+  | { readonly kind: 'not-synchronous' }
+  /** The copy on that node has writes that this one lacks; or that is not ruled out. */
+  | { readonly kind: 'behind' | 'unverified'; readonly node: string };
+
+/** `verified`: the probes show it to be fit. Undefined: they show nothing, so the score decides. */
+type Verdict = Objection | 'verified' | undefined;
+
+interface Candidate {
+  readonly state: ClusterState;
+  readonly promoter: GroupRecord;
+  readonly database: Database;
+  readonly node: string;
+  readonly now: number;
+}
+
+export function objectionToPromotion(candidate: Candidate): Objection | undefined {
+  const { state, promoter, database, node, now } = candidate;
+  const { roles } = database;
+  const member = roles.members[node];
+  const isAdopted = roles.isDoubted || (promoter.lease === null && roles.promotion?.hasEnded !== true);
+  if (member?.role === 'promoted' && isAdopted) return undefined;
+  if (member?.role === 'stopped') return { kind: 'stopped', heldFor: startHeldFor(state, database, node, now) };
+  if (acceptsLoss(promoter, node)) return undefined;
+  // a real node reports its role with or before the state of its instance; that of a forecast has none
+  if (member === undefined) return roles.isDoubted ? { kind: 'restored' } : undefined;
+  const verdict = verdictOnData(candidate, member);
+  if (typeof verdict === 'object') return verdict;
+  const score = attributeOf(roles, node, scoreAttribute(state, database.name));
+  // agents take the score of a demoted primary away, and heartbeat:redis gives none while it waits for the last primary
+  const needsNoScore = verdict === 'verified' && (score === undefined || node === roles.writer);
+  return needsNoScore || allowsPromotion(score) ? undefined : { kind: 'score', score };
+}
+
+export const acceptsLoss = ({ target }: GroupRecord, node: string): boolean =>
+  target?.node === node && target.acceptsLoss === true;
+
+function verdictOnData(candidate: Candidate, member: Member): Verdict {
+  const { database, node } = candidate;
+  const { promotion, isDoubted, writer } = database.roles;
+  if (promotion?.hasEnded !== true) {
+    if (isDoubted) return { kind: 'restored' };
+    if (promotion === undefined) return asFirstPrimary(candidate, member);
+    return node === writer ? undefined : asStandby(candidate, member, promotion);
+  }
+  const unanswered = [node, ...others(candidate)].find((one) => isYetToAnswer(candidate, one));
+  if (unanswered !== undefined) return { kind: 'pending', node: unanswered };
+  if (member.probe === undefined) {
+    if (isDoubted) return { kind: 'restored' };
+    // only in a forecast
+    if (member.standing === 'stale') return { kind: 'not-replicating' };
+    return isSuspect(candidate, member) ? asUnprobedSuspect(candidate) : undefined;
+  }
+  if (isDoubted || promotion.count === 0) return asSuspect(candidate, promotion);
+  if (member.standing === undefined) return undefined;
+  if (node === writer) return isIntact(candidate, node, promotion) ? 'verified' : asSuspect(candidate, promotion);
+  const verdict = asSuccessor(candidate, promotion);
+  if (verdict === 'verified' || (member.standing !== 'suspect' && member.standing !== 'current')) return verdict;
+  // the newest of all copies is always fit
+  const compared = asSuspect(candidate, promotion);
+  const isOpen = compared === 'verified' || compared?.kind === 'pending';
+  return isOpen || !isIntact(candidate, node, promotion) ? compared : verdict;
+}
+
+const others = ({ state, database, node }: Candidate) => otherCopies(state, database, node);
+
+/** While the primary is there, or may be. */
+function asStandby({ node }: Candidate, { standing }: Member, { synchronous }: Promotion): Verdict {
+  if (standing === undefined) return undefined;
+  if (synchronous?.nodes.includes(node) === true) return 'verified';
+  if (standing !== 'current') return { kind: 'not-replicating' };
+  return synchronous?.nodes.length === 0 ? { kind: 'not-synchronous' } : 'verified';
+}
+
+/** No promotion is on record, so the scores choose. But the standbys drop their data for its own, and the database may be older than the record. */
+function asFirstPrimary(candidate: Candidate, { probe }: Member): Verdict {
+  if (isYetToAnswer(candidate, candidate.node)) return { kind: 'pending', node: candidate.node };
+  const own = probe?.copy;
+  if (own === undefined) return undefined;
+  const objections = others(candidate).flatMap((node): Objection[] => {
+    const { copy, condition } = candidate.database.roles.members[node]?.probe ?? {};
+    const verdict = compareCopies(own, copy);
+    if (verdict !== 'unknown') return verdict === 'older' ? [{ kind: 'behind', node }] : [];
+    if (isStarting(candidate, node) || isYetToAnswer(candidate, node)) return [{ kind: 'pending', node }];
+    const hasForked = own.is === 'known' && copy?.is === 'known' && own.timeline !== copy.timeline;
+    return hasForked || condition?.kind === 'crashed' ? [{ kind: 'unverified', node }] : [];
+  });
+  return objections.find(({ kind }) => kind !== 'pending') ?? objections[0];
+}
+
+function isYetToAnswer({ state, database, now }: Candidate, node: string): boolean {
+  const { members, poll = 0 } = database.roles;
+  const { probe, standing } = members[node] ?? {};
+  if (probe === undefined || !isRunning(state, database, node, now)) return false;
+  if (!instanceNodes(state, database).includes(node)) return false;
+  return probe.polled !== poll || (probe.condition?.kind === 'recovering' && standing === 'current');
+}
+
+function isStarting({ state, database, now }: Candidate, node: string): boolean {
+  if (!instanceNodes(state, database).includes(node)) return false;
+  const { role, probe } = database.roles.members[node] ?? {};
+  if (probe?.condition?.kind === 'recovering') return isReporting(state, database, node, now);
+  if (role !== 'stopped' || probe?.condition?.kind === 'crashed') return false;
+  if (startHeldFor(state, database, node, now).some((one) => !canDetach(state, database, one, now))) return false;
+  const reported = instanceOn(state, database.name, node, now)?.state ?? 'starting';
+  return reported === 'starting' && isReporting(state, database, node, now);
+}
+
+/** The copy on a node, as far as it is certain now. */
+function copyOn({ state, database, now }: Candidate, node: string): Copy | undefined {
+  const { members, promotion, poll = 0 } = database.roles;
+  const { probe, role } = members[node] ?? {};
+  const isUnreadable = role !== 'stopped' && (probe?.error ?? probe?.condition) !== undefined;
+  if (probe?.polled === poll && !isUnreadable) return probe.copy;
+  // it may have replicated since
+  if (probe?.copy?.is === 'empty' && !isReporting(state, database, node, now)) return undefined;
+  if (mayHaveCaughtUp(database.roles, members[node])) return { is: 'unknown', promotion: promotion?.count ?? 0 };
+  return withoutPosition(probe?.copy);
+}
+
+/** What the candidate is certain to have. A server that cannot be probed may have lost what it had on record. */
+function ownCopy(candidate: Candidate): Copy | undefined {
+  const { error, condition, persistence } = candidate.database.roles.members[candidate.node]?.probe ?? {};
+  return (error ?? condition) === undefined || persistence === 'crash' ? copyOn(candidate, candidate.node) : undefined;
+}
+
+/** True if the instance was current when the primary was last healthy, and still has that data. */
+function isIntact(candidate: Candidate, node: string, promotion: Promotion): boolean {
+  const { standing } = candidate.database.roles.members[node] ?? {};
+  return standing === 'current' && positionIn(copyOn(candidate, node), promotion) !== undefined;
+}
+
+/** An older agent does not report how its promotion has ended, but the lease shows it. */
+function isSuspect({ state, promoter: { lease }, database, node }: Candidate, { standing }: Member): boolean {
+  if (standing === 'suspect') return true;
+  if (node !== database.roles.writer || lease?.owner !== node) return false;
+  const hasFailed = lease.failed === true || lease.forced === true || (lease.expired === true && !lease.released);
+  return hasFailed && state.durable.nodes[node]?.abilities?.includes(PROBES_REPLICATION) !== true;
+}
+
+/** Without positions, only the scores can show that the other copies are behind. */
+function asUnprobedSuspect(candidate: Candidate): Verdict {
+  const { state, database, node } = candidate;
+  const name = scoreAttribute(state, database.name);
+  const rival = rivalCopies(state, database, node).find(
+    (one) => (scoreOf(attributeOf(database.roles, one, name)) ?? 0) >= 0,
+  );
+  return rival === undefined ? undefined : { kind: 'unverified', node: rival };
+}
+
+function asSuspect(candidate: Candidate, promotion: Promotion): Verdict {
+  const { database, node } = candidate;
+  const { writer } = database.roles;
+  const own = ownCopy(candidate);
+  // no copy has more than the primary had after its last write
+  const last = promotion.demotion?.position;
+  if (last !== undefined && (positionIn(own, promotion) ?? -1) >= last) return 'verified';
+  const rivals = rivalCopies(candidate.state, database, node);
+  const mayBeTruncated = database.roles.members[node]?.probe?.persistence !== 'crash';
+  const objections = rivals.flatMap((rival): Objection[] => {
+    const verdict = compareCopies(own, copyOn(candidate, rival), mayBeTruncated);
+    if (verdict === 'newest') return [];
+    const starting = [node, rival].find((one) => isStarting(candidate, one) || isYetToAnswer(candidate, one));
+    if (starting !== undefined) return [{ kind: 'pending', node: starting }];
+    return [{ kind: verdict === 'older' ? 'behind' : 'unverified', node: rival }];
+  });
+  if (writer !== undefined && writer !== node && !rivals.includes(writer))
+    objections.push(...[lacksHandedOver(candidate, promotion) ?? []].flat());
+  return objections.find(({ kind }) => kind !== 'pending') ?? objections[0] ?? 'verified';
+}
+
+/** A standby of the last primary. */
+function asSuccessor(candidate: Candidate, promotion: Promotion): Verdict {
+  const { state, database, node, now } = candidate;
+  const { writer = node } = database.roles;
+  const positionOn = (one: string) => positionIn(copyOn(candidate, one), promotion);
+  const own = positionOn(node);
+  if (own === undefined) return { kind: 'not-replicating' };
+  const lacks = (rivals: readonly string[]): Objection | undefined => {
+    const rival = rivals.find((one) => (positionOn(one) ?? Number.POSITIVE_INFINITY) > own);
+    if (rival === undefined) return undefined;
+    return { kind: positionOn(rival) === undefined ? 'unverified' : 'behind', node: rival };
+  };
+  const { synchronous } = promotion;
+  if (synchronous !== undefined) {
+    if (synchronous.nodes.length === 0) return { kind: 'not-synchronous' };
+    return lacks(synchronous.nodes) ?? (own < synchronous.position ? { kind: 'behind', node: writer } : 'verified');
+  }
+  // the copy of a primary that has failed does not count: it usually has a little more
+  const standbys = [node, ...others(candidate)].filter(
+    (one) => one !== writer && isRunning(state, database, one, now) && positionOn(one) !== undefined,
+  );
+  if (!standbys.some((one) => isIntact(candidate, one, promotion))) return { kind: 'not-replicating' };
+  return lacks(standbys) ?? lacksHandedOver(candidate, promotion) ?? 'verified';
+}
+
+/** After a planned demote the successor needs all that the primary had, unless that has lost it since. */
+function lacksHandedOver(candidate: Candidate, promotion: Promotion): Objection | undefined {
+  const { database, node } = candidate;
+  const { writer = node } = database.roles;
+  const { demotion } = promotion;
+  if (demotion?.isPlanned !== true) return undefined;
+  const own = copyOn(candidate, node);
+  if (demotion.position !== undefined && (positionIn(own, promotion) ?? -1) >= demotion.position) return undefined;
+  if (compareCopies(own, copyOn(candidate, writer)) === 'newest') return undefined;
+  if (isStarting(candidate, writer)) return { kind: 'pending', node: writer };
+  return { kind: demotion.position === undefined ? 'unverified' : 'behind', node: writer };
+}
+
+/**
+ * The instances that may still follow this one, as a former primary. heartbeat:redis starts its server as a primary and demotes it a moment later, and in that moment
+ * they would take over whatever data it has come back with.
+ */
+export function followersOf(state: ClusterState, database: Database, node: string, now: number): string[] {
+  const { members, promotion, poll = 0, writer = node } = database.roles;
+  if (!isPrimaryGone(state, database, now)) return [];
+  const sources = withRelays(state, database, node);
+  return rivalCopies(state, database, node).filter((other) => {
+    const { detached, role, probe, mayFollow } = members[other] ?? {};
+    if (detached === poll || other === primaryOf(database.roles)) return false;
+    const isReported = isReporting(state, database, other, now);
+    // an older agent does not report `detached`
+    if (isReported && role === 'stopped' && probe === undefined) return false;
+    const isOnRecord = mayFollow?.some((one) => sources.includes(one));
+    // an unknown source may be this one; but without a probe it would never become known
+    if (isReported && promotion?.hasEnded === true) return node === writer || (isOnRecord ?? probe !== undefined);
+    // after the loss of a primary without a probe the scores decide, so only a follower on record counts
+    return isOnRecord ?? (promotion?.hasEnded === true || promotion?.isProbed === true);
+  });
+}
+
+/** The followers for which a former primary delays its start. */
+export function startHeldFor(state: ClusterState, database: Database, node: string, now: number): string[] {
+  return database.roles.members[node]?.isHeld === true ? followersOf(state, database, node, now) : [];
+}

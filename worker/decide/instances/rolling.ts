@@ -1,0 +1,104 @@
+/** When a rolling change may take down the primary, and when it, a drain or a document may take down an instance whose data is only in memory. */
+import { promotableOf } from '../../../schemas/document/promotion.ts';
+import { CATCH_UP_MS } from '../../../schemas/limits.ts';
+import { currentOwner } from '../leases/lease.ts';
+import { handsOff } from '../leases/maintenance.ts';
+import { isRunning } from '../leases/role-presence.ts';
+import { type Database, isDatabase, isOnlyInMemory, primaryOf, promoterOf } from '../model/databases.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
+import { compareCopies } from './copies.ts';
+import { objectionToPromotion } from './eligibility.ts';
+
+/** @returns the group that has to leave this node first, because a restart in place would empty its primary. */
+export function promoterInMemory(
+  state: ClusterState,
+  database: GroupRecord,
+  node: string,
+  now: number,
+): GroupRecord | undefined {
+  const promoter =
+    isDatabase(database) && isOnlyInMemory(database.roles, node) ? promoterOf(state, database.name) : undefined;
+  return promoter !== undefined && currentOwner(state, promoter, now) === node ? promoter : undefined;
+}
+
+/**
+ * True if a rolling change must not take down the instance on this node yet: it is the primary, or was until a moment ago, and no standby can take its
+ * place. Without any standby, or with none that its agent scores in time, a primary is restarted where it is, unless its data is only in memory.
+ */
+export function awaitsSuccessor(state: ClusterState, database: GroupRecord, node: string, now: number): boolean {
+  if (!isDatabase(database)) return false;
+  if (hasLastCopy(state, database, node, now)) return true;
+  const { writer, promotion, members } = database.roles;
+  const promoter = promoterOf(state, database.name);
+  if (promoter === undefined) return primaryOf(database.roles) === node && isOnlyInMemory(database.roles, node);
+  const isOwner = currentOwner(state, promoter, now) === node;
+  if (isOwner && handsOff(state, promoter, now) !== undefined) return true;
+  const isLast = node === writer && promotion?.hasEnded === true && members[node]?.standing === 'current';
+  if (!isOwner && !(isLast && promoter.desired === 'started')) return false;
+  const standbys = (state.durable.config?.groups[promoter.name]?.on ?? []).filter(
+    (other) => other !== node && isRunning(state, database, other, now),
+  );
+  if (standbys.length === 0) return isOnlyInMemory(database.roles, node);
+  const kinds = standbys.map((other) => objectionToPromotion({ state, promoter, database, node: other, now })?.kind);
+  if (kinds.includes(undefined)) return false;
+  const isOverdue = now >= (scoreDeadline(database) ?? Number.POSITIVE_INFINITY);
+  return !(kinds.includes('score') && isOverdue) || isOnlyInMemory(database.roles, node);
+}
+
+/** Until when a rolling change waits for the score of a standby. heartbeat:pgsql gives none to asynchronous standbys of three or more nodes. */
+export function scoreDeadline({ everywhere, roles }: GroupRecord): number | undefined {
+  const turn = everywhere?.turn ?? undefined;
+  return turn === undefined || turn.node !== roles?.writer ? undefined : turn.since + CATCH_UP_MS;
+}
+
+/** True if the instance has data only in its memory, and there is no primary from which it would get that back. */
+export function hasLastCopy(state: ClusterState, database: Database, node: string, now: number): boolean {
+  return mayHaveLastCopy(state, database, node, now) && isRunning(state, database, node, now);
+}
+
+/** By its last report, so also of a node that is lost. */
+function mayHaveLastCopy(state: ClusterState, database: Database, node: string, now: number): boolean {
+  const { roles } = database;
+  const primary = primaryOf(roles);
+  if (primary !== undefined && isRunning(state, database, primary, now)) return false;
+  const { role, probe } = roles.members[node] ?? {};
+  if (role === 'stopped' || probe === undefined) return false;
+  // after a restore nothing is known of it until a probe succeeds
+  if (probe.persistence === undefined) return isRedis(state, database);
+  return (probe.copy?.is ?? 'empty') !== 'empty' && isOnlyInMemory(roles, node);
+}
+
+function isRedis({ durable }: ClusterState, { name }: Database): boolean {
+  return promotableOf(durable.config?.groups[name])?.agent.endsWith(':redis') === true;
+}
+
+/** Of the nodes whose instances are to be stopped, one that may have writes in its memory that no other instance has. */
+export function lastCopyAmong(
+  state: ClusterState,
+  database: Database,
+  leaving: readonly string[],
+  now: number,
+): string | undefined {
+  const { members } = database.roles;
+  const staying = () =>
+    Object.keys(members).filter((node) => !leaving.includes(node) && isRunning(state, database, node, now));
+  const hasAllOf = (node: string, other: string) => {
+    const { probe } = members[other] ?? {};
+    return probe === undefined || compareCopies(probe.copy, members[node]?.probe?.copy) === 'newest';
+  };
+  return leaving.find(
+    (node) => mayHaveLastCopy(state, database, node, now) && !staying().some((other) => hasAllOf(node, other)),
+  );
+}
+
+/** A drained node whose instance is about to be stopped with writes that no other one has. */
+export function drainedLastCopy(state: ClusterState, database: Database, now: number): string | undefined {
+  const drained = Object.keys(database.roles.members).filter(
+    (node) => state.durable.nodes[node]?.mode === 'standby' && isRunning(state, database, node, now),
+  );
+  // without a group that promotes, no handover precedes the stop of the primary
+  const isDeclared = state.durable.config?.groups[database.name] !== undefined;
+  const primary = isDeclared && promoterOf(state, database.name) === undefined ? primaryOf(database.roles) : undefined;
+  if (primary !== undefined && drained.includes(primary) && isOnlyInMemory(database.roles, primary)) return primary;
+  return lastCopyAmong(state, database, drained, now);
+}

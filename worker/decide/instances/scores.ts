@@ -1,0 +1,133 @@
+/** The rules of placement for a group that promotes. That the instance runs on the node is the group's implied `with`. */
+import type { Reason } from '../../../schemas/api/decisions.ts';
+import type { GroupConfig } from '../../../schemas/document/config.ts';
+import type { DeclarationOf } from '../../../schemas/resources/index.ts';
+import { allowsPromotion, scoreOf } from '../../../schemas/wire/roles.ts';
+import { currentOwner } from '../leases/lease.ts';
+import { isReporting, isRunning, presumedCopies, rivalCopies } from '../leases/role-presence.ts';
+import { attributeOf, type Database, databasesOf, isDatabase, scoreAttribute } from '../model/databases.ts';
+import { computedOnce } from '../model/memo.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
+import { type Objection, objectionToPromotion } from './eligibility.ts';
+import { probedOn } from './standbys.ts';
+import { isLasting, objectionText } from './words.ts';
+
+/** More than `prefer` and `on` together, less than being the owner. */
+const HIGHEST_SCORE = 900;
+
+const NONE: readonly Reason[] = [];
+
+/** Most groups have none, and every node is judged for every group. */
+const promotionsOf = computedOnce((config: GroupConfig) =>
+  config.resources.filter((one): one is DeclarationOf<'promote'> => one.type === 'promote'),
+);
+
+/** The promotion score of a node's instance, as its agent wrote it. @param instances the group that runs them. */
+export function scoreOn(state: ClusterState, instances: string, node: string): string | undefined {
+  const roles = state.durable.groups[instances]?.roles;
+  return roles && attributeOf(roles, node, scoreAttribute(state, instances));
+}
+
+export function objectionsByScore(
+  state: ClusterState,
+  promoter: GroupRecord,
+  config: GroupConfig,
+  node: string,
+  now: number,
+): readonly Reason[] {
+  const promotions = promotionsOf(config);
+  if (promotions.length === 0 || currentOwner(state, promoter, now) === node) return NONE;
+  return promotions.flatMap(({ id, group: instances }): Reason[] => {
+    const database = state.durable.groups[instances];
+    if (!isDatabase(database)) return [];
+    const against = (detail: string): Reason[] => [{ rule: 'refuses', resource: id, detail, promotion: true }];
+    const other = promotedAlready(state, promoter, database, node);
+    if (other !== undefined) return against(`the instance on ${other} is promoted already`);
+    const objection = objectionToPromotion({ state, promoter, database, node, now });
+    if (objection === undefined) return [];
+    const isVacant = promoter.lease === null || currentOwner(state, promoter, now) === undefined;
+    const isRemoved = (one: string) => state.durable.nodes[one]?.removed !== false;
+    const drained = config.on.filter((one) => !isRemoved(one) && state.durable.nodes[one]?.mode === 'standby');
+    const drainedFit = drained.filter((one) => database.roles.members[one]?.standing === 'current');
+    const copies = [...Object.keys(database.roles.members), ...rivalCopies(state, database, node)];
+    const removed = copies.filter(isRemoved);
+    const mayAcceptRisk = isVacant && isReporting(state, database, node, now);
+    return against(
+      objectionText(objection, {
+        promoter: promoter.name,
+        on: config.on,
+        removed,
+        presumed: presumedCopies(state, database),
+        drained,
+        drainedFit,
+        node,
+        mayAcceptRisk,
+      }),
+    );
+  });
+}
+
+/** True if the primary has gone during a move whose target cannot be promoted. The move would keep out other nodes, and a person's own command. */
+export function isTargetUnfit(state: ClusterState, promoter: GroupRecord, now: number): boolean {
+  const { target } = promoter;
+  return target !== null && target.acceptsLoss !== true && unfitness(state, promoter, target.node, now) !== undefined;
+}
+
+/** Why the node cannot take a group that has no owner, where that does not pass by itself. */
+export function unfitness(
+  state: ClusterState,
+  promoter: GroupRecord,
+  node: string,
+  now: number,
+): Objection | undefined {
+  if (currentOwner(state, promoter, now) !== undefined) return undefined;
+  return databasesOf(state, promoter.name)
+    .map((database) => objectionToPromotion({ state, promoter, database, node, now }))
+    .find((objection) => objection !== undefined && isLasting(objection));
+}
+
+/** Before the first grant no guard ends an instance that another cluster manager has promoted. Later such a one is a stray. */
+function promotedAlready(
+  { durable }: ClusterState,
+  { lease }: GroupRecord,
+  { roles: { members } }: Database,
+  node: string,
+): string | undefined {
+  if (lease !== null) return undefined;
+  return Object.keys(members).find((one) => {
+    const record = durable.nodes[one];
+    return one !== node && members[one]?.role === 'promoted' && record?.removed === false && !record.declaredDead;
+  });
+}
+
+/**
+ * Speaks for the best of the nodes that could take over: by their positions when the lease has expired, then by their scores. The owner is not outranked
+ * by them, nor is the target of a move.
+ */
+export function inFavourByScore(
+  state: ClusterState,
+  promoter: GroupRecord,
+  config: GroupConfig,
+  node: string,
+  now: number,
+): Reason | undefined {
+  const [first] = promotionsOf(config);
+  const database = state.durable.groups[first?.group ?? ''];
+  if (!isDatabase(database) || promoter.target !== null) return undefined;
+  const own = scoreOn(state, database.name, node);
+  if (!allowsPromotion(own)) return undefined;
+  const owner = currentOwner(state, promoter, now);
+  const { promotion } = database.roles;
+  const positionOn = (one: string) => {
+    const { sample } = (owner === undefined && probedOn(state, database, one)) || {};
+    return sample !== undefined && sample.timeline === promotion?.timeline ? (sample.position ?? 0) : 0;
+  };
+  const isBetter = (other: string) =>
+    other !== owner &&
+    isRunning(state, database, other, now) &&
+    objectionToPromotion({ state, promoter, database, node: other, now }) === undefined &&
+    (positionOn(other) - positionOn(node) ||
+      (scoreOf(scoreOn(state, database.name, other)) ?? -1) - (scoreOf(own) ?? 0)) > 0;
+  if (node !== owner && config.on.some(isBetter)) return undefined;
+  return { rule: 'prefer', entry: `promotion score ${own}`, weight: HIGHEST_SCORE };
+}

@@ -1,0 +1,178 @@
+/**
+ * Which standbys are current. A standby loses that standing only by evidence from a time in which the primary was healthy: when the primary fails, every
+ * link goes down and every standby stays what it was.
+ */
+import { REPLICATION_PROBE_MS, STANDBY_CONNECT_MS, STANDBY_LAG_MS } from '../../../schemas/limits.ts';
+import { timingOf } from '../leases/lease.ts';
+import { mayBeLate } from '../leases/role-presence.ts';
+import { primaryOf, promoterOf, withMember } from '../model/databases.ts';
+import { leaseName } from '../model/group-names.ts';
+import type { Member, Probed, Roles, Standing } from '../model/role-state.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
+import { withoutSynchronous, withPromotion } from './promotions.ts';
+
+/** The primary's `Health` by the coordinator's clock. */
+interface Healthy {
+  readonly since: number;
+  readonly until: number;
+  readonly mark: { readonly position: number; readonly at: number } | undefined;
+}
+
+export function probedOn({ volatile }: ClusterState, instances: GroupRecord, node: string): Probed | undefined {
+  return volatile.nodes[node]?.replication?.[leaseName(instances)];
+}
+
+export function healthOf(state: ClusterState, instances: GroupRecord, primary: string): Healthy | undefined {
+  const { at = 0, health } = probedOn(state, instances, primary) ?? {};
+  if (health === undefined) return undefined;
+  const until = at - health.agoMs;
+  return {
+    since: until - health.forMs,
+    until,
+    mark: health.mark && { position: health.mark.position, at: until - health.mark.ageMs },
+  };
+}
+
+export function withStandings(state: ClusterState, instances: GroupRecord, before: Roles, now: number): Roles {
+  const primary = primaryOf(before);
+  if (primary === undefined) return withLateEvidence(state, instances, withLateMembers(before), now);
+  const isProbed = before.members[primary]?.probe !== undefined;
+  const isProbeFailing = before.members[primary]?.probe?.error !== undefined;
+  const healthy = isCutOff(state, instances, primary) ? undefined : healthOf(state, instances, primary);
+  const standingOf = (node: string, member: Member): Standing | undefined => {
+    if (!isProbed || member.probe === undefined) return undefined;
+    if (node === primary) return 'current';
+    const { standing = 'unconfirmed' } = member;
+    const standby = { state, instances, roles: before, node, member, standing };
+    if (healthy === undefined) return standing;
+    if (isStale(standby, healthy, now)) return 'stale';
+    if (isUnobserved(healthy)) return standing === 'current' ? 'unconfirmed' : standing;
+    if (isProbeFailing || mayBeLate(state, primary) || mayBeLate(state, node)) return standing;
+    return replicates(standby, healthy) ? 'current' : standing;
+  };
+  return Object.entries(before.members).reduce(
+    (roles, [node, member]) => withMember(roles, node, { standing: standingOf(node, member) }),
+    isProbeFailing && healthy !== undefined && isUnobserved(healthy) ? withUnobservedPrimary(before, primary) : before,
+  );
+}
+
+export function withPromotionOnDisk(state: ClusterState, instances: GroupRecord, roles: Roles): Roles {
+  const primary = primaryOf(roles);
+  if (primary === undefined || probedOn(state, instances, primary)?.sample?.isAppendOnly !== true) return roles;
+  const { since = 0, until = 0 } = healthOf(state, instances, primary) ?? {};
+  return until - since < STANDBY_CONNECT_MS ? roles : withPromotion(roles, { isOnDisk: true });
+}
+
+/** Records which nodes were removed or dropped by the document, and whether a primary has gone on without them. */
+export function withDropped(state: ClusterState, instances: GroupRecord, before: Roles, now: number): Roles {
+  const { on = [] } = state.durable.config?.groups[instances.name] ?? {};
+  const primary = primaryOf(before);
+  const healthyAt = primary === undefined ? undefined : lastHealthyAt(state, instances, before, primary);
+  return Object.entries(before.members).reduce((roles, [node, { dropped = { at: now } }]) => {
+    if (on.includes(node) && state.durable.nodes[node]?.removed === false)
+      return withMember(roles, node, { dropped: undefined });
+    const isOutdated = healthyAt !== undefined && healthyAt > dropped.at;
+    return withMember(roles, node, { dropped: isOutdated ? { ...dropped, isOutdated } : dropped });
+  }, before);
+}
+
+/** Without a probe, a primary counts as healthy up to `STANDBY_CONNECT_MS` before the last report that calls it promoted. */
+function lastHealthyAt(state: ClusterState, instances: GroupRecord, roles: Roles, primary: string): number | undefined {
+  if (mayBeLate(state, primary)) return undefined;
+  if (roles.members[primary]?.probe !== undefined) return healthOf(state, instances, primary)?.until;
+  const live = state.volatile.nodes[primary];
+  return live === undefined ? undefined : live.lastSeenAt - STANDBY_CONNECT_MS;
+}
+
+const markAgeMs = ({ since, until, mark }: Healthy) => until - (mark?.at ?? since - STANDBY_LAG_MS);
+
+/** True if the primary has gone on for so long without a successful probe that no lag would be noticed. */
+const isUnobserved = (healthy: Healthy) => markAgeMs(healthy) > STANDBY_CONNECT_MS;
+
+/** A standby that was not synchronous at the last successful probe may have confirmed writes alone since. */
+function withUnobservedPrimary(roles: Roles, primary: string): Roles {
+  const { nodes = [] } = roles.promotion?.synchronous ?? {};
+  const hasOther = Object.keys(roles.members).some((node) => node !== primary && !nodes.includes(node));
+  return hasOther ? nodes.reduce(withoutSynchronous, roles) : roles;
+}
+
+/** An instance that is first probed after the primary's end has not been seen to replicate from it. */
+function withLateMembers(before: Roles): Roles {
+  const { members, promotion, writer } = before;
+  if (promotion?.isProbed !== true) return before;
+  return Object.entries(members)
+    .filter(([node, { standing, probe }]) => node !== writer && standing === undefined && probe !== undefined)
+    .reduce((roles, [node]) => withMember(roles, node, { standing: 'unconfirmed' }), before);
+}
+
+/** When the coordinator was away, it learns only after the primary's failure that a standby had stopped replicating before it. */
+function withLateEvidence(state: ClusterState, instances: GroupRecord, before: Roles, now: number): Roles {
+  const { writer } = before;
+  const healthy = writer === undefined ? undefined : healthOf(state, instances, writer);
+  if (healthy === undefined) return before;
+  return Object.entries(before.members).reduce((roles, [node, member]) => {
+    const { standing } = member;
+    if (node === writer || standing !== 'current' || probedOn(state, instances, node)?.downMs === undefined)
+      return roles;
+    const standby = { state, instances, roles, node, member, standing };
+    return isStale(standby, healthy, now) ? withMember(roles, node, { standing: 'stale' }) : roles;
+  }, before);
+}
+
+/** True while an obstacle, such as a link that is down, is about to take the group from the primary. No client reaches it meanwhile. */
+function isCutOff(state: ClusterState, instances: GroupRecord, primary: string): boolean {
+  const promoter = promoterOf(state, instances.name)?.name;
+  const { refusals = [] } = state.durable.nodes[primary] ?? {};
+  const { hindered = [] } = state.volatile.nodes[primary] ?? {};
+  return [...refusals, ...hindered].some(({ group, ofNode }) => group === promoter && ofNode !== true);
+}
+
+interface Standby {
+  readonly state: ClusterState;
+  readonly instances: GroupRecord;
+  readonly roles: Roles;
+  readonly node: string;
+  readonly member: Member;
+  readonly standing: Standing;
+}
+
+function hasMark({ roles }: Standby, { sample }: Probed, { mark }: Healthy): boolean {
+  if (mark === undefined) return false;
+  return sample?.timeline === roles.promotion?.timeline && (sample?.position ?? -1) >= mark.position;
+}
+
+function replicates(standby: Standby, healthy: Healthy): boolean {
+  const { state, instances, node, member } = standby;
+  const probed = probedOn(state, instances, node);
+  if (probed?.sample?.link !== 'up' || member.role === 'stopped') return false;
+  // the primary may have written on since its last report
+  const apartMs = Math.abs(probed.at - probed.agoMs - healthy.until);
+  const isMarkRecent = markAgeMs(healthy) <= STANDBY_LAG_MS + 2 * REPLICATION_PROBE_MS;
+  return apartMs <= reportedWithinMs(state) && isMarkRecent && hasMark(standby, probed, healthy);
+}
+
+/** How old the newest probe of a node that reports may be. */
+const reportedWithinMs = (state: ClusterState) => timingOf(state).renewMs + 2 * REPLICATION_PROBE_MS;
+
+function isStale(standby: Standby, healthy: Healthy, now: number): boolean {
+  const { state, instances, node, member, standing } = standby;
+  const isConnecting = standing === 'unconfirmed' || standing === 'suspect';
+  const graceMs = isConnecting ? STANDBY_CONNECT_MS : STANDBY_LAG_MS;
+  const startedAt = state.volatile.nodes[node]?.instances?.[instances.name]?.since ?? 0;
+  if (isConnecting && now - Math.max(startedAt, healthy.since) < graceMs) return false;
+  /** Was the primary healthy for the whole grace period within this time? */
+  const lasted = (from: number, to: number) => Math.min(to, healthy.until) - Math.max(from, healthy.since) >= graceMs;
+  const probed = probedOn(state, instances, node);
+  if (probed === undefined) {
+    const unheardSince = state.durable.nodes[node]?.lost === false ? state.volatile.startedAt : 0;
+    return lasted(unheardSince + timingOf(state).renewMs, now);
+  }
+  const probedAt = probed.at - probed.agoMs;
+  if (lasted(probedAt + timingOf(state).renewMs, now)) return true;
+  if (probed.downMs !== undefined) return lasted(probedAt - probed.downMs, member.role === 'stopped' ? now : probedAt);
+  // its agent has just started, or its instance: the next probe will show
+  if (probed.sample === undefined) return false;
+  // a link stays `up` for a minute after its cable is pulled
+  const isLate = healthy.mark !== undefined && probedAt - healthy.mark.at >= STANDBY_LAG_MS - REPLICATION_PROBE_MS;
+  return isLate && !hasMark(standby, probed, healthy);
+}

@@ -1,0 +1,148 @@
+/**
+ * Hands off: nothing of a group is started or stopped while it is paused, while its owner is in maintenance, and while it is on hold. Its lease goes on.
+ */
+import type { Reason } from '../../../schemas/api/decisions.ts';
+import type { Effect, Outcome } from '../model/events.ts';
+import { event } from '../model/outcome.ts';
+import { iso, withDurable, withGroup, withNode } from '../model/records.ts';
+import type { ClusterState, GroupRecord, Halt, Pause } from '../model/state.ts';
+import { currentOwner } from './lease.ts';
+import { liveNode } from './liveness.ts';
+
+/** The pause; null when it is over. */
+export function inForce(pause: Pause | null, now: number): Pause | null {
+  return pause !== null && now < pause.until ? pause : null;
+}
+
+/** The maintenance of the node; null: it is in none. */
+export function maintenance(state: ClusterState, node: string, now: number): Pause | null {
+  return inForce(state.durable.nodes[node]?.maintenance ?? null, now);
+}
+
+/** Why the group is to be left alone: it is paused, or its owner is in maintenance and has not given it back in order. */
+function frozen(state: ClusterState, group: GroupRecord, now: number): Reason | undefined {
+  const pause = inForce(group.pause, now);
+  if (pause !== null) return { rule: 'group-paused', until: iso(pause.until), detail: pause.reason };
+  const { lease } = group;
+  const ownerRests = ownersMaintenance(state, group, now);
+  if (lease === null || ownerRests === null) return undefined;
+  return { rule: 'maintenance', node: lease.owner, until: iso(ownerRests.until), detail: ownerRests.reason };
+}
+
+function ownersMaintenance(state: ClusterState, { lease }: GroupRecord, now: number): Pause | null {
+  if (lease === null || (lease.released && lease.forced !== true)) return null;
+  return maintenance(state, lease.owner, now);
+}
+
+/** Until when nobody is granted the group, because it is paused or its owner in maintenance; undefined: it is neither. */
+export function frozenUntil(state: ClusterState, group: GroupRecord, now: number): number | undefined {
+  const pauses = [inForce(group.pause, now), ownersMaintenance(state, group, now)];
+  const ends = pauses.flatMap((pause) => (pause === null ? [] : [pause.until]));
+  return ends.length === 0 ? undefined : Math.max(...ends);
+}
+
+export function haltedReason({ node, resource, reason, at }: Halt): Reason {
+  return { rule: 'group-halted', node, resource, detail: reason, since: iso(at) };
+}
+
+/** Why the owner is to start and stop nothing of the group; undefined: it may. */
+export function handsOff(state: ClusterState, group: GroupRecord, now: number): Reason | undefined {
+  const { halt } = group;
+  // a hold ends with the lease
+  if (halt?.kind === 'hold' && currentOwner(state, group, now) !== undefined) return haltedReason(halt);
+  return frozen(state, group, now);
+}
+
+/**
+ * Does the group stay with its owner, whatever placement says? C7: also after a restore, because nobody else would be granted it. It leaves a host that shuts
+ * down.
+ */
+export function staysAsItIs(state: ClusterState, group: GroupRecord, now: number): boolean {
+  if (group.lease !== null && liveNode(state, group.lease.owner)?.leaving === true) return false;
+  if (state.durable.restored !== null && group.desired === 'started') return true;
+  return handsOff(state, group, now) !== undefined;
+}
+
+/** Why no node is granted the group; undefined: one may be. */
+export function startBlocker(state: ClusterState, group: GroupRecord, now: number): Reason | undefined {
+  return group.halt?.kind === 'stop' ? haltedReason(group.halt) : frozen(state, group, now);
+}
+
+/** Why an action on this group is refused, with the command that an operator has to give first. */
+export function requiredFirst(group: string, reason: Reason): string | undefined {
+  switch (reason.rule) {
+    case 'group-paused':
+      return `${group} is paused until ${reason.until} (${reason.detail}); \`holdfast group resume ${group}\` first`;
+    case 'maintenance':
+      return `${reason.node}, which has ${group}, is in maintenance until ${reason.until} (${reason.detail}); \`holdfast node ready ${reason.node}\` first`;
+    case 'group-halted':
+      return `${reason.resource} of ${group} failed on ${reason.node} (${reason.detail}) and by its policy a person decides; \`holdfast group cleanup ${group}\` first`;
+    default:
+      return undefined;
+  }
+}
+
+/** Ends pauses and maintenances whose time is over. */
+export function endPauses(before: ClusterState, now: number): Outcome {
+  let state = before;
+  const effects: Effect[] = [];
+  const isOver = (pause: Pause | null): pause is Pause => pause !== null && now >= pause.until;
+  for (const group of Object.values(before.durable.groups)) {
+    if (!isOver(group.pause)) continue;
+    state = withGroup(state, { ...group, pause: null });
+    const detail = `the pause ended by itself (${group.pause.reason})`;
+    effects.push(event(now, { kind: 'group.resumed', group: group.name, detail }));
+  }
+  for (const node of Object.values(before.durable.nodes)) {
+    if (!isOver(node.maintenance)) continue;
+    state = withNode(state, { ...node, maintenance: null });
+    const detail = `the maintenance ended by itself (${node.maintenance.reason})`;
+    effects.push(event(now, { kind: 'node.ready', node: node.name, detail }));
+  }
+  return { state, effects };
+}
+
+/** When pauses and maintenances end. */
+export function pauseTimes({ durable }: ClusterState): number[] {
+  const pauses = [
+    ...Object.values(durable.groups).map((group) => group.pause),
+    ...Object.values(durable.nodes).map((node) => node.maintenance),
+  ];
+  return pauses.flatMap((pause) => (pause === null ? [] : [pause.until]));
+}
+
+/**
+ * After a step back of the clock: moves the times of pauses and failures back as well, so that they do not last longer than they were meant to.
+ * @param backMs by how much, for something that began at this time.
+ */
+export function shiftTimes(before: ClusterState, backMs: (since: number) => number): ClusterState {
+  const moved = (pause: Pause | null): Pause | null => {
+    const ms = pause === null ? 0 : backMs(pause.since);
+    return pause === null || ms === 0 ? pause : { ...pause, since: pause.since - ms, until: pause.until - ms };
+  };
+  let state = before;
+  for (const group of Object.values(before.durable.groups)) {
+    const pause = moved(group.pause);
+    const late = Object.entries(group.failures).filter(([, failure]) => backMs(failure.at) > 0);
+    if (pause === group.pause && late.length === 0) continue;
+    const failures = { ...group.failures };
+    for (const [node, failure] of late) {
+      const ms = backMs(failure.at);
+      failures[node] = { ...failure, at: failure.at - ms, until: failure.until - ms };
+    }
+    state = withGroup(state, { ...group, pause, failures });
+  }
+  const nodes = Object.entries(before.durable.nodes).map(
+    ([name, node]) => [name, { node, maintenance: moved(node.maintenance) }] as const,
+  );
+  const changed = nodes.filter(([, { node, maintenance }]) => maintenance !== node.maintenance);
+  if (changed.length === 0) return state;
+  const records = Object.fromEntries(changed.map(([name, { node, maintenance }]) => [name, { ...node, maintenance }]));
+  return withDurable(state, { nodes: { ...state.durable.nodes, ...records } });
+}
+
+/** What an operator has to end first, such as a pause; undefined: nothing. */
+export function inTheWay(state: ClusterState, group: GroupRecord, now: number): string | undefined {
+  const reason = handsOff(state, group, now) ?? startBlocker(state, group, now);
+  return reason === undefined ? undefined : requiredFirst(group.name, reason);
+}

@@ -1,0 +1,113 @@
+/** Which instances of a database can be asked, and which nodes have a copy of its data. */
+
+import { PROMOTES } from '../../../schemas/wire/abilities.ts';
+import type { Report } from '../../../schemas/wire/report.ts';
+import { type Database, primaryOf } from '../model/databases.ts';
+import { leaseName } from '../model/group-names.ts';
+import type { Member } from '../model/role-state.ts';
+import type { ClusterState } from '../model/state.ts';
+import { isGone } from './liveness.ts';
+
+/** True if the stored role of the node is still being reported. Not of a node that is lost or removed, or that has no instance any more. */
+export function isReporting(state: ClusterState, database: Database, node: string, now: number): boolean {
+  const record = state.durable.nodes[node];
+  if (record?.removed !== false || database.roles.members[node] === undefined || isGone(state, node, now)) return false;
+  if (record.abilities?.includes(PROMOTES) !== true) return false;
+  // an agent that has just started may report before it has found its instance
+  const isRefused = record.refusals.some(({ group }) => group === database.name);
+  return !isRefused || leaseName(database) in (state.volatile.nodes[node]?.replication ?? {});
+}
+
+export function isRunning(state: ClusterState, database: Database, node: string, now: number): boolean {
+  return database.roles.members[node]?.role !== 'stopped' && isReporting(state, database, node, now);
+}
+
+/** True if the last primary has stopped or is lost. The promotion of a lost one stays open until it has a successor. */
+export function isPrimaryGone(state: ClusterState, database: Database, now: number): boolean {
+  const primary = primaryOf(database.roles);
+  return primary === undefined ? database.roles.promotion !== undefined : !isReporting(state, database, primary, now);
+}
+
+/** True if the node can be expected to detach its instance from a primary in a moment. */
+export function canDetach(state: ClusterState, database: Database, node: string, now: number): boolean {
+  const { members, promotion, poll } = database.roles;
+  if (promotion?.hasEnded !== true) return false;
+  const { error, polled } = members[node]?.probe ?? {};
+  return isReporting(state, database, node, now) && (error === undefined || polled !== poll);
+}
+
+/** The nodes of `on`, and a primary that the document has dropped, until it has handed over. */
+export function instanceNodes({ durable }: ClusterState, { name, roles }: Database): readonly string[] {
+  const { on = [] } = durable.config?.groups[name] ?? {};
+  const primary = primaryOf(roles);
+  return primary === undefined || on.includes(primary) ? on : [...on, primary];
+}
+
+/** The other nodes with a copy: also those that are lost, drained or refuse the group. After a restore any node may have one. */
+export function otherCopies(state: ClusterState, database: Database, except: string): string[] {
+  const { members, restoredAt } = database.roles;
+  return instanceNodes(state, database).filter((node) => {
+    const hasCopy = members[node] !== undefined || restoredAt !== undefined;
+    return node !== except && hasCopy && state.durable.nodes[node]?.removed === false;
+  });
+}
+
+/** False if a primary has been healthy since the node was removed, or dropped by the document. */
+export function mayBeNewest({ standing, dropped }: Member): boolean {
+  return standing === 'current' || standing === 'suspect' || dropped?.isOutdated !== true;
+}
+
+/**
+ * The nodes that were removed or dropped, and may have the newest copy. A dropped node stops its instance, which ends data that is only in memory; a removed
+ * node hears no such order. Restored data does not show who was a member since, so then every node of `on` counts.
+ */
+function droppedCopies(state: ClusterState, database: Database): string[] {
+  const { members, isDoubted, restoredCopies = [] } = database.roles;
+  const listed = instanceNodes(state, database);
+  const isRemoved = (node: string) => state.durable.nodes[node]?.removed !== false;
+  const isCounted = (node: string) => {
+    const member = members[node];
+    if (member === undefined) return isDoubted;
+    // a stopped instance may have started unreported, by the view that its node has stored
+    const mayRun = member.role !== 'stopped' || member.mayFollow?.length !== 0;
+    return mayBeNewest(member) && (member.probe?.persistence !== 'none' || (isRemoved(node) && mayRun));
+  };
+  const known = new Set([...Object.keys(members), ...restoredCopies, ...listed]);
+  return [...known].filter((node) => (!listed.includes(node) || isRemoved(node)) && isCounted(node));
+}
+
+/** The removed or never joined nodes that count as a copy only because `on` lists them after a restore. */
+export function presumedCopies(state: ClusterState, database: Database): string[] {
+  const { members, restoredCopies = [] } = database.roles;
+  return droppedCopies(state, database).filter((node) => members[node] === undefined && !restoredCopies.includes(node));
+}
+
+/** The copies that a node's own has to be compared with after a crash. */
+export function rivalCopies(state: ClusterState, database: Database, node: string): string[] {
+  return [...otherCopies(state, database, node), ...droppedCopies(state, database).filter((one) => one !== node)];
+}
+
+/**
+ * This node, and the removed or dropped nodes that may replicate from it, also through each other. Nobody can detach those, and they pass its data on to their
+ * own followers.
+ */
+export function withRelays(state: ClusterState, database: Database, node: string): string[] {
+  const { members, writer } = database.roles;
+  const managed = otherCopies(state, database, node);
+  const relays = Object.keys(members).filter((one) => one !== writer && !managed.includes(one));
+  const sources = new Set([node]);
+  for (const source of sources)
+    for (const relay of relays) if (members[relay]?.mayFollow?.includes(source) !== false) sources.add(relay);
+  return [...sources];
+}
+
+/** True if a later report of this node has changed the stored roles. Unlike `overtaken`, this outlasts a restart of the coordinator. */
+export function precedesStoredRoles({ durable }: ClusterState, { node, incarnation, sentMs }: Report): boolean {
+  const newest = durable.nodes[node]?.rolesAt;
+  return newest?.incarnation === incarnation && sentMs !== undefined && sentMs < newest.sentMs;
+}
+
+/** True until a report of the node answers this instance of the coordinator: the reports before that may be of any age. */
+export function mayBeLate({ volatile }: ClusterState, node: string): boolean {
+  return volatile.nodes[node]?.hasTold !== true;
+}

@@ -1,0 +1,30 @@
+/** How long resources took to start and to stop, as the nodes have measured it. */
+import type { GroupReport, Release, ResourceReport } from '../../../schemas/wire/report.ts';
+import { computedOnce } from './memo.ts';
+import type { ClusterState, GroupRecord, Took } from './state.ts';
+
+/** How long the resources of a group that has just come up took to start, in their order. */
+export function startsOf({ resources }: GroupReport): Took[] {
+  return resources.flatMap(({ id, state, startMs: ms }) =>
+    state !== 'running' || ms === undefined ? [] : [{ resource: id, ms }],
+  );
+}
+
+/** The stops that a release tells of, where they were planned: what failed or was stopped by force says nothing of those. */
+export function withPlannedStops({ durable }: ClusterState, group: GroupRecord, release: Release): GroupRecord {
+  const { stops, forced, failure } = release;
+  if (stops === undefined || forced === true || failure !== undefined) return group;
+  const known = { ...group.stopMs, ...Object.fromEntries(stops.map(({ resource, ms }) => [resource, ms])) };
+  const ids = new Set(durable.config?.groups[group.name]?.resources.map(({ id }) => id));
+  return { ...group, stopMs: Object.fromEntries(Object.entries(known).filter(([id]) => ids.has(id))) };
+}
+
+/** What the owner reports of the resources. One that has not stopped any there yet does not know how long that takes: the owner before has told it. */
+export const resourcesOf = computedOnce(({ run, stopMs: known }: GroupRecord): readonly ResourceReport[] => {
+  const reported = run?.resources ?? [];
+  if (known === undefined) return reported;
+  return reported.map((one) => {
+    const stopMs = one.stopMs ?? known[one.id];
+    return stopMs === undefined ? one : { ...one, stopMs };
+  });
+});

@@ -1,0 +1,145 @@
+/** What goes into a decision and what comes out: the events that happen to a cluster, and the effects that the shell carries out. */
+import type { Operation, ProblemCode } from '../../../schemas/api/api.ts';
+import type { Candidate, Cause, Reason } from '../../../schemas/api/decisions.ts';
+import type { Config } from '../../../schemas/document/config.ts';
+import type { EventKind, EventSeverity } from '../../../schemas/events.ts';
+import type { Grant, LeaseAnswer, Reply } from '../../../schemas/wire/reply.ts';
+import type { Report } from '../../../schemas/wire/report.ts';
+import type { Adoption } from '../../../schemas/wire/spare.ts';
+import type { ClusterState, Took } from './state.ts';
+
+export interface NewEvent {
+  readonly kind: EventKind;
+  readonly severity: EventSeverity;
+  readonly node?: string | undefined;
+  readonly group?: string | undefined;
+  readonly resource?: string | undefined;
+  readonly epoch?: number | undefined;
+  readonly detail: string;
+  /** When it happened, by the coordinator's clock. */
+  readonly at: number;
+  /** Of an agent's event. One that arrives twice is stored once. */
+  readonly id?: string | undefined;
+}
+
+export interface NewDecision {
+  readonly group: string;
+  readonly kind: 'grant' | 'refusal';
+  readonly node: string;
+  readonly epoch: number;
+  readonly cause?: Cause | undefined;
+  readonly from?: string | undefined;
+  readonly reasons: readonly Reason[];
+  readonly candidates: readonly Candidate[];
+  readonly lastRenewalAt: number | null;
+  readonly lastServedAt?: number | undefined;
+  readonly lastServedBy?: string | undefined;
+  /** How long the resources took to stop on the owner before, and to start on this one; the latter is added when the group runs. */
+  readonly stops?: readonly Took[];
+  readonly starts?: readonly Took[];
+  readonly at: number;
+}
+
+/** What the shell does when the new state is stored, in this order. */
+export type Effect =
+  | { readonly kind: 'event'; readonly event: NewEvent }
+  | { readonly kind: 'decision'; readonly decision: NewDecision }
+  /** The group runs for the first time since its last grant. */
+  | {
+      readonly kind: 'answering';
+      readonly group: string;
+      readonly epoch: number;
+      readonly at: number;
+      readonly starts: readonly Took[];
+    }
+  /** Groups have new names: by the old name, the new one. */
+  | {
+      readonly kind: 'renamed';
+      readonly groups: ReadonlyMap<string, string>;
+      /** Old names that other groups have now. */
+      readonly replaced: readonly string[];
+    }
+  /** The document of the revision `backTo` is in force again, under a new number. */
+  | { readonly kind: 'rolled-back'; readonly revision: number; readonly backTo: number; readonly at: number }
+  /** An operation has ended, and is to be kept. */
+  | { readonly kind: 'operation'; readonly operation: Operation }
+  /** This node is to report at once. */
+  | { readonly kind: 'nudge'; readonly node: string };
+
+export interface Outcome {
+  readonly state: ClusterState;
+  readonly effects: readonly Effect[];
+  /** Why an operator's action was refused. The state is unchanged then. */
+  readonly refused?: { readonly code: ProblemCode; readonly detail: string };
+  /** Of a report: the answers to its leases and claims, for `buildReply`. */
+  readonly verdicts?: Verdicts;
+}
+
+/** The answers to one report. */
+export interface Verdicts {
+  readonly problem: Reply['problem'];
+  readonly leases: readonly LeaseAnswer[];
+  readonly grants: readonly Grant[];
+  readonly refused: readonly { readonly group: string; readonly reason: string }[];
+}
+
+export interface GroupDrill {
+  readonly type: 'group-drill';
+  readonly group: string;
+  readonly to: string | null;
+  readonly stayMs: number;
+}
+
+/** What may be ordered for a later time. */
+export type Schedulable =
+  | { readonly type: 'move'; readonly group: string; readonly to: string | null }
+  | { readonly type: 'node-standby'; readonly node: string }
+  | GroupDrill;
+
+/** Everything that can happen to a cluster. */
+export type CoordinatorEvent =
+  | { readonly type: 'report'; readonly report: Report }
+  /** Time has passed (in-memory timer or stored alarm). */
+  | { readonly type: 'tick' }
+  /** `trial`: the document is rolled back unless somebody confirms it within this time. */
+  | {
+      readonly type: 'apply';
+      readonly config: Config;
+      readonly trial?: { readonly forMs: number; readonly operation: string };
+    }
+  /** `revision`: null means whichever is on trial. */
+  | { readonly type: 'confirm'; readonly revision: number | null }
+  | { readonly type: 'schedule'; readonly action: Schedulable; readonly at: number; readonly operation: string }
+  | (GroupDrill & { readonly operation: string })
+  /** A tick comes so much too late: the process stood still, or its clock leapt forward, or it `slept` without a timer. */
+  | { readonly type: 'late'; readonly byMs: number; readonly slept?: boolean }
+  | { readonly type: 'enrol'; readonly node: string; readonly publicKey: string }
+  | { readonly type: 'rekey'; readonly node: string; readonly publicKey: string }
+  /** C7: a node proves that it is a member with this key since then, which the data does not know. */
+  | { readonly type: 'recall'; readonly node: string; readonly publicKey: string; readonly since: number }
+  | {
+      readonly type: 'move';
+      readonly group: string;
+      readonly to: string | null;
+      readonly operation: string;
+      readonly acceptsLoss?: true;
+    }
+  | { readonly type: 'group-stop'; readonly group: string; readonly operation: string }
+  | { readonly type: 'group-start'; readonly group: string; readonly operation: string }
+  /** `resource`: only this one, with what depends on it. */
+  | { readonly type: 'group-restart'; readonly group: string; readonly operation: string; readonly resource?: string }
+  | { readonly type: 'cleanup'; readonly group: string }
+  /** `group`: null means every group. */
+  | { readonly type: 'pause'; readonly group: string | null; readonly forMs: number; readonly reason: string }
+  | { readonly type: 'resume'; readonly group: string | null }
+  | { readonly type: 'node-standby'; readonly node: string; readonly operation: string }
+  | { readonly type: 'node-maintenance'; readonly node: string; readonly forMs: number; readonly reason: string }
+  /** Ends standby and maintenance. */
+  | { readonly type: 'node-ready'; readonly node: string }
+  | { readonly type: 'node-remove'; readonly node: string; readonly force: boolean }
+  | { readonly type: 'confirm-dead'; readonly node: string }
+  | { readonly type: 'confirm-history' }
+  | { readonly type: 'drill'; readonly forMs: number; readonly operation: string }
+  /** Takes the place of a lost coordinator. `config`: the document of the spare; null: it has none. */
+  | { readonly type: 'adopt'; readonly adoption: Adoption; readonly config: Config | null }
+  | { readonly type: 'cancel'; readonly operation: string };

@@ -1,0 +1,114 @@
+/**
+ * The two names of a group. People may rename it in the document; its lease keeps the name that the group had first. Agents, guards and voters use the name
+ * of the lease, so epochs and promises stay valid.
+ */
+
+import type { LeaseAnswer, Reply } from '../../../schemas/wire/reply.ts';
+import type { Report } from '../../../schemas/wire/report.ts';
+import type { Verdicts } from './events.ts';
+import { computedOnce } from './memo.ts';
+import type { Durable, GroupRecord } from './state.ts';
+
+/** The name of the group's lease. */
+export function leaseName({ name, id }: Pick<GroupRecord, 'name' | 'id'>): string {
+  return id ?? name;
+}
+
+/** The name of the lease of a new group: the group's, unless another lease has it. */
+export function freeLeaseName(wanted: string, groups: readonly GroupRecord[]): string {
+  const taken = new Set(groups.map(leaseName));
+  let name = wanted;
+  for (let number = 2; taken.has(name); number++) name = `${wanted.slice(0, 58)}-${number}`;
+  return name;
+}
+
+interface Names {
+  /** By the name of the lease. */
+  readonly toPeople: ReadonlyMap<string, string>;
+  readonly toNodes: ReadonlyMap<string, string>;
+}
+
+/** @returns null if every group has the name of its lease, as in most clusters. */
+const namesIn = computedOnce((groups: Durable['groups']): Names | null => {
+  const all = Object.values(groups);
+  if (all.every((group) => leaseName(group) === group.name)) return null;
+  return {
+    toPeople: new Map(all.map((group) => [leaseName(group), group.name])),
+    toNodes: new Map(all.map((group) => [group.name, leaseName(group)])),
+  };
+});
+
+/** Marks a lease that is no longer on record, and whose name another group has now. No name of a group has this character. */
+const NO_GROUP = '?';
+
+/** The report with the names of the document, but for `epochs`, which are by lease. */
+export function asPeopleSay(durable: Durable, report: Report): Report {
+  const names = namesIn(durable.groups);
+  if (names === null) return report;
+  const called = (lease: string) =>
+    names.toPeople.get(lease) ?? (names.toNodes.has(lease) ? `${NO_GROUP}${lease}` : lease);
+  const renamed = <T extends { readonly group: string }>(list: readonly T[]) =>
+    list.map((item) => ({ ...item, group: called(item.group) }));
+  const { groups, things, refusals, hindered, lacks, leftovers, mended, copies, found, events } = report;
+  const { promised, abstained, standings, drill } = report;
+  return {
+    ...report,
+    leases: renamed(report.leases),
+    claims: renamed(report.claims),
+    releases: renamed(report.releases),
+    ...(groups === undefined ? {} : { groups: renamed(groups) }),
+    ...(things === undefined ? {} : { things: renamed(things) }),
+    ...(refusals === undefined ? {} : { refusals: renamed(refusals) }),
+    ...(hindered === undefined ? {} : { hindered: renamed(hindered) }),
+    ...(lacks === undefined ? {} : { lacks: renamed(lacks) }),
+    ...(leftovers === undefined ? {} : { leftovers: renamed(leftovers) }),
+    ...(mended === undefined ? {} : { mended: renamed(mended) }),
+    ...(copies === undefined ? {} : { copies: renamed(copies) }),
+    ...(found === undefined ? {} : { found: renamed(found) }),
+    ...(standings === undefined ? {} : { standings: renamed(standings) }),
+    ...(promised === undefined ? {} : { promised: renamed(promised) }),
+    ...(drill === undefined ? {} : { drill: { ...drill, stops: renamed(drill.stops) } }),
+    ...(abstained === undefined ? {} : { abstained: renamed(abstained) }),
+    ...(events === undefined
+      ? {}
+      : { events: events.map((told) => (told.group === undefined ? told : { ...told, group: called(told.group) })) }),
+  };
+}
+
+/** Names for a group that this data does not know. */
+export function unknownLease({ groups }: Durable, called: string): Pick<GroupRecord, 'name' | 'id'> {
+  if (!called.startsWith(NO_GROUP)) return { name: called };
+  const id = called.slice(1);
+  let name = `${id.slice(0, 50)}-unknown`;
+  for (let number = 2; groups[name] !== undefined; number++) name = `${id.slice(0, 50)}-unknown-${number}`;
+  return { name, id };
+}
+
+/** The name of a group that was entered after the report was translated. */
+export function nameNow(durable: Durable, called: string): string {
+  return called.startsWith(NO_GROUP) ? (namesIn(durable.groups)?.toPeople.get(called.slice(1)) ?? called) : called;
+}
+
+/** The group that has this lease. */
+export function groupOfLease(durable: Durable, lease: string): GroupRecord | undefined {
+  const names = namesIn(durable.groups);
+  const name = names === null ? lease : names.toPeople.get(lease);
+  return name === undefined ? undefined : durable.groups[name];
+}
+
+/** The name of the lease of this group, which nodes use. */
+export function asNodesSay(durable: Durable, group: string): string {
+  return namesIn(durable.groups)?.toNodes.get(group) ?? (group.startsWith(NO_GROUP) ? group.slice(1) : group);
+}
+
+export function verdictsForNodes(durable: Durable, verdicts: Verdicts): Verdicts {
+  if (namesIn(durable.groups) === null) return verdicts;
+  const renamed = <T extends { readonly group: string }>(list: readonly T[]) =>
+    list.map((item) => ({ ...item, group: asNodesSay(durable, item.group) }));
+  return {
+    ...verdicts,
+    leases: renamed<LeaseAnswer>(verdicts.leases),
+    grants: renamed<Reply['grants'][number]>(verdicts.grants),
+    refused: renamed(verdicts.refused),
+  };
+}

@@ -1,0 +1,47 @@
+/** Refusals of actions, and events. */
+import type { ProblemCode } from '../../../schemas/api/api.ts';
+import { MAX_DETAIL_LENGTH } from '../../../schemas/limits.ts';
+import { namesOffered } from '../../../schemas/spelling.ts';
+import type { Effect, NewEvent, Outcome } from './events.ts';
+import type { ClusterState, GroupRecord, NodeRecord } from './state.ts';
+
+export function refuse(state: ClusterState, code: ProblemCode, detail: string): Outcome {
+  return { state, effects: [], refused: { code, detail } };
+}
+
+export function unknownGroup(state: ClusterState, name: string): Outcome {
+  return refuse(
+    state,
+    'group-unknown',
+    `no group ${name} in the configuration${namesOffered(name, Object.keys(state.durable.config?.groups ?? {}))}`,
+  );
+}
+
+export function unknownNode(state: ClusterState, name: string): Outcome {
+  const joined = Object.values(state.durable.nodes).filter(({ removed }) => !removed);
+  const names = joined.map((node) => node.name);
+  return refuse(state, 'node-unknown', `no node ${name} has joined${namesOffered(name, names)}`);
+}
+
+export function withKnownGroup(state: ClusterState, name: string, act: (group: GroupRecord) => Outcome): Outcome {
+  const group = state.durable.groups[name];
+  if (group === undefined || state.durable.config?.groups[name] === undefined) return unknownGroup(state, name);
+  return act(group);
+}
+
+export function withJoinedNode(state: ClusterState, name: string, act: (node: NodeRecord) => Outcome): Outcome {
+  const node = state.durable.nodes[name];
+  return node === undefined || node.removed ? unknownNode(state, name) : act(node);
+}
+
+/** An event of now, with severity `info` by default. Its detail is cut to the length that is stored. */
+export function event(
+  now: number,
+  told: Omit<NewEvent, 'at' | 'severity'> & { severity?: NewEvent['severity'] },
+): Effect {
+  return { kind: 'event', event: { severity: 'info', ...told, detail: cut(told.detail), at: now } };
+}
+
+function cut(detail: string): string {
+  return detail.length <= MAX_DETAIL_LENGTH ? detail : `${detail.slice(0, MAX_DETAIL_LENGTH - 1)}…`;
+}

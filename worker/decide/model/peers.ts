@@ -1,0 +1,27 @@
+/** Where the peers of each node listen, and their keys. A removed node is on no list. */
+import { fingerprint } from '../../../schemas/wire/fingerprint.ts';
+import type { Peer } from '../../../schemas/wire/peer.ts';
+import type { Reply } from '../../../schemas/wire/reply.ts';
+import type { ClusterState, Durable } from './state.ts';
+
+type Peers = NonNullable<Reply['peers']>;
+
+const known = new WeakMap<Durable['nodes'], Map<string, Peers>>();
+
+/** The peers of this node. The version is a hash of the list. */
+export function peersOf({ durable: { nodes } }: ClusterState, node: string): Peers {
+  const of = known.get(nodes) ?? new Map<string, Peers>();
+  known.set(nodes, of);
+  const before = of.get(node);
+  if (before !== undefined) return before;
+  const list: Peer[] = Object.values(nodes).flatMap(({ name, removed, endpoint, copies }) => {
+    if (name === node || removed || endpoint === null) return [];
+    const host = copies?.[0]?.host;
+    return [{ node: name, ...endpoint, ...(host === undefined ? {} : { host }) }];
+  });
+  // the version must not depend on the order of the records, which a restart changes
+  list.sort((a, b) => (a.node < b.node ? -1 : 1));
+  const peers = { version: fingerprint(JSON.stringify(list)), list };
+  of.set(node, peers);
+  return peers;
+}

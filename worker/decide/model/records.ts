@@ -1,0 +1,126 @@
+/** Changes of single records. Each returns a new state and leaves the old one as it was. */
+import type { Operation } from '../../../schemas/api/api.ts';
+import type { ClusterState, Durable, GroupRecord, Lease, NodeLive, NodeRecord, Renewal, Volatile } from './state.ts';
+
+export function withDurable(state: ClusterState, change: Partial<Durable>): ClusterState {
+  return { ...state, durable: { ...state.durable, ...change } };
+}
+
+export function withVolatile(state: ClusterState, change: Partial<Volatile>): ClusterState {
+  return { ...state, volatile: { ...state.volatile, ...change } };
+}
+
+export function withGroup(state: ClusterState, group: GroupRecord): ClusterState {
+  return withDurable(state, { groups: { ...state.durable.groups, [group.name]: group } });
+}
+
+export function withLease(state: ClusterState, group: GroupRecord, change: Partial<Lease>): ClusterState {
+  if (group.lease === null) return state;
+  return withGroup(state, { ...group, lease: { ...group.lease, ...change } });
+}
+
+export function withNode(state: ClusterState, node: NodeRecord): ClusterState {
+  return withDurable(state, { nodes: { ...state.durable.nodes, [node.name]: node } });
+}
+
+export function withLive(state: ClusterState, name: string, live: NodeLive): ClusterState {
+  return withVolatile(state, { nodes: { ...state.volatile.nodes, [name]: live } });
+}
+
+/**
+ * Records a renewal under an id of its own. A request that arrives twice renews twice, so that claimants, who count from the id that they saw last,
+ * begin anew.
+ */
+export function withRenewal(
+  state: ClusterState,
+  group: string,
+  at: number,
+  { backed = false, newVoters = false } = {},
+): ClusterState {
+  const renewalCount = state.volatile.renewalCount + 1;
+  const votersAt = newVoters ? at : (state.volatile.renewals[group]?.votersAt ?? 0);
+  const renewal: Renewal = { id: `${state.volatile.instance.slice(0, 16)}-${renewalCount}`, at, backed, votersAt };
+  const expired =
+    group in state.volatile.expired ? withoutKeys(state.volatile.expired, [group]) : state.volatile.expired;
+  return withVolatile(state, { renewalCount, expired, renewals: { ...state.volatile.renewals, [group]: renewal } });
+}
+
+export function withoutKeys<T>(
+  record: Readonly<Record<string, T>>,
+  keys: readonly string[],
+): Readonly<Record<string, T>> {
+  return Object.fromEntries(Object.entries(record).filter(([key]) => !keys.includes(key)));
+}
+
+/** Do both have the same keys and values? */
+export function haveSameEntries<T>(a: Readonly<Record<string, T>>, b: Readonly<Record<string, T>>): boolean {
+  const names = Object.keys(a);
+  return names.length === Object.keys(b).length && names.every((name) => a[name] === b[name]);
+}
+
+/** Adds an operation that begins now. */
+export function withOperation(
+  state: ClusterState,
+  begun: Omit<Operation, 'state' | 'startedAt' | 'finishedAt'>,
+  now: number,
+): ClusterState {
+  return withChanged(state, { ...begun, state: 'running', startedAt: iso(now), finishedAt: null });
+}
+
+/** Replaces the record of an operation that is running. */
+export function withChanged(state: ClusterState, operation: Operation): ClusterState {
+  return withDurable(state, { operations: { ...state.durable.operations, [operation.id]: operation } });
+}
+
+/** A node that has joined and not reported yet. */
+export function newNode(name: string, publicKey: string, now: number): NodeRecord {
+  return {
+    name,
+    publicKey,
+    joinedAt: now,
+    mode: 'ready',
+    maintenance: null,
+    removed: false,
+    endpoint: null,
+    declaredDead: null,
+    refusals: [],
+    agentVersion: null,
+    lost: false,
+  };
+}
+
+/** Since when a node is a member with its present key, or is none any more. */
+export function memberSince({ joinedAt, memberChangedAt = joinedAt }: NodeRecord): number {
+  return memberChangedAt;
+}
+
+/** The incarnations that an operator has confirmed to be over. */
+export function deadIncarnations(node: NodeRecord | undefined): string[] {
+  const dead = node?.declaredDead;
+  return dead == null ? [] : [dead.incarnation, ...(dead.others ?? [])];
+}
+
+export function isDeclaredDead(node: NodeRecord | undefined, incarnation: string): boolean {
+  return deadIncarnations(node).includes(incarnation);
+}
+
+/** A group that never had an owner. */
+export function newGroup(name: string, now: number): GroupRecord {
+  return {
+    name,
+    desired: 'started',
+    lease: null,
+    target: null,
+    failures: {},
+    pause: null,
+    halt: null,
+    cleanups: 0,
+    run: null,
+    shown: 'waiting',
+    since: now,
+  };
+}
+
+export function iso(ms: number): string {
+  return new Date(ms).toISOString();
+}

@@ -1,0 +1,102 @@
+/**
+ * C7 for a backup that an operator restores (decision 0032). The coordinator knows that this data is old, so it needs no node to prove that: it grants nothing
+ * until every node has reported.
+ */
+import { nextEra } from '../../../schemas/wire/spare.ts';
+import { freeName } from '../documents/successors.ts';
+import { gathers } from '../leases/history.ts';
+import { timingOf } from '../leases/lease.ts';
+import { keepThings } from '../leases/things.ts';
+import { groupOfLease, leaseName } from '../model/group-names.ts';
+import { memberSince, newGroup, withDurable, withGroup, withNode, withoutKeys } from '../model/records.ts';
+import type { ClusterState, Durable, GroupRecord, Restored } from '../model/state.ts';
+import { keepPrerequisites } from '../placement/prerequisites.ts';
+import { withWriterLost } from './adoption.ts';
+import { withBarred } from './node-actions.ts';
+
+/**
+ * @param backup the cluster as the backup has it.
+ * @param present the same cluster as this coordinator has it now; null: it does not have it.
+ * @param takenAt when the backup was taken.
+ * @returns what to store before the coordinator starts with it.
+ */
+export function restoredFrom(backup: ClusterState, present: Durable | null, takenAt: number, now: number): Durable {
+  const merged = present === null ? backup : withLeasesOf(withMembersOf(backup, present), present, now);
+  const { durable } = withWriterLost(merged);
+  const revision = Math.max(...[backup.durable, present].flatMap(revisionsOf));
+  const restored: Restored = {
+    ...{ since: now, reported: [], confirmed: false },
+    longestLeaseMs: Math.max(timingOf(backup).leaseMs, ...[backup.durable, present].flatMap(leaseTimesOf)),
+    ...(revision > durable.revision ? { revision } : {}),
+  };
+  const generation = Math.max(durable.generation, present?.generation ?? 0);
+  if (present !== null && !gathers({ durable: present })) return { ...durable, generation, restored };
+  // C9: the coordinator that wrote the backup may still serve some nodes. A node with a later spare than this version is named for `coordinator adopt`.
+  const spare = `${backup.durable.generation}.${takenAt}.${'0'.repeat(16)}`;
+  return { ...durable, generation: nextEra(generation), restored: { ...restored, gathers: { spare } } };
+}
+
+/** Revisions that nodes may work by. */
+const revisionsOf = (durable: Durable | null) => [durable?.revision ?? 0, durable?.restored?.revision ?? 0];
+
+/** Lease times that owners may count by. */
+function leaseTimesOf(durable: Durable | null): number[] {
+  if (durable === null) return [];
+  const leases = Object.values(durable.groups).map(({ lease }) => lease?.leaseMs ?? 0);
+  return [durable.config?.timing.leaseMs ?? 0, durable.restored?.longestLeaseMs ?? 0, ...leases];
+}
+
+/** Membership never goes back: a node that joined, changed its key, was removed or declared dead since the backup stays so. */
+function withMembersOf(backup: ClusterState, present: Durable): ClusterState {
+  let state = backup;
+  for (const node of Object.values(present.nodes)) {
+    const saved = backup.durable.nodes[node.name];
+    if (saved === undefined) state = withNode(state, node);
+    else if (memberSince(node) > memberSince(saved)) state = withNode(withBarred(state, node.name), node);
+    else if (node.declaredDead !== null) state = withNode(state, { ...saved, declaredDead: node.declaredDead });
+  }
+  return state;
+}
+
+/**
+ * Leases never go back, and no epoch is granted twice. An owner that is cut off cannot report its lease, and may rely on it for a whole pause (O6): only
+ * the present data knows that.
+ */
+function withLeasesOf(backup: ClusterState, present: Durable, now: number): ClusterState {
+  const highestEpochs = { ...backup.durable.highestEpochs };
+  const raise = (lease: string, epoch: number) => {
+    highestEpochs[lease] = Math.max(highestEpochs[lease] ?? 0, epoch);
+  };
+  for (const [lease, epoch] of Object.entries(present.highestEpochs)) raise(lease, epoch);
+  let state = backup;
+  for (const group of Object.values(present.groups)) {
+    raise(leaseName(group), group.lease?.epoch ?? 0);
+    const isHeld = group.lease?.released === false;
+    const saved = groupOfLease(state.durable, leaseName(group)) ?? (isHeld ? recordFor(state, group, now) : undefined);
+    if (saved === undefined) continue;
+    const [before, next] = [{ ...backup, durable: present }, backup.durable.config?.groups[saved.name]];
+    const { lease } = keepPrerequisites(before, keepThings(before, group, next), next);
+    // `shown`: the next change of state must close the incident that the event log has open
+    state = withLeaseOf(state, { ...saved, shown: group.shown, since: group.since }, { ...group, lease });
+  }
+  return withDurable(state, { highestEpochs });
+}
+
+/** For a group that the backup lacks: as if it had left the document. */
+function recordFor({ durable }: ClusterState, group: GroupRecord, now: number): GroupRecord {
+  const name = freeName(group.name, new Set(Object.keys(durable.groups)));
+  return { ...newGroup(name, now), ...(name === leaseName(group) ? {} : { id: leaseName(group) }) };
+}
+
+function withLeaseOf(state: ClusterState, saved: GroupRecord, { lease, run, alone }: GroupRecord): ClusterState {
+  const savedEpoch = saved.lease?.epoch ?? 0;
+  if (lease === null || lease.epoch < savedEpoch) return withGroup(state, saved);
+  // a move of the backup has arrived or was cancelled long ago
+  const group: GroupRecord = { ...saved, lease, run, target: null, ...(alone === undefined ? {} : { alone }) };
+  if (lease.released || lease.epoch === savedEpoch) return withGroup(state, group);
+  // what was granted after the backup goes on, as when its owner reports it (history.ts)
+  const failures = withoutKeys(saved.failures, [lease.owner]);
+  const granted = withGroup(state, { ...group, desired: 'started', pause: null, halt: null, failures });
+  const owner = state.durable.nodes[lease.owner];
+  return owner === undefined ? granted : withNode(granted, { ...owner, mode: 'ready', maintenance: null });
+}

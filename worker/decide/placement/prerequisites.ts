@@ -1,0 +1,132 @@
+/**
+ * `after` across an edit. A document may move a prerequisite (a disk, a mount, an agent) out of a group into one that it is `after`. The owner would then
+ * restart the services behind it without it, because only a grant obeys `after`. So the lease records the prerequisite. Until the other group runs it, the
+ * owner defers the group's starts, and no node is granted the group again.
+ */
+
+import { isServed } from '../../../messages/takeover.ts';
+import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
+import { comesFirst, waitedFor } from '../../../schemas/document/relations.ts';
+import { dependenceOf, isNeeded, thingNames } from '../../../schemas/resources/index.ts';
+import { DEFERS_STARTS } from '../../../schemas/wire/abilities.ts';
+import { runOn } from '../instances/instances.ts';
+import { currentOwner, ownerNamed } from '../leases/lease.ts';
+import { staysAsItIs } from '../leases/maintenance.ts';
+import { coveredElsewhere, declaredThings } from '../leases/things.ts';
+import type { Outcome } from '../model/events.ts';
+import { withGroup } from '../model/records.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
+import { outlookOf } from './outlook.ts';
+import { goingTo, relationsOf } from './related.ts';
+
+/** Records the prerequisites that the next document takes out of the group. {@link updatePrerequisites} drops those that need no wait. */
+export function keepPrerequisites(
+  { durable }: ClusterState,
+  group: GroupRecord,
+  next: GroupConfig | undefined,
+): GroupRecord {
+  const { lease } = group;
+  const present = durable.config?.groups[group.name];
+  if (lease === null || present === undefined || next === undefined) return group;
+  if (!lease.released && durable.nodes[lease.owner]?.abilities?.includes(DEFERS_STARTS) !== true) return group;
+  const removed = removedPrerequisites(present, next);
+  if (removed.length === 0) return group;
+  const pendingPrerequisites = [...new Set([...(lease.pendingPrerequisites ?? []), ...removed])];
+  return { ...group, lease: { ...lease, pendingPrerequisites } };
+}
+
+/** The things of resources that `next` leaves out, and that one of its resources may need: one that did not start before them. */
+function removedPrerequisites({ resources }: GroupConfig, next: GroupConfig): string[] {
+  const kept = declaredThings(next);
+  const dependants = next.resources.filter((resource) => dependenceOf(resource) !== 'independent');
+  return resources.flatMap((resource, index) => {
+    if (dependenceOf(resource) !== undefined) return [];
+    const earlier = new Set(resources.slice(0, index).flatMap(thingNames));
+    const isRequired = dependants.some((dependant) => !thingNames(dependant).some((thing) => earlier.has(thing)));
+    return isRequired ? thingNames(resource).filter((thing) => kept[thing] === undefined) : [];
+  });
+}
+
+export function updatePrerequisites(before: ClusterState, now: number): Outcome {
+  let state = before;
+  for (const group of Object.values(before.durable.groups)) {
+    if (group.lease?.pendingPrerequisites === undefined) continue;
+    const { pendingPrerequisites: recorded, ...lease } = group.lease;
+    const pendingPrerequisites = recorded.filter((thing) => awaitedGroup(before, group, thing, now) !== undefined);
+    if (pendingPrerequisites.length === recorded.length) continue;
+    const next = pendingPrerequisites.length === 0 ? lease : { ...lease, pendingPrerequisites };
+    state = withGroup(state, { ...group, lease: next });
+  }
+  return { state, effects: [] };
+}
+
+/**
+ * The groups that have pending prerequisites of this one. None while an expired lease of this group still covers one of them: the next grant
+ * ends that cover (C8), and must not wait for it.
+ */
+export function awaitedGroups(state: ClusterState, group: GroupRecord, now: number): string[] {
+  const { pendingPrerequisites, released, things } = group.lease ?? {};
+  if (pendingPrerequisites === undefined) return [];
+  const hasExpired = !released && currentOwner(state, group, now) === undefined;
+  if (hasExpired && pendingPrerequisites.some((thing) => things?.[thing] !== undefined)) return [];
+  return [...new Set(pendingPrerequisites.flatMap((thing) => awaitedGroup(state, group, thing, now) ?? []))];
+}
+
+/** @returns the group that has the prerequisite now, if this one is `after` it and it does not run the prerequisite yet. */
+function awaitedGroup(state: ClusterState, group: GroupRecord, thing: string, now: number): string | undefined {
+  const { config } = state.durable;
+  const { name, lease } = group;
+  if (config === null || lease === null || config.groups[name]?.everywhere === true) return undefined;
+  const declares = (other: string) => declaredThings(config.groups[other])[thing] !== undefined;
+  if (declares(name)) return undefined;
+  const { startsAfter, apart } = relationsOf(state, name);
+  const required = requiredBy(config, name).find(declares);
+  const taker = state.durable.groups[required ?? startsAfter.find((order) => declares(order.group))?.group ?? ''];
+  if (taker === undefined) return undefined;
+  const mayNeedThisNode = (other: string) =>
+    apart.includes(other) && (other === taker.name || ownerNamed(state, other, now) === undefined);
+  if ([...comesFirst(config.groups, taker.name, 'start')].some(mayNeedThisNode)) return undefined;
+  const isCovered = coveredElsewhere(state, taker, now).some((covered) => covered.thing === thing);
+  if (required === undefined && !isGoingToRun(state, taker, isCovered, now)) return undefined;
+  const nodes = servingPlaces(config.groups[taker.name], currentOwner(state, group, now));
+  return !isCovered && nodes.some((node) => runsThing(state, taker, node, thing, now)) ? undefined : taker.name;
+}
+
+/** The groups that have to run before this one starts, directly or through others. */
+function requiredBy({ groups }: Config, name: string): string[] {
+  const found = new Set([name]);
+  for (const each of found)
+    for (const { group, optional } of waitedFor(groups, each, 'start')) if (optional !== true) found.add(group);
+  return [...found].slice(1);
+}
+
+/**
+ * An optional `after` never waits for a group that is stopped, paused, has failed or has no node.
+ * @param isCovered another lease covers one of its things, so it has no node yet.
+ */
+function isGoingToRun(state: ClusterState, group: GroupRecord, isCovered: boolean, now: number): boolean {
+  if (group.desired === 'stopped' || staysAsItIs(state, group, now)) return false;
+  return isCovered || goingTo(outlookOf(state, now), group.name).length > 0;
+}
+
+/** Of a group that runs everywhere only the instance on the waiting owner counts, if it has one. */
+function servingPlaces(config: GroupConfig | undefined, owner: string | undefined): readonly string[] {
+  const { on = [], everywhere = false } = config ?? {};
+  return everywhere && owner !== undefined && on.includes(owner) ? [owner] : on;
+}
+
+/** True if the node serves the group with this thing. Reports name resources by id, so one counts only if it is complete and no old thing is left. */
+function runsThing(state: ClusterState, group: GroupRecord, node: string, thing: string, now: number): boolean {
+  const run = runOn(state, group, node, now);
+  const cover = group.everywhere?.nodes[node] ?? group.lease;
+  if (run === undefined || !isServed(run.state)) return false;
+  // an agent of the first release reports no revision, so its lease may cover an old thing for ever
+  const isFirstRelease = state.durable.nodes[node]?.abilities === undefined;
+  if (cover?.things !== undefined && !(isFirstRelease && cover.things[thing] !== undefined)) return false;
+  const { resources = [] } = state.durable.config?.groups[group.name] ?? {};
+  return resources.every((declared) => {
+    const reported = run.resources.find(({ id }) => id === declared.id);
+    const mustRun = isNeeded(declared.policy) && thingNames(declared).includes(thing);
+    return mustRun ? reported?.state === 'running' : reported !== undefined;
+  });
+}

@@ -1,0 +1,86 @@
+/** What a planned change of the primary waits for. Read by the rules that let a group leave its node; handover.ts moves it on. */
+import type { Reason } from '../../../schemas/api/decisions.ts';
+import { positionIn } from '../instances/copies.ts';
+import { probedOn } from '../instances/standbys.ts';
+import { currentOwner } from '../leases/lease.ts';
+import { isGone, liveNode } from '../leases/liveness.ts';
+import { isRunning } from '../leases/role-presence.ts';
+import { type Database, databasesOf, isOnlyInMemory, primaryOf, promoterOf } from '../model/databases.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
+import { outlookOf } from './outlook.ts';
+import { objections } from './rules.ts';
+
+/** The other nodes that the group may be handed to: the target of its move, or those of `on` that are in service and, if any is, eligible. */
+export function successorsOf(state: ClusterState, promoter: GroupRecord, primary: string, now: number): string[] {
+  const { target } = promoter;
+  if (target !== null && target.node !== primary) return [target.node];
+  const inService = (state.durable.config?.groups[promoter.name]?.on ?? []).filter((node) => {
+    const record = state.durable.nodes[node];
+    return node !== primary && record?.removed === false && record.mode === 'ready' && !isGone(state, node, now);
+  });
+  if (inService.length < 2) return inService;
+  const options = { asked: true, outlook: outlookOf(state, now) };
+  const eligible = inService.filter((node) => objections(state, promoter, node, now, options).every(endsWithHandover));
+  return eligible.length > 0 ? eligible : inService;
+}
+
+const TRANSIENT: readonly Reason['rule'][] = ['not-with', 'outdated-config', 'epochs-unreported', 'unheard'];
+
+/** True if the objection may be gone by the time the primary has released its lease. */
+function endsWithHandover(reason: Reason): boolean {
+  return TRANSIENT.includes(reason.rule) || (reason.rule === 'refuses' && reason.promotion === true);
+}
+
+/** True if the owner's node has failed a need of the group, as opposed to a change that is about to take something down there. */
+export function hasFailedNeed({ volatile }: ClusterState, { name, lease }: GroupRecord): boolean {
+  const given = volatile.givesWay[name];
+  return lease !== null && given?.epoch === lease.epoch && given.foreseen !== true;
+}
+
+/** True if the group leaves its node whether or not a standby is ready: it stops, the node goes down, or something has failed. */
+function leavesAnyway(state: ClusterState, group: GroupRecord, owner: string, now: number): boolean {
+  const config = state.durable.config?.groups[group.name];
+  if (config === undefined || group.desired === 'stopped' || hasFailedNeed(state, group)) return true;
+  if (state.durable.nodes[owner]?.removed !== false || liveNode(state, owner)?.leaving === true) return true;
+  return config.with.some((name) => {
+    const leader = state.durable.groups[name];
+    if (leader === undefined || state.durable.config?.groups[name]?.everywhere === true) return false;
+    return currentOwner(state, leader, now) !== owner || leavesAnyway(state, leader, owner, now);
+  });
+}
+
+/** True if the primary, should it have to leave its node, goes on until a standby has caught up. */
+export function needsHandover(state: ClusterState, promoter: GroupRecord, { roles }: Database, now: number): boolean {
+  const primary = primaryOf(roles);
+  if (primary === undefined || currentOwner(state, promoter, now) !== primary) return false;
+  if (roles.members[primary]?.standing === undefined || leavesAnyway(state, promoter, primary, now)) return false;
+  return successorsOf(state, promoter, primary, now).length > 0 || isOnlyInMemory(roles, primary);
+}
+
+/** The database whose standby has yet to catch up before the group may be released. */
+export function awaitedHandover(state: ClusterState, promoter: GroupRecord, now: number): Database | undefined {
+  return databasesOf(state, promoter.name).find(
+    (database) => database.roles.handover?.phase !== 'demoting' && needsHandover(state, promoter, database, now),
+  );
+}
+
+/** Whether the successors have all that the demoted primary had. `wait`: one may still get it. Undefined: no position was reported. */
+export function catchUpOf(
+  state: ClusterState,
+  database: Database,
+  now: number,
+): 'wait' | 'reached' | 'missed' | undefined {
+  const { promotion, members, writer = '', poll } = database.roles;
+  const last = promotion?.demotion?.position;
+  if (promotion === undefined || last === undefined) return undefined;
+  const promoter = promoterOf(state, database.name);
+  const nodes = promoter === undefined ? Object.keys(members) : successorsOf(state, promoter, writer, now);
+  const running = nodes.filter((node) => node !== writer && isRunning(state, database, node, now));
+  if (running.some((node) => (positionIn(members[node]?.probe?.copy, promotion) ?? -1) >= last)) return 'reached';
+  const mayGet = (node: string) =>
+    members[node]?.probe?.polled !== poll || probedOn(state, database, node)?.sample?.link !== 'down';
+  if (running.some((node) => members[node]?.standing === 'current' && mayGet(node))) return 'wait';
+  // the score decides about a standby without a probe, so it is the last resort
+  if (running.some((node) => members[node]?.probe === undefined)) return 'reached';
+  return running.some(mayGet) ? 'wait' : 'missed';
+}

@@ -1,0 +1,141 @@
+/** C2: grants a group to the node that claims it, or refuses the claim and records why. */
+
+import { reasonText } from '../../../messages/reasons.ts';
+import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
+import type { Grant } from '../../../schemas/wire/reply.ts';
+import type { Claim, Report } from '../../../schemas/wire/report.ts';
+import { freedom, lastHeldAt, nextEpoch, timingOf } from '../leases/lease.ts';
+import { baseAfter, firstVoters, newestVoters } from '../leases/voters.ts';
+import type { NewDecision, Outcome } from '../model/events.ts';
+import { event } from '../model/outcome.ts';
+import { withGroup, withLease, withRenewal } from '../model/records.ts';
+import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
+import { alreadyRunning } from '../placement/already-running.ts';
+import { claimRefusal, isRepeated, successors } from './grant-conditions.ts';
+
+type ClaimAnswer = Outcome & {
+  readonly grant?: Grant;
+  readonly refusal?: string;
+  /** Of a refusal that was recorded: its entry for `Volatile.lastRefusals`. */
+  readonly record?: { readonly key: string; readonly signature: string };
+};
+
+/** @param recorded see `Volatile.lastRefusals`. */
+export function onClaim(
+  before: ClusterState,
+  report: Report,
+  claim: Claim,
+  now: number,
+  recorded: Readonly<Record<string, string>>,
+): ClaimAnswer {
+  const group = before.durable.groups[claim.group];
+  const config = before.durable.config?.groups[claim.group];
+  if (group === undefined || config === undefined)
+    return { state: before, effects: [], refusal: reasonText({ rule: 'group-removed' }) };
+  if (isRepeated(before, group, report, now)) {
+    // it counts as a renewal, so the wait of others starts anew
+    const renewed = withRenewal(before, group.name, now);
+    const { lease } = group;
+    const leaseMs = Math.max(lease.leaseMs, report.leaseMs);
+    const same = lease.suspectSince === null && lease.leaseMs === leaseMs && lease.expired !== true;
+    const state = same ? renewed : withLease(renewed, group, { suspectSince: null, leaseMs, expired: false });
+    return { state, effects: [], grant: grantOf(lease, group.name) };
+  }
+
+  const candidates = successors(before, group, now);
+  const claimant = { state: before, group, node: report.node, now, candidates: () => candidates, claim };
+  const reasons = claimRefusal(claimant);
+  if (reasons.length > 0) return refusal(before, group, report, reasons, candidates, now, recorded);
+
+  const { lease } = group;
+  const timing = timingOf(before);
+  const renewal = before.volatile.renewals[group.name];
+  const state = freedom(lease, renewal, timing, now);
+  const cause = state.free ? state.cause : 'lease-expired';
+  const granted: Lease = {
+    owner: report.node,
+    incarnation: report.incarnation,
+    epoch: nextEpoch(before, group),
+    voters: firstVoters(before, group, report.node, now),
+    pendingVoters: null,
+    ...baseAfter(lease),
+    barred: {},
+    followsRelease: lease?.released === true ? lease.epoch : null,
+    grantedAt: now,
+    leaseMs: report.leaseMs,
+    confirmedAt: null,
+    released: false,
+    suspectSince: null,
+    provenDeadAt: null,
+    ...(lease === null || cause === 'first-start'
+      ? {}
+      : { before: { owner: lease.owner, how: cause === 'released' && lease.forced === true ? 'forced' : cause } }),
+  };
+  const next = withRenewal(withGroup(before, { ...group, lease: granted, run: null, halt: null }), group.name, now);
+  const mine = candidates.find((candidate) => candidate.node === report.node);
+  const { lastServedAt, lastServedBy } = group;
+  const served = { lastRenewalAt: lastHeldAt(before, group), lastServedAt, lastServedBy };
+  const about = { group: group.name, node: report.node, epoch: granted.epoch };
+  const decision: NewDecision = {
+    ...about,
+    kind: 'grant',
+    cause,
+    from: lease?.owner,
+    reasons: mine?.reasons ?? [],
+    candidates,
+    ...served,
+    ...(lease?.stops === undefined ? {} : { stops: lease.stops }),
+    at: now,
+  };
+  const severity = cause === 'lease-expired' || cause === 'declared-dead' ? 'warning' : 'info';
+  const detail = grantDetail(cause, lease, report.node, alreadyRunning(before, group, report.node, now));
+  const effects = [
+    { kind: 'decision', decision } as const,
+    event(now, { kind: 'group.granted', severity, ...about, detail }),
+  ];
+  return { state: next, effects, grant: grantOf(granted, group.name) };
+}
+
+function grantDetail(cause: string, lease: Lease | null, node: string, runs: readonly string[]): string {
+  const from = lease === null || lease.owner === node ? undefined : lease.owner;
+  const takes = from === undefined ? `${node} takes it again` : `${node} takes it over from ${from}`;
+  switch (cause) {
+    case 'first-start':
+      return runs.length === 0
+        ? `${node} takes it for the first time`
+        : `${node} takes it for the first time, as it is: ${runs.join(', ')} of it runs there already`;
+    case 'released':
+      return `${takes} after its release`;
+    case 'declared-dead':
+      return from === undefined
+        ? `${takes}, after an operator declared it dead`
+        : `${takes}, declared dead by an operator`;
+    default:
+      return `${takes}${from === undefined ? ', as its lease' : ', whose lease'} expired`;
+  }
+}
+
+function grantOf(lease: Lease, group: string): Grant {
+  const { epoch, incarnation, followsRelease } = lease;
+  return { group, epoch, incarnation, voters: newestVoters(lease), released: followsRelease };
+}
+
+/** A node repeats a refused claim every second: it is recorded again when the reasons change. */
+function refusal(
+  state: ClusterState,
+  group: GroupRecord,
+  report: Report,
+  reasons: readonly Reason[],
+  candidates: readonly Candidate[],
+  now: number,
+  recorded: Readonly<Record<string, string>>,
+): ClaimAnswer {
+  const text = reasons.map((reason) => reasonText(reason)).join('; ');
+  const key = `${group.name}/${report.node}`;
+  const signature = `${group.lease?.epoch ?? 0} ${reasons.map((reason) => reason.rule).join(' ')}`;
+  if (recorded[key] === signature) return { state, effects: [], refusal: text };
+  const about = { group: group.name, node: report.node, epoch: group.lease?.epoch ?? 0 };
+  const lastRenewalAt = lastHeldAt(state, group);
+  const decision: NewDecision = { ...about, kind: 'refusal', reasons, candidates, lastRenewalAt, at: now };
+  return { state, record: { key, signature }, effects: [{ kind: 'decision', decision }], refusal: text };
+}

@@ -1,0 +1,234 @@
+/**
+ * A planned change of the primary loses no write. The primary goes on until a standby has reached a position that it had after the change was asked for.
+ * Only then is it released: its node demotes it, and keeps the lease until the standby has the rest. If either wait runs out, the move or drain is called
+ * off, and the primary goes on or is promoted again. A document or a rolling change cannot be called off, so for those the wait restarts.
+ */
+import { formatDuration } from '../../../schemas/duration.ts';
+import { CATCH_UP_MS } from '../../../schemas/limits.ts';
+import { namesText } from '../../../schemas/phrases.ts';
+import { objectionToPromotion } from '../instances/eligibility.ts';
+import { instanceOn } from '../instances/instances.ts';
+import { versionSeen, withPoll } from '../instances/promotions.ts';
+import {
+  awaitsSuccessor,
+  drainedLastCopy,
+  hasLastCopy,
+  promoterInMemory,
+  scoreDeadline,
+} from '../instances/rolling.ts';
+import { probedOn } from '../instances/standbys.ts';
+import { causeText, lastCopyText } from '../instances/words.ts';
+import { oldDataBlocker } from '../leases/history.ts';
+import { withRoles } from '../leases/role-lifetime.ts';
+import { isRunning } from '../leases/role-presence.ts';
+import { type Database, databasesOf, isDatabase, isEqual, promoterOf } from '../model/databases.ts';
+import type { Outcome } from '../model/events.ts';
+import { event } from '../model/outcome.ts';
+import { withGroup, withNode } from '../model/records.ts';
+import type { Handover } from '../model/role-state.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
+import { catchUpOf, needsHandover, successorsOf } from '../placement/succession.ts';
+import { replacement } from './giving-way.ts';
+import { leavingFirst, reasonToLeave } from './release.ts';
+
+interface Subject {
+  readonly state: ClusterState;
+  readonly promoter: GroupRecord;
+  readonly database: Database;
+  readonly primary: string;
+  readonly now: number;
+}
+
+export function followHandover(state: ClusterState, database: Database, now: number): Outcome {
+  const { roles } = database;
+  const promoter = promoterOf(state, database.name);
+  // while no group promotes them, only a stop of the instances gives their data up
+  const subject = { state, promoter: promoter ?? database, database, primary: roles.writer ?? '', now };
+  const handover = lastCopyFailure(subject) ?? (promoter && nextPhase(subject));
+  const begins = handover?.phase === 'preparing' && roles.handover?.phase !== 'preparing';
+  const next = isEqual(handover, roles.handover) ? roles : { ...(begins ? withPoll(roles) : roles), handover };
+  const stored = withRoles(state, database, next);
+  if (handover?.phase !== 'failed') return stored;
+  const undone = callOff({ ...subject, state: stored.state }, handover.node ?? subject.primary);
+  return { state: undone.state, effects: [...stored.effects, ...undone.effects] };
+}
+
+/** Without a primary there is no handover to wait for, but a drain must not end the last copy either. */
+function lastCopyFailure({ state, promoter, database, now }: Subject): Handover | undefined {
+  const isWanted = promoter.desired === 'started' && database.desired === 'started';
+  const node =
+    isWanted && database.roles.handover?.phase !== 'demoting' ? drainedLastCopy(state, database, now) : undefined;
+  if (node === undefined) return undefined;
+  return { phase: 'failed', node, problem: lastCopyText(database.name, node, promoter.name) };
+}
+
+function nextPhase(subject: Subject): Handover | undefined {
+  const { state, promoter, database, primary, now } = subject;
+  const { handover, promotion } = database.roles;
+  if (handover?.phase === 'demoting' && promotion?.hasEnded === true) {
+    // a primary that has failed meanwhile is taken over as any other
+    if (promotion.demotion?.isPlanned !== true || catchUpOf(state, database, now) === 'reached') return undefined;
+    const lagging = namesText(successorsOf(state, promoter, primary, now));
+    const missed = lagging === '' ? 'no standby has received' : `${lagging} did not receive`;
+    return { phase: 'failed', problem: `${missed} the last writes of ${primary}` };
+  }
+  if (handover?.phase === 'demoting' && promotion?.demotion !== undefined) return handover;
+  if (!needsHandover(state, promoter, database, now) || !isRequested(subject)) return undefined;
+  if (handover?.phase === 'demoting') return handover;
+  if (handover?.phase !== 'preparing')
+    return { phase: 'preparing', since: now, ...(handover && { problem: handover.problem }) };
+  return whilePreparing(subject, handover);
+}
+
+/** True if the primary has to leave its node, or would if the target of its move could be promoted. */
+function isRequested(subject: Subject): boolean {
+  const { state, promoter, primary, now } = subject;
+  if (reasonToLeave(state, promoter.name, now) !== undefined) return true;
+  const node = promoter.target?.node ?? primary;
+  return node !== primary && objectionToPromotion({ ...subject, node }) !== undefined;
+}
+
+function whilePreparing(subject: Subject, handover: Extract<Handover, { phase: 'preparing' }>): Handover {
+  const { state, promoter, database, primary, now } = subject;
+  const mark = handover.mark ?? positionSincePoll(subject, primary);
+  const successors = successorsOf(state, promoter, primary, now);
+  // the clock may have stepped back
+  const since = Math.min(handover.since, now);
+  const isOverdue = now - since >= CATCH_UP_MS;
+  const problems = successors.map((node) => problemOf(subject, node, mark, isOverdue));
+  if (problems.includes(undefined)) return { phase: 'demoting' };
+  if (!isOverdue) return { ...handover, since, ...(mark === undefined ? {} : { mark }) };
+  const none = `the data of ${database.name} is only in the memory of ${primary}, and no standby is there; \`holdfast group stop ${promoter.name}\` gives it up`;
+  const why = successors.map(
+    (node, index) => `${node} did not catch up within ${formatDuration(CATCH_UP_MS)}: ${problems[index]}`,
+  );
+  return { phase: 'failed', problem: why.join('; ') || none };
+}
+
+function positionSincePoll({ state, database }: Subject, node: string): number | undefined {
+  const probed = probedOn(state, database, node);
+  const { sample } = probed ?? {};
+  const seen = versionSeen(database.roles, probed);
+  const { poll = 0, promotion } = database.roles;
+  return seen >= poll && sample?.link === 'up' && sample.timeline === promotion?.timeline ? sample.position : undefined;
+}
+
+/** @returns why the primary is not demoted for this standby yet. */
+function problemOf(subject: Subject, node: string, mark: number | undefined, isOverdue: boolean): string | undefined {
+  const { state, database, primary, now } = subject;
+  if (!isRunning(state, database, node, now)) return 'its instance does not run';
+  const objection = objectionToPromotion({ ...subject, node });
+  const isExcused = objection?.kind === 'score' && isOverdue && mayBeScoredLater(subject, node);
+  if (objection !== undefined && !isExcused) return causeText(objection);
+  const { members } = database.roles;
+  if (members[node]?.probe === undefined || members[primary]?.probe === undefined) return undefined;
+  if (mark === undefined) return `the position of ${primary} is unknown`;
+  const position = positionSincePoll(subject, node);
+  if (position === undefined) return 'it has no link to the primary, or does not answer';
+  return position >= mark ? undefined : `it is at position ${position}, and ${primary} was at ${mark}`;
+}
+
+/** With three or more nodes heartbeat:pgsql scores an asynchronous standby only when there is no primary, and then chooses by itself. */
+function mayBeScoredLater({ promoter, database: { roles } }: Subject, node: string): boolean {
+  const isStreaming = roles.attributes.some((one) => one.node === node && one.value === 'STREAMING|ASYNC');
+  const isAsynchronous = roles.promotion?.synchronous === undefined && roles.members[node]?.standing === 'current';
+  return isStreaming && isAsynchronous && promoter.target === null;
+}
+
+/** Ends the moves and the drain that wait for the handover. Their operations fail by that. */
+function callOff({ state: before, promoter, now }: Subject, drained: string): Outcome {
+  let state = before;
+  for (const group of Object.values(before.durable.groups)) {
+    const isWaiting = group.name === promoter.name || waitsFor(before, group.name, promoter.name, now);
+    if (isWaiting && group.target !== null) state = withGroup(state, { ...group, target: null });
+  }
+  const node = state.durable.nodes[drained];
+  if (node?.mode !== 'standby') return { state, effects: [] };
+  const detail = `its drain is called off, because ${promoter.name} could not be handed over`;
+  return {
+    state: withNode(state, { ...node, mode: 'ready' }),
+    effects: [event(now, { kind: 'node.ready', severity: 'warning', node: drained, detail })],
+  };
+}
+
+function waitsFor(state: ClusterState, name: string, promoter: string, now: number): boolean {
+  return leavingFirst(state, name, now).some((first) => first === promoter || waitsFor(state, first, promoter, now));
+}
+
+/** When the waits for standbys run out. */
+export function handoverTimes({ durable }: ClusterState, now: number): number[] {
+  return Object.values(durable.groups).flatMap((group) => {
+    const handover = group.roles?.handover;
+    if (handover === undefined) return [scoreDeadline(group) ?? now].filter((at) => at > now);
+    if (handover.phase === 'demoting') return [];
+    return [handover.phase === 'failed' ? now : handover.since + CATCH_UP_MS];
+  });
+}
+
+/** True while positions, which are not stored, may end a wait. */
+export function isPreparingHandover({ durable }: ClusterState): boolean {
+  return Object.values(durable.groups).some(({ roles }) => roles?.handover?.phase === 'preparing');
+}
+
+/** Why a handover has just failed. @param about the node of the primary, or the group of the instances; left out: any. */
+export function handoverFailure(
+  state: ClusterState,
+  about: { readonly node?: string | null; readonly instances?: string } = {},
+): string | undefined {
+  for (const database of Object.values(state.durable.groups).filter(isDatabase)) {
+    const { handover, writer } = database.roles;
+    if (handover?.phase !== 'failed' || (about.instances ?? database.name) !== database.name) continue;
+    const { node = writer, problem } = handover;
+    if ((about.node ?? node) === node) return problem;
+  }
+  return undefined;
+}
+
+/** Why the instance on this node, a primary, is not taken down for a rolling change, where that does not pass in a moment. */
+export function successorProblem(
+  state: ClusterState,
+  instances: GroupRecord,
+  node: string,
+  now: number,
+): string | undefined {
+  const failure = handoverFailure(state, { instances: instances.name });
+  if (failure !== undefined || !isDatabase(instances)) return failure;
+  if (!awaitsSuccessor(state, instances, node, now)) return moveProblem(state, instances, node, now);
+  const { members } = instances.roles;
+  if (hasLastCopy(state, instances, node, now)) {
+    const { persistence, error } = members[node]?.probe ?? {};
+    const giveUp = `\`holdfast group stop ${instances.name}\` gives it up`;
+    if (persistence === undefined)
+      return error === undefined
+        ? undefined
+        : `its probe fails (${error}), so its data may be only in memory, and there is no primary; ${giveUp}`;
+    if (promoterOf(state, instances.name)?.desired !== 'started')
+      return `its data is only in memory, and there is no primary; ${giveUp}`;
+  }
+  const standbys = Object.keys(members).filter((other) => other !== node && isRunning(state, instances, other, now));
+  if (standbys.length === 0)
+    return members[node]?.probe?.persistence === 'none'
+      ? `its data is only in the memory of ${node}, and no standby runs`
+      : undefined;
+  const isStale = standbys.every((other) => members[other]?.standing === 'stale');
+  return isStale ? `no standby replicates (${namesText(standbys)})` : undefined;
+}
+
+/** A standby is ready, but the group does not go there by itself, as with `failover: manual`. */
+function moveProblem(state: ClusterState, instances: GroupRecord, node: string, now: number): string | undefined {
+  const promoter = promoterInMemory(state, instances, node, now);
+  if (promoter === undefined || instanceOn(state, instances.name, node, now)?.waits !== true) return undefined;
+  const mayLeave =
+    reasonToLeave(state, promoter.name, now) ?? replacement(state, promoter, now) ?? oldDataBlocker(state, now);
+  return mayLeave === undefined
+    ? `a restart would empty the instance on ${node}: \`holdfast move ${promoter.name}\` first`
+    : undefined;
+}
+
+/** Why the last wait for a standby ran out, while the primary waits again. */
+export function handoverProblem(state: ClusterState, promoter: string): string | undefined {
+  const problems = databasesOf(state, promoter).map(({ roles: { handover } }) =>
+    handover?.phase === 'demoting' ? undefined : handover?.problem,
+  );
+  return problems.find((problem) => problem !== undefined);
+}

@@ -1,0 +1,207 @@
+/** Which incarnation may report as a node, and whether a report is the newest of it. */
+
+import type { Reply } from '../../../schemas/wire/reply.ts';
+import { type Report, versionProblem } from '../../../schemas/wire/report.ts';
+import { abstentionsAfter } from '../leases/abstentions.ts';
+import { gathers, isLater, learnOfOlder, otherHistory } from '../leases/history.ts';
+import { freedom, timingOf } from '../leases/lease.ts';
+import { liveNode } from '../leases/liveness.ts';
+import { withRest } from '../leases/paused.ts';
+import type { Effect, NewEvent } from '../model/events.ts';
+import { event } from '../model/outcome.ts';
+import { deadIncarnations, isDeclaredDead, withLive, withNode } from '../model/records.ts';
+import type { ClusterState, Lease, NodeLive, NodeRecord } from '../model/state.ts';
+import { foundAfter } from '../placement/already-running.ts';
+import { standingsAfter } from '../placement/needs.ts';
+
+/** Was a later report handled already? Then only the leases, releases and claims of this one count. */
+export function overtaken(before: ClusterState, report: Report): boolean {
+  const live = before.volatile.nodes[report.node];
+  if (live === undefined || live.incarnation !== report.incarnation || report.sentMs === undefined) return false;
+  return report.sentMs < live.sentMs;
+}
+
+/** C8: does the report say what the node has, in answer to this instance? Agents of older versions do not name the instance. */
+function tellsNow({ volatile }: ClusterState, { epochs, newestOnly, coordinator }: Report): boolean {
+  return epochs !== undefined && (newestOnly !== true || coordinator?.instance === volatile.instance);
+}
+
+const NO_PROMISES: NodeLive['promised'] = [];
+
+/** @returns the old object where the report says the same, so that nothing counts as changed. */
+function samePromises(before: NodeLive['promised'] | undefined, told: NodeLive['promised']): NodeLive['promised'] {
+  const same =
+    before?.length === told.length &&
+    told.every(({ group, epoch }, index) => before[index]?.group === group && before[index]?.epoch === epoch);
+  return same ? before : told;
+}
+
+function sameHindrances(before: NodeLive['hindered'], told: Report['hindered']): NodeLive['hindered'] {
+  return JSON.stringify(before) === JSON.stringify(told) ? before : told;
+}
+
+interface Identified {
+  readonly state: ClusterState;
+  readonly effects: readonly Effect[];
+  readonly problem?: NonNullable<Reply['problem']>;
+}
+
+/**
+ * The only incarnation that may report as this node now: the one that reports, or else the one that may still have a lease; of several, the last that was
+ * granted any. Undefined: any may. C7: so may one with a lease that was granted after this data was saved.
+ */
+function rightfulIncarnation(state: ClusterState, { node, leases }: Report, now: number): string | undefined {
+  const timing = timingOf(state);
+  const live = liveNode(state, node);
+  if (live !== undefined && now - live.lastSeenAt <= timing.leaseMs) return live.incarnation;
+  if (leases.some((held) => isLater(state, held))) return undefined;
+  let last: Lease | undefined;
+  for (const { name, lease } of Object.values(state.durable.groups)) {
+    if (lease === null || lease.owner !== node || lease.released || lease.provenDeadAt !== null) continue;
+    // a machine that starts anew does not have to wait for the end of a pause
+    if (freedom(withRest(lease, undefined, false), state.volatile.renewals[name], timing, now).free) continue;
+    if (last === undefined || lease.grantedAt > last.grantedAt) last = lease;
+  }
+  return last?.incarnation;
+}
+
+/** The last reported fencing counts, unless another incarnation or version of the agent reports none. */
+function fuseNow(record: NodeRecord, report: Report, incarnation: string | undefined): NodeRecord['fuse'] {
+  if (report.fuse !== undefined) return report.fuse;
+  const another = incarnation !== undefined && incarnation !== report.incarnation;
+  return another || report.agentVersion !== record.agentVersion ? undefined : record.fuse;
+}
+
+/** An incarnation that was wrongly confirmed dead and reports again can be granted new leases, which that confirmation must not end. */
+function deadPredecessorsOf(
+  record: NodeRecord,
+  live: NodeLive | undefined,
+  report: Report,
+): NodeLive['deadPredecessors'] {
+  if (record.declaredDead !== null) return deadIncarnations(record);
+  return live?.deadPredecessors?.filter((one) => one !== report.incarnation);
+}
+
+export function identify(before: ClusterState, report: Report, now: number): Identified {
+  const refuse = (
+    code: NonNullable<Reply['problem']>['code'],
+    detail: string,
+    state = before,
+    effects: Effect[] = [],
+  ): Identified => ({ state, effects, problem: { code, detail } });
+  const version = versionProblem(report.version);
+  if (version !== undefined) return refuse('version-unsupported', version);
+  const record = before.durable.nodes[report.node];
+  if (record === undefined)
+    return refuse('node-unknown', `no node ${report.node} in cluster ${before.durable.cluster}; join it first`);
+  if (record.removed) return refuse('node-removed', `${report.node} was removed from the cluster; join it again`);
+  if (isDeclaredDead(record, report.incarnation))
+    return refuse(
+      'declared-dead',
+      'an operator declared this node dead; restart the agent’s guard or the machine to return as a new incarnation',
+    );
+  if (report.history !== null && report.history !== before.durable.history) {
+    const mismatch = otherHistory(before, report, now);
+    return refuse(
+      'history-mismatch',
+      `this node belongs to history ${report.history} of the cluster, the coordinator has ${before.durable.history}; join it again`,
+      mismatch.state,
+      [...mismatch.effects],
+    );
+  }
+  const live = before.volatile.nodes[report.node];
+  /** What is known of the incarnation that reports. */
+  const own = live?.incarnation === report.incarnation ? live : undefined;
+  const rightful = rightfulIncarnation(before, report, now);
+  if (rightful !== undefined && rightful !== report.incarnation) {
+    let state = before;
+    if (live?.incarnation === rightful && live.ended === null) {
+      const { incarnation } = report;
+      const told = live.rival?.incarnation === incarnation && live.rival.told;
+      state = withLive(before, report.node, { ...live, rival: { incarnation, at: now, told } });
+    }
+    const learned = learnOfOlder(state, report, now);
+    return refuse(
+      'identity-conflict',
+      `another incarnation of ${report.node} is alive or may still hold a lease; this one may act when that has ended`,
+      learned.state,
+      [...learned.effects],
+    );
+  }
+
+  const effects: Effect[] = [];
+  const tell = (kind: NewEvent['kind'], severity: NewEvent['severity'], detail: string) =>
+    effects.push(event(now, { kind, severity, node: report.node, detail }));
+  if (live !== own) {
+    const detail = 'a new incarnation of the agent: the machine restarted or its guard was lost';
+    tell('node.new-incarnation', 'warning', detail);
+  }
+  const rival = own?.rival ?? null;
+  if (rival?.told === false)
+    tell(
+      'node.identity-conflict',
+      'error',
+      `two agents speak as ${report.node}: the second is held off. A cloned disk or state directory? Join the clone under a name of its own`,
+    );
+  const newest = live !== undefined && overtaken(before, report) ? live : undefined;
+  const leaving = newest?.leaving ?? report.leaving === true;
+  if (leaving && own?.leaving !== true)
+    tell('node.leaving', 'info', `${report.node} is shutting down: what it runs is handed over`);
+  let state = withLive(before, report.node, {
+    incarnation: report.incarnation,
+    lastSeenAt: now,
+    firstSeenAt: record.lost || gathers(before) ? now : Math.min(own?.firstSeenAt ?? now, now),
+    backAt: record.lost ? now : own?.backAt,
+    leaseMs: newest?.leaseMs ?? report.leaseMs,
+    answersMs: report.answersMs ?? own?.answersMs,
+    ended: newest?.ended ?? null,
+    leaving,
+    sentMs: newest?.sentMs ?? report.sentMs ?? 0,
+    readyAt: newest?.readyAt ?? now + report.quarantineMs,
+    revision: newest?.revision ?? report.revision,
+    epochsKnown: report.epochs !== undefined || own?.epochsKnown === true,
+    epochs: newest?.epochs ?? report.epochs ?? own?.epochs,
+    deadPredecessors: deadPredecessorsOf(record, live, report),
+    spare: newest === undefined ? (report.spare ?? undefined) : newest.spare,
+    hasTold: (newest === undefined && tellsNow(before, report)) || own?.hasTold === true,
+    newestOnly:
+      (report.newestOnly === true && report.coordinator?.instance === before.volatile.instance) ||
+      own?.newestOnly === true,
+    promised: newest?.promised ?? samePromises(live?.promised, report.promised ?? NO_PROMISES),
+    ...abstentionsAfter(live, newest ?? report, now),
+    hasReportedCopies: (newest === undefined && report.copies !== undefined) || own?.hasReportedCopies === true,
+    peers: newest === undefined ? report.peers : newest.peers,
+    letGo: own?.letGo,
+    leftovers: own?.leftovers ?? [],
+    hindered: newest === undefined ? sameHindrances(live?.hindered, report.hindered) : newest.hindered,
+    found: newest === undefined ? foundAfter(live, report) : newest.found,
+    refusesSince: live?.refusesSince,
+    instances: own?.instances,
+    replication: own?.replication,
+    standings: newest === undefined ? standingsAfter(live, report, now) : newest.standings,
+    machine: report.machine,
+    coordinatorAddress: report.coordinatorAddress,
+    rival: rival === null ? null : { ...rival, told: true },
+  });
+  const endpoint = newest === undefined ? report.endpoint : undefined;
+  const moved = endpoint !== undefined && JSON.stringify(endpoint) !== JSON.stringify(record.endpoint);
+  const fuse = newest === undefined ? fuseNow(record, report, live?.incarnation) : record.fuse;
+  const rearmed = JSON.stringify(fuse) !== JSON.stringify(record.fuse);
+  const abilities = newest === undefined ? report.abilities : record.abilities;
+  const learned = JSON.stringify(abilities) !== JSON.stringify(record.abilities);
+  const { fuse: _before, abilities: _known, ...rest } = record;
+  const seen: NodeRecord = {
+    ...rest,
+    ...(fuse === undefined ? {} : { fuse }),
+    ...(abilities === undefined ? {} : { abilities }),
+    lost: false,
+    endpoint: moved ? endpoint : record.endpoint,
+    agentVersion: report.agentVersion,
+    // a new incarnation proves that the one declared dead is gone
+    declaredDead: null,
+  };
+  if (record.lost) tell('node.returned', 'info', `${report.node} reports again`);
+  const renewed = record.agentVersion !== report.agentVersion || record.declaredDead !== null;
+  if (record.lost || moved || rearmed || learned || renewed) state = withNode(state, seen);
+  return { state, effects };
+}

@@ -1,0 +1,77 @@
+/**
+ * A node may report and still not claim a group that it should take, because a stop of the group hangs there. After a while it counts as failed, if another
+ * node can take the group.
+ */
+import { formatDuration } from '../../../schemas/duration.ts';
+import { TAKE_PATIENCE_MS } from '../../../schemas/limits.ts';
+import { unheardInDoubt } from '../leases/history.ts';
+import { currentOwner, freeAtOnce, takeoverMs, timingOf } from '../leases/lease.ts';
+import { startBlocker } from '../leases/maintenance.ts';
+import { coveredElsewhere } from '../leases/things.ts';
+import { promisingNodes } from '../leases/voters.ts';
+import type { Effect, Outcome } from '../model/events.ts';
+import { event } from '../model/outcome.ts';
+import { haveSameEntries, withGroup, withVolatile } from '../model/records.ts';
+import type { ClusterState, GroupRecord, Volatile } from '../model/state.ts';
+import { withFailure } from '../placement/failure.ts';
+import { firstOwnerBlocker } from '../placement/first-owner.ts';
+import { rank } from '../placement/ranking.ts';
+import { notReady } from '../placement/relations.ts';
+
+/** Records a failure for each node that has had enough time to claim its group. */
+export function passOver(before: ClusterState, now: number): Outcome {
+  let state = before;
+  const effects: Effect[] = [];
+  const awaited: Record<string, Volatile['awaited'][string]> = {};
+  for (const group of Object.values(before.durable.groups)) {
+    const node = awaitedNode(before, group, now);
+    if (node === undefined) continue;
+    const known = before.volatile.awaited[group.name];
+    const one = known?.node === node && known.since <= now ? known : { node, since: now };
+    const patienceMs = patience(before, group);
+    if (now - one.since < patienceMs) {
+      awaited[group.name] = one;
+      continue;
+    }
+    const reason = `it reports, and for ${formatDuration(patienceMs)} it has not taken the group that it was to take`;
+    const failure = { resource: 'agent', severity: 'soft', reason } as const;
+    state = withGroup(state, { ...group, failures: withFailure(group, node, failure, now) });
+    const detail = `${reason}; another node takes it`;
+    effects.push(event(now, { kind: 'group.failed-on-node', severity: 'error', node, group: group.name, detail }));
+  }
+  return {
+    state: haveSameEntries(awaited, before.volatile.awaited) ? state : withVolatile(state, { awaited }),
+    effects,
+  };
+}
+
+/** @returns when the next node is passed over, ms of the coordinator's clock. */
+export function passOverTimes(state: ClusterState): number[] {
+  return Object.entries(state.volatile.awaited).flatMap(([name, { since }]) => {
+    const group = state.durable.groups[name];
+    return group === undefined ? [] : [since + patience(state, group)];
+  });
+}
+
+/** Where the lease has expired, the claimant first waits T_C by its own clock. */
+function patience(state: ClusterState, { lease }: GroupRecord): number {
+  const timing = timingOf(state);
+  return TAKE_PATIENCE_MS + (lease === null || freeAtOnce(lease) ? 0 : takeoverMs(lease, timing));
+}
+
+/** @returns the node that should claim the group now; undefined: none, or no other node could. */
+function awaitedNode(state: ClusterState, group: GroupRecord, now: number): string | undefined {
+  const config = state.durable.config?.groups[group.name];
+  if (group.desired === 'stopped' || config === undefined || config.everywhere === true) return undefined;
+  if (currentOwner(state, group, now) !== undefined) return undefined;
+  if (startBlocker(state, group, now) !== undefined || firstOwnerBlocker(state, group, now) !== undefined)
+    return undefined;
+  if (state.durable.restored !== null || unheardInDoubt(state, now).length > 0) return undefined;
+  // voters keep out for its owner, which runs it on
+  if (promisingNodes(state, group, now).length > 0) return undefined;
+  if (notReady(state, group.name, now).length > 0) return undefined;
+  const [best, next] = rank(state, group, now, { exceptOwner: true });
+  if (best?.chosen !== true || next?.eligible !== true) return undefined;
+  // C8: it has to wait for another group
+  return coveredElsewhere(state, group, now, best.node).length > 0 ? undefined : best.node;
+}

@@ -1,0 +1,127 @@
+/** When the owner of a group must give it back, and in which order groups leave: a group leaves before those that it is `after` or `with`. */
+
+import type { Candidate } from '../../../schemas/api/decisions.ts';
+import { currentOwner, ownerNamed } from '../leases/lease.ts';
+import { staysAsItIs } from '../leases/maintenance.ts';
+import { coveredElsewhere } from '../leases/things.ts';
+import { memoized } from '../model/memo.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
+import { isStoppingAnywhere } from '../placement/instance-order.ts';
+import { chosen, ownReasonToLeave, rank } from '../placement/ranking.ts';
+import { isAway, leadersOf, notReady, relationsOf } from '../placement/relations.ts';
+import { awaitedHandover } from '../placement/succession.ts';
+import { displacedBy } from '../placement/yielding.ts';
+
+/** @returns why the owner must stop the group and release it now; undefined: it is not to, or not yet. */
+export function releaseOrder(state: ClusterState, group: GroupRecord, now: number): string | undefined {
+  const why = reasonToLeave(state, group.name, now);
+  if (why === undefined || leavingFirst(state, group.name, now).length > 0) return undefined;
+  return awaitsStandby(state, group.name, now) ? undefined : why;
+}
+
+/** True if the group, or one that it runs `with`, is the primary of a database and goes on until a standby has caught up. */
+export function awaitsStandby(state: ClusterState, name: string, now: number): boolean {
+  const group = state.durable.groups[name];
+  if (group === undefined || reasonToLeave(state, name, now) === undefined) return false;
+  if (awaitedHandover(state, group, now) !== undefined) return true;
+  return group.desired === 'started' && leadersOf(state, name).some((leader) => awaitsStandby(state, leader, now));
+}
+
+/** @returns the groups that have to leave before this one. */
+export function leavingFirst(state: ClusterState, name: string, now: number): string[] {
+  return relationsOf(state, name).stopFirst.filter((dependant) => {
+    const group = state.durable.groups[dependant];
+    if (group !== undefined && isStoppingAnywhere(state, group, now)) return true;
+    if (group === undefined || currentOwner(state, group, now) === undefined || staysAsItIs(state, group, now))
+      return false;
+    return reasonToLeave(state, dependant, now) !== undefined;
+  });
+}
+
+/** @returns why the group is to leave its owner, now or after others have left; undefined: it stays. */
+export const reasonToLeave = memoized((state, name, now): string | undefined => {
+  const group = state.durable.groups[name];
+  if (group === undefined || group.lease === null || staysAsItIs(state, group, now)) return undefined;
+  return (
+    ownReasonToLeave(state, group, now) ??
+    followed(state, group, now) ??
+    displaced(state, group, now) ??
+    separated(state, name, now)
+  );
+});
+
+/** `givesWay`. */
+function displaced(state: ClusterState, { name, lease }: GroupRecord, now: number): string | undefined {
+  const claimant = displacedBy(state, name, now);
+  return claimant === undefined ? undefined : `it gives way to ${claimant}, which needs ${lease?.owner}`;
+}
+
+/** `with`: the group follows the other one. */
+function followed(state: ClusterState, group: GroupRecord, now: number): string | undefined {
+  const owner = currentOwner(state, group, now);
+  if (owner === undefined) return undefined;
+  for (const leader of leadersOf(state, group.name)) {
+    const place = ownerNamed(state, leader, now);
+    if (isAway(state, leader, owner, now))
+      return place === undefined
+        ? `it runs with ${leader}, which runs nowhere`
+        : `it runs with ${leader}, which is on ${place}`;
+    if (place === undefined) continue;
+    const why = reasonToLeave(state, leader, now);
+    if (why !== undefined) return `it runs with ${leader}: ${why}`;
+  }
+  return undefined;
+}
+
+/**
+ * `apart`, of two groups on one node: the group that has the rule leaves, if another node can take it. If both have it, the one with the later name
+ * leaves.
+ */
+const separated = memoized((state, name, now): string | undefined => {
+  const rules = state.durable.config?.groups;
+  const apart = rules?.[name]?.apart ?? [];
+  const group = state.durable.groups[name];
+  if (apart.length === 0 || group === undefined) return undefined;
+  const owner = currentOwner(state, group, now);
+  const here = apart.filter((other) => {
+    const record = state.durable.groups[other];
+    if (owner === undefined || record === undefined || currentOwner(state, record, now) !== owner) return false;
+    return ownReasonToLeave(state, record, now) === undefined && displacedBy(state, other, now) === undefined;
+  });
+  const place = here.length === 0 ? undefined : elsewhere(state, name, now);
+  if (place === undefined || isTaken(state, group, place, now)) return undefined;
+  const makesWay = (other: string) => {
+    const both = rules?.[other]?.apart.includes(name) === true;
+    return both && other > name && elsewhere(state, other, now) !== undefined;
+  };
+  const other = here.find((one) => !makesWay(one));
+  return other === undefined ? undefined : `it is kept apart from ${other}, which runs here; ${place} can take it`;
+});
+
+/**
+ * Is another group that this one is kept apart from about to take the place? Either it is on its way there, or it leaves the same node: then they go one
+ * after the other, by their names.
+ */
+function isTaken(state: ClusterState, group: GroupRecord, place: string, now: number): boolean {
+  return relationsOf(state, group.name).apart.some((name) => {
+    const other = state.durable.groups[name];
+    if (other === undefined) return false;
+    const owner = currentOwner(state, other, now);
+    if (owner === undefined) return other.desired === 'started' && nextPlace(state, name, now) === place;
+    return owner === group.lease?.owner && name < group.name && separated(state, name, now) !== undefined;
+  });
+}
+
+const nextPlace = memoized((state, name, now): string | undefined => {
+  const group = state.durable.groups[name];
+  return group === undefined ? undefined : chosen(rank(state, group, now));
+});
+
+const elsewhere = memoized((state, name, now): string | undefined => {
+  const group = state.durable.groups[name];
+  if (group === undefined || notReady(state, name, now).length > 0) return undefined;
+  // `failover: manual` is about failures, and this group would leave in order
+  const candidates = rank(state, group, now, { asked: true });
+  const free = ({ node, eligible }: Candidate) => eligible && coveredElsewhere(state, group, now, node).length === 0;
+  return candidates.find((candidate) => candidate.node !== group.lease?.owner && free(candidate))?.node;
+});

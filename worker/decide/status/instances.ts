@@ -1,0 +1,198 @@
+/** The state of a group that runs everywhere, as `status` and `why` show it, and what is the matter with each node. */
+
+import { reasonText } from '../../../messages/reasons.ts';
+import { isServed } from '../../../messages/takeover.ts';
+import type { GroupState, Status } from '../../../schemas/api/api.ts';
+import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
+import { because, namesText } from '../../../schemas/phrases.ts';
+import {
+  instanceOn,
+  instanceSentence,
+  instanceText,
+  isServedOn,
+  isWellOn,
+  nodesWith,
+  outsideOfQuorum,
+  runsEverywhere,
+  servingNodes,
+} from '../instances/instances.ts';
+import { isGone, unheardYet } from '../leases/liveness.ts';
+import { inForce } from '../leases/maintenance.ts';
+import { iso } from '../model/records.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
+import { awaitedOn } from '../placement/instance-order.ts';
+import { ASIDE, against, isOnItsWay } from '../placement/instance-rules.ts';
+import { successorProblem } from '../reconcile/handover.ts';
+import { countedNodes } from '../reconcile/turns.ts';
+
+interface Shown {
+  readonly state: GroupState;
+  readonly reason?: string;
+}
+
+/** The groups of `after` that hold up the start on the node. */
+function waitsOn(state: ClusterState, group: GroupRecord, node: string, now: number): Reason[] {
+  if (group.desired === 'stopped') return [];
+  return awaitedOn(state, group, node, now).map((name) => {
+    const { shown = 'stopped' } = state.durable.groups[name] ?? {};
+    const isElsewhere = isServed(shown) && runsEverywhere(state, name);
+    return { rule: 'waits-for', group: name, state: shown, ...(isElsewhere ? { detail: `not on ${node}` } : {}) };
+  });
+}
+
+/** Why the node does not serve it: `short` for a table that names the node; undefined: it does. */
+function troubleOn(
+  state: ClusterState,
+  group: GroupRecord,
+  node: string,
+  now: number,
+): { readonly short: string; readonly sentence: string } | undefined {
+  if (isServedOn(state, group, node, now)) return undefined;
+  const [first] = against(state, group, node, now);
+  const told = instanceOn(state, group.name, node, now);
+  const awaited = first === undefined && told?.state !== 'failed' ? waitsOn(state, group, node, now) : [];
+  if (awaited.length > 0) {
+    const short = awaited.map((reason) => reasonText(reason)).join(' and ');
+    return { short, sentence: `${node} ${short}` };
+  }
+  const outside = first === undefined ? outsideOfQuorum(group, node) : undefined;
+  if (outside !== undefined) {
+    const short = outside === 'partitioned' ? 'has no quorum' : 'is catching up with the others';
+    return { short, sentence: `the instance on ${node} ${short}` };
+  }
+  if (first === undefined && told !== undefined)
+    return { short: instanceText(told), sentence: instanceSentence(node, told) };
+  const short = first === undefined ? 'has yet to start it' : reasonText(first, { group: group.name, node });
+  return { short, sentence: `${node} ${short}` };
+}
+
+/** Who holds up a change, since when, and what ends that; undefined: nobody has to wait. */
+export function holdUp(state: ClusterState, group: GroupRecord, now: number): string | undefined {
+  const { turn = null } = group.everywhere ?? {};
+  const waiting = (state.durable.config?.groups[group.name]?.on ?? []).filter(
+    (node) => node !== turn?.node && instanceOn(state, group.name, node, now)?.waits === true,
+  );
+  const blocked = turn === null ? undefined : successorProblem(state, group, turn.node, now);
+  if (blocked !== undefined) return `the change waits on ${turn?.node}: ${blocked}`;
+  if (waiting.length === 0) return undefined;
+  const who = namesText(waiting);
+  if (turn === null) {
+    if (inForce(group.pause, now) !== null) return undefined;
+    const node = countedNodes(state, group, now).find((one) => !isWellOn(state, group, one, now));
+    const told = node === undefined ? undefined : instanceOn(state, group.name, node, now);
+    if (node === undefined || told === undefined) return `the change waits on ${who} until every node is well`;
+    return `the change waits on ${who}: ${instanceSentence(node, told)}; mend that, or \`holdfast node drain ${node}\` to go on without it`;
+  }
+  const { node } = turn;
+  const since = iso(turn.since);
+  const trouble = troubleOn(state, group, node, now);
+  // it is taken down and started again
+  if (trouble === undefined || isOnItsWay(state, group.name, node, now))
+    return `${node} has been taking up the change since ${since}${because(trouble?.sentence)}; ${who} ${waiting.length === 1 ? 'follows' : 'follow'}`;
+  const ways = isGone(state, node, now)
+    ? `it goes on when ${node} is back; or, if that is switched off, after \`holdfast confirm-dead ${node}\``
+    : `mend that, or apply a document that does: ${node} gets it first`;
+  return `the change waits on ${who} for ${node}, which began it at ${since}: ${trouble.sentence}; ${ways}`;
+}
+
+/** @returns undefined: the group has a lease, or waits for one. */
+export function everywhereState(state: ClusterState, group: GroupRecord, now: number): Shown | undefined {
+  const { name } = group;
+  const config = state.durable.config?.groups[name];
+  if (config === undefined && nodesWith(group).length > 0) {
+    const left = nodesWith(group).map((node) => leftText(state, group, node, now));
+    return { state: 'stopping', reason: `removed from the configuration; ${left.join('; ')}` };
+  }
+  if (config === undefined || !runsEverywhere(state, name)) return undefined;
+  // the coordinator has just started: a node that has not told yet may run it
+  if (config.on.some((node) => isUnknown(state, name, node, now))) return { state: group.shown };
+  const serving = servingNodes(state, name, now);
+  if (group.desired === 'stopped') {
+    const up = nodesWith(group).filter((node) => instanceOn(state, name, node, now)?.state !== 'stopped');
+    if (up.length === 0 && serving.length === 0) return { state: 'stopped', reason: 'stopped by an operator' };
+    return { state: 'stopping', reason: up.map((node) => leftText(state, group, node, now)).join('; ') };
+  }
+  const missing = config.on.filter((node) => !serving.includes(node));
+  const troubles = missing.map((node) => ({ node, text: troubleOn(state, group, node, now)?.sentence ?? node }));
+  const isAside = (node: string) => against(state, group, node, now).some(({ rule }) => ASIDE.has(rule));
+  const { turn = null } = group.everywhere ?? {};
+  // whose turn it is takes it down and starts it again
+  const changes = (node: string) => node === turn?.node && isOnItsWay(state, name, node, now);
+  const unexpected = troubles.filter(({ node }) => !isAside(node) && !changes(node));
+  const reason = troubles.map(({ text }) => text).join('; ');
+  const starts = (node: string) =>
+    isOnItsWay(state, name, node, now) &&
+    outsideOfQuorum(group, node) !== 'partitioned' &&
+    waitsOn(state, group, node, now).every(isBrief);
+  if (serving.length === 0) {
+    if (missing.some(starts)) return { state: 'starting', reason };
+    const failed = missing.some((node) => ['failed', 'held'].includes(instanceOn(state, name, node, now)?.state ?? ''));
+    return { state: failed ? 'failed' : 'waiting', reason };
+  }
+  if (unexpected.length === 0) return { state: 'running' };
+  const isBeginning = group.shown === 'starting' || group.shown === 'waiting';
+  if (isBeginning && unexpected.every(({ node }) => starts(node))) return { state: 'starting', reason };
+  const others = unexpected.some(({ node }) => node === turn?.node) && holdUp(state, group, now) !== undefined;
+  return { state: 'degraded', reason: `${reason}${others ? '; a change waits for that' : ''}` };
+}
+
+const isBrief = (reason: Reason) => reason.rule === 'waits-for' && ['starting', 'moving'].includes(reason.state);
+
+function isUnknown(state: ClusterState, group: string, node: string, now: number): boolean {
+  if (unheardYet(state, node, now)) return true;
+  const { startedAt, nodes } = state.volatile;
+  const isYoung = now - startedAt <= (state.durable.config?.timing.leaseMs ?? 0);
+  const wasHere = state.durable.groups[group]?.everywhere?.nodes[node] !== undefined;
+  return isYoung && wasHere && nodes[node]?.ended === null && nodes[node].instances?.[group] === undefined;
+}
+
+/** Of a node that is to stop it. */
+function leftText(state: ClusterState, group: GroupRecord, node: string, now: number): string {
+  if (!isGone(state, node, now))
+    return `${node} ${instanceOn(state, group.name, node, now)?.state === 'stopped' ? 'has stopped it' : 'is stopping it'}`;
+  return `${node} is lost and may run it on; if it is switched off: \`holdfast confirm-dead ${node}\``;
+}
+
+/** Each node, with what is against it. */
+export function nodesAsCandidates(state: ClusterState, group: GroupRecord, now: number): Candidate[] {
+  const { on = [] } = state.durable.config?.groups[group.name] ?? {};
+  return on.map((node, index) => {
+    const reasons = against(state, group, node, now);
+    return {
+      node,
+      eligible: reasons.length === 0,
+      chosen: false,
+      reasons: [...reasons, { rule: 'preference', position: index + 1 }],
+    };
+  });
+}
+
+type Nodes = NonNullable<Status['groups'][string]['everywhere']>;
+
+/** How each node fares, for people and programs. */
+export function nodesShown(state: ClusterState, group: GroupRecord, now: number): Nodes {
+  const { on = [] } = state.durable.config?.groups[group.name] ?? {};
+  const serving = servingNodes(state, group.name, now);
+  const { turn = null } = group.everywhere ?? {};
+  const held = holdUp(state, group, now);
+  const nodes = [...new Set([...on, ...nodesWith(group)])].map((node): [string, Nodes['nodes'][string]] => {
+    const told = instanceOn(state, group.name, node, now);
+    const reason = troubleOn(state, group, node, now)?.short;
+    return [
+      node,
+      {
+        served: serving.includes(node),
+        state: told?.state ?? null,
+        ...(reason === undefined ? {} : { reason }),
+        ...(told?.revision === undefined ? {} : { revision: told.revision }),
+        ...(told?.waits === true ? { waits: true } : {}),
+        resources: [...(told?.resources ?? [])],
+      },
+    ];
+  });
+  return {
+    ...(turn === null ? {} : { turn: { node: turn.node, since: iso(turn.since) } }),
+    ...(held === undefined ? {} : { heldUp: held }),
+    nodes: Object.fromEntries(nodes),
+  };
+}
