@@ -48,7 +48,9 @@ async function group(dir: string, program: string): Promise<Times> {
   });
   const ended = new Promise((resolve) => child.once('exit', resolve));
   const line = await until(() => child.exitCode !== null || output.includes('\n'), {
-    ...{ deadlineMs: 120_000, what: 'the group', everyMs: 1 },
+    deadlineMs: 120_000,
+    what: 'the group',
+    everyMs: 1,
   }).then(() => output);
   const reader = await GuardClient.connect(state);
   const guard = await until(
@@ -102,7 +104,10 @@ try {
   ];
   const cells = rows.map(([what, us, peer]) => [what, spread(us), spread(peer), ratio(us, peer)]);
   await record(about, [table([`${COUNT} addresses, ms`, 'Holdfast', '`ip -batch`', 'ratio'], cells)], {
-    ...{ count: COUNT, ours, added, deleted },
+    count: COUNT,
+    ours,
+    added,
+    deleted,
   });
 } finally {
   for (const name of [node, neighbour]) await ip('netns', 'delete', name).catch(() => undefined);

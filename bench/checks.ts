@@ -43,8 +43,11 @@ function followAll(port: number, everyMs: number, well: (index: number) => void 
   return Array.from({ length: CHECKS }, (_, index) =>
     follow(
       {
-        ...{ kind: 'http', url: `http://127.0.0.1:${port}/healthz?${index}`, status: [[200, 399]] },
-        ...{ ...CHECK_PACE, everyMs },
+        kind: 'http',
+        url: `http://127.0.0.1:${port}/healthz?${index}`,
+        status: [[200, 399]],
+        ...CHECK_PACE,
+        everyMs,
       },
       surroundings(),
       ({ is }) => {

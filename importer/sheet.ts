@@ -37,7 +37,9 @@ export class Sheet {
     const short = old.length > MAX_OLD_LENGTH ? `${old.slice(0, MAX_OLD_LENGTH - 1)}…` : old;
     this.#findings.push({
       ...(at === undefined ? {} : { at }),
-      ...{ old: short, verdict, what },
+      old: short,
+      verdict,
+      what,
       ...(group === undefined ? {} : { group }),
     });
   }

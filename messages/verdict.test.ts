@@ -56,7 +56,8 @@ const CASES: Readonly<Record<string, readonly [Status, Expected]>> = {
   ],
   'a stop that takes long says what it waits for': [
     clusterWith({
-      ...{ state: 'stopping', reason: 'no answer within 2s, 3 times' },
+      state: 'stopping',
+      reason: 'no answer within 2s, 3 times',
       resources: [{ id: 'nginx', state: 'stopping', reason: 'it is still stopping' }],
     }),
     {
@@ -71,7 +72,8 @@ const CASES: Readonly<Record<string, readonly [Status, Expected]>> = {
         nodes: {
           alice: { served: true, state: 'running', resources: [{ id: 'proxy', state: 'running', check: 'well' }] },
           bob: {
-            ...{ served: true, state: 'running' },
+            served: true,
+            state: 'running',
             resources: [{ id: 'proxy', state: 'running', check: 'failing', reason: 'no answer within 2s' }],
           },
         },
@@ -243,8 +245,11 @@ const CASES: Readonly<Record<string, readonly [Status, Expected]>> = {
   ],
   'a node does not meet the needs of a group, which runs elsewhere': [
     against('bob', {
-      ...{ rule: 'refuses', needs: 'unmet', resource: 'service haproxy' },
-      ...{ detail: 'haproxy.service is inactive', since: healthy.at },
+      rule: 'refuses',
+      needs: 'unmet',
+      resource: 'service haproxy',
+      detail: 'haproxy.service is inactive',
+      since: healthy.at,
     }),
     {
       level: 'DEGRADED',

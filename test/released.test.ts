@@ -86,30 +86,48 @@ test('a coordinator of the first release reads what newer agents report', { skip
   const { wire } = await released();
   const about = { group: 'db', resource: 'ip', reason: 'the link of eth0 is down' };
   const report: Report = {
-    ...{ type: 'report', version: [1, 0], id: 'r1', node: 'alice', incarnation: 'alice-1', agentVersion: '0.1.0' },
-    ...{ history: 'h1', revision: 1, quarantineMs: 0, leaseMs: 4_000, claims: [] },
+    type: 'report',
+    version: [1, 0],
+    id: 'r1',
+    node: 'alice',
+    incarnation: 'alice-1',
+    agentVersion: '0.1.0',
+    history: 'h1',
+    revision: 1,
+    quarantineMs: 0,
+    leaseMs: 4_000,
+    claims: [],
     leases: [{ group: 'db', epoch: 1, rest: { forMs: 1_000, isKept: true } }],
     releases: [
       {
-        ...{ group: 'mail', epoch: 1, stops: [{ resource: 'ip', ms: 20 }] },
+        group: 'mail',
+        epoch: 1,
+        stops: [{ resource: 'ip', ms: 20 }],
         failure: { ...about, severity: 'soft', obstacle: true },
       },
     ],
     groups: [
       {
-        ...{ group: 'db', epoch: 1, state: 'starting', forMs: 0, reason: 'ip: recovering', revision: 1 },
+        group: 'db',
+        epoch: 1,
+        state: 'starting',
+        forMs: 0,
+        reason: 'ip: recovering',
+        revision: 1,
         resources: [{ id: 'ip', state: 'starting', reason: 'recovering', outside: true, stopMs: 20 }],
       },
     ],
-    ...{
-      refusals: [{ ...about, ofNode: true }],
-      hindered: [about],
-      leftovers: [about],
-      mended: [{ group: 'db', resource: 'ip' }],
-      lacks: [{ group: 'db', parts: [{ resource: 'ip', reason: about.reason }] }],
-    },
-    ...{ disks: [{ device: '/dev/sdb', ids: ['wwn:1'] }], found: [{ group: 'db', resources: [] }], newestOnly: true },
-    ...{ things: [{ group: 'db', things: { 'address 192.0.2.10': 'ip' } }], abilities: [KNOWS_PATIENCE] },
+
+    refusals: [{ ...about, ofNode: true }],
+    hindered: [about],
+    leftovers: [about],
+    mended: [{ group: 'db', resource: 'ip' }],
+    lacks: [{ group: 'db', parts: [{ resource: 'ip', reason: about.reason }] }],
+    disks: [{ device: '/dev/sdb', ids: ['wwn:1'] }],
+    found: [{ group: 'db', resources: [] }],
+    newestOnly: true,
+    things: [{ group: 'db', things: { 'address 192.0.2.10': 'ip' } }],
+    abilities: [KNOWS_PATIENCE],
     examined: { id: 'q', judged: 1, refusals: [{ ...about, meant: 'eth1' }] },
   };
   const read = wire.reportSchema.parse(sent(report));

@@ -43,7 +43,9 @@ let downs = 0;
 const group = new Group(
   {
     name: 'g',
-    ...{ guard, clock: systemClock, log: silent },
+    guard,
+    clock: systemClock,
+    log: silent,
     onNews: ({ kind, detail }) => process.stderr.write(`${kind}: ${detail}\n`),
     onDown: () => {
       downs += 1;

@@ -43,7 +43,9 @@ export class HerdAgent {
     const known = { node, incarnation, timing: LEASE_PROFILES.default, revision: 0, history: null, coordinator: null };
     this.#keep = newKeep({ ...fresh, ...known, quarantineEndMs: 0 }, clock());
     this.#transport = new Transport({
-      ...{ identity, incarnation, log: silent },
+      identity,
+      incarnation,
+      log: silent,
       onReply: (reply) => {
         if (reply.leases.some(({ verdict }) => verdict === 'renewed')) this.renewedMs.push(performance.now());
         this.#on({ type: 'reply', reply });

@@ -131,7 +131,11 @@ async function clientFor({ options, io }: Setting, cluster: string, { dryRun }: 
 function send(client: Client, body: Backup, query: { readonly dryRun: 1 } | { readonly confirm: string | undefined }) {
   const again = 'dryRun' in query ? 'nothing was changed' : '`holdfast events` shows a restore as coordinator.restored';
   return client.call(restoredSchema, {
-    ...{ method: 'PUT', path: routes.backup(client.cluster), query, body, extraTimeMs: UPLOAD_MS },
+    method: 'PUT',
+    path: routes.backup(client.cluster),
+    query,
+    body,
+    extraTimeMs: UPLOAD_MS,
     advice: {
       unreachable: 'start the coordinator, and run the same command again',
       unknown: `${again}; the same command may be run again`,

@@ -45,7 +45,12 @@ test('a machine that has kept nothing is told what to do', async () => {
 test('a node takes what it has kept to the new coordinator, and goes over', async () => {
   const publicKey = publicHalf(createPrivateKey(await readFile(identityFiles(stateDir).key)));
   const spare: Spare = {
-    ...{ version: '1.1.0123456789abcdef', cluster: 'shop', history: 'h1', revision: 3, tokens: [], webhooks: true },
+    version: '1.1.0123456789abcdef',
+    cluster: 'shop',
+    history: 'h1',
+    revision: 3,
+    tokens: [],
+    webhooks: true,
     document: documentOf('shop', ['alice', 'bob']),
     nodes: ['alice', 'bob'].map((name) => ({ name, publicKey, mode: 'ready' })),
     groups: [{ name: 'web', desired: 'started' }],

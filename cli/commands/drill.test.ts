@@ -6,13 +6,21 @@ import type { DrilledGroup, Operation } from '../../schemas/api/api.ts';
 import { problem, ran, type StubAnswer, stubCoordinator } from '../testing/terminal.ts';
 
 const begun: Operation = {
-  ...{ id: 'op', kind: 'start', group: null, node: null, state: 'running', progress: 'as if it were away' },
-  ...{ startedAt: '2026-11-22T09:00:00.000Z', finishedAt: null },
+  id: 'op',
+  kind: 'start',
+  group: null,
+  node: null,
+  state: 'running',
+  progress: 'as if it were away',
+  startedAt: '2026-11-22T09:00:00.000Z',
+  finishedAt: null,
   drill: { forMs: 120_000, done: [], groups: {} },
 };
 const goesOn: DrilledGroup = { verdict: 'goes-on', node: 'alice' };
 const stops: DrilledGroup = {
-  ...{ verdict: 'stops', node: 'alice', afterMs: 12_400 },
+  verdict: 'stops',
+  node: 'alice',
+  afterMs: 12_400,
   reason: 'bob did not promise to keep out',
 };
 const wanted: DrilledGroup = {

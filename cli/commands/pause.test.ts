@@ -141,7 +141,10 @@ it('why tells of a pause in its headline', () => {
   const why: Why = {
     schema: 'holdfast/why/v1',
     group: 'db',
-    ...{ state, owner, epoch, candidates },
+    state,
+    owner,
+    epoch,
+    candidates,
     paused: { ...hour, reason: 'disk swap' },
     lastGrant: null,
     refusals: [],

@@ -32,7 +32,8 @@ async function show(setting: Setting, { stateDir }: { readonly stateDir: string 
     }),
   );
   const agents = [...rules.agents].map(([agent, { line, params }]) => ({
-    ...{ agent, line },
+    agent,
+    line,
     params: Object.fromEntries([...params].map(([name, { values }]) => [name, values.map(({ value }) => value)])),
   }));
   if (mistake !== undefined) setting.io.note(`! ${mistake.message}; until that is mended, ${from} holds`);

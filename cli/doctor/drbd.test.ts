@@ -158,8 +158,16 @@ it('handlers that are not ours', () => {
 const told = (node: string, written: Written | string, more: Partial<Copy> = {}) => {
   const config = typeof written === 'string' ? written : configOf(written).digest;
   const copy: Copy = {
-    ...{ group: 'db', resource: 'r', name: 'r0', host: node, role: 'Secondary', disk: 'UpToDate' },
-    ...{ guarded: true, peers: [], config, ...more },
+    group: 'db',
+    resource: 'r',
+    name: 'r0',
+    host: node,
+    role: 'Secondary',
+    disk: 'UpToDate',
+    guarded: true,
+    peers: [],
+    config,
+    ...more,
   };
   return { node, copy };
 };

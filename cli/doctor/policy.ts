@@ -22,7 +22,8 @@ export function policyFindings(facts: PolicyFacts, declared: Declared): Finding[
   const misread = policy.mistake === undefined ? [] : misreadFinding(path, policy, policy.mistake);
   const all = declared.groups.flatMap((group) =>
     group.resources.map((declaration) => ({
-      ...{ subject: `${group.name}/${declaration.id}`, declaration },
+      subject: `${group.name}/${declaration.id}`,
+      declaration,
       group: group.resources,
     })),
   );

@@ -44,9 +44,19 @@ async function following(
 /** What a new coordinator needs most, one query for each object. */
 const CONTENT = {
   CLUSTER: {
-    ...{ cluster: 'history', cluster_key: 'pkcs8', access_token: 'secret_sha256', join_token: 'secret_sha256' },
-    ...{ audit: 'hash', event: 'detail', decision: 'record', operation: 'record', revision: 'config' },
-    ...{ node: 'record', service_group: 'record', highest_epoch: 'epoch', incident: 'opening' },
+    cluster: 'history',
+    cluster_key: 'pkcs8',
+    access_token: 'secret_sha256',
+    join_token: 'secret_sha256',
+    audit: 'hash',
+    event: 'detail',
+    decision: 'record',
+    operation: 'record',
+    revision: 'config',
+    node: 'record',
+    service_group: 'record',
+    highest_epoch: 'epoch',
+    incident: 'opening',
   },
   WEBHOOKS: { source: 'taken', webhook: 'secret', message: 'state', attempt: 'delivery' },
 } as const;

@@ -11,7 +11,8 @@ const proxy = {
   ...({ state: 'degraded', owner: null, epoch: 0, since: db?.since ?? '', resources: [], candidates: [] } as const),
   reason: 'nginx failed on alice: exit code 1',
   everywhere: {
-    ...{ heldUp, turn: { node: 'alice', since: db?.since ?? '' } },
+    heldUp,
+    turn: { node: 'alice', since: db?.since ?? '' },
     nodes: {
       alice: { served: false, state: 'failed', reason: 'has failed (nginx: exit code 1)', revision: 17, resources: [] },
       bob: { served: true, state: 'running', revision: 16, waits: true, resources: [] },

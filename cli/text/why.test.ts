@@ -62,7 +62,8 @@ it('why tells how long each resource took to stop on the node before, and to sta
   const [lastGrant, ms] = [failedOver.lastGrant, { ip: 20, nginx: 1_200 }];
   assert.ok(lastGrant);
   const moved = {
-    ...{ ...lastGrant, cause: 'released' as const },
+    ...lastGrant,
+    cause: 'released' as const,
     stops: [
       { resource: 'nginx', ms: ms.nginx },
       { resource: 'ip', ms: ms.ip },

@@ -62,7 +62,9 @@ export function addGroup(
   if (fence !== undefined && safe.fence === undefined)
     sheet.say(line.at, line.first.text, 'differently', `fence: watchdog: ${fence}`, name);
   sheet.group({
-    ...{ name, resources: safe.resources, at: line.at },
+    name,
+    resources: safe.resources,
+    at: line.at,
     rules: {
       on,
       ...(followed.size === 0 ? {} : { with: [...followed] }),

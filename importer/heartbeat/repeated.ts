@@ -36,7 +36,11 @@ export function runEverywhere(lines: readonly Line[], surroundings: Surroundings
     const name = sheet.groupNames.take(text);
     sheet.add(made.findings, name);
     sheet.group({
-      ...{ name, comment: 'on the lines of several nodes', rules: { everywhere: true }, comments: {}, at: word.at },
+      name,
+      comment: 'on the lines of several nodes',
+      rules: { everywhere: true },
+      comments: {},
+      at: word.at,
       resources: [{ written: made.written, old: [text], at: word.at }],
     });
     running.set(text, { group: name });

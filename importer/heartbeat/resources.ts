@@ -50,7 +50,10 @@ export function fromWord({ text, at }: Word, surroundings: Surroundings): Resour
   const argument = whole.slice(name.length + 2);
   const values = argument.split('::').filter((value) => value !== '');
   const call = (provider: string, type: string, params: Record<string, string | undefined>, old = text): AgentCall => ({
-    ...{ provider, type, old, at },
+    provider,
+    type,
+    old,
+    at,
     params: Object.entries(params).flatMap(([key, value]) => (value === undefined ? [] : [{ name: key, value, at }])),
   });
   if (/^IP(addr2?|v6addr)$/i.test(name)) return fromAgent(call('heartbeat', 'IPaddr2', addressOf(argument)));
@@ -114,7 +117,10 @@ function fromScript(name: string, values: readonly string[], { at }: Word, surro
     isOwn || values.length > 0 ? '' : `; if systemd has a unit of this name, \`service: ${name}\` is better`;
   const what = `the generated unit ${unit} runs the script with start and stop; what the script sets up besides processes stays on a node that falls silent, unless the group has fence: watchdog${better}`;
   return {
-    ...{ is: 'carried', written: { service: unit }, comment: `generated: runs ${name}`, script: name },
+    is: 'carried',
+    written: { service: unit },
+    comment: `generated: runs ${name}`,
+    script: name,
     findings: [{ ...statement, verdict: 'differently', what }],
   };
 }

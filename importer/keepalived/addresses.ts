@@ -100,7 +100,10 @@ function merged(ip: string, parts: ReadonlyMap<Part, Found>, context: Context): 
   const isPrimary = first.device === settingOf(instance.block, 'interface');
   return [
     {
-      ...{ ip, prefix, old: nameOf(instance), at: entry.at },
+      ip,
+      prefix,
+      old: nameOf(instance),
+      at: entry.at,
       interfaces: [...interfaces.values()].includes('') ? undefined : interfaces,
       isUntracked:
         entry.values.includes('no_track') || (isPrimary && lastOf(instance.block, 'dont_track_primary') !== undefined),

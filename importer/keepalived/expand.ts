@@ -198,12 +198,16 @@ class Expander implements Expanded {
       this.findings.push({ at, old, verdict: 'over', what: `read: ${count} ${count === 1 ? 'file' : 'files'}` });
     else if (/[*?[]/.test(pattern) && (variant === '' || variant === 'r' || variant === 'b'))
       this.findings.push({
-        ...{ at, old, verdict: 'differently' },
+        at,
+        old,
+        verdict: 'differently',
         what: `no file here matches, which keepalived allows, so nothing was read; if the node has such files, ${fetch}`,
       });
     else
       this.findings.push({
-        ...{ at, old, verdict: 'not possible' },
+        at,
+        old,
+        verdict: 'not possible',
         what: `it was not found, so what it says is missing; get the files from the node, ${fetch}`,
       });
   }

@@ -68,7 +68,10 @@ export function addGroup(context: Context, shared: Shared): boolean {
     ...(namespace && { leftOut: `its addresses belong into the network namespace ${nameOf(namespace)}` }),
   };
   sheet.group({
-    ...{ name, comment: `${bundle.head.word} ${bundle.old}`, resources, ...common },
+    name,
+    comment: `${bundle.head.word} ${bundle.old}`,
+    resources,
+    ...common,
     rules: {
       on: [...on.keys()],
       ...(failback === undefined ? {} : { failback }),
@@ -88,7 +91,10 @@ export function addGroup(context: Context, shared: Shared): boolean {
     const what = `a group has at most ${MAX_RESOURCES_PER_GROUP} resources, so ${more} has further addresses and follows ${name}`;
     say(bundle.head, 'differently', what);
     sheet.group({
-      ...{ name: more, comment: `further addresses of ${name}`, comments: {}, ...common },
+      name: more,
+      comment: `further addresses of ${name}`,
+      comments: {},
+      ...common,
       rules: { on: [...on.keys()], with: name },
       resources: vips.slice(start, start + MAX_RESOURCES_PER_GROUP),
     });

@@ -103,7 +103,8 @@ function tellOfLines(readings: readonly Reading[], sheet: Sheet): void {
 
 function readAll(sources: readonly Source[], given: Given, budget: Budget): Reading[] {
   const read = (source: Source, name: string | undefined, id = name?.split('.')[0] ?? ''): Reading => ({
-    ...{ source, name },
+    source,
+    name,
     expanded: expand(source, id, given.find, budget),
   });
   const first = sources.map((source) => read(source, source.node));

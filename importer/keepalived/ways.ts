@@ -100,7 +100,8 @@ export function readWays(context: Context, addresses: readonly Address[], used: 
     unit: {
       written: { service: { unit, acceptRisk: 'may-run-twice' } },
       comment: 'generated; a route that stays on a silent node takes no traffic from the others',
-      ...{ old: [], at: one.entry.at },
+      old: [],
+      at: one.entry.at,
     },
   };
 }

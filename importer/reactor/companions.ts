@@ -21,7 +21,8 @@ export interface MountUnit {
 }
 
 export const wholeOf = ({ name, text }: Source): Place => ({
-  ...{ file: name, line: 1 },
+  file: name,
+  line: 1,
   lastLine: text.trimEnd().split('\n').length,
 });
 

@@ -60,7 +60,9 @@ export function addGroup(promoter: Promoter, surroundings: Surroundings): void {
     sheet.say(toml.placeOf([...path, key]), key, ...verdictOf(key, textOf(value), movesBack), name);
   const leftOut = isName ? members.lacks : 'the name of its DRBD resource';
   sheet.group({
-    ...{ name, resources: safe.resources, at },
+    name,
+    resources: safe.resources,
+    at,
     rules: {
       ...(isPreferred || on.length < sheet.nodes.length ? { on } : {}),
       ...(movesBack ? { failback: FAILBACK } : {}),
@@ -98,7 +100,8 @@ function membersOf(promoter: Promoter, group: string, surroundings: Surroundings
     members.resources.push({
       written: made.isAgent ? { ...written, id: ids.take(old) } : written,
       ...(comment === undefined ? {} : { comment }),
-      ...{ old: [old], at },
+      old: [old],
+      at,
     });
   }
   return members;

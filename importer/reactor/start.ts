@@ -93,7 +93,10 @@ function wrapped(old: string, at: Place, { sheet, units }: Surroundings): Starte
     : '';
   const what = `the generated unit ${unit} starts and stops it, and a check watches it; the guard cannot take it away, so the group has fence: watchdog${better}`;
   return {
-    ...{ old, isWrapped: true, is: 'carried', comment: `generated: starts and stops ${old}` },
+    old,
+    isWrapped: true,
+    is: 'carried',
+    comment: `generated: starts and stops ${old}`,
     written: { service: unit, check: { script } },
     findings: [{ at, old, verdict: 'differently', what }],
   };

@@ -29,7 +29,10 @@ export function imported(translate: Translator, files: readonly (string | Source
   );
   const { nodes, groups } = parse(output.document);
   return {
-    ...{ nodes, groups, whole: output.whole, findings: output.findings },
+    nodes,
+    groups,
+    whole: output.whole,
+    findings: output.findings,
     /** The steps before `apply`, each with its commands on further lines. */
     steps: output.steps.before.map(({ why, commands }) => [why, ...commands].join('\n')),
     /** The verdict and the findings of the first line that has this text. */

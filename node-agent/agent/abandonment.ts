@@ -21,8 +21,16 @@ export function abandonmentReport(
   );
   if (incarnation === undefined || leases.length === 0) return undefined;
   return {
-    ...{ type: 'report', version: [PROTOCOL_MAJOR, PROTOCOL_MINOR], ...sender, incarnation, sentMs: Math.ceil(nowMs) },
-    ...{ revision: 0, quarantineMs: 0, leases, claims: [], releases: [] },
+    type: 'report',
+    version: [PROTOCOL_MAJOR, PROTOCOL_MINOR],
+    ...sender,
+    incarnation,
+    sentMs: Math.ceil(nowMs),
+    revision: 0,
+    quarantineMs: 0,
+    leases,
+    claims: [],
+    releases: [],
   };
 }
 

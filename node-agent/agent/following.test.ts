@@ -46,7 +46,11 @@ function node(change: Partial<Moves> = {}) {
   });
   const settled = () => new Promise((resolve) => setImmediate(resolve));
   return {
-    ...{ following, keep, asked, did, lines },
+    following,
+    keep,
+    asked,
+    did,
+    lines,
     /** @param answered by the coordinator meanwhile. */
     async passes(ms: number, answered: boolean) {
       for (const untilMs = nowMs + ms; nowMs < untilMs; ) {

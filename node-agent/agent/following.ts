@@ -152,7 +152,9 @@ export class Following {
     if (number <= this.#urlOrder || this.#isMoving) return false;
     if (failed !== undefined && clock.bootMs() - failed.atMs < ORDER_AGAIN_MS) return false;
     const problem = await this.#follow({
-      ...{ to: { url }, why: 'as the coordinator orders', urlOrder: number },
+      to: { url },
+      why: 'as the coordinator orders',
+      urlOrder: number,
       // a copy of its data has the same key and history
       objection: (found) => (found.instance === instance ? undefined : 'another coordinator answers there'),
     });

@@ -193,7 +193,10 @@ describe('O5: a release', () => {
 async function withBob(t: TestContext, { coordinator }: Around) {
   const answers: PeerAnswer[] = [];
   const bob = new Peers({
-    ...{ node: 'bob', cluster: 'shop', incarnation: 'bob-1', key: generateKeyPairSync('x25519').privateKey },
+    node: 'bob',
+    cluster: 'shop',
+    incarnation: 'bob-1',
+    key: generateKeyPairSync('x25519').privateKey,
     listen: { address: '127.0.0.1', port: 0 },
     bootMs,
     log: silent,

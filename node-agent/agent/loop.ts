@@ -126,7 +126,12 @@ export class AgentLoop {
     const hello = await guard.hello();
     for (const weakness of hello.weaknesses) log.warn(`guard: ${WEAKNESSES[weakness] ?? weakness}`);
     const { state, found, adopted } = await beginning({
-      ...{ guard, identity, epochs, config, clock, newId },
+      guard,
+      identity,
+      epochs,
+      config,
+      clock,
+      newId,
       hostReset: hello.reset,
       guardCanRest: hello.rests,
     });

@@ -114,7 +114,10 @@ export function thisMachine(options: MachineOptions): Machine {
   const cgroups = 'problem' in located ? undefined : located;
   const clock = systemClock;
   return {
-    ...{ clock, files, addresses, cgroups },
+    clock,
+    files,
+    addresses,
+    cgroups,
     decisions: { keep, compose, composeAsks },
     newId: randomUUID,
     saveHistory: (history) => updateNodeFile(stateDir, { history }),
@@ -135,8 +138,7 @@ export function thisMachine(options: MachineOptions): Machine {
       holder: (device) => watchdogHolder(guard, device),
     }),
     fileChanges: changesBelow('/etc'),
-    groups: (guard) =>
-      groupMachine({ ...{ stateDir, clock, files, guard, addresses, cgroups, log }, keeper: guardPath }),
+    groups: (guard) => groupMachine({ stateDir, clock, files, guard, addresses, cgroups, log, keeper: guardPath }),
     instances: instanceMachine(stateDir),
     link: (how) => new Transport(how),
     moves: {

@@ -105,12 +105,20 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
   const wanted = (group: string) => (hello.reset.kind === 'watchdog' ? groups.leaseEnd(group) : 'sweep');
   const leaseEnds = new LeaseEnds({ guard, log, called, wanted, known: hello.resets });
   const guardedLeases = new GuardedLeases({
-    ...{ guard, cgroups, addresses, log, leaseEnds },
+    guard,
+    cgroups,
+    addresses,
+    log,
+    leaseEnds,
     guardIsDead: machine.guardIsDead(hello.pid),
     onNotArmed: (why) => fencing.notArmed(why),
   });
   const fencing = new NodeFencing({
-    ...{ guard, asked, log, journal, clock },
+    guard,
+    asked,
+    log,
+    journal,
+    clock,
     reset: hello.reset,
     isIdle: () => Object.keys(loop.keep().leases).length === 0,
     seen: machine.watchdog(hello.pid),
@@ -123,7 +131,10 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
   const instances = new Instances({ node, machine: machine.instances, log, onChange: news });
   const groups: Groups = new Groups({
     machine: groupMachine,
-    ...{ guard, needs, node, instances },
+    guard,
+    needs,
+    node,
+    instances,
     passesThings: hello.passes,
     log,
     epochOf: (group) => loop.keep().leases[group]?.epoch,
@@ -145,7 +156,9 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     onStateNotWritable: (error) => seen.notWritable(error),
   });
   const drbd = new DrbdQuestions({
-    ...{ groups, log, clock },
+    groups,
+    log,
+    clock,
     keep: loop.keep,
     nodeOf: (host) => lan.nodeOf(host),
     reportCopies: () => {
@@ -154,7 +167,9 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     },
   });
   const link = new MovableLink(machine.link, {
-    ...{ identity, incarnation, log },
+    identity,
+    incarnation,
+    log,
     onReply: loop.onReply,
     onRefused: (problem) => {
       loop.decide({ type: 'refused', problem });
@@ -176,7 +191,12 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     },
   });
   const lan = new Lan({
-    ...{ node, cluster, incarnation, files, log, clock },
+    node,
+    cluster,
+    incarnation,
+    files,
+    log,
+    clock,
     key: peerKey,
     listen: identity.lan ?? { port: PEER_PORT },
     socket: machine.peers,
@@ -187,11 +207,22 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     onThere: (from, knows) => following.onThere(from, knows),
   });
   const following: Following = new Following({
-    ...{ moves: machine.moves, identity, link, lan, journal, clock, log },
+    moves: machine.moves,
+    identity,
+    link,
+    lan,
+    journal,
+    clock,
+    log,
     keep: loop.keep,
   });
   const effects: Effects = new Effects({
-    ...{ groups, guardedLeases, seen, lan, log, clock },
+    groups,
+    guardedLeases,
+    seen,
+    lan,
+    log,
+    clock,
     stuck: new Stuck(guard),
     telling,
     keep: loop.keep,
@@ -199,21 +230,19 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     onSettled: loop.onSettled,
   });
   return {
-    ...{
-      journal,
-      reporting,
-      guardedLeases,
-      fencing,
-      mended,
-      needs,
-      instances,
-      groups,
-      drbd,
-      link,
-      lan,
-      following,
-      effects,
-    },
+    journal,
+    reporting,
+    guardedLeases,
+    fencing,
+    mended,
+    needs,
+    instances,
+    groups,
+    drbd,
+    link,
+    lan,
+    following,
+    effects,
     // a stray that is left alone may be what the lease has left running
     letGo: new LetGo({
       keep: loop.keep,
@@ -224,7 +253,12 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     spare: new SpareHere(files, log),
     examinations: new Examinations((question, signal) => groups.examine(question, signal), news),
     notifier: machine.notifier({
-      ...{ stateDir, node, cluster, journal, log, called },
+      stateDir,
+      node,
+      cluster,
+      journal,
+      log,
+      called,
       waiting: () => waitingForOwner(loop.keep(), clock.bootMs()),
     }),
     abilities: abilitiesWith(hello, oldGuard !== undefined),

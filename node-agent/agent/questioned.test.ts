@@ -49,8 +49,17 @@ function isLook(noted: Noted, stateDir: string): boolean {
 
 function answerTo(report: Report, examine: Reply['examine']): Reply {
   return {
-    ...{ type: 'reply', version: [1, 0], id: report.id, history: 'h1', instance: 'i1', generation: 1, renewInMs: 5 },
-    ...{ leases: [], grants: [], refused: [], observed: [] },
+    type: 'reply',
+    version: [1, 0],
+    id: report.id,
+    history: 'h1',
+    instance: 'i1',
+    generation: 1,
+    renewInMs: 5,
+    leases: [],
+    grants: [],
+    refused: [],
+    observed: [],
     ...(examine === undefined ? {} : { examine }),
   };
 }
@@ -110,8 +119,12 @@ test('whatever a node is asked about a document, it only looks, and tells of not
 
   const log = { info: () => undefined, warn: () => undefined };
   const loop = await AgentLoop.start({
-    ...{ stateDir: dir, guardPath: '/nowhere', guardAnswerMs: 60_000, version: '0.0.0' },
-    ...{ identity: identityAt(coordinator.url), log },
+    stateDir: dir,
+    guardPath: '/nowhere',
+    guardAnswerMs: 60_000,
+    version: '0.0.0',
+    identity: identityAt(coordinator.url),
+    log,
   });
   let endless: Noted | undefined;
   try {

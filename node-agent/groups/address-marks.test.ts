@@ -6,7 +6,10 @@ import { markAddresses } from './address-marks.ts';
 
 test('only unmarked addresses that the guard holds under a valid lease are marked', async () => {
   const entry = (address: string, prefixLength: number, more: Partial<InterfaceAddress> = {}): InterfaceAddress => ({
-    ...{ family: 4, address, prefixLength, finite: true },
+    family: 4,
+    address,
+    prefixLength,
+    finite: true,
     ...more,
   });
   const addresses = [
@@ -20,7 +23,10 @@ test('only unmarked addresses that the guard holds under a valid lease are marke
   ];
   const group = (state: 'armed' | 'fired', ...held: string[]) =>
     ({
-      ...{ state, epoch: 1, deadlineMs: bootMs() + 3_500, fireAtMs: bootMs() + 3_000 },
+      state,
+      epoch: 1,
+      deadlineMs: bootMs() + 3_500,
+      fireAtMs: bootMs() + 3_000,
       holdings: held.map((address) => ({ kind: 'vip', interface: 'eth0', address })),
     }) as unknown as GuardGroup; // the other fields are not read here
   const groups = new Map([

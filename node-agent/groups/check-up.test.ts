@@ -12,8 +12,14 @@ import { Group } from './group.ts';
 import { declared } from './testing/track.ts';
 
 const CHECK: Check = {
-  ...{ kind: 'tcp', address: '127.0.0.1', port: 80 },
-  ...{ everyMs: 5_000, timeoutMs: 2_000, fall: 3, rise: 1, graceMs: 60_000 },
+  kind: 'tcp',
+  address: '127.0.0.1',
+  port: 80,
+  everyMs: 5_000,
+  timeoutMs: 2_000,
+  fall: 3,
+  rise: 1,
+  graceMs: 60_000,
 };
 const BAD = { is: 'bad', reason: 'no answer, 3 times', sinceMs: 0 } as const;
 const WELL = { is: 'well', sinceMs: 0 } as const;
@@ -62,7 +68,9 @@ async function started(policy: Partial<FailurePolicy> = {}, repairable = false) 
   };
   const group = new Group(
     {
-      ...{ name: 'web', clock, log: silent },
+      name: 'web',
+      clock,
+      log: silent,
       guard: { hold: async () => undefined, unhold: async () => undefined },
       onNews: ({ kind, detail }) => news.push(`${kind}: ${detail}`),
       onDown: (failure) => news.push(`down: ${failure?.reason}`),

@@ -93,8 +93,11 @@ test('a check that fails now is told beside what there is against the resource',
   const told = refusals.filter((one) => one.check !== undefined);
   deepEqual(told, [
     {
-      ...{ group: 'web', resource: address.id, passes: true },
-      ...{ check: 'tcp://127.0.0.1:8081', reason: 'nothing listens there' },
+      group: 'web',
+      resource: address.id,
+      passes: true,
+      check: 'tcp://127.0.0.1:8081',
+      reason: 'nothing listens there',
     },
   ]);
 });
@@ -155,7 +158,10 @@ describe('a node that is shown a document', () => {
     deepEqual(asked.sort(), ['192.0.2.7', '192.0.2.8']);
     deepEqual(refusals, [
       {
-        ...{ group: 'web', resource: 'vip-192.0.2.7', passes: true, taken: true },
+        group: 'web',
+        resource: 'vip-192.0.2.7',
+        passes: true,
+        taken: true,
         reason: '192.0.2.7 is in use on the segment of lan0 by 02:00:00:00:00:07',
       },
     ]);

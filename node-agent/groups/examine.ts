@@ -129,8 +129,11 @@ async function failingNow(group: NodeGroup, policy: Policy, { look }: Examiner):
       const seen = await look(check, policy, limit);
       if (seen.ok || limit.aborted) return undefined;
       return {
-        ...{ group: group.name, resource: id, check: conditionText(check).slice(0, 300) },
-        ...{ reason: seen.reason, passes: true },
+        group: group.name,
+        resource: id,
+        check: conditionText(check).slice(0, 300),
+        reason: seen.reason,
+        passes: true,
       };
     }),
   );

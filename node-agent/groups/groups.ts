@@ -79,7 +79,10 @@ export class Groups {
       onNotWritable,
     });
     this.#planner = new Planner({
-      ...{ machine, policy, needs: around.needs, log: around.log },
+      machine,
+      policy,
+      needs: around.needs,
+      log: around.log,
       config: () => this.#config,
       lifetimeSeconds: (group) => around.lifetimeSeconds(group),
       node: around.node,
@@ -103,7 +106,11 @@ export class Groups {
     });
     const { guard, passesThings: passes, othersHave, log } = around;
     this.#regroup = new Regroup({
-      ...{ guard, passes, othersHave, log, clock },
+      guard,
+      passes,
+      othersHave,
+      log,
+      clock,
       called: (group) => this.calledByPeople(group),
       groups: () => [...this.all(), ...this.everywhere.all().map(({ group }) => group)],
       config: () => this.#config,
@@ -114,7 +121,13 @@ export class Groups {
       around.onChange(name);
     };
     this.everywhere = new Everywhere({
-      ...{ clock, log, onNews, onChange, onBroken, run: machine.run, idleLooks: this.#idleLooks },
+      clock,
+      log,
+      onNews,
+      onChange,
+      onBroken,
+      run: machine.run,
+      idleLooks: this.#idleLooks,
       plan: (groups) => this.#planner.plan(groups),
       underLease: (name) => this.#underLease(name),
       ownership: (name) => this.#regroup.optionsFor(name),
@@ -123,7 +136,10 @@ export class Groups {
       onStateNotWritable: onNotWritable,
     });
     this.#review = new Review({
-      ...{ clock, log, refusals: this.refusals, releaseUnits: (named) => machine.releaseUnits(named) },
+      clock,
+      log,
+      refusals: this.refusals,
+      releaseUnits: (named) => machine.releaseUnits(named),
       everywhere: () => this.everywhere.inForce,
       plan: (groups) => this.#planner.plan(groups),
       take: async (declared, plan, config) => {

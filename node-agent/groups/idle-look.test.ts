@@ -99,8 +99,14 @@ async function grouped(
   const nothing = () => undefined;
   const group = new Group(
     {
-      ...{ name: 'db', guard, clock: systemClock, log: silent },
-      ...{ onNews: nothing, onDown: nothing, onStuck: nothing, onChange: nothing },
+      name: 'db',
+      guard,
+      clock: systemClock,
+      log: silent,
+      onNews: nothing,
+      onDown: nothing,
+      onStuck: nothing,
+      onChange: nothing,
       tolerance,
     },
     [{ declared: declared('web'), resource: service }],

@@ -12,8 +12,14 @@ test('an agent that starts ends the looks of one that was killed', { skip: noCgr
   await until('it runs', () => looks.populated());
   const guard = { announce: async () => undefined, probe: async () => ({ taken: false }) as const };
   groupMachine({
-    ...{ stateDir: '/nowhere', clock: systemClock, files: new StateFile('/nowhere'), guard, cgroups },
-    ...{ addresses: new Addresses(silent), keeper: '/nowhere', log: silent },
+    stateDir: '/nowhere',
+    clock: systemClock,
+    files: new StateFile('/nowhere'),
+    guard,
+    cgroups,
+    addresses: new Addresses(silent),
+    keeper: '/nowhere',
+    log: silent,
   });
   await left;
 });

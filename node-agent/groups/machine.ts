@@ -82,11 +82,17 @@ export function groupMachine(options: GroupMachineOptions): GroupMachine {
   looks?.killNow();
   const contextOf = (group: GroupContext) => ({
     ...group,
-    ...{ announcer, addresses, cgroups, keeper },
+    announcer,
+    addresses,
+    cgroups,
+    keeper,
     log: logAbout(log, { group: group.group }),
   });
   return {
-    ...{ run, clock, files, cgroups },
+    run,
+    clock,
+    files,
+    cgroups,
     policy: (onStateNotWritable) => new PolicyKeeper({ stateDir, addresses, log, onStateNotWritable }),
     looks: { addresses, units: new Systemd({ log }), cgroup: looks },
     watchPolicy: (changed) => watchForFile(stateDir, 'policy.yaml', changed),

@@ -15,7 +15,12 @@ const replica = needDeclaration.parse({ kind: 'script', name: 'replica', ...pace
 const policy = new Policy({ isSaid: true, lists: {}, agents: new Map(), scripts: new Map() }, {}, '/etc/policy.yaml');
 
 const group = (name: string, ...needs: NonNullable<NodeGroup['needs']>): NodeGroup => ({
-  ...{ name, on: ['alice', 'bob'], requiresUplink: false, fence: 'guard', resources: [], needs },
+  name,
+  on: ['alice', 'bob'],
+  requiresUplink: false,
+  fence: 'guard',
+  resources: [],
+  needs,
 });
 
 /** A node with these units active, and what it has told. */
@@ -38,7 +43,9 @@ function node(active: Set<string>) {
   };
   const needs = new Needs({ around: surroundings({ clock, units }), onChange: () => (changes += 1) });
   return {
-    ...{ clock, needs, watching },
+    clock,
+    needs,
+    watching,
     get changes() {
       return changes;
     },

@@ -115,7 +115,8 @@ export class Needs {
     const times = unmet.length > 0 ? unmet : found.flatMap(({ verdict }) => verdict ?? []);
     const since = times.map(({ sinceMs }) => sinceMs);
     return {
-      ...{ group: group.name, revision: this.#revision },
+      group: group.name,
+      revision: this.#revision,
       sinceMs: Math.round(unmet.length > 0 ? Math.min(...since) : Math.max(...since)),
       unmet: unmet.map(({ need, reason, leader }) => ({
         need: conditionText(need).slice(0, 300),

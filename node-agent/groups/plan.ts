@@ -104,7 +104,8 @@ export async function planGroup(
     if ('problem' in created && !goesWithout) refuse(declared.id, created.problem);
     const resource: Resource | undefined = goesWithout
       ? new AbsentResource(declared, {
-          ...{ problem: created.problem, create: () => create(declared) },
+          problem: created.problem,
+          create: () => create(declared),
           cgroup: cgroups?.group(group.name).resource(declared.id),
         })
       : 'problem' in created

@@ -96,7 +96,8 @@ export class Planner {
       hasPromoter: () => groups().some((one) => promotedBy(one).includes(label())),
     };
     return {
-      ...{ group, everywhere },
+      group,
+      everywhere,
       ...(promotion === undefined ? {} : { promotion }),
       isSource: (address) => isSourceIn(declared(), address),
       comesLate: (id) => comesLate(groups(), group, id),

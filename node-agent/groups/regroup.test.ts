@@ -61,7 +61,12 @@ async function moved(t: TestContext, passes: boolean, elsewhere: readonly string
   fake.onLine = (line) => machine.log.push(line.split(' ').slice(0, 3).join(' '));
   const groups: Group[] = [];
   const regroup = new Regroup({
-    ...{ guard, passes, log: silent, clock: systemClock, groups: () => groups, config: () => undefined },
+    guard,
+    passes,
+    log: silent,
+    clock: systemClock,
+    groups: () => groups,
+    config: () => undefined,
     called: (group) => group,
     othersHave: (name) => elsewhere.includes(name),
   });
@@ -75,7 +80,13 @@ async function moved(t: TestContext, passes: boolean, elsewhere: readonly string
   const add = (name: string, plan = [planned(name)]) => {
     const group = new Group(
       {
-        ...{ name, guard, log: silent, onNews: nothing, onDown: nothing, onStuck: nothing, onChange: nothing },
+        name,
+        guard,
+        log: silent,
+        onNews: nothing,
+        onDown: nothing,
+        onStuck: nothing,
+        onChange: nothing,
         clock: systemClock,
         ...regroup.optionsFor(name),
       },

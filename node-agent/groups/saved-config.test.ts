@@ -9,7 +9,8 @@ import { SavedConfig } from './saved-config.ts';
 const vip = (id) => declare({ type: 'vip', id, address: `192.0.2.${id.charCodeAt(0)}/24` });
 const vips = (ids) => [...ids].map(vip);
 const configOf = (revision, groups) => ({
-  ...{ revision, timing: LEASE_PROFILES.default },
+  revision,
+  timing: LEASE_PROFILES.default,
   groups: Object.entries(groups).map(([name, ids]) => ({ name, on: ['alice'], resources: vips(ids) })),
 });
 

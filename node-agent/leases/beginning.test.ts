@@ -19,7 +19,9 @@ test('a machine reports the epochs that it has seen only under the name that it 
       guard: { state: async () => found, note: async () => {}, setIncarnation: async () => {} },
       identity: { node: 'alice', history: 'h1' },
       epochs: { history: 'h1', node, epochs: { db: 1 }, promiseMs: 0, coordinator: null, abstentions: {} },
-      ...{ hostReset: { kind: 'none' }, clock: { bootMs: () => 0 }, newId: randomUUID },
+      hostReset: { kind: 'none' },
+      clock: { bootMs: () => 0 },
+      newId: randomUUID,
     });
     return state.epochs;
   };

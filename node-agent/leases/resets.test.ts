@@ -50,7 +50,10 @@ test('what a group asked for counts until it is down, though the configuration d
 test('a reset is for what the guard cannot take away, where the document demands a watchdog', () => {
   const ocf = (agent: string) => declare({ type: 'ocf', agent, params: {} });
   const group = (...resources: NodeGroup['resources']): NodeGroup => ({
-    ...{ name: 'web', on: ['alice', 'bob'], requiresUplink: false, fence: 'watchdog' },
+    name: 'web',
+    on: ['alice', 'bob'],
+    requiresUplink: false,
+    fence: 'watchdog',
     resources,
   });
   const thing = ocf('acme:thing');

@@ -30,8 +30,15 @@ test('is the cluster’s if it has the key that was named, the history, and this
   const key = createPrivateKey(await readFile(identityFiles(stateDir).key));
   const adopt = async (publicKey: string, history: string, cluster = 'shop') => {
     const spare = {
-      ...{ version: '1.1.0123456789abcdef', cluster, history, revision: 0, document: '', groups: [], tokens: [] },
-      ...{ nodes: [{ name: 'alice', publicKey, mode: 'ready' }], webhooks: false },
+      version: '1.1.0123456789abcdef',
+      cluster,
+      history,
+      revision: 0,
+      document: '',
+      groups: [],
+      tokens: [],
+      nodes: [{ name: 'alice', publicKey, mode: 'ready' }],
+      webhooks: false,
     };
     const path = `/v1/clusters/${cluster}/adopt`;
     const { status, body } = await coordinator.admin('POST', path, { spare, epochs: {}, coordinator: null });
@@ -66,8 +73,13 @@ test('what the place before still says is not heard', () => {
       ways.push({ options, did });
       const act = (what: string) => () => void did.push(what);
       return {
-        ...{ start: act('start'), close: act('close'), send: act('send'), place: () => ({}), way: 'http' },
-        ...{ trouble: undefined, removed: false },
+        start: act('start'),
+        close: act('close'),
+        send: act('send'),
+        place: () => ({}),
+        way: 'http',
+        trouble: undefined,
+        removed: false,
       };
     },
     {

@@ -17,22 +17,35 @@ const DEADLINE = { deadlineMs: WAIT_MS, everyMs: 5 };
 
 function report(): Report {
   return {
-    ...{
-      type: 'report',
-      version: [PROTOCOL_MAJOR, PROTOCOL_MINOR],
-      id: randomUUID(),
-      node: 'alice',
-      incarnation: 'a1',
-    },
-    ...{ agentVersion: '0', history: 'h1', revision: 0, quarantineMs: 0, leaseMs: LEASE_PROFILES.default.leaseMs },
-    ...{ leases: [], claims: [], releases: [] },
+    type: 'report',
+    version: [PROTOCOL_MAJOR, PROTOCOL_MINOR],
+    id: randomUUID(),
+    node: 'alice',
+    incarnation: 'a1',
+    agentVersion: '0',
+    history: 'h1',
+    revision: 0,
+    quarantineMs: 0,
+    leaseMs: LEASE_PROFILES.default.leaseMs,
+    leases: [],
+    claims: [],
+    releases: [],
   };
 }
 
 function replyTo({ id }: Report, changes: Partial<Reply> = {}): Reply {
   return {
-    ...{ type: 'reply', version: [PROTOCOL_MAJOR, PROTOCOL_MINOR], id, history: 'h1', instance: 'i1', generation: 1 },
-    ...{ renewInMs: 1_000, leases: [], grants: [], refused: [], observed: [] },
+    type: 'reply',
+    version: [PROTOCOL_MAJOR, PROTOCOL_MINOR],
+    id,
+    history: 'h1',
+    instance: 'i1',
+    generation: 1,
+    renewInMs: 1_000,
+    leases: [],
+    grants: [],
+    refused: [],
+    observed: [],
     ...changes,
   };
 }

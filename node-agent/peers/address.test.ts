@@ -9,10 +9,21 @@ import { Host, NO_EXCLUSIONS } from './testing/hosts.ts';
 describe('where a node is found', () => {
   type Info = NonNullable<ReturnType<typeof networkInterfaces>[string]>[number];
   const four = (address: string, internal = false): Info => ({
-    ...{ address, netmask: '255.255.255.0', family: 'IPv4', mac: '00:00:00:00:00:00', internal, cidr: null },
+    address,
+    netmask: '255.255.255.0',
+    family: 'IPv4',
+    mac: '00:00:00:00:00:00',
+    internal,
+    cidr: null,
   });
   const six = (address: string, internal = false): Info => ({
-    ...{ address, netmask: 'ffff::', family: 'IPv6', mac: '00:00:00:00:00:00', internal, cidr: null, scopeid: 0 },
+    address,
+    netmask: 'ffff::',
+    family: 'IPv6',
+    mac: '00:00:00:00:00:00',
+    internal,
+    cidr: null,
+    scopeid: 0,
   });
   const interfaces = {
     lo: [four('127.0.0.1', true), six('::1', true)],

@@ -28,8 +28,15 @@ describe('what is not authentic', () => {
     const bent = Buffer.from(good);
     bent.writeUInt8(bent.readUInt8(bent.length - 2) ^ 1, bent.length - 2);
     const body: PeerAsk = {
-      ...{ type: 'ask', id: 'i1', from: 'carol', to: 'bob', incarnation: 'carol-1', sequence: 9, session: null },
-      ...{ leaseMs, leases: [lease] },
+      type: 'ask',
+      id: 'i1',
+      from: 'carol',
+      to: 'bob',
+      incarnation: 'carol-1',
+      sequence: 9,
+      session: null,
+      leaseMs,
+      leases: [lease],
     };
     const bad: [Buffer, keyof Peers['dropped']][] = [
       [good.subarray(0, good.length - 1), 'forged'],

@@ -19,7 +19,9 @@ test('a port that is taken is tried again, said once; until it is free the node 
   const lines: string[] = [];
   const log = { info: (line: string) => lines.push(line), warn: (line: string) => lines.push(line) };
   const lan = new Lan({
-    ...{ node: 'alice', cluster: 'lab', incarnation: 'alice-1' },
+    node: 'alice',
+    cluster: 'lab',
+    incarnation: 'alice-1',
     key: await loadPeerKey(stateDir),
     listen: { address: '127.0.0.1', port },
     files: new StateFile(stateDir),

@@ -136,8 +136,13 @@ describe('the longest messages that the schema allows', () => {
   const leases = Array.from({ length: MAX_PROMISES_PER_MESSAGE }, () => ({ group: longest('g'), epoch: MAX_EPOCH }));
   const common = { id: 'i'.repeat(36), from: longest('a'), to: longest('b') };
   const longAsk: PeerAsk = {
-    ...{ type: 'ask', ...common, incarnation: 'n'.repeat(64), sequence: Number.MAX_SAFE_INTEGER },
-    ...{ session: 's'.repeat(22), leaseMs: MAX_LEASE_MS, leases },
+    type: 'ask',
+    ...common,
+    incarnation: 'n'.repeat(64),
+    sequence: Number.MAX_SAFE_INTEGER,
+    session: 's'.repeat(22),
+    leaseMs: MAX_LEASE_MS,
+    leases,
   };
   const longAnswer: PeerAnswer = {
     type: 'answer',

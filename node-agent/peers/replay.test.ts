@@ -102,8 +102,14 @@ describe('what is not new', () => {
     const id = alice.asksFor('bob');
     await until('bob has it', () => bob.asks.length === 1);
     const lie: PeerAnswer = {
-      ...{ type: 'answer', id, from: 'carol', to: 'alice', session: 's', unheard: false },
-      ...{ promised: [lease], refused: [] },
+      type: 'answer',
+      id,
+      from: 'carol',
+      to: 'alice',
+      session: 's',
+      unheard: false,
+      promised: [lease],
+      refused: [],
     };
     const stranger = await socketAt();
     stranger.send(encode(lie, pairKeyOf(carol, alice)), alice.peer.port, '127.0.0.1');

@@ -36,7 +36,10 @@ const write = (text: string | Uint8Array, mode = 0o644) => {
   writeFileSync(join(dir, 'policy.yaml'), text, { mode });
 };
 const LAN: NetworkInterface = {
-  ...{ name: 'lan0', up: true, loopback: false, neighbours: true },
+  name: 'lan0',
+  up: true,
+  loopback: false,
+  neighbours: true,
   addresses: [{ address: '198.51.100.1', prefixLength: 24, family: 4, finite: false }],
 };
 const newKeeper = (read = async () => [LAN]) =>

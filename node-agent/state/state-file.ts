@@ -124,7 +124,8 @@ function forOlderAgents(config: NodeConfig): Saved {
     resources: group.resources.filter((one) => knowsType([], one)).map(asFirstKnown),
   }));
   return {
-    ...{ ...config, groups },
+    ...config,
+    groups,
     ...(newer.length === 0 ? {} : { newer }),
     ...(everywhere.length === 0 ? {} : { everywhere }),
   };

@@ -47,7 +47,15 @@ test('escaping is what the kernel does, and undone', () => {
 });
 
 const entry = (id: number, parent: number, device: string, mountPoint: string): MountEntry => ({
-  ...{ id, parent, device, mountPoint, root: '/', options: ['rw'], fstype: 'ext4', source: 'x', superOptions: ['rw'] },
+  id,
+  parent,
+  device,
+  mountPoint,
+  root: '/',
+  options: ['rw'],
+  fstype: 'ext4',
+  source: 'x',
+  superOptions: ['rw'],
 });
 
 test('what is upon a file system goes before it, whatever the order in which the kernel lists the mounts', () => {

@@ -102,7 +102,9 @@ export function activityOf(unit: Properties): Activity {
   const job = unit.get('Job');
   const up = String(unit.get('ActiveEnterTimestampMonotonic') ?? 0);
   return {
-    ...{ active: text(unit, 'ActiveState'), sub: text(unit, 'SubState'), job: Array.isArray(job) && job[0] !== 0 },
+    active: text(unit, 'ActiveState'),
+    sub: text(unit, 'SubState'),
+    job: Array.isArray(job) && job[0] !== 0,
     ...(up === '0' ? {} : { up }),
   };
 }

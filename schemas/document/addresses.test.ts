@@ -76,7 +76,9 @@ test('routes and rules are read into fields, for the address of their family', (
        rule: [table 100, to 10.0.0.0/8 lookup uplink pref 7, "from 2001:db8::10 table 100"] } }`,
   );
   deepEqual(four, {
-    ...{ id: 'vip-192.0.2.10', type: 'vip', address: '192.0.2.10/24' },
+    id: 'vip-192.0.2.10',
+    type: 'vip',
+    address: '192.0.2.10/24',
     routes: [
       { to: 'default', via: '192.0.2.1', table: 100 },
       { to: 'default', via: '192.0.2.1' },
@@ -87,7 +89,9 @@ test('routes and rules are read into fields, for the address of their family', (
     ],
   });
   deepEqual(six, {
-    ...{ id: 'vip-2001-db8--10', type: 'vip', address: '2001:db8::10/64' },
+    id: 'vip-2001-db8--10',
+    type: 'vip',
+    address: '2001:db8::10/64',
     routes: [{ to: '2001:db8:9::/48', via: '2001:db8::1', dev: 'eth1', metric: 5 }],
     rules: [{ from: '2001:db8::10', table: 100 }],
   });
@@ -100,7 +104,9 @@ test('routes and rules may be written as `ip` prints them, and as keepalived has
        rule: ["32765: from 192.0.2.10 lookup 100 proto static", to 10.0.0.0/8 table 5 prio 7] } }`,
   );
   deepEqual(four, {
-    ...{ id: 'vip-192.0.2.10', type: 'vip', address: '192.0.2.10/24' },
+    id: 'vip-192.0.2.10',
+    type: 'vip',
+    address: '192.0.2.10/24',
     routes: [
       { to: 'default', via: '172.31.1.1', dev: 'eth0', metric: 5, onlink: true },
       { to: '10.0.0.0/8', dev: 'eth1' },
@@ -111,7 +117,9 @@ test('routes and rules may be written as `ip` prints them, and as keepalived has
     ],
   });
   deepEqual(six, {
-    ...{ id: 'vip-2001-db8--10', type: 'vip', address: '2001:db8::10/64' },
+    id: 'vip-2001-db8--10',
+    type: 'vip',
+    address: '2001:db8::10/64',
     routes: [{ to: 'default', via: 'fe80::1', dev: 'eth0' }],
   });
 });

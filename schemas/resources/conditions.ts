@@ -59,8 +59,11 @@ export const needDeclaration = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('ping'), address: z.string(), ...paceSchema, ...ofLeader }),
   /** By its name or an alternative one; it needs a carrier. `names`: by node, where the document has one for each; agents are told theirs as `name` (`needOn`). */
   z.strictObject({
-    ...{ kind: z.literal('interface'), name: z.string(), names: z.record(nameSchema, z.string()).optional() },
-    ...{ ...paceSchema, ...ofLeader },
+    kind: z.literal('interface'),
+    name: z.string(),
+    names: z.record(nameSchema, z.string()).optional(),
+    ...paceSchema,
+    ...ofLeader,
   }),
 ]);
 export type Need = z.infer<typeof needDeclaration>;
@@ -117,7 +120,9 @@ export const checkSchema = z
   .union([
     line('the check').describe('`http://…`, `https://…` or `tcp://address:port`'),
     z.strictObject({
-      ...{ http, tcp, script },
+      http,
+      tcp,
+      script,
       ...paceWords(CHECK_PACE),
       grace: durationSchema
         .optional()
@@ -137,7 +142,8 @@ export const needSchema = z.strictObject({
     .describe(
       'A systemd service that must be active, whoever started it. Left out: another key says what is looked at.',
     ),
-  ...{ http, tcp },
+  http,
+  tcp,
   ping: line('the address')
     .optional()
     .describe('IP address that must answer a ping, such as the gateway. Left out: another key says what is looked at.'),
@@ -369,7 +375,9 @@ function readHttp({ http: written = '', host, status, contains }: Written, probl
   }
   url.hash = '';
   return {
-    ...{ kind: 'http' as const, url: url.href, status: codes },
+    kind: 'http' as const,
+    url: url.href,
+    status: codes,
     ...(host === undefined ? {} : { host }),
     ...(contains === undefined ? {} : { contains }),
   };

@@ -86,7 +86,9 @@ export const ocf: Kind<z.output<typeof ocfSchema>, Bare<typeof ocfDeclaration>> 
     if (replicationScript !== undefined && promotable !== true)
       problem('replicationScript', 'only an agent with `promotable: true` has standbys: leave `replicationScript` out');
     return {
-      ...{ type: 'ocf', agent, params },
+      type: 'ocf',
+      agent,
+      params,
       ...(promotable === false ? {} : { promotable }),
       ...(replicationScript === undefined ? {} : { replicationScript }),
     };

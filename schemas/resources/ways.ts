@@ -40,19 +40,22 @@ export type Read<Fields> = { readonly ok: true; readonly fields: Fields; readonl
 
 /** What people write for a word. */
 const MEANT: Readonly<Record<string, string>> = {
-  ...{ gw: 'via', gateway: 'via', interface: 'dev', oif: 'dev', preference: 'metric', source: 'src' },
+  gw: 'via',
+  gateway: 'via',
+  interface: 'dev',
+  oif: 'dev',
+  preference: 'metric',
+  source: 'src',
 };
 const RULE_MEANT: Readonly<Record<string, string>> = {
-  ...{
-    lookup: 'table',
-    pref: 'priority',
-    prio: 'priority',
-    preference: 'priority',
-    order: 'priority',
-    dev: 'iif',
-    src: 'from',
-    dst: 'to',
-  },
+  lookup: 'table',
+  pref: 'priority',
+  prio: 'priority',
+  preference: 'priority',
+  order: 'priority',
+  dev: 'iif',
+  src: 'from',
+  dst: 'to',
 };
 const OTHER_TYPES = /^(blackhole|unreachable|prohibit|throw|local|broadcast|multicast|nat|anycast)$/;
 
@@ -167,7 +170,8 @@ export function readRoute(written: string, ips: readonly string[]): Read<Route> 
   const cost = metric === undefined ? undefined : numberOf('metric', metric);
   if (isRefused(cost)) return cost;
   return {
-    ...{ ok: true, source },
+    ok: true,
+    source,
     fields: {
       to: target?.name ?? 'default',
       ...(gateway === undefined ? {} : { via: gateway.name }),
@@ -213,7 +217,8 @@ export function readRule(written: string, ips: readonly string[]): Read<Rule> {
   if (isRefused(order)) return order;
   const hasCondition = [from, to, iif, oif, fwmark].some((one) => one !== undefined);
   return {
-    ...{ ok: true, source: own },
+    ok: true,
+    source: own,
     fields: {
       ...(hasCondition ? (isSome(source) ? { from: source?.name } : {}) : { from: own }),
       ...(isSome(target) ? { to: target?.name } : {}),

@@ -23,7 +23,8 @@ test('a timing by which a node would not wait for replies, or wait for ever, is 
 
 test('a time-out longer than a day is refused: a timer of Node would fire at once', () => {
   const config = (startMs: number) => ({
-    ...{ revision: 1, timing: LEASE_PROFILES.default },
+    revision: 1,
+    timing: LEASE_PROFILES.default,
     groups: [{ name: 'web', on: [], resources: [{ type: 'service', id: 'a', times: { startMs }, unit: 'a.service' }] }],
   });
   equal(nodeConfigSchema.safeParse(config(MAX_OPERATION_MS)).success, true);

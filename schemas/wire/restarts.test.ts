@@ -4,8 +4,10 @@ import { dependenceOf, readResource } from '../resources/index.ts';
 import { type Member, takenDown } from './restarts.ts';
 
 const DEPENDENCE: Readonly<Record<string, Member['dependence']>> = {
-  ...{ ip: 'independent', more: 'independent' },
-  ...{ web: 'leaf', app: 'leaf' },
+  ip: 'independent',
+  more: 'independent',
+  web: 'leaf',
+  app: 'leaf',
 };
 const members = (text: string): Member[] =>
   text

@@ -177,8 +177,12 @@ for (const direction of ['downgrade', 'upgrade'] as const)
     const [writer, reader] = direction === 'downgrade' ? [current, old] : [old, current];
     const { config } = direction === 'downgrade' ? exchange(today, today) : exchange(await second(), await second());
     const epochs: Epochs = {
-      ...{ history: 'h1', epochs: { primary: 3 }, promiseMs: 4_000, coordinator: { generation: 2, instance: 'i2' } },
-      ...{ frees: true, abstentions: { files: { owner: 'alice', incarnation: 'alice-1', epoch: 2, number: 7 } } },
+      history: 'h1',
+      epochs: { primary: 3 },
+      promiseMs: 4_000,
+      coordinator: { generation: 2, instance: 'i2' },
+      frees: true,
+      abstentions: { files: { owner: 'alice', incarnation: 'alice-1', epoch: 2, number: 7 } },
     };
     const everywhere = config.groups
       .filter((group) => group.everywhere === true)
@@ -188,15 +192,13 @@ for (const direction of ['downgrade', 'upgrade'] as const)
       list: [{ node: 'alice', addresses: ['192.0.2.2'], port: 7480, key: 'k'.repeat(43) }],
     };
     const spare: Spare = {
-      ...{
-        version: `1.1.${'0'.repeat(16)}`,
-        cluster: 'shop',
-        history: 'h1',
-        revision: 1,
-        document,
-        tokens: [],
-        webhooks: true,
-      },
+      version: `1.1.${'0'.repeat(16)}`,
+      cluster: 'shop',
+      history: 'h1',
+      revision: 1,
+      document,
+      tokens: [],
+      webhooks: true,
       nodes: [{ name: 'alice', publicKey: 'key', mode: 'ready' }],
       groups: [{ name: 'archive', desired: 'started', pause: { since: 1, until: 2, reason: 'a new disk' } }],
     };

@@ -91,7 +91,12 @@ export class Recorder {
 
   async #send({ method, path, headers, body }: Recorded): Promise<IncomingMessage> {
     const asking = httpRequest({
-      ...{ host: this.#target.hostname, port: this.#target.port, method, path, agent: false, setHost: false },
+      host: this.#target.hostname,
+      port: this.#target.port,
+      method,
+      path,
+      agent: false,
+      setHost: false,
       headers: [...headers],
     });
     asking.end(body);

@@ -21,12 +21,19 @@ export async function workerOptions({ adminToken, vars, dir, sleeps }: WorkerSet
   if (compatibilityDate === undefined) throw new Error('wrangler.toml names no compatibility date');
   const object = (className: string) => ({ className, useSQLite: true, unsafePreventEviction: !sleeps });
   return convertV4MiniflareOptions({
-    ...{ host: '127.0.0.1', port: 0, cf: false, telemetry: { enabled: false } },
-    ...{ resourcePersistencePath: dir, resourceTmpPath: dir },
-    ...{ name: 'coordinator', compatibilityDate },
+    host: '127.0.0.1',
+    port: 0,
+    cf: false,
+    telemetry: { enabled: false },
+    resourcePersistencePath: dir,
+    resourceTmpPath: dir,
+    name: 'coordinator',
+    compatibilityDate,
     modules: [{ type: 'ESModule', path: 'index.js', contents: script }],
     durableObjects: {
-      ...{ CLUSTER: object('Cluster'), REGISTRY: object('Registry'), WEBHOOKS: object('Webhooks') },
+      CLUSTER: object('Cluster'),
+      REGISTRY: object('Registry'),
+      WEBHOOKS: object('Webhooks'),
       ...(vars?.CLOUDFLARE_PLAN === undefined ? {} : { USAGE: object('UsageLedger') }),
     },
     serviceBindings: { PAGE: { disk: { path: page } } },

@@ -64,7 +64,8 @@ export class Features {
     const hasVolume = isFenced && random.chance(0.7);
     const times = { timeouts: { start: '4s', stop: '3s', monitor: '2s' }, interval: '5s' };
     const address: WrittenResource = {
-      ...{ vip: '192.0.2.15/24', id: 'data-ip' },
+      vip: '192.0.2.15/24',
+      id: 'data-ip',
       ...(random.chance(0.4) ? { check: random.pick(CHECKS) } : {}),
       ...(random.chance(0.4) ? { ...times, failures: { count: 2, window: '1m' } } : {}),
     };
@@ -92,7 +93,9 @@ export class Features {
     // no watchdog fits into these
     const isShort = this.watchdogs.length > 0 && (document.lease === 'fast' || document.lease === 'lan');
     return {
-      ...{ ...document, ...this.#outage, ...(isShort ? { lease: 'default' } : {}) },
+      ...document,
+      ...this.#outage,
+      ...(isShort ? { lease: 'default' } : {}),
       groups: { ...Object.fromEntries(groups), ...(this.#data === undefined ? {} : { [DATA]: this.#data }) },
     };
   }

@@ -42,8 +42,13 @@ export class GuardConnection implements GuardPort {
   hello() {
     const { passes } = this.#process.host;
     return this.#ask(() => ({
-      ...{ pid: 1, startedAtMs: 0, weaknesses: [], reset: this.#reset },
-      ...{ resets: this.#reset !== NO_RESET, passes, rests: passes },
+      pid: 1,
+      startedAtMs: 0,
+      weaknesses: [],
+      reset: this.#reset,
+      resets: this.#reset !== NO_RESET,
+      passes,
+      rests: passes,
     }));
   }
 

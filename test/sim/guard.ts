@@ -174,7 +174,10 @@ export class Guard {
     const groups = [...this.groups].map(([group, lease]): [string, GuardGroup] => {
       const { epoch, deadlineMs, fireAtMs, voters, renewed, rest, firedAtMs } = lease;
       const known = {
-        ...{ epoch, deadlineMs, fireAtMs, voters },
+        epoch,
+        deadlineMs,
+        fireAtMs,
+        voters,
         ...(rest.deadlineMs === 0 ? {} : { renewedMs: renewed.deadlineMs }),
         holdings: this.#host.world.referee.on(group, this.#host.name).map(holdingOf),
       };

@@ -41,7 +41,9 @@ export function machineOf(agent: Agent): Machine {
   const { clock } = process;
   const files = new StateFile('', disk);
   return {
-    ...{ decisions: watchedKeeper(agent), clock, files },
+    decisions: watchedKeeper(agent),
+    clock,
+    files,
     cgroups: host.server && new SimulatedCgroups(process),
     newId: () => host.world.newId(),
     saveHistory: (history) => disk.write(HISTORY, history ?? ''),
@@ -96,7 +98,10 @@ function groupMachineOf(agent: Agent, files: StateFile): GroupMachine {
   const { host, process } = agent;
   const { clock } = process;
   return {
-    ...{ run: watchedRunner(agent), clock, files, cgroups: undefined },
+    run: watchedRunner(agent),
+    clock,
+    files,
+    cgroups: undefined,
     policy: () => ({
       load: () => process.answer(() => ({ policy: policyOf(host) })),
       notice: () => [],

@@ -36,7 +36,12 @@ export function operationsOf(event: CoordinatorEvent): readonly string[] {
 const OPERATIONS: Readonly<
   Record<Exclude<CoordinatorEvent['type'], 'schedule' | 'pause' | 'resume'>, readonly string[]>
 > = {
-  ...{ report: [], tick: [], late: [], recall: [], rekey: [], adopt: [] },
+  report: [],
+  tick: [],
+  late: [],
+  recall: [],
+  rekey: [],
+  adopt: [],
   apply: ['applyConfiguration'],
   confirm: ['confirmConfiguration'],
   enrol: ['createJoinToken'],

@@ -69,8 +69,13 @@ export class AccessTokens {
   /** As they are stored: the secrets are nowhere. */
   stored(): Spare['tokens'] {
     return this.#rows('ORDER BY id').map(({ id, name, role, groups, secret_sha256, created_at, expires_at }) => ({
-      ...{ id, name, role: role as Role, groups: groups === null ? null : (JSON.parse(groups) as string[]) },
-      ...{ secretSha256: secret_sha256, createdAt: created_at, expiresAt: expires_at },
+      id,
+      name,
+      role: role as Role,
+      groups: groups === null ? null : (JSON.parse(groups) as string[]),
+      secretSha256: secret_sha256,
+      createdAt: created_at,
+      expiresAt: expires_at,
     }));
   }
 
@@ -79,8 +84,13 @@ export class AccessTokens {
     this.#sql.exec('DELETE FROM access_token');
     for (const { id, name, role, groups, secretSha256, createdAt, expiresAt } of tokens)
       insert(this.#sql, 'access_token', {
-        ...{ id, name, role, groups: groups === null ? null : JSON.stringify(groups) },
-        ...{ secret_sha256: secretSha256, created_at: createdAt, expires_at: expiresAt },
+        id,
+        name,
+        role,
+        groups: groups === null ? null : JSON.stringify(groups),
+        secret_sha256: secretSha256,
+        created_at: createdAt,
+        expires_at: expiresAt,
       });
   }
 

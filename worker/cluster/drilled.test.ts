@@ -9,16 +9,14 @@ import { newDatabase, store } from './testing/storage.ts';
 
 const at = '2026-11-22T09:00:00.000Z';
 const ended = (id: string, more: Partial<Operation> = {}): Operation => ({
-  ...{
-    id,
-    kind: 'start',
-    group: null,
-    node: null,
-    state: 'succeeded',
-    progress: 'done',
-    startedAt: at,
-    finishedAt: at,
-  },
+  id,
+  kind: 'start',
+  group: null,
+  node: null,
+  state: 'succeeded',
+  progress: 'done',
+  startedAt: at,
+  finishedAt: at,
   ...more,
 });
 

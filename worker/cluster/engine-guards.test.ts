@@ -108,9 +108,20 @@ function desk(publicKey = 'key of alice', nodes: readonly string[] = ['alice']) 
 function reportOf(id: string, changes: Partial<Report> = {}): { readonly report: Report } {
   return {
     report: {
-      ...{ type: 'report', version: [1, 0], id, node: 'alice', incarnation: 'alice-1', agentVersion: '0.1.0' },
-      ...{ history: 'h1', revision: 1, quarantineMs: 0, leaseMs: LEASE_PROFILES.default.leaseMs },
-      ...{ leases: [], claims: [], releases: [], epochs: {} },
+      type: 'report',
+      version: [1, 0],
+      id,
+      node: 'alice',
+      incarnation: 'alice-1',
+      agentVersion: '0.1.0',
+      history: 'h1',
+      revision: 1,
+      quarantineMs: 0,
+      leaseMs: LEASE_PROFILES.default.leaseMs,
+      leases: [],
+      claims: [],
+      releases: [],
+      epochs: {},
       ...changes,
     },
   };

@@ -14,15 +14,21 @@ function gathered(): { reports: (node: string, told?: Partial<Report>) => number
   const gathering = new Gathering();
   const reports = (node: string, told: Partial<Report> = {}) => {
     const report: Report = {
-      ...{ type: 'report', version: [1, 0], id: `${node} at ${cluster.now}`, node, incarnation: `${node}-1` },
-      ...{
-        agentVersion: '0.1.0',
-        history: 'h1',
-        revision: 1,
-        quarantineMs: 0,
-        leaseMs: LEASE_PROFILES.default.leaseMs,
-      },
-      ...{ leases: [], claims: [], releases: [], epochs: {} },
+      type: 'report',
+      version: [1, 0],
+      id: `${node} at ${cluster.now}`,
+      node,
+      incarnation: `${node}-1`,
+
+      agentVersion: '0.1.0',
+      history: 'h1',
+      revision: 1,
+      quarantineMs: 0,
+      leaseMs: LEASE_PROFILES.default.leaseMs,
+      leases: [],
+      claims: [],
+      releases: [],
+      epochs: {},
       ...told,
     };
     const outcome = decide(cluster.state, { type: 'report', report }, cluster.now);

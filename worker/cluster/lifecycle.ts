@@ -97,7 +97,10 @@ export class Lifecycle extends RpcTarget {
       if (!removed.ok) return removed;
       const { keepsLogs, replaces } = plan.value.result;
       const result: RestoreResult = {
-        ...{ schema: 'holdfast/restored/v1', cluster, dryRun, ...plan.value.result },
+        schema: 'holdfast/restored/v1',
+        cluster,
+        dryRun,
+        ...plan.value.result,
         removedWebhooks: removed.value,
       };
       if (spare !== null) {

@@ -55,7 +55,10 @@ describe('what agents keep for a new coordinator', () => {
     const alice = await TestNode.make(coordinator.origin, 'found', 'alice');
     const adoption = {
       spare: {
-        ...{ ...spare, tokens, cluster: 'found', document: documentOf('found', ['alice']) },
+        ...spare,
+        tokens,
+        cluster: 'found',
+        document: documentOf('found', ['alice']),
         nodes: [{ name: 'alice', publicKey: alice.publicKey, mode: 'ready' }],
       },
       epochs: { web: 3 },

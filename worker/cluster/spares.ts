@@ -57,7 +57,9 @@ export class Spares {
     if (made?.text === text) this.#made = { ...made, of: durable };
     else
       this.#made = {
-        ...{ of: durable, text, contents },
+        of: durable,
+        text,
+        contents,
         version: `${durable.generation}.${now}.${sha256Hex(text).slice(0, 16)}`,
       };
     return this.#made;
@@ -67,13 +69,17 @@ export class Spares {
     const { cluster, history, revision, config } = durable;
     const timed = timedOf(durable);
     return {
-      ...{ cluster, history, revision },
+      cluster,
+      history,
+      revision,
       nodes: Object.values(durable.nodes).flatMap(({ name, publicKey, mode, maintenance, endpoint, removed }) =>
         removed
           ? []
           : [
               {
-                ...{ name, publicKey, mode },
+                name,
+                publicKey,
+                mode,
                 ...(maintenance === null ? {} : { maintenance }),
                 ...(endpoint === null ? {} : { endpoint }),
               },
@@ -120,9 +126,12 @@ export function adopt(
   const { history, revision, nodes, groups } = engine.state.durable;
   const hasWebhooks = sql.exec<{ followed: number }>('SELECT followed FROM cluster').one().followed === 1;
   return done({
-    ...{ clusterKey: key?.publicKey ?? '', history, revision },
+    clusterKey: key?.publicKey ?? '',
+    history,
+    revision,
     nodes: Object.values(nodes).flatMap(({ name, removed }) => (removed ? [] : [name])),
-    ...{ groups: Object.keys(groups).length, tokens: new AccessTokens(sql).list().length },
+    groups: Object.keys(groups).length,
+    tokens: new AccessTokens(sql).list().length,
     lostWebhooks: webhooks && !hasWebhooks,
   });
 }

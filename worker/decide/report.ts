@@ -248,7 +248,10 @@ function onGroupReports(before: ClusterState, report: Report, now: number): Outc
     if (held === undefined && (JSON.stringify(group.run) === JSON.stringify(run) || isUnseen(told, was))) continue;
     if (isServed(told.state) && was === 'starting')
       effects.push({
-        ...{ kind: 'answering', group: group.name, epoch: told.epoch, at: now - told.forMs },
+        kind: 'answering',
+        group: group.name,
+        epoch: told.epoch,
+        at: now - told.forMs,
         starts: startsOf(told),
       });
     if (held !== undefined) {

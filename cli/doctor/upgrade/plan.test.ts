@@ -36,7 +36,9 @@ function planOf(
   operations: readonly Operation[] = [],
 ) {
   const usual: UpgradeFacts = {
-    ...{ command: release, platform: 'own', timing: LEASE_PROFILES.default },
+    command: release,
+    platform: 'own',
+    timing: LEASE_PROFILES.default,
     status: {
       schema: 'holdfast/status/v1',
       cluster: 'shop',

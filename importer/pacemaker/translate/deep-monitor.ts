@@ -12,7 +12,9 @@ export function deepMonitorOf(primitive: Primitive, level: number, intervalMs: n
   if (standard !== 'ocf' || params.some(({ name, value }) => !/^\w+$/.test(name) || /[\0\n\r]/.test(value)))
     return undefined;
   const variables = {
-    ...{ OCF_ROOT, OCF_RESOURCE_INSTANCE: plainName(id), OCF_CHECK_LEVEL: `${level}` },
+    OCF_ROOT,
+    OCF_RESOURCE_INSTANCE: plainName(id),
+    OCF_CHECK_LEVEL: `${level}`,
     // without an interval the agent takes the call for a probe
     OCF_RESKEY_CRM_meta_interval: `${intervalMs}`,
     ...Object.fromEntries(params.toReversed().map(({ name, value }) => [`OCF_RESKEY_${name}`, value])),

@@ -68,7 +68,11 @@ export function groupOf(cluster: Cluster, plans: Plans, plan: Plan, takenDrbd: S
     (id) => id.toLowerCase() !== plan.name,
   );
   return {
-    ...{ name: plan.name, rules, comments, resources: guarded.resources, at: placeOf(plan) },
+    name: plan.name,
+    rules,
+    comments,
+    resources: guarded.resources,
+    at: placeOf(plan),
     ...(others.length === 0 || plan.everywhere
       ? {}
       : { comment: `${plan.head === plan ? 'with' : 'a part of'} ${others.join(', ')}` }),

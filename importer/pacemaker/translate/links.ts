@@ -115,7 +115,10 @@ function orderLink(constraint: Order, parts: Parts): OrderLink | undefined {
   if (dependent === undefined || on === undefined) return undefined;
   return {
     kind: 'order',
-    ...{ dependent, on, constraint, optional: strength !== 'mandatory' },
+    dependent,
+    on,
+    constraint,
+    optional: strength !== 'mandatory',
     ...(symmetrical ? {} : { only: isStop ? 'stop' : 'start' }),
     ...(isStart(firstAction) === isStart(nextAction) ? {} : { mixed: true }),
   };

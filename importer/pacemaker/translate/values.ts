@@ -31,8 +31,17 @@ export function added(one: Score, other: Score): Score {
 export const scoreText = (score: Score) => (Number.isFinite(score) ? `${score}` : `${score < 0 ? '-' : ''}INFINITY`);
 
 const UNIT_MS: Readonly<Record<string, number>> = {
-  ...{ '': 1_000, s: 1_000, sec: 1_000, ms: 1, msec: 1, us: 0.001, usec: 0.001 },
-  ...{ m: 60_000, min: 60_000, h: 3_600_000, hr: 3_600_000 },
+  '': 1_000,
+  s: 1_000,
+  sec: 1_000,
+  ms: 1,
+  msec: 1,
+  us: 0.001,
+  usec: 0.001,
+  m: 60_000,
+  min: 60_000,
+  h: 3_600_000,
+  hr: 3_600_000,
 };
 
 /** `30`, `30s`, `1min`, `PT30S`. @returns milliseconds; undefined: it is no time. */

@@ -80,9 +80,18 @@ const isNetwork = (text: string) => {
 };
 const isName = (text: string) => /^[A-Za-z0-9_][A-Za-z0-9_.@-]*$/.test(text);
 const WAY_WORDS: Readonly<Record<string, (text: string) => boolean>> = {
-  ...{ via: (text) => isIP(text) !== 0, src: isAllowedAddress, from: isAllowedAddress, to: isNetwork },
-  ...{ dev: isName, iif: isName, oif: isName, metric: isWhole, priority: isWhole, expires: isWhole },
-  ...{ proto: (text) => text === '74', protocol: (text) => text === '74' },
+  via: (text) => isIP(text) !== 0,
+  src: isAllowedAddress,
+  from: isAllowedAddress,
+  to: isNetwork,
+  dev: isName,
+  iif: isName,
+  oif: isName,
+  metric: isWhole,
+  priority: isWhole,
+  expires: isWhole,
+  proto: (text) => text === '74',
+  protocol: (text) => text === '74',
   table: (text) => isName(text) && !['local', '255', '0', 'all'].includes(text),
   fwmark: (text) => /^(?:0x[0-9a-f]+|\d+)(?:\/(?:0x[0-9a-f]+|\d+))?$/i.test(text),
 };
@@ -215,8 +224,11 @@ function agentTrouble(
 
 const SCRIPT_ENVIRONMENT: Readonly<Record<string, RegExp>> = {
   PATH: /^\/usr\/local\/sbin:\/usr\/local\/bin:\/usr\/sbin:\/usr\/bin:\/sbin:\/bin$/,
-  ...{ LC_ALL: /^C\.UTF-8$/, HOME: /^\/\S*$/ },
-  ...{ HOLDFAST_GROUP: /^[a-z0-9._-]+$/, HOLDFAST_NODE: /^alice$/, HOLDFAST_REASON: /^[a-z]+$/ },
+  LC_ALL: /^C\.UTF-8$/,
+  HOME: /^\/\S*$/,
+  HOLDFAST_GROUP: /^[a-z0-9._-]+$/,
+  HOLDFAST_NODE: /^alice$/,
+  HOLDFAST_REASON: /^[a-z]+$/,
 };
 
 function scriptTrouble(args: readonly string[], env: Readonly<Record<string, string>>): string | undefined {

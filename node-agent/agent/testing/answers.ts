@@ -110,8 +110,12 @@ const policy = mostly(
   4,
   fc.constant<FailurePolicy>(DEFAULT_POLICY),
   fc.record({
-    ...{ onFail: fc.constantFrom(...ON_FAIL), critical: fc.boolean() },
-    ...{ failureCount: whole, failureWindowMs: fc.oneof(whole, beyond), fall: whole, rise: whole },
+    onFail: fc.constantFrom(...ON_FAIL),
+    critical: fc.boolean(),
+    failureCount: whole,
+    failureWindowMs: fc.oneof(whole, beyond),
+    fall: whole,
+    rise: whole,
   }),
 );
 
@@ -130,7 +134,9 @@ function resourceOf(soundness: number): fc.Arbitrary<ResourceDeclaration> {
   return fc.oneof(
     fc
       .record({
-        ...{ type: fc.constant('vip' as const), ...common, address: spoilt(...address) },
+        type: fc.constant('vip' as const),
+        ...common,
+        address: spoilt(...address),
         interface: mostly(2, fc.constant(undefined), spoilt(...interfaceName)),
       })
       .chain((vip) => {
@@ -142,17 +148,21 @@ function resourceOf(soundness: number): fc.Arbitrary<ResourceDeclaration> {
     fc.tuple(fc.record(common), scripts).map(([one, names]) => ({ type: 'script' as const, ...one, ...names })),
     fc.record({ type: fc.constant('drbd' as const), ...common, resource: spoilt(...drbdName) }),
     fc.record({
-      ...{ type: fc.constant('mount' as const), ...common, options: optional(spoilt(...options)) },
-      ...{
-        device: spoilt(...device),
-        directory: spoilt(...directory),
-        fstype: fc.constantFrom('ext4' as const, 'xfs' as const),
-      },
-      ...{ fsck: fc.constantFrom(...FSCK_POLICIES), disk: fc.constantFrom('local' as const, 'shared' as const) },
+      type: fc.constant('mount' as const),
+      ...common,
+      options: optional(spoilt(...options)),
+
+      device: spoilt(...device),
+      directory: spoilt(...directory),
+      fstype: fc.constantFrom('ext4' as const, 'xfs' as const),
+      fsck: fc.constantFrom(...FSCK_POLICIES),
+      disk: fc.constantFrom('local' as const, 'shared' as const),
     }),
     fc.record({ type: fc.constant('service' as const), ...common, unit: spoilt(...unit) }),
     fc.record({
-      ...{ type: fc.constant('ocf' as const), ...common, agent: spoilt(...agentName) },
+      type: fc.constant('ocf' as const),
+      ...common,
+      agent: spoilt(...agentName),
       params: mostly(Math.ceil(soundness / 2), allowedParams, spoiltParams),
     }),
   );
@@ -180,8 +190,17 @@ const timing = mostly(
   30,
   fc.constantFrom<LeaseTiming>(...Object.values(LEASE_PROFILES)),
   fc.record({
-    ...{ leaseMs: span, renewMs: span, retryMs: span, retries: fc.nat(9), stopMs: span, fuseMs: span, resetMs: span },
-    ...{ coordinatorMarginMs: span, promiseMarginMs: span, takeoverMs: span, promiseMs: span },
+    leaseMs: span,
+    renewMs: span,
+    retryMs: span,
+    retries: fc.nat(9),
+    stopMs: span,
+    fuseMs: span,
+    resetMs: span,
+    coordinatorMarginMs: span,
+    promiseMarginMs: span,
+    takeoverMs: span,
+    promiseMs: span,
   }),
 );
 const groupsOf = (soundness: number) => {
@@ -308,7 +327,10 @@ export function textOfAnswer(answer: Answer, { report, epochs, revision }: Asked
   const { order, cleanups, claim } = answer;
   const restart = answer.restart === undefined ? {} : { restart: answer.restart };
   const message: Reply = {
-    ...{ type: 'reply', version: [1, 0], id: answer.foreign ?? report.id, history: 'h1' },
+    type: 'reply',
+    version: [1, 0],
+    id: answer.foreign ?? report.id,
+    history: 'h1',
     instance: answer.instance ?? 'i1',
     generation: answer.generation,
     ...(answer.problem === undefined ? {} : { problem: { code: answer.problem, detail: 'as it likes' } }),

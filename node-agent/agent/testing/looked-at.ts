@@ -62,8 +62,11 @@ const status = mostly(
 
 const targetsOf = (spoilt: Spoilt) => ({
   http: {
-    ...{ kind: fc.constant('http' as const), url: spoilt(...url), status },
-    ...{ host: mostly(3, fc.constant(undefined), spoilt(...site)), contains: optional(spoilt(['ready'], ['\0'])) },
+    kind: fc.constant('http' as const),
+    url: spoilt(...url),
+    status,
+    host: mostly(3, fc.constant(undefined), spoilt(...site)),
+    contains: optional(spoilt(['ready'], ['\0'])),
   },
   tcp: { kind: fc.constant('tcp' as const), address: spoilt(...listener), port: fc.constantFrom(22, 80, 3306) },
   script: { kind: fc.constant('script' as const), name: scriptName },
@@ -115,19 +118,21 @@ export function waysOf(spoilt: Spoilt, ip: string): fc.Arbitrary<{ routes?: Rout
   const table = mostly(2, fc.constantFrom<number | string>(100, 101), spoilt(...tableName));
   const device = mostly(3, fc.constant(undefined), spoilt(...link));
   const route = fc.record({
-    ...{ to: spoilt(...network), via: optional(spoilt(...gateway)), dev: device },
-    ...{ table: mostly(4, table, fc.constant(undefined)), metric: number },
+    to: spoilt(...network),
+    via: optional(spoilt(...gateway)),
+    dev: device,
+    table: mostly(4, table, fc.constant(undefined)),
+    metric: number,
   });
   const rule = fc.record({
     from: mostly(4, fc.constant(ip), optional(spoilt(...network))),
     to: mostly(3, fc.constant(undefined), spoilt(...network)),
-    ...{
-      iif: device,
-      oif: device,
-      fwmark: mostly(3, fc.constant(undefined), spoilt(...mark)),
-      priority: number,
-      table,
-    },
+
+    iif: device,
+    oif: device,
+    fwmark: mostly(3, fc.constant(undefined), spoilt(...mark)),
+    priority: number,
+    table,
   });
   return fc.record({ routes: fc.array(route, { maxLength: 2 }), rules: fc.array(rule, { maxLength: 2 }) });
 }

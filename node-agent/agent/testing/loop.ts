@@ -165,12 +165,20 @@ export class FakeCoordinator {
   #reply(report: Report): Reply {
     this.reports.push(report);
     const grants = report.claims.map(({ group }) => ({
-      ...{ group, epoch: this.epoch, incarnation: report.incarnation, released: null },
+      group,
+      epoch: this.epoch,
+      incarnation: report.incarnation,
+      released: null,
       voters: { version: 1, names: ['alice', 'bob'] },
     }));
     const renewed = { verdict: 'renewed', order: 'run', cleanups: 0 } as const;
     return {
-      ...{ type: 'reply', version: [1, 0], id: report.id, history: 'h1', instance: 'i1', generation: 1 },
+      type: 'reply',
+      version: [1, 0],
+      id: report.id,
+      history: 'h1',
+      instance: 'i1',
+      generation: 1,
       renewInMs: 40,
       leases: report.leases.map(({ group, epoch }) => ({ ...renewed, group, epoch })),
       grants,
@@ -194,7 +202,11 @@ async function read(request: IncomingMessage): Promise<string> {
 /** alice of shop, at this coordinator. */
 export function identityAt(url: string): Identity {
   return {
-    ...{ url, cluster: 'shop', node: 'alice', history: 'h1', clusterKey: testCluster.clusterKey },
+    url,
+    cluster: 'shop',
+    node: 'alice',
+    history: 'h1',
+    clusterKey: testCluster.clusterKey,
     lan: { address: '127.0.0.1', port: 0 },
     key: generateKeyPairSync('ed25519').privateKey,
   };
@@ -223,7 +235,10 @@ export async function around(t: TestContext): Promise<Around> {
     rmSync(dir, { recursive: true, force: true, maxRetries: 50, retryDelay: 20 });
   });
   const options = {
-    ...{ stateDir: dir, guardPath: '/nowhere', guardAnswerMs: 60_000, version: '0.0.0' },
+    stateDir: dir,
+    guardPath: '/nowhere',
+    guardAnswerMs: 60_000,
+    version: '0.0.0',
     identity: identityAt(coordinator.url),
     log: { info: () => undefined, warn: (line: string) => warnings.push(line) },
   };

@@ -41,7 +41,9 @@ class Node {
 
   #agent(): Everywhere {
     return new Everywhere({
-      ...{ clock: this.clock, log: silent, run },
+      clock: this.clock,
+      log: silent,
+      run,
       idleLooks: new IdleLooks(this.clock),
       plan: async (groups) =>
         new Map(await Promise.all(groups.map(async (one) => [one.name, await this.#plan(one)] as const))),
@@ -112,7 +114,9 @@ class Node {
       return ok;
     };
     return {
-      ...{ id, type: 'service', times: OPERATION_TIMES.service },
+      id,
+      type: 'service',
+      times: OPERATION_TIMES.service,
       holdings: async () => [],
       probe: async (): Promise<Probe> => (this.running.has(name) ? { state: 'running' } : { state: 'stopped' }),
       start: async () => {
@@ -353,8 +357,12 @@ describe('a pause', () => {
 
 describe('the host goes down, or Holdfast is removed', () => {
   const scripts: ResourceDeclaration = {
-    ...{ type: 'script', id: 'scripts', onStart: 'announce', onStop: 'withdraw' },
-    ...{ times: {}, policy: DEFAULT_POLICY },
+    type: 'script',
+    id: 'scripts',
+    onStart: 'announce',
+    onStop: 'withdraw',
+    times: {},
+    policy: DEFAULT_POLICY,
   };
 
   it('leaves units to systemd, and starts none of them anew', async () => {

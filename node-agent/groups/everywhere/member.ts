@@ -262,7 +262,9 @@ export class Member {
     }
     const is = !this.#seen ? 'unseen' : group.isUp ? 'up' : group.isDown ? 'down' : 'ending';
     const { steps, waits } = next({
-      ...{ order, turn, is },
+      order,
+      turn,
+      is,
       isLeftAlone: group.isLeftAlone,
       later: this.#later === undefined ? 'nothing' : group.changeBy(this.#later.plan.planned),
       mustRestart: restart !== undefined && restart.count > (this.#restarts ?? 0),

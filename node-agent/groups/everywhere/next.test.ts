@@ -3,8 +3,13 @@ import { describe, test } from 'node:test';
 import { next, type Standing } from './next.ts';
 
 const up: Standing = {
-  ...{ order: 'run', turn: false, is: 'up', isLeftAlone: false },
-  ...{ later: 'nothing', mustRestart: false, rests: false },
+  order: 'run',
+  turn: false,
+  is: 'up',
+  isLeftAlone: false,
+  later: 'nothing',
+  mustRestart: false,
+  rests: false,
 };
 
 describe('a group that runs everywhere', () => {

@@ -77,7 +77,11 @@ export interface Declared {
 export function declarationOf(declared: Declared): Declared {
   const { key, id, times, policy, repairable, patienceMs, secondHarms, dependence, keepsAddresses } = declared;
   return {
-    ...{ key, id, times, policy, repairable },
+    key,
+    id,
+    times,
+    policy,
+    repairable,
     ...(patienceMs === undefined ? {} : { patienceMs }),
     ...(secondHarms === undefined ? {} : { secondHarms }),
     ...(keepsAddresses === undefined ? {} : { keepsAddresses }),

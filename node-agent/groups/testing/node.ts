@@ -40,7 +40,9 @@ export class TestNode {
   /** @param ids by group. */
   configure(ids) {
     const groups = Object.entries(ids).map(([name, own]) => ({
-      ...{ name, on: ['alice'], ...(name === EVERYWHERE ? { everywhere: true } : {}) },
+      name,
+      on: ['alice'],
+      ...(name === EVERYWHERE ? { everywhere: true } : {}),
       resources: own.map((id) => declare({ type: 'service', id, unit: unitOf(id) })),
     }));
     this.#config = { revision: (this.#config?.revision ?? 0) + 1, timing: LEASE_PROFILES.default, groups };
@@ -107,24 +109,36 @@ export class TestNode {
     };
     const policy = { checkWhole: () => ({ allowed: true }) };
     const groups = new Groups({
-      ...{ node: 'alice', log: silent, passesThings: true, needs: { follow: nothing } },
+      node: 'alice',
+      log: silent,
+      passesThings: true,
+      needs: { follow: nothing },
       guard: { hold: delay, unhold: delay },
       machine: {
-        ...{ run, clock: this.clock, looks: {}, noRoom: async () => undefined, releaseUnits: async () => true },
-        ...{ watchPolicy: () => nothing, watchHost: () => nothing },
+        run,
+        clock: this.clock,
+        looks: {},
+        noRoom: async () => undefined,
+        releaseUnits: async () => true,
+        watchPolicy: () => nothing,
+        watchHost: () => nothing,
         files: { saveConfig: save('config'), saveEverywhere: save('everywhere') },
         policy: () => ({ load: async () => ({ policy }), notice: nothing, script: nothing }),
         create: async ({ id }, { group }) => this.#resource(group, id, delay),
       },
       epochOf: (name) => (this.leases.has(name) ? 1 : undefined),
-      ...{
-        tolerance: (name) => this.tolerance(name),
-        observes: () => true,
-        othersHave: () => false,
-        lifetimeSeconds: () => 10,
-      },
-      ...{ onNews: nothing, onStuck: nothing, onOnlyStops: nothing, onChange: nothing, onReconsider: nothing },
-      ...{ onCopies: nothing, onStateNotWritable: nothing },
+
+      tolerance: (name) => this.tolerance(name),
+      observes: () => true,
+      othersHave: () => false,
+      lifetimeSeconds: () => 10,
+      onNews: nothing,
+      onStuck: nothing,
+      onOnlyStops: nothing,
+      onChange: nothing,
+      onReconsider: nothing,
+      onCopies: nothing,
+      onStateNotWritable: nothing,
       onDown: (name) => {
         this.leases.delete(name);
         queueMicrotask(() => groups.settled(name));
@@ -144,8 +158,13 @@ export class TestNode {
       return { ok: true };
     };
     return {
-      ...{ id, type: 'service', times: OPERATION_TIMES.service, watch: () => nothing },
-      ...{ start: act('start'), stop: act('stop'), forceStop: act('force') },
+      id,
+      type: 'service',
+      times: OPERATION_TIMES.service,
+      watch: () => nothing,
+      start: act('start'),
+      stop: act('stop'),
+      forceStop: act('force'),
       holdings: async () => [{ kind: 'cgroup', path: unit }],
       probe: async () => {
         const state = this.up.has(unit) ? 'running' : 'stopped';

@@ -38,7 +38,9 @@ function played(story: Story, how: 'calm' | 'drill' | 'outage'): Played {
   const isDrill = how === 'drill';
   const { voters = ['alice', 'bob'], forMs = 20_000, abstainers = [], deaf = {}, lease = {}, at = {} } = story;
   const db = heldLease({
-    ...{ epoch: 1, deadlineMs: START + T.leaseMs, voters: { version: 1, names: [...voters] } },
+    epoch: 1,
+    deadlineMs: START + T.leaseMs,
+    voters: { version: 1, names: [...voters] },
     ...lease,
   });
   const keeper = new Keeper({
@@ -108,7 +110,9 @@ const FOR_EVER = Number.POSITIVE_INFINITY;
 describe('a drill of 20 s, as if the coordinator were away', () => {
   test('all voters promise: nothing would stop', () => {
     deepEqual(drilled({ voters: ['alice', 'bob', 'carol'] }), {
-      ...{ id: 'op', forMs: 20_000, isOver: true },
+      id: 'op',
+      forMs: 20_000,
+      isOver: true,
       stops: [],
     });
   });
@@ -176,7 +180,9 @@ test('a lease that begins meanwhile is judged from then on', () => {
   const state = { ...keeper.state, leases: { db } };
   const later = [5_000, 6_000, 8_000].reduce((known, ms) => judge(known, state, keeper.now + ms), drill);
   deepEqual(findingsOf(later, keeper.now + 8_000), {
-    ...{ id: 'op', forMs: 8_000, isOver: false },
+    id: 'op',
+    forMs: 8_000,
+    isOver: false,
     stops: [{ group: 'db', afterMs: 5_000 + T.leaseMs - T.stopMs, silent: ['bob'] }],
   });
 });

@@ -25,7 +25,9 @@ export function onStopped(
   const { [group]: _ended, ...leases } = state.leases;
   const forced = lease.phase === 'lost' || lease.phase === 'stuck' ? { forced: true } : {};
   const release: Release = {
-    ...{ group, epoch: lease.epoch, ...forced },
+    group,
+    epoch: lease.epoch,
+    ...forced,
     ...(failure === undefined ? {} : { failure }),
     ...(stops.length === 0 ? {} : { stops }),
   };

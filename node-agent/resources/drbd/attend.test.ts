@@ -38,8 +38,13 @@ test('what was not answered in time is asked again ever later, and no more often
   t.mock.method(performance, 'now', () => nowMs);
   const drbd = new Mute();
   const attendance = new DrbdAttendance({
-    ...{ drbd, watch: new DrbdWatch(drbd), name: 'r0', host: 'n1', log: silent },
-    ...{ promoting: () => false, tell: () => undefined },
+    drbd,
+    watch: new DrbdWatch(drbd),
+    name: 'r0',
+    host: 'n1',
+    log: silent,
+    promoting: () => false,
+    tell: () => undefined,
     resume: () => drbd.adm(),
   });
   t.after(() => attendance.end());
@@ -74,8 +79,13 @@ test('a start that ends during a probe is not reported with the role from before
   });
   const roles: string[] = [];
   const attendance = new DrbdAttendance({
-    ...{ drbd, watch: new DrbdWatch(drbd), name: 'r0', host: 'n1', log: silent },
-    ...{ promoting: () => isStarting, tell: ({ role }) => roles.push(role) },
+    drbd,
+    watch: new DrbdWatch(drbd),
+    name: 'r0',
+    host: 'n1',
+    log: silent,
+    promoting: () => isStarting,
+    tell: ({ role }) => roles.push(role),
     resume: () => drbd.adm(),
   });
   t.after(() => attendance.end());

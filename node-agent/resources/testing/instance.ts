@@ -85,10 +85,18 @@ function agentFor(server: Server, type: AgentType): Agent {
     },
   };
   return {
-    ...{ id: 'db', ocf, cgroup, all: type === 'galera', group: { operate: (work) => work(cgroup) } },
+    id: 'db',
+    ocf,
+    cgroup,
+    all: type === 'galera',
+    group: { operate: (work) => work(cgroup) },
     driver: type === 'unprobed' ? undefined : driver,
-    ...{ promoteMs: TIMEOUT_MS, demoteMs: TIMEOUT_MS, notifyMs: undefined },
-    ...{ pidFile: undefined, isHarmless: true, withPlannedDemote: {} },
+    promoteMs: TIMEOUT_MS,
+    demoteMs: TIMEOUT_MS,
+    notifyMs: undefined,
+    pidFile: undefined,
+    isHarmless: true,
+    withPlannedDemote: {},
   };
 }
 
@@ -128,7 +136,11 @@ export class Alice {
     this.#version += 1;
     const { session, writes } = this.instance.report();
     this.instance.receive({
-      ...{ group: 'db', life: 'life', version: this.#version, session, refused: 0 },
+      group: 'db',
+      life: 'life',
+      version: this.#version,
+      session,
+      refused: 0,
       stored: writes.at(-1)?.number ?? 0,
       instances: Object.entries({ alice, bob }).map(([node, role]) => ({ node, role, since: 1, prepared: 1 })),
       attributes: writes.map(({ node, name, value, forever }) => ({ node, name, value: value ?? '', forever })),
@@ -155,7 +167,8 @@ export class Alice {
   #newInstance(): Instance {
     const texts = this.#texts;
     const files: InstanceFiles = {
-      ...{ tools: '', calls: '' },
+      tools: '',
+      calls: '',
       runtime: { read: () => texts.runtime, write: (runtime) => void Object.assign(texts, { runtime }) },
       durable: { read: () => texts.durable, write: async (durable) => void Object.assign(texts, { durable }) },
       listen: async (answer) => {
@@ -165,7 +178,10 @@ export class Alice {
     };
     const cgroupAt = (path: string) => new FakeCgroup(path, this.server);
     return new Instance({
-      ...{ group: 'db', node: 'alice', log: silent, agent: () => this.#agent },
+      group: 'db',
+      node: 'alice',
+      log: silent,
+      agent: () => this.#agent,
       machine: { clock: this.clock, newId: () => 'session', cgroupAt, filesOf: () => files },
       onChange: () => {
         this.isReportedHeld = this.instance.report().isHeld === true;

@@ -28,7 +28,8 @@ export class AddressEvents {
     const { addresses, address } = this.#options;
     if (should === 'be down')
       return addresses.watch({
-        ...{ address, interface: '' },
+        address,
+        interface: '',
         notify: (event) => {
           if (event === 'lost') changed('address events may have been missed');
         },

@@ -74,7 +74,9 @@ export class VipResource implements Resource {
     this.#announcements = new Announcements(vip.address, context);
     const interfaceName = () => this.#place?.interface ?? this.#wanted ?? '';
     this.#events = new AddressEvents({
-      ...{ addresses: context.addresses, address: vip.address, interface: interfaceName },
+      addresses: context.addresses,
+      address: vip.address,
+      interface: interfaceName,
       isOwned: () => this.#owned,
       index: () => (this.#link?.name === interfaceName() ? this.#link.index : undefined),
       meaning: (event, prefixLength) => this.#meaningOf(event, prefixLength),

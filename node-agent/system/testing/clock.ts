@@ -28,7 +28,9 @@ export class FakeClock implements Clock {
 
   #add(act: () => void, ms: number, everyMs: number | undefined): Timer {
     const timer: Due = {
-      ...{ act, everyMs, atMs: this.#nowMs + ms },
+      act,
+      everyMs,
+      atMs: this.#nowMs + ms,
       unref: () => timer,
       [Symbol.dispose]: () => void this.#timers.delete(timer),
     };

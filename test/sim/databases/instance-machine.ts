@@ -12,7 +12,8 @@ export function instanceMachineOf(agent: Agent): InstanceMachine {
     filesOf: (group) => {
       const name = `instance-${group}.json`;
       return {
-        ...{ tools: '', calls: '' },
+        tools: '',
+        calls: '',
         runtime: { read: () => host.runtime.get(name) ?? '', write: (text) => void host.runtime.set(name, text) },
         durable: { read: () => host.disk.read(name) ?? '', write: (text) => disk.write(name, text) },
         async listen(answer) {

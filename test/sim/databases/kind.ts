@@ -111,7 +111,8 @@ export class DatabaseKind implements ClusterKind {
     const all: Record<string, WrittenGroup> = {
       store: { on, resources: [server], everywhere: true },
       db: {
-        ...{ ...rules?.db, resources: [{ promote: called('store'), id: 'primary' }, vip(ADDRESS, 10)] },
+        ...rules?.db,
+        resources: [{ promote: called('store'), id: 'primary' }, vip(ADDRESS, 10)],
         on: on.filter((host) => host !== barred),
         ...((without ?? barred) === PREFERRED ? { prefer: [] } : {}),
       },

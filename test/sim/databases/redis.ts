@@ -59,7 +59,9 @@ function sampleOf({ copy: { branch, position }, isPrimary, link, synchronous, da
   const parent = from !== undefined && from.branch.base === base && from !== EMPTY && !id.startsWith('j');
   return {
     link: isPrimary || link?.isUp ? 'up' : link === undefined ? 'down' : 'syncing',
-    ...{ timeline: id, position: position - base, persistence: database.kind.store.disk === 'none' ? 'none' : 'stop' },
+    timeline: id,
+    position: position - base,
+    persistence: database.kind.store.disk === 'none' ? 'none' : 'stop',
     ...(parent && { parent: { timeline: from.branch.id, position: from.position - base } }),
     ...(database.kind.store.disk === 'journal' && { isAppendOnly: true }),
     ...(position === 0 && { isEmpty: true }),

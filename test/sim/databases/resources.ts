@@ -48,7 +48,11 @@ export function databaseResource(
     return 'code' in answer ? stopOutcome(answer) : FAILED;
   }
   const ocf: OcfAgent['ocf'] = {
-    ...{ times, act, stop, holdings: async () => [], obstacle: async () => undefined },
+    times,
+    act,
+    stop,
+    holdings: async () => [],
+    obstacle: async () => undefined,
     async start(signal) {
       const answer = await act({ action: 'start', cgroup, timeoutMs: TIMES.startMs, signal });
       return 'code' in answer && !world.random.chance(troubles.startFails) ? startOutcome(answer) : FAILED;
@@ -61,7 +65,14 @@ export function databaseResource(
     return process.answer(ask);
   };
   const declaredAgent: OcfAgent = {
-    ...{ id: declared.id, ocf, all: false, group, cgroup, ...ROLE_TIMES, pidFile: undefined, isHarmless: true },
+    id: declared.id,
+    ocf,
+    all: false,
+    group,
+    cgroup,
+    ...ROLE_TIMES,
+    pidFile: undefined,
+    isHarmless: true,
     driver: behaviour.driver(server, answer),
     withPlannedDemote: isPgsql ? WITHOUT_LOCK : {},
   };

@@ -83,7 +83,10 @@ export class Device {
       ? { connection: 'Connected', role: peer.isPrimary ? 'Primary' : 'Secondary', disk: peer.disk }
       : { connection: 'Connecting', role: 'Unknown', disk: isPeerOutdated ? 'Outdated' : 'DUnknown' };
     return {
-      ...{ name: DRBD_RESOURCE, host: host.name, disk, guarded: true },
+      name: DRBD_RESOURCE,
+      host: host.name,
+      disk,
+      guarded: true,
       role: isPrimary ? 'Primary' : isPromoting ? 'Promoting' : 'Secondary',
       ...(isFrozen ? { frozen: true } : {}),
       peers: [{ host: peer.host.name, ...seen }],

@@ -249,7 +249,9 @@ function doubtOf(subject: Subject, { questions, silent }: Inquiry, answers: Read
     else if (refusals.length > 0)
       doubt.cannot.push(
         ...refusals.map(({ resource, reason, passes }) => ({
-          ...{ node, resource, reason },
+          node,
+          resource,
+          reason,
           ...(passes === true ? { passes } : {}),
         })),
       );

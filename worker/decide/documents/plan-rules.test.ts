@@ -18,7 +18,10 @@ test('the plan of a new group names what it waits for, and to whom it gives way'
     { group: 'log', only: 'stop' },
   ] as const;
   const plan = planned(settledEverywhere({ disk: {}, log: {} }), {
-    ...{ disk: {}, log: {}, db: { on: ['alice'] }, batch },
+    disk: {},
+    log: {},
+    db: { on: ['alice'] },
+    batch,
     app: { looselyAfter },
     proxy: { everywhere: true, after: ['db', 'disk'] },
   });

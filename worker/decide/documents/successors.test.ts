@@ -10,7 +10,9 @@ const ALL = ['alice', 'bob', 'carol'];
 /** Groups by name, each with its units. */
 function documentOf(groups: Record<string, string>, on: readonly string[] = ALL): Config {
   const of = (name: string, units: string) => ({
-    ...{ name, on, ...NO_RULES },
+    name,
+    on,
+    ...NO_RULES,
     resources: units.split(' ').map((unit) => declare({ type: 'service', unit: `${unit}.service` })),
   });
   return {

@@ -42,7 +42,11 @@ export class ModelInstances {
     for (const [group, { state, revision, restarts = 0, waits = false }] of Object.entries(told ?? {})) {
       const isUp = state === 'starting' || isServed(state);
       this.#instances.set(group, {
-        ...{ state: isUp ? 'running' : state, revision, restarts, waits, endsAt: null },
+        state: isUp ? 'running' : state,
+        revision,
+        restarts,
+        waits,
+        endsAt: null,
         declared: waits || !isUp ? undefined : declared.get(group),
       });
     }

@@ -40,7 +40,8 @@ export function copyBy(
 
 export function knownCopy(promotion: number, timeline: string | undefined, position?: number): Copy {
   return {
-    ...{ is: 'known', promotion },
+    is: 'known',
+    promotion,
     ...(timeline === undefined ? {} : { timeline }),
     ...(position === undefined ? {} : { position }),
   };

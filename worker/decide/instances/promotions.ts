@@ -181,7 +181,8 @@ function probeAfter(
     polled: versionSeen(roles, replication) >= poll ? poll : hasRestarted ? undefined : before?.polled,
     copy: copyAfter(roles, reported, sample, hasCrashed ? copyAfterCrash(roles, known) : before?.copy),
     persistence: sample?.persistence ?? before?.persistence,
-    ...{ condition, error },
+    condition,
+    error,
   };
 }
 

@@ -76,7 +76,10 @@ function withReport(state: ClusterState, group: GroupRecord, report: Report, ins
     roles = { ...(written ?? roles), members: { ...roles.members, [node]: dealt } };
   }
   roles = withPromotionReported(roles, {
-    ...{ node, isOwner, report: instance, known: before.members[node] },
+    node,
+    isOwner,
+    report: instance,
+    known: before.members[node],
     reportsDemotions: report.abilities?.includes(PROBES_REPLICATION) === true,
     isMultiPrimary: isMultiPrimary(state, group.name),
   });

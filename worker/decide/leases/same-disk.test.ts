@@ -8,7 +8,9 @@ import { running } from '../testing/things.ts';
 
 type Kind = 'shared' | 'local';
 const group = (name: string, on: readonly string[], device: string, disk: Kind) => ({
-  ...{ name, on, ...NO_RULES },
+  name,
+  on,
+  ...NO_RULES,
   resources: [declare({ type: 'mount', device, directory: `/srv/${name}`, fstype: 'ext4', fsck: 'auto', disk })],
 });
 

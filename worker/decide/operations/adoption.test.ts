@@ -17,7 +17,12 @@ const DOCUMENT = config({ db: NODES, web: NODES });
 
 const spareOf = (change: Partial<Spare> = {}): Spare => ({
   version: '7.1700000000000.0123456789abcdef',
-  ...{ cluster: 'shop', history: 'h1', revision: 4, document: 'groups: …', tokens: [], webhooks: false },
+  cluster: 'shop',
+  history: 'h1',
+  revision: 4,
+  document: 'groups: …',
+  tokens: [],
+  webhooks: false,
   nodes: NODES.map((name) => ({ name, publicKey: `key of ${name}`, mode: 'ready' as const })),
   groups: ['db', 'web'].map((name) => ({ name, desired: 'started' as const })),
   ...change,

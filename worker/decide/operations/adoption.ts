@@ -37,7 +37,10 @@ export function onAdopt(
   if (standing === 'here') return { state: before, effects: [] };
   const known = withWriterLost(takesSpare(before, adoption).spare ? withSpare(before, spare, config, now) : before);
   const restored = {
-    ...{ since: now, reported: [], confirmed: false, gathers: { spare: spare.version } },
+    since: now,
+    reported: [],
+    confirmed: false,
+    gathers: { spare: spare.version },
     longestLeaseMs: Math.max(durable.restored?.longestLeaseMs ?? 0, timingOf(known).leaseMs),
   };
   const highestEpochs = { ...known.durable.highestEpochs };

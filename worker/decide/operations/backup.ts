@@ -25,7 +25,9 @@ export function restoredFrom(backup: ClusterState, present: Durable | null, take
   const { durable } = withWriterLost(merged);
   const revision = Math.max(...[backup.durable, present].flatMap(revisionsOf));
   const restored: Restored = {
-    ...{ since: now, reported: [], confirmed: false },
+    since: now,
+    reported: [],
+    confirmed: false,
     longestLeaseMs: Math.max(timingOf(backup).leaseMs, ...[backup.durable, present].flatMap(leaseTimesOf)),
     ...(revision > durable.revision ? { revision } : {}),
   };

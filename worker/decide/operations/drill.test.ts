@@ -175,7 +175,13 @@ test('a group is told of by its document where no lease decides', () => {
 
 describe('a DRBD peer that is lost meanwhile freezes the writes', () => {
   const copy = (host: string, peer: string, connection: string): Copy => ({
-    ...{ group: 'db', resource: 'data', name: 'r0', host, role: 'Primary', disk: 'UpToDate', guarded: true },
+    group: 'db',
+    resource: 'data',
+    name: 'r0',
+    host,
+    role: 'Primary',
+    disk: 'UpToDate',
+    guarded: true,
     peers: [{ host: peer, connection, role: 'Secondary', disk: 'UpToDate' }],
   });
   for (const [what, abilities, verdict] of [

@@ -152,7 +152,8 @@ export function onRemove(state: ClusterState, record: NodeRecord, force: boolean
   const stopped = Object.keys(state.durable.groups).filter((group) => !unleased.includes(group));
   return {
     state: withNode(withoutInstances(withWriterCopies(state, name), name, stopped), {
-      ...{ ...record, ...forgotten },
+      ...record,
+      ...forgotten,
       removed: true,
       memberChangedAt: changedAfter(record, now),
     }),

@@ -56,7 +56,9 @@ export function onLacks(state: ClusterState, { node, lacks: told }: Report, now:
       event(now, {
         kind: 'node.refuses',
         severity: 'warning',
-        ...{ node, group, resource },
+        node,
+        group,
+        resource,
         detail: `${group} would run there without it: ${reason}`,
       }),
     );

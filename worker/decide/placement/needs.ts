@@ -146,7 +146,10 @@ export function objectionsByNeeds(state: ClusterState, group: GroupRecord, node:
     const since = iso(found.since);
     return found.unmet.map(({ need, reason, leader }) => ({
       ...({ rule: 'refuses', needs: 'unmet' } as const),
-      ...{ resource: need, detail: reason, since, ...(leader === true ? { leader } : {}) },
+      resource: need,
+      detail: reason,
+      since,
+      ...(leader === true ? { leader } : {}),
     }));
   }
   if (currentOwner(state, group, now) === node) return [];

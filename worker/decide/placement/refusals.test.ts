@@ -179,7 +179,8 @@ test('a node whose agent knows no routes gets no address with routes, and says w
   const { candidates = [] } = statusOf(cluster.state, cluster.now).groups.db ?? {};
   const refusal = candidates.find(({ node }) => node === 'alice')?.reasons.find(({ rule }) => rule === 'refuses');
   deepEqual(refusal, {
-    ...{ rule: 'refuses', resource: 'vip-192.0.2.10' },
+    rule: 'refuses',
+    resource: 'vip-192.0.2.10',
     detail: 'its agent knows no routes and rules of an address; upgrade it',
   });
   const known = cluster.report('bob', { revision: 0, abilities: [ROUTES] }).config;

@@ -69,8 +69,14 @@ function viewOf(
     instances.some(({ node, role }) => node === writer && role === 'unpromoted') &&
     promoter?.failures[writer] === undefined;
   return {
-    ...{ group, life, version, instances, attributes: [...attributes] },
-    ...{ session: own.session, stored: own.stored, refused: own.refused },
+    group,
+    life,
+    version,
+    instances,
+    attributes: [...attributes],
+    session: own.session,
+    stored: own.stored,
+    refused: own.refused,
     ...(isHandedOver ? { handedOverBy: writer } : {}),
     ...(abilities?.includes(PROBES_REPLICATION) === true ? { replication: replicationFor(subject, asker) } : {}),
   };

@@ -36,7 +36,13 @@ export class Instances {
 
   get reports(): GroupReport[] {
     return [...this.running].map(([group, { state, revision, restarts, waits }]) => ({
-      ...{ group, epoch: 0, state, forMs: 0, revision, restarts, resources: [] },
+      group,
+      epoch: 0,
+      state,
+      forMs: 0,
+      revision,
+      restarts,
+      resources: [],
       ...(waits ? { waits } : {}),
     }));
   }

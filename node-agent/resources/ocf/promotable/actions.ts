@@ -71,7 +71,9 @@ export class Actions {
       killed.abort();
     };
     this.#caller = {
-      ...{ ended: ended.signal, isMonitor, onRefused: () => cutShort('refused') },
+      ended: ended.signal,
+      isMonitor,
+      onRefused: () => cutShort('refused'),
       waitFor: (answer) => {
         const timer = this.#clock.setTimeout(() => cutShort('unheard'), patienceMs);
         return answer.finally(() => this.#clock.clear(timer));

@@ -70,7 +70,11 @@ export function agentOf(
   const timeOf = (action: string) => (metadata && findAction(metadata, action)?.timeoutMs) || undefined;
   const notifies = metadata === undefined || findAction(metadata, 'notify') !== undefined;
   return {
-    ...{ id, ocf, group, cgroup: group.resource(id), all: promotable === 'all' },
+    id,
+    ocf,
+    group,
+    cgroup: group.resource(id),
+    all: promotable === 'all',
     promoteMs: times.promoteMs ?? timeOf('promote') ?? startMs,
     demoteMs: times.demoteMs ?? timeOf('demote') ?? stopMs,
     notifyMs: notifies ? (timeOf('notify') ?? monitorMs) : undefined,

@@ -53,7 +53,12 @@ function lasting({ group, life, instances, attributes, replication }: RoleView):
   // after a boot the primary may be gone, and their copies the last ones
   const followedBy = replication?.followedBy;
   return {
-    ...{ group, life, version: 0, session: '-', stored: 0, refused: 0 },
+    group,
+    life,
+    version: 0,
+    session: '-',
+    stored: 0,
+    refused: 0,
     instances: instances.map((one) => ({ ...one, prepared: 0 })),
     attributes: attributes.filter(({ forever }) => forever),
     ...(followedBy && { replication: { poll: 0, followedBy } }),

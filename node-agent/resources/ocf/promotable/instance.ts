@@ -67,13 +67,24 @@ export class Instance {
     const actions = new Actions(clock);
     const notifier = new Notifier({ node, memory, log, agent, actions });
     const runner: Runner = new Runner({
-      ...{ memory, actions, clock, agent, cgroupAt, prober: () => prober },
+      memory,
+      actions,
+      clock,
+      agent,
+      cgroupAt,
+      prober: () => prober,
       onFailure: () => this.#notifyWatchers(),
     });
     this.#group = group;
     this.#attributes = new Attributes(memory, node);
     this.#answers = new ToolAnswers({
-      ...{ node, memory, log, tools, calls, attributes: this.#attributes, resource: agent },
+      node,
+      memory,
+      log,
+      tools,
+      calls,
+      attributes: this.#attributes,
+      resource: agent,
       caller: () => actions.caller,
       onBan: () => runner.markFailed('its agent has banned it from this node'),
     });
@@ -90,7 +101,13 @@ export class Instance {
     // an earlier agent ended in the middle of it
     if (memory.now.role === 'promoting') memory.change({ role: 'unpromoted' });
     const prober = new Prober({
-      ...{ node, memory, clock, log, agent, onChange, notifier },
+      node,
+      memory,
+      clock,
+      log,
+      agent,
+      onChange,
+      notifier,
       transition: () => runner.transition,
       hasProcesses: () => runner.processes.exist,
     });
@@ -123,7 +140,11 @@ export class Instance {
   report(): RoleReport {
     const { session, prepared, monitored, pending, run } = this.#parts.memory.now;
     return {
-      ...{ group: this.#group, session, prepared, run, writes: pending },
+      group: this.#group,
+      session,
+      prepared,
+      run,
+      writes: pending,
       ...(monitored !== null && { monitored }),
       ...(this.#wait?.isHeld === true && { isHeld: true }),
       ...this.#demoter.report(),

@@ -40,7 +40,8 @@ export function instanceMachine(stateDir: string, runDir = STATE_DIRECTORY): Ins
       renameSync(`${runtime}.new`, runtime);
     };
     return {
-      ...{ tools, calls },
+      tools,
+      calls,
       runtime: { read: reader(runtime), write: replace },
       durable: { read: reader(durable), write: (text) => writeFileDurably(durable, text) },
       listen: (answer) => answerCalls(calls, answer),

@@ -50,8 +50,17 @@ export class Memory {
     this.#now =
       rememberedSchema.safeParse(parseJson(file.read())).data ??
       rememberedSchema.parse({
-        ...{ ...first, written: 0, pending: [], view: null, role: 'stopped', leased: null },
-        ...{ hadProcesses: false, notified: null, prepared: 0, monitored: null, probed: null },
+        ...first,
+        written: 0,
+        pending: [],
+        view: null,
+        role: 'stopped',
+        leased: null,
+        hadProcesses: false,
+        notified: null,
+        prepared: 0,
+        monitored: null,
+        probed: null,
       });
   }
 

@@ -55,7 +55,8 @@ export const withPromotionDue = (one: InstanceRole): InstanceRole =>
 export function beforePromotion(node: string, instances: readonly InstanceRole[], handedOverBy?: string): Notice {
   const was = (one: InstanceRole): Role => (one.node === handedOverBy ? 'promoted' : one.role);
   return {
-    ...{ type: 'pre', operation: 'promote' },
+    type: 'pre',
+    operation: 'promote',
     instances: instances.map((one) => ({ node: one.node, role: one.node === node ? 'unpromoted' : was(one) })),
     changes: { promote: [node], ...(handedOverBy === undefined ? {} : { demote: [handedOverBy] }) },
   };
@@ -69,9 +70,17 @@ export function listsOf(
   const having = (...roles: Role[]) => instances.filter(({ role }) => roles.includes(role)).map(({ node }) => node);
   const [promoted, unpromoted] = [having('promoted'), having('unpromoted', 'promoting')];
   const lists = {
-    ...{ start: [], stop: [], promote: [], demote: [], ...changes },
-    ...{ master: promoted, promoted, slave: unpromoted, unpromoted },
-    ...{ active: [...promoted, ...unpromoted], inactive: having('stopped') },
+    start: [],
+    stop: [],
+    promote: [],
+    demote: [],
+    ...changes,
+    master: promoted,
+    promoted,
+    slave: unpromoted,
+    unpromoted,
+    active: [...promoted, ...unpromoted],
+    inactive: having('stopped'),
   };
   const variables = Object.entries(lists).flatMap(([name, nodes]): [string, string][] => [
     [`${name}_uname`, nodes.join(' ') || ' '],

@@ -69,7 +69,13 @@ async function boot(root: string) {
     if (answer === undefined) return;
     const { bob, replication } = answer;
     const views = instances.reports().map(({ group, session, role }) => ({
-      ...{ group, session, life: 'l', version: 1, stored: 0, refused: 0, attributes: [] },
+      group,
+      session,
+      life: 'l',
+      version: 1,
+      stored: 0,
+      refused: 0,
+      attributes: [],
       instances: [
         { node: 'alice', role, since: 1, prepared: 0 },
         { node: 'bob', role: bob, since: 1, prepared: 1 },
@@ -79,7 +85,10 @@ async function boot(root: string) {
     instances.receive(views, 0);
   }
   const context = {
-    ...{ cgroups, keeper, addresses: new Addresses(), log: silent },
+    cgroups,
+    keeper,
+    addresses: new Addresses(),
+    log: silent,
     announcer: { announce: async () => undefined, probe: async () => ({ taken: false }) as const },
     promotion: { instances, nameOf: (name: string) => name, hasPromoter: () => true },
     isSource: () => false,

@@ -66,8 +66,14 @@ export class Runner {
   async monitor(signal: AbortSignal, isDemoted = false): Promise<Probe> {
     const { agent, memory, actions, prober, clock } = this.#options;
     const subject = {
-      ...{ agent: agent(), memory, actions, clock, prober: prober() },
-      ...{ processes: this.processes, isDemoting: this.#transition === 'demote', unanswered: this.#unanswered },
+      agent: agent(),
+      memory,
+      actions,
+      clock,
+      prober: prober(),
+      processes: this.processes,
+      isDemoting: this.#transition === 'demote',
+      unanswered: this.#unanswered,
     };
     const monitored = await monitor(subject, signal, isDemoted);
     const result = this.#failure === undefined ? monitored : failedProbe(this.#failure);

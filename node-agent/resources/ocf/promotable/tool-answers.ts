@@ -118,8 +118,15 @@ export class ToolAnswers {
     const count = String(this.instances.length);
     const promoted = this.#options.resource().all ? count : '1';
     return {
-      ...{ promotable: 'true', notify: 'true', 'globally-unique': 'false', 'clone-max': count, 'clone-node-max': '1' },
-      ...{ 'master-max': promoted, 'promoted-max': promoted, 'master-node-max': '1', 'promoted-node-max': '1' },
+      promotable: 'true',
+      notify: 'true',
+      'globally-unique': 'false',
+      'clone-max': count,
+      'clone-node-max': '1',
+      'master-max': promoted,
+      'promoted-max': promoted,
+      'master-node-max': '1',
+      'promoted-node-max': '1',
     };
   }
 }

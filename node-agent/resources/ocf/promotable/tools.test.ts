@@ -30,7 +30,13 @@ async function alice(t: TestContext) {
   const attributes = new Attributes(memory, 'alice');
   const actions = new Actions(systemClock);
   const answers = new ToolAnswers({
-    ...{ node: 'alice', memory, attributes, log: silent, tools, calls, onBan() {} },
+    node: 'alice',
+    memory,
+    attributes,
+    log: silent,
+    tools,
+    calls,
+    onBan() {},
     resource: () => ({ id: 'pg', all: false }),
     caller: () => actions.caller,
   });

@@ -43,9 +43,23 @@ type Options = Readonly<Record<string, string>>;
 type Given = ReadonlyMap<string, string>;
 
 const OF_ATTRIBUTES: Options = {
-  ...{ name: 'n=', node: 'N=', lifetime: 'l=', type: 't=', 'set-name': 's=', default: 'd=', resource: 'r=' },
-  ...{ update: 'v=', query: 'G', delete: 'D', quiet: 'q', Quiet: 'Q' },
-  ...{ 'get-value': '', 'attr-name': '=', 'attr-value': '=', 'delete-attr': '', uname: 'U=' },
+  name: 'n=',
+  node: 'N=',
+  lifetime: 'l=',
+  type: 't=',
+  'set-name': 's=',
+  default: 'd=',
+  resource: 'r=',
+  update: 'v=',
+  query: 'G',
+  delete: 'D',
+  quiet: 'q',
+  Quiet: 'Q',
+  'get-value': '',
+  'attr-name': '=',
+  'attr-value': '=',
+  'delete-attr': '',
+  uname: 'U=',
 };
 
 const TOOLS: Readonly<Record<string, readonly [Options, (given: Given, situation: Situation) => Request | undefined]>> =
@@ -54,8 +68,17 @@ const TOOLS: Readonly<Record<string, readonly [Options, (given: Given, situation
     crm_master: [OF_ATTRIBUTES, crmMaster],
     attrd_updater: [
       {
-        ...{ name: 'n=', node: 'N=', lifetime: 'l=', delay: 'd=', private: 'p', quiet: 'q' },
-        ...{ update: 'U=', value: 'v=', 'update-both': 'B=', query: 'Q', delete: 'D' },
+        name: 'n=',
+        node: 'N=',
+        lifetime: 'l=',
+        delay: 'd=',
+        private: 'p',
+        quiet: 'q',
+        update: 'U=',
+        value: 'v=',
+        'update-both': 'B=',
+        query: 'Q',
+        delete: 'D',
       },
       attrdUpdater,
     ],
@@ -123,7 +146,8 @@ function crmAttribute(given: Given, { node: local, resource }: Situation): Reque
   if (value !== undefined) return write(key, value, scope !== 'status');
   const isQuiet = given.has('quiet') || given.has('Quiet');
   return {
-    ...{ kind: 'read', key },
+    kind: 'read',
+    key,
     say(found = given.get('default')) {
       if (found === undefined) return { code: NO_SUCH, error: `crm_attribute: ${name} is not set` };
       return { code: 0, output: isQuiet ? found : `scope=${scope}  name=${name} value=${found}` };

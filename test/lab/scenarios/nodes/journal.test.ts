@@ -32,7 +32,11 @@ test('the journal finds what the agent says of a group, and holds up no agent', 
   timeout: 300_000,
 }, async (t) => {
   await using cluster = await Cluster.start({
-    ...{ hosts: [], spare: ['alice'], init: 'systemd', services: [], document: null },
+    hosts: [],
+    spare: ['alice'],
+    init: 'systemd',
+    services: [],
+    document: null,
   });
   const { lab, product } = cluster;
   const alice = lab.host('alice');

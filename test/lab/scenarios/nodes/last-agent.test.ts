@@ -83,7 +83,11 @@ test('an upgrade, a reboot and the removal of the package lose nothing, leave no
   timeout: 400_000,
 }, async (t) => {
   await using cluster = await Cluster.start({
-    ...{ hosts: [], spare: ['alice', 'bob'], init: 'systemd', services: [], document: null },
+    hosts: [],
+    spare: ['alice', 'bob'],
+    init: 'systemd',
+    services: [],
+    document: null,
   });
   const { lab, product } = cluster;
   const [alice, bob] = [lab.host('alice'), lab.host('bob')];

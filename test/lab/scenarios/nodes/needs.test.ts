@@ -63,14 +63,12 @@ test('the address leaves a node where haproxy does not work', {
   const missing = await packagesUnavailable([...PACKAGES, ...systemdPackages]);
   if (missing !== undefined) return t.skip(missing);
   await using cluster = await Cluster.start({
-    ...{
-      hosts: ['alice', 'bob'],
-      spare: ['gateway'],
-      services: [],
-      document: null,
-      init: 'systemd',
-      packages: PACKAGES,
-    },
+    hosts: ['alice', 'bob'],
+    spare: ['gateway'],
+    services: [],
+    document: null,
+    init: 'systemd',
+    packages: PACKAGES,
   });
   const { product, lab } = cluster;
   const gateway = cluster.host('gateway');
@@ -105,7 +103,8 @@ test('the address leaves a node where haproxy does not work', {
     await harm(owner);
     const isOther = ({ sentMs, text }: Answer) => sentMs > brokenMs && text === other(owner);
     const answer = await until(() => client.answers.find(isOther), {
-      ...{ deadlineMs: 20_000, what: `an answer of ${other(owner)}` },
+      deadlineMs: 20_000,
+      what: `an answer of ${other(owner)}`,
     });
     const { downtimeMs } = client.missed(brokenMs);
     t.diagnostic(

@@ -54,7 +54,9 @@ const upgrades = RELEASES.flatMap((release) => Object.entries(orders).map(([how,
 for (const { release, how, parts } of upgrades)
   test(`an upgrade from ${release.name}, ${how}`, { skip: skipOf(release), timeout: 300_000 }, async (t) => {
     await using cluster = await Cluster.start({
-      ...{ binary: await releasedBinary(release), services: ['server'], document },
+      binary: await releasedBinary(release),
+      services: ['server'],
+      document,
       observe: { processes: ['nginx'] },
     });
     const { product, lab } = cluster;

@@ -179,7 +179,11 @@ test('what runs everywhere goes on without the agent: systemd restarts it as its
   timeout: 240_000,
 }, async () => {
   await using cluster = await Cluster.start({
-    ...{ hosts: ['alice'], services: [], document: null, init: 'systemd', allow: ['service=steady.service'] },
+    hosts: ['alice'],
+    services: [],
+    document: null,
+    init: 'systemd',
+    allow: ['service=steady.service'],
   });
   const alice = cluster.host('alice');
   const steady = '[Service]\nExecStart=/bin/sleep infinity\nRestart=always\nRestartSec=100ms\n';

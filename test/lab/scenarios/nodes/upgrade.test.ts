@@ -55,7 +55,10 @@ async function state(cluster: Cluster, host: Host) {
   const { owner, epoch } = await cluster.why();
   const addresses = await host.mustExec(['ip', '-o', 'address', 'show', 'scope', 'global']);
   return {
-    ...{ owner, epoch, web: pidsOf(host, 'nginx'), mounts: await host.readFile('/proc/1/mounts') },
+    owner,
+    epoch,
+    web: pidsOf(host, 'nginx'),
+    mounts: await host.readFile('/proc/1/mounts'),
     // the agents of today mark an address that goes with a lease
     addresses: addresses.replaceAll(/(?:valid_lft|preferred_lft|metric) \S+ */g, ''),
   };
@@ -71,7 +74,11 @@ async function upgradeUnderLoad(earlier: Release): Promise<void> {
   const old = await packaging.nodePackage(dirname(binary), { ...release, version: '0.0.1' });
 
   await using cluster = await Cluster.start({
-    ...{ hosts: names, init: 'systemd', binary, services: ['server'], document: null },
+    hosts: names,
+    init: 'systemd',
+    binary,
+    services: ['server'],
+    document: null,
     observe: { processes: ['nginx'] },
   });
   for (const host of names.map((name) => cluster.host(name))) {

@@ -102,7 +102,8 @@ clusterTest(
   'a group may be a script alone, as where a provider moves the address: each new owner runs it',
   {
     document: `cluster: lab\nnodes: [${names.join(', ')}]\ngroups:\n  web:\n    onStart: announce\n`,
-    ...{ allow: scripts, timeoutMs: 180_000 },
+    allow: scripts,
+    timeoutMs: 180_000,
   },
   async (cluster) => {
     const alice = await runningOnAlice(cluster);

@@ -53,7 +53,8 @@ clusterTest(
     await until(() => owner() !== undefined, { deadlineMs: 30_000, what: 'all addresses on one node again' });
     const other = owner() === 'bob' ? alice : bob;
     await until(async () => !/lookup 100/.test(await ways(other)), {
-      ...{ deadlineMs: 30_000, what: 'the rule to be gone where the group is not' },
+      deadlineMs: 30_000,
+      what: 'the rule to be gone where the group is not',
     });
     deepEqual(await cluster.observer.overlaps(), [], 'never two holders');
     ok((await cluster.events()).every(({ kind }) => kind !== 'resource.failed'));

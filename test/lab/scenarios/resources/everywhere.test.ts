@@ -92,7 +92,11 @@ const pids = (cluster: Cluster) => names.map((name) => pidsOf(cluster.host(name)
 clusterTest(
   'a group that runs everywhere changes on one node after the other, while clients ask an address that goes with it',
   {
-    ...{ init: 'systemd', services: [], packages: ['haproxy'], document: null, timeoutMs: 300_000 },
+    init: 'systemd',
+    services: [],
+    packages: ['haproxy'],
+    document: null,
+    timeoutMs: 300_000,
     allow: ['service=proxy@*.service'],
     observe: { processes: [] },
   },

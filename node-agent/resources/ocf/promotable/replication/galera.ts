@@ -17,7 +17,8 @@ export function galera(parameter: Parameter): Driver {
   const isEmpty = /^(1|true|yes|on)$/i.test(parameter('check_passwd_use_empty'));
   const password = isEmpty ? '' : parameter('check_passwd') || undefined;
   const env = {
-    ...{ ...SCRIPT_ENVIRONMENT, CHECK_USER: parameter('check_user') },
+    ...SCRIPT_ENVIRONMENT,
+    CHECK_USER: parameter('check_user'),
     ...(password !== undefined && { CHECK_PASSWORD: password }),
   };
   const client = parameter('client_binary') || 'mysql';
@@ -35,7 +36,8 @@ export function readingOf(text: string): Reading {
   const link = IN_STEP.includes(status.get('wsrep_local_state') ?? '') ? 'up' : 'syncing';
   return {
     sample: {
-      ...{ link: hasQuorum ? link : 'down', persistence: 'crash' },
+      link: hasQuorum ? link : 'down',
+      persistence: 'crash',
       timeline: status.get('wsrep_cluster_state_uuid') || 'none',
       ...(Number.isSafeInteger(position) && position >= 0 && { position }),
     },

@@ -42,7 +42,8 @@ export const spanMs = (from: number, to: number): number => Math.min(Math.max(to
 
 export function healthBy({ since, until, marks: [mark] }: HealthyRun, now: number): Health {
   return {
-    ...{ agoMs: spanMs(until, now), forMs: spanMs(since, until) },
+    agoMs: spanMs(until, now),
+    forMs: spanMs(since, until),
     ...(mark && { mark: { position: mark.position, ageMs: spanMs(mark.at, until) } }),
   };
 }

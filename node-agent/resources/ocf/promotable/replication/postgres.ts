@@ -39,7 +39,9 @@ export function pgsql(parameter: Parameter): Driver {
     directories: [dirname(parameter('pgctl')), dirname(parameter('psql'))],
     connection: {
       PGHOST: parameter('pghost') || parameter('socketdir'),
-      ...{ PGPORT: parameter('pgport'), PGDATABASE: parameter('pgdb'), PGPASSWORD: parameter('monitor_password') },
+      PGPORT: parameter('pgport'),
+      PGDATABASE: parameter('pgdb'),
+      PGPASSWORD: parameter('monitor_password'),
     },
     managesSynchronous: parameter('rep_mode') === 'sync',
     crashed: () => (existsSync(lock) ? { kind: 'crashed', repair: remove, afterCopy: remove } : undefined),
@@ -63,7 +65,9 @@ export function pgsqlms(parameter: Parameter): Driver {
   const repair = `runuser -u ${[parameter('system_user'), '--', ...recover].map(shellWord).join(' ')} </dev/null`;
   const isBackup = () => existsSync(join(dataDirectory, 'backup_label'));
   return new Postgres({
-    ...{ dataDirectory, directories: [parameter('bindir')], managesSynchronous: false },
+    dataDirectory,
+    directories: [parameter('bindir')],
+    managesSynchronous: false,
     connection: { PGHOST: parameter('pghost'), PGPORT: parameter('pgport'), PGDATABASE: 'template1' },
     crashed: (state) => (AS_PRIMARY.includes(state) && !isBackup() ? { kind: 'crashed', repair } : undefined),
   });
@@ -141,7 +145,8 @@ class Postgres implements Driver {
     const position = state === SHUT_DOWN && !isRunning ? { position: checkpoint + 1 } : {};
     const condition = isRunning ? undefined : this.#server.crashed(state);
     return {
-      ...{ isRunning, ...(condition && { condition }) },
+      isRunning,
+      ...(condition && { condition }),
       sample: { link: 'down', timeline, persistence: 'crash', ...position },
     };
   }
@@ -214,7 +219,9 @@ class Postgres implements Driver {
     const given = Object.entries(connection).filter(([, value]) => value !== '');
     return run([path, ...args], {
       env: { PATH: BASE_ENVIRONMENT.PATH ?? '', PGAPPNAME: 'holdfast', ...Object.fromEntries(given) },
-      ...{ user: { uid, gid }, timeoutMs: REPLICATION_PROBE_TIMEOUT_MS, stdoutLimit: PROBE_OUTPUT_BYTES },
+      user: { uid, gid },
+      timeoutMs: REPLICATION_PROBE_TIMEOUT_MS,
+      stdoutLimit: PROBE_OUTPUT_BYTES,
     });
   }
 }

@@ -28,8 +28,14 @@ function proberOf(role: Role) {
   const memory = new Memory({ read: () => '', write() {} }, { session: 'session', wasPromoted: false });
   memory.change({ role });
   const prober = new Prober({
-    ...{ node: 'alice', memory, clock, log: silent, agent: () => ({ driver, all: false }) as Agent },
-    ...{ transition: () => undefined, hasProcesses: () => true, onChange() {} },
+    node: 'alice',
+    memory,
+    clock,
+    log: silent,
+    agent: () => ({ driver, all: false }) as Agent,
+    transition: () => undefined,
+    hasProcesses: () => true,
+    onChange() {},
     notifier: { isSettled: true, calledOff: Promise.resolve(), repeatPromotion() {} },
   });
   /** Delivers a view, and probes with it. */

@@ -101,12 +101,10 @@ export class Prober {
     const [now, { at }] = [clock.bootMs(), this.#probed];
     const { sample, condition, error, seen } = this.#reported;
     const replication: ReplicationReport = {
-      ...{
-        agoMs: spanMs(at, now),
-        ...(withSample && sample && { sample }),
-        ...(condition && { condition }),
-        ...(seen && { seen }),
-      },
+      agoMs: spanMs(at, now),
+      ...(withSample && sample && { sample }),
+      ...(condition && { condition }),
+      ...(seen && { seen }),
       ...(error !== undefined && { error }),
       ...(this.#downSince !== undefined && { downMs: spanMs(this.#downSince, at) }),
       ...(this.#healthy && { health: healthBy(this.#healthy, now) }),

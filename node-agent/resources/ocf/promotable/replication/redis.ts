@@ -15,7 +15,9 @@ export function redis(parameter: Parameter): Driver {
     const password = settingIn(await configText(), 'requirepass');
     const answer = await run([parameter('client_bin'), '-s', join(parameter('rundir'), parameter('socket_name'))], {
       env: { ...BASE_ENVIRONMENT, ...(password && { REDISCLI_AUTH: password }) },
-      ...{ input: commands, timeoutMs: REPLICATION_PROBE_TIMEOUT_MS, stdoutLimit: PROBE_OUTPUT_BYTES },
+      input: commands,
+      timeoutMs: REPLICATION_PROBE_TIMEOUT_MS,
+      stdoutLimit: PROBE_OUTPUT_BYTES,
     });
     // it reports a failed connection on standard error, and succeeds
     return outputOf('redis-cli', answer) || answer.output;
@@ -67,7 +69,9 @@ export function readingOf(text: string, config = ''): Reading {
     ...follows,
     sample: {
       link: !isReplica || info.get('master_link_status') === 'up' ? 'up' : link,
-      ...{ timeline, position: Number(info.get('master_repl_offset')), persistence: isSaved ? 'stop' : 'none' },
+      timeline,
+      position: Number(info.get('master_repl_offset')),
+      persistence: isSaved ? 'stop' : 'none',
       ...(isAppendOnly && { isAppendOnly }),
       ...(branch > 0 && { parent: { timeline: info.get('master_replid2') ?? '', position: branch - 1 } }),
       ...(![...info.keys()].some((name) => /^db\d+$/.test(name)) && { isEmpty: true }),

@@ -43,7 +43,9 @@ export function script(name: string, scripts: Scripts | undefined, group: GroupC
   }
   const [detach, inspect] = [own?.detach?.bind(own), own?.inspect?.bind(own)];
   return {
-    ...{ startsAsStandby: own?.startsAsStandby ?? false, probe, ...(detach && { detach }) },
+    startsAsStandby: own?.startsAsStandby ?? false,
+    probe,
+    ...(detach && { detach }),
     ...(inspect && { inspect: () => inspect().then(({ sample: _sample, ...files }) => files) }),
   };
 }
