@@ -57,7 +57,7 @@ const ALLOWED: Record<string, readonly string[]> = {
   importer: [
     'schemas',
     'messages',
-    'node-agent/policy/index.ts',
+    'node-agent/policy',
     'node-agent/system/index.ts',
     'worker/decide/forecast/places.ts',
   ],

@@ -1,6 +1,6 @@
 /**
  * The replication state of a database instance, as its node probes it, and what the coordinator answers. Nodes report facts; which copy of the data is
- * current is decided in worker/decide/roles/. Durations count back from when the report was composed, on the node's own clock.
+ * current is decided in worker/decide/instances/. Durations count back from when the report was composed, on the node's own clock.
  */
 import * as z from 'zod';
 import { MAX_NODES, MAX_SPAN_MS } from '../limits.ts';

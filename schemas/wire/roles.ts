@@ -1,6 +1,6 @@
 /**
  * Instances of promotable OCF agents: their roles, and the attributes by which the agents on different nodes talk to each other. The coordinator stores
- * them (worker/decide/roles/); each node answers its agent's calls of Pacemaker's tools from its view (node-agent/resources/ocf/promotable/).
+ * them (worker/decide/instances/); each node answers its agent's calls of Pacemaker's tools from its view (node-agent/resources/ocf/promotable/).
  */
 import * as z from 'zod';
 import { MAX_ATTRIBUTE_BYTES, MAX_ATTRIBUTE_LENGTH, MAX_ATTRIBUTE_WRITES, MAX_NODES } from '../limits.ts';

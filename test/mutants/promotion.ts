@@ -2,7 +2,7 @@
 import type { Mutant } from './mutant.ts';
 
 const PROMOTABLE = 'node-agent/resources/ocf/promotable';
-const ROLES = 'worker/decide/roles';
+const ROLES = 'worker/decide/instances';
 const ROLES_TEST = `${ROLES}/roles.test.ts`;
 const FAILOVER_TEST = `${ROLES}/failover.test.ts`;
 const PLANNED_TEST = `${ROLES}/planned.test.ts`;
@@ -112,7 +112,7 @@ export const PROMOTION: readonly Mutant[] = [
     name: 'promotion/catch-up',
     rule: 'promote',
     guard: 'the demoted primary keeps its lease while a standby receives its last writes',
-    file: `${ROLES}/view.ts`,
+    file: 'worker/decide/reconcile/role-view.ts',
     find: "catchUp === 'wait' ? 'wait' : 'done'",
     replace: "'done'",
     why: 'the standbys are detached too early, and no move succeeds under load',
@@ -183,7 +183,7 @@ export const PROMOTION: readonly Mutant[] = [
     name: 'promotion/confirm-history',
     rule: 'promote',
     guard: 'a restored document passes the checks of `apply`',
-    file: `${ROLES}/changes.ts`,
+    file: 'worker/decide/documents/role-changes.ts',
     find: 'config !== null && hasOlderConfig(state) ? obstacleToPromotion(state, config, now) : undefined',
     replace: 'undefined',
     why: 'a group that runs on a stale standby is given `promote`',
@@ -193,7 +193,7 @@ export const PROMOTION: readonly Mutant[] = [
     name: 'promotion/partial-view',
     rule: 'promote',
     guard: 'after a restore a standby keeps its view until the primary has reported',
-    file: `${ROLES}/view.ts`,
+    file: 'worker/decide/reconcile/role-view.ts',
     find: '  if (isIncomplete(subject, asker)) return undefined;\n',
     replace: '',
     why: 'the standby stops following its primary',
@@ -203,7 +203,7 @@ export const PROMOTION: readonly Mutant[] = [
     name: 'promotion/snapshot',
     rule: 'promote',
     guard: 'the generation rises when a standby may no longer be promoted',
-    file: `${ROLES}/life.ts`,
+    file: 'worker/decide/leases/role-lifetime.ts',
     find: 'outdates ? withDurable(stored, { generation: generation + 1 }) : stored',
     replace: 'stored',
     why: 'an older snapshot goes unnoticed, and promotes a standby that has fallen behind since',
@@ -213,7 +213,7 @@ export const PROMOTION: readonly Mutant[] = [
     name: 'promotion/notification',
     rule: 'promote',
     guard: 'an instance that is no longer reported counts as stopped',
-    file: `${ROLES}/view.ts`,
+    file: 'worker/decide/reconcile/role-view.ts',
     find: "  if (node !== owner && !isReporting(state, database, node, now)) return 'stopped';\n",
     replace: '',
     why: 'every promotion waits for a notification that nobody receives',

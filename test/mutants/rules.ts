@@ -43,7 +43,7 @@ export const BETWEEN_GROUPS: readonly Mutant[] = [
     name: 'near/up-first',
     rule: 'near',
     guard: 'a group fails back for `near` only when the other group is up',
-    file: `${PLACEMENT}/failback.ts`,
+    file: 'worker/decide/reconcile/failback.ts',
     find: ' || awaitsNeighbour(state, group.name, now)',
     replace: '',
     why: 'a replica leaves before the group that starts beside it has read its data',

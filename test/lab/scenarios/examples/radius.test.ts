@@ -1,6 +1,6 @@
 /**
  * A RADIUS pair whose servers Holdfast runs, and checks by asking them for access.
- * Covers: docs/examples.md node-agent/conditions node-agent/policy node-agent/groups worker/decide/everywhere worker/decide/placement/needs
+ * Covers: docs/examples.md node-agent/conditions node-agent/policy node-agent/groups worker/decide/instances worker/decide/reconcile/turns worker/decide/reconcile/instance-orders worker/decide/placement/needs
  */
 import { deepEqual, match } from 'node:assert/strict';
 import { type Host, signalAll, until, VIP } from '../../index.ts';

@@ -1,6 +1,6 @@
 /**
  * Synchronous PostgreSQL by heartbeat:pgsql changes over from Pacemaker and back, by the commands of the page, while a client writes.
- * Covers: docs/pacemaker.md importer node-agent/resources/ocf worker/decide/roles node-agent/agent/leave.ts
+ * Covers: docs/pacemaker.md importer node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view node-agent/agent/leave.ts
  */
 import { deepEqual, doesNotMatch, equal } from 'node:assert/strict';
 import type { TestContext } from 'node:test';

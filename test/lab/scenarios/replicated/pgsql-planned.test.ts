@@ -1,6 +1,6 @@
 /**
  * What people do on purpose with PostgreSQL by heartbeat:pgsql: none of it fails a resource, or leaves something to mend.
- * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/roles
+ * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
  */
 import { deepEqual, match } from 'node:assert/strict';
 import type { Host } from '../../index.ts';

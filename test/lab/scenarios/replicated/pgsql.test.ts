@@ -1,6 +1,6 @@
 /**
  * Synchronous PostgreSQL by Debian's unchanged heartbeat:pgsql, with a client that writes through the address all the time.
- * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/roles
+ * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
  */
 import { deepEqual, equal, notEqual } from 'node:assert/strict';
 import { type Host, signalAll, until } from '../../index.ts';

@@ -1,6 +1,6 @@
 /**
  * PostgreSQL by Debian's unchanged pgsqlms on three nodes, which run already when the document is applied, as after another cluster manager.
- * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/roles
+ * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
  */
 import { deepEqual, ok } from 'node:assert/strict';
 import type { Host } from '../../index.ts';

@@ -1,6 +1,6 @@
 /**
  * A promotable agent without any process, heartbeat:Stateful: only its own demote ends its role.
- * Covers: node-agent/resources/ocf worker/decide/roles
+ * Covers: node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
  */
 import { deepEqual, match, notEqual } from 'node:assert/strict';
 import { type Host, until } from '../../index.ts';
