@@ -11,7 +11,7 @@ export const PROTOCOL_MAJOR = 1;
 export const PROTOCOL_MINOR = 0;
 
 /** ρ: the largest rate error of any clock that the protocol tolerates (1 ms per second). */
-export const CLOCK_RATE_ERROR = 1e-3;
+export const CLOCK_RATE_ERROR = 1e-3; // mutant: takeover-length/rate-error
 
 /** W of the guard: how late it may be scheduled, real-time priority and locked memory assumed. Measured below 5 ms; the rest is margin. */
 export const GUARD_LATENESS_MS = 150;
@@ -318,6 +318,7 @@ export const SUCCESSOR_LEASE_MS = 4_000;
 
 /** I3: how long after the last renewal the coordinator waits before it grants a lease of this length to another node. */
 export function takeoverWaitMs(leaseMs: number, marginMs: number): number {
+  // mutant: takeover-length, takeover-length/rate
   return Math.ceil((leaseMs * (1 + CLOCK_RATE_ERROR)) / (1 - CLOCK_RATE_ERROR) + marginMs);
 }
 
@@ -429,8 +430,10 @@ export function timingProblem(t: LeaseTiming): string | undefined {
   if (t.renewMs < MIN_RENEW_MS)
     return `renew ${t.renewMs} ms is below ${MIN_RENEW_MS} ms; use the profile lan (${MIN_RENEW_MS} ms)`;
   const needed = t.renewMs + t.retries * t.retryMs + t.stopMs;
+  // mutant: timing-refused
   if (needed > t.leaseMs)
     return `renew ${t.renewMs} + ${t.retries} retries × ${t.retryMs} + stop ${t.stopMs} = ${needed} ms does not fit into ttl ${t.leaseMs} ms (I1); raise ttl, lower renew, or use the profile ${t.leaseMs < 3_000 ? 'fast' : t.leaseMs < 10_000 ? 'default' : 'wan'}`;
+  // mutant: timing-refused/fuse
   if (t.fuseMs + t.resetMs > t.stopMs)
     return `fuse ${t.fuseMs} + reset ${t.resetMs} ms exceeds the stop budget ${t.stopMs} ms (I2); raise ttl or use the profile default`;
   return undefined;
@@ -448,7 +451,7 @@ export function noticesOutageMs({ renewMs, retryMs }: Pick<LeaseTiming, 'renewMs
 
 /** When the guard acts on its own (I2): a pet must come before this instant. */
 export function fireInstant(deadlineMs: number, t: LeaseTiming): number {
-  return deadlineMs - t.fuseMs - t.resetMs;
+  return deadlineMs - t.fuseMs - t.resetMs; // mutant: fuse-margin
 }
 
 /** Steps of the agent's clock (CLOCK_BOOTTIME as /proc/uptime shows it). */
@@ -456,5 +459,5 @@ export const CLOCK_GRANULARITY_MS = 10;
 
 /** I6: how much of a lease must remain for a node to start a group. */
 export function activationReserveMs(t: LeaseTiming): number {
-  return t.stopMs + (t.watchdogMs ?? t.fuseMs) + t.resetMs;
+  return t.stopMs + (t.watchdogMs ?? t.fuseMs) + t.resetMs; // mutant: start-valid/watchdog, start-valid/reserve
 }

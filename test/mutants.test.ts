@@ -4,19 +4,36 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { EXEMPT, MUTANTS } from './mutants/all.ts';
-import { editsOf, guardOf } from './mutants/mutant.ts';
-import { problemOf, root } from './mutants/workspace.ts';
+import { changesOf, editsOf, guardOf } from './mutants/mutant.ts';
+import { parseC } from './mutants/source/c.ts';
+import { applyChanges } from './mutants/source/changes.ts';
+import { findMarkers } from './mutants/source/markers.ts';
+import { checkSyntax } from './mutants/source/typescript.ts';
+import { root } from './mutants/workspace.ts';
 import { GUARD_NAMES } from './sim/model/guards.ts';
 
 describe('the table of mutants', () => {
-  test('has every text that is replaced exactly once in the source', () => {
-    const problems = MUTANTS.flatMap((mutant) =>
-      editsOf(mutant).flatMap((edit) => {
-        const path = join(root, edit.file);
-        const problem = problemOf(edit, existsSync(path) ? readFileSync(path, 'utf8') : '');
-        return problem === undefined ? [] : [`${mutant.name}: ${problem}`];
-      }),
+  const markers = findMarkers(root);
+
+  test('uses every marker', () => {
+    const used = new Set(MUTANTS.flatMap((mutant) => [...editsOf(mutant).keys()]));
+    deepEqual(
+      markers.filter(({ name }) => !used.has(name)).map(({ name, source }) => `${source.file}: ${name}`),
+      [],
     );
+  });
+
+  test('has only edits that apply at one marker and leave code that parses', () => {
+    const problems = MUTANTS.flatMap((mutant) => {
+      try {
+        for (const [{ file }, text] of applyChanges(changesOf(mutant, markers)))
+          if (file.endsWith('.c')) parseC(text);
+          else checkSyntax(text);
+        return [];
+      } catch (error) {
+        return [`${mutant.name}: ${error}`];
+      }
+    });
     deepEqual(problems, []);
   });
 

@@ -67,7 +67,7 @@ export class Effects {
     for (const effect of effects) {
       switch (effect.kind) {
         case 'persist':
-          this.#seen.save(effect);
+          this.#seen.save(effect); // mutant: highest-durable/saved
           break;
         case 'arm':
           this.#arm(effect);
@@ -91,7 +91,7 @@ export class Effects {
           this.#rest(effect);
           break;
         case 'stop':
-          this.#groups.stop(effect.group, effect.how);
+          this.#groups.stop(effect.group, effect.how); // mutant: stop-at-deadline/carried-out
           break;
         case 'pause':
           this.#groups.pause(effect.group, effect.paused);
@@ -125,13 +125,14 @@ export class Effects {
 
   /** P1: nothing is answered before it is certain to outlast this process and this host. */
   #answer({ kind: _, to, id, ...verdict }: Effect<'answer'>, noted: readonly Promise<void>[]): void {
+    // mutant: guard-keeps-promise, highest-durable/answer
     this.#answered = Promise.all([this.#seen.onDisk(this.#keep), ...noted]).then(
       () => {
         this.#lan.answer(to, id, verdict);
         this.#unpromised.delete(to);
       },
       (error: unknown) => {
-        this.#lan.answer(to, id, undefined);
+        this.#lan.answer(to, id, undefined); // mutant: promise-refused
         const reason = textOf(error);
         if (this.#unpromised.get(to) === reason) return;
         this.#unpromised.set(to, reason);
@@ -150,7 +151,9 @@ export class Effects {
     const { group, epoch, voters } = effect;
     const again = this.#keep().leases[group]?.armed === true;
     const stillHeld = () => (again ? this.#keep().leases[group]?.epoch === epoch : this.#runs(group, epoch));
+    // mutant: arm-first/on-disk
     this.#guardedLeases.arm(effect, again ? Promise.resolve() : this.#seen.saved, stillHeld);
+    // mutant: confirm/kept
     this.#guardedLeases.armed(group).then(
       () => {
         const { version, abstaining = [] } = voters;
@@ -176,6 +179,7 @@ export class Effects {
 
   /** P2, O4: the epoch is on disk and the guard armed before the first start. */
   #start(group: string, epoch: number): void {
+    // mutant: arm-first/start
     this.#guardedLeases.armed(group).then(
       () => {
         if (this.#runs(group, epoch)) this.#groups.get(group)?.up(epoch, this.#keep().leases[group]?.paused ?? false);
@@ -196,6 +200,7 @@ export class Effects {
     this.#guardedLeases.pet(effect, stillHeld).catch((error: unknown) => {
       if (!stillHeld()) return;
       this.#log.warn(`${effect.group}: the guard did not take the renewal: ${textOf(error)}`, { group: effect.group });
+      // mutant: unprotected/pet
       this.#decide({ type: 'unprotected', group: effect.group, why: 'its fuse could not be petted' });
     });
   }
@@ -222,8 +227,9 @@ export class Effects {
     const epoch = this.#keep().leases[name]?.epoch;
     if (epoch !== undefined) {
       // once the guard is armed the group would be started in the middle of this
-      this.#decide({ type: 'closing', group: name });
-      const closing = await this.#guardedLeases.close(name, epoch);
+      this.#decide({ type: 'closing', group: name }); // mutant: release-closing/shell
+      const closing = await this.#guardedLeases.close(name, epoch); // mutant: disarm-first
+      // mutant: release-stopped
       if (closing.is === 'held') {
         this.#groups.stuck(name, closing.what);
         this.onStuck(name);
@@ -232,7 +238,7 @@ export class Effects {
       if (closing.is === 'unsure') {
         this.#log.warn(`${name}: not given back, because the guard does not answer: ${closing.why}`, { group: name });
         this.#onSettled();
-        return;
+        return; // mutant: disarm-first/unsure
       }
     }
     if (this.#keep().leases[name]?.epoch === epoch && epoch !== undefined)
@@ -262,6 +268,7 @@ export class Effects {
    */
   async onOnlyStops(name: string): Promise<void> {
     const epoch = this.#keep().leases[name]?.epoch;
+    // mutant: watchdog/until-down
     if (epoch === undefined || this.#forgetting.has(name) || this.#guardedLeases.needsReset(name)) return;
     this.#forgetting.add(name);
     try {

@@ -23,12 +23,13 @@ export class LetGo {
     const { keep, isDown, seen, decide } = this.#options;
     // with a later lease the group need not be down: what runs belongs to that lease
     const over = awaited.filter(
+      // mutant: let-go-when-down
       (lease) => hasEnded(keep(), lease) && (keep().leases[lease.group] !== undefined || isDown(lease.group)),
     );
     if (over.length === 0) return;
     try {
       // an epoch that is not on disk could be granted again to the next agent of this incarnation
-      await seen.onDisk(keep);
+      await seen.onDisk(keep); // mutant: let-go-durable
     } catch {
       // `seen` has told of the failure, and the coordinator asks again
       return;

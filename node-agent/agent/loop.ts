@@ -315,7 +315,7 @@ export class AgentLoop {
 
   #stopUnguarded(): void {
     for (const group of Object.keys(this.#keep.leases))
-      this.#decide({ type: 'unprotected', group, why: 'the guard was lost' });
+      this.#decide({ type: 'unprotected', group, why: 'the guard was lost' }); // mutant: guard-lost
     this.#endWhenDown();
   }
 
@@ -383,7 +383,7 @@ export class AgentLoop {
     const nowMs = this.#clock.bootMs();
     const id = this.#machine.newId();
     const attempt = attemptOf(this.#keep, nowMs);
-    const retiring = this.#ending !== undefined && this.#isQuiet();
+    const retiring = this.#ending !== undefined && this.#isQuiet(); // mutant: one-incarnation/retiring
     this.#retired ||= retiring;
     const { usualMs } = this.#answers;
     const contents = {
@@ -473,6 +473,7 @@ export class AgentLoop {
   #reconsider(): void {
     if (this.#left) return;
     const { groups, fencing, reporting } = this.#parts;
+    // mutant: guard-lost/claims
     const claimable = this.#ending === undefined ? groups.claimable(fencing) : new Set<string>();
     this.#decide({ type: 'claimable', groups: claimable });
     if (

@@ -36,7 +36,7 @@ export async function takeUp(options: TakeUpOptions): Promise<void> {
   parts.effects.carryOut(onAdopted(loop.keep(), found.groups, machine.clock.bootMs()));
   await markAddresses(found, machine.addresses, log);
   if (config !== undefined) await groups.restore(config, options.everywhere);
-  if (!adopted) await endForbidden(options);
+  if (!adopted) await endForbidden(options); // mutant: restart-stops
   // a guard that has fired ends whatever runs in the group's cgroup, this agent's own looks too: where it finds nothing held, it forgets
   for (const [group, lease] of found.groups)
     if (lease.state === 'fired' && lease.clean) await guardedLeases.forget(group, lease.epoch);
@@ -70,7 +70,7 @@ async function takeUpOne(
   }
   if (lease.phase === 'lost') guardedLeases.lost(group, lease.epoch);
   loop.decide({ type: 'unprotected', group, why: 'this agent has no plan for it that it may carry out' });
-  if (failure !== undefined) runner?.giveUp(failure);
+  if (failure !== undefined) runner?.giveUp(failure); // mutant: own/time
   if (runner !== undefined) runner.down('forced');
   else await effects.onDown(group, failure);
 }

@@ -88,5 +88,5 @@ bool answer_read(const char *json, struct answer *answer)
       return false;
     at = skip_blanks(at);
   } while (*at == ',');
-  return *at == '}' && *skip_blanks(at + 1) == '\0' && has_verdict;
+  return *at == '}' && *skip_blanks(at + 1) == '\0' && has_verdict; // mutant: fence-peer/understood
 }

@@ -164,7 +164,7 @@ static int fence(const struct sockaddr_un *agent, const char *resource, const ch
     }
     if (frozen != YES && now_ms() - started_at_ms >= (frozen == NO ? PROMOTION_PATIENCE_MS : UNHEARD_PATIENCE_MS)) {
       fprintf(stderr, "%s%s\n", understood ? "" : "the agent on this machine gives no answer: ", problem);
-      return NOBODY_COULD_SAY;
+      return NOBODY_COULD_SAY; // mutant: fence-peer/patience
     }
     nanosleep(&(struct timespec){.tv_nsec = AGAIN_MS * 1000000L}, NULL);
   }

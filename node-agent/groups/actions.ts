@@ -78,6 +78,7 @@ export class Actions {
         // a forced stop has no time-out but this one
         const limitMs = method === 'stop' ? slot.checkUp.stopMs(timeoutMs) + OUTER_TIMEOUT_MARGIN_MS : timeoutMs;
         this.#act(slot, limitMs, async (resource, signal) => {
+          // mutant: passes-on/owner
           if (!this.#own(slot)) return { type: 'stopped', key, method, outcome: { ok: true } };
           const letGo = () => this.#letGo(resource);
           const outcome = await (method === 'stop'
@@ -133,6 +134,7 @@ export class Actions {
     slot.idleLook?.abort();
     const calledOff = new AbortController();
     slot.calledOff = calledOff;
+    // mutant: one-action
     slot.queue = slot.queue.then(async () => {
       try {
         await first?.(calledOff.signal);
@@ -191,9 +193,11 @@ export class Actions {
   async #probe(resource: Resource, recurring: boolean, wasFailed: boolean, signal: AbortSignal): Promise<Probe> {
     const probe = await resource.probe({ recurring, signal });
     // Adopted under a lease: the guard must know what it would have to take away. What was not well may run elsewhere by now.
+    // mutant: hold-first/more
     const unheard = !recurring || wasFailed || (probe.state === 'running' && probe.holdsMore === true);
     if (probe.state === 'running' && unheard && this.#options.state().want === 'up') {
       const held = await this.#holdings.hold(resource);
+      // mutant: hold-first/found
       if (!held.ok) return { state: 'failed', severity: held.severity, reason: held.reason };
     }
     return probe;

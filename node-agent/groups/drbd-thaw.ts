@@ -68,6 +68,7 @@ export class Thaw {
     const { ask, isLeaseHeld, log } = this.#options;
     try {
       const { verdict } = await ask(name);
+      // mutant: fence-peer/in-its-place
       if (verdict === 'outdated' && (await thaw(() => isLeaseHeld(name))))
         log.info(
           `drbd ${name}: its writes waited and no handler asked for them; the coordinator knows of the lost peer, so they go on`,

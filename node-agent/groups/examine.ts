@@ -149,6 +149,7 @@ async function objectionTo(
   free: ReadonlySet<string>,
 ): Promise<(Obstacle & Pick<Refused, 'absent' | 'taken'>) | undefined> {
   const verdict = policy.checkWhole(declared, group.resources);
+  // mutant: examine/policy
   if (!verdict.allowed)
     return { reason: `${policy.path}${verdict.line === undefined ? '' : `:${verdict.line}`}: ${verdict.reason}` };
   try {
@@ -185,7 +186,7 @@ async function meantBy(
 ): Promise<string | undefined> {
   const found = await alternatives(declared).catch(() => undefined);
   if (found === undefined || found.names.some(({ word }) => word === found.word)) return undefined;
-  const allowed = found.names.filter((one) => policy.check(one.declared).allowed);
+  const allowed = found.names.filter((one) => policy.check(one.declared).allowed); // mutant: examine/tells
   const word = nearest(
     found.word,
     allowed.map((one) => one.word),

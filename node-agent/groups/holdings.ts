@@ -16,8 +16,8 @@ export class GroupHoldings {
 
   /** What a start makes exclusive is known to the guard before it begins (O4). */
   async protect(resource: Resource, start: () => Promise<Outcome>): Promise<Outcome> {
-    const held = await this.hold(resource);
-    return held.ok ? start() : held;
+    const held = await this.hold(resource); // mutant: hold-first/order
+    return held.ok ? start() : held; // mutant: hold-first, hold-first/order#2
   }
 
   async hold(resource: Resource): Promise<Outcome> {
@@ -40,7 +40,7 @@ export class GroupHoldings {
     } catch (error) {
       if (!(error instanceof GuardError)) throw error;
       // without a guard nobody would end it
-      if (error.code === 'held') return false;
+      if (error.code === 'held') return false; // mutant: gone/held
     }
     this.#letGo.add(resource);
     return true;
@@ -57,6 +57,7 @@ export class GroupHoldings {
       await this.#unhold(resource);
       return outcome;
     } catch (error) {
+      // mutant: read-back
       if (error instanceof GuardError && error.code === 'held')
         return { ok: false, severity: 'soft', reason: 'the guard finds it still held after the stop' };
       // no guard, no lease: then there is nothing to be let go of

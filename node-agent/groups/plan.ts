@@ -87,6 +87,7 @@ export async function planGroup(
       continue;
     }
     const verdict = policy.checkWhole(declared, group.resources);
+    // mutant: policy/asked
     if (!verdict.allowed) {
       isForbidden = true;
       const where = verdict.line === undefined ? policy.path : `${policy.path}:${verdict.line}`;
@@ -94,6 +95,7 @@ export async function planGroup(
       continue;
     }
     const only = group.everywhere === true ? belongsToOne(declared) : undefined;
+    // mutant: policy/without-lease
     if (only !== undefined) {
       isForbidden = true;
       refuse(declared.id, `${only} belongs to one node at a time, and this group runs everywhere, without a lease`);

@@ -132,7 +132,7 @@ export class Regroup {
     let mayPass = true;
     for (let looks = 1; !signal.aborted; looks++) {
       const other = this.#ownerOf(name, things, true);
-      if (other === undefined) return own();
+      if (other === undefined) return own(); // mutant: passes-on/waits
       // an owner without a lease may leave alone what its probe finds
       if (!isWanted() && (other.hasLease || !other.isProbing(things))) return;
       try {
@@ -161,6 +161,7 @@ export class Regroup {
     const holdFor = async (group: string) => {
       for (const holding of holdings) await guard.hold(group, holding);
     };
+    // mutant: passes-on/guard
     await holdFor(name).catch(async (error: unknown) => {
       await holdFor(other.name);
       throw error;

@@ -78,6 +78,7 @@ export class SavedConfig {
     const everywhere = this.#options.everywhere();
     const places = placesOf(declared, [...used.values(), ...everywhere]);
     const inUse = (name: string) => used.get(name) ?? everywhere.find((group) => group.name === name);
+    // mutant: restart-stops/known
     const groups = [...declared, ...departed].map((group) => asInUse(group, inUse(group.name), places));
     if (departed.length === 0 && groups.every((group, index) => group === config.groups[index])) return config;
     return { ...config, revision: Math.min(config.revision, this.#file.stored?.revision ?? 0), groups };

@@ -59,6 +59,7 @@ static void compare(struct nlmsghdr *m, void *context)
   }
   copy->nlmsg_len = (uint32_t)(end - s->found->message);
   /* The address counts with another prefix length, too. But one that expires and is not ours came from DHCP or a router: the host keeps it. */
+  // mutant: own/guard
   s->present = (ours || (forever && !s->registered)) && local != NULL && memcmp(local, s->vip->bytes, s->vip->family == AF_INET ? 4 : 16) == 0;
 }
 
@@ -106,7 +107,7 @@ void address_force(const struct vip *v)
   struct address a;
   /* More than once: the same address may be there with several prefix lengths. */
   for (int n = 0; n < 8 && address_read(v, &a) == 1; n++)
-    address_delete(&a);
+    address_delete(&a); // mutant: fuse/addresses
 }
 
 static int address_set_lifetime(struct address *a, uint32_t seconds)

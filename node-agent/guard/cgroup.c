@@ -88,7 +88,7 @@ static bool cgroup_populated(const char *path)
   snprintf(name, sizeof name, "%s/cgroup.events", path);
   if (file_read(name, text, sizeof text) < 0)
     return errno != ENOENT && errno != ENODEV; /* else it has been removed */
-  return strstr(text, "populated 0") == NULL;
+  return strstr(text, "populated 0") == NULL; // mutant: fuse/unknown-is-held
 }
 
 bool keepers_of(const char *cgroup, char keepers[KEEPERS_BYTES])
@@ -136,6 +136,7 @@ static void kill_left(const char *cgroup, int64_t fired_at_ms)
 bool cgroup_is_held(const char *cgroup)
 {
   char keepers[KEEPERS_BYTES];
+  // mutant: fuse/left-is-held
   return cgroup_populated(cgroup) || (keepers_of(cgroup, keepers) && cgroup_populated(keepers));
 }
 
@@ -143,8 +144,8 @@ void cgroup_force(const char *cgroup, int64_t fired_at_ms)
 {
   if (!cgroup_is_held(cgroup))
     return;
-  cgroup_kill(cgroup);
-  kill_left(cgroup, fired_at_ms);
+  cgroup_kill(cgroup); // mutant: fuse/processes
+  kill_left(cgroup, fired_at_ms); // mutant: fuse/left
 }
 
 const char *cgroup_problem(const char *path)

@@ -80,6 +80,7 @@ const char *agent_adopt(struct client *c)
       close(pidfd);
       return "you are gone";
     }
+    // mutant: one-agent
     agent_kill(); /* two agents would decide about the same leases */
     agent_process.pid = c->pid;
     agent_process.pidfd = pidfd;

@@ -112,7 +112,7 @@ static void note_family(struct nlmsghdr *m, void *context)
   told = attribute(start, end, CTRL_ATTR_VERSION, &length);
   if (told != NULL && length >= sizeof version) {
     memcpy(&version, told, sizeof version);
-    module->version = (uint8_t)version;
+    module->version = (uint8_t)version; // mutant: fuse/demotes-9
   }
 }
 
@@ -141,7 +141,7 @@ static int module_open(struct module *module)
     return 0;
   close(module->fd);
   /* Loaded and without that family it may have resources all the same: one that speaks another language is not one that is absent. */
-  return error != 0 && error != -ENOENT ? error : -EPROTO;
+  return error != 0 && error != -ENOENT ? error : -EPROTO; // mutant: disarm-first/role-unnamed
 }
 
 /* The field of a structure of a message, or NULL. */
@@ -172,6 +172,7 @@ static void note_role(struct nlmsghdr *m, void *context)
   if (!is_about(m, l->name))
     return;
   size_t length;
+  // mutant: disarm-first/role-unsaid
   uint32_t role = R_PRIMARY; /* one that says nothing of its role counts as Primary */
   const char *value = field(m, DRBD_NLA_RESOURCE_INFO, RES_ROLE, &length);
   if (value != NULL && length == sizeof role)
@@ -243,7 +244,7 @@ _Noreturn static void carry_out(enum task task, const char *name)
   if (error == -ENOENT)
     _exit(ANSWER_GONE); /* the module is not loaded: no resource has a role */
   if (error != 0 || dump(&module, DRBD_ADM_GET_RESOURCES, note_role, &l) != 0)
-    _exit(ANSWER_HELD);
+    _exit(ANSWER_HELD); // mutant: disarm-first/role-unanswered
   if (task == LOOK || !l.primary)
     _exit(l.primary ? ANSWER_HELD : ANSWER_GONE);
   if (module.version >= BY_NAME)
@@ -254,7 +255,7 @@ _Noreturn static void carry_out(enum task task, const char *name)
     demote(&module, name, l.minors[i], task == DEMOTE_BY_FORCE);
   l.primary = false;
   error = dump(&module, DRBD_ADM_GET_RESOURCES, note_role, &l);
-  _exit(error != 0 || l.primary ? ANSWER_HELD : ANSWER_GONE);
+  _exit(error != 0 || l.primary ? ANSWER_HELD : ANSWER_GONE); // mutant: fuse/role-read-back
 }
 
 /* In the guard. */
@@ -315,6 +316,7 @@ static bool module_hangs(void)
 static int64_t look_until(int64_t now)
 {
   int64_t until = now + LOOK_MS;
+  // mutant: fuse/role-lateness
   for (const struct group *g = groups; g < groups + MAX_GROUPS; g++)
     if (g->state == GROUP_ARMED)
       until = earlier(until, g->fire_at_ms);
@@ -339,7 +341,7 @@ bool drbd_is_held(const char *name)
 {
   struct child *c = child_of(name);
   if ((c != NULL && child_runs(c)) || module_hangs())
-    return true;
+    return true; // mutant: fuse/role-lateness-once
   struct child *look = child_start(LOOK, name);
   return look == NULL || look_answer(look) != ANSWER_GONE;
 }
@@ -350,9 +352,10 @@ bool drbd_force(const char *name, bool by_force, int64_t since_ms)
   struct child *c = child_of(name);
   const bool runs = c != NULL && child_runs(c);
   const bool fresh = !runs || now - c->started_at_ms < STALE_MS;
+  // mutant: fuse/role-since
   const bool gone = c != NULL && fresh && c->answer == ANSWER_GONE && c->answer_began_at_ms >= since_ms;
   const int64_t pause_ms = earlier(AGAIN_MOST_MS, (now - since_ms) / 8);
   if (!runs && (c == NULL || now - c->started_at_ms >= (pause_ms > AGAIN_MS ? pause_ms : AGAIN_MS)))
-    child_start(by_force ? DEMOTE_BY_FORCE : DEMOTE, name);
+    child_start(by_force ? DEMOTE_BY_FORCE : DEMOTE, name); // mutant: fuse/demotes
   return !gone;
 }

@@ -31,8 +31,9 @@ enum {
  */
 static bool demote(struct group *g, bool has_users)
 {
-  const bool over = boot_ms() >= g->deadline_ms;
+  const bool over = boot_ms() >= g->deadline_ms; // mutant: fuse/demotes-by-force
   bool held = false;
+  // mutant: fuse/demotes-last
   for (int i = 0; i < g->holding_count; i++)
     if (g->holdings[i].kind == HOLDING_DRBD)
       held |= (!over && has_users) || drbd_force(g->holdings[i].resource, over, g->fired_at_ms);
@@ -52,13 +53,15 @@ static void sweep(struct group *g)
   /* Retries do not back off before the deadline: an unmount until then spares the node a reset. */
   const int64_t stuck_since_ms = later(g->deadline_ms, g->clean ? began : g->held_since_ms);
   /* This and the demotion take time: children do them. */
+  // mutant: fuse/mounts
   for (int i = 0; i < g->holding_count; i++)
     if (g->holdings[i].kind == HOLDING_MOUNT)
       mount_force(&g->holdings[i].mounted, stuck_since_ms);
   bool held = false;
   for (int i = 0; i < g->holding_count; i++)
-    held |= g->holdings[i].kind != HOLDING_DRBD && holding_is_held(&g->holdings[i]);
+    held |= g->holdings[i].kind != HOLDING_DRBD && holding_is_held(&g->holdings[i]); // mutant: fuse/read-back
   held |= demote(g, held);
+  // mutant: watchdog/only-a-reset
   held |= g->by_reset; /* the guard cannot see what is left in such a group */
 
   int64_t now = boot_ms();
@@ -82,11 +85,11 @@ void fire_due(int64_t now)
   bool agent_killed = false;
   for (struct group *g = groups; g < groups + MAX_GROUPS; g++) {
     if (g->state != GROUP_ARMED || now < g->fire_at_ms)
-      continue;
+      continue; // mutant: fuse
     g->fired_at_ms = g->held_since_ms = boot_ms();
     g->lateness_us = boot_us() - g->fire_at_ms * 1000;
     if (!agent_killed)
-      agent_kill();
+      agent_kill(); // mutant: fuse/agent
     agent_killed = true;
     g->state = GROUP_FIRED;
     g->clean = false;
@@ -103,7 +106,7 @@ int64_t fired_sweep(int64_t now)
     if (g->state != GROUP_FIRED)
       continue;
     if (g->sweep_at_ms <= now)
-      sweep(g);
+      sweep(g); // mutant: fuse/looks-on
     next = earlier(next, g->sweep_at_ms);
   }
   return next;

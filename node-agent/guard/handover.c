@@ -175,7 +175,7 @@ static void take(char *line)
     return;
   }
   if (strcmp(state, "armed") != 0)
-    give_up("the group %s has fired there, and its agent has not closed that yet", name);
+    give_up("the group %s has fired there, and its agent has not closed that yet", name); // mutant: handover/fired
   const bool rests = fields == 8; /* paused: its lease may have run out long ago */
   snprintf(repeated, sizeof repeated, "arm %s %lld %lld %lld %s", name, epoch, rests ? renewed_ms : deadline_ms,
            rests ? renewed_fire_ms : fire_at_ms, voters);
@@ -202,7 +202,7 @@ static void complete(void)
 
 void take_over(void)
 {
-  char *line = ask("hello 1");
+  char *line = ask("hello 1"); // mutant: handover/nobody-else
   if (strncmp(line, "ok ", 3) != 0)
     give_up("it says: %s", line);
   for (line = ask("state"); strcmp(line, "end") != 0; line = next_line())
@@ -211,7 +211,7 @@ void take_over(void)
   if (problem != NULL)
     give_up("%s", problem);
   /* The first release does not know this request, and has nothing to tell by it. */
-  line = ask("handover");
+  line = ask("handover"); // mutant: handover/whole
   for (; strcmp(line, "end") != 0 && strcmp(line, "error syntax malformed request") != 0; line = next_line())
     take(line);
   complete();

@@ -124,6 +124,6 @@ bool holding_is_held(struct holding *h)
   if (h->kind == HOLDING_MOUNT)
     return mount_is_held(&h->mounted);
   if (h->kind == HOLDING_DRBD)
-    return drbd_is_held(h->resource);
+    return drbd_is_held(h->resource); // mutant: disarm-first/role
   return h->kind == HOLDING_CGROUP ? cgroup_is_held(h->path) : address_is_held(&h->vip);
 }

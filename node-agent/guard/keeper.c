@@ -123,7 +123,7 @@ static void keep(pid_t first, int answer, pid_t outer)
       return;
     const int64_t began = boot_us();
     if (passes > 0)
-      descendants_kill(getpid(), self);
+      descendants_kill(getpid(), self); // mutant: fuse/keeper
     const int64_t pause_us = (passes < PASSES_FAST ? AGAIN_MS : AGAIN_SLOW_MS) * 1000 + AGAIN_SHARE * (boot_us() - began);
     ending = ending || (first_ended && answer < 0) || (outer != 0 && getppid() != outer);
     if (!ending) {

@@ -34,6 +34,7 @@ static const char *too_late(const struct group *g, int64_t now)
     return "error fired the group has fired and is not disarmed";
   if (repeating)
     return NULL;
+  // mutant: fuse/never-later
   if (now >= g->fire_at_ms)
     return reply("error late the instant to fire was %lld, it is %lld", (long long)g->fire_at_ms, (long long)now);
   return NULL;
@@ -44,7 +45,7 @@ static const char *apply_terms(struct group *g, int64_t now)
 {
   g->deadline_ms = later(g->renewed.deadline_ms, g->pause.deadline_ms);
   g->fire_at_ms = later(g->renewed.fire_at_ms, g->pause.fire_at_ms);
-  lifetimes_extend(g, now);
+  lifetimes_extend(g, now); // mutant: fuse/lifetime
   return reply("ok %lld %lld", (long long)g->deadline_ms, (long long)g->fire_at_ms);
 }
 
@@ -53,7 +54,7 @@ static const char *extend(struct group *g, const struct lease *l, int64_t now)
 {
   /* Never shorter: an answer that comes late to the agent must not take back what a newer one gave. */
   g->renewed.deadline_ms = later(l->deadline_ms, g->renewed.deadline_ms);
-  g->renewed.fire_at_ms = later(l->fire_at_ms, g->renewed.fire_at_ms);
+  g->renewed.fire_at_ms = later(l->fire_at_ms, g->renewed.fire_at_ms); // mutant: fuse/never-shorter
   return apply_terms(g, now);
 }
 
@@ -63,7 +64,8 @@ static const char *impossible(const struct lease *l, int64_t now)
   if (repeating)
     return NULL;
   if (l->fire_at_ms > l->deadline_ms)
-    return "error range the guard would fire after the deadline";
+    return "error range the guard would fire after the deadline"; // mutant: fuse/in-time
+  // mutant: fuse/clock
   if (l->deadline_ms > now + MAX_LEASE_MS)
     return "error range that is more than an hour away: it must be CLOCK_BOOTTIME in milliseconds";
   if (now >= l->fire_at_ms)
@@ -88,13 +90,14 @@ const char *do_promise(struct client *c, char **f)
     return malformed;
   int64_t now = boot_ms();
   if (group_find(f[1]) != NULL)
-    return "error armed who has the group armed or fired promises nothing";
+    return "error armed who has the group armed or fired promises nothing"; // mutant: guard-keeps-promise/armed
   struct promise *p = promise_find(f[1], now);
   if (p != NULL && epoch < p->epoch)
-    return reply("error epoch a promise of epoch %lld runs", (long long)p->epoch);
+    return reply("error epoch a promise of epoch %lld runs", (long long)p->epoch); // mutant: guard-keeps-promise/epoch
   const char *problem = impossible(&(struct lease){epoch, until_ms, until_ms}, now);
   if (problem != NULL)
     return problem;
+  // mutant: guard-keeps-promise/longest
   if (p != NULL && epoch == p->epoch && until_ms < p->until_ms)
     until_ms = p->until_ms; /* the owner may rely on the longest */
   if (p == NULL) {
@@ -118,12 +121,12 @@ const char *do_arm(struct client *c, char **f)
   int64_t now = boot_ms();
   struct group *g = group_find(f[1]);
   if (g != NULL && l.epoch < g->epoch)
-    return reply("error epoch the recorded epoch is %lld", (long long)g->epoch);
+    return reply("error epoch the recorded epoch is %lld", (long long)g->epoch); // mutant: fuse/lower-epoch
   const char *problem = g != NULL ? too_late(g, now) : NULL;
   if (problem == NULL)
     problem = impossible(&l, now);
   if (problem == NULL && (g == NULL || l.epoch > g->epoch))
-    problem = reset_arm(&l, now);
+    problem = reset_arm(&l, now); // mutant: watchdog/armed-first
   if (problem != NULL)
     return problem;
   if (g == NULL) {
@@ -135,11 +138,12 @@ const char *do_arm(struct client *c, char **f)
     strcpy(g->name, f[1]);
   }
   if (l.epoch > g->epoch) {
+    // mutant: fuse/another-lease, rest/epoch
     g->renewed = g->pause = (struct term){0}; /* another lease: the times of the old one do not count */
     g->by_reset = false;
   }
   g->epoch = l.epoch;
-  strcpy(g->voters, f[5]);
+  strcpy(g->voters, f[5]); // mutant: guard-keeps-lease/state
   /* The agent arms only when what it promised is over or void. */
   struct promise *p = promise_find(f[1], now);
   if (p != NULL)
@@ -157,7 +161,7 @@ static const char *leased(char **f, struct group **g)
   if (*g == NULL)
     return unknown;
   if (epoch != (*g)->epoch)
-    return reply("error epoch the recorded epoch is %lld", (long long)(*g)->epoch);
+    return reply("error epoch the recorded epoch is %lld", (long long)(*g)->epoch); // mutant: fuse/epoch
   return NULL;
 }
 
@@ -270,7 +274,7 @@ const char *do_unhold(struct client *c, char **f)
   if (registered == NULL)
     return "ok"; /* as after a repeated request */
   if (holding_is_held(registered))
-    return "error held it is still there";
+    return "error held it is still there"; // mutant: disarm-first/holding
   *registered = g->holdings[--g->holding_count];
   return "ok";
 }
@@ -282,7 +286,8 @@ const char *do_disarm(struct client *c, char **f)
   if (problem != NULL)
     return problem;
   if (g->state == GROUP_FIRED && g->by_reset)
-    return "error held only a reset of the machine ends it";
+    return "error held only a reset of the machine ends it"; // mutant: watchdog/not-called-off
+  // mutant: disarm-first/guard
   for (struct holding *h = g->holdings; h < g->holdings + g->holding_count; h++)
     if (holding_is_held(h))
       return h->kind == HOLDING_DRBD

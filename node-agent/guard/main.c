@@ -88,7 +88,7 @@ static void lock(const char *state_dir, bool guards)
   if (fd < 0)
     die(1, "cannot open %s/guard.lock: %s", state_dir, strerror(errno));
   if (flock(fd, LOCK_EX | LOCK_NB) < 0 && !guards)
-    die(EXIT_RUNNING, "another guard is running for %s", state_dir);
+    die(EXIT_RUNNING, "another guard is running for %s", state_dir); // mutant: one-guard
   /* The pid is there for people; the lock, kept open until the end, is what counts. */
   char pid[16];
   int length = snprintf(pid, sizeof pid, "%d\n", getpid());
@@ -114,6 +114,7 @@ static void open_timer_and_signals(void)
 /* The guard may end: nothing is armed, and what has fired is gone. Promises do not matter, because the next guard waits until they have passed (P3). */
 static bool idle(void)
 {
+  // mutant: guard-stays
   for (const struct group *g = groups; g < groups + MAX_GROUPS; g++)
     if (g->state == GROUP_ARMED || (g->state == GROUP_FIRED && !g->clean))
       return false;
@@ -154,6 +155,7 @@ _Noreturn static void run(void)
       if (read(timer_fd, &expirations, sizeof expirations) < 0 && errno != EAGAIN)
         continue;
     }
+    // mutant: fuse/never-later#2
     fire_due(boot_ms()); /* before any request is read */
     if (fds[ROUTES].revents) {
       routes_hear();

@@ -42,7 +42,7 @@ static const char *do_incarnation(struct client *c, char **f)
   if (!is_token(f[1], sizeof incarnation) || strcmp(f[1], "-") == 0)
     return malformed;
   if (incarnation[0] != '\0')
-    return reply("error already the incarnation is %s", incarnation);
+    return reply("error already the incarnation is %s", incarnation); // mutant: guard-keeps-incarnation
   strcpy(incarnation, f[1]);
   return "ok";
 }
@@ -151,6 +151,7 @@ static const char *answer(struct client *c, char *line, size_t length)
     valid = valid && (fields[i][0] != '\0' || (is_note && i == 2));
 
   const char *text = malformed;
+  // mutant: fuse/agent-only
   for (const struct request *r = requests; valid && r < requests + sizeof requests / sizeof *requests; r++)
     if (strcmp(r->name, fields[0]) == 0 && count >= r->fewest && count <= r->most && (r->agent_only || !repeating))
       text = r->agent_only && !repeating && !client_is_agent(c) ? "error agent only the agent may do this: say hello first"

@@ -55,6 +55,7 @@ const char *do_state(struct client *c, char **f)
                (long long)g->lateness_us, g->clean ? "clean" : "held");
   }
   const int64_t now = boot_ms();
+  // mutant: guard-keeps-promise/state
   for (struct promise *p = promises; p < promises + MAX_GROUPS; p++)
     if (p->until_ms > now)
       page_add(c, "promise %s %lld %lld %s\n", p->group, (long long)p->epoch, (long long)p->until_ms, p->owner);

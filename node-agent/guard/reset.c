@@ -34,6 +34,7 @@ static void choose(enum reset_kind how, const char *watchdog)
   if (kind == RESET_NONE)
     return;
   ssize_t length = readlink("/proc/self/ns/pid", namespace, sizeof namespace - 1);
+  // mutant: watchdog/container
   if (length < 0 || strcmp(namespace, initial_namespace) != 0)
     die(1, "--reset=%s resets the whole machine, so it is refused in a container (this is not the initial PID namespace); use --reset=none here",
         kind == RESET_SYSRQ ? "sysrq" : "watchdog");
@@ -55,6 +56,7 @@ const char *reset_take(const char *report, pid_t pid, int pidfd)
   long long milliseconds;
   if (sscanf(report, "ok %463s %7s %d %lld", what, state, &seconds, &milliseconds) != 4)
     return "what resets the machine is not understood";
+  // mutant: handover/watchdog
   if (sscanf(what, "watchdog:%*d:%*d:%*[^:]:%399s", path) != 1) {
     reset_start(strcmp(what, "sysrq") == 0 ? RESET_SYSRQ : RESET_NONE, NULL);
   } else if (strcmp(state, "open") == 0) {
@@ -70,6 +72,7 @@ const char *reset_take(const char *report, pid_t pid, int pidfd)
 /* W. The device has the old time-out until the next lease brings the wanted one; the longer of them is safe for both. */
 static int64_t timeout_ms(void)
 {
+  // mutant: watchdog/longer-counts
   return 1000 * (int64_t)(watchdog_timeout_s() > wanted_s ? watchdog_timeout_s() : wanted_s);
 }
 
@@ -78,9 +81,9 @@ static bool may_pet(int64_t now)
 {
   for (const struct group *g = groups; g < groups + MAX_GROUPS; g++) {
     if (g->state == GROUP_ARMED && now + timeout_ms() + latency_ms > g->deadline_ms)
-      return false;
+      return false; // mutant: watchdog/last-pet
     if (g->state == GROUP_FIRED && !g->clean)
-      return false;
+      return false; // mutant: watchdog/held
   }
   return true;
 }
@@ -99,7 +102,8 @@ static int64_t sysrq_step(int64_t now)
   int64_t next = NEVER;
   for (const struct group *g = groups; g < groups + MAX_GROUPS; g++) {
     if (g->state != GROUP_FIRED || g->clean)
-      continue;
+      continue; // mutant: sysrq/held
+    // mutant: sysrq/in-time
     int64_t at = g->held_since_ms == g->fired_at_ms ? g->deadline_ms - latency_ms : g->held_since_ms + latency_ms;
     next = earlier(next, at);
   }
@@ -117,7 +121,7 @@ int64_t reset_step(int64_t now)
   if (kind == RESET_NONE || !watchdog_is_open())
     return NEVER;
   if (nothing_known())
-    watchdog_close();
+    watchdog_close(); // mutant: watchdog/stays-armed
   if (!watchdog_is_open() || !may_pet(now))
     return NEVER; /* what changes that wakes the loop */
   if (now >= pet_at_ms) {
@@ -132,6 +136,7 @@ const char *reset_arm(const struct lease *l, int64_t now)
 {
   if (kind != RESET_WATCHDOG)
     return NULL;
+  // mutant: watchdog/arming-is-a-pet
   if (now + timeout_ms() + latency_ms > l->deadline_ms)
     return reply("error late the lease ends before the watchdog would: that takes %lld ms and %lld ms",
                  (long long)timeout_ms(), (long long)latency_ms);

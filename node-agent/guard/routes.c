@@ -249,7 +249,7 @@ static void address_left(uint8_t family, const void *address, int ifindex)
     if (has_source(header_of(&k->now), family, address)) {
       k->gone = true;
       guess_before(k);
-      k->due = family == AF_INET && is_some(&k->before);
+      k->due = family == AF_INET && is_some(&k->before); // mutant: own/routes
     } else if (all && !k->orphan && leaves_by(header_of(&k->now), ifindex))
       k->due = true;
   }
@@ -365,6 +365,7 @@ static void hear_address(const struct nlmsghdr *m)
   const void *local = address_in(m);
   if (local == NULL)
     return;
+  // mutant: own/renumbered
   if (m->nlmsg_type == RTM_NEWADDR)
     address_came(ifa->ifa_family, local);
   else if (is_leased(m, local))

@@ -166,13 +166,13 @@ static bool set_timeout(int seconds)
   if (ioctl(fd, WDIOC_GETTIMEOUT, &taken) < 0)
     taken = 0;
   timeout_set_s = taken;
-  return !refused && taken == seconds;
+  return !refused && taken == seconds; // mutant: watchdog/read-back
 }
 
 void watchdog_close(void)
 {
   if (fd < 0 || watchdog_no_way_out() || write(fd, "V", 1) != 1)
-    return;
+    return; // mutant: watchdog/magic, watchdog/no-way-out
   close(fd);
   fd = -1;
   timeout_set_s = 0;
@@ -203,7 +203,7 @@ const char *watchdog_open(int seconds)
   }
   fd = open(device, O_WRONLY | O_CLOEXEC);
   if (fd < 0 && errno == EBUSY)
-    return in_use();
+    return in_use(); // mutant: watchdog/in-use
   if (fd < 0)
     return reply("cannot open %s: %s", device, strerror(errno));
   const char *problem;
@@ -211,7 +211,7 @@ const char *watchdog_open(int seconds)
   if (ioctl(fd, WDIOC_GETSUPPORT, &info) < 0) {
     problem = reply("%s is not a watchdog: %s", device, strerror(errno));
   } else {
-    problem = no_watchdog();
+    problem = no_watchdog(); // mutant: watchdog/outlives-its-guard
     if (problem == NULL && !set_timeout(seconds))
       problem = not_taken(seconds);
   }

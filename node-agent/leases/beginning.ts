@@ -45,7 +45,7 @@ export async function beginning(options: BeginningOptions): Promise<Beginning> {
   const otherLife =
     (identity.history !== null && saved.history !== null && saved.history !== identity.history) ||
     (saved.node ?? identity.node) !== identity.node;
-  const epochs = otherLife ? {} : saved.epochs;
+  const epochs = otherLife ? {} : saved.epochs; // mutant: highest-durable/read
   const found = await guard.state();
   const adopted = found.incarnation !== undefined;
   const incarnation = found.incarnation ?? newIncarnation(identity.node, newId());
@@ -53,11 +53,12 @@ export async function beginning(options: BeginningOptions): Promise<Beginning> {
     // A node that has seen no epoch has promised nothing to anyone: it would have been written down first. Noted before the incarnation,
     // which so always has its quarantine; as long as the longest promise that the one before may have given.
     const sawNothing = Object.keys(saved.epochs).length === 0;
+    // mutant: quarantine/new-guard, quarantine-length
     const endMs = sawNothing ? 0 : clock.bootMs() + Math.max(timing.promiseMs, saved.promiseMs);
-    await guard.note(QUARANTINE_NOTE, String(endMs));
+    await guard.note(QUARANTINE_NOTE, String(endMs)); // mutant: quarantine/noted
     await guard.setIncarnation(incarnation);
   }
-  const quarantineEndMs = Number((await guard.state()).notes.get(QUARANTINE_NOTE) ?? 0);
+  const quarantineEndMs = Number((await guard.state()).notes.get(QUARANTINE_NOTE) ?? 0); // mutant: quarantine/found
   const nowMs = clock.bootMs();
   const state = newKeep(
     {
@@ -72,13 +73,14 @@ export async function beginning(options: BeginningOptions): Promise<Beginning> {
       history: identity.history ?? saved.history,
       epochs,
       coordinator: otherLife ? null : saved.coordinator,
-      promises: Object.fromEntries(found.promises),
+      promises: Object.fromEntries(found.promises), // mutant: guard-keeps-promise/found
       abstentions: otherLife ? {} : saved.abstentions,
       frees: !otherLife && saved.frees,
       // how long those run that the incarnation gave before is not known any more; at most so long
       longestPromise: { ms: saved.promiseMs, untilMs: nowMs + saved.promiseMs },
       quarantineEndMs,
       // leases in a guard without an incarnation are those of a replacement that was broken off (O6): all are lost
+      // mutant: guard-keeps-lease/found
       leases: heldBy(found, adopted ? nowMs : Number.POSITIVE_INFINITY, timing.stopMs),
     },
     nowMs,

@@ -64,9 +64,9 @@ export class GuardedLeases {
   }
 
   async #arm(effect: Arm, persisted: Promise<void>, stillHeld: () => boolean): Promise<void> {
-    await persisted;
+    await persisted; // mutant: arm-first/disk
     if (!stillHeld() || this.#closing.has(effect.group))
-      throw new Error('the lease was given back before it was armed');
+      throw new Error('the lease was given back before it was armed'); // mutant: release-closing/arm
     const { guard, cgroups } = this.#options;
     const { group, epoch } = effect;
     try {
@@ -75,8 +75,8 @@ export class GuardedLeases {
       if (error instanceof GuardError && error.code === 'watchdog') this.#options.onNotArmed?.(error.message);
       throw error;
     }
-    await this.#options.leaseEnds?.tell(group, epoch);
-    await this.#holdCgroup(effect.group, cgroups);
+    await this.#options.leaseEnds?.tell(group, epoch); // mutant: watchdog/told-first
+    await this.#holdCgroup(effect.group, cgroups); // mutant: arm-first/cgroup
   }
 
   /** The lease with its newest expiry: the one in an effect that has waited for a slow disk may be about to pass. */
@@ -96,13 +96,13 @@ export class GuardedLeases {
 
   /** P1: what is promised is in the guard before it is answered. @throws GuardError. */
   promise({ group, epoch, owner, untilMs }: Extract<KeepEffect, { kind: 'promise' }>): Promise<void> {
-    return this.#options.guard.promise({ group, epoch, owner, untilMs });
+    return this.#options.guard.promise({ group, epoch, owner, untilMs }); // mutant: guard-keeps-promise/told
   }
 
   /** A lease that this agent found armed: the operations of its predecessor end, and the cgroup is known to the guard. */
   async adopt(group: string): Promise<void> {
     const { cgroups } = this.#options;
-    await cgroups?.group(group).killOperations();
+    await cgroups?.group(group).killOperations(); // mutant: restart-stops/operations
     await this.#holdCgroup(group, cgroups);
   }
 
@@ -110,7 +110,7 @@ export class GuardedLeases {
   async pet(effect: Pet, stillHeld: () => boolean): Promise<boolean> {
     this.#renewals.set(effect.group, effect);
     await (this.#arming.get(effect.group) ?? Promise.resolve());
-    if (!stillHeld() || this.#closing.has(effect.group)) return false;
+    if (!stillHeld() || this.#closing.has(effect.group)) return false; // mutant: release-closing/pet
     const { group, epoch } = effect;
     await this.#options.guard.pet(this.#renewed(effect));
     await this.#options.leaseEnds?.tell(group, epoch);
@@ -162,6 +162,7 @@ export class GuardedLeases {
         if (error.code === 'unknown' || error.code === 'epoch') return { is: 'closed' };
         if (error.code !== 'held')
           return this.#options.guardIsDead() ? { is: 'closed' } : { is: 'unsure', why: error.message };
+        // mutant: release-stopped/told
         if (attempt === 2)
           return { is: 'held', what: `the guard finds something held after everything was stopped: ${error.message}` };
       }
@@ -204,7 +205,7 @@ export class GuardedLeases {
 /** @returns whether the process that has this pid now is proven to be gone. */
 export function endOfProcess(pid: number): () => boolean {
   const identity = processIdentity(pid);
-  return () => identity === undefined || processIdentity(pid) !== identity;
+  return () => identity === undefined || processIdentity(pid) !== identity; // mutant: disarm-first/proven
 }
 
 /**
@@ -224,13 +225,13 @@ export function heldBy(found: GuardState, nowMs: number, stopMs: number): KeepSt
         group,
         {
           epoch,
-          voters,
+          voters, // mutant: guard-keeps-voters/found
           armed: true,
           promised: {},
           deadlineMs,
           coordinatorMs: deadlineMs,
           paused: true,
-          phase: lease.state === 'armed' && nowMs < endMs - stopMs ? 'active' : 'lost',
+          phase: lease.state === 'armed' && nowMs < endMs - stopMs ? 'active' : 'lost', // mutant: guard-keeps-lease
           ...(renewedMs === undefined
             ? {}
             : { rest: { pausedUntilMs: endMs, askedMs: endMs, guardMs: endMs, isConfirmed: true } }),

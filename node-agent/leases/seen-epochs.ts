@@ -47,7 +47,7 @@ export class SeenEpochs {
       await this.#saved;
     } catch {
       this.save(persisted(newest()));
-      await this.#saved;
+      await this.#saved; // mutant: highest-durable/written
     }
   }
 

@@ -245,6 +245,7 @@ export async function joinCluster(request: JoinRequest): Promise<JoinOutcome> {
   const proof = signText(key, joinText(cluster, node, publicKey, request.token));
   const { history, clusterKey, signature } = await request.enrol({ token: request.token, node, publicKey, proof });
   const signed = isSignedBy(clusterKey, signature, enrolledText(cluster, node, publicKey, history));
+  // mutant: cluster-key/joined
   if (!signed || fingerprintOf(clusterKey) !== fingerprint)
     throw new IdentityError(
       'not-the-coordinator',

@@ -134,8 +134,9 @@ export class SignedHttp {
   async #follow(successor: Successor | undefined): Promise<boolean> {
     const { cluster, clusterKey } = this.identity;
     if (successor === undefined || successor.publicKey === clusterKey) return false;
+    // mutant: cluster-key/successor
     if (!isSignedBy(clusterKey, successor.signature, successionText(cluster, successor.publicKey))) return false;
-    if (!(await this.#trust(successor.publicKey))) return false;
+    if (!(await this.#trust(successor.publicKey))) return false; // mutant: cluster-key/on-disk
     this.identity = { ...this.identity, clusterKey: successor.publicKey };
     return true;
   }

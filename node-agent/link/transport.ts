@@ -353,6 +353,7 @@ export class Transport {
         this.#judge(answer);
         return false;
       }
+      // mutant: answer-signed
       const reply = answer.authentic ? replySchema.safeParse(parseJson(answer.body)) : undefined;
       if (reply?.success !== true) {
         const what =
@@ -483,7 +484,7 @@ export class Transport {
 }
 
 function refusalIn({ authentic, code }: HttpAnswer): 'node-removed' | 'version-unsupported' | undefined {
-  if (!authentic) return undefined;
+  if (!authentic) return undefined; // mutant: answer-signed/refusal
   if (code === 'unauthorized' || code === 'node-unknown') return 'node-removed';
   return code === 'version-unsupported' ? code : undefined;
 }

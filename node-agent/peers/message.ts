@@ -55,7 +55,7 @@ export function pairKey(
     throw new PeerKeyError(other.node, textOf(error));
   }
   const names = [own.node, other.node].sort();
-  const info = ['holdfast peer messages', PEER_MAGIC, own.cluster, ...names].join('\0');
+  const info = ['holdfast peer messages', PEER_MAGIC, own.cluster, ...names].join('\0'); // mutant: pair-key
   return createSecretKey(Buffer.from(hkdfSync('sha256', secret, '', info, MAC_BYTES)));
 }
 
@@ -83,15 +83,16 @@ export function decode(
   if (datagram.length > MAX_PEER_MESSAGE_BYTES) return { problem: 'too-long' };
   const sender = senderNamed(datagram);
   if (sender === undefined) return { problem: 'malformed' };
-  if (sender === node) return { problem: 'own' };
+  if (sender === node) return { problem: 'own' }; // mutant: direction/own
   const key = keyOf(sender);
   if (key === undefined) return { problem: 'unknown-sender' };
   const body = datagram.subarray(BODY_AT);
+  // mutant: mac
   if (!timingSafeEqual(datagram.subarray(MAGIC.length, BODY_AT), macOf(body, key))) return { problem: 'forged' };
   const parsed = peerMessageSchema.safeParse(parseJson(body.toString('utf8')));
   // a JSON object may name a key twice: what counts is the name that the key belongs to
-  if (!parsed.success || parsed.data.from !== sender) return { problem: 'malformed' };
-  return parsed.data.to === node ? { message: parsed.data } : { problem: 'misdirected' };
+  if (!parsed.success || parsed.data.from !== sender) return { problem: 'malformed' }; // mutant: direction/sender
+  return parsed.data.to === node ? { message: parsed.data } : { problem: 'misdirected' }; // mutant: direction
 }
 
 /** Whom the datagram says that it is from; undefined if it does not begin as one of this format does. */

@@ -57,8 +57,8 @@ export class HeardAsks {
   hear(ask: Pick<PeerAsk, 'from' | 'incarnation' | 'sequence' | 'session'>, nowMs: number): Hearing {
     const heard = this.#windows.get(ask.from) ?? new Map<string, ReplayWindow>();
     const window = heard.get(ask.incarnation) ?? new ReplayWindow();
-    if (window.has(ask.sequence)) return 'replayed';
-    if (!this.#isOpen(ask.session, nowMs)) return 'unheard';
+    if (window.has(ask.sequence)) return 'replayed'; // mutant: replayed-ask
+    if (!this.#isOpen(ask.session, nowMs)) return 'unheard'; // mutant: replayed-ask/session
     if (!heard.has(ask.incarnation) && heard.size >= MAX_INCARNATIONS) {
       this.#startAnew(nowMs);
       return 'unheard';
@@ -71,17 +71,18 @@ export class HeardAsks {
 
   /** A node that is no peer any more. Should it be one again, what was recorded of it is worth nothing. */
   forget(peer: string, nowMs: number): void {
-    if (this.#windows.has(peer)) this.#startAnew(nowMs);
+    if (this.#windows.has(peer)) this.#startAnew(nowMs); // mutant: replayed-ask/forgotten
   }
 
   #isOpen(session: string | null, nowMs: number): boolean {
+    // mutant: replayed-ask/term
     return [this.#current, this.#before].some((one) => one?.id === session && nowMs < one.drawnMs + 2 * SESSION_MS);
   }
 
   #startAnew(nowMs: number): void {
     this.#windows.clear();
-    this.#before = undefined;
-    this.#current = { id: this.#draw(), drawnMs: nowMs };
+    this.#before = undefined; // mutant: replayed-ask/incarnations
+    this.#current = { id: this.#draw(), drawnMs: nowMs }; // mutant: replayed-ask/incarnations#2
   }
 }
 
@@ -134,7 +135,7 @@ export class SentAsks {
    * agent within an incarnation, since the clock has moved on by more microseconds than messages were sent.
    */
   stamp(to: string, nowMs: number): Pick<PeerAsk, 'sequence' | 'session'> {
-    this.#sequence = Math.max(this.#sequence + 1, nowMs * 1_000);
+    this.#sequence = Math.max(this.#sequence + 1, nowMs * 1_000); // mutant: replayed-ask/sequence
     return { sequence: this.#sequence, session: this.#peers.get(to)?.session ?? null };
   }
 
@@ -146,12 +147,13 @@ export class SentAsks {
 
   onAnswer(answer: Pick<PeerAnswer, 'id' | 'from' | 'session' | 'unheard'>, nowMs: number): Worth {
     const asked = this.#peers.get(answer.from);
-    const question = asked?.outstanding.get(answer.id);
+    const question = asked?.outstanding.get(answer.id); // mutant: replayed-answer/peer
     if (asked === undefined || question === undefined) return { is: 'unasked' };
-    if (nowMs >= question.sentMs + question.body.leaseMs) return { is: 'unasked' };
-    if (question.state === 'answered') return { is: 'spare' };
+    if (nowMs >= question.sentMs + question.body.leaseMs) return { is: 'unasked' }; // mutant: replayed-answer/age
+    if (question.state === 'answered') return { is: 'spare' }; // mutant: replayed-answer
     asked.session = answer.session;
     asked.unansweredMs = undefined;
+    // mutant: replayed-answer/unheard
     if (!answer.unheard) {
       question.state = 'answered';
       return { is: 'answer' };

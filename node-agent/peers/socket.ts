@@ -154,7 +154,7 @@ export class Peers {
     const others = new Map(peers.filter((peer) => peer.node !== node).map((peer) => [peer.node, peer]));
     for (const [name, { peer }] of this.#known) {
       if (others.get(name)?.key === peer.key) continue;
-      this.#known.delete(name);
+      this.#known.delete(name); // mutant: peers-only
       this.#heardAsks.forget(name, this.#options.bootMs());
       this.#sentAsks.forget(name);
       this.#said.delete(`send ${name}`);
@@ -313,7 +313,7 @@ export class Peers {
         this.#drop('replayed', source);
         break;
       case 'unheard':
-        this.#answer(ask, { unheard: true, promised: [], refused: [] }, source);
+        this.#answer(ask, { unheard: true, promised: [], refused: [] }, source); // mutant: replayed-ask/unheard
         break;
       case 'fresh':
         this.#heard(ask.from, source, nowMs);

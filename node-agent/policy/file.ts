@@ -87,6 +87,7 @@ export async function readPolicyFile(path: string): Promise<string | undefined> 
   for (const [what, stats] of [[path, found] as const, [dirname(path), await stat(dirname(path))] as const]) {
     if (stats.uid !== 0 && stats.uid !== process.geteuid?.())
       throw foreign(`${what} belongs to uid ${stats.uid}; chown root ${what}`);
+    // mutant: policy/foreign
     if ((stats.mode & 0o022) !== 0) throw foreign(`${what} can be written by group or others; chmod go-w ${what}`);
   }
   if (found.size > MAX_POLICY_BYTES) throw new PolicyError(path, `is larger than ${MAX_POLICY_BYTES} bytes`);

@@ -60,6 +60,7 @@ export async function keepCopy(path: string, text: string): Promise<void> {
   try {
     await writeFileDurably(copy, text);
   } catch (error) {
+    // mutant: policy/older-copy
     await unlink(copy).catch(() => {
       // the failure to write is thrown below
     });

@@ -87,7 +87,7 @@ export class Policy {
   /** Whether this node may look at it. Units, links and echoes tell nothing that others do not see, so they are always allowed. */
   checkCondition(condition: Condition, group: readonly BareDeclaration[]): Verdict {
     const danger = conditionDanger(condition);
-    if (danger !== undefined) return refuse(`check: ${danger}`);
+    if (danger !== undefined) return refuse(`check: ${danger}`); // mutant: policy/conditions
     switch (condition.kind) {
       case 'http':
       case 'tcp':
@@ -196,7 +196,7 @@ export class Policy {
       );
     for (const [parameter, value] of Object.entries(params)) {
       const problem = parameterProblem(key, listed, parameter, value);
-      if (problem !== undefined) return problem;
+      if (problem !== undefined) return problem; // mutant: policy/parameters
     }
     return allow(listed.line);
   }

@@ -117,7 +117,7 @@ export const LIST_TYPES: { readonly [Type in ListName]: ListType<Extract<Listed,
     defaults: { are: 'own', read: async () => WAYS_BY_DEFAULT },
     entryProblem: wayEntryProblem,
     entryFor: ({ entry }) => entry,
-    danger: ({ danger }) => danger,
+    danger: ({ danger }) => danger, // mutant: policy/ways
     find: ({ entry, text }, entries) => findEntry(entries, (one) => one === entry, text, 'route'),
   },
 };

@@ -188,6 +188,7 @@ export class StateFile {
     if (text === undefined)
       return { history: null, epochs: {}, promiseMs: 0, coordinator: null, frees: false, abstentions: {} };
     const epochs = epochsIn(text);
+    // mutant: highest-durable/damaged
     if (epochs === undefined) throw new StateFileError(this.#epochsPath, 'is damaged');
     return epochs;
   }
@@ -198,7 +199,7 @@ export class StateFile {
    */
   saveEpochs(epochs: Epochs): Promise<void> {
     if (this.#next !== undefined) {
-      this.#next.epochs = epochs;
+      this.#next.epochs = epochs; // mutant: highest-durable/shared-write
       return this.#next.written;
     }
     const write = async (): Promise<void> => {

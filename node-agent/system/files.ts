@@ -78,11 +78,11 @@ async function replace(path: string, content: string | Uint8Array, mode: number)
     await rm(temporary, { force: true });
     file = await open(temporary, constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL, mode);
     await file.writeFile(content);
-    await file.sync();
+    await file.sync(); // mutant: highest-durable/sync
     await file.close();
     file = undefined;
     await rename(temporary, path);
-    await syncDirectory(dirname(path));
+    await syncDirectory(dirname(path)); // mutant: highest-durable/directory
   } catch (error) {
     await file?.close();
     await rm(temporary, { force: true }).catch(() => {

@@ -16,7 +16,7 @@ export function fenceOf(
   const path = ['groups', name, 'fence'];
   const pathOf = (index: number): Path => ['groups', name, 'resources', index];
   const shared = resources.findIndex((resource) => demandsWatchdog(resource));
-  const { fence = shared === -1 ? 'guard' : 'watchdog' } = rules;
+  const { fence = shared === -1 ? 'guard' : 'watchdog' } = rules; // mutant: fence/shared-disk
   const sharedAt = pathText([...pathOf(shared), 'mount']);
   if (shared !== -1 && fence === 'guard')
     report.atValue(

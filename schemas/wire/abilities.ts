@@ -61,7 +61,7 @@ const NEW_KEYS = {
 /** The same for types of resources. */
 const NEW_TYPES: Readonly<Partial<Record<ResourceDeclaration['type'], string>>> = {
   script: RUNS_SCRIPTS,
-  promote: PROMOTES,
+  promote: PROMOTES, // mutant: promotion/ability
 };
 
 /** Can the agent run resources of this type? Over one that it does not know it would drop the whole configuration. */

@@ -85,9 +85,11 @@ function sumProblem(t: LeaseTiming): string | undefined {
   const { watchdogMs, resetMs, stopMs, leaseMs, retryMs } = t;
   if (watchdogMs === undefined) return timingProblem(t);
   const sum = watchdogMs + resetMs;
+  // mutant: watchdog/too-slow
   if (sum > stopMs)
     return `watchdog ${watchdogMs} + reset ${resetMs} = ${sum} ms exceeds the stop budget ${stopMs} ms of a lease of ${leaseMs} ms (I2)`;
   const reserve = activationReserveMs(t) + CLOCK_GRANULARITY_MS;
+  // mutant: watchdog/no-start
   if (reserve + retryMs > leaseMs)
     return `stop ${stopMs} + watchdog ${watchdogMs} + reset ${resetMs} ms leave too little of a lease of ${leaseMs} ms to start anything (I6)`;
   return timingProblem(t);

@@ -25,6 +25,7 @@ const OF_PGSQL =
   /^(?:(?:STARTUP|CATCHUP|STREAMING|BACKUP|STOPPING)\|(?:ASYNC|SYNC|POTENTIAL|QUORUM)|normal \(master\))$/;
 
 /** Values come from the network and reach scripts that run as root, some of which put them into command lines without quotes. */
+// mutant: promotion/values
 export const attributeValueSchema = z
   .string()
   .max(MAX_ATTRIBUTE_LENGTH)

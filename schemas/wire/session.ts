@@ -217,8 +217,9 @@ export function publicHalf(key: KeyObject): string {
  * @throws {Error} for what is no public key, and for a point of low order, whose secret everybody knows.
  */
 export function sharedSecret(privateKey: KeyObject, theirs: string): Buffer {
+  // mutant: pair-key/low-order#2
   const secret = diffieHellman({ privateKey, publicKey: publicKeyOf('X25519', theirs) });
-  if (secret.every((byte) => byte === 0)) throw new Error('a point of low order');
+  if (secret.every((byte) => byte === 0)) throw new Error('a point of low order'); // mutant: pair-key/low-order
   return secret;
 }
 
@@ -259,11 +260,11 @@ export class Seal {
     const text = sealed.slice(SEAL_LENGTH);
     const given = Buffer.from(sealed.slice(0, KEY_LENGTH), 'base64url');
     const mac = this.#nextMac(text);
-    return given.length === MAC_BYTES && timingSafeEqual(given, mac) ? text : undefined;
+    return given.length === MAC_BYTES && timingSafeEqual(given, mac) ? text : undefined; // mutant: sealed
   }
 
   #nextMac(text: string): Buffer {
-    this.#count += 1;
+    this.#count += 1; // mutant: sealed/in-order
     return createHmac('sha256', this.#key).update(`${this.#count}\n${text}`).digest();
   }
 }
@@ -302,7 +303,7 @@ export function sessionWith(
   clusterKey: string,
 ): { readonly up: Seal; readonly down: Seal } | undefined {
   const text = sessionText({ ...who, nodeKey: own.publicKey, coordinatorKey: begin.key });
-  if (!isSignedBy(clusterKey, begin.signature, text)) return undefined;
+  if (!isSignedBy(clusterKey, begin.signature, text)) return undefined; // mutant: session-signed
   const { up, down } = sealsOf(own.key, begin.key, text);
   return { up: new Seal(up), down: new Seal(down) };
 }

@@ -1,24 +1,17 @@
 /** What the agent says or does only when it is on disk or in the guard. */
 import type { Mutant } from './mutant.ts';
+import { force, remove, set } from './source/edits.ts';
 
-const FUSE = 'node-agent/leases/guarded-leases.ts';
-const EFFECTS = 'node-agent/agent/effects.ts';
-const BEGINNING = 'node-agent/leases/beginning.ts';
-const SEEN = 'node-agent/leases/seen-epochs.ts';
-const FILES = 'node-agent/system/files.ts';
 const LOOP_TEST = 'node-agent/agent/loop-guards.test.ts';
 const RESTART_TEST = 'node-agent/agent/loop-restart.test.ts';
 const FILES_TEST = 'node-agent/system/files-durable.test.ts';
-const KEEPER = 'node-agent/leases/keeper/keeper.ts';
 const KEEPER_GUARDS = 'node-agent/leases/keeper/guards.test.ts';
 
 export const DURABLE: readonly Mutant[] = [
   {
     name: 'guard-keeps-promise',
     rule: 'P1, guard',
-    file: EFFECTS,
-    find: 'Promise.all([this.#seen.onDisk(this.#keep), ...noted]).then(',
-    replace: 'Promise.all([this.#seen.onDisk(this.#keep), ...noted.slice(0, 0)]).then(',
+    edit: remove('value > receiver > element 2'),
     why: 'the next agent knows nothing of the promise and starts',
     check: [LOOP_TEST, 'is answered when its epoch is on disk and the guard has it'],
   },
@@ -26,10 +19,7 @@ export const DURABLE: readonly Mutant[] = [
     name: 'guard-keeps-promise/told',
     rule: 'P1, guard',
     guard: 'every promise is told to the guard',
-    file: FUSE,
-    find: '    return this.#options.guard.promise({ group, epoch, owner, untilMs });',
-    replace:
-      '    return group === owner ? this.#options.guard.promise({ group, epoch, owner, untilMs }) : Promise.resolve();',
+    edit: set('value', 'Promise.resolve()'),
     why: 'the next agent knows nothing of the promise and starts',
     check: [LOOP_TEST, 'is answered when its epoch is on disk and the guard has it'],
   },
@@ -37,9 +27,7 @@ export const DURABLE: readonly Mutant[] = [
     name: 'guard-keeps-promise/found',
     rule: 'P1, guard',
     guard: 'an agent that starts keeps the promises that the guard remembers',
-    file: BEGINNING,
-    find: 'promises: Object.fromEntries(found.promises),',
-    replace: 'promises: {},',
+    edit: set('value', '{}'),
     why: 'an agent that was killed and started again claims what it has promised to keep out of',
     check: [RESTART_TEST, 'with a guard that remembers a promise keeps out, and says so'],
   },
@@ -47,9 +35,7 @@ export const DURABLE: readonly Mutant[] = [
     name: 'highest-durable/answer',
     rule: 'P1',
     guard: 'a promise is answered only when its epoch is on disk',
-    file: EFFECTS,
-    find: 'Promise.all([this.#seen.onDisk(this.#keep), ...noted]).then(',
-    replace: 'Promise.all([...noted]).then(',
+    edit: remove('value > receiver > element 1'),
     why: 'a voter reboots, forgets the epoch and promises to the owner before it',
     check: [LOOP_TEST, 'is not answered when its epoch cannot be written'],
   },
@@ -57,10 +43,7 @@ export const DURABLE: readonly Mutant[] = [
     name: 'highest-durable/written',
     rule: 'P1',
     guard: 'what could not be written is tried again, and not answered until it is',
-    file: SEEN,
-    find: `      this.save(persisted(newest()));
-      await this.#saved;`,
-    replace: '      this.save(persisted(newest()));',
+    edit: remove(),
     why: 'a voter reboots, forgets the epoch and promises to the owner before it',
     check: [LOOP_TEST, 'is not answered when its epoch cannot be written'],
   },
@@ -68,9 +51,7 @@ export const DURABLE: readonly Mutant[] = [
     name: 'promise-refused',
     rule: 'P1',
     guard: 'where disk or guard fail nothing is answered',
-    file: EFFECTS,
-    find: '        this.#lan.answer(to, id, undefined);\n',
-    replace: '        this.#lan.answer(to, id, verdict);\n',
+    edit: set('argument 3', 'verdict'),
     why: 'an owner counts on a promise that nobody keeps',
     check: [LOOP_TEST, 'is not answered when the guard refuses it'],
   },
@@ -78,9 +59,7 @@ export const DURABLE: readonly Mutant[] = [
     name: 'highest-durable/saved',
     rule: 'P1, P2',
     guard: 'what the keeper has made durable is written before anything that follows',
-    file: EFFECTS,
-    find: '          this.#seen.save(effect);\n',
-    replace: '',
+    edit: remove(),
     why: 'a node reboots, forgets its epoch and promises to the owner before it',
     check: [LOOP_TEST, 'is answered when its epoch is on disk and the guard has it'],
   },
@@ -88,9 +67,7 @@ export const DURABLE: readonly Mutant[] = [
     name: 'highest-durable/shared-write',
     rule: 'P1, P2',
     guard: 'whoever shares a write finds his own epoch in it',
-    file: 'node-agent/state/state-file.ts',
-    find: '      this.#next.epochs = epochs;\n',
-    replace: '',
+    edit: remove(),
     why: 'of many groups that come at once all but the first are acted upon and forgotten',
     check: ['node-agent/state/state-file-guards.test.ts', 'epochs that share a write are all in it'],
   },
@@ -98,9 +75,7 @@ export const DURABLE: readonly Mutant[] = [
     name: 'highest-durable/sync',
     rule: 'P1, P2',
     guard: 'what is said to be on disk has been synced',
-    file: FILES,
-    find: '    await file.sync();\n',
-    replace: '',
+    edit: remove(),
     why: 'a power cut takes the epoch back that was acted upon',
     check: [FILES_TEST, 'content is synced before it takes the old one’s place, and its directory after'],
   },
@@ -108,9 +83,7 @@ export const DURABLE: readonly Mutant[] = [
     name: 'highest-durable/directory',
     rule: 'P1, P2',
     guard: 'the directory of what is said to be on disk has been synced as well',
-    file: FILES,
-    find: '    await syncDirectory(dirname(path));\n',
-    replace: '',
+    edit: remove(),
     why: 'a power cut brings the old file back',
     check: [FILES_TEST, 'content is synced before it takes the old one’s place, and its directory after'],
   },
@@ -118,9 +91,7 @@ export const DURABLE: readonly Mutant[] = [
     name: 'highest-durable/read',
     rule: 'P1, P2',
     guard: 'an agent that starts goes on from the epochs on disk',
-    file: BEGINNING,
-    find: 'const epochs = otherLife ? {} : saved.epochs;',
-    replace: 'const epochs = otherLife || saved.promiseMs >= 0 ? {} : saved.epochs;',
+    edit: force(true),
     why: 'a node reboots, forgets its epoch and promises to the owner before it',
     check: [
       RESTART_TEST,
@@ -131,10 +102,10 @@ export const DURABLE: readonly Mutant[] = [
     name: 'highest-durable/damaged',
     rule: 'P1, P2',
     guard: 'a file of epochs that cannot be read is not taken for an empty one',
-    file: 'node-agent/state/state-file.ts',
-    find: "    if (epochs === undefined) throw new StateFileError(this.#epochsPath, 'is damaged');\n    return epochs;",
-    replace:
-      '    return epochs ?? { history: null, epochs: {}, promiseMs: 0, coordinator: null, frees: false, abstentions: {} };',
+    edit: set(
+      'then',
+      'return { history: null, epochs: {}, promiseMs: 0, coordinator: null, frees: false, abstentions: {} };',
+    ),
     why: 'a node forgets its epoch and promises to the owner before it',
     check: [RESTART_TEST, 'does not begin with epochs that cannot be read'],
   },
@@ -142,9 +113,7 @@ export const DURABLE: readonly Mutant[] = [
     name: 'generation-durable',
     rule: 'C7',
     guard: 'a later start of the coordinator is written to disk when it is heard',
-    file: KEEPER,
-    find: 'if (isNewStart || state.history === null ||',
-    replace: 'if (state.history === null ||',
+    edit: remove('condition > operand 1'),
     why: 'an agent that was started again vouches for an older copy of the data',
     check: [KEEPER_GUARDS, 'later than any before is on disk with the answer that tells of it'],
   },

@@ -1,9 +1,7 @@
 /** The coordinator's shell: what leaves behind which write, and who may speak as a node. */
 import type { Mutant } from './mutant.ts';
+import { force, move, remove, set } from './source/edits.ts';
 
-const FILE = 'worker/cluster/engine.ts';
-const NONCES = 'worker/cluster/nonces.ts';
-const AUTHENTICATION = 'worker/cluster/authentication.ts';
 const TEST = 'worker/cluster/engine-guards.test.ts';
 
 export const ENGINE: readonly Mutant[] = [
@@ -11,17 +9,7 @@ export const ENGINE: readonly Mutant[] = [
     name: 'output-gate',
     rule: 'C',
     guard: 'an answer that grants or extends leaves only behind its durable write',
-    file: FILE,
-    find: `    this.#store(effects, pending.length > 0, extra);
-    const at = this.#time.now();
-    for (const { report, verdicts, answer } of pending)
-      answer(this.#decisions.buildReply(this.#state, report, verdicts, at));
-`,
-    replace: `    const at = this.#time.now();
-    for (const { report, verdicts, answer } of pending)
-      answer(this.#decisions.buildReply(this.#state, report, verdicts, at));
-    this.#store(effects, pending.length > 0, extra);
-`,
+    edit: move(2),
     why: 'a grant that nobody remembers, and one to another node',
     check: [TEST, 'that grants leaves after the write that it depends on'],
   },
@@ -29,9 +17,7 @@ export const ENGINE: readonly Mutant[] = [
     name: 'one-instance',
     rule: 'C5',
     guard: 'every renewal rests on a write, which an instance that was replaced cannot make',
-    file: FILE,
-    find: '    this.#store(effects, pending.length > 0, extra);',
-    replace: '    this.#store(effects, pending.length < 0, extra);',
+    edit: set('argument 2', 'false'),
     why: 'an instance that was replaced keeps an owner alive whose epoch is over',
     check: [TEST, 'to a renewal that changes nothing durable depends on a write too'],
   },
@@ -39,12 +25,7 @@ export const ENGINE: readonly Mutant[] = [
     name: 'one-instance/failed-write',
     rule: 'C5',
     guard: 'an instance whose write failed ends, and the next one reads what is on disk',
-    file: FILE,
-    find: `      this.#around.abandon(
-        \`storage failed, reading it anew: \${error instanceof Error ? error.message : String(error)}\`,
-      );
-      throw error;`,
-    replace: '      throw error;',
+    edit: remove(),
     why: 'what was decided and may not be on disk is built upon',
     check: [TEST, 'does not leave when the write fails, and the instance ends'],
   },
@@ -52,9 +33,7 @@ export const ENGINE: readonly Mutant[] = [
     name: 'clock-late/noticed',
     rule: 'clock',
     guard: 'an event long after the tick that was due is told to the decisions first',
-    file: FILE,
-    find: '    if (byMs > TICK_LATE_MS) this.#decide',
-    replace: '    if (byMs < 0) this.#decide',
+    edit: force(false),
     why: 'a coordinator that stood still takes every owner for silent',
     check: [TEST, 'the decisions hear of a late tick before anything else'],
   },
@@ -62,9 +41,7 @@ export const ENGINE: readonly Mutant[] = [
     name: 'signature',
     rule: 'transport: authenticity',
     guard: 'a request of an agent counts only with the signature of its node over all of it',
-    file: AUTHENTICATION,
-    find: '    if (!good || !isIncarnation(incarnation))\n',
-    replace: '    if (!isIncarnation(incarnation))\n',
+    edit: remove('condition > operand 1'),
     why: 'whoever reaches the coordinator releases and renews in the name of every node',
     check: [TEST, 'is accepted with its signature, and refused if any part was changed'],
   },
@@ -72,9 +49,7 @@ export const ENGINE: readonly Mutant[] = [
     name: 'signature/report',
     rule: 'transport: authenticity',
     guard: 'a report is of the node and the incarnation that signed it',
-    file: 'worker/cluster/reports.ts',
-    find: '  if (report.node !== sender.node || report.incarnation !== sender.incarnation) {',
-    replace: "  if (report.node === '' && report.incarnation !== sender.incarnation) {",
+    edit: force(false),
     why: 'one member speaks in the name of another',
     check: [TEST, 'may report only for the node and the incarnation that signed it'],
   },
@@ -82,9 +57,7 @@ export const ENGINE: readonly Mutant[] = [
     name: 'replayed-request',
     rule: 'transport: replay',
     guard: 'a nonce is good once',
-    file: NONCES,
-    find: '    if (!this.isFresh(node, nonce)) return false;\n',
-    replace: '',
+    edit: remove(),
     why: 'a recorded request is heard again',
     check: [TEST, 'is accepted once, also after a later one'],
   },
@@ -92,9 +65,7 @@ export const ENGINE: readonly Mutant[] = [
     name: 'replayed-request/used',
     rule: 'transport: replay',
     guard: 'it is remembered which nonce was used',
-    file: NONCES,
-    find: '    this.#used.set(node, withUsed(this.#used.get(node) ?? NONE_USED, this.#number(nonce)));\n',
-    replace: '',
+    edit: remove(),
     why: 'a recorded release is said again after the next grant',
     check: [TEST, 'is accepted once, also after a later one'],
   },
@@ -102,9 +73,7 @@ export const ENGINE: readonly Mutant[] = [
     name: 'replayed-request/floor',
     rule: 'transport: replay',
     guard: 'what lies below the nonces that are remembered is stale',
-    file: NONCES,
-    find: '    return number > used.floor && !used.above.includes(number);\n',
-    replace: '    return number > 0 && !used.above.includes(number);\n',
+    edit: remove('operand 1'),
     why: 'a request recorded long ago is heard once its nonce is forgotten',
     check: [TEST, 'is stale if it is older than those that are remembered'],
   },
@@ -112,9 +81,7 @@ export const ENGINE: readonly Mutant[] = [
     name: 'replayed-request/instance',
     rule: 'transport: replay',
     guard: 'a nonce is good only with the instance that gave it out',
-    file: NONCES,
-    find: '    if (!nonce.startsWith(prefix) || !/^[1-9]\\d{0,15}$/.test(digits)) return 0;\n',
-    replace: '    if (!/^[1-9]\\d{0,15}$/.test(digits)) return 0;\n',
+    edit: remove('condition > operand 1'),
     why: 'what was recorded before a restart is heard after it',
     check: [TEST, 'is accepted only by the instance that gave it out'],
   },

@@ -1,27 +1,25 @@
 /** `npm run mutants -- --list`: each guard with its rule, its place in the code and the test that fails without it. */
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { EXEMPT } from './all.ts';
-import { editsOf, type Mutant, wordsOf } from './mutant.ts';
+import { changesOf, type Mutant, wordsOf } from './mutant.ts';
 import { functionAt } from './place.ts';
-import { root } from './workspace.ts';
+import { type Change, preview } from './source/changes.ts';
+import type { Marker } from './source/markers.ts';
 
-/** The functions that the mutant changes, each as `FILE FUNCTION`. */
-function placeOf(mutant: Mutant): string {
-  const places = editsOf(mutant).map(({ file, find }) => {
-    const source = readFileSync(join(root, file), 'utf8');
-    // `find` may begin with the end of the line before: look inside of it
-    const position = source.indexOf(find) + find.search(/\S/) + 1;
-    return `${file} ${functionAt(source, position, file)}`;
-  });
-  return [...new Set(places)].join(', ');
+function linesOfChange(change: Change): string[] {
+  const { file, text } = change.source;
+  const { before, after } = preview(change);
+  return [
+    `  code     ${file} ${functionAt(text, change.anchor.start, file)}`,
+    `  before   ${before}`,
+    `  after    ${after || '(removed)'}`,
+  ];
 }
 
-export function textOfMutant(mutant: Mutant): string {
+export function textOfMutant(mutant: Mutant, markers: readonly Marker[]): string {
   const [file, test] = mutant.check;
   return [
     `${mutant.name} (${mutant.rule}): ${wordsOf(mutant)}`,
-    `  code     ${placeOf(mutant)}`,
+    ...changesOf(mutant, markers).flatMap(linesOfChange),
     `  without  ${mutant.why}`,
     `  test     ${file} “${test}”`,
   ].join('\n');

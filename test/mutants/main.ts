@@ -7,12 +7,13 @@ import { parseArgs } from 'node:util';
 import { chosenBy, EXEMPT } from './all.ts';
 import { textOfExempt, textOfMutant } from './list.ts';
 import { checkOf } from './mutant.ts';
+import { findMarkers } from './source/markers.ts';
 import { type Sound, Trial, type Tried } from './trial.ts';
-import { checksOf } from './workspace.ts';
+import { checksOf, root } from './workspace.ts';
 
 const USAGE = `npm run mutants [-- OPTION… NAME…]
   NAME…    those mutants, or all of a guard or of a rule (O4); left out: every one
-  --list   tries nothing; prints what each takes out, where, and the test that fails then
+  --list   tries nothing; prints the code before and after each mutant, and the test that kills it
   --json   one line of JSON for each`;
 
 function print(line: string): void {
@@ -25,9 +26,9 @@ function textOfSound({ file, problem, ms }: Sound): string {
   return problem === undefined ? `passes    ${file} (${seconds(ms)})` : `UNSOUND   ${file}: ${problem}`;
 }
 
-function textOfTried({ mutant, verdict, ms }: Tried): string {
+function textOfTried({ mutant, file: mutated = '', verdict, ms }: Tried): string {
   const [file, test] = mutant.check;
-  const where = `${mutant.name.padEnd(32)} ${mutant.file}`;
+  const where = `${mutant.name.padEnd(32)} ${mutated}`;
   switch (verdict.is) {
     case 'killed':
       return `killed    ${where} (${seconds(ms)})`;
@@ -41,8 +42,8 @@ function textOfTried({ mutant, verdict, ms }: Tried): string {
   }
 }
 
-function jsonOfTried({ mutant, verdict, ms }: Tried): string {
-  const { name, rule, file, check } = mutant;
+function jsonOfTried({ mutant, file, verdict, ms }: Tried): string {
+  const { name, rule, check } = mutant;
   return JSON.stringify({ name, rule, file, check, verdict, ms });
 }
 
@@ -96,7 +97,8 @@ async function main(args: readonly string[]): Promise<number> {
   }
   if (values.help) print(USAGE);
   else if (values.list) {
-    for (const mutant of chosenBy(positionals)) print(textOfMutant(mutant));
+    const markers = findMarkers(root);
+    for (const mutant of chosenBy(positionals)) print(textOfMutant(mutant, markers));
     if (positionals.length === 0) print(textOfExempt());
   } else return await tryOut(positionals, values.json);
   return 0;

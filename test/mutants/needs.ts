@@ -1,8 +1,7 @@
 /** The `needs` of a group: where it starts, and when an owner that does not meet them gives it back. */
 import type { Mutant } from './mutant.ts';
+import { force, remove, set } from './source/edits.ts';
 
-const NEEDS = 'worker/decide/placement/needs.ts';
-const GIVING_WAY = 'worker/decide/reconcile/giving-way.ts';
 const TEST = 'worker/decide/placement/needs.test.ts';
 
 export const NEEDED: readonly Mutant[] = [
@@ -10,9 +9,7 @@ export const NEEDED: readonly Mutant[] = [
     name: 'needs/start',
     rule: 'needs',
     guard: 'a group starts only on a node that meets its needs',
-    file: NEEDS,
-    find: "  if (found.is === 'unfit') {\n    const since = iso(found.since);\n",
-    replace: "  if (found.is === 'unfit' && node === '') {\n    const since = iso(found.since);\n",
+    edit: force(false),
     why: 'an address goes to a node whose haproxy is dead',
     check: [TEST, 'it starts on the first node that meets them'],
   },
@@ -20,9 +17,7 @@ export const NEEDED: readonly Mutant[] = [
     name: 'needs/document',
     rule: 'needs',
     guard: 'what a node has said by an earlier document does not count',
-    file: NEEDS,
-    find: 'told !== undefined && documentRevision(told.revision) === state.durable.revision',
-    replace: 'told !== undefined',
+    edit: remove('condition > operand 2'),
     why: 'a node is taken to meet needs that it has never looked at',
     check: [TEST, 'what a node has said by an earlier document does not count: it may have had other needs'],
   },
@@ -30,9 +25,7 @@ export const NEEDED: readonly Mutant[] = [
     name: 'needs/hold-down',
     rule: 'needs',
     guard: 'the time for which a node must have met them doubles with each move',
-    file: GIVING_WAY,
-    find: 'NEEDS_STEADY_MS * 2 ** (moves - 1)',
-    replace: 'NEEDS_STEADY_MS * 1 ** (moves - 1)',
+    edit: set('argument 1 > right > left', '1'),
     why: 'a condition that comes and goes on two nodes sends the group to and fro',
     check: [TEST, 'conditions that come and go on all nodes do not send it to and fro'],
   },
@@ -40,9 +33,7 @@ export const NEEDED: readonly Mutant[] = [
     name: 'needs/doubt',
     rule: 'needs',
     guard: 'a node whose last look failed takes nothing from an owner',
-    file: GIVING_WAY,
-    find: " || found.is !== 'fit' || found.wavers === true",
-    replace: " || found.is !== 'fit'",
+    edit: remove('condition > operand 4'),
     why: 'when both have lost their gateway, the group is moved for nothing',
     check: [TEST, 'a node whose last look failed takes nothing from an owner: both may have lost the same gateway'],
   },
@@ -50,9 +41,7 @@ export const NEEDED: readonly Mutant[] = [
     name: 'needs/mends',
     rule: 'needs',
     guard: 'an owner whose last look was good again keeps the group',
-    file: GIVING_WAY,
-    find: "lacking.is !== 'unfit' || lacking.wavers === true",
-    replace: "lacking.is !== 'unfit'",
+    edit: remove('condition > operand 2'),
     why: 'when the gateway of all nodes is back, the group is moved for nothing',
     check: [TEST, 'an owner whose last look was good again keeps the group, though another node was a moment sooner'],
   },
@@ -60,9 +49,7 @@ export const NEEDED: readonly Mutant[] = [
     name: 'needs/taken-back',
     rule: 'needs',
     guard: 'an owner that gave way takes the group back when nobody meets the needs any more',
-    file: 'worker/decide/placement/scores.ts',
-    find: '    if (back !== undefined) back.against.length = 0;\n',
-    replace: '    back satisfies unknown;\n',
+    edit: remove(),
     why: 'a group that was up stays down',
     check: [TEST, 'when the node that was to take it fails in that moment, the last owner takes it back'],
   },

@@ -1,8 +1,7 @@
 /** What the host keeps: its own addresses and routes, and its time for other groups. */
 import type { Mutant } from './mutant.ts';
+import { remove, set } from './source/edits.ts';
 
-const ADDRESS = 'node-agent/guard/address.c';
-const VIP = 'node-agent/resources/vip/vip.ts';
 const VIP_TEST = 'node-agent/resources/vip/vip.test.ts';
 const ROUTES_TEST = 'node-agent/guard/routes.test.ts';
 const BY_DHCP = 'an address that DHCP or a router has given is the node’s own';
@@ -12,9 +11,7 @@ export const HOSTS_OWN: readonly Mutant[] = [
     name: 'own/refused',
     rule: '0027',
     guard: 'a node refuses a group whose address is there without a lease',
-    file: VIP,
-    find: '    const [own] = found.some(isLeased) ? [] : found;\n    return own === undefined ? resource',
-    replace: '    const [own] = found.filter(({ entry }) => !entry.finite);\n    return own === undefined ? resource',
+    edit: set('value', '$(else).filter((found) => !found.entry.finite)'),
     why: 'the address that a host has by DHCP is taken for one that moves, and the host is cut off',
     check: [VIP_TEST, BY_DHCP],
   },
@@ -22,9 +19,7 @@ export const HOSTS_OWN: readonly Mutant[] = [
     name: 'own/adopted',
     rule: '0027',
     guard: 'an address that came without a lease is not taken for one that runs',
-    file: VIP,
-    find: "    if (found.length === 0) return failedProbe(ownReason(own), 'hard');\n",
-    replace: "    if (found.length === 0) return { state: 'running' };\n",
+    edit: set('then > value', "{ state: 'running' }"),
     why: 'the guard gives the host’s own address the end of a lease',
     check: [VIP_TEST, BY_DHCP],
   },
@@ -32,9 +27,7 @@ export const HOSTS_OWN: readonly Mutant[] = [
     name: 'own/deleted',
     rule: '0027',
     guard: 'no stop deletes an address of the host’s own',
-    file: VIP,
-    find: '      if (kept.includes(holder) || (expected',
-    replace: '      if ((expected',
+    edit: remove('condition > operand 1'),
     why: 'a host is cut off by a group that does not even run there',
     check: [VIP_TEST, BY_DHCP],
   },
@@ -42,9 +35,7 @@ export const HOSTS_OWN: readonly Mutant[] = [
     name: 'own/guard',
     rule: '0027',
     guard: 'the guard neither deletes what the host has by DHCP, nor gives it an end',
-    file: ADDRESS,
-    find: '(ours || (forever && !s->registered))',
-    replace: '(ours || forever || s->registered || true)',
+    edit: remove('operand 1'),
     why: 'the guard cuts the host off where DHCP gave it the address of a group',
     check: [ROUTES_TEST, 'leaves an address alone that the host has from DHCP'],
   },
@@ -52,9 +43,7 @@ export const HOSTS_OWN: readonly Mutant[] = [
     name: 'own/routes',
     rule: '0027',
     guard: 'a route of the host’s own that goes with an address is put back',
-    file: 'node-agent/guard/routes.c',
-    find: 'k->due = family == AF_INET && is_some(&k->before);',
-    replace: 'k->due = false;',
+    edit: set('value', 'false'),
     why: 'a host whose default route spoke from the virtual address is cut off when that moves',
     check: [ROUTES_TEST, 'puts the host’s own routes back when the address goes that was made their source'],
   },
@@ -62,9 +51,7 @@ export const HOSTS_OWN: readonly Mutant[] = [
     name: 'own/renumbered',
     rule: '0027',
     guard: 'routes that go with an address of the host’s own stay away',
-    file: 'node-agent/guard/routes.c',
-    find: '  else if (is_leased(m, local))\n',
-    replace: '  else if (is_leased(m, local) || ifa->ifa_family == AF_INET)\n',
+    edit: set('else > condition', '$() || ifa->ifa_family == AF_INET'),
     why: 'a host whose address is moved to a bridge keeps the old routes, and is cut off',
     check: [ROUTES_TEST, 'leaves it to the host what becomes of its routes when it gives up an address of its own'],
   },
@@ -72,9 +59,7 @@ export const HOSTS_OWN: readonly Mutant[] = [
     name: 'own/time',
     rule: '0027',
     guard: 'a group that the guard had to end, because it could not be stopped, has failed on its node',
-    file: 'node-agent/agent/take-up.ts',
-    find: '  if (failure !== undefined) runner?.giveUp(failure);\n',
-    replace: '',
+    edit: remove(),
     why: 'it is started again at once, the guard ends the agent again and again, and the node takes no other group',
     check: [
       'node-agent/agent/loop-restart.test.ts',

@@ -1,10 +1,7 @@
 /** What agents say to each other: only what is authentic, for this node and new counts. */
 import type { Mutant } from './mutant.ts';
+import { force, keep, remove, set } from './source/edits.ts';
 
-const SESSION = 'schemas/wire/session.ts';
-const CODE = 'node-agent/peers/message.ts';
-const SESSIONS = 'node-agent/peers/sessions.ts';
-const PEERS = 'node-agent/peers/socket.ts';
 const CODE_TEST = 'node-agent/peers/message.test.ts';
 const SESSIONS_TEST = 'node-agent/peers/sessions.test.ts';
 const AUTHENTIC_TEST = 'node-agent/peers/authentic.test.ts';
@@ -18,9 +15,7 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     name: 'mac',
     rule: AUTHENTICITY,
     guard: 'a message counts only with the MAC of the pair',
-    file: CODE,
-    find: "  if (!timingSafeEqual(datagram.subarray(MAGIC.length, BODY_AT), macOf(body, key))) return { problem: 'forged' };\n",
-    replace: '',
+    edit: remove(),
     why: 'whoever has the LAN promises in the name of every voter',
     check: [CODE_TEST, 'is refused with any of its bits turned'],
   },
@@ -28,9 +23,7 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     name: 'direction',
     rule: AUTHENTICITY,
     guard: 'a message counts only for the node that it is addressed to',
-    file: CODE,
-    find: "return parsed.data.to === node ? { message: parsed.data } : { problem: 'misdirected' };",
-    replace: 'return { message: parsed.data };',
+    edit: keep('value', 'then'),
     why: 'what was said to another, by a key that two share, is taken for one’s own',
     check: [CODE_TEST, 'for another node, by the key of this pair'],
   },
@@ -38,9 +31,7 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     name: 'direction/sender',
     rule: AUTHENTICITY,
     guard: 'a message is of the node whose key it was checked with',
-    file: CODE,
-    find: 'if (!parsed.success || parsed.data.from !== sender) return',
-    replace: 'if (!parsed.success) return',
+    edit: remove('condition > operand 2'),
     why: 'one peer speaks in the name of another',
     check: [CODE_TEST, 'that names its sender twice'],
   },
@@ -48,9 +39,7 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     name: 'direction/own',
     rule: AUTHENTICITY,
     guard: 'what this node could have sent itself counts for nothing',
-    file: CODE,
-    find: "  if (sender === node) return { problem: 'own' };\n",
-    replace: '',
+    edit: remove(),
     why: 'an owner is its own voter where an address of a peer is one of its own',
     check: [CODE_TEST, 'that this node could have sent itself'],
   },
@@ -58,9 +47,7 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     name: 'pair-key',
     rule: AUTHENTICITY,
     guard: 'the key is that of two nodes of one cluster, and of no other names',
-    file: CODE,
-    find: "const info = ['holdfast peer messages', PEER_MAGIC, own.cluster, ...names].join('\\0');",
-    replace: "const info = ['holdfast peer messages', PEER_MAGIC].join('\\0') + names.slice(2).join();",
+    edit: set('receiver', '[$(element 1), $(element 2)]'),
     why: 'what two machines say in one cluster counts in another that they share',
     check: [CODE_TEST, 'is the same for both, and another one for every pair, cluster and name'],
   },
@@ -68,22 +55,8 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     name: 'pair-key/low-order',
     rule: AUTHENTICITY,
     guard: 'no key is made with a point whose secret everybody knows',
-    file: SESSION,
-    find: "  if (secret.every((byte) => byte === 0)) throw new Error('a point of low order');\n",
-    replace: '',
-    and: [
-      {
-        file: SESSION,
-        find: "  const secret = diffieHellman({ privateKey, publicKey: publicKeyOf('X25519', theirs) });\n",
-        replace: `  let secret: Buffer;
-  try {
-    secret = diffieHellman({ privateKey, publicKey: publicKeyOf('X25519', theirs) });
-  } catch {
-    secret = Buffer.alloc(MAC_BYTES);
-  }
-`,
-      },
-    ],
+    edit: remove(),
+    and: set('value', '(() => { try { return $(); } catch { return Buffer.alloc(32); } })()'),
     why: 'a coordinator, or whoever writes its data, speaks for that node without its key',
     check: [CODE_TEST, 'of order 8'],
   },
@@ -91,9 +64,7 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     name: 'peers-only',
     rule: AUTHENTICITY,
     guard: 'only peers of the present list are heard',
-    file: PEERS,
-    find: '      this.#known.delete(name);\n',
-    replace: '',
+    edit: remove(),
     why: 'a node that was removed goes on promising',
     check: [AUTHENTIC_TEST, 'is a peer that was removed'],
   },
@@ -101,9 +72,7 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     name: 'replayed-ask',
     rule: REPLAY,
     guard: 'a question counts once, and none from long before it any more',
-    file: SESSIONS,
-    find: "    if (window.has(ask.sequence)) return 'replayed';\n",
-    replace: '',
+    edit: remove(),
     why: 'a recorded question binds a voter to an owner that is dead',
     check: [SESSIONS_TEST, 'is fresh once; then neither it nor what was sent long before it is'],
   },
@@ -111,9 +80,7 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     name: 'replayed-ask/session',
     rule: REPLAY,
     guard: 'a question counts only in a session of the one asked',
-    file: SESSIONS,
-    find: "    if (!this.#isOpen(ask.session, nowMs)) return 'unheard';\n",
-    replace: '',
+    edit: remove(),
     why: 'after a restart of the voter’s agent a recorded question binds it again',
     check: [REPLAY_TEST, 'a question repeated after its listener has started again promises nothing'],
   },
@@ -121,12 +88,10 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     name: 'replayed-ask/unheard',
     rule: REPLAY,
     guard: 'an unheard question is told the session and promised nothing',
-    file: PEERS,
-    find: '        this.#answer(ask, { unheard: true, promised: [], refused: [] }, source);\n',
-    replace: `        this.#options.onAsk(ask, ({ promised, refused }) =>
-          this.#answer(ask, { unheard: true, promised, refused }, source),
-        );
-`,
+    edit: set(
+      '',
+      'this.#options.onAsk($(argument 1), ({ promised, refused }) => this.#answer($(argument 1), { ...$(argument 2), promised, refused }, $(argument 3)));',
+    ),
     why: 'a recorded question binds a voter, whose answer nobody counts',
     check: [REPLAY_TEST, 'a question repeated after its listener has started again promises nothing'],
   },
@@ -134,9 +99,7 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     name: 'replayed-ask/term',
     rule: REPLAY,
     guard: 'a session ends after its term: a question that was held back is worth nothing',
-    file: SESSIONS,
-    find: 'one?.id === session && nowMs < one.drawnMs + 2 * SESSION_MS);',
-    replace: 'one?.id === session && nowMs >= one.drawnMs);',
+    edit: remove('body > operand 2'),
     why: 'a question of long ago binds a voter to an owner that is dead',
     check: [SESSIONS_TEST, 'that was held back while nothing else was heard is worth nothing either'],
   },
@@ -144,9 +107,7 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     name: 'replayed-ask/forgotten',
     rule: REPLAY,
     guard: 'whoever forgets what was heard of a peer draws a new session',
-    file: SESSIONS,
-    find: '    if (this.#windows.has(peer)) this.#startAnew(nowMs);\n',
-    replace: '    if (this.#windows.delete(peer) && nowMs < 0) this.#startAnew(nowMs);\n',
+    edit: force(false),
     why: 'a recorded question of a peer that was removed and came back binds the voter again',
     check: [SESSIONS_TEST, 'of a peer that was removed and came back has to name another session'],
   },
@@ -154,16 +115,8 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     name: 'replayed-ask/incarnations',
     rule: REPLAY,
     guard: 'whoever has to forget because there are too many incarnations draws a new session',
-    file: SESSIONS,
-    find: `    this.#windows.clear();
-    this.#before = undefined;
-    this.#current = { id: this.#draw(), drawnMs: nowMs };
-  }
-}`,
-    replace: `    this.#windows.clear();
-    if (nowMs < 0) this.#current = { id: this.#draw(), drawnMs: nowMs };
-  }
-}`,
+    edit: remove(),
+    and: remove(),
     why: 'recorded questions of an old incarnation are new again',
     check: [SESSIONS_TEST, 'from one incarnation too many makes everything before it worthless'],
   },
@@ -171,9 +124,7 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     name: 'replayed-ask/sequence',
     rule: REPLAY,
     guard: 'the sequence of an incarnation grows, also over a restart of its agent',
-    file: SESSIONS,
-    find: 'this.#sequence = Math.max(this.#sequence + 1, nowMs * 1_000);',
-    replace: 'this.#sequence += nowMs > 0 ? 1 : 0;',
+    edit: keep('value', 'argument 1'),
     why: 'after a restart every question of the owner is taken for a replay (liveness)',
     check: [SESSIONS_TEST, 'has a higher sequence than every one before, also after the agent has started again'],
   },
@@ -181,9 +132,7 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     name: 'replayed-answer',
     rule: REPLAY,
     guard: 'an answer counts once',
-    file: SESSIONS,
-    find: "    if (question.state === 'answered') return { is: 'spare' };\n",
-    replace: '',
+    edit: remove(),
     why: 'a recorded answer moves the peer’s session back and is delivered again',
     check: [SESSIONS_TEST, 'is answered once'],
   },
@@ -191,10 +140,7 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     name: 'replayed-answer/peer',
     rule: REPLAY,
     guard: 'an answer counts only from the peer that was asked',
-    file: SESSIONS,
-    find: '    const question = asked?.outstanding.get(answer.id);\n',
-    replace:
-      '    const question = [...this.#peers.values()].map(({ outstanding }) => outstanding.get(answer.id)).find((found) => found);\n',
+    edit: set('value', '[...this.#peers.values()].map((asked) => $()).find(Boolean)'),
     why: 'one voter answers for another',
     check: [SESSIONS_TEST, 'is not answered by another peer than the one asked'],
   },
@@ -202,9 +148,7 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     name: 'replayed-answer/age',
     rule: REPLAY,
     guard: 'an answer counts no longer than the lease of its question',
-    file: SESSIONS,
-    find: "    if (nowMs >= question.sentMs + question.body.leaseMs) return { is: 'unasked' };\n",
-    replace: '',
+    edit: remove(),
     why: 'an answer that was held back is delivered when it means nothing any more',
     check: [SESSIONS_TEST, 'is answered no later than its lease ends'],
   },
@@ -212,9 +156,7 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     name: 'replayed-answer/unheard',
     rule: REPLAY,
     guard: 'that a question was not heard is no answer to it',
-    file: SESSIONS,
-    find: '    if (!answer.unheard) {\n',
-    replace: '    if (!answer.unheard || nowMs > 0) {\n',
+    edit: force(true),
     why: 'the owner counts on voters that have looked at nothing',
     check: [SESSIONS_TEST, 'and was not heard is repeated once, in the session that was told'],
   },

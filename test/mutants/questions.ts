@@ -1,8 +1,7 @@
 /** What a question about a document may do on a node, and which policy holds there. */
 import type { Mutant } from './mutant.ts';
+import { force, remove, set } from './source/edits.ts';
 
-const EXAMINE = 'node-agent/groups/examine.ts';
-const IN_FORCE = 'node-agent/policy/in-force.ts';
 const KEEPER_TEST = 'node-agent/policy/in-use.test.ts';
 const QUESTIONED: Mutant['check'] = [
   'node-agent/agent/questioned.test.ts',
@@ -14,9 +13,7 @@ export const QUESTIONS: readonly Mutant[] = [
     name: 'examine/policy',
     rule: 'policy',
     guard: 'of a document that is not in force, too, nothing is looked at that the policy of the node refuses',
-    file: EXAMINE,
-    find: '  if (!verdict.allowed)\n',
-    replace: '  if (!verdict.allowed && declared.id === "")\n',
+    edit: force(false),
     why: 'whoever has the coordinator runs any agent that is installed, and learns what there is on every node',
     check: QUESTIONED,
   },
@@ -24,9 +21,7 @@ export const QUESTIONS: readonly Mutant[] = [
     name: 'examine/looks',
     rule: 'policy',
     guard: 'a question about a document changes nothing of the unit that it names',
-    file: 'node-agent/resources/service/service.ts',
-    find: '      if (context.looksOnly === true) return resource;\n',
-    replace: '',
+    edit: remove(),
     why: 'a document that was only planned changes how systemd treats a unit that has nothing to do with the cluster',
     check: QUESTIONED,
   },
@@ -34,9 +29,7 @@ export const QUESTIONS: readonly Mutant[] = [
     name: 'examine/tells',
     rule: 'policy',
     guard: 'only what the policy allows is proposed in place of a name that there is not',
-    file: EXAMINE,
-    find: 'found.names.filter((one) => policy.check(one.declared).allowed)',
-    replace: 'found.names.filter(() => true)',
+    edit: set('argument 1 > body', 'true'),
     why: 'whoever has the coordinator learns by guesses what is installed on every node',
     check: ['node-agent/groups/examine.test.ts', 'proposes nothing that its policy does not allow'],
   },
@@ -44,9 +37,7 @@ export const QUESTIONS: readonly Mutant[] = [
     name: 'policy/foreign',
     rule: 'policy',
     guard: 'a policy that others could have written counts for nothing',
-    file: 'node-agent/policy/file.ts',
-    find: '    if ((stats.mode & 0o022) !== 0) throw',
-    replace: '    if (stats.mode < 0) throw',
+    edit: force(false),
     why: 'whoever can write to the file says what the node runs as root',
     check: [
       KEEPER_TEST,
@@ -57,9 +48,7 @@ export const QUESTIONS: readonly Mutant[] = [
     name: 'policy/older-copy',
     rule: 'policy',
     guard: 'where the copy of the policy cannot be written, no older one is left',
-    file: IN_FORCE,
-    find: '    await unlink(copy).catch(() => {\n      // the failure to write is thrown below\n    });\n',
-    replace: '',
+    edit: remove(),
     why: 'what an administrator has taken away is allowed again after a mistake and a reboot',
     check: [
       KEEPER_TEST,

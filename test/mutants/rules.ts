@@ -1,8 +1,8 @@
 /** The rules between groups that look ahead: `givesWay`, `near`, an optional `after`, and `after` of a group that runs everywhere. */
 import type { Mutant } from './mutant.ts';
+import { remove, set } from './source/edits.ts';
 
 const PLACEMENT = 'worker/decide/placement';
-const DISPLACEMENT = `${PLACEMENT}/displacement.ts`;
 const WAY_TEST = `${PLACEMENT}/rules-gives-way.test.ts`;
 const NEAR_TEST = `${PLACEMENT}/rules-near.test.ts`;
 const ORDER_TEST = `${PLACEMENT}/rules-order.test.ts`;
@@ -12,10 +12,8 @@ export const BETWEEN_GROUPS: readonly Mutant[] = [
     name: 'gives-way/released-first',
     rule: 'apart',
     guard: 'a node is granted a group only after the one that gives way has released it',
-    file: 'worker/decide/reconcile/grant-conditions.ts',
-    find: "  ['never', isNotApart],\n",
-    replace: '',
-    and: [{ file: `${PLACEMENT}/relations.ts`, find: '? yetToGiveWay(state, name, now)', replace: '? []' }],
+    edit: remove(),
+    and: set('then', '[]'),
     why: 'two groups that are kept apart share a node while one of them stops',
     check: [WAY_TEST, 'the named group is not granted the node before the other has released it'],
   },
@@ -23,9 +21,7 @@ export const BETWEEN_GROUPS: readonly Mutant[] = [
     name: 'gives-way/due',
     rule: 'apart',
     guard: 'a group gives way only to one that can start at once',
-    file: `${PLACEMENT}/yielding.ts`,
-    find: '  return missingFor(state, name, node, now).every(leavesForIt);',
-    replace: '  return true;',
+    edit: set('value', 'true'),
     why: 'a service is stopped for a group that may never start',
     check: [WAY_TEST, 'nothing is stopped before what the named group is `after` is up'],
   },
@@ -33,9 +29,7 @@ export const BETWEEN_GROUPS: readonly Mutant[] = [
     name: 'gives-way/retries',
     rule: 'apart',
     guard: 'nothing gives way for another try on a node where the start has failed',
-    file: DISPLACEMENT,
-    find: 'group.failures[node] === undefined || group.target?.node === node',
-    replace: 'true',
+    edit: remove('operand 2'),
     why: 'a broken group takes a healthy one down again and again',
     check: [WAY_TEST, 'after a start that failed there the other group returns'],
   },
@@ -43,9 +37,7 @@ export const BETWEEN_GROUPS: readonly Mutant[] = [
     name: 'near/up-first',
     rule: 'near',
     guard: 'a group fails back for `near` only when the other group is up',
-    file: 'worker/decide/reconcile/failback.ts',
-    find: ' || awaitsNeighbour(state, group.name, now)',
-    replace: '',
+    edit: remove('condition > operand 2'),
     why: 'a replica leaves before the group that starts beside it has read its data',
     check: [NEAR_TEST, 'with `failback` it leaves the other group’s node only when that is up there'],
   },
@@ -53,9 +45,7 @@ export const BETWEEN_GROUPS: readonly Mutant[] = [
     name: 'everywhere-after/runs-on',
     rule: 'after',
     guard: 'an instance that has to wait is paused, and never told to stop',
-    file: 'worker/decide/reconcile/instance-orders.ts',
-    find: "length > 0 ? 'pause' : 'run'",
-    replace: "length > 0 ? 'stop' : 'run'",
+    edit: set('then', "'stop'"),
     why: 'a coordinator that has just started stops every instance while the other group is down',
     check: [ORDER_TEST, 'holds up the start of an instance, and never stops one that runs'],
   },

@@ -1,11 +1,9 @@
 /** What runs without a lease: whose it may be, who takes a group first, and what is stopped. */
 import type { Mutant } from './mutant.ts';
+import { force, remove, set } from './source/edits.ts';
 
-const STRAYS = 'node-agent/leases/keeper/strays.ts';
 const STRAYS_TEST = 'node-agent/leases/keeper/strays.test.ts';
-const RUN = 'node-agent/groups/runner/stray.ts';
 const RUN_TEST = 'node-agent/groups/runner/stray.test.ts';
-const FIRST = 'worker/decide/placement/first-owner.ts';
 const FIRST_TEST = 'worker/decide/placement/first-owner.test.ts';
 
 export const UNLEASED: readonly Mutant[] = [
@@ -13,9 +11,7 @@ export const UNLEASED: readonly Mutant[] = [
     name: 'unleased/left-over',
     rule: 'P3',
     guard: 'what runs without a lease is stopped, but for what is known to be nobody’s',
-    file: STRAYS,
-    find: "  return goesOn || epochs[group] === undefined ? 'unheard' : undefined;",
-    replace: "  return 'unheard';",
+    edit: set('value', "'unheard'"),
     why: 'a new incarnation leaves running what the one before had under a lease, while another node has the group',
     check: [STRAYS_TEST, 'before the coordinator has spoken it is left alone unless an earlier lease may have left it'],
   },
@@ -23,9 +19,7 @@ export const UNLEASED: readonly Mutant[] = [
     name: 'unleased/owned',
     rule: 'P2',
     guard: 'what runs without a lease is stopped where somebody else has the group, unless hands are off',
-    file: STRAYS,
-    find: "    return seen.handsOff === true ? 'unmanaged' : undefined;",
-    replace: "    return 'unmanaged';",
+    edit: set('value', "'unmanaged'"),
     why: 'what a person or a package starts runs on two nodes for good',
     check: [STRAYS_TEST, 'by what the coordinator says of the group'],
   },
@@ -33,9 +27,7 @@ export const UNLEASED: readonly Mutant[] = [
     name: 'unleased/harm',
     rule: 'P2',
     guard: 'where two copies damage data, the second is stopped by force at once',
-    file: 'node-agent/groups/runner/stop.ts',
-    find: "  const noPatience = !before.strayed || before.resources.some(({ secondHarms }) => secondHarms === 'data');",
-    replace: '  const noPatience = !before.strayed;',
+    edit: remove('operand 2'),
     why: 'two nodes write to one disk for as long as a service takes to stop',
     check: [RUN_TEST, 'is stopped by force at once, all of it, where two copies damage data'],
   },
@@ -43,10 +35,7 @@ export const UNLEASED: readonly Mutant[] = [
     name: 'unleased/wanted',
     rule: 'P2',
     guard: 'a look at what is down ends with the next lease',
-    file: RUN,
-    find: "  if (state.want === 'up' || state.leased || (is !== 'stopped' && is !== 'stray')) return { state, effects: [] };",
-    replace:
-      "  if (state.leased && (is !== 'stopped' && is !== 'stray' && is !== 'starting')) return { state, effects: [] };",
+    edit: set('condition', "$(operand 2) && $(operand 3) && is !== 'starting'"),
     why: 'a look that was under way when the lease came takes what it starts for a second copy',
     check: [RUN_TEST, 'a look that ends when the group is wanted here says nothing'],
   },
@@ -54,10 +43,7 @@ export const UNLEASED: readonly Mutant[] = [
     name: 'first-owner/looked',
     rule: 'C2',
     guard: 'the first grant of a group waits until its nodes have looked whether it runs there',
-    file: FIRST,
-    find: "  return waitingFor.length === 0 ? undefined : { rule: 'instance-new', waitingFor, remainingMs, looking: true };",
-    replace:
-      "  return waitingFor.length >= 0 ? undefined : { rule: 'instance-new', waitingFor, remainingMs, looking: true };",
+    edit: force(true),
     why: 'a group starts beside the service that it is to take over, which is then stopped',
     check: [FIRST_TEST, 'waits until every living node has looked, and then goes by the `on` list'],
   },
@@ -65,9 +51,7 @@ export const UNLEASED: readonly Mutant[] = [
     name: 'first-owner/runs',
     rule: 'C2',
     guard: 'a group that never had an owner goes to a node where it runs',
-    file: 'worker/decide/placement/rules.ts',
-    find: "  if (runs.length > 0) found.push({ rule: 'owner', weight: ofOwner, runs });",
-    replace: "  if (runs.length > 0) found.push({ rule: 'owner', weight: 0, runs });",
+    edit: set('property weight > value', '0'),
     why: 'a service that people use is stopped on its node and started on another, without its data',
     check: [FIRST_TEST, 'goes to the node where the group runs already'],
   },
@@ -75,9 +59,7 @@ export const UNLEASED: readonly Mutant[] = [
     name: 'first-owner/refused',
     rule: 'C2',
     guard: 'a group that runs only where it may not be taken over is granted to nobody',
-    file: 'worker/decide/reconcile/grant-conditions.ts',
-    find: 'startBlocker(state, group, now) ?? firstOwnerBlocker(state, group, now)',
-    replace: 'startBlocker(state, group, now)',
+    edit: remove('argument 1 > operand 2'),
     why: 'the group starts empty on one node, and the service with its data is stopped on another that refuses the group',
     check: [FIRST_TEST, 'is granted to nobody, and the reason says what to do'],
   },
@@ -85,9 +67,7 @@ export const UNLEASED: readonly Mutant[] = [
     name: 'first-owner/own',
     rule: 'C2',
     guard: 'a node knows its own first grant from another node’s',
-    file: 'worker/decide/reply.ts',
-    find: '      ...(isFirstOwner(group, report) ? { first: true } : {}),\n',
-    replace: '',
+    edit: remove(),
     why: 'a node whose first grant is late takes it for another’s, and stops what it was to take over',
     check: [FIRST_TEST, 'is told as the first until it is confirmed'],
   },

@@ -1,5 +1,6 @@
 /** Mutants tried two at a time, each in one of two copies of the tree. */
 import type { Mutant } from './mutant.ts';
+import { findMarkers, type Marker } from './source/markers.ts';
 import { unsound, type Verdict, Workspace } from './workspace.ts';
 
 /** Some tests measure time, and machines are small. */
@@ -7,6 +8,8 @@ const AT_ONCE = 2;
 
 export interface Tried {
   readonly mutant: Mutant;
+  /** The file that holds the mutant's marker. */
+  readonly file: string | undefined;
   readonly verdict: Verdict;
   readonly ms: number;
 }
@@ -21,6 +24,7 @@ export interface Sound {
 /** Whatever is asked of it at once is done in its order, so many at a time. */
 export class Trial {
   readonly #all: readonly Workspace[];
+  readonly #markers: readonly Marker[];
   readonly #free: Workspace[];
   readonly #waiting: ((workspace: Workspace) => void)[] = [];
 
@@ -28,6 +32,7 @@ export class Trial {
     const first = new Workspace();
     // of the copy, so that all are of one moment
     this.#all = [first, ...Array.from({ length: AT_ONCE - 1 }, () => new Workspace(first.directory))];
+    this.#markers = findMarkers(first.directory);
     this.#free = [...this.#all];
   }
 
@@ -41,8 +46,9 @@ export class Trial {
 
   try(mutant: Mutant): Promise<Tried> {
     return this.#inOne(async (workspace) => {
-      const { verdict, run } = await workspace.try(mutant);
-      return { mutant, verdict, ms: run?.ms ?? 0 };
+      const { verdict, run } = await workspace.try(mutant, this.#markers);
+      const file = this.#markers.find(({ name }) => name === mutant.name)?.source.file;
+      return { mutant, file, verdict, ms: run?.ms ?? 0 };
     });
   }
 

@@ -7,25 +7,15 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symli
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { endGroup, endStrays, removeLeftovers } from './leftovers.ts';
-import { type Check, type Edit, editsOf, type Mutant, occurrences } from './mutant.ts';
+import { type Check, changesOf, type Mutant } from './mutant.ts';
 import type { Ended } from './reporter.ts';
+import { applyChanges } from './source/changes.ts';
+import { type Marker, PRODUCT, type Source } from './source/markers.ts';
 
 export const root = resolve(import.meta.dirname, '../..');
 
 /** What tests need of the tree. */
-const COPIED = [
-  'node-agent',
-  'schemas',
-  'messages',
-  'cli',
-  'importer',
-  'scripts',
-  'worker',
-  'test',
-  'package.json',
-  'tsconfig.base.json',
-  'wrangler.toml',
-];
+const COPIED = [...PRODUCT, 'scripts', 'test', 'package.json', 'tsconfig.base.json', 'wrangler.toml'];
 
 /** How long one run may take: a test of the guard compiles it first, on a machine that may be busy. */
 const RUN_MS = 90_000;
@@ -43,7 +33,7 @@ export type Verdict =
   /** The test failed, as it must; or it did not come to its end. */
   | { readonly is: 'killed'; readonly why: string }
   | { readonly is: 'survived' }
-  /** The text to be replaced is not there, or more than once. */
+  /** The marker is missing or ambiguous, or the edit does not fit the marked code. */
   | { readonly is: 'does not apply'; readonly why: string }
   /** The test could not be run with it, which proves nothing. */
   | { readonly is: 'does not run'; readonly why: string };
@@ -69,25 +59,20 @@ export class Workspace {
   }
 
   /** Tries a mutant. Nothing of it is left afterwards. */
-  async try(mutant: Mutant): Promise<{ readonly verdict: Verdict; readonly run?: Run }> {
+  async try(mutant: Mutant, markers: readonly Marker[]): Promise<{ readonly verdict: Verdict; readonly run?: Run }> {
     const [file, test] = mutant.check;
-    const before = new Map<string, string>();
+    let mutated: Map<Source, string>;
     try {
-      for (const edit of editsOf(mutant)) {
-        const path = join(this.directory, edit.file);
-        const source = existsSync(path) ? readFileSync(path, 'utf8') : '';
-        const why = problemOf(edit, source);
-        if (why !== undefined) return { verdict: { is: 'does not apply', why } };
-        if (!before.has(path)) before.set(path, source);
-        writeFileSync(
-          path,
-          source.replace(edit.find, () => edit.replace),
-        );
-      }
+      mutated = applyChanges(changesOf(mutant, markers));
+    } catch (error) {
+      return { verdict: { is: 'does not apply', why: String(error) } };
+    }
+    try {
+      for (const [source, text] of mutated) writeFileSync(join(this.directory, source.file), text);
       const run = await this.run(file, [test]);
       return { verdict: judge(run, test), run };
     } finally {
-      for (const [path, source] of before) writeFileSync(path, source);
+      for (const source of mutated.keys()) writeFileSync(join(this.directory, source.file), source.text);
     }
   }
 
@@ -140,14 +125,6 @@ export class Workspace {
     const ended = lines.filter((line) => line !== '').map((line) => JSON.parse(line) as Ended);
     return { ended, ms: Math.round(performance.now() - started), overtime, output };
   }
-}
-
-/** @returns why the edit cannot be made. */
-export function problemOf({ file, find, replace }: Edit, source: string): string | undefined {
-  if (source === '') return `there is no ${file}`;
-  const times = occurrences(source, find);
-  if (times !== 1) return `its text occurs ${times === 0 ? 'nowhere' : `${times} times`} in ${file}`;
-  return find === replace ? 'it changes nothing' : undefined;
 }
 
 /** Is this the test, or part of its name? */

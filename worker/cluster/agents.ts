@@ -316,7 +316,7 @@ export class Agents extends RpcTarget {
 
   onMessage(socket: WebSocket, message: string | ArrayBuffer): void {
     // the runtime delivers messages after our close until the other side closes too: ignore them
-    if (socket.readyState !== WebSocket.OPEN) return;
+    if (socket.readyState !== WebSocket.OPEN) return; // mutant: session-ended
     const open = this.#open();
     const received = open.ok ? this.#receive(open.value, socket, message) : ({ kind: 'no-cluster' } as const);
     if (open.ok && received.kind === 'text') {
@@ -335,6 +335,7 @@ export class Agents extends RpcTarget {
   ): Received | { readonly kind: 'other-key' } {
     const received = this.#sockets.receive(socket, message);
     if (received.kind !== 'text') return received;
+    // mutant: session-ended#2
     return authentication.isKeyOf(received.sender.node, received.publicKey) ? received : { kind: 'other-key' };
   }
 

@@ -133,6 +133,7 @@ export class Authentication {
       request.signature,
       requestText({ ...request, bodySha256: sha256Hex(request.body) }),
     );
+    // mutant: signature
     if (!good || !isIncarnation(incarnation))
       return refusal(
         refuse(

@@ -92,7 +92,7 @@ export class ClusterKeys {
   #make(at: number, before: Current | null): Current {
     const made = current(generateKeyPairSync('ed25519').privateKey);
     const succession = before === null ? null : signText(before.key, successionText(this.#cluster, made.publicKey));
-    this.#sql.exec('UPDATE cluster_key SET pkcs8 = NULL');
+    this.#sql.exec('UPDATE cluster_key SET pkcs8 = NULL'); // mutant: cluster-key/forgotten
     const { fingerprint, publicKey: public_key } = made;
     const pkcs8 = made.key.export({ type: 'pkcs8', format: 'pem' }).toString();
     insert(this.#sql, 'cluster_key', { fingerprint, public_key, pkcs8, made_at: at, succession });

@@ -228,7 +228,7 @@ export class Engine {
     const byMs = this.#due === null ? -1 : at - this.#due;
     this.#due = null;
     this.#decidedAt = at;
-    if (byMs > TICK_LATE_MS) this.#decideLate(byMs, at);
+    if (byMs > TICK_LATE_MS) this.#decideLate(byMs, at); // mutant: clock-late/noticed
     const outcome = this.#decisions.decide(this.#state, event, at);
     this.#state = outcome.state;
     this.#effects.push(...outcome.effects);
@@ -266,7 +266,7 @@ export class Engine {
     this.#effects = [];
     this.#commitTimer?.cancel();
     this.#commitTimer = null;
-    this.#store(effects, pending.length > 0, extra);
+    this.#store(effects, pending.length > 0, extra); // mutant: output-gate, one-instance
     const at = this.#time.now();
     for (const { report, verdicts, answer } of pending)
       answer(this.#decisions.buildReply(this.#state, report, verdicts, at));
@@ -311,6 +311,7 @@ export class Engine {
       });
     } catch (error) {
       // after an error the rows may still be on disk
+      // mutant: one-instance/failed-write
       this.#around.abandon(
         `storage failed, reading it anew: ${error instanceof Error ? error.message : String(error)}`,
       );

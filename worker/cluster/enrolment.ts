@@ -94,7 +94,7 @@ export function rekey(engine: Engine, node: string, body: Uint8Array): Result<bo
   const { publicKey, proof } = read.data;
   const { cluster, nodes } = engine.state.durable;
   if (!isSignedBy(publicKey, proof, rekeyText(cluster, node, publicKey)))
-    return refuse('signature-invalid', 'the proof does not fit the public key that was offered');
+    return refuse('signature-invalid', 'the proof does not fit the public key that was offered'); // mutant: rekey/proof
   if (nodes[node]?.publicKey === publicKey) return done(false);
   const outcome = engine.perform({ type: 'rekey', node, publicKey });
   return outcome.refused === undefined ? done(true) : { ok: false, problem: outcome.refused };

@@ -40,12 +40,13 @@ export class Nonces {
   isFresh(node: string, nonce: string): boolean {
     const number = this.#number(nonce);
     const used = this.#used.get(node) ?? NONE_USED;
-    return number > used.floor && !used.above.includes(number);
+    return number > used.floor && !used.above.includes(number); // mutant: replayed-request/floor
   }
 
   /** Consumes a nonce. Call it only after the signature verifies. @returns false if the nonce was stale. */
   use(node: string, nonce: string): boolean {
-    if (!this.isFresh(node, nonce)) return false;
+    if (!this.isFresh(node, nonce)) return false; // mutant: replayed-request
+    // mutant: replayed-request/used
     this.#used.set(node, withUsed(this.#used.get(node) ?? NONE_USED, this.#number(nonce)));
     return true;
   }
@@ -59,7 +60,7 @@ export class Nonces {
   #number(nonce: string): number {
     const prefix = `${this.#instance}.`;
     const digits = nonce.slice(prefix.length);
-    if (!nonce.startsWith(prefix) || !/^[1-9]\d{0,15}$/.test(digits)) return 0;
+    if (!nonce.startsWith(prefix) || !/^[1-9]\d{0,15}$/.test(digits)) return 0; // mutant: replayed-request/instance
     const number = Number(digits);
     return number <= this.#issued ? number : 0;
   }

@@ -43,6 +43,7 @@ export function readReport(text: string, sender: Sender): ReadReport {
     };
   }
   const report = parsed.data;
+  // mutant: signature/report
   if (report.node !== sender.node || report.incarnation !== sender.incarnation) {
     return {
       kind: 'malformed',

@@ -92,12 +92,13 @@ function freshVolatile(instance: string, now: number): ClusterState['volatile'] 
 export function restart(before: Durable, instance: string, now: number, heldAt?: number): Outcome {
   const durable: Durable = {
     ...before,
-    generation: before.generation + 1,
+    generation: before.generation + 1, // mutant: history/generation-counted
     restored: restoredAgain(before.restored, now),
   };
   const fresh = freshVolatile(instance, now);
   const waitMs = doubtMs({ durable, volatile: fresh });
   const volatile = { ...fresh, doubtUntil: now + waitMs, heldAt };
+  // mutant: restart-doubt, restart-doubt/once
   const suspected = suspectAll({ durable, volatile }, now, { again: false });
   // a time in the future was written before the clock stepped back
   const backMs = (since: number) => Math.max(0, since - now);
@@ -322,7 +323,7 @@ function dropRemovedGroups(state: ClusterState, now: number): Outcome {
   const gone = Object.values(state.durable.groups).filter(
     (group) =>
       state.durable.config?.groups[group.name] === undefined &&
-      isOver(state, group, now) &&
+      isOver(state, group, now) && // mutant: removed-group
       nodesWith(group).length === 0,
   );
   if (gone.length === 0) return { state, effects: [] };
@@ -330,7 +331,7 @@ function dropRemovedGroups(state: ClusterState, now: number): Outcome {
   const highest = { ...state.durable.highestEpochs };
   for (const group of gone) {
     const name = leaseName(group);
-    highest[name] = Math.max(highest[name] ?? 0, group.lease?.epoch ?? 0);
+    highest[name] = Math.max(highest[name] ?? 0, group.lease?.epoch ?? 0); // mutant: epoch-grows/removed-group
   }
   const names = gone.map(({ name }) => name);
   const groups = withoutKeys(state.durable.groups, names);

@@ -67,6 +67,7 @@ export function buildReply(state: ClusterState, report: Report, verdicts: Verdic
   Object.assign(reply, rolesFor(state, report, now));
   const { restored, revision } = state.durable;
   // C7: a node keeps a later configuration than the restored one, so it must report as often as that one asks
+  // mutant: restored/config
   if (restored !== null && documentRevision(report.revision) > revision)
     reply.renewInMs = Math.min(reply.renewInMs, Math.floor(report.leaseMs / RENEWALS_IN_A_LEASE));
   // C8: not before the node has said what it has. Also with its first report to this instance: after a restore the numbers of revisions repeat
@@ -87,7 +88,7 @@ export function buildReply(state: ClusterState, report: Report, verdicts: Verdic
 }
 
 function hasTold({ volatile }: ClusterState, { node }: Report): boolean {
-  return volatile.nodes[node]?.hasTold === true;
+  return volatile.nodes[node]?.hasTold === true; // mutant: old-data/untold
 }
 
 /** The newest renewals of these groups, for a node that might take them over. */
@@ -126,6 +127,7 @@ function configFor(state: ClusterState, node: string): NodeConfig {
     groups: groups.map((group) => {
       const name = asNodesSay(durable, group.name);
       const without = missing.get(group.name);
+      // mutant: things-stay/withheld
       const told = group.resources.filter((one) => without?.has(one.id) !== true && knowsType(abilities, one));
       const resources = told.map((resource) => asKnownBy(abilities, resource));
       const label = name === group.name ? {} : { label: group.name };
@@ -173,10 +175,10 @@ function observations(state: ClusterState, report: Report, now: number): Observa
       group: name,
       renewal: origin?.id ?? null,
       claim: mayClaim(state, group, report, now),
-      released: group.lease?.released === true ? group.lease.epoch : null,
+      released: group.lease?.released === true ? group.lease.epoch : null, // mutant: void-by-release/told
       waitMs: group.lease === null ? 0 : takeoverMs(group.lease, timingOf(state)),
       ...(isLeftAlone(state, group, report.node, now) ? { handsOff: true } : {}),
-      ...(isFirstOwner(group, report) ? { first: true } : {}),
+      ...(isFirstOwner(group, report) ? { first: true } : {}), // mutant: first-owner/own
     });
   }
   return seen;

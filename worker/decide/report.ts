@@ -65,6 +65,7 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
   for (const release of report.releases) run(onRelease(state, report, release, now));
   state = onLetGo(state, report);
   const renewals = report.leases.map((told) => {
+    // mutant: enter-owner, enter-owner/overtaken
     if (!overtaken(before, report)) run(enterOwner(state, report, told, now));
     const named = { ...told, group: nameNow(state.durable, told.group) };
     const held = overtaken(before, report) ? withoutEndedRest(state, named, now) : named;
@@ -132,6 +133,7 @@ function retired(state: ClusterState, node: string): ClusterState {
 export function onRelease(state: ClusterState, report: Report, release: Release, now: number): Outcome {
   const group = state.durable.groups[release.group];
   const lease = group?.lease ?? null;
+  // mutant: incarnation/release, release-match, release-match/owner
   if (group === undefined || !isHeldBy(lease, report) || lease.epoch !== release.epoch) return { state, effects: [] };
   const { failure } = release;
   // while an obstacle is there the node refuses the group, so it needs no wait
@@ -183,11 +185,12 @@ function onRenewal(
   const leaseMs = countedLeaseMs(before, group.lease, report, isOld);
   const { suspectSince, expired } = group.lease;
   // C6: an owner names the voters when the epoch is on its disk
-  const confirmedAt = group.lease.confirmedAt ?? (held.voters === undefined ? null : now);
+  const confirmedAt = group.lease.confirmedAt ?? (held.voters === undefined ? null : now); // mutant: confirm/renewal
   const told = withVotersTold(group.lease, held.voters);
   const newVoters = told.voters !== group.lease.voters;
   let state = withRenewal(before, held.group, now, { backed: held.backed, newVoters });
   const lease = withRest(group.lease, held.rest, isOld);
+  // mutant: rest/restored
   if (isLonger(group.lease, held.rest)) state = withDurable(state, { generation: state.durable.generation + 1 });
   if (
     lease !== group.lease ||
@@ -200,7 +203,7 @@ function onRenewal(
     state = withLease(
       state,
       { ...group, lease },
-      { suspectSince: null, confirmedAt, leaseMs, expired: false, ...told },
+      { suspectSince: null, confirmedAt, leaseMs, expired: false, ...told }, // mutant: doubt-cleared
     );
   return { state };
 }
@@ -239,7 +242,7 @@ function onGroupReports(before: ClusterState, report: Report, now: number): Outc
   for (const told of report.groups ?? []) {
     const known = state.durable.groups[told.group];
     const lease = known?.lease ?? null;
-    if (known === undefined || !isHeldBy(lease, report) || lease.epoch !== told.epoch) continue;
+    if (known === undefined || !isHeldBy(lease, report) || lease.epoch !== told.epoch) continue; // mutant: verified-up
     const group = withRestartReported(onThingsTold(state, known, told, report), told);
     if (group !== known) state = withGroup(state, group);
     const run = { epoch: told.epoch, state: told.state, reason: told.reason, resources: told.resources };

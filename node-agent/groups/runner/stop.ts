@@ -112,7 +112,7 @@ export function stopTimeoutMs(state: RunState, resource: RunResource, method: 's
 export function bringDown(before: RunState, nowMs: number): RunOutcome {
   const calm = { ...before, resources: before.resources.map(withoutRestart) };
   const step = calm.want === 'down-now' ? stopAllNow(calm, nowMs) : stopInOrder(calm, nowMs);
-  if (!allStopped(step.state) || step.state.downSent) return step;
+  if (!allStopped(step.state) || step.state.downSent) return step; // mutant: restart-stops/looked
   // a new declaration takes effect first: what it adds has to be probed before the group counts as down
   if (step.state.next !== undefined) return step;
   return {
@@ -146,6 +146,7 @@ function stopInOrder(before: RunState, nowMs: number): RunOutcome {
  * copies of the group damage data; but an address is removed at once.
  */
 function stopStrays(before: RunState, nowMs: number): RunOutcome {
+  // mutant: unleased/harm
   const noPatience = !before.strayed || before.resources.some(({ secondHarms }) => secondHarms === 'data');
   const forced = forceStopFound(before, (resource) => noPatience || resource.secondHarms === 'traffic', nowMs);
   if (noPatience) return forced;
@@ -158,6 +159,7 @@ function forceStopFound(before: RunState, atOnce: (resource: RunResource) => boo
     const is = resource.state;
     const runs = is.is === 'broken' || is.is === 'running' || is.is === 'unhealthy';
     const found = runs || (is.is === 'stuck' && (is.quiet || nowMs >= is.untilMs));
+    // mutant: restart-stops/found
     return found && atOnce(resource) ? stop(state, resource, 'force', nowMs) : { state, effects: [] };
   });
 }

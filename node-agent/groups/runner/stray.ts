@@ -61,6 +61,7 @@ export function forceStray(state: RunState, resource: RunResource, nowMs: number
 /** A probe while the group is stopped here. One that cannot tell only counts if the next one cannot either. */
 export function onIdleProbed(state: RunState, resource: RunResource, probe: Probe): RunOutcome {
   const { is } = resource.state;
+  // mutant: unleased/wanted
   if (state.want === 'up' || state.leased || (is !== 'stopped' && is !== 'stray')) return { state, effects: [] };
   if (probe.state === 'stopped') {
     const well = { state: { is: 'stopped' }, failedProbes: 0, isReported: false, reason: undefined } as const;

@@ -17,6 +17,7 @@ export function isUnanswered({ unanswered }: Pick<KeepState, 'unanswered'>): boo
 
 /** A1: whether the coordinator has been silent for `abstainAfterMs` without a break. Two reports of news in one moment are no silence. */
 function isOutage(state: KeepState, nowMs: number): boolean {
+  // mutant: abstain-after-delay
   return isUnanswered(state) && nowMs - state.unansweredSinceMs >= Math.max(state.abstainAfterMs, state.timing.retryMs);
 }
 
@@ -42,10 +43,12 @@ export function abstentionsAfter(
   nowMs: number,
 ): KeepState['abstentions'] {
   const next: Record<string, Abstention> = { ...state.abstentions };
+  // mutant: abstain-only-in-outage, abstain-only-if-ended
   const mayAbstain = abstain !== undefined && state.frees && (isOutage(state, nowMs) || isGoing(state));
   for (const { group, epoch } of promised) {
     const known = next[group];
     // A5: a later epoch has begun. A4: the owner does not count on it
+    // mutant: free-by-number
     if (known !== undefined && (known.epoch < epoch || known.number <= free)) delete next[group];
     if (mayAbstain && next[group] === undefined) next[group] = { owner: from, incarnation, epoch, number: abstain };
   }
@@ -72,6 +75,7 @@ export function abstentionTold(
   });
   const told = numbers.filter((number) => number !== undefined);
   if (told.length === 0 || told.length < numbers.length) return {};
+  // mutant: lowest-number
   return { abstained: Math.min(...told), ...(isAnswered(state) && !isGoing(state) ? { hears: true } : {}) };
 }
 
@@ -107,7 +111,7 @@ export function waitingForOwner(state: KeepState, nowMs: number): readonly Waiti
 
 /** Up to which number the abstentions of a voter count no more (A4). */
 function freedUpTo({ freed, beganMs }: KeepState, node: string): number {
-  return freed[node] ?? beganMs;
+  return freed[node] ?? beganMs; // mutant: count-from-start
 }
 
 /** What an ask says beside its leases. @param isCounted the owner does without this voter for all of them. */
@@ -120,7 +124,7 @@ export function abstentionAsked(
   const free = freedUpTo(state, to);
   return {
     ...(isUnanswered(state) ? { abstain: Math.max(nowMs, free + 1) } : {}),
-    ...(isCounted ? {} : { free }),
+    ...(isCounted ? {} : { free }), // mutant: free-when-guarded
   };
 }
 
@@ -140,6 +144,7 @@ export function votersAfter(
   if (!armed || nextVoters !== undefined || !voters.names.includes(from)) return undefined;
   const { abstaining = [] } = voters;
   const isCounted = abstaining.includes(from);
+  // mutant: free-when-copies-told
   const isNeeded =
     isCounted && state.groups[group]?.isReplicated === true
       ? isAnswered(state) && isCopyTold(state, lease)
@@ -149,6 +154,7 @@ export function votersAfter(
       voters,
       abstaining.filter((node) => node !== from),
     );
+  // mutant: count-newer
   if (isCounted || isNeeded || abstained === undefined || abstained <= freedUpTo(state, from)) return undefined;
   return withAbstaining(voters, [...abstaining, from]);
 }
@@ -194,6 +200,7 @@ export function abstentionsOver(
   { over = [] }: Pick<Reply, 'over'>,
   { abstentions: told }: Pick<Request, 'abstentions'>,
 ): KeepState['abstentions'] {
+  // mutant: over-known
   const isOver = (group: string, { incarnation, epoch }: Abstention) =>
     told[group]?.epoch === epoch && over.some((one) => one.group === group && one.incarnation === incarnation);
   const still = Object.entries(abstentions).filter(([group, abstention]) => !isOver(group, abstention));
@@ -202,6 +209,7 @@ export function abstentionsOver(
 
 /** A5: has this node's lease of this epoch ended for good? It takes up no grant of an epoch that it has seen (P2). */
 export function hasEnded({ epochs, leases }: KeepState, { group, epoch }: Lease): boolean {
+  // mutant: let-go-when-ended
   return (epochs[group] ?? 0) >= epoch && (leases[group]?.epoch ?? Number.POSITIVE_INFINITY) > epoch;
 }
 

@@ -39,12 +39,13 @@ export function prepareClaims(before: KeepState, nowMs: number): KeepOutcome {
 
 /** The claims that are possible but for this node's own promises. */
 function claimsOpenToUs(state: KeepState, nowMs: number): Claim[] {
-  if (nowMs < state.quarantineEndMs || state.shutdown !== undefined) return [];
+  if (nowMs < state.quarantineEndMs || state.shutdown !== undefined) return []; // mutant: quarantine/claim
   return Object.entries(state.observed).flatMap(([group, { claim, renewal, released, sinceMs, waitMs }]) => {
-    if (abstains(state, group, released)) return [];
+    if (abstains(state, group, released)) return []; // mutant: abstainer-claims-nothing
     if (!state.claimable.has(group) || state.leases[group] !== undefined || state.releases[group] !== undefined)
       return [];
     const seenForMs = Math.max(0, nowMs - sinceMs);
+    // mutant: wait-claimant/claim
     return claim === 'now' || (claim === 'after' && seenForMs >= waitMs) ? [{ group, renewal, seenForMs }] : [];
   });
 }
@@ -66,6 +67,7 @@ export function isForcingDown(state: KeepState, nowMs: number): boolean {
 /** The claims to report now, by group: only those whose grant this node would accept (P2, P3, P4). */
 export function claims(state: KeepState, nowMs: number): Record<string, Claim> {
   if (isForcingDown(state, nowMs)) return {};
+  // mutant: wait-for-promise
   const open = claimsOpenToUs(state, nowMs).filter(({ group }) => promiseAgainst(state, group, nowMs) === undefined);
   return Object.fromEntries(open.map((claim) => [claim.group, claim]));
 }
@@ -91,6 +93,7 @@ export function observe(state: KeepState, reply: Reply, nowMs: number): KeepStat
     const known = state.observed[group];
     const same = known !== undefined && known.renewal === seen.renewal;
     const prepared = same && known.claim === seen.claim && known.prepared === true ? { prepared: true } : {};
+    // mutant: wait-claimant/measure, wait-claimant/steps
     observed[group] = { ...seen, ...prepared, sinceMs: same ? known.sinceMs : nowMs + CLOCK_GRANULARITY_MS };
   }
   const next = { ...state, observed };
@@ -107,6 +110,7 @@ export function onRenewals(state: KeepState, renewals: Renewals['renewals'], now
   for (const { group, renewal } of renewals) {
     const known = observed[group];
     if (known === undefined || known.renewal === renewal) continue;
+    // mutant: wait-claimant/told
     observed[group] = { ...known, renewal, prepared: false, sinceMs: nowMs + CLOCK_GRANULARITY_MS };
   }
   return { ...state, observed };

@@ -23,6 +23,7 @@ import {
 
 /** @returns until when the answer to a request extends a lease: by the length that the request named or the present one, whichever is less. */
 export function deadlineFrom(state: KeepState, request: Request): number {
+  // mutant: lease-length/asked, lease-length/under-way
   return request.sentMs + Math.min(request.leaseMs, state.timing.leaseMs);
 }
 
@@ -46,7 +47,7 @@ function stopBefore(state: KeepState, lease: OwnedLease, endMs: number): number 
  */
 export function guardFireInstant(state: KeepState, lease: OwnedLease, endMs = lease.deadlineMs): number {
   const stopMs = stopBefore(state, lease, endMs);
-  return Math.max(stopMs, Math.min(fireInstant(endMs, state.timing), stopMs + GUARD_LATENESS_MS));
+  return Math.max(stopMs, Math.min(fireInstant(endMs, state.timing), stopMs + GUARD_LATENESS_MS)); // mutant: unattended
 }
 
 /** Pets the guard when another timing comes into force: with a shorter S the forced stop begins later than the guard expects, also at the end of a pause. */
@@ -85,10 +86,12 @@ export function onRenewed(
 ): KeepOutcome {
   const { group } = answer;
   const lease = state.leases[group];
+  // mutant: named-lease, named-epoch
   if (lease === undefined || lease.epoch !== answer.epoch || !request.groups.includes(group)) return nothing(state);
-  if (lease.phase === 'lost' || lease.phase === 'stuck') return nothing(state);
+  if (lease.phase === 'lost' || lease.phase === 'stuck') return nothing(state); // mutant: lost-is-lost
+  // mutant: lost-is-lost/late-answer
   if (nowMs >= stopInstant(state, lease)) return lose(state, group, 'the coordinator’s answer came too late', nowMs);
-  const untilMs = deadlineFrom(state, request);
+  const untilMs = deadlineFrom(state, request); // mutant: send-time
   const answered: OwnedLease = {
     ...lease,
     coordinatorMs: Math.max(lease.coordinatorMs, untilMs),
@@ -98,9 +101,9 @@ export function onRenewed(
   const longer = extend(state, { group, lease: answered, untilMs, stopMs: stopFrom(state, request) }, nowMs);
   // a link that has just come back delivers old answers first; one of those would end the pause with no lease left (O6)
   if (restsUntil(lease) > nowMs && !isInGoodTime(state, lease, untilMs, nowMs))
-    return { state: withLease(state, group, longer.lease), effects: longer.effects };
+    return { state: withLease(state, group, longer.lease), effects: longer.effects }; // mutant: rest/late
   // so late an answer may come from a coordinator whose data was replaced meanwhile and names other voters (C7)
-  const inTime = nowMs < untilMs;
+  const inTime = nowMs < untilMs; // mutant: voters-in-time
   const changed = inTime ? changeVoters(longer.lease, answer, state) : { lease: longer.lease, effects: [] };
   const obeyed = obey(changed.lease, answer, request);
   const rested = onPauseTold(state, obeyed.lease, answer, request);
@@ -133,11 +136,11 @@ function extend(
   { group, lease, untilMs, stopMs }: Extension,
   nowMs: number,
 ): { readonly lease: OwnedLease; readonly effects: readonly KeepEffect[] } {
-  if (untilMs <= lease.deadlineMs) return { lease, effects: [] };
+  if (untilMs <= lease.deadlineMs) return { lease, effects: [] }; // mutant: never-shorter
   const longer: OwnedLease = { ...lease, deadlineMs: untilMs, stopMs };
   const fireMs = guardFireInstant(state, longer);
   // the guard accepts no pet after it has fired (I2)
-  if (nowMs >= fireMs) return { lease: longer, effects: [] };
+  if (nowMs >= fireMs) return { lease: longer, effects: [] }; // mutant: pet-in-time
   return { lease: longer, effects: [{ kind: 'pet', group, epoch: lease.epoch, deadlineMs: untilMs, fireMs }] };
 }
 
@@ -145,9 +148,10 @@ function extend(
 export function extendAll(before: KeepState, extensions: readonly Extension[], nowMs: number): KeepOutcome {
   return inTurn(before, extensions, (state, extension) => {
     const { group, lease } = extension;
+    // mutant: lost-is-lost/promise
     if (nowMs >= stopInstant(state, lease))
       return lose(state, group, whyExpired(state, group, state.leases[group] ?? lease, nowMs), nowMs);
-    const longer = extend(state, extension, nowMs);
+    const longer = extend(state, extension, nowMs); // mutant: send-time/promise
     return { state: withLease(state, group, longer.lease), effects: longer.effects };
   });
 }
@@ -162,6 +166,7 @@ function changeVoters(
   state: KeepState,
 ): { readonly lease: OwnedLease; readonly effects: readonly KeepEffect[] } {
   if (voters === undefined || !lease.armed) return { lease, effects: [] };
+  // mutant: newer-voters
   if (voters.version <= (lease.nextVoters ?? lease.voters).version) return { lease, effects: [] };
   // who abstains goes on doing so, until it is taken back (A4)
   const { abstaining = [] } = lease.nextVoters ?? lease.voters;
@@ -177,7 +182,7 @@ function withNextVoters(
   const { epoch, deadlineMs } = lease;
   const fireMs = guardFireInstant(state, lease);
   return {
-    lease: { ...lease, nextVoters: voters },
+    lease: { ...lease, nextVoters: voters }, // mutant: count-when-guarded, guard-keeps-voters
     effects: [{ kind: 'arm', group, epoch, deadlineMs, fireMs, voters }],
   };
 }
@@ -204,7 +209,7 @@ export function onArmed(
   nowMs: number,
 ): KeepState {
   const lease = before.leases[group];
-  if (lease === undefined || lease.epoch !== epoch) return before;
+  if (lease === undefined || lease.epoch !== epoch) return before; // mutant: confirm/epoch
   const { nextVoters, ...present } = lease;
   const isNext = nextVoters?.version === version && (nextVoters.abstaining ?? []).join(' ') === abstaining.join(' ');
   if (!isNext) return withLease(before, group, { ...lease, armed: true });
@@ -220,6 +225,7 @@ export function onRefused(
 ): KeepOutcome {
   const lease = state.leases[answer.group];
   if (lease === undefined || lease.epoch !== answer.epoch) return nothing(state);
+  // mutant: revocation
   return lose(state, answer.group, `the coordinator refused its renewal: ${answer.reason}`, nowMs);
 }
 
@@ -245,7 +251,7 @@ export function tellOnPromises(before: KeepState, nowMs: number): KeepOutcome {
 /** At deadline − S every holding is released by force (O3). */
 export function loseExpired(before: KeepState, nowMs: number): KeepOutcome {
   return inTurn(before, Object.entries(before.leases), (state, [group, lease]) => {
-    if (nowMs < stopInstant(before, lease)) return nothing(state);
+    if (nowMs < stopInstant(before, lease)) return nothing(state); // mutant: stop-at-deadline
     return lose(state, group, whyExpired(before, group, lease, nowMs), nowMs);
   });
 }
@@ -278,7 +284,7 @@ export function lose(state: KeepState, group: string, why: string, nowMs: number
       ...(begun ? [{ kind: 'pet', group, epoch, deadlineMs, fireMs } as const] : []),
       ...(rest === undefined ? [] : [restEffect(group, epoch, 0, 0)]),
       { kind: 'lost', group, epoch, why },
-      { kind: 'stop', group, how: 'forced', why },
+      { kind: 'stop', group, how: 'forced', why }, // mutant: stop-at-deadline/forced
     ],
   };
 }
@@ -287,7 +293,7 @@ export function lose(state: KeepState, group: string, why: string, nowMs: number
 export function onStuck(state: KeepState, group: string, nowMs: number): KeepOutcome {
   const lease = state.leases[group];
   if (lease === undefined) return nothing(state);
-  const lost = lose(state, group, 'something of it could not be stopped', nowMs);
+  const lost = lose(state, group, 'something of it could not be stopped', nowMs); // mutant: stop-at-deadline/stuck
   return { ...lost, state: withLease(lost.state, group, { ...lease, phase: 'stuck' }) };
 }
 

@@ -125,6 +125,7 @@ function react(state: KeepState, event: KeepEvent, nowMs: number): KeepOutcome {
     case 'stuck':
       return onStuck(state, event.group, nowMs);
     case 'unprotected':
+      // mutant: unprotected
       return lose(state, event.group, event.why ?? 'its fuse could not be armed or petted', nowMs);
     case 'shutdown':
       return onShutdown(state, nowMs);
@@ -195,6 +196,7 @@ export function compose(
   const { timing } = state;
   const leases = Object.entries(state.leases)
     .filter(
+      // mutant: lost-is-lost/report
       ([, lease]) => (lease.phase === 'active' || lease.phase === 'draining') && nowMs < stopInstant(state, lease),
     )
     .map(([group, lease]) => {
@@ -202,6 +204,7 @@ export function compose(
       return {
         group,
         epoch: lease.epoch,
+        // mutant: confirm/named
         ...(lease.armed ? { voters: lease.voters.version, backed: isBacked(state, group, lease, nowMs) } : {}),
         ...(rest === undefined ? {} : { rest }),
       };
@@ -230,6 +233,7 @@ export function compose(
     ...(promised.length === 0 ? {} : { promised }),
     ...(abstained.length === 0 ? {} : { abstained }),
     ...(tellEpochs ? { epochs: { ...state.epochs } } : {}),
+    // mutant: tells-generation
     ...(tellEpochs && state.coordinator !== null ? { coordinator: state.coordinator, newestOnly: true } : {}),
     ...extras,
   };
@@ -268,7 +272,7 @@ export function compose(
 
 /** Whether the next report has to list the epochs that this node has seen, because the coordinator may have lost them (C7). */
 export function mustTellEpochs({ instance, epochsKnownBy }: KeepState): boolean {
-  return instance === null || epochsKnownBy !== instance;
+  return instance === null || epochsKnownBy !== instance; // mutant: tells-epochs
 }
 
 /** How many retries fit into the time without an answer; 0 for the first report, and for several at one moment. */
@@ -288,11 +292,11 @@ function sentMs(state: KeepState, nowMs: number): number {
  */
 function longestLeaseMs(state: KeepState, nowMs: number): number {
   const remaining = Object.values(state.leases).map((lease) => lease.deadlineMs - nowMs);
-  return Math.max(state.timing.leaseMs, ...remaining);
+  return Math.max(state.timing.leaseMs, ...remaining); // mutant: lease-length/told
 }
 
 function onReply(before: KeepState, reply: Reply, nowMs: number): KeepOutcome {
-  const request = before.requests.get(reply.id);
+  const request = before.requests.get(reply.id); // mutant: request-ids
   // an answer to a request of another process extends nothing (O1, P3)
   if (request === undefined) return nothing(before);
   const answered = Math.max(before.lastAnswered, request.number);
@@ -326,6 +330,7 @@ function onReply(before: KeepState, reply: Reply, nowMs: number): KeepOutcome {
   const isNewStart = generation > (state.coordinator?.generation ?? -1);
   const frees = request.number < before.lastAnswered ? state.frees : reply.frees === true;
   const abstentions = abstentionsOver(state, reply, request);
+  // mutant: generation-durable
   if (isNewStart || state.history === null || frees !== state.frees || abstentions !== state.abstentions) {
     const coordinator = isNewStart ? { generation, instance } : state.coordinator;
     state = { ...state, history: state.history ?? reply.history, coordinator, frees, abstentions };
@@ -339,21 +344,21 @@ function onReply(before: KeepState, reply: Reply, nowMs: number): KeepOutcome {
   const config =
     !outdated && reply.config !== undefined && isNewer(before, reply, reply.config) ? reply.config : undefined;
   // before any order to stop: by the new configuration another group may take over what runs
-  if (config !== undefined) effects.push({ kind: 'configure', config });
+  if (config !== undefined) effects.push({ kind: 'configure', config }); // mutant: passes-on/order
   for (const answer of reply.leases)
     if (answer.verdict === 'renewed') step(onRenewed(state, answer, request, nowMs));
     else if (!outdated) step(onRefused(state, answer, nowMs));
-  if (!outdated) for (const grant of reply.grants) step(onGrant(state, grant, request, nowMs));
+  if (!outdated) for (const grant of reply.grants) step(onGrant(state, grant, request, nowMs)); // mutant: newest-only
   if (!outdated) step(forfeit(state, reply, nowMs));
   if (config !== undefined) {
     const { revision, abstainAfterMs = 0 } = config;
-    const timing = timingWith(config.timing, state.hostReset ?? { kind: 'none' });
+    const timing = timingWith(config.timing, state.hostReset ?? { kind: 'none' }); // mutant: watchdog/own-timing
     // nothing is claimed before the groups of the new configuration are declared here
-    const claimable = new Set<string>();
+    const claimable = new Set<string>(); // mutant: things-stay/in-force
     const configuredAt = generation;
     const groups = groupsOf(config);
     state = reportSoon({ ...state, timing, abstainAfterMs, revision, configuredAt, claimable, groups }, nowMs);
-    effects.push(...onTiming(before, state, nowMs));
+    effects.push(...onTiming(before, state, nowMs)); // mutant: passes-on/order#2
   }
   state = observe(state, reply, nowMs);
   return { state, effects };
@@ -366,7 +371,7 @@ function onReply(before: KeepState, reply: Reply, nowMs: number): KeepOutcome {
 function isNewer({ instance, revision, configuredAt }: KeepState, reply: Reply, config: NodeConfig): boolean {
   if (reply.generation !== configuredAt) return reply.generation > configuredAt;
   // the configuration on disk at the agent's start may be another document of the same revision
-  return instance === null || isLaterRevision(config.revision, revision);
+  return instance === null || isLaterRevision(config.revision, revision); // mutant: things-stay/overtaken
 }
 
 /**
@@ -387,16 +392,18 @@ function wasAway(state: KeepState, nowMs: number): boolean {
 function onGrant(state: KeepState, grant: Grant, request: Request, nowMs: number): KeepOutcome {
   const { group, epoch } = grant;
   if (grant.incarnation !== state.incarnation || !request.groups.includes(group) || state.leases[group] !== undefined)
-    return nothing(state);
+    return nothing(state); // mutant: named-lease/grant, incarnation/grant
   // granted before and never accepted, or ended (O5): nothing of it runs here
+  // mutant: epoch-fence, release-final
   if (epoch <= (state.epochs[group] ?? 0)) return nothing(giveBack(state, { group, epoch }, nowMs));
-  const deadlineMs = deadlineFrom(state, request);
+  const deadlineMs = deadlineFrom(state, request); // mutant: send-time/grant
   const inQuarantine = nowMs < state.quarantineEndMs;
   const tooLate = deadlineMs - nowMs <= activationReserveMs(state.timing) + CLOCK_GRANULARITY_MS;
   const promise = runningPromise(state, group, nowMs);
+  // mutant: abstainer-starts-nothing
   const keptOut = (promise !== undefined && !isVoid(promise, grant.released)) || abstains(state, group, grant.released);
   if (inQuarantine || tooLate || keptOut || isForcingDown(state, nowMs) || !state.claimable.has(group))
-    return nothing(state);
+    return nothing(state); // mutant: start-valid, promise-check, quarantine, verified-down
   const lease: OwnedLease = {
     epoch,
     voters: grant.voters,
@@ -413,8 +420,9 @@ function onGrant(state: KeepState, grant: Grant, request: Request, nowMs: number
   const next = withLease({ ...state, promises, abstentions, epochs }, group, lease);
   return {
     state: next,
+    // mutant: arm-first
     effects: [
-      persisted(next),
+      persisted(next), // mutant: highest-durable
       { kind: 'arm', group, epoch, deadlineMs, fireMs: guardFireInstant(state, lease), voters: grant.voters },
       { kind: 'run', group, epoch },
     ],
@@ -436,5 +444,6 @@ function extendBySoleVoter(state: KeepState, nowMs: number): KeepOutcome {
 /** A group that is being released must not start any more (O5), even if its grant was still waiting for the disk. Renewals go on. */
 function onClosing(state: KeepState, group: string): KeepState {
   const lease = state.leases[group];
+  // mutant: release-closing
   return lease?.phase === 'active' ? withLease(state, group, { ...lease, phase: 'draining', paused: false }) : state;
 }

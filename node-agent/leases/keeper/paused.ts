@@ -33,7 +33,7 @@ export function secondsLeft(lease: OwnedLease | undefined, nowMs: number): numbe
 /** What the next request says about the pause; also after its end, until the guard has confirmed that. */
 export function restToReport({ rest }: OwnedLease, nowMs: number): HeldLease['rest'] {
   if (rest === undefined) return undefined;
-  const forMs = Math.ceil(Math.max(rest.pausedUntilMs, rest.guardMs) - nowMs);
+  const forMs = Math.ceil(Math.max(rest.pausedUntilMs, rest.guardMs) - nowMs); // mutant: rest/named-on
   return forMs <= 0 ? undefined : { forMs, isKept: rest.isConfirmed };
 }
 
@@ -52,6 +52,7 @@ export function onPauseTold(
   { group, pausedMs }: Renewed,
   request: Request,
 ): Rested {
+  // mutant: rest/overtaken
   if (state.guardCanRest !== true || request.number < (before.pauseOrderedBy ?? 0)) return { lease: before };
   const lease = { ...before, pauseOrderedBy: request.number };
   const { rest } = lease;
@@ -63,7 +64,7 @@ export function onPauseTold(
     };
   }
   const pausedUntilMs = request.sentMs + pausedMs;
-  const namedMs = namedUntil(state, request, group);
+  const namedMs = namedUntil(state, request, group); // mutant: rest/named
   const next: Rest = { askedMs: 0, guardMs: 0, isConfirmed: false, ...rest, pausedUntilMs };
   if (namedMs === undefined) return { lease: { ...lease, rest: next }, soon: true };
   const untilMs = Math.min(pausedUntilMs, namedMs);
@@ -78,6 +79,7 @@ export function onPauseTold(
  */
 function namedUntil({ requests }: KeepState, request: Request, group: string): number | undefined {
   let untilMs = Number.POSITIVE_INFINITY;
+  // mutant: rest/named-later
   for (const { number, sentMs, rests } of [request, ...requests.values()]) {
     if (number < request.number) continue;
     const forMs = rests[group];

@@ -39,13 +39,14 @@ export function runningPromise(state: KeepState, group: string, nowMs: number): 
 
 /** A released epoch is over for ever, and so is every promise to its owner or an earlier one (P2). */
 export function isVoid(promise: Promised, released: number | null): boolean {
-  return released !== null && promise.epoch <= released;
+  return released !== null && promise.epoch <= released; // mutant: void-by-release, void-by-release/epoch
 }
 
 /** Whether no older lease can still rely on a promise or an abstention of this node (O5, A3). */
 export function isClean(state: KeepState, group: string, nowMs: number): boolean {
+  // mutant: abstainer-gives-nothing-back
   const isBound = runningPromise(state, group, nowMs) !== undefined || state.abstentions[group] !== undefined;
-  return nowMs >= state.quarantineEndMs && !isBound;
+  return nowMs >= state.quarantineEndMs && !isBound; // mutant: release-clean/quarantine
 }
 
 /**
@@ -55,8 +56,9 @@ export function isClean(state: KeepState, group: string, nowMs: number): boolean
 export function onAsk(before: KeepState, ask: Asking, nowMs: number): KeepOutcome {
   const { id, from, leaseMs, leases } = ask;
   // rounded up by one step of the clock: a promise must not end early
+  // mutant: promise-length, promise-length/asked
   const lengthMs = takeoverWaitMs(leaseMs, before.timing.promiseMarginMs);
-  const untilMs = nowMs + CLOCK_GRANULARITY_MS + lengthMs;
+  const untilMs = nowMs + CLOCK_GRANULARITY_MS + lengthMs; // mutant: promise-length/steps
   const mayPromise = (lease: Lease) => refusal(before, from, lease, nowMs) === undefined;
   const promised = leases.filter(mayPromise);
   const refused = leases.filter((lease) => !mayPromise(lease));
@@ -64,19 +66,20 @@ export function onAsk(before: KeepState, ask: Asking, nowMs: number): KeepOutcom
   const promises = { ...before.promises };
   const isAlone = ask.abstain === undefined ? {} : { isAlone: true };
   for (const { group, epoch } of promised) {
-    epochs[group] = Math.max(epoch, epochs[group] ?? 0);
-    const until = Math.max(untilMs, sameLease(promises[group], epoch));
+    epochs[group] = Math.max(epoch, epochs[group] ?? 0); // mutant: highest-durable/seen
+    const until = Math.max(untilMs, sameLease(promises[group], epoch)); // mutant: promise-kept
     promises[group] = { owner: from, epoch, untilMs: until, ...isAlone };
   }
   const longest = promised.length === 0 ? before.longestPromise : longestWith(before, lengthMs, untilMs, nowMs);
-  const abstentions = abstentionsAfter(before, ask, promised, nowMs);
+  const abstentions = abstentionsAfter(before, ask, promised, nowMs); // mutant: free-promises
   const state: KeepState = { ...before, epochs, promises, abstentions, longestPromise: longest };
   const grew = promised.some(({ group, epoch }) => epoch > (before.epochs[group] ?? 0));
   const effects: KeepEffect[] = [];
   if (grew || longest.ms !== before.longestPromise.ms || abstentions !== before.abstentions)
-    effects.push(persisted(state));
+    effects.push(persisted(state)); // mutant: abstention-durable, highest-durable/promise
   for (const { group, epoch } of promised)
     effects.push({ kind: 'promise', group, epoch, owner: from, untilMs: promises[group]?.untilMs ?? untilMs });
+  // mutant: guard-keeps-promise/order
   effects.push({ kind: 'answer', to: from, id, promised, refused, ...abstentionTold(state, ask, promised) });
   return { state, effects };
 }
@@ -94,14 +97,16 @@ function sameLease(promise: Promised | undefined, epoch: number): number {
 /** @returns why this node does not promise (P1); undefined: it does. A node whose own claim is under way promises nothing. */
 function refusal(state: KeepState, owner: string, { group, epoch }: Lease, nowMs: number): string | undefined {
   const declared = state.groups[group];
-  if (declared === undefined) return 'unknown';
+  if (declared === undefined) return 'unknown'; // mutant: refuse-unknown
   // an owner that a new document leaves out still counts until its lease ends; no other node of the cluster does
+  // mutant: refuse-unknown/stranger
   if (!declared.on.includes(owner) && state.promises[group]?.owner !== owner) return 'unknown';
   const seen = state.epochs[group] ?? 0;
-  if (epoch < seen || epoch > seen + MAX_EPOCH_STEP) return 'epoch';
-  if (state.leases[group] !== undefined) return 'held';
-  if (claimIsUnderWay(state, group, nowMs)) return 'claimed';
+  if (epoch < seen || epoch > seen + MAX_EPOCH_STEP) return 'epoch'; // mutant: refuse-lower, epoch-step
+  if (state.leases[group] !== undefined) return 'held'; // mutant: refuse-holder
+  if (claimIsUnderWay(state, group, nowMs)) return 'claimed'; // mutant: refuse-claimant
   const promise = runningPromise(state, group, nowMs);
+  // mutant: refuse-second
   return promise !== undefined && promise.epoch === epoch && promise.owner !== owner ? 'promised' : undefined;
 }
 
@@ -115,7 +120,7 @@ function claimIsUnderWay(state: KeepState, group: string, nowMs: number): boolea
 /** The longest promise that may still run, with the new one. The quarantine of the next incarnation has to outlast it (P3). */
 function longestWith(state: KeepState, ms: number, untilMs: number, nowMs: number): KeepState['longestPromise'] {
   const { longestPromise } = state;
-  if (ms < longestPromise.ms && nowMs < longestPromise.untilMs) return longestPromise;
+  if (ms < longestPromise.ms && nowMs < longestPromise.untilMs) return longestPromise; // mutant: longest-promise
   return { ms, untilMs: Math.max(untilMs, longestPromise.untilMs) };
 }
 
@@ -126,6 +131,7 @@ function otherVoters(state: KeepState, { voters, nextVoters }: OwnedLease): stri
 
 /** Whether promises may extend the lease at all. */
 function mayLiveOnPromises(state: KeepState, group: string, lease: OwnedLease): boolean {
+  // mutant: lost-is-lost/asks, requires-uplink
   return (lease.phase === 'active' || lease.phase === 'draining') && state.groups[group]?.requiresUplink !== true;
 }
 
@@ -135,12 +141,12 @@ function mayLiveOnPromises(state: KeepState, group: string, lease: OwnedLease): 
  */
 export function promisedUntil(state: KeepState, lease: OwnedLease): number | undefined {
   const { names, abstaining = [] } = lease.voters;
-  let least = Number.POSITIVE_INFINITY;
+  let least = Number.POSITIVE_INFINITY; // mutant: all-voters/earliest
   for (const node of names) {
     if (node === state.node || abstaining.includes(node)) continue;
     const until = lease.promised[node];
-    if (until === undefined) return undefined;
-    least = Math.min(least, until);
+    if (until === undefined) return undefined; // mutant: all-voters
+    least = Math.min(least, until); // mutant: all-voters/earliest#2
   }
   return least;
 }
@@ -176,7 +182,7 @@ export function composeAsks(
     if (!mayLiveOnPromises(state, group, lease)) continue;
     for (const to of otherVoters(state, lease)) {
       const isCounted = countsOnAbstention(lease, to);
-      const name = [to, isCounted].join(' ');
+      const name = [to, isCounted].join(' '); // mutant: free-per-message
       const body = bodies.get(name) ?? { to, isCounted, all: [] };
       bodies.set(name, body);
       body.all.push({ group, epoch: lease.epoch });
@@ -222,7 +228,8 @@ interface Worth {
 /** Takes a voter's answer. */
 export function onPromised(before: KeepState, answer: Answering, nowMs: number): Worth {
   const { id, from, promised } = answer;
-  const ask = before.asks[id];
+  const ask = before.asks[id]; // mutant: request-ids/promise
+  // mutant: asked-voter
   if (ask === undefined || ask.to !== from) return { state: before, extensions: [], changed: [] };
   const { [id]: _answered, ...asks } = before.asks;
   let state: KeepState = { ...before, asks };
@@ -231,8 +238,9 @@ export function onPromised(before: KeepState, answer: Answering, nowMs: number):
   const changed: { readonly group: string; readonly voters: CountedVoters }[] = [];
   for (const { group, epoch } of promised) {
     const lease = state.leases[group];
+    // mutant: promised-epoch
     if (lease === undefined || lease.epoch !== epoch || !mayLiveOnPromises(state, group, lease)) continue;
-    if (!ask.leases.some((lease) => lease.group === group && lease.epoch === epoch)) continue;
+    if (!ask.leases.some((lease) => lease.group === group && lease.epoch === epoch)) continue; // mutant: asked-lease
     const promising = {
       ...lease,
       promised: { ...lease.promised, [from]: Math.max(untilMs, lease.promised[from] ?? 0) },
@@ -253,6 +261,7 @@ export function soleVoterExtensions(state: KeepState, nowMs: number): readonly E
   const { leaseMs, renewMs, stopMs } = state.timing;
   const spentMs = state.isLeaving === true ? 0 : 0.75 * renewMs;
   return Object.entries(state.leases).flatMap(([group, lease]) => {
+    // mutant: sole-voter, sole-voter/kept
     const only =
       lease.armed && mayLiveOnPromises(state, group, lease) && promisedUntil(state, lease) === Number.POSITIVE_INFINITY;
     const untilMs = nowMs + leaseMs;

@@ -47,7 +47,7 @@ export function onProblem(
 ): KeepOutcome {
   const state = { ...before, lastAnswerMs: nowMs, nextReportMs: nowMs + before.timing.renewMs };
   const effects: KeepEffect[] = [{ kind: 'refused', code: problem.code, detail: problem.detail }];
-  if (!revoking.has(problem.code)) return { state, effects };
+  if (!revoking.has(problem.code)) return { state, effects }; // mutant: revocation/node
   // the coordinator may refuse by data older than what this node has seen: report that (C7)
   const telling: KeepState = { ...state, epochsKnownBy: null };
   if (outdated) return { state: telling, effects };

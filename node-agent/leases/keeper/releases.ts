@@ -10,6 +10,7 @@ import { type KeepEvent, type KeepOutcome, type KeepState, nothing, type Request
 export function giveBack(state: KeepState, release: Release, nowMs: number): KeepState {
   const { group, epoch } = release;
   const isWaiting = (state.releases[group]?.epoch ?? 0) >= epoch;
+  // mutant: release-clean
   if (isWaiting || state.leases[group] !== undefined || !isClean(state, group, nowMs)) return state;
   return reportSoon({ ...state, releases: { ...state.releases, [group]: release } }, nowMs);
 }

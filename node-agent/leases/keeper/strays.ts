@@ -14,10 +14,10 @@ export function toleratedStray(
   const seen = observed[group];
   if (seen !== undefined) {
     if (seen.renewal === null || seen.first === true) return 'unowned';
-    return seen.handsOff === true ? 'unmanaged' : undefined;
+    return seen.handsOff === true ? 'unmanaged' : undefined; // mutant: unleased/owned
   }
   if (instance !== null) return undefined;
-  return goesOn || epochs[group] === undefined ? 'unheard' : undefined;
+  return goesOn || epochs[group] === undefined ? 'unheard' : undefined; // mutant: unleased/left-over
 }
 
 /** Whether another node owns the group, by the coordinator's last answer. */

@@ -103,7 +103,7 @@ export class DrbdResource implements Resource {
   }
 
   holdings(): Promise<readonly Holding[]> {
-    return Promise.resolve([{ kind: 'drbd', resource: this.#name }]);
+    return Promise.resolve([{ kind: 'drbd', resource: this.#name }]); // mutant: fuse/role-told
   }
 
   probe({ signal }: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {

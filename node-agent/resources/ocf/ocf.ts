@@ -245,7 +245,7 @@ export class OcfResource implements Resource {
       if (!(await this.#cgroup.kill())) return fail(`${left} does not end after SIGKILL`);
       return outcome;
     }
-    if (this.#substance === 'processes') return outcome;
+    if (this.#substance === 'processes') return outcome; // mutant: gone/by-monitor
     const left = await this.#leftAfterStop(signal);
     return left === undefined ? outcome : fail(`after its stop: ${left}`);
   }
@@ -260,7 +260,7 @@ export class OcfResource implements Resource {
     if (this.#cgroup.populated()) this.#consistsOf(true);
     const empty = await this.#cgroup.kill();
     if (!empty) return fail(`${this.#cgroup.processNames().join(', ')} does not end after SIGKILL`);
-    await letGo?.();
+    await letGo?.(); // mutant: gone/unwatched
     const onlyTidiesUp = this.#substance === 'processes';
     const patience = onlyTidiesUp ? anySignal([signal, AbortSignal.timeout(FORCED_TIDY_MS)]) : signal;
     const stopped = await this.#stopOnce(patience);

@@ -137,7 +137,7 @@ export class ServiceResource implements Resource {
         if (context.looksOnly !== true) acceptedUnits.delete(unit);
         return state.load === 'not-found' && isDown(state.active) ? { problem, absent: true } : { problem, resource };
       }
-      if (context.looksOnly === true) return resource;
+      if (context.looksOnly === true) return resource; // mutant: examine/looks
       if (writeDropIn(unit, dropInText(resource.#declared)) || !resource.#inForce(state)) {
         const reloaded = systemd.reload();
         // leases that this agent has to take up do not wait for what has none; a start makes sure of it

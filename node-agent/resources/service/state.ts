@@ -19,6 +19,7 @@ export function lastsWithoutProcesses(state: UnitState, processes: boolean): boo
 /** Why a unit that lasts without processes is not gone although systemd calls it down, and the way out; undefined: it is gone. */
 export function leftBehind(unit: string, state: UnitState): string | undefined {
   const { active, stops } = state;
+  // mutant: gone/by-stop-commands
   if (active !== 'failed' || !stops.some(({ began }) => began) || stops.every(({ well }) => well)) return undefined;
   return `its stop commands (ExecStop=) did not end well (journalctl -u ${unit}), so what it has set up may still be there; see to it that it is gone, then: systemctl reset-failed ${shellWord(unit)}`;
 }

@@ -101,7 +101,7 @@ export class VipResource implements Resource {
     const resource = new VipResource(declaration, vip, context);
     const found = await resource.#find();
     // beside one that goes with a lease it is a duplicate, which somebody has added since
-    const [own] = found.some(isLeased) ? [] : found;
+    const [own] = found.some(isLeased) ? [] : found; // mutant: own/refused
     return own === undefined ? resource : { problem: `vip ${ownReason(own)}` };
   }
 
@@ -162,7 +162,7 @@ export class VipResource implements Resource {
     const [own] = all;
     if (own === undefined) return { state: 'stopped' };
     // not taken over: the guard would remove the host's own address at the end of the lease
-    if (found.length === 0) return failedProbe(ownReason(own), 'hard');
+    if (found.length === 0) return failedProbe(ownReason(own), 'hard'); // mutant: own/adopted
     const expected = await this.#expectedInterface(signal);
     const duplicate = duplicateOf(all, expected);
     const stray = found.find((holder) => expected !== undefined && holder.interface !== expected);
@@ -314,7 +314,7 @@ export class VipResource implements Resource {
     let problem = '';
     for (const holder of found) {
       const { interface: name, entry } = holder;
-      if (kept.includes(holder) || (expected !== undefined && name !== expected)) continue;
+      if (kept.includes(holder) || (expected !== undefined && name !== expected)) continue; // mutant: own/deleted
       const deleted = await addresses.delete(name, this.#vip.address, entry.prefixLength, signal);
       if (!deleted.ok) problem = `: ${deleted.reason}`;
     }

@@ -99,6 +99,7 @@ function reportedId(state: ClusterState, name: string, wanted: string | undefine
 /** C7: why the restored document cannot take the place of the later one by which the nodes work. */
 export function obstacleToRestored(state: ClusterState, now: number): string | undefined {
   const { config, revision } = state.durable;
+  // mutant: promotion/confirm-history
   const obstacle = config !== null && hasOlderConfig(state) ? obstacleToPromotion(state, config, now) : undefined;
   return (
     obstacle && `the restored revision ${revision} cannot be put in force: ${obstacle}; or apply the newest document`

@@ -162,7 +162,7 @@ export function withGroupsCarriedOver(
 function called(record: GroupRecord, name: string): GroupRecord {
   const { id: _same, ...rest } = record;
   const id = leaseName(record);
-  return id === name ? { ...rest, name } : { ...rest, name, id };
+  return id === name ? { ...rest, name } : { ...rest, name, id }; // mutant: lease-name
 }
 
 export function freeName(wanted: string, taken: Set<string>): string {

@@ -89,9 +89,9 @@ export function compareCopies(
   if (own.is === 'empty') return 'older';
   if (mayBeTruncated && other.promotion < own.promotion && other.is === 'known' && other.timeline === own.timeline)
     return (own.position ?? -1) >= (other.position ?? Number.POSITIVE_INFINITY) ? 'newest' : 'unknown';
-  if (other.promotion < own.promotion) return 'newest';
+  if (other.promotion < own.promotion) return 'newest'; // mutant: promotion/timelines
   if (other.is === 'unknown') return 'unknown';
-  if (other.promotion > own.promotion) return 'older';
+  if (other.promotion > own.promotion) return 'older'; // mutant: promotion/timelines#2
   const isComparable = own.promotion > 0 || own.timeline === other.timeline;
   if (!isComparable || own.position === undefined || other.position === undefined) return 'unknown';
   return own.position >= other.position ? 'newest' : 'older';

@@ -58,7 +58,7 @@ export function objectionToPromotion(candidate: Candidate): Objection | undefine
   const score = attributeOf(roles, node, scoreAttribute(state, database.name));
   // agents take the score of a demoted primary away, and heartbeat:redis gives none while it waits for the last primary
   const needsNoScore = verdict === 'verified' && (score === undefined || node === roles.writer);
-  return needsNoScore || allowsPromotion(score) ? undefined : { kind: 'score', score };
+  return needsNoScore || allowsPromotion(score) ? undefined : { kind: 'score', score }; // mutant: promotion/score
 }
 
 export const acceptsLoss = ({ target }: GroupRecord, node: string): boolean =>
@@ -82,6 +82,7 @@ function verdictOnData(candidate: Candidate, member: Member): Verdict {
   }
   if (isDoubted || promotion.count === 0) return asSuspect(candidate, promotion);
   if (member.standing === undefined) return undefined;
+  // mutant: promotion/suspect
   if (node === writer) return isIntact(candidate, node, promotion) ? 'verified' : asSuspect(candidate, promotion);
   const verdict = asSuccessor(candidate, promotion);
   if (verdict === 'verified' || (member.standing !== 'suspect' && member.standing !== 'current')) return verdict;
@@ -184,7 +185,7 @@ function asSuspect(candidate: Candidate, promotion: Promotion): Verdict {
   // no copy has more than the primary had after its last write
   const last = promotion.demotion?.position;
   if (last !== undefined && (positionIn(own, promotion) ?? -1) >= last) return 'verified';
-  const rivals = rivalCopies(candidate.state, database, node);
+  const rivals = rivalCopies(candidate.state, database, node); // mutant: promotion/absent-copy
   const mayBeTruncated = database.roles.members[node]?.probe?.persistence !== 'crash';
   const objections = rivals.flatMap((rival): Objection[] => {
     const verdict = compareCopies(own, copyOn(candidate, rival), mayBeTruncated);
@@ -228,7 +229,7 @@ function lacksHandedOver(candidate: Candidate, promotion: Promotion): Objection 
   const { database, node } = candidate;
   const { writer = node } = database.roles;
   const { demotion } = promotion;
-  if (demotion?.isPlanned !== true) return undefined;
+  if (demotion?.isPlanned !== true) return undefined; // mutant: promotion/last-writes
   const own = copyOn(candidate, node);
   if (demotion.position !== undefined && (positionIn(own, promotion) ?? -1) >= demotion.position) return undefined;
   if (compareCopies(own, copyOn(candidate, writer)) === 'newest') return undefined;

@@ -45,10 +45,10 @@ export function withStandings(state: ClusterState, instances: GroupRecord, befor
     const { standing = 'unconfirmed' } = member;
     const standby = { state, instances, roles: before, node, member, standing };
     if (healthy === undefined) return standing;
-    if (isStale(standby, healthy, now)) return 'stale';
+    if (isStale(standby, healthy, now)) return 'stale'; // mutant: promotion/stale
     if (isUnobserved(healthy)) return standing === 'current' ? 'unconfirmed' : standing;
     if (isProbeFailing || mayBeLate(state, primary) || mayBeLate(state, node)) return standing;
-    return replicates(standby, healthy) ? 'current' : standing;
+    return replicates(standby, healthy) ? 'current' : standing; // mutant: promotion/replicating
   };
   return Object.entries(before.members).reduce(
     (roles, [node, member]) => withMember(roles, node, { standing: standingOf(node, member) }),

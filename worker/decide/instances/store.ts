@@ -70,6 +70,7 @@ function withReport(state: ClusterState, group: GroupRecord, report: Report, ins
   for (const write of instance.writes) {
     const member = roles.members[node];
     if (member === undefined || write.number <= member.stored) continue;
+    // mutant: promotion/old-view
     const isAllowed = isFree || (write.node === node ? !raisesBlindly(roles, write, score) : lease === null);
     const written = isAllowed ? withAttribute(roles, node, write, score, state) : undefined;
     const dealt = { ...member, stored: write.number, ...(written === undefined ? { refused: write.number } : {}) };

@@ -41,7 +41,7 @@ function isOver(state: ClusterState, group: GroupRecord | undefined, told: Absta
   if (lease.released && lease.epoch >= epoch) return true;
   // an owner of a later epoch ends it by its own ask, together with the promise
   if (lease.provenDeadAt !== null && (lease.epoch === epoch || (lease.epoch > epoch && lease.confirmedAt !== null)))
-    return true;
+    return true; // mutant: followed-confirmed
   // a late report of an earlier incarnation lacks the epoch too
   const isSameMachine = hasEpoch && (lease.incarnation !== incarnation || lease.barred[owner] === undefined);
   return isSameMachine && isReplaced(state, group.name, told, now);
@@ -54,11 +54,12 @@ function isLetGo({ volatile }: ClusterState, lease: string, { owner, incarnation
 }
 
 const isLease = (group: string, epoch: number) => (one: { readonly group: string; readonly epoch: number }) =>
-  one.group === group && one.epoch === epoch;
+  one.group === group && one.epoch === epoch; // mutant: let-go-of-that-epoch
 
 /** Does the owner's machine report as another incarnation, which has found nothing left of the group, and whose quarantine is over? */
 function isReplaced(state: ClusterState, group: string, { owner, incarnation }: Abstained, now: number): boolean {
   const live = liveNode(state, owner);
+  // mutant: over-after-quarantine
   if (live === undefined || live.incarnation === incarnation || live.readyAt > now) return false;
   return !live.leftovers.some((left) => left.group === group);
 }

@@ -89,6 +89,7 @@ function objection(
   const ahead = last === undefined ? outdatedBy(state, node, copy) : undefined;
   if (ahead !== undefined)
     return { rule: 'copy-behind', resource, owner: ahead, connection: 'Unknown', disk: 'Outdated' };
+  // mutant: alone-copy-behind
   if (alone?.without.includes(node) === true)
     return { rule: 'copy-behind', resource, owner: alone.owner, connection: 'Unknown', disk: 'DUnknown' };
   if (disk === 'UpToDate' || writer === node || last?.guarded === true) return undefined;

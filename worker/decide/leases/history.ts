@@ -27,6 +27,7 @@ export function otherHistory(before: ClusterState, report: Report, now: number):
   const marked = withVolatile(before, {
     lastRefusals: { ...before.volatile.lastRefusals, [key]: report.history ?? '' },
   });
+  // mutant: history/other
   return olderData(marked, report, `${report.node} knows another history of this cluster (${report.history})`, now);
 }
 
@@ -54,9 +55,10 @@ export function olderData(
 function learnGeneration(before: ClusterState, report: Report, now: number): Outcome {
   const { coordinator } = report;
   const { generation } = before.durable;
+  // mutant: history/generation
   if (coordinator === undefined || coordinator.generation < generation) return { state: before, effects: [] };
   if (coordinator.generation === generation && coordinator.instance === before.volatile.instance)
-    return { state: before, effects: [] };
+    return { state: before, effects: [] }; // mutant: history/generation-instance
   const state = withDurable(before, { generation: coordinator.generation + 1 });
   const why = `${report.node} has heard of generation ${coordinator.generation} of the coordinator’s data, which ends before it`;
   return olderData(state, report, why, now);
@@ -71,7 +73,8 @@ export function learnOfOlder(before: ClusterState, report: Report, now: number):
   const effects: Effect[] = [];
   // an epoch that a node has a lease of counts like one that it remembers
   const told = [
-    ...Object.entries(report.epochs ?? {}),
+    ...Object.entries(report.epochs ?? {}), // mutant: history/epoch
+    // mutant: history/lease
     ...report.leases.map(({ group, epoch }) => [asNodesSay(before.durable, group), epoch] as const),
   ];
   for (const [name, epoch] of told) {
@@ -107,6 +110,7 @@ export function learnEpochs(before: ClusterState, report: Report, now: number): 
   let { state } = config;
   const { restored } = state.durable;
   if (restored === null) return { state, effects };
+  // mutant: history/longest-lease
   if (report.leaseMs > restored.longestLeaseMs)
     state = withDurable(state, { restored: { ...unasked(restored), longestLeaseMs: report.leaseMs } });
   else if (answersAsked(state, report) && !restored.reported.includes(report.node))
@@ -158,7 +162,7 @@ function learnRevision(before: ClusterState, report: Report, now: number): Outco
 function answersAsked({ durable, volatile }: ClusterState, { epochs, coordinator }: Report): boolean {
   const asked = durable.restored?.asked;
   if (asked === undefined || epochs === undefined || coordinator === undefined) return false;
-  return coordinator.generation >= asked && coordinator.instance === volatile.instance;
+  return coordinator.generation >= asked && coordinator.instance === volatile.instance; // mutant: told-late/asked
 }
 
 /** Every node has to be asked again. */
@@ -184,6 +188,7 @@ export function enterOwner(before: ClusterState, report: Report, held: HeldLease
   const known = before.durable.groups[held.group];
   // the owner on record has renewed in this instance, so there cannot be a later one, unless another coordinator goes on
   const heard = !gathers(before) && known !== undefined && before.volatile.renewals[held.group] !== undefined;
+  // mutant: enter-owner/heard
   if (heard && currentOwner(before, known, now) !== undefined) return { state: before, effects: [] };
   const { node, incarnation, leaseMs } = report;
   const group = known ?? { ...newGroup(held.group, now), ...unknownLease(before.durable, held.group) };
@@ -191,7 +196,7 @@ export function enterOwner(before: ClusterState, report: Report, held: HeldLease
     owner: node,
     incarnation,
     epoch: held.epoch,
-    ...unknownVoters(node, held.voters ?? 1),
+    ...unknownVoters(node, held.voters ?? 1), // mutant: enter-alone
     eligibleBase: null,
     barred: {},
     followsRelease: null,
@@ -297,7 +302,7 @@ export function unheardInDoubt(state: ClusterState, now: number, { repeated = fa
     .map((node) => node.name)
     .filter((name) => {
       const live = state.volatile.nodes[name];
-      return live?.epochsKnown !== true || !(repeated || live.newestOnly === true);
+      return live?.epochsKnown !== true || !(repeated || live.newestOnly === true); // mutant: doubt/newest-only
     });
 }
 
@@ -331,7 +336,7 @@ export function yetToReport(state: ClusterState): string[] {
   const known = Object.values(state.durable.nodes)
     .filter((node) => !node.removed && !isHere(node.name))
     .map((node) => node.name);
-  return [...known, ...unknownMembers(state)];
+  return [...known, ...unknownMembers(state)]; // mutant: recall/unknown-members
 }
 
 /**
@@ -367,18 +372,18 @@ function endGathering(before: ClusterState, now: number): Outcome {
 export function endRestore(before: ClusterState, now: number): Outcome {
   const { restored } = before.durable;
   if (gathers(before)) return endGathering(before, now);
-  if (restored === null || now < restoredUntil(before)) return { state: before, effects: [] };
+  if (restored === null || now < restoredUntil(before)) return { state: before, effects: [] }; // mutant: told-late
   const generation = before.durable.generation + 1;
   const state =
     restored.asked === undefined
       ? withDurable(before, { generation, restored: { ...restored, asked: generation } })
       : before;
   const complete = yetToReport(state).length === 0 && !hasOlderConfig(state);
-  if (!complete && !restored.confirmed) return { state, effects: [] };
+  if (!complete && !restored.confirmed) return { state, effects: [] }; // mutant: told-all
   if (yetToReportInstances(state).length > 0) return { state, effects: [] };
   // above that of a node which was away: its later document proves nothing any more
   const revision = hasOlderConfig(state) ? nextRevision(state) : state.durable.revision;
-  const ended = withDurable(withoutRestoredRoles(state), { restored: null, revision });
+  const ended = withDurable(withoutRestoredRoles(state), { restored: null, revision }); // mutant: promotion/restored
   if (restored.confirmed) return { state: ended, effects: [] };
   const detail = 'every node has reported; grants continue above the highest epoch seen';
   return { state: ended, effects: [event(now, { kind: 'coordinator.history-confirmed', detail })] };

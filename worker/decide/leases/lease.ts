@@ -20,6 +20,7 @@ export function timingOf(state: ClusterState): LeaseTiming {
 export function takeoverMs(lease: Lease, timing: LeaseTiming): number {
   // a dead owner does not rely on a pause
   const restMs = lease.provenDeadAt === null ? (lease.rest?.forMs ?? 0) : 0;
+  // mutant: takeover-length/lease, rest/wait
   return takeoverWaitMs(Math.max(lease.leaseMs, restMs), timing.coordinatorMarginMs);
 }
 
@@ -28,7 +29,7 @@ export function takeoverMs(lease: Lease, timing: LeaseTiming): number {
  * (decision 0015).
  */
 function freedByProof(lease: Lease): boolean {
-  return lease.provenDeadAt !== null && lease.confirmedAt !== null;
+  return lease.provenDeadAt !== null && lease.confirmedAt !== null; // mutant: proof-true/silence, proof-waits
 }
 
 /**
@@ -40,7 +41,7 @@ export function waitOrigin(lease: Lease | null, renewal: Renewal | undefined): {
   if (lease.provenDeadAt !== null) return { id: `dead-${lease.epoch}-${lease.provenDeadAt}`, at: lease.provenDeadAt };
   if (renewal !== undefined && lease.suspectSince === null) return { id: renewal.id, at: renewal.at };
   if (lease.suspectSince !== null)
-    return { id: `suspect-${lease.epoch}-${lease.suspectSince}`, at: lease.suspectSince };
+    return { id: `suspect-${lease.epoch}-${lease.suspectSince}`, at: lease.suspectSince }; // mutant: suspect-name
   return { id: `granted-${lease.epoch}`, at: lease.grantedAt };
 }
 
@@ -120,11 +121,13 @@ export function claimProblem(
   const { lease } = group;
   if (lease === null || freeAtOnce(lease)) return undefined;
   const origin = waitOrigin(lease, renewal);
-  if (claim.renewal !== origin?.id) return { rule: 'renewal-not-newest' };
+  if (claim.renewal !== origin?.id) return { rule: 'renewal-not-newest' }; // mutant: wait-claimant/newest
   const state = freedom(lease, renewal, timing, now);
+  // mutant: wait-coordinator
   if (!state.free)
     return { rule: 'lease-runs', owner: lease.owner, remainingMs: state.until - now, clock: 'coordinator' };
   const needed = takeoverMs(lease, timing);
+  // mutant: wait-claimant
   if (claim.seenForMs < needed)
     return { rule: 'lease-runs', owner: lease.owner, remainingMs: needed - claim.seenForMs, clock: 'claimant' };
   return undefined;
@@ -138,11 +141,13 @@ export function renewalProblem(
   epoch: number,
 ): string | undefined {
   if (lease === null) return 'the group has no lease';
+  // mutant: renew-match
   if (lease.epoch !== epoch) return `epoch ${epoch} is not the current one (${lease.epoch}, ${lease.owner})`;
-  if (lease.owner !== node) return `${lease.owner} owns epoch ${lease.epoch}`;
+  if (lease.owner !== node) return `${lease.owner} owns epoch ${lease.epoch}`; // mutant: renew-match/owner
+  // mutant: incarnation
   if (lease.incarnation !== incarnation) return 'this incarnation of the agent was not granted the lease';
-  if (lease.released) return `epoch ${epoch} was released`;
-  if (lease.provenDeadAt !== null) return 'an operator declared this node dead';
+  if (lease.released) return `epoch ${epoch} was released`; // mutant: renew-match/released
+  if (lease.provenDeadAt !== null) return 'an operator declared this node dead'; // mutant: renew-match/dead
   return undefined;
 }
 
@@ -153,6 +158,7 @@ export function isSuperseded(state: ClusterState, { lease, ...group }: GroupReco
 
 /** C7: above every epoch that was ever granted, also by data that is lost. */
 export function nextEpoch(state: ClusterState, group: GroupRecord): number {
+  // mutant: epoch-grows
   return Math.max(group.lease?.epoch ?? 0, state.durable.highestEpochs[leaseName(group)] ?? 0) + 1;
 }
 
@@ -167,5 +173,5 @@ export function unknownVoters(owner: string, version: number): Pick<Lease, 'vote
 /** The longest L that the owner may count by. A report that may be late, as one by an older configuration, does not shorten L. */
 export function countedLeaseMs(state: ClusterState, lease: Lease, report: Report, isOld: boolean): number {
   if (!isOld && documentRevision(report.revision) === state.durable.revision) return report.leaseMs;
-  return Math.max(lease.leaseMs, report.leaseMs);
+  return Math.max(lease.leaseMs, report.leaseMs); // mutant: lease-length/overtaken
 }

@@ -18,6 +18,7 @@ export function liveNode(state: ClusterState, node: string): NodeLive | undefine
  */
 export function isSucceeded(state: ClusterState, { owner, incarnation, barred }: Lease): boolean {
   const live = liveNode(state, owner);
+  // mutant: removed-group/rejoined
   return live !== undefined && live.incarnation !== incarnation && barred[owner] === undefined;
 }
 

@@ -59,7 +59,7 @@ export function handsOff(state: ClusterState, group: GroupRecord, now: number): 
  */
 export function staysAsItIs(state: ClusterState, group: GroupRecord, now: number): boolean {
   if (group.lease !== null && liveNode(state, group.lease.owner)?.leaving === true) return false;
-  if (state.durable.restored !== null && group.desired === 'started') return true;
+  if (state.durable.restored !== null && group.desired === 'started') return true; // mutant: restored/stays
   return handsOff(state, group, now) !== undefined;
 }
 

@@ -23,7 +23,7 @@ const ROUNDED_MS = 300_000;
 /** The lease with the time that its owner has just reported. @param isOld a later report has arrived already, so this one shortens nothing. */
 export function withRest(lease: Lease, told: HeldLease['rest'], isOld: boolean): Lease {
   const { rest: known, ...awake } = lease;
-  if (told === undefined) return known === undefined || isOld ? lease : awake;
+  if (told === undefined) return known === undefined || isOld ? lease : awake; // mutant: rest/overtaken-report
   const leastMs = known === undefined ? 0 : known.forMs - Math.min(known.forMs * ROUNDED, ROUNDED_MS);
   if (!isLonger(lease, told) && (isOld || (told.forMs >= leastMs && told.isKept === known?.isKept))) return lease;
   return { ...awake, rest: { forMs: told.forMs, isKept: told.isKept } };
@@ -85,10 +85,12 @@ export function endRests(before: ClusterState, report: Report, isOld: boolean, n
   for (const group of Object.values(before.durable.groups)) {
     const { name, lease } = group;
     if (lease?.rest === undefined || lease.owner !== report.node) continue;
+    // mutant: rest/new-machine, rest/lost
     const isOver =
       lease.incarnation === report.incarnation
         ? !isOld && !report.leases.some((held) => held.group === name && held.epoch === lease.epoch)
         : (report.epochs?.[leaseName(group)] ?? 0) >= lease.epoch;
+    // mutant: rest/new-incarnation
     if (isOver)
       state = withGroup(state, { ...group, lease: { ...withRest(lease, undefined, false), suspectSince: now } });
   }

@@ -50,7 +50,7 @@ export function withRoles(state: ClusterState, group: GroupRecord, roles: Roles,
   const outdates = restored === null && revokes(before, roles, scoreAttribute(state, group.name));
   const nodes = config?.groups[group.name]?.on ?? [];
   return {
-    state: outdates ? withDurable(stored, { generation: generation + 1 }) : stored,
+    state: outdates ? withDurable(stored, { generation: generation + 1 }) : stored, // mutant: promotion/snapshot
     effects: nodes
       .filter((node) => node !== answered && state.volatile.nodes[node]?.ended === null)
       .map((node) => ({ kind: 'nudge', node })),

@@ -37,7 +37,7 @@ export function timingFor(state: ClusterState, node: string): LeaseTiming {
 /** C7: T_C of the longest lease that a node may have by a grant that this data lacks. */
 export function doubtMs(state: ClusterState): number {
   const told = Object.keys(state.durable.nodes).map((node) => timingFor(state, node).takeoverMs);
-  return Math.max(timingOf(state).takeoverMs, ...told);
+  return Math.max(timingOf(state).takeoverMs, ...told); // mutant: restart-doubt/longest
 }
 
 /** @returns why the node cannot keep leases of this timing, with the sum; undefined: it can, or nothing speaks against it yet. */

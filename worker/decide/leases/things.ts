@@ -42,6 +42,7 @@ function withDisks(state: ClusterState, node: string, declared: Things): Things 
   const disks = state.durable.nodes[node]?.disks ?? [];
   const ids = disks.flatMap(({ device, ids: known }) => {
     const resource = declared[`${DEVICE}${device}`];
+    // mutant: things-stay/disks
     return resource === undefined ? [] : known.map((id) => [`${DISK}${id}`, resource] as const);
   });
   return ids.length === 0 ? declared : { ...declared, ...Object.fromEntries(ids) };
@@ -70,13 +71,14 @@ export function isOver(state: ClusterState, group: GroupRecord, now: number): bo
   const { lease } = group;
   if (lease === null || freeAtOnce(lease)) return true;
   if (currentOwner(state, group, now) !== undefined || promisingNodes(state, group, now).length > 0) return false;
-  return lease.provenDeadAt !== null || isSucceeded(state, lease);
+  return lease.provenDeadAt !== null || isSucceeded(state, lease); // mutant: removed-group/voters
 }
 
 /** Things that the document has taken out of a group, and that its owner has not let go of yet. */
 const removedThings = memoized((state, _all, now): ReadonlyMap<string, CoveredThing> => {
   const left = new Map<string, CoveredThing>();
   for (const group of Object.values(state.durable.groups)) {
+    // mutant: everywhere/things
     for (const [owner, { things = NONE }] of Object.entries(group.everywhere?.nodes ?? {}))
       for (const thing of missingIn(declaredOn(state, group, owner), things))
         left.set(thing, { thing, group: group.name, owner, unleased: true });
@@ -98,7 +100,9 @@ const missingIn = (declared: Things, things: Things) =>
  */
 function passesThings({ durable, volatile }: ClusterState, node: string, name: string): boolean {
   const lease = durable.groups[name]?.lease ?? null;
+  // mutant: passes-on/same-node
   if (lease?.owner !== node || volatile.nodes[node]?.incarnation !== lease.incarnation) return false;
+  // mutant: old-data/passes
   return volatile.renewals[name] !== undefined && durable.nodes[node]?.abilities?.includes(PASSES_THINGS) === true;
 }
 
@@ -203,7 +207,7 @@ export function keepThings(state: ClusterState, group: GroupRecord, next: GroupC
   const { lease, everywhere } = group;
   const kept = everywhere === undefined ? group : { ...group, everywhere: keptBy(state, group, everywhere) };
   if (lease === null || lease.released || lease.things !== undefined) return kept;
-  return { ...kept, lease: { ...lease, things: declaredOn(state, group, lease.owner) } };
+  return { ...kept, lease: { ...lease, things: declaredOn(state, group, lease.owner) } }; // mutant: things-stay
 }
 
 /** A node that has yet to take up the document before may have things of both. */
@@ -225,7 +229,7 @@ function sameThings(a: Things, b: Things): boolean {
  */
 export function updateThings(before: ClusterState, now: number): Outcome {
   let state = before;
-  const mayBeOld = oldDataBlocker(before, now) !== undefined;
+  const mayBeOld = oldDataBlocker(before, now) !== undefined; // mutant: old-data/nothing-new
   for (const group of Object.values(before.durable.groups)) {
     const things = group.lease?.things;
     if (group.lease === null || group.lease.released || things === undefined) continue;
@@ -269,8 +273,9 @@ function covering(state: ClusterState, group: GroupRecord, things: Things): Grou
  * versions do not report it.
  */
 export function onThingsHeld(before: ClusterState, report: Report, toldBefore: boolean): ClusterState {
-  if (toldBefore || before.volatile.nodes[report.node]?.hasTold !== true) return before;
+  if (toldBefore || before.volatile.nodes[report.node]?.hasTold !== true) return before; // mutant: old-data/first-word
   let state = before;
+  // mutant: old-data/own-word
   for (const { group: name, things } of report.things ?? []) {
     const group = state.durable.groups[name];
     const lease = group?.lease ?? null;
@@ -294,7 +299,7 @@ export function onThingsTold(
 ): GroupRecord {
   const things = group.lease?.things;
   if (things === undefined || !isByThisData(state, report)) return group;
-  if ((told.revision ?? report.revision) !== revisionFor(state, report.node)) return group;
+  if ((told.revision ?? report.revision) !== revisionFor(state, report.node)) return group; // mutant: things-stay/told
   const declared = declaredOn(state, group, report.node);
   const ids = new Set(Object.values(declared));
   const listed = told.revision === undefined ? told.resources.map(({ id }) => id) : [];
@@ -321,5 +326,5 @@ export function onNothingTold(before: ClusterState, report: Report): ClusterStat
  * configuration of this instance yet.
  */
 function isByThisData({ volatile }: ClusterState, { node, epochs }: Report): boolean {
-  return epochs === undefined && volatile.nodes[node]?.hasTold === true;
+  return epochs === undefined && volatile.nodes[node]?.hasTold === true; // mutant: old-data/number
 }

@@ -21,8 +21,10 @@ export function eligibleVoters(lease: Lease | null): readonly string[] | null {
   const base = lease.confirmedAt === null ? lease.eligibleBase : null;
   const isPresent = (node: string) => !isExcluded(lease, node, voters.version);
   // nor does a dead owner
-  if (lease.provenDeadAt !== null) return base?.filter(isPresent) ?? null;
+  if (lease.provenDeadAt !== null) return base?.filter(isPresent) ?? null; // mutant: proof-base
+  // mutant: current-voters
   return voters.names.filter(
+    // mutant: pending-voters, rejoined-voter, confirm
     (node) => isPresent(node) && pendingVoters?.includes(node) !== false && base?.includes(node) !== false,
   );
 }
@@ -76,7 +78,7 @@ function isExcluded({ barred }: Lease, node: string, version: number): boolean {
 
 /** Excludes a voter's name from a takeover, as another machine has joined under it. */
 export function excludeVoter(lease: Lease, node: string): Lease['barred'] {
-  return { ...lease.barred, [node]: newestVoters(lease).version };
+  return { ...lease.barred, [node]: newestVoters(lease).version }; // mutant: rejoined-voter/newest
 }
 
 /**
@@ -86,7 +88,9 @@ export function excludeVoter(lease: Lease, node: string): Lease['barred'] {
 export function withVotersTold(lease: Lease, version: number | undefined): Pick<Lease, 'voters' | 'pendingVoters'> {
   const { voters, pendingVoters } = lease;
   const newest = newestVoters(lease);
+  // mutant: unknown-voters
   if (version !== undefined && version > newest.version) return unknownVoters(lease.owner, version);
+  // mutant: change-carried
   return pendingVoters !== null && version === newest.version
     ? { voters: newest, pendingVoters: null }
     : { voters, pendingVoters };
@@ -120,7 +124,9 @@ function wantedVoters(
   const { on = [], everywhere } = state.durable.config?.groups[group.name] ?? {};
   // nobody else is granted it, nor told of a lease to promise for
   if (everywhere === true) return [owner];
+  // mutant: current-peers
   const candidates = hasCurrentPeers(state, owner) ? on : on.filter((node) => certain.includes(node));
+  // mutant: owner-votes
   return [owner, ...candidates.filter((node) => node !== owner && mayVote(state, group, node, now))];
 }
 
@@ -161,12 +167,13 @@ export function updateVoters(before: ClusterState, now: number): Outcome {
   // C7: an answer that this data does not know may still bring the owner other voters under the same version
   const { restored } = before.durable;
   if (inDoubt(before, now) || (restored !== null && restored.asked === undefined))
-    return { state: before, effects: [] };
+    return { state: before, effects: [] }; // mutant: enter-alone/voters
   let state = before;
   for (const group of Object.values(before.durable.groups)) {
     const { lease } = group;
     // a group that was removed, or that its owner may not run any more, is about to be given back
     if (!state.durable.config?.groups[group.name]?.on.includes(lease?.owner ?? '')) continue;
+    // mutant: one-change
     if (lease === null || lease.pendingVoters !== null || !ownerRenews(state, lease, now)) continue;
     const wanted = wantedVoters(state, group, { owner: lease.owner, certain: lease.voters.names }, now).filter(
       (node) =>
@@ -176,6 +183,7 @@ export function updateVoters(before: ClusterState, now: number): Outcome {
     state = withLease(state, group, { pendingVoters: wanted });
   }
   // C7: an older copy of the data has the same epochs, so nodes recognise it by this count
+  // mutant: restored/voters
   if (state !== before) state = withDurable(state, { generation: state.durable.generation + 1 });
   return { state, effects: [] };
 }

@@ -18,7 +18,7 @@ export function leaseName({ name, id }: Pick<GroupRecord, 'name' | 'id'>): strin
 export function freeLeaseName(wanted: string, groups: readonly GroupRecord[]): string {
   const taken = new Set(groups.map(leaseName));
   let name = wanted;
-  for (let number = 2; taken.has(name); number++) name = `${wanted.slice(0, 58)}-${number}`;
+  for (let number = 2; taken.has(name); number++) name = `${wanted.slice(0, 58)}-${number}`; // mutant: lease-name/free
   return name;
 }
 

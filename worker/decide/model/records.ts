@@ -37,8 +37,9 @@ export function withRenewal(
   at: number,
   { backed = false, newVoters = false } = {},
 ): ClusterState {
-  const renewalCount = state.volatile.renewalCount + 1;
+  const renewalCount = state.volatile.renewalCount + 1; // mutant: wait-claimant/names
   const votersAt = newVoters ? at : (state.volatile.renewals[group]?.votersAt ?? 0);
+  // mutant: wait-claimant/instances
   const renewal: Renewal = { id: `${state.volatile.instance.slice(0, 16)}-${renewalCount}`, at, backed, votersAt };
   const expired =
     group in state.volatile.expired ? withoutKeys(state.volatile.expired, [group]) : state.volatile.expired;

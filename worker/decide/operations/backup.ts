@@ -92,7 +92,7 @@ function recordFor({ durable }: ClusterState, group: GroupRecord, now: number): 
 
 function withLeaseOf(state: ClusterState, saved: GroupRecord, { lease, run, alone }: GroupRecord): ClusterState {
   const savedEpoch = saved.lease?.epoch ?? 0;
-  if (lease === null || lease.epoch < savedEpoch) return withGroup(state, saved);
+  if (lease === null || lease.epoch < savedEpoch) return withGroup(state, saved); // mutant: backup-drops-leases
   // a move of the backup has arrived or was cancelled long ago
   const group: GroupRecord = { ...saved, lease, run, target: null, ...(alone === undefined ? {} : { alone }) };
   if (lease.released || lease.epoch === savedEpoch) return withGroup(state, group);

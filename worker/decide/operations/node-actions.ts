@@ -35,6 +35,7 @@ import type { ClusterState, EarlierOwner, NodeLive, NodeRecord } from '../model/
 
 export function onEnrol(state: ClusterState, name: string, publicKey: string, now: number): Outcome {
   const known = state.durable.nodes[name];
+  // mutant: one-incarnation/key
   if (
     known !== undefined &&
     !known.removed &&
@@ -220,7 +221,7 @@ export function formerMember(name: string): NodeRecord {
 
 function isHeard(state: ClusterState, { ended, lastSeenAt }: NodeLive, now: number): boolean {
   const { renewMs, retries, retryMs } = timingOf(state);
-  return ended === null && now - lastSeenAt <= renewMs + retries * retryMs;
+  return ended === null && now - lastSeenAt <= renewMs + retries * retryMs; // mutant: proof-true
 }
 
 function withDead(

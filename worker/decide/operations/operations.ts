@@ -64,6 +64,7 @@ export function finish(state: ClusterState, ended: Operation, now: number): Outc
   // C7: a copy from before would still roll back, or begin the operation; by the generation the nodes show it to be older
   const outdates = (ended.trial ?? ended.scheduled) !== undefined && restored === null;
   return {
+    // mutant: confirmation-keeps-generation
     state: withDurable(state, { operations, generation: generation + (outdates ? 1 : 0) }),
     effects: endOf(ended, now),
   };

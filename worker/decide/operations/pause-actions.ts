@@ -18,6 +18,7 @@ function renewed(before: Pause | null, { forMs, reason }: { forMs: number; reaso
 function meant(state: ClusterState, name: string | null): readonly GroupRecord[] {
   const { groups } = state.durable;
   if (name === null) return Object.values(groups);
+  // mutant: promotion/pause
   return groups[name] === undefined ? [] : groupsOfDatabase(state, name).flatMap((one) => groups[one] ?? []);
 }
 

@@ -16,7 +16,7 @@ type Proof = Omit<Extract<CoordinatorEvent, { type: 'recall' }>, 'type' | 'node'
 /** Is the proof later than what the data knows of the node? */
 export function isNews(known: NodeRecord | undefined, { publicKey, since }: Proof): boolean {
   if (known === undefined) return true;
-  return (known.removed || known.publicKey !== publicKey) && since > memberSince(known);
+  return (known.removed || known.publicKey !== publicKey) && since > memberSince(known); // mutant: recall/removed-since
 }
 
 export function onRecall(

@@ -110,7 +110,7 @@ export function followTrial(state: ClusterState, now: number): Outcome {
     return end(state, operation, 'failed', why, now);
   }
   if (now < Date.parse(until) || !isVouchedFor(state, now)) return { state, effects: [] };
-  const obstacle = obstacleToPromotion(state, fallback, now);
+  const obstacle = obstacleToPromotion(state, fallback, now); // mutant: promotion/trial
   if (obstacle !== undefined) {
     const why = `nobody confirmed revision ${revision} by ${until}, but it stays in force: ${obstacle}. Then \`holdfast config rollback ${backTo}\``;
     return end(state, operation, 'failed', why, now);

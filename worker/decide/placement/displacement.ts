@@ -34,6 +34,7 @@ export function objectionsByApart(
   if (apart.length === 0) return [];
   const { givesWayTo = [] } = state.durable.config?.groups[group.name] ?? {};
   // a start that has failed there may well fail again: nothing is stopped for another try, unless an operator asks
+  // mutant: gives-way/retries
   const mayDisplace =
     !outlook.heldBack.has(group.name) && (group.failures[node] === undefined || group.target?.node === node);
   const leaves = (other: string) =>

@@ -32,6 +32,7 @@ export function yetToLook(state: ClusterState, group: GroupRecord, now: number):
     const isLooking = live.found[group.name] === undefined || hasYetToTell(state, group.name, node);
     return isLooking && lostSince(state, node, now) === undefined;
   });
+  // mutant: first-owner/looked
   return waitingFor.length === 0 ? undefined : { rule: 'instance-new', waitingFor, remainingMs, looking: true };
 }
 

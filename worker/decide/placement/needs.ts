@@ -88,6 +88,7 @@ function byStanding(state: ClusterState, group: string, node: string): Fitness |
   if (!hasConditions(state, group)) return undefined;
   const told = state.volatile.nodes[node]?.standings?.[group];
   // by another document there may have been other needs
+  // mutant: needs/document
   if (told !== undefined && documentRevision(told.revision) === state.durable.revision) {
     const wavers = told.wavers === true ? ({ wavers: true } as const) : {};
     return told.unmet.length === 0
@@ -142,6 +143,7 @@ function byCompanions(state: ClusterState, name: string, node: string): Fitness 
 export function objectionsByNeeds(state: ClusterState, group: GroupRecord, node: string, now: number): Reason[] {
   const found = fitness(state, group.name, node);
   if (found.is === 'fit' || alreadyRunning(state, group, node, now).length > 0) return [];
+  // mutant: needs/start
   if (found.is === 'unfit') {
     const since = iso(found.since);
     return found.unmet.map(({ need, reason, leader }) => ({

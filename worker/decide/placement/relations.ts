@@ -69,5 +69,6 @@ export function notReady(state: ClusterState, name: string, now: number): string
     const group = state.durable.groups[leader];
     return group !== undefined && (currentOwner(state, group, now) === undefined || isLeaving(state, leader, now));
   });
+  // mutant: gives-way/released-first#2
   return first.length + leaders.length === 0 ? yetToGiveWay(state, name, now) : [...new Set([...first, ...leaders])];
 }

@@ -80,14 +80,14 @@ export function objectionsOfNode(state: ClusterState, group: GroupRecord, node: 
         ...(refusal.ofNode === true ? { ofNode: true } : {}),
       });
   const stray = objectionByStray(state, group, now, node);
-  if (stray !== undefined) against.push(stray);
+  if (stray !== undefined) against.push(stray); // mutant: gone/granted
   const word = objectionByAbstention(state, group, node, now);
   if (word !== undefined) against.push(word);
   const disk = objectionByDisk(state, group, node, now);
   if (disk !== undefined) against.push(disk);
   const config = state.durable.config?.groups[group.name];
   const fence = objectionByFencing(config, record);
-  if (fence !== undefined) against.push(fence);
+  if (fence !== undefined) against.push(fence); // mutant: fence
   const unknown = objectionByAgent(config, record);
   if (unknown !== undefined) against.push(unknown);
   const failure = failureInForce(group, node, now);
@@ -117,6 +117,7 @@ function objectionByFencing(demand: GroupConfig | undefined, { fuse, abilities }
   if (fuse?.problem !== undefined) return { rule: 'fuse-unfit', detail: fuse.problem };
   if (demand?.fence !== 'watchdog') return undefined;
   if (fuse?.kind !== 'watchdog') return { rule: 'no-watchdog', has: fuse?.kind ?? null };
+  // mutant: watchdog/able
   if (demand.resetAlways !== true || abilities?.includes(RESETS_ALWAYS) === true) return undefined;
   const detail =
     abilities === undefined
@@ -203,7 +204,7 @@ export function merits(
   const runs =
     lease === null ? [...alreadyRunning(state, group, node, now), ...runningElsewhere(state, group, node, now)] : [];
   // the group never had an owner, and this node counts like one
-  if (runs.length > 0) found.push({ rule: 'owner', weight: ofOwner, runs });
+  if (runs.length > 0) found.push({ rule: 'owner', weight: ofOwner, runs }); // mutant: first-owner/runs
   if (isNear) found.push(...inFavourByNear(state, name, node, now, outlook));
   if (precedenceOf(state).order.length > 0) found.push(...inFavourByWay(state, name, node, now, outlook));
   const preferred = config === undefined ? undefined : preference(state, config, node);

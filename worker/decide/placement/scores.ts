@@ -46,7 +46,7 @@ export function rankBy(
   if (judged.every(({ against }) => against.length > 0)) {
     const last = gaveWay(state, group);
     const back = judged.find(({ node, against }) => node === last && against.every(isByNeeds));
-    if (back !== undefined) back.against.length = 0;
+    if (back !== undefined) back.against.length = 0; // mutant: needs/taken-back
   }
   judged.sort((a, b) => Number(a.against.length > 0) - Number(b.against.length > 0) || b.score - a.score);
   return judged.map(({ node, score, against, inFavour, lacks }, index) => ({

@@ -36,7 +36,7 @@ export function objectionByStray(
   against?: string,
 ): Waits | undefined {
   const former = objectionByInstance(state, name, now);
-  if (former !== undefined) return former;
+  if (former !== undefined) return former; // mutant: everywhere/former-nodes
   for (const node of nodesWithSome(state.volatile.nodes)) {
     const live = liveNode(state, node);
     const left = live?.leftovers.find(({ group }) => group === name);

@@ -60,7 +60,7 @@ function isDue(state: ClusterState, name: string, node: string, outlook: Outlook
   if (mayGoElsewhere(state, group, now)) return false;
   const leavesForIt = (other: string) =>
     ownerNamed(state, other, now) === node && !goingTo(outlook, other).includes(node);
-  return missingFor(state, name, node, now).every(leavesForIt);
+  return missingFor(state, name, node, now).every(leavesForIt); // mutant: gives-way/due
 }
 
 /** A node that needs another moment may be the better one, or run the claimant already. It is waited for only briefly. */

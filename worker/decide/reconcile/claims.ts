@@ -34,7 +34,7 @@ export function onClaim(
     return { state: before, effects: [], refusal: reasonText({ rule: 'group-removed' }) };
   if (isRepeated(before, group, report, now)) {
     // it counts as a renewal, so the wait of others starts anew
-    const renewed = withRenewal(before, group.name, now);
+    const renewed = withRenewal(before, group.name, now); // mutant: repeat-renews
     const { lease } = group;
     const leaseMs = Math.max(lease.leaseMs, report.leaseMs);
     const same = lease.suspectSince === null && lease.leaseMs === leaseMs && lease.expired !== true;
@@ -58,11 +58,11 @@ export function onClaim(
     epoch: nextEpoch(before, group),
     voters: firstVoters(before, group, report.node, now),
     pendingVoters: null,
-    ...baseAfter(lease),
+    ...baseAfter(lease), // mutant: confirm/base
     barred: {},
-    followsRelease: lease?.released === true ? lease.epoch : null,
+    followsRelease: lease?.released === true ? lease.epoch : null, // mutant: void-by-release/grant
     grantedAt: now,
-    leaseMs: report.leaseMs,
+    leaseMs: report.leaseMs, // mutant: takeover-length/granted
     confirmedAt: null,
     released: false,
     suspectSince: null,

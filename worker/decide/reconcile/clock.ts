@@ -56,6 +56,7 @@ export function onClock(before: ClusterState, now: number): Outcome {
   const { lastEventAt } = before.volatile;
   if (now >= lastEventAt) return { state: withVolatile(before, { lastEventAt: now }), effects: [] };
   if (lastEventAt - now < CLOCK_STEP_MS) return { state: before, effects: [] };
+  // mutant: clock-back, clock-back/again
   const counted = restoredNoLater(suspectAll(before, now, { again: true }), now);
   const backMs = lastEventAt - now;
   const suspected = shiftOperations(
@@ -100,6 +101,7 @@ export function onLate(before: ClusterState, byMs: number, now: number): Outcome
     better: {},
     awaited: {},
     startedAt: heardAtLast - volatile.startedAt <= timing.leaseMs ? now : volatile.startedAt,
+    // mutant: clock-late/doubt
     doubtUntil: heardAtLast < volatile.doubtUntil ? now + doubtMs(before) : volatile.doubtUntil,
     nodes: Object.fromEntries(
       Object.entries(volatile.nodes).map(([name, live]) => [
@@ -117,7 +119,7 @@ export function onLate(before: ClusterState, byMs: number, now: number): Outcome
     renewals: Object.fromEntries(
       Object.entries(volatile.renewals).map(([name, renewal]) => [
         name,
-        running(name) ? { ...renewal, at: now, madeAt: renewal.madeAt ?? renewal.at } : renewal,
+        running(name) ? { ...renewal, at: now, madeAt: renewal.madeAt ?? renewal.at } : renewal, // mutant: clock-late
       ]),
     ),
   });
@@ -126,7 +128,7 @@ export function onLate(before: ClusterState, byMs: number, now: number): Outcome
     if (lease === null || lease.released || lease.suspectSince === null || !running(group.name)) continue;
     state = withLease(state, group, { suspectSince: now });
   }
-  if (heardAtLast < restoredUntil(before)) state = restoredAnew(state, now);
+  if (heardAtLast < restoredUntil(before)) state = restoredAnew(state, now); // mutant: clock-late/restored
   const detail = `the coordinator stood still, or its clock leapt forward, for ${byMs} ms or more; every wait counts anew from now`;
   return { state, effects: [event(now, { kind: 'coordinator.clock-stepped', severity: 'warning', detail })] };
 }

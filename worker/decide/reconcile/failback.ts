@@ -60,6 +60,7 @@ function waitMs(state: ClusterState, name: string, failbackMs: number, now: numb
 export function betterNode(state: ClusterState, group: GroupRecord, now: number): string | undefined {
   const owner = currentOwner(state, group, now);
   if (owner === undefined || group.target !== null || handsOff(state, group, now) !== undefined) return undefined;
+  // mutant: near/up-first
   if (isDrilled(state, group.name) || awaitsNeighbour(state, group.name, now)) return undefined;
   if (state.durable.restored !== null || !isUp(state, group.name, now)) return undefined;
   if (notReady(state, group.name, now).length > 0 || reasonToLeave(state, group.name, now) !== undefined)

@@ -28,7 +28,7 @@ export interface Replacement {
 
 /** How long a node must have met the needs, after so many moves. For the first its word is enough: what follows a leader must not lag behind. */
 export function steadyMs(moves: number): number {
-  return moves === 0 ? 0 : Math.min(NEEDS_STEADY_MS * 2 ** (moves - 1), NEEDS_FORGET_MS);
+  return moves === 0 ? 0 : Math.min(NEEDS_STEADY_MS * 2 ** (moves - 1), NEEDS_FORGET_MS); // mutant: needs/hold-down
 }
 
 /** How often the group has left an owner for its needs lately. */
@@ -43,7 +43,7 @@ export function replacement(state: ClusterState, group: GroupRecord, now: number
   if (owner === undefined || group.lease === null) return undefined;
   const lacking = fitness(state, group.name, owner);
   // an owner whose last look was good gets the next one: what all nodes had lost, such as a gateway, is not back everywhere in one moment
-  if (lacking.is !== 'unfit' || lacking.wavers === true) return undefined;
+  if (lacking.is !== 'unfit' || lacking.wavers === true) return undefined; // mutant: needs/mends
   if (!ownerReports(state, group.lease, now) || staysAsItIs(state, group, now)) return undefined;
   // whoever takes it must be granted it at once
   if (oldDataBlocker(state, now) !== undefined) return undefined;
@@ -56,7 +56,7 @@ export function replacement(state: ClusterState, group: GroupRecord, now: number
   const able = rank(state, group, now).flatMap(({ node, eligible }) => {
     const found = fitness(state, group.name, node);
     // what fails there a moment later, such as the same gateway, would only send the group to and fro
-    if (!eligible || node === owner || found.is !== 'fit' || found.wavers === true) return [];
+    if (!eligible || node === owner || found.is !== 'fit' || found.wavers === true) return []; // mutant: needs/doubt
     if (coveredElsewhere(state, group, now, node).length > 0) return [];
     return [{ node, from: found.since + wait, why, foreseen }];
   });

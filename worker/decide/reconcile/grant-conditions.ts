@@ -43,20 +43,20 @@ const OF_THE_GROUP: readonly (readonly [Told, Condition])[] = [
   ['never', needsNoLease],
   ['never', isStopped],
   ['never', isKeptDown],
-  ['never', isRestored],
+  ['never', isRestored], // mutant: history
 ];
 
 /** In the order in which a refusal names them. */
 const CONDITIONS: readonly (readonly [Told, Condition])[] = [
   ...OF_THE_GROUP,
-  ['claim', mayHaveUnknownLease],
+  ['claim', mayHaveUnknownLease], // mutant: doubt
   ['never', waitsForOthers],
   ['claim', isLeased],
-  ['claim', mayRunElsewhereInParts],
-  ['claim', runsOnPromises],
-  ['claim', isNoVoter],
+  ['claim', mayRunElsewhereInParts], // mutant: old-data/claims
+  ['claim', runsOnPromises], // mutant: kept-out
+  ['claim', isNoVoter], // mutant: eligible
   ['never', isNotBest],
-  ['never', isNotApart],
+  ['never', isNotApart], // mutant: gives-way/released-first
   ['claim', mayRunUnleased],
 ];
 
@@ -107,7 +107,7 @@ function isOwnLease(
 ): group is GroupRecord & { readonly lease: Lease } {
   const { lease } = group;
   if (lease === null || lease.released || lease.provenDeadAt !== null || isSuperseded(state, group)) return false;
-  return lease.owner === node && lease.incarnation === incarnation;
+  return lease.owner === node && lease.incarnation === incarnation; // mutant: incarnation/claim
 }
 
 /**
@@ -121,6 +121,7 @@ export function isRepeated(
   now: number,
 ): group is GroupRecord & { readonly lease: Lease } {
   if (!isOwnLease(state, group, report) || startBlocker(state, group, now) !== undefined) return false;
+  // mutant: restored/repeat
   if (state.durable.restored !== null || unheardInDoubt(state, now, { repeated: true }).length > 0) return false;
   if (currentOwner(state, group, now) !== undefined) return true;
   const { node } = report;
@@ -142,7 +143,7 @@ function isStopped({ group }: Claimant): Reason[] {
 }
 
 function isKeptDown({ state, group, now }: Claimant): Reason[] {
-  return listed(startBlocker(state, group, now) ?? firstOwnerBlocker(state, group, now));
+  return listed(startBlocker(state, group, now) ?? firstOwnerBlocker(state, group, now)); // mutant: first-owner/refused
 }
 
 function isRestored({ state }: Claimant): Reason[] {

@@ -54,12 +54,13 @@ function rightfulIncarnation(state: ClusterState, { node, leases }: Report, now:
   const timing = timingOf(state);
   const live = liveNode(state, node);
   if (live !== undefined && now - live.lastSeenAt <= timing.leaseMs) return live.incarnation;
-  if (leases.some((held) => isLater(state, held))) return undefined;
+  if (leases.some((held) => isLater(state, held))) return undefined; // mutant: enter-owner/incarnation
   let last: Lease | undefined;
   for (const { name, lease } of Object.values(state.durable.groups)) {
     if (lease === null || lease.owner !== node || lease.released || lease.provenDeadAt !== null) continue;
     // a machine that starts anew does not have to wait for the end of a pause
     if (freedom(withRest(lease, undefined, false), state.volatile.renewals[name], timing, now).free) continue;
+    // mutant: one-incarnation/lease, one-incarnation/newest
     if (last === undefined || lease.grantedAt > last.grantedAt) last = lease;
   }
   return last?.incarnation;
@@ -69,7 +70,7 @@ function rightfulIncarnation(state: ClusterState, { node, leases }: Report, now:
 function fuseNow(record: NodeRecord, report: Report, incarnation: string | undefined): NodeRecord['fuse'] {
   if (report.fuse !== undefined) return report.fuse;
   const another = incarnation !== undefined && incarnation !== report.incarnation;
-  return another || report.agentVersion !== record.agentVersion ? undefined : record.fuse;
+  return another || report.agentVersion !== record.agentVersion ? undefined : record.fuse; // mutant: fence/forgotten
 }
 
 /** An incarnation that was wrongly confirmed dead and reports again can be granted new leases, which that confirmation must not end. */
@@ -94,7 +95,9 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
   const record = before.durable.nodes[report.node];
   if (record === undefined)
     return refuse('node-unknown', `no node ${report.node} in cluster ${before.durable.cluster}; join it first`);
+  // mutant: member
   if (record.removed) return refuse('node-removed', `${report.node} was removed from the cluster; join it again`);
+  // mutant: dead-incarnation
   if (isDeclaredDead(record, report.incarnation))
     return refuse(
       'declared-dead',
@@ -113,6 +116,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
   /** What is known of the incarnation that reports. */
   const own = live?.incarnation === report.incarnation ? live : undefined;
   const rightful = rightfulIncarnation(before, report, now);
+  // mutant: one-incarnation
   if (rightful !== undefined && rightful !== report.incarnation) {
     let state = before;
     if (live?.incarnation === rightful && live.ended === null) {
@@ -120,7 +124,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
       const told = live.rival?.incarnation === incarnation && live.rival.told;
       state = withLive(before, report.node, { ...live, rival: { incarnation, at: now, told } });
     }
-    const learned = learnOfOlder(state, report, now);
+    const learned = learnOfOlder(state, report, now); // mutant: restored/refused
     return refuse(
       'identity-conflict',
       `another incarnation of ${report.node} is alive or may still hold a lease; this one may act when that has ended`,

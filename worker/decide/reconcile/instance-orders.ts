@@ -69,7 +69,7 @@ export function orderFor(state: ClusterState, group: GroupRecord, node: string, 
   if (stopsLater(state, group, node, now)) return 'run';
   if (group.desired === 'stopped') return 'stop';
   if (state.durable.nodes[node]?.mode === 'standby') return stopAfterOthers(state, group, node, now);
-  return awaitedOn(state, group, node, now).length > 0 ? 'pause' : 'run';
+  return awaitedOn(state, group, node, now).length > 0 ? 'pause' : 'run'; // mutant: everywhere-after/runs-on
 }
 
 function stopAfterOthers(state: ClusterState, group: GroupRecord, node: string, now: number): 'run' | 'stop' {

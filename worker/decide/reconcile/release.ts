@@ -16,7 +16,7 @@ import { displacedBy } from '../placement/yielding.ts';
 export function releaseOrder(state: ClusterState, group: GroupRecord, now: number): string | undefined {
   const why = reasonToLeave(state, group.name, now);
   if (why === undefined || leavingFirst(state, group.name, now).length > 0) return undefined;
-  return awaitsStandby(state, group.name, now) ? undefined : why;
+  return awaitsStandby(state, group.name, now) ? undefined : why; // mutant: promotion/handover
 }
 
 /** True if the group, or one that it runs `with`, is the primary of a database and goes on until a standby has caught up. */

@@ -55,7 +55,7 @@ function viewOf(
   const promoter = promoterOf(state, database.name);
   const owner = promoter === undefined ? undefined : currentOwner(state, promoter, now);
   const subject = { state, database, promoter, owner, now };
-  if (isIncomplete(subject, asker)) return undefined;
+  if (isIncomplete(subject, asker)) return undefined; // mutant: promotion/partial-view
   const { life, version, attributes, writer, members } = database.roles;
   const instances = instanceNodes(state, database).map((node): InstanceRole => {
     const { since = 0, prepared = 0 } = members[node] ?? {};
@@ -98,7 +98,7 @@ function isIncomplete({ state, database, promoter }: Subject, asker: string): bo
 function roleShown(subject: Subject, node: string): Role {
   const { state, database, owner, now } = subject;
   const { role = 'stopped', probe } = database.roles.members[node] ?? {};
-  if (node !== owner && !isReporting(state, database, node, now)) return 'stopped';
+  if (node !== owner && !isReporting(state, database, node, now)) return 'stopped'; // mutant: promotion/notification
   // nobody is notified of a promotion before it is allowed, and without that it does not take place
   if (role === 'promoting' && objectionToPromoting(subject, node) !== undefined) return 'unpromoted';
   // its standbys would follow a stray
@@ -141,7 +141,7 @@ function replicationFor(subject: Subject, asker: string): ReplicationView {
     ...(followedBy.length === 0 ? {} : { followedBy }),
     ...(stale.length === 0 ? {} : { stale }),
     ...(isPrimary && promoter !== undefined && hasFailedNeed(state, promoter) ? { isUrgent: true } : {}),
-    ...(catchUp === undefined ? {} : { catchUp: catchUp === 'wait' ? 'wait' : 'done' }),
+    ...(catchUp === undefined ? {} : { catchUp: catchUp === 'wait' ? 'wait' : 'done' }), // mutant: promotion/catch-up
     ...refusalFor(subject, asker),
   };
 }

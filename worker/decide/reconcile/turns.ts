@@ -68,7 +68,7 @@ export function turnTimes(state: ClusterState, now: number): number[] {
 
 function isOver(state: ClusterState, group: GroupRecord, turn: Turn, now: number): boolean {
   // C7: by data that is lost another node may have the turn, and the reports will show what it has taken down
-  if (state.durable.restored !== null) return true;
+  if (state.durable.restored !== null) return true; // mutant: everywhere/silent-turn
   const { node } = turn;
   const { nodes = {} } = group.everywhere ?? {};
   if (!runsEverywhere(state, group.name) || group.desired === 'stopped' || nodes[node] === undefined) return true;

@@ -99,6 +99,7 @@ export function groupState(
   if (unheard && (group.shown === 'starting' || group.shown === 'moving'))
     return { state: group.shown, reason: objectionText(candidates, group.name) };
   const failed = candidates.some((candidate) => candidate.reasons.some((reason) => reason.rule === 'failed-here'));
+  // mutant: promotion/needs-person
   if (needsPerson(state, group, candidates, now))
     return { state: 'failed', reason: objectionText(candidates.map(withPromotionFirst), group.name) };
   return { state: failed ? 'failed' : 'waiting', reason: objectionText(candidates, group.name) };

@@ -63,6 +63,7 @@ export class Instance {
     const { clock, cgroupAt } = machine;
     const { tools, calls, listen, ...files } = machine.filesOf(group);
     const durable = new DurableState(files.durable, node, log);
+    // mutant: promotion/was-primary
     const memory = new Memory(files.runtime, { session: machine.newId(), wasPromoted: durable.found.wasPromoted });
     const actions = new Actions(clock);
     const notifier = new Notifier({ node, memory, log, agent, actions });
@@ -244,7 +245,7 @@ export class Instance {
 
   async #promote(signal: AbortSignal, lease: Cgroup | undefined): Promise<Outcome> {
     if (this.role === 'stopped') return NOT_RUNNING;
-    if (lease !== undefined) this.processes.putUnder(lease);
+    if (lease !== undefined) this.processes.putUnder(lease); // mutant: promotion/held
     if (this.role === 'promoted') return OK;
     try {
       return await (lease === undefined ? join(this.#parts, signal) : promoteAlone(this.#parts, signal));

@@ -13,6 +13,7 @@ export async function start(
   if (memory.now.role !== 'stopped') return { ok: true };
   const agent = parts.agent();
   // after a common power cut every Galera server would join the others, and together they would lose their positions
+  // mutant: promotion/stored-view
   const starting = { node, memory, agent, clock, stored: agent.all ? null : durable.found.view };
   if (!(await awaitStart(starting, signal, onWait))) return fail('its start was called off');
   runner.processes.takeBack();

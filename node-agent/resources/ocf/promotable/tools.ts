@@ -64,7 +64,7 @@ const OF_ATTRIBUTES: Options = {
 
 const TOOLS: Readonly<Record<string, readonly [Options, (given: Given, situation: Situation) => Request | undefined]>> =
   {
-    crm_attribute: [{ ...OF_ATTRIBUTES, promotion: 'p?' }, crmAttribute],
+    crm_attribute: [{ ...OF_ATTRIBUTES, promotion: 'p?' }, crmAttribute], // mutant: promotion/optional-resource
     crm_master: [OF_ATTRIBUTES, crmMaster],
     attrd_updater: [
       {
@@ -167,7 +167,7 @@ function attrdUpdater(given: Given, { node: local }: Situation): Request | undef
   const value = given.has('delete') ? null : (given.get('update') ?? given.get('value') ?? given.get('update-both'));
   // pgsqlms notes the names of all nodes for its own use
   if (given.has('private') && key.node === local && typeof value === 'string' && value.length > MAX_ATTRIBUTE_LENGTH)
-    return { kind: 'keep', name, value };
+    return { kind: 'keep', name, value }; // mutant: promotion/long-attribute
   if (value !== undefined) return write(key, value, false);
   const say = (found = '') => ({ code: 0, output: `name="${name}" host="${key.node}" value="${found}"` });
   return given.has('query') ? { kind: 'read', key, say } : undefined;
