@@ -1,37 +1,31 @@
-/** What is said of checks that fail and do not count yet, and of those that nobody makes. */
-import type { Status } from '../schemas/api/api.ts';
+/** Texts for health checks that fail but have not reached their failure threshold. */
+import type { GroupStatus } from '../schemas/api/status.ts';
 import type { ResourceReport } from '../schemas/wire/report.ts';
-import type { Note } from './note.ts';
 
-type Group = Status['groups'][string];
+/** False for a resource that does not run, because its failure is reported instead. */
+const isFailing = ({ state, check, reason }: ResourceReport) =>
+  state === 'running' && reason !== undefined && (check === 'warming' || check === 'failing');
 
-/** @returns undefined while nothing speaks against it, and for what does not run: then its failure is told. */
-export function unwellText({ id, state, check, reason, wasUp }: ResourceReport): string | undefined {
-  if (state !== 'running' || reason === undefined) return undefined;
-  // what was up before the check began goes on serving
-  if (check === 'warming' && wasUp === true) return `the check of ${id} has not passed yet: ${reason}`;
-  if (check === 'warming') return `${id} is not ready yet: ${reason}`;
-  return check === 'failing' ? `the check of ${id} fails: ${reason}` : undefined;
+export function checkTitle({ id, check, wasUp }: Pick<ResourceReport, 'id' | 'check' | 'wasUp'>): string {
+  if (check !== 'warming') return `the check of ${id} fails`;
+  // A resource that was up before its check was added keeps serving.
+  return wasUp === true ? `the check of ${id} has not passed yet` : `${id} is not ready yet`;
 }
 
-/** @returns the same of the first that is not well. */
+/** @returns undefined unless the resource's check fails. */
+export function unwellText(resource: ResourceReport): string | undefined {
+  return isFailing(resource) ? `${checkTitle(resource)}: ${resource.reason}` : undefined;
+}
+
+/** The text of the first failing check. */
 export function unwellIn(resources: readonly ResourceReport[]): string | undefined {
-  return resources.map((one) => unwellText(one)).find((said) => said !== undefined);
+  return resources.map(unwellText).find((text) => text !== undefined);
 }
 
-/** @returns the first that is not well, with its node if the group runs on several. */
-export function unwellOf({ resources, everywhere }: Pick<Group, 'resources' | 'everywhere'>): string | undefined {
-  const there = Object.entries(everywhere?.nodes ?? {}).flatMap(([node, { resources: some }]) =>
-    some.map((one) => ({ at: `on ${node} `, said: unwellText(one) })),
-  );
-  const found = [...resources.map((one) => ({ at: '', said: unwellText(one) })), ...there];
-  const first = found.find(({ said }) => said !== undefined);
-  return first && `${first.at}${first.said}`;
+/** The first failing check of a group, with its node if the group runs on several. */
+export function failingCheckOf({ resources, everywhere }: GroupStatus) {
+  const on = (all: readonly ResourceReport[], node?: string) =>
+    all.filter(isFailing).map(({ id, check, wasUp, reason }) => ({ id, check, wasUp, reason, node }));
+  const instances = Object.entries(everywhere?.nodes ?? {});
+  return on(resources)[0] ?? instances.flatMap(([node, instance]) => on(instance.resources, node))[0];
 }
-
-export const uncheckedNote = (node: string): Note => ({
-  kind: 'unchecked',
-  subject: node,
-  text: `${node} does not look at checks: its agent is of an older version`,
-  advice: `upgrade the agent of ${node}`,
-});

@@ -1,5 +1,6 @@
 /** Texts for what a node refuses to run. */
 import type { Status } from '../schemas/api/api.ts';
+import { noteOf, type Wording } from './note.ts';
 
 /** Stands for the group in a refusal that reports a mistake in the node's policy. */
 export const POLICY_FILE = 'policy.yaml';
@@ -15,23 +16,24 @@ type Refusal = Status['nodes'][string]['refusals'][number];
  * Removes repetitions: a refusal of the node as a whole is reported for each group and shown once.
  */
 export function refusalsShown<T extends Refusal>(refusals: readonly T[]): T[] {
-  const said = new Set<string>();
+  const seen = new Set<string>();
   return refusals.filter(({ ofNode, reason }) => {
     if (ofNode !== true) return true;
-    const isNew = !said.has(reason);
-    said.add(reason);
+    const isNew = !seen.has(reason);
+    seen.add(reason);
     return isNew;
   });
 }
 
 /** @param runs groups that the node has now. */
-export function refusalText({ group, resource, reason, ofNode }: Refusal, runs: readonly string[]): string {
-  if (ofNode !== true) return `refuses ${group}/${resource}: ${reason}`;
-  const [first, second] = runs;
-  if (first === undefined) return `could start nothing: ${reason}`;
-  const goOn = second === undefined ? 'goes on there, and' : 'go on there, and';
-  return `could start nothing: ${reason}; ${runs.join(', ')} ${goOn} once stopped could not start there again`;
+export function refusalWording({ group, resource, reason, ofNode }: Refusal, runs: readonly string[]): Wording {
+  if (ofNode !== true) return { predicate: `refuses ${group}/${resource}`, cause: reason };
+  const effect = `${runs.join(', ')} ${runs.length === 1 ? 'goes' : 'go'} on there, and once stopped could not start there again`;
+  return { predicate: 'could start nothing', cause: reason, effect: runs.length === 0 ? undefined : effect };
 }
+
+export const refusalText = (refusal: Refusal, runs: readonly string[]): string =>
+  noteOf(refusalWording(refusal, runs)).text;
 
 /** @returns the groups of which the node is the owner. */
 export function runsOn(node: string, groups: Status['groups']): string[] {

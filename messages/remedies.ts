@@ -1,21 +1,14 @@
 /** `why GROUP --on NODE`: what would have to change for this node to be chosen. Pure. */
 import type { Why } from '../schemas/api/api.ts';
 import type { Candidate, Reason } from '../schemas/api/decisions.ts';
-import type { Note } from './note.ts';
 import { commandAgainst, unconfirmedText } from './reasons.ts';
 
-/** @returns a note for each condition that is missing; none if the node has the group, or is next. */
-export function whatWouldChange(why: Why, node: string): Note[] {
+/** @returns a line for each unmet condition; none if the node runs the group or is its successor. */
+export function whatWouldChange(why: Why, node: string): string[] {
   const mine = why.candidates.find((candidate) => candidate.node === node);
   if (mine === undefined || why.owner === node) return [];
-  const against = new Map(
-    mine.reasons.flatMap((reason): [string, Note][] => {
-      const text = remedy(reason, why.group, node);
-      const command = commandAgainst(reason, { group: why.group, node });
-      return text === undefined ? [] : [[text, { kind: reason.rule, subject: node, text, command }]];
-    }),
-  );
-  if (against.size > 0) return [...against.values()];
+  const against = new Set(mine.reasons.flatMap((reason) => remedy(reason, why.group, node) ?? []));
+  if (against.size > 0) return [...against];
   const best = why.candidates.find((candidate) => candidate.chosen && candidate.node !== node);
   return best === undefined || !mine.eligible ? [] : [outranked(mine, best, why)];
 }
@@ -23,20 +16,17 @@ export function whatWouldChange(why: Why, node: string): Note[] {
 const isFor = ({ reasons }: Candidate, near: string) =>
   reasons.some((one) => one.rule === 'prefer' && one.near === near);
 
-function outranked(mine: Candidate, best: Candidate, why: Why): Note {
+function outranked(mine: Candidate, best: Candidate, why: Why): string {
   const scores =
     mine.score === undefined || best.score === undefined
       ? `${best.node} ranks higher`
       : `${best.node} ranks higher, ${best.score} to ${mine.score}`;
-  const about = { kind: 'better-candidate', subject: mine.node };
   const near = best.reasons.flatMap((reason) =>
     reason.rule === 'prefer' && reason.near !== undefined && !isFor(mine, reason.near) ? [reason.entry] : [],
   );
-  if (why.owner === null && near.length > 0)
-    return { ...about, text: `${scores}: it is ${near.join(' and ')} (\`near\`)` };
-  if (why.owner === null) return { ...about, text: `${scores}; an earlier place in \`on\` or \`prefer\` changes that` };
-  const command = `holdfast move ${why.group} --to ${mine.node}`;
-  return { ...about, text: `${scores}; \`${command}\` moves it here`, command };
+  if (why.owner !== null) return `${scores}; \`holdfast move ${why.group} --to ${mine.node}\` moves it here`;
+  if (near.length > 0) return `${scores}: it is ${near.join(' and ')} (\`near\`)`;
+  return `${scores}; an earlier place in \`on\` or \`prefer\` changes that`;
 }
 
 /** @returns undefined for reasons that are not against the node. */

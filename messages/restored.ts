@@ -1,16 +1,18 @@
 /** What is said of a coordinator that was restored, or has taken the place of another: it grants nothing yet. */
 import type { Status } from '../schemas/api/status.ts';
-import type { Note } from './note.ts';
 
 type Restored = Pick<NonNullable<Status['restored']>, 'waitingFor' | 'revision' | 'gathers'>;
 
 /** @returns why nothing is granted, and what is waited for. @param since when that began, where it is to be named. */
 export function restoredText(restored: Restored, since?: string): string {
+  return `${restoredTitle(restored, since)}; waiting for ${restoredWaitsFor(restored)}`;
+}
+
+export function restoredTitle({ gathers }: Restored, since?: string): string {
   const at = since === undefined ? '' : ` (${since})`;
-  const waits = restoredWaitsFor(restored);
-  return restored.gathers === undefined
-    ? `the coordinator’s data was restored${at}; waiting for ${waits}`
-    : `a new coordinator has taken over${at}, and renews and grants nothing yet; waiting for ${waits}`;
+  return gathers === undefined
+    ? `the coordinator’s data was restored${at}`
+    : `a new coordinator has taken over${at}, and renews and grants nothing yet`;
 }
 
 /** @returns what a restored coordinator waits for before it grants anything. */
@@ -27,25 +29,4 @@ export function restoredWaitsFor({ waitingFor, revision, gathers }: Restored): s
         : [`what ${later} has kept, which is later (\`holdfast coordinator adopt URL\` there)`]),
     ].join(', ') || 'the wait to end'
   );
-}
-
-/** For the headline. */
-export function restoredPart({ restored }: Status): string[] {
-  if (restored === undefined) return [];
-  return [
-    restored.gathers === undefined
-      ? 'the coordinator was restored and grants nothing'
-      : 'a new coordinator waits for nodes',
-  ];
-}
-
-export function restoredNote({ restored }: Status): Note[] {
-  if (restored === undefined) return [];
-  return [
-    {
-      kind: 'restored',
-      text: `${restoredText(restored, restored.since)}. Only for nodes that are off:`,
-      command: 'holdfast cluster confirm-history',
-    },
-  ];
 }

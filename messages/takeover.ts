@@ -44,17 +44,6 @@ export function successor(group: Group): string | undefined {
     ?.node;
 }
 
-/** @returns the resources that would not start on nodes that could take the group over. */
-export function missingAfter({
-  owner,
-  state,
-  candidates,
-}: Group): { node: string; resource: string; reason: string }[] {
-  if (state === 'stopped') return [];
-  const able = candidates.filter(({ node, eligible }) => eligible && node !== owner);
-  return able.flatMap(({ node, lacks = [] }) => lacks.map((lack) => ({ node, ...lack })));
-}
-
 /** Only voters may take over from a lost owner, and none that abstains. */
 function mayTakeOver({ owner, outage }: Group, node: string): boolean {
   if (owner === null || outage === undefined) return true;

@@ -2,7 +2,7 @@
 import type { Usage } from '../schemas/api/usage.ts';
 import { MEASURES, type Measure, PAID_A_MONTH } from '../schemas/cloudflare.ts';
 import { count } from '../schemas/phrases.ts';
-import type { Note } from './note.ts';
+import { noteOf, type Style, TERMINAL, type Wording } from './note.ts';
 
 const NAMES: Readonly<Record<Measure, string>> = {
   rowsWritten: 'rows written',
@@ -50,21 +50,27 @@ export function isExceededToday({ exceeds, resetsAt }: Usage): boolean {
 
 /** @returns undefined if no limit is in sight. */
 export function exceedsText(usage: Usage): string | undefined {
-  if (usage.exceeds === undefined) return undefined;
-  const { measure, at } = usage.exceeds;
+  return usage.exceeds && noteOf(exceedsWording(usage, usage.exceeds, TERMINAL)).text;
+}
+
+export function exceedsWording(
+  usage: Usage,
+  { measure, at }: NonNullable<Usage['exceeds']>,
+  { stress }: Pick<Style, 'stress'>,
+): Wording {
   const { used, limit } = usage.measures[measure];
   const when = `${isExceededToday(usage) ? 'today' : 'tomorrow'} at about ${at.slice(11, 16)} UTC`;
-  return `Cloudflare’s free plan runs out ${when}: it allows ${amountText(limit)} ${NAMES[measure]} a day, and ${amountText(used)} are used; from then until 00:00 UTC what runs goes on, but NOTHING FAILS OVER`;
+  return {
+    title: `Cloudflare’s free plan runs out ${when}`,
+    cause: `it allows ${amountText(limit)} ${NAMES[measure]} a day, and ${amountText(used)} are used`,
+    effect: `from then until 00:00 UTC what runs goes on, but ${stress('nothing fails over')}`,
+    fix: { advice: usageAdvice(usage) },
+  };
 }
 
 export function usageAdvice({ exceeds, monthlyUsd = PAID_A_MONTH.baseUsd }: Usage): string {
   const pay = `take the Workers Paid plan (about $${Math.ceil(monthlyUsd)} a month) and set CLOUDFLARE_PLAN to paid (docs/cloudflare.md)`;
   return exceeds === undefined ? pay : `${REMEDIES[exceeds.measure]}; or ${pay}`;
-}
-
-export function usageNotes(usage: Usage | undefined): Note[] {
-  const text = usage === undefined ? undefined : exceedsText(usage);
-  return usage === undefined || text === undefined ? [] : [{ kind: 'usage', text, advice: usageAdvice(usage) }];
 }
 
 /** @returns what to tell a caller if this error is Cloudflare's refusal past a limit of the free plan; otherwise undefined. */

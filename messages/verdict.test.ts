@@ -1,4 +1,4 @@
-import { deepEqual, doesNotMatch, equal, match } from 'node:assert/strict';
+import { deepEqual, doesNotMatch, equal, match, partialDeepStrictEqual } from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Status } from '../schemas/api/api.ts';
 import type { Reason } from '../schemas/api/decisions.ts';
@@ -309,8 +309,8 @@ test('a lost node is not blamed for its watchdog as well', () => {
 });
 
 test('a note has its command apart from the text', () => {
-  deepEqual(verdictOf(withOutage(alone)).notes[0], {
-    kind: 'no-takeover',
+  partialDeepStrictEqual(verdictOf(withOutage(alone)).notes[0], {
+    code: 'no-takeover',
     subject: 'db',
     text: `no automatic takeover of db: ${alone.reason}`,
     command: 'holdfast why db',

@@ -61,7 +61,7 @@ test('a cluster is to have a drill every 90 days', () => {
   expectFindings(drills({ createdAt, lastDrill: { ...drill, at: createdAt } }), long);
   expectFindings(drills({ createdAt, lastDrill: drill }), [[/^ok drill: the last one, 2026-11-01, /]]);
   expectFindings(drills({ createdAt, lastDrill: { ...drill, passed: false } }), [
-    [/^warning drill: the last one, 2026-11-01: web would have stopped/, /^mend that; then: holdfast drill/],
+    [/^warning drill: the last one, 2026-11-01: web would have stopped/, /^repair that; then: holdfast drill/],
   ]);
   expectFindings(drills({ createdAt: at }), []);
   expectFindings(drills({}), []);
@@ -161,7 +161,7 @@ const table: readonly (readonly [string, Partial<Status>, ...Expected[]])[] = [
   [
     'a node that was never started',
     { nodes: { ...sound.nodes, carol: { ...lost, agentVersion: null, lastSeenMs: null } } },
-    [/^warning carol: .*never started/, /^on carol: systemctl enable --now holdfast/],
+    [/^warning carol: .*its agent has not started/, /^on carol: systemctl enable --now holdfast/],
   ],
   [
     'a lost node',
@@ -239,7 +239,7 @@ const table: readonly (readonly [string, Partial<Status>, ...Expected[]])[] = [
       },
     },
     [
-      /^warning web: would be stopped by an outage of the coordinator: bob has not promised/,
+      /^warning web: an outage of the coordinator would stop web: bob has not promised/,
       /^holdfast doctor, on each of its voters \(alice, bob\)$/,
     ],
   ],
@@ -256,7 +256,7 @@ const table: readonly (readonly [string, Partial<Status>, ...Expected[]])[] = [
   [
     'a group that is paused, and nothing more of it',
     { groups: { web: { ...running, paused, candidates: [eligible('alice'), not('bob', { rule: 'standby' })] } } },
-    [/^warning web: is paused until .*2026.* \(new disk\): nobody takes it over/, /group resume web$/],
+    [/^warning web: is paused until .*2026.* \(new disk\); nobody takes it over/, /group resume web$/],
   ],
   [
     'a node in maintenance, and nothing of what it runs',
@@ -264,7 +264,7 @@ const table: readonly (readonly [string, Partial<Status>, ...Expected[]])[] = [
       groups: { web: { ...running, candidates: [eligible('alice'), not('bob', { rule: 'standby' })] } },
       nodes: { alice: { ...ready, maintenance: paused }, bob: ready },
     },
-    [/^warning alice: is in maintenance until .* \(new disk\): nobody takes over what it runs/, /node ready alice$/],
+    [/^warning alice: is in maintenance until .* \(new disk\); nobody takes over what it runs/, /node ready alice$/],
   ],
   [
     'a node behind the configuration',

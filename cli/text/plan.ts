@@ -1,7 +1,7 @@
 /** Plans and refused documents as text. Pure. */
 
-import { adviceOf, type Note } from '../../messages/note.ts';
-import { planNotes } from '../../messages/warnings.ts';
+import { planNotes } from '../../messages/findings/index.ts';
+import { adviceOf } from '../../messages/note.ts';
 import type { Plan, ProblemError } from '../../schemas/api/api.ts';
 import type { Io } from '../io.ts';
 import { oneLine, printable, table } from './format.ts';
@@ -29,9 +29,9 @@ export function planText(plan: Plan, { paint }: Pick<Io, 'paint'>): string {
   return [`Plan, ${against}:`, `${effects}${rest}`, ...(diff === '' ? [] : [diff]), ...warnings].join('\n\n');
 }
 
-function warning(note: Note, { paint }: Pick<Io, 'paint'>): string {
+function warning(note: ReturnType<typeof planNotes>[number], { paint }: Pick<Io, 'paint'>): string {
   const advice = adviceOf(note);
-  const colour = note.kind === 'coordinator' ? 'red' : 'yellow';
+  const colour = note.isSevere ? 'red' : 'yellow';
   return `${paint(colour, 'warning:')} ${oneLine(note.text)}${advice === '' ? '' : `\n  ${oneLine(advice)}`}`;
 }
 

@@ -1,18 +1,17 @@
 /** `status` as text, for people and for monitors. Pure. */
 
 import { unwellIn } from '../../messages/checks.ts';
+import { CATALOGUE, isAwaited, neverStarted, together } from '../../messages/findings/index.ts';
 import { adviceOf, type Note } from '../../messages/note.ts';
 import { trialText } from '../../messages/operations.ts';
 import { outageWindowsText } from '../../messages/outage.ts';
 import { onText, servedBy, shareText } from '../../messages/place.ts';
 import { reasonLines, reasonText } from '../../messages/reasons.ts';
 import { ruledOut, serviceOf, staysPut, successor, unheard } from '../../messages/takeover.ts';
-import { saidTogether } from '../../messages/together.ts';
 import { amountText, usageRemarks, usageRows, usageTitle } from '../../messages/usage.ts';
-import { type Group, haltedNote, isAwaited, type Node, neverStarted, verdictOf } from '../../messages/verdict.ts';
-import { riskNote } from '../../messages/warnings.ts';
+import { LEVELS, verdictOf } from '../../messages/verdict.ts';
 import type { Status } from '../../schemas/api/api.ts';
-import type { ReplicationShown } from '../../schemas/api/status.ts';
+import type { GroupStatus, NodeStatus, ReplicationShown } from '../../schemas/api/status.ts';
 import type { Usage } from '../../schemas/api/usage.ts';
 import { lasting } from '../../schemas/duration.ts';
 import { because, someOf } from '../../schemas/phrases.ts';
@@ -22,7 +21,7 @@ import { oneLine, table, took } from './format.ts';
 export const noteLine = (note: Note) => oneLine(`${note.text} -> ${adviceOf(note)}`);
 
 type Paint = Pick<Io, 'paint'>;
-type Resource = Group['resources'][number];
+type Resource = GroupStatus['resources'][number];
 
 /** @param order notes stand last, or before the tables where the end may be cut off. */
 export function statusText(status: Status, io: Paint, order: 'notes-last' | 'notes-first' = 'notes-last'): string {
@@ -31,7 +30,9 @@ export function statusText(status: Status, io: Paint, order: 'notes-last' | 'not
   const parts = [
     `${status.cluster}  ${io.paint(colour, verdict.level)}: ${verdict.text}  (revision ${status.revision})`,
   ];
-  const notes = notesText(verdict.notes, status);
+  const notes = together(verdict.notes)
+    .map(({ finding, subjects }) => `! ${noteLine(finding.render(subjects))}`)
+    .join('\n');
   if (order === 'notes-first') parts.push(notes);
   if (Object.keys(status.groups).length > 0) parts.push(groupTable(status, io));
   if (Object.keys(status.nodes).length > 0) parts.push(nodeTable(status, io));
@@ -52,14 +53,6 @@ function timedText({ unconfirmed, scheduled = [], at: now }: Status): string {
       : [`${trialText(unconfirmed)}, ${left(unconfirmed.until)} -> holdfast config confirm`]),
     ...scheduled.map(({ operation, what, at }) => `scheduled: ${what} at ${at}, ${left(at)} (${operation})`),
   ].join('\n');
-}
-
-/** What is the same of several groups is told once, with the command for the first of them. */
-function notesText(notes: readonly Note[], { groups }: Status): string {
-  const about = ({ kind, subject, text }: Note) => ({ kind, subject, texts: [text] });
-  return saidTogether(notes, about, groups, (all) => someOf(all, ', '))
-    .map(({ item, texts: [text = ''] }) => `! ${noteLine({ ...item, text })}`)
-    .join('\n');
 }
 
 function usageText(usage: Usage): string {
@@ -84,13 +77,13 @@ function groupTable(status: Status, io: Paint): string {
   return table(['GROUP', 'STATE', 'NODE', 'FOR', 'EPOCH', 'TAKES OVER'], rows);
 }
 
-function takesOver(group: Group, status: Status, { paint }: Paint): string {
+function takesOver(group: GroupStatus, status: Status, { paint }: Paint): string {
   const nobody = paint('yellow', 'nobody');
   if (staysPut(group, status.nodes)) return nobody;
   return successor(group) ?? ruledOut(group) ?? (unheard(group) ? '?' : nobody);
 }
 
-function groupState(group: Group, io: Paint): string {
+function groupState(group: GroupStatus, io: Paint): string {
   const state = bareState(group, io);
   const aside = [
     ...(group.halted?.kind === 'hold' ? [io.paint('red', 'ON HOLD')] : []),
@@ -99,7 +92,7 @@ function groupState(group: Group, io: Paint): string {
   return [state, ...aside].join(', ');
 }
 
-function bareState(group: Group, { paint }: Paint): string {
+function bareState(group: GroupStatus, { paint }: Paint): string {
   const service = serviceOf(group);
   if (service === 'unheard') return paint('yellow', service);
   if (group.down !== undefined) return paint('red', service);
@@ -137,14 +130,14 @@ function runsOf({ groups }: Status, node: string): string {
   return someOf(runs.map(([name]) => name)) || '-';
 }
 
-function nodeState(node: Node, { paint }: Paint): string {
+function nodeState(node: NodeStatus, { paint }: Paint): string {
   if (!node.joined && node.state !== 'removed') return paint('yellow', 'not joined');
   if (neverStarted(node)) return paint('yellow', 'joined, agent not started');
-  const resting = node.maintenance === undefined ? '' : `, ${paint('yellow', 'maintenance')}`;
-  return `${bareNodeState(node, { paint })}${resting}`;
+  const maintenance = node.maintenance === undefined ? '' : `, ${paint('yellow', 'maintenance')}`;
+  return `${bareNodeState(node, { paint })}${maintenance}`;
 }
 
-function bareNodeState(node: Node, { paint }: Paint): string {
+function bareNodeState(node: NodeStatus, { paint }: Paint): string {
   switch (node.state) {
     case 'ready':
       if (node.silent === true) return paint('yellow', 'silent');
@@ -161,17 +154,18 @@ function bareNodeState(node: Node, { paint }: Paint): string {
 }
 
 /** One group with its resources and candidates. */
-export function groupText(name: string, group: Group, at: string, io: Paint): string {
+export function groupText(name: string, group: GroupStatus, at: string, io: Paint): string {
   const since = lasting(Date.parse(at) - Date.parse(group.since));
   const epoch = group.everywhere === undefined ? `, epoch ${group.epoch}` : '';
   const parts = [
     `${name}  ${groupState(group, io)}${onText(group)} for ${since}${epoch}${withoutDetails(oneLine(because(group.reason)), name, group.candidates)}`,
   ];
-  const { paused } = group;
+  const { paused, halted, risk } = group;
   if (paused !== undefined)
     parts.push(`paused until ${paused.until} (${oneLine(paused.reason)}); \`holdfast group resume ${name}\` ends it`);
-  const notes = [haltedNote(name, group), group.risk && riskNote(name, group.risk)];
-  parts.push(...notes.flatMap((note) => (note === undefined ? [] : `! ${noteLine(note)}`)));
+  if (halted !== undefined)
+    parts.push(`! ${noteLine(CATALOGUE[halted.kind === 'hold' ? 'on-hold' : 'halted'].note(halted, name))}`);
+  if (risk !== undefined) parts.push(`! ${noteLine(CATALOGUE['runs-twice'].note(risk, name))}`);
   if (group.state === 'degraded' && isTriedAgain(group))
     parts.push(
       `what is not well is tried again by itself, less and less often; \`holdfast group cleanup ${name}\` tries it at once`,
@@ -187,7 +181,7 @@ export function groupText(name: string, group: Group, at: string, io: Paint): st
 }
 
 /** The columns of times are left out while no node has measured any. */
-function resourceTable({ resources }: Group): string {
+function resourceTable({ resources }: GroupStatus): string {
   const times = [
     { header: 'STARTED IN', of: ({ startMs }: Resource) => startMs },
     { header: 'STOPPED IN', of: ({ stopMs }: Resource) => stopMs },
@@ -200,13 +194,13 @@ function resourceTable({ resources }: Group): string {
 }
 
 /** Not what only a check calls failed, nor a group whose node does not meet its needs. */
-function isTriedAgain({ resources }: Group): boolean {
+function isTriedAgain({ resources }: GroupStatus): boolean {
   return resources.some(({ reason, check }) => reason !== undefined && check === undefined);
 }
 
 /** A group that runs on each of its nodes: how it fares there, and who waits for whom. */
 export function everywhereText(
-  { nodes, heldUp }: NonNullable<Group['everywhere']>,
+  { nodes, heldUp }: NonNullable<GroupStatus['everywhere']>,
   { paint }: Paint,
   only?: string,
 ): string {
@@ -250,7 +244,7 @@ function replicationText(instances: readonly (ReplicationShown & { node: string 
 }
 
 /** What would happen if the coordinator or the owner failed. */
-function outageText({ owner, candidates, cutOff }: Group, outage: NonNullable<Group['outage']>): string {
+function outageText({ owner, candidates, cutOff }: GroupStatus, outage: NonNullable<GroupStatus['outage']>): string {
   const { survives, alone, windows, takeover, settling, reason } = outage;
   const others = outage.voters.filter((node) => node !== owner);
   const promised = others.length === 0 ? 'it needs nobody’s promise' : `by the promises of ${others.join(', ')}`;
@@ -278,7 +272,7 @@ function outageText({ owner, candidates, cutOff }: Group, outage: NonNullable<Gr
 }
 
 /** Removes from a sentence above the table of candidates what the table says as well: the output of failed services, when they are tried again, and what is wrong with needs. */
-export function withoutDetails(text: string, group: string, shown: Group['candidates']): string {
+export function withoutDetails(text: string, group: string, shown: GroupStatus['candidates']): string {
   const said = shown.flatMap(({ node, reasons }) =>
     reasons.flatMap((reason) => {
       if (reason.rule !== 'failed-here' && (reason.rule !== 'refuses' || reason.needs !== 'unmet')) return [];
@@ -292,7 +286,7 @@ export function withoutDetails(text: string, group: string, shown: Group['candid
 }
 
 /** Every candidate with its score and reasons. */
-export function candidateTable(group: string, candidates: Group['candidates'], owner: string | null): string {
+export function candidateTable(group: string, candidates: GroupStatus['candidates'], owner: string | null): string {
   const scored = candidates.some(({ score }) => score !== undefined);
   const rows = candidates.flatMap((candidate) => {
     const [why = '', ...more] = reasonsOf(candidate, group).map(oneLine);
@@ -306,7 +300,10 @@ export function candidateTable(group: string, candidates: Group['candidates'], o
   return table(['NODE', 'ELIGIBLE', ...(scored ? ['SCORE'] : []), 'WHY'], rows);
 }
 
-function reasonsOf({ node, eligible, reasons, lacks = [] }: Group['candidates'][number], group: string): string[] {
+function reasonsOf(
+  { node, eligible, reasons, lacks = [] }: GroupStatus['candidates'][number],
+  group: string,
+): string[] {
   const without = lacks.map(({ resource, reason }) => `would run it without ${resource}: ${reason}`);
   const why = reasonLines(reasons, { group, node });
   // for a node that cannot take the group, the reason comes first
@@ -327,5 +324,5 @@ export function checkText(status: Status): { exit: 0 | 1 | 2; line: string } {
   const more = notes[0] === undefined ? '' : `; ${oneLine(notes[0].text)}`;
   const line = `HOLDFAST ${word} - ${status.cluster}: ${text}${more}`.replaceAll('|', '/');
   const data = `groups=${groups.length} groups_running=${running} nodes=${nodes.length} nodes_ready=${ready}`;
-  return { exit: level === 'OK' ? 0 : level === 'DEGRADED' ? 1 : 2, line: `${line} | ${data}` };
+  return { exit: LEVELS[level], line: `${line} | ${data}` };
 }

@@ -23,8 +23,7 @@ export function whyText(why: Why, only: string | undefined, io: Pick<Io, 'paint'
   if (everywhere !== undefined) return parts.join('\n\n');
   if (only !== undefined) {
     const changes = whatWouldChange(why, only);
-    if (changes.length > 0)
-      parts.push(`For ${only} to be chosen:\n${changes.map(({ text }) => `  ${text}`).join('\n')}`);
+    if (changes.length > 0) parts.push(`For ${only} to be chosen:\n${changes.map((text) => `  ${text}`).join('\n')}`);
   }
   if (only === undefined && why.lastGrant !== null) parts.push(once(story(why.lastGrant)));
   const refusals = why.refusals.filter((one) => (only === undefined || one.node === only) && !isRoutine(one));

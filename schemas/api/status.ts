@@ -155,6 +155,23 @@ const partSchema = z.object({
 });
 export type Part = z.infer<typeof partSchema>;
 
+/** One problem of the cluster. docs/api.md lists the codes. */
+const findingSchema = z.object({
+  /** Later versions may add codes. */
+  code: z.string(),
+  /** `critical` makes the cluster DOWN, `error` and `warning` make it DEGRADED. Only `doctor` prints `info`. */
+  severity: z.enum(['critical', 'error', 'warning', 'info']),
+  scope: z.enum(['cluster', 'node', 'group']),
+  /** The name of the node or group. Empty for the cluster. */
+  subject: z.string(),
+  /** The facts from which the texts are made. The keys depend on the code. */
+  params: z.record(z.string(), z.unknown()),
+  title: z.string(),
+  detail: z.string(),
+  fix: z.string(),
+});
+export type Severity = z.infer<typeof findingSchema>['severity'];
+
 export const statusSchema = z.object({
   schema: z.literal('holdfast/status/v1'),
   cluster: nameSchema,
@@ -283,6 +300,14 @@ export const statusSchema = z.object({
   ),
 });
 export type Status = z.infer<typeof statusSchema>;
+export type GroupStatus = Status['groups'][string];
+export type NodeStatus = Status['nodes'][string];
+
+export const statusAnswerSchema = statusSchema.extend({
+  /** Derived from the other fields, worst first. Older coordinators omit it. */
+  findings: z.array(findingSchema).optional(),
+});
+export type StatusAnswer = z.infer<typeof statusAnswerSchema>;
 
 export const nodesSchema = z.object({ schema: z.literal('holdfast/nodes/v1'), nodes: statusSchema.shape.nodes });
 

@@ -3,7 +3,7 @@
 import { servedBy } from '../../messages/place.ts';
 import { serviceOf, staysPut, successor } from '../../messages/takeover.ts';
 import { usageRows } from '../../messages/usage.ts';
-import { type Level, verdictOf } from '../../messages/verdict.ts';
+import { LEVELS, verdictOf } from '../../messages/verdict.ts';
 import { groupStates, nodeStates, type Status } from '../../schemas/api/api.ts';
 import type { Reason } from '../../schemas/api/decisions.ts';
 import { replicationStates } from '../../schemas/api/status.ts';
@@ -47,9 +47,6 @@ function stateMetric(name: string, help: string, all: Labelled<{ state: string }
   return metric(name, `${help}: 1 for the one that it is in.`, each, (is) => is);
 }
 
-/** What `holdfast status --check` ends with. */
-const LEVELS: Readonly<Record<Level, number>> = { OK: 0, DEGRADED: 1, DOWN: 2 };
-
 /** A person keeps a node out for now, or has not brought it in yet. */
 const ASIDE: ReadonlySet<Reason['rule']> = new Set(['standby', 'maintenance', 'not-joined', 'not-started'] as const);
 
@@ -67,7 +64,7 @@ export function metricsText({ status, newestEvent, past, webhooks, caller }: See
   const { cluster } = status;
   const verdict = verdictOf(status);
   // two notes may be of one kind and subject, and Prometheus takes no series twice
-  const notes = Map.groupBy(verdict.notes, ({ kind, subject = '' }) => `${kind}\n${subject}`);
+  const notes = Map.groupBy(verdict.notes, ({ kind, subject }) => `${kind}\n${subject}`);
   const groups = Object.entries(status.groups).map(([group, shown]) => ({ labels: { cluster, group }, shown }));
   const owners = groups.flatMap(({ labels, shown: { owner } }) =>
     owner === null ? [] : [{ labels: { ...labels, node: owner }, shown: true }],
@@ -98,10 +95,10 @@ export function metricsText({ status, newestEvent, past, webhooks, caller }: See
     labels: { cluster, measure: shown.measure },
     shown,
   }));
-  const told = [...notes.values()].flatMap(([first, ...more]) =>
+  const noteCounts = [...notes.values()].flatMap(([first, ...more]) =>
     first === undefined
       ? []
-      : [{ labels: { cluster, kind: first.kind, subject: first.subject ?? '' }, shown: 1 + more.length }],
+      : [{ labels: { cluster, kind: first.kind, subject: first.subject }, shown: 1 + more.length }],
   );
   return [
     metric(
@@ -113,7 +110,7 @@ export function metricsText({ status, newestEvent, past, webhooks, caller }: See
     metric(
       'holdfast_status_notes',
       'What holdfast status warns of, by kind and by the group or node that it is about.',
-      told,
+      noteCounts,
       (count) => count,
     ),
     stateMetric('holdfast_group_state', 'The state of a group', groups, groupStates),

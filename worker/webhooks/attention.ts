@@ -3,16 +3,9 @@
  * for some seconds. So people are told at once only of what nothing will help, and of the rest if it goes on. Pure.
  */
 
+import { CATALOGUE } from '../../messages/findings/index.ts';
 import { isUnattended } from '../../messages/operations.ts';
-import {
-  drainedFor,
-  lacksSuccessor,
-  livesOnPromises,
-  serviceOf,
-  staysPut,
-  successor,
-  unheard,
-} from '../../messages/takeover.ts';
+import { drainedFor, livesOnPromises, serviceOf, successor, unheard } from '../../messages/takeover.ts';
 import type { Status } from '../../schemas/api/api.ts';
 import type { Notice } from '../../schemas/api/webhook.ts';
 import type { EventKind } from '../../schemas/events.ts';
@@ -22,30 +15,22 @@ import { outageText, readable, textOf, titleOf } from './formats/index.ts';
 const SECOND_MS = 1_000;
 const MINUTE_MS = 60 * SECOND_MS;
 
-/** For how long it has to go on. */
-const AFTER_MS: Partial<Record<EventKind, number>> = {
-  // so that all groups of a lost node are told of together
-  'group.waiting': 2 * SECOND_MS,
-  'group.failed': 2 * SECOND_MS,
-  'group.degraded': 30 * SECOND_MS,
-  'group.held': 0,
-  // longer than a machine restarts
-  'node.lost': 5 * MINUTE_MS,
-  'node.refuses': MINUTE_MS,
+/** Alert delays of the events that have no finding in the catalogue. */
+const EVENTS_AFTER_MS: Partial<Record<EventKind, number>> = {
   'node.identity-conflict': 0,
   'node.trusts-another-key': 0,
-  // longer than a copy usually catches up
+  // Longer than a replica usually takes to catch up.
   'copy.behind': 60 * MINUTE_MS,
   'copy.split-brain': 0,
-  'coordinator.limit-near': 0,
-  'coordinator.restored': 0,
   'invariant.broken': 0,
   'agent.guard-lost': 0,
-  'agent.watchdog-taken': MINUTE_MS,
-  'agent.state-not-writable': 0,
   'resource.stop-failed': 0,
-  'webhook.disabled': 0,
 };
+/** By event kind, how long a problem must last before it is alerted. */
+const AFTER_MS = new Map([
+  ...Object.values(CATALOGUE).flatMap(({ traits }) => Object.entries(traits.alertAfterMs ?? {})),
+  ...Object.entries(EVENTS_AFTER_MS),
+]);
 /** Longer than a failover takes, and than most groups take to start. */
 const TAKEN_WITHIN_MS = 30 * SECOND_MS;
 const STARTED_WITHIN_MS = 5 * MINUTE_MS;
@@ -62,7 +47,7 @@ export function attentionAfterMs({
 }: Pick<Notice, 'kind' | 'severity' | 'detail'>): number | null {
   if (kind === ('operation.finished' satisfies EventKind))
     return severity === 'error' && isUnattended(detail) ? 0 : null;
-  const afterMs = AFTER_MS[kind as EventKind];
+  const afterMs = AFTER_MS.get(kind);
   if (afterMs === undefined || severity === 'info') return null;
   return afterMs === 0 && severity !== 'error' ? null : afterMs;
 }
@@ -80,7 +65,7 @@ export type Judgement =
   | { readonly kind: 'forget' };
 
 /** Whether a person is told now of something that has gone on for the time above. */
-export function judge(notice: Notice, status: Pick<Status, 'groups' | 'nodes'>, now: number): Judgement {
+export function judge(notice: Notice, status: Status, now: number): Judgement {
   const { kind } = notice;
   if (kind === ('node.lost' satisfies EventKind)) return lostNode(notice, status, now);
   const group = isOfGroupState(kind) ? status.groups[notice.group ?? ''] : undefined;
@@ -90,7 +75,7 @@ export function judge(notice: Notice, status: Pick<Status, 'groups' | 'nodes'>, 
   if (kind === ('group.degraded' satisfies EventKind)) {
     // it runs on a node that is cut off, which is told of by itself
     if (group !== undefined && livesOnPromises(group, status.nodes)) return waitOn(notice, now);
-    const leftMs = Date.parse(notice.at) + (AFTER_MS[kind] ?? 0) - now;
+    const leftMs = Date.parse(notice.at) + (AFTER_MS.get(kind) ?? 0) - now;
     // it was not served shortly before, which would have been told sooner
     if (leftMs > 0) return { kind: 'wait', forMs: leftMs };
   }
@@ -124,7 +109,8 @@ function unservedGroup(notice: Notice, { groups }: Pick<Status, 'groups'>, now: 
 }
 
 /** Is it news to anybody that the node is still lost, and what hangs on it? */
-function lostNode(notice: Notice, { groups, nodes }: Pick<Status, 'groups' | 'nodes'>, now: number): Judgement {
+function lostNode(notice: Notice, status: Status, now: number): Judgement {
+  const { groups, nodes } = status;
   const { node = '' } = notice;
   const shown = nodes[node];
   if (shown === undefined || shown.state !== 'lost') return { kind: 'forget' };
@@ -135,14 +121,8 @@ function lostNode(notice: Notice, { groups, nodes }: Pick<Status, 'groups' | 'no
   );
   if (isDrained) return { kind: 'forget' };
   const there = all.filter(([, group]) => group.owner === node && livesOnPromises(group, nodes)).map(([name]) => name);
-  const alone = all.filter(
-    ([, group]) =>
-      group.candidates.some((one) => one.node === node) &&
-      serviceOf(group) === 'served' &&
-      lacksSuccessor(group) &&
-      !staysPut(group, nodes),
-  );
-  const names = alone.map(([name]) => name);
+  const alone = CATALOGUE['no-takeover'].evaluate(status).map(({ subject }) => subject);
+  const names = alone.filter((name) => groups[name]?.candidates.some((one) => one.node === node));
   const what =
     names.length === 0 ? 'every group has another node' : `no other node could take over ${namesText(names)}`;
   const detail =

@@ -1,7 +1,7 @@
 /** What `holdfast upgrade` shows and `holdfast doctor` checks. Pure. */
 
+import { findingsBySubject } from '../../../messages/findings/index.ts';
 import { isUpcoming } from '../../../messages/operations.ts';
-import { isServed } from '../../../messages/takeover.ts';
 import type { Operation, Status } from '../../../schemas/api/api.ts';
 import { type Finding, sayer } from '../finding.ts';
 import { featureOf, newestOf, type Part, partsOf, partText, type UpgradeFacts } from './parts.ts';
@@ -50,32 +50,25 @@ export function upgradePlan(facts: UpgradeFacts, operations: readonly Operation[
 }
 
 function obstaclesOf(status: Status, operations: readonly Operation[]): Obstacle[] {
-  const found: Obstacle[] = [];
-  const add = (subject: string, detail: string, fix: string) => found.push({ subject, detail, fix });
-  if (status.restored !== undefined)
-    add('the coordinator', 'was restored, and each restart begins its wait for the nodes anew', 'holdfast status');
-  for (const [name, { joined, agentVersion, state, silent, maintenance }] of Object.entries(status.nodes)) {
-    if (!joined || agentVersion === null) continue;
-    if (state === 'lost' || silent === true)
-      add(name, 'does not report, so it could not take over', `start it; or, for good: holdfast node remove ${name}`);
-    if (maintenance !== undefined)
-      add(name, 'is in maintenance, so nobody would take over what it runs', `holdfast node ready ${name}`);
-  }
-  for (const [name, { paused, state }] of Object.entries(status.groups)) {
-    if (paused !== undefined) add(name, 'is paused, so nobody would take it over', `holdfast group resume ${name}`);
-    else if (state !== 'stopped' && !isServed(state)) add(name, `is not served (${state})`, `holdfast why ${name}`);
-  }
-  for (const operation of operations) {
-    const { id, state, progress, trial } = operation;
-    // one that waits for its time outlives an upgrade
-    if (state !== 'running' || isUpcoming(operation)) continue;
-    add(
-      id,
-      `is still running: ${progress}`,
-      trial === undefined ? `holdfast op wait ${id}` : 'holdfast config confirm',
-    );
-  }
-  return found;
+  const about = findingsBySubject(status);
+  const found = [
+    ...about('cluster'),
+    ...Object.keys(status.nodes).flatMap((name) => about('node', name)),
+    ...Object.keys(status.groups).flatMap((name) => about('group', name)),
+  ];
+  // A scheduled operation that has not begun survives an upgrade.
+  const running = operations.filter((operation) => operation.state === 'running' && !isUpcoming(operation));
+  return [
+    ...found.flatMap(({ subject, upgradeBlocker }) => {
+      const blocker = upgradeBlocker();
+      return blocker === false ? [] : { subject: subject || 'the coordinator', ...blocker };
+    }),
+    ...running.map(({ id, progress, trial }) => ({
+      subject: id,
+      detail: `is still running: ${progress}`,
+      fix: trial === undefined ? `holdfast op wait ${id}` : 'holdfast config confirm',
+    })),
+  ];
 }
 
 /** The doctor's check `versions`. */

@@ -12,26 +12,6 @@ export type Question =
 /** The question that is open. */
 export const asked = signal<Question | undefined>(undefined);
 
-const COMMANDS: readonly (readonly [RegExp, (name: string, to: string) => Question])[] = [
-  [
-    /^holdfast group (pause|resume|cleanup|stop|start|restart) (\S+)$/,
-    (verb, group) => ({ kind: verb as 'pause', group }),
-  ],
-  [/^holdfast node ready (\S+)$/, (node) => ({ kind: 'ready', node })],
-  [/^holdfast move (\S+)$/, (group) => ({ kind: 'move', group })],
-  [/^holdfast move (\S+) --to (\S+)$/, (group, to) => ({ kind: 'move', group, to })],
-  [/^holdfast confirm-dead (\S+)$/, (node) => ({ kind: 'confirm-dead', node })],
-];
-
-/** @returns the question that does what a command does; undefined if the page cannot. */
-export function questionFor(command: string): Question | undefined {
-  for (const [pattern, question] of COMMANDS) {
-    const [, first, second = ''] = pattern.exec(command) ?? [];
-    if (first !== undefined) return question(first, second);
-  }
-  return undefined;
-}
-
 /** May this token do it? A button that would be refused is not shown. */
 export function mayAsk({ me }: View, question: Question): boolean {
   // it only shows the node

@@ -1,7 +1,7 @@
 /** The effects first, then the button, then the lines. */
 
+import { planNotes } from '../../../messages/findings/index.ts';
 import { adviceOf } from '../../../messages/note.ts';
-import { planNotes } from '../../../messages/warnings.ts';
 import type { Plan } from '../../../schemas/api/api.ts';
 import { Card } from '../parts/card.tsx';
 import { Icon } from '../parts/icon.tsx';

@@ -122,7 +122,7 @@ function Candidates({ view, name, group }: Props) {
                 ) : (
                   <Rich text={objections(candidate, name, at).join('; ')} />
                 )}
-                {remedies.map(({ text }) => (
+                {remedies.map((text) => (
                   <small key={text} class="line">
                     What would help: <Rich text={ownTimes(text, at)} />
                   </small>

@@ -1,6 +1,7 @@
 /** What needs a person, each with its consequences and its way out. */
+
+import type { Action } from '../../../messages/note.ts';
 import { Ask } from '../actions/ask.tsx';
-import { questionFor } from '../actions/question.ts';
 import { Command } from '../parts/command.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { Link } from '../parts/link.tsx';
@@ -68,8 +69,6 @@ function Item({ view, need }: { view: View; need: Need }) {
 const BUTTONS = {
   resume: 'End the pause …',
   cleanup: 'Try again …',
-  start: 'Start it …',
-  move: 'Move it …',
   ready: 'It is ready …',
   'confirm-dead': 'It is off …',
 } as const;
@@ -77,34 +76,29 @@ const BUTTONS = {
 /** A button for what the page can do, a link for what it shows, and a command to type for the rest. */
 function Remedy({ view, need: { note } }: { view: View; need: Need }) {
   const { cluster, groups, nodes } = view.status;
-  const { subject = '', command = '', on, advice } = note;
+  const { subject, command = '', on, advice } = note;
   if (note.kind === 'lost') return isWaitedFor(view, subject) ? <Off view={view} node={subject} /> : null;
-  const isForgivable = groups[subject]?.candidates.some(({ reasons }) =>
+  const hasFailed = groups[subject]?.candidates.some(({ reasons }) =>
     reasons.some(({ rule }) => rule === 'failed-here'),
   );
-  const question =
-    note.kind === 'down' && isForgivable === true
-      ? ({ kind: 'cleanup', group: subject } as const)
-      : on === undefined
-        ? questionFor(command)
-        : undefined;
-  const text = question === undefined ? undefined : BUTTONS[question.kind as keyof typeof BUTTONS];
+  const action: Action | undefined =
+    note.kind === 'down' && hasFailed ? { kind: 'cleanup', group: subject } : note.action;
   const more =
     groups[subject] === undefined ? null : (
       <Link cluster={cluster} to="groups" subject={subject} class="button">
         More
       </Link>
     );
-  if (question !== undefined && text !== undefined)
+  if (action?.kind === 'resume' || action?.kind === 'cleanup' || action?.kind === 'ready')
     return (
       <>
-        <Ask view={view} question={question}>
-          {text}
+        <Ask view={view} question={action}>
+          {BUTTONS[action.kind]}
         </Ask>
         {note.kind === 'down' || note.kind === 'halted' ? more : null}
       </>
     );
-  if (/^holdfast (why|status) /.test(command) && more !== null) return more;
+  if (action !== undefined) return more;
   if (advice !== undefined)
     return (
       <p class="soft advice">

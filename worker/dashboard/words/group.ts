@@ -5,6 +5,7 @@ import { isServed, staysPut, successor } from '../../../messages/takeover.ts';
 import type { Group, Tone, View } from '../view.ts';
 import { isDown } from './cells.ts';
 import { sentence } from './names.ts';
+import { hasNoEligibleNode } from './needs.ts';
 import { ended, operationText } from './operations.ts';
 import { addressesOf } from './parts.ts';
 import { clock, ownTimes, span } from './times.ts';
@@ -30,8 +31,7 @@ export function groupHeadline(name: string, group: Group, view: View): GroupHead
     };
   if (isDown(group)) {
     const since = unservedSince === undefined ? '' : `For ${span(now - Date.parse(unservedSince))} now. `;
-    const nobody = group.candidates.length > 0 && group.candidates.every(({ eligible }) => !eligible);
-    const text = nobody ? 'No node can run it now. Below is why, and what would help.' : why;
+    const text = hasNoEligibleNode(group) ? 'No node can run it now. Below is why, and what would help.' : why;
     return { tone: 'bad', colour: 'bad', title: `${name} is not served`, text: `${since}${text}` };
   }
   const operation = operations.find((one) => isAtWork(one) && one.group === name);

@@ -7,9 +7,8 @@ import type { Operation } from '../../../schemas/api/api.ts';
 import type { Group, Tone, View } from '../view.ts';
 import { isDown } from './cells.ts';
 import { are, names } from './names.ts';
-import { needsOf } from './needs.ts';
+import { needsOf, startsSoonOn } from './needs.ts';
 import { ended, operationText } from './operations.ts';
-import { startsSoonOn } from './soon.ts';
 import { span } from './times.ts';
 
 export interface Headline {
@@ -176,8 +175,8 @@ function but(view: View, verdict: string): string {
   if (degraded.length > 0) return `but ${names(degraded)} only in part`;
   const paused = named(groups.filter(([, group]) => group.paused !== undefined));
   if (paused.length > 0) return `but ${are(paused)} paused`;
-  const resting = named(nodes.filter(([, node]) => node.maintenance !== undefined));
-  if (resting.length > 0) return `but ${are(resting)} in maintenance`;
+  const inMaintenance = named(nodes.filter(([, node]) => node.maintenance !== undefined));
+  if (inMaintenance.length > 0) return `but ${are(inMaintenance)} in maintenance`;
   const drained = named(nodes.filter(([, { state }]) => state === 'standby'));
   if (drained.length > 0) return `but ${are(drained)} drained`;
   const needs = needsOf(view).length;

@@ -21,7 +21,7 @@ export function storyText({ group, groups = [group], unserved = groups, state, f
   if (from === to)
     return all.length === 1 ? `${group} failed on ${from} and came back` : `${names(all)} were out, and came back`;
   // each of several groups may have gone to another node
-  const taken = all.length === 1 ? `${to} took over ${group}` : `${are(all).replace(/ are$/, ' were')} taken over`;
+  const taken = all.length === 1 ? `${to} took over ${group}` : `${names(all)} were taken over`;
   if (cause === 'lease-expired') return `${from} fell silent, ${taken}`;
   if (cause === 'declared-dead') return `${from} was declared dead, ${taken}`;
   return all.length === 1

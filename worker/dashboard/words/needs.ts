@@ -1,134 +1,144 @@
 /**
- * What needs a person, worst first: the notes of `holdfast status`, with the consequences of a lost node told beside it instead of one by one, and
- * what other parts of the page already say left out.
+ * The findings that need an operator, worst first. Unlike `holdfast status`, the page lists the consequences of a lost
+ * node under that node, and omits findings that its heading already shows.
  */
-
-import type { Note } from '../../../messages/note.ts';
-import { livesOnPromises, serviceOf } from '../../../messages/takeover.ts';
-import { verdictOf } from '../../../messages/verdict.ts';
+import { together } from '../../../messages/findings/index.ts';
+import type { Style } from '../../../messages/note.ts';
+import { isObjection } from '../../../messages/reasons.ts';
+import { livesOnPromises, serviceOf, staysPut, successor } from '../../../messages/takeover.ts';
+import { type Verdict, verdictOf } from '../../../messages/verdict.ts';
+import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Status } from '../../../schemas/api/status.ts';
 import type { Group, View } from '../view.ts';
 import { storyText } from './incidents.ts';
 import { are, names, sentence } from './names.ts';
 import { objections } from './objections.ts';
-import { startsSoonOn } from './soon.ts';
 import { clock, ownTimes, span } from './times.ts';
-import { together } from './together.ts';
 
-export interface Need {
-  readonly tone: 'bad' | 'warn';
+type Note = Verdict['notes'][number];
+
+interface Text {
   readonly title: string;
   readonly lines: readonly string[];
-  /** Its command becomes a button, or is shown to be typed. */
-  readonly note: Note;
-  /** The incident that tells more. */
+  /** The id of the incident that has the details. */
   readonly incident?: string;
 }
 
-const ALARMS: readonly string[] = ['down', 'halted', 'restored', 'leftover'];
-/** The heading tells these while they last. */
-const IN_HEADING: readonly string[] = ['silent', 'starting', 'stopping', 'moving'];
-/** Consequences of a node that is lost. */
-const OF_LOST: readonly string[] = ['no-takeover', 'outage', 'unheard'];
+export interface Need extends Text {
+  readonly tone: 'bad' | 'warn';
+  readonly note: Note;
+}
+
+/** The page shows danger by colour, not by capitals. */
+const PAGE: Style = { list: names, stress: (words) => words };
+
+/** A lost node and its consequences. They are hidden during a failover, so that the page does not jump. */
+const OF_FAILOVER: readonly Note['kind'][] = ['lost', 'no-takeover', 'outage', 'unheard'];
 
 export function needsOf(view: View): Need[] {
   const { status } = view;
-  const { notes } = verdictOf(status);
   const isChanging = Object.values(status.groups).some((group) => serviceOf(group) === 'changing');
-  const told = notes.filter((note) => {
-    const { kind, subject = '' } = note;
+  const byLostNode = Map.groupBy(verdictOf(status).notes, (note) => lostNodeBehind(note, status));
+  const listed = (byLostNode.get(undefined) ?? []).filter(({ kind, subject, traits }) => {
     const group = status.groups[subject];
-    if (kind === 'down' && group !== undefined && startsSoonOn(group, status) !== undefined) return false;
-    if (IN_HEADING.includes(kind) || causeOf(note, status) !== undefined) return false;
-    // while the cluster helps itself there is nothing to do, and what people watch stays where it is
-    return !(isChanging && (kind === 'lost' || OF_LOST.includes(kind)));
+    if (kind === 'down' && group !== undefined) return startsSoonOn(group, status) === undefined;
+    return traits.page !== 'transient' && !(isChanging && OF_FAILOVER.includes(kind));
   });
-  const needs = told.map((note) =>
-    needOf(view, note, note.kind === 'lost' ? notes.filter((other) => causeOf(other, status) === note.subject) : []),
-  );
-  return together(needs, status.groups).toSorted(alarmsFirst);
+  return together(listed, (note) => shownParams(note, status))
+    .map(({ finding: note, subjects }): Need => {
+      const text =
+        note.code === 'lost' ? lostText(view, note, byLostNode.get(note.subject)) : textOf(status, note, subjects);
+      return { tone: note.traits.page === 'alarm' ? 'bad' : 'warn', note, ...text };
+    })
+    .sort((a, b) => Number(b.tone === 'bad') - Number(a.tone === 'bad'));
 }
 
-/** @returns the lost node that this follows from, the first of several: one that the group could run on. */
-function causeOf({ kind, subject = '' }: Note, { groups, nodes }: Status): string | undefined {
-  if (kind !== 'degraded' && !OF_LOST.includes(kind)) return undefined;
-  const isLost = (node: string | null | undefined) => nodes[node ?? '']?.joined && nodes[node ?? '']?.state === 'lost';
-  const { owner, candidates = [] } = groups[subject] ?? {};
-  if (kind === 'degraded') {
-    const group = groups[subject];
-    return group !== undefined && livesOnPromises(group, nodes) ? (owner ?? undefined) : undefined;
-  }
-  if (kind === 'unheard') return isLost(owner) ? (owner ?? undefined) : undefined;
-  return candidates.find(({ node }) => node !== owner && isLost(node))?.node;
+/** The lost node that causes a finding of a group; the first one if there are several. */
+function lostNodeBehind({ kind, subject }: Note, { groups, nodes }: Status): string | undefined {
+  const group = groups[subject];
+  if (group === undefined) return undefined;
+  const owner = group.owner ?? '';
+  const isLost = (node: string) => nodes[node]?.joined && nodes[node].state === 'lost';
+  if (kind === 'degraded') return livesOnPromises(group, nodes) ? owner : undefined;
+  if (kind === 'unheard') return isLost(owner) ? owner : undefined;
+  if (kind !== 'no-takeover' && kind !== 'outage') return undefined;
+  return group.candidates.find(({ node }) => node !== owner && isLost(node))?.node;
 }
 
-const alarmsFirst = (a: Need, b: Need) => Number(b.tone === 'bad') - Number(a.tone === 'bad');
+export const hasNoEligibleNode = ({ candidates }: Group): boolean =>
+  candidates.length > 0 && candidates.every(({ eligible }) => !eligible);
 
-function needOf(view: View, note: Note, consequences: readonly Note[]): Need {
-  const { status } = view;
-  const { kind, subject = '' } = note;
-  const tone = ALARMS.includes(kind) ? 'bad' : 'warn';
+/** The data that {@link textOf} shows. */
+function shownParams({ code, subject, params }: Note, { groups }: Status): unknown {
+  const group = groups[subject];
+  if (code === 'paused') return [params, group?.owner];
+  if (code !== 'down' || group === undefined || !hasNoEligibleNode(group)) return params;
+  return group.candidates.map(({ node, reasons }) => [node, reasons.filter(isObjection)]);
+}
+
+function textOf(status: Status, { code, subject, render }: Note, subjects: readonly string[]): Text {
   const group = status.groups[subject];
-  const { paused } = group ?? {};
   const { maintenance } = status.nodes[subject] ?? {};
-  if (kind === 'down' && group !== undefined) return { tone, note, ...downText(view, subject, group) };
-  if (kind === 'lost') return { tone, note, ...lostText(view, note, subject, consequences) };
-  if (kind === 'paused' && paused !== undefined) {
-    const risk = `If ${group?.owner ?? 'its node'} fails meanwhile, ${subject} stays down.`;
-    const title = `${subject} is paused until ${clock(paused.until, status.at)}`;
-    return { tone, note, title, lines: [`“${paused.reason}”. ${risk}`] };
+  const local = (text: string) => sentence(ownTimes(text, status.at), status);
+  if (code === 'down' && group !== undefined) {
+    if (!hasNoEligibleNode(group))
+      return { title: `${are(subjects)} not served`, lines: group.reason === undefined ? [] : [local(group.reason)] };
+    const lines = group.candidates.map((one) => `**${one.node}** ${objections(one, subject, status.at).join('; ')}`);
+    return { title: `No node can run ${names(subjects)}`, lines };
   }
-  if (kind === 'maintenance' && maintenance !== undefined) {
+  if (code === 'paused' && group?.paused !== undefined) {
+    const { until, reason } = group.paused;
+    const risk = `If ${group.owner ?? 'its node'} fails meanwhile, ${names(subjects)} stays down.`;
+    return { title: `${are(subjects)} paused until ${clock(until, status.at)}`, lines: [`“${reason}”. ${risk}`] };
+  }
+  if (code === 'maintenance' && maintenance !== undefined) {
     const title = `${subject} is in maintenance until ${clock(maintenance.until, status.at)}`;
-    return { tone, note, title, lines: [`“${maintenance.reason}”. Nobody takes over what it runs.`] };
+    return { title, lines: [`“${maintenance.reason}”. Nobody takes over what it runs.`] };
   }
-  const [head = '', ...rest] = calm(ownTimes(note.text, status.at)).split(/(?<=[^ ]{2})(?:: |; )/);
-  return {
-    tone,
-    note,
-    title: sentence(head, status),
-    lines: rest.length === 0 ? [] : [sentence(rest.join('; '), status)],
-  };
+  const { title, detail } = render(subjects, PAGE);
+  return { title: local(title), lines: detail === '' ? [] : [local(detail)] };
 }
 
-/** The command line shouts what is dangerous; here the colour does. */
-const calm = (text: string) => text.replace(/\b[A-Z]{2,}(?: [A-Z]{2,})+\b/g, (words) => words.toLowerCase());
-
-function downText({ status }: View, name: string, group: Group): Pick<Need, 'title' | 'lines'> {
-  const nobody = group.candidates.length > 0 && group.candidates.every(({ eligible }) => !eligible);
-  const lines = group.candidates
-    .filter(({ eligible }) => !eligible)
-    .map((candidate) => `**${candidate.node}** ${objections(candidate, name, status.at).join('; ')}`);
-  const reason = group.reason === undefined ? [] : [sentence(ownTimes(group.reason, status.at), status)];
-  return { title: nobody ? `No node can run ${name}` : `${name} is not served`, lines: nobody ? lines : reason };
-}
+/** An incident belongs to a node's present silence if it opened at most this long before the last report. */
+const INCIDENT_MARGIN_MS = 60_000;
 
 function lostText(
-  view: View,
-  note: Note,
-  node: string,
-  notes: readonly Note[],
-): Pick<Need, 'title' | 'lines' | 'incident'> {
-  const { status, incidents } = view;
+  { status, incidents }: View,
+  { subject: node, text }: Note,
+  consequences: readonly Note[] = [],
+): Text {
   const { lastSeenMs = null, note: why } = status.nodes[node] ?? {};
-  const told = incidents.find(({ from, state, cause }) => from === node && state === 'over' && cause !== 'released');
+  const last = incidents.find(({ from, state, cause }) => from === node && state === 'over' && cause !== 'released');
   const isNew =
-    told !== undefined && Date.parse(status.at) - Date.parse(told.openedAt) <= (lastSeenMs ?? 0) + JUST_BEFORE_MS;
-  const about = (kind: string) => notes.flatMap((one) => (one.kind === kind && one.subject ? [one.subject] : []));
-  const [alone, exposed, there] = [about('no-takeover'), about('outage'), about('degraded')];
+    last !== undefined && Date.parse(status.at) - Date.parse(last.openedAt) <= (lastSeenMs ?? 0) + INCIDENT_MARGIN_MS;
+  const having = (code: Note['code']) => consequences.flatMap((one) => (one.code === code ? one.subject : []));
+  const [alone, exposed, there] = [having('no-takeover'), having('outage'), having('degraded')];
+  const advice =
+    there.length === 0
+      ? 'Look at the machine: its power, its network, its agent.'
+      : `${names(there)} ${there.length === 1 ? 'runs' : 'run'} on there, as other nodes still hear it. Look at its way to the coordinator.`;
   const lines = [
-    ...(isNew ? [`${storyText(told)}, out for ${span(told.outageMs ?? 0)} at most.`] : []),
-    why === undefined
-      ? there.length === 0
-        ? 'Look at the machine: its power, its network, its agent.'
-        : `${names(there)} ${there.length === 1 ? 'runs' : 'run'} on there, as other nodes still hear it. Look at its way to the coordinator.`
-      : `${sentence(ownTimes(note.text), status)}.`,
+    ...(isNew ? [`${storyText(last)}, out for ${span(last.outageMs ?? 0)} at most.`] : []),
+    why === undefined ? advice : `${sentence(text, status)}.`,
     ...(alone.length === 0 ? [] : [`Until it is back, no other node could take over ${names(alone)}.`]),
     ...(exposed.length === 0 ? [] : [`Should the coordinator fail too, ${names(exposed)} would stop.`]),
   ];
-  const title = lastSeenMs === null ? `${are([node])} silent` : `${node} has been silent for ${span(lastSeenMs)}`;
-  return { title, lines: [lines.join(' ')], ...(isNew ? { incident: told.id } : {}) };
+  const title = lastSeenMs === null ? `${node} is silent` : `${node} has been silent for ${span(lastSeenMs)}`;
+  return { title, lines: [lines.join(' ')], ...(isNew ? { incident: last.id } : {}) };
 }
 
-/** An incident opens when the lease of the silent node ends. */
-const JUST_BEFORE_MS = 60_000;
+/** Reasons that make a node ineligible for a few seconds only. */
+const TRANSIENT: readonly Reason['rule'][] = ['quarantine', 'outdated-config', 'unheard', 'epochs-unreported'];
+/** If no node has started the group after this time, the cause is one that the status does not show. */
+const SOON_MS = 30_000;
+
+/** The node that is about to start an unserved group, so that no operator has to act yet. */
+export function startsSoonOn(group: Group, { at, nodes }: Status): string | undefined {
+  if (staysPut(group, nodes) || group.halted !== undefined || group.down !== undefined) return undefined;
+  if (Date.parse(at) - Date.parse(group.unservedSince ?? group.since) > SOON_MS) return undefined;
+  const inTime = group.candidates.find(
+    ({ node, reasons }) =>
+      node !== group.owner && reasons.filter(isObjection).every(({ rule }) => TRANSIENT.includes(rule)),
+  );
+  return successor(group) ?? inTime?.node;
+}
