@@ -37,23 +37,12 @@ export function trialText({ revision, backTo, until }: Trial): string {
   return `revision ${revision} is not confirmed: the document of revision ${backTo} returns at ${until}`;
 }
 
-/** The detail of the event `operation.finished`. */
-export function finishedText(operation: Operation): string {
-  const { id, kind, state, progress, drill, roundTrip, scheduled, trial } = operation;
-  const noun = trial !== undefined ? 'trial' : (drill ?? roundTrip) !== undefined ? 'drill' : kind;
-  return `${scheduled === undefined ? '' : 'scheduled '}${noun} ${state}: ${progress} (${id})`;
-}
-
 /** The heading of such a text: `scheduled move failed: db`. @param of the group or node. */
 export function finishedTitle(finished: string, of: string | undefined): string {
   const [outcome = ''] = finished.split(':');
   if (outcome === 'trial failed') return 'a document was not confirmed';
   return of === undefined ? outcome : `${outcome}: ${of}`;
 }
-
-/** The same for what was to happen by the clock, and is missing in restored data. */
-export const forgottenText = (what: string, id: string): string =>
-  `scheduled operation failed: ${what} will not happen, because the coordinator’s data was replaced (${id})`;
 
 /** Whether such a text tells of an operation that ends while nobody watches it. */
 export const isUnattended = (finished: string): boolean => /^(scheduled|trial) /.test(finished);

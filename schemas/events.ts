@@ -101,6 +101,9 @@ export const agentEventSchema = z.object({
 });
 export type AgentEvent = z.infer<typeof agentEventSchema>;
 
+// Workers RPC has no type for a value that contains `unknown`
+const paramsSchema: z.ZodType<object> = z.looseObject({});
+
 /** As it is stored and served. `seq` orders the events of a cluster; `at` is RFC 3339 UTC by the coordinator's clock. */
 export const eventSchema = z.object({
   seq: z.int().positive(),
@@ -111,6 +114,10 @@ export const eventSchema = z.object({
   group: nameSchema.optional(),
   resource: nameSchema.optional(),
   epoch: z.int().nonnegative().optional(),
+  /** The kind, or `kind/cause`. Open: later versions add codes. Absent in responses of 0.1.0. */
+  code: z.string().optional(),
+  /** The values that `detail` was rendered from. Absent in an agent's event. */
+  params: paramsSchema.optional(),
   detail: z.string(),
 });
 export type ClusterEvent = z.infer<typeof eventSchema>;

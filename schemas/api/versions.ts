@@ -2,7 +2,7 @@
 import * as z from 'zod';
 
 /** The number of the newest migration of a cluster's database (worker/cluster/migrations/). A coordinator refuses data of a higher version. */
-export const DATA_VERSION = 8;
+export const DATA_VERSION = 9;
 
 export const releaseSchema = z.object({ version: z.string(), dataVersion: z.int() });
 export type Release = z.infer<typeof releaseSchema>;

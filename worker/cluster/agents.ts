@@ -3,6 +3,7 @@
  * object (`cluster.agents`), in one call.
  */
 import { RpcTarget } from 'cloudflare:workers';
+import { newEvent } from '../../messages/events/index.ts';
 import type { ClusterKeys as ListedKeys } from '../../schemas/api/api.ts';
 import { LONG_POLL_MS } from '../../schemas/limits.ts';
 import { EXAMINES } from '../../schemas/wire/abilities.ts';
@@ -145,8 +146,7 @@ export class Agents extends RpcTarget {
     if (!open.ok) return open;
     const { engine } = open.value;
     const at = now();
-    const detail = `nodes are to know this cluster by another key than ${this.#keys.fingerprint}`;
-    engine.note({ kind: 'cluster.key-changed', severity: 'info', detail, at }, () => this.#keys.rotate(at));
+    engine.note(newEvent(at, 'cluster.key-changed', { oldKey: this.#keys.fingerprint }), () => this.#keys.rotate(at));
     for (const { name, removed } of Object.values(engine.state.durable.nodes)) if (!removed) this.nudge(name);
     return done(this.#keys.list());
   }
@@ -260,8 +260,7 @@ export class Agents extends RpcTarget {
     if (code !== 'key-unknown' || this.#keys.successorOf(clusterKey) !== null) return;
     if (this.#astray.get(node) === clusterKey) return;
     this.#astray.set(node, clusterKey);
-    const detail = `it knows this cluster by key ${clusterKey}, which is none of its own: the coordinator's data, or that machine, was put back to an older state; join it again`;
-    engine.note({ kind: 'node.trusts-another-key', severity: 'error', node, detail, at: now() }, () => {});
+    engine.note(newEvent(now(), 'node.trusts-another-key', { node, key: clusterKey }), () => {});
   }
 
   /** @param clusterKey fingerprint of the key that the node trusts. */

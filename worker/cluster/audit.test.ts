@@ -85,6 +85,8 @@ test('lines of an older database stay before the chain, listed with how they end
   for (const statement of [
     'DROP TABLE incident',
     'DROP TABLE cluster_key',
+    'ALTER TABLE event DROP COLUMN code',
+    'ALTER TABLE event DROP COLUMN params',
     'DROP INDEX decision_of_group',
     'DROP INDEX event_of_group',
     'DROP INDEX audit_ends',

@@ -1,5 +1,6 @@
 /** Enrols nodes: with a join token for the node's name, and a proof that the node has the private key. Also gives a member another key. */
 import type * as z from 'zod';
+import { newEvent } from '../../messages/events/index.ts';
 import { type enrolledSchema, type enrolSchema, rekeySchema } from '../../schemas/api/api.ts';
 import { enrolledText, isPublicKey, isSignedBy, joinText, rekeyText } from '../../schemas/wire/session.ts';
 import { now } from './clock.ts';
@@ -32,15 +33,8 @@ export async function makeToken(
   const made = await tokens.make(clusterKey);
   const at = now();
   const expiresAt = at + ttlMs;
-  engine.note(
-    {
-      kind: 'node.token-created',
-      severity: 'info',
-      node,
-      detail: `a join token for ${node}, good once until ${timestamp(expiresAt)}`,
-      at,
-    },
-    () => made.store(node, expiresAt, at - FORGET_AFTER_MS),
+  engine.note(newEvent(at, 'node.token-created', { node, until: timestamp(expiresAt) }), () =>
+    made.store(node, expiresAt, at - FORGET_AFTER_MS),
   );
   return { token: made.token, expiresAt };
 }

@@ -25,6 +25,8 @@ async function clusterWith(name: string, events: readonly Logged[], stepMs = 1_0
     'DELETE FROM event',
     'DROP TABLE incident',
     'DROP TABLE cluster_key',
+    'ALTER TABLE event DROP COLUMN code',
+    'ALTER TABLE event DROP COLUMN params',
     'DROP INDEX decision_of_group',
     'DROP INDEX event_of_group',
     'UPDATE schema_version SET version = 6',

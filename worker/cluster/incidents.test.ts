@@ -95,7 +95,7 @@ test('the timeline has no kind that released clients reject', () => {
 
 test('the timeline follows a group whose name changes meanwhile', () => {
   const renamed = (seq: number, group: string, from: string) =>
-    event(seq, 'config.applied', { at: time(5), group, detail: `revision 2: renamed from ${from}` });
+    event(seq, 'config.applied', { at: time(5), group, code: 'config.applied/renamed', params: { from } });
   const opening = event(4, 'group.failed', { group: 'old' });
   const [own, other] = [renamed(5, 'web', 'old'), renamed(6, 'old', 'web')];
   const before = event(4.5, 'resource.failed', { group: 'web' });

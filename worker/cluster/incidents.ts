@@ -3,6 +3,7 @@
  * incidents go as far back as the log. Pure.
  */
 
+import { paramsOf } from '../../messages/events/index.ts';
 import type { Decision } from '../../schemas/api/decisions.ts';
 import type { Incident, IncidentStory } from '../../schemas/api/incident.ts';
 import type { ClusterEvent } from '../../schemas/events.ts';
@@ -92,14 +93,11 @@ export function timelineOf(
     // released clients reject an incident with a kind that they do not know
     if (event.kind === 'invariant.broken') return false;
     // groups may have swapped names in one document: follow only one step
-    if (at !== renamedAt && group !== undefined && isRenamed(event, called)) [called, renamedAt] = [group, at];
+    const isRenamed = paramsOf(event, 'config.applied/renamed')?.from === called;
+    if (at !== renamedAt && group !== undefined && isRenamed) [called, renamedAt] = [group, at];
     const isOwn = node === undefined ? event.kind === 'config.applied' : nodes.has(node);
     return Date.parse(at) >= begun && (group === called || (group === undefined && isOwn));
   });
-}
-
-function isRenamed({ kind, detail }: ClusterEvent, from: string): boolean {
-  return kind === 'config.applied' && detail.endsWith(` renamed from ${from}`);
 }
 
 export type Story = Omit<IncidentStory, 'schema' | 'alerts'>;

@@ -1,4 +1,6 @@
 /** Reads what is stored for people: events, decisions, revisions, operations. The coordinator decides without them. */
+
+import { withCode } from '../../messages/legacy/events.ts';
 import type { Operation, Revision, Status } from '../../schemas/api/api.ts';
 import type { Decision } from '../../schemas/api/decisions.ts';
 import type { Incident } from '../../schemas/api/incident.ts';
@@ -29,6 +31,8 @@ type EventRow = {
   service_group: string | null;
   resource: string | null;
   epoch: number | null;
+  code: string | null;
+  params: string | null;
   detail: string;
 };
 
@@ -237,7 +241,7 @@ function toDrill(record: string): Status['lastDrill'] {
 }
 
 function toEvent(row: EventRow): ClusterEvent {
-  return {
+  return withCode({
     seq: row.seq,
     at: timestamp(row.at),
     kind: row.kind as EventKind,
@@ -246,8 +250,10 @@ function toEvent(row: EventRow): ClusterEvent {
     ...(row.service_group === null ? {} : { group: row.service_group }),
     ...(row.resource === null ? {} : { resource: row.resource }),
     ...(row.epoch === null ? {} : { epoch: row.epoch }),
+    ...(row.code === null ? {} : { code: row.code }),
+    ...(row.params === null ? {} : { params: JSON.parse(row.params) }),
     detail: row.detail,
-  };
+  });
 }
 
 const isEmpty = (list: readonly unknown[] | undefined): list is undefined => list === undefined || list.length === 0;

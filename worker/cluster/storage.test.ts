@@ -23,7 +23,7 @@ test('creating a cluster brings an empty database to the newest version', async 
     'asking for a cluster that is not there leaves no tables',
   );
   await coordinator.createCluster('fresh');
-  assert.deepEqual(await coordinator.sql('fresh', 'SELECT version FROM schema_version'), [{ version: 8 }]);
+  assert.deepEqual(await coordinator.sql('fresh', 'SELECT version FROM schema_version'), [{ version: 9 }]);
   assert.equal((await coordinator.admin('GET', '/v1/clusters/fresh/status')).body.cluster, 'fresh');
 });
 
@@ -33,7 +33,7 @@ test('data written by a newer release is refused with what to do, and left as it
   await coordinator.evict('future', 'close');
   const refused = await coordinator.admin('GET', '/v1/clusters/future/status');
   assert.equal(refused.status, 500);
-  assert.match(refused.body.detail, /schema version 99.*up to 8.*newer release/);
+  assert.match(refused.body.detail, /schema version 99.*up to 9.*newer release/);
   assert.equal((await coordinator.admin('POST', '/v1/clusters', { name: 'future' })).status, 500);
   assert.deepEqual(await coordinator.sql('future', 'SELECT version FROM schema_version'), [{ version: 99 }]);
 });
@@ -57,6 +57,8 @@ test('a database of version 1 is completed: what it lacks is empty, and its fail
     'DROP TABLE audit',
     'DROP TABLE incident',
     'DROP TABLE cluster_key',
+    'ALTER TABLE event DROP COLUMN code',
+    'ALTER TABLE event DROP COLUMN params',
     'DROP INDEX decision_of_group',
     'DROP INDEX event_of_group',
     `UPDATE revision SET config = json_remove(config, '$.labels', '$.groups.web.after', '$.groups.web.with',
@@ -70,7 +72,7 @@ test('a database of version 1 is completed: what it lacks is empty, and its fail
   const { body } = await coordinator.admin('GET', '/v1/clusters/older/status');
   assert.equal(body.groups.web.paused, undefined);
   assert.equal(body.nodes.alice.maintenance, undefined);
-  assert.deepEqual(await coordinator.sql('older', 'SELECT version FROM schema_version'), [{ version: 8 }]);
+  assert.deepEqual(await coordinator.sql('older', 'SELECT version FROM schema_version'), [{ version: 9 }]);
   const [group] = await coordinator.sql('older', 'SELECT record FROM service_group');
   const { pause, halt, cleanups, failures, lease } = JSON.parse(String(group?.record));
   assert.deepEqual({ pause, halt, cleanups, failures }, { pause: null, halt: null, cleanups: 0, failures: {} });
@@ -174,4 +176,23 @@ test('open incidents follow groups that swap names or take the name of a removed
   const renamed = { kind: 'renamed', groups: new Map(Object.entries(names)), replaced: ['db', 'web'] } as const;
   storage.save({ before: durable, after: durable, effects: [renamed], tick: false });
   assert.deepEqual(open(), ['web', 'db', 'gone']);
+});
+
+test('an event is served with its code and parameters, also one that version 8 stored as text', async () => {
+  await coordinator.createCluster('coded', documentOf('coded', ['alice']));
+  const applied = async () => {
+    const { body } = await coordinator.admin('GET', '/v1/clusters/coded/events');
+    const { code, params } = body.events.find(({ kind }) => kind === 'config.applied');
+    return [code, params];
+  };
+  assert.deepEqual(await applied(), ['config.applied', { revision: 1, groups: 1, nodes: 1 }]);
+  for (const statement of [
+    'ALTER TABLE event DROP COLUMN code',
+    'ALTER TABLE event DROP COLUMN params',
+    "UPDATE event SET detail = 'revision 1: renamed from www' WHERE kind = 'config.applied'",
+    'UPDATE schema_version SET version = 8',
+  ])
+    await coordinator.sql('coded', statement);
+  await coordinator.evict('coded', 'close');
+  assert.deepEqual(await applied(), ['config.applied/renamed', { from: 'www' }]);
 });

@@ -313,7 +313,9 @@ export class ClusterStorage {
 
   #addEvent(event: NewEvent, lastServedAt?: number): void {
     const { at, kind, severity, node = null, group = null, resource = null, epoch = null, detail, id = null } = event;
-    const row = { at, kind, severity, node, service_group: group, resource, epoch, detail, agent_id: id };
+    const code = event.code ?? null;
+    const params = event.params === undefined ? null : JSON.stringify(event.params);
+    const row = { at, kind, severity, node, service_group: group, resource, epoch, code, params, detail, agent_id: id };
     const ending = 'ON CONFLICT DO NOTHING RETURNING seq';
     const [added] = insert<{ seq: number }>(this.#sql, 'event', row, ending).toArray();
     if (added === undefined) return;

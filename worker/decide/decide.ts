@@ -35,7 +35,6 @@ import { failureInForce, failureTimes, forgetFailures } from './placement/failur
 import { outlookOf } from './placement/outlook.ts';
 import { updatePrerequisites } from './placement/prerequisites.ts';
 import { objectionsByGroups } from './placement/rules.ts';
-import { withWayTold } from './placement/yielding.ts';
 import { onClock, onLate, suspectAll } from './reconcile/clock.ts';
 import { followDatabases } from './reconcile/databases.ts';
 import { failBack, failBackTimes } from './reconcile/failback.ts';
@@ -103,8 +102,7 @@ export function restart(before: Durable, instance: string, now: number, heldAt?:
   // a time in the future was written before the clock stepped back
   const backMs = (since: number) => Math.max(0, since - now);
   const state = shiftOperations(shiftTimes(suspected, backMs), backMs);
-  const detail = `started anew; leases held before may run until ${iso(now + waitMs)}`;
-  return { state, effects: [event(now, { kind: 'coordinator.started', detail })] };
+  return { state, effects: [event(now, 'coordinator.started', { until: iso(now + waitMs) })] };
 }
 
 export function decide(before: ClusterState, happened: CoordinatorEvent, now: number): Outcome {
@@ -118,7 +116,7 @@ export function decide(before: ClusterState, happened: CoordinatorEvent, now: nu
     const others = report.claims.filter(({ group }) => group !== broken.group);
     const claims = others.length < report.claims.length ? others : [];
     const rest = decide(before, { ...happened, report: { ...report, claims } }, now);
-    const raised = raise(rest.state, broken, brokenText(broken, happened.type), now);
+    const raised = raise(rest.state, broken, happened.type, now);
     return { ...rest, state: raised.state, effects: [...rest.effects, ...raised.effects] };
   }
   const refused = refuseEvent(clock.state, happened, broken, now);
@@ -139,7 +137,7 @@ export function refuseEvent(
     ...(happened.type === 'group-stop' ? [(state: ClusterState) => onAction(state, happened, now)] : []),
     (state) => findLost(state, now),
     (state) => findExpired(state, now),
-    (state) => raise(state, broken, detail, now),
+    (state) => raise(state, broken, happened.type, now),
   ];
   const outcome = inTurn(before, steps, (state, step) => step(state));
   if (happened.type === 'report') {
@@ -154,13 +152,13 @@ export function refuseEvent(
 }
 
 /** An event that is refused comes again every second. */
-function raise(state: ClusterState, { invariant, group }: BrokenInvariant, detail: string, now: number): Outcome {
+function raise(state: ClusterState, { invariant, group }: BrokenInvariant, trigger: string, now: number): Outcome {
   const [key, period] = [`invariant/${invariant}/${group}`, String(Math.floor(now / INVARIANT_REPEAT_MS))];
   if (state.volatile.lastRefusals[key] === period) return { state, effects: [] };
   const about = group === undefined ? undefined : groupOfLease(state.durable, group)?.name;
   return {
     state: withVolatile(state, { lastRefusals: { ...state.volatile.lastRefusals, [key]: period } }),
-    effects: [event(now, { kind: 'invariant.broken', severity: 'error', group: about, detail })],
+    effects: [event(now, 'invariant.broken', { group: about, invariant, trigger })],
   };
 }
 
@@ -198,8 +196,7 @@ function handle(state: ClusterState, happened: CoordinatorEvent, now: number): O
 }
 
 function reported(state: ClusterState, report: Report, now: number): Outcome {
-  const heard = onReport(state, asPeopleSay(state.durable, report), now);
-  const outcome = { ...heard, effects: heard.effects.map((effect) => withWayTold(state, effect, now)) };
+  const outcome = onReport(state, asPeopleSay(state.durable, report), now);
   const { verdicts } = outcome;
   return verdicts === undefined ? outcome : { ...outcome, verdicts: verdictsForNodes(outcome.state.durable, verdicts) };
 }
@@ -309,12 +306,12 @@ function findExpired(before: ClusterState, now: number): Outcome {
     // the event was written by an earlier instance
     if (lease.expired === true) continue;
     state = withLease(state, group, { expired: true });
-    const detail =
-      lease.provenDeadAt === null
-        ? `not renewed for ${takeoverMs(lease, timing)} ms: free to be taken over`
-        : 'freed by an operator’s word';
     const about = { node: lease.owner, group: group.name, epoch: lease.epoch };
-    effects.push(event(now, { kind: 'group.lease-expired', severity: 'error', ...about, detail }));
+    effects.push(
+      lease.provenDeadAt === null
+        ? event(now, 'group.lease-expired', { ...about, forMs: takeoverMs(lease, timing) })
+        : event(now, 'group.lease-expired/declared-dead', about),
+    );
   }
   return { state, effects };
 }
@@ -335,13 +332,12 @@ function dropRemovedGroups(state: ClusterState, now: number): Outcome {
   }
   const names = gone.map(({ name }) => name);
   const groups = withoutKeys(state.durable.groups, names);
-  const detail = 'removed from the configuration, and no node has anything of it';
   return {
     state: withDurable(state, { groups, highestEpochs: highest }),
     // this ends the alarms about the group
     effects: gone
       .filter(({ shown }) => shown !== 'stopped')
-      .map(({ name, lease }) => event(now, { kind: 'group.stopped', group: name, epoch: lease?.epoch, detail })),
+      .map(({ name, lease }) => event(now, 'group.stopped/removed', { group: name, epoch: lease?.epoch })),
   };
 }
 

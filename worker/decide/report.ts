@@ -1,6 +1,6 @@
 /** What a report of an agent changes: its leases, releases and claims, and what it says of its groups and of itself. */
 
-import { refusalsShown, refusalText } from '../../messages/refusals.ts';
+import { refusalsShown } from '../../messages/refusals.ts';
 import { isServed } from '../../messages/takeover.ts';
 import { MAX_GROUPS, REFUSAL_FORGET_MS } from '../../schemas/limits.ts';
 import type { Grant, LeaseAnswer } from '../../schemas/wire/reply.ts';
@@ -29,6 +29,7 @@ import { voidMended, withFailure } from './placement/failure.ts';
 import { onLacks } from './placement/lacks.ts';
 import { wayGiven, wayText } from './placement/needs.ts';
 import { onStrays } from './placement/strays.ts';
+import { displacedBy } from './placement/yielding.ts';
 import { onClaim } from './reconcile/claims.ts';
 import { giveWay } from './reconcile/giving-way.ts';
 import { identify, overtaken } from './reconcile/identity.ts';
@@ -62,7 +63,8 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
     state = onAbstained(state, report, now);
     state = withDisks(state, report);
   }
-  for (const release of report.releases) run(onRelease(state, report, release, now));
+  for (const release of report.releases)
+    run(onRelease(state, report, release, now, displacedBy(before, release.group, now)));
   state = onLetGo(state, report);
   const renewals = report.leases.map((told) => {
     // mutant: enter-owner, enter-owner/overtaken
@@ -94,7 +96,8 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
     const at = now - told.agoMs;
     if (told.kind === 'agent.lease-lost') state = onLeaseLost(state, report.node, told, at);
     const kind = breaksInvariant === true ? 'invariant.broken' : told.kind;
-    effects.push(event(at, { ...told, kind, node: report.node, id: `${report.node}/${told.id}` }));
+    const id = `${report.node}/${told.id}`;
+    effects.push({ kind: 'event', event: { ...told, kind, code: kind, node: report.node, id, at } });
   }
   if (gathers(state)) {
     const answer = answerGathering(state, report);
@@ -130,7 +133,13 @@ function retired(state: ClusterState, node: string): ClusterState {
 }
 
 /** O5: a release frees the lease at once, whatever the clocks say. */
-export function onRelease(state: ClusterState, report: Report, release: Release, now: number): Outcome {
+export function onRelease(
+  state: ClusterState,
+  report: Report,
+  release: Release,
+  now: number,
+  preemptedBy?: string,
+): Outcome {
   const group = state.durable.groups[release.group];
   const lease = group?.lease ?? null;
   // mutant: incarnation/release, release-match, release-match/owner
@@ -143,12 +152,12 @@ export function onRelease(state: ClusterState, report: Report, release: Release,
   const about = { node: report.node, group: group.name, epoch: lease.epoch };
   if (failure !== undefined) {
     const { resource, reason, output = '' } = failure;
-    const detail = output === '' ? reason : `${reason}\n${output.slice(-1_500)}`;
-    effects.push(event(now, { kind: 'group.failed-on-node', severity: 'error', ...about, resource, detail }));
+    effects.push(event(now, 'group.failed-on-node', { ...about, resource, reason, output: output.slice(-1_500) }));
   }
   const way = failure === undefined ? wayGiven(state, group) : undefined;
-  const why = way === undefined ? '' : `: ${wayText(report.node, way)}`;
-  effects.push(event(now, { kind: 'group.released', ...about, detail: `${releaseDetail(release)}${why}` }));
+  const reason = way === undefined ? undefined : wayText(report.node, way);
+  const how = failure !== undefined ? 'failed' : release.forced === true ? 'forced' : 'stopped';
+  effects.push(event(now, 'group.released', { ...about, how, reason, preemptedBy }));
   const forced = release.forced === true ? { forced: true } : {};
   const gaveUp = failure === undefined ? {} : { failed: true };
   const stops = release.stops === undefined ? {} : { stops: release.stops };
@@ -163,11 +172,6 @@ function haltAfter(group: GroupRecord, node: string, { failure }: Release, now: 
   if (failure?.verdict === 'stop')
     return { kind: 'stop', node, resource: failure.resource, reason: failure.reason, at: now };
   return group.halt?.kind === 'hold' ? null : group.halt;
-}
-
-function releaseDetail({ failure, forced }: Release): string {
-  if (failure !== undefined) return 'given up and released';
-  return forced === true ? 'stopped by force after its lease was lost, and released' : 'stopped and released';
 }
 
 /** C1. The renewal counts from now, and ends a doubt (C4). */
@@ -259,8 +263,7 @@ function onGroupReports(before: ClusterState, report: Report, now: number): Outc
       });
     if (held !== undefined) {
       const about = { node: report.node, group: group.name, resource: held.resource, epoch: told.epoch };
-      const detail = `${held.reason}; nothing of it is touched until \`holdfast group cleanup ${group.name}\``;
-      effects.push(event(now, { kind: 'group.held', severity: 'error', ...about, detail }));
+      effects.push(event(now, 'group.held', { ...about, reason: held.reason }));
     }
     state = withGroup(state, { ...group, run, halt: held ?? group.halt });
   }
@@ -308,13 +311,14 @@ function onRefusals(state: ClusterState, report: Report, now: number): Outcome {
   );
   const effects: Effect[] = refusalsShown(refusals)
     .filter((refusal) => told[JSON.stringify(refusal)] === undefined)
-    .map((refusal) => {
-      const { group, resource, reason: detail, ofNode } = refusal;
-      const about = ofNode === true ? { detail: refusalText(refusal, runs) } : { group, resource, detail };
-      return event(now, { kind: 'node.refuses', severity: 'warning', node: report.node, ...about });
-    });
+    .map(({ group, resource, reason, ofNode }) =>
+      ofNode === true
+        ? event(now, 'node.refuses/all', { node: report.node, reason, running: runs })
+        : event(now, 'node.refuses', { node: report.node, group, resource, reason }),
+    );
   const refuses = withRefusesSince(withNode(state, { ...record, refusals }), report.node, refusals, now);
-  if (refusals.length === 0) effects.push(...acceptsAgain(refuses, report.node, now, 'refuses nothing any more'));
+  if (refusals.length === 0)
+    effects.push(...acceptsAgain(refuses, report.node, event(now, 'node.accepts', { node: report.node })));
   const standing = Object.fromEntries(refusals.map((refusal) => [JSON.stringify(refusal), now]));
   const toldNow = refusals.length === 0 ? {} : { ...told, ...standing };
   const toldRefusals = { ...state.volatile.toldRefusals, [report.node]: toldNow };

@@ -1,4 +1,6 @@
 /** Puts a backup in the place of a cluster's database (decision 0032). */
+
+import { newEvent } from '../../../messages/events/index.ts';
 import type { RestoreResult } from '../../../schemas/api/backup.ts';
 import { type CopiedRow, type CopyPage, rowsIn } from '../../../schemas/api/copy.ts';
 import { MAX_STORED_EVENTS } from '../../../schemas/limits.ts';
@@ -113,8 +115,8 @@ export function writeBackup(database: Database, pages: readonly CopyPage[], plan
   const before = opened.durable;
   const backup = { ...emptyState(before.cluster, before.history, '', now), durable: before };
   const after = restoredFrom(backup, plan.present, plan.takenAt, now);
-  const detail = `the backup of ${timestamp(plan.takenAt)} was restored, with revision ${before.revision} of the configuration. What runs goes on; nothing is granted until every node has reported`;
-  const event = { kind: 'coordinator.restored', severity: 'warning', detail, at: now } as const;
+  const takenAt = timestamp(plan.takenAt);
+  const event = newEvent(now, 'coordinator.restored/backup', { takenAt, revision: before.revision });
   const dropped = plan.present === null ? [] : forgotten(timedOf(plan.present), after, now);
   storage.save({ before, after, effects: [{ kind: 'event', event }, ...dropped], tick: false });
   return newest;

@@ -6,6 +6,7 @@ import { access } from './0005-access.ts';
 import { auditChain } from './0006-audit-chain.ts';
 import { incidents } from './0007-incidents.ts';
 import { keys } from './0008-keys.ts';
+import { eventCodes } from './0009-event-codes.ts';
 import type { Migration } from './migrate.ts';
 
 export { latestVersion, type Migration, migrate, NewerDatabaseError, versionOf } from './migrate.ts';
@@ -22,4 +23,5 @@ export const clusterMigrations: readonly Migration[] = [
   auditChain,
   incidents,
   keys,
+  eventCodes,
 ];

@@ -1,6 +1,7 @@
 /** Connects the meter to a cluster's object on Cloudflare: to its database, its calls and its event log. */
 
-import { exceedsText, isExceededToday, usageAdvice } from '../../../messages/usage.ts';
+import { newEvent } from '../../../messages/events/index.ts';
+import { exceedsText, isExceededToday } from '../../../messages/usage.ts';
 import type { Usage } from '../../../schemas/api/usage.ts';
 import { realTime } from '../clock.ts';
 import { KnownStandbys } from '../copy/known-standbys.ts';
@@ -47,13 +48,11 @@ export function reporterOf(ctx: DurableObjectState, env: UsageEnv, engine: () =>
 
 /** Stores at most two events a day: that a limit will be reached tomorrow, and that it will be today. */
 function warnOnce(engine: Engine, kv: SyncKvStorage, usage: Usage): void {
-  const text = exceedsText(usage);
-  if (text === undefined) return;
+  if (exceedsText(usage) === undefined) return;
   const severity = isExceededToday(usage) ? 'error' : 'warning';
   const warned = kv.get<string>(WARNED);
   if (warned === `${usage.resetsAt} error` || warned === `${usage.resetsAt} ${severity}`) return;
-  const detail = `${text}; ${usageAdvice(usage)}`;
-  engine.note({ kind: 'coordinator.limit-near', severity, detail, at: realTime.now() }, () =>
+  engine.note(newEvent(realTime.now(), 'coordinator.limit-near', { severity, usage }), () =>
     kv.put(WARNED, `${usage.resetsAt} ${severity}`),
   );
 }

@@ -1,6 +1,5 @@
 /** Puts a document in force. */
 import type { Config } from '../../../schemas/document/config.ts';
-import { count } from '../../../schemas/phrases.ts';
 import { nextRevision } from '../leases/history.ts';
 import type { Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
@@ -24,13 +23,8 @@ export function onApply(state: ClusterState, config: Config, now: number): Outco
       ...(renamed.size === 0
         ? []
         : [{ kind: 'renamed', groups: renamed, replaced: replacedBy(config, renamed) } as const]),
-      event(now, {
-        kind: 'config.applied',
-        detail: `revision ${revision}: ${count(Object.keys(config.groups).length, 'group')} on ${count(config.nodes.length, 'node')}`,
-      }),
-      ...[...renamed].map(([from, to]) =>
-        event(now, { kind: 'config.applied', group: to, detail: `revision ${revision}: renamed from ${from}` }),
-      ),
+      event(now, 'config.applied', { revision, groups: Object.keys(config.groups).length, nodes: config.nodes.length }),
+      ...[...renamed].map(([from, to]) => event(now, 'config.applied/renamed', { group: to, revision, from })),
     ],
   };
 }

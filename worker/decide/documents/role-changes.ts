@@ -109,10 +109,10 @@ export function obstacleToRestored(state: ClusterState, now: number): string | u
 /** Takes a confirmation back that came before the nodes had reported what stands against it. */
 export function holdRestore(state: ClusterState, now: number): Outcome {
   const { restored } = state.durable;
-  const detail = restored?.confirmed === true ? obstacleToRestored(state, now) : undefined;
-  if (restored === null || detail === undefined) return { state, effects: [] };
+  const reason = restored?.confirmed === true ? obstacleToRestored(state, now) : undefined;
+  if (restored === null || reason === undefined) return { state, effects: [] };
   return {
     state: withDurable(state, { restored: { ...restored, confirmed: false } }),
-    effects: [event(now, { kind: 'coordinator.restored', severity: 'error', detail })],
+    effects: [event(now, 'coordinator.restored/confirmation-revoked', { reason })],
   };
 }

@@ -185,8 +185,7 @@ export function enterStarted(before: ClusterState, report: Report, now: number):
     const isStarted = reported.state === 'starting' || (isServed(reported.state) && !isAllDown(reported));
     if (!isStarted || isStoppedSince) continue;
     state = withGroup(state, { ...group, desired: 'started' });
-    const detail = `${node} runs it, which the coordinator’s data did not know: it goes on`;
-    effects.push(event(now, { kind: 'coordinator.restored', severity: 'warning', node, group: name, detail }));
+    effects.push(event(now, 'coordinator.restored/unknown-instance', { node, group: name }));
   }
   return { state, effects };
 }

@@ -67,7 +67,6 @@ export function onBootstrap(state: ClusterState, database: Database, node: strin
   const other = database.target?.node ?? Object.keys(database.roles.members).find(isBootstrapping);
   if (other !== undefined) return refuse(state, 'not-possible', `${name} is already being bootstrapped on ${other}`);
   const target = { node, operation: id, aboveEpoch: database.lease?.epoch ?? 0, acceptsLoss: true } as const;
-  const detail = `it is bootstrapped from the data on ${node}; what was written elsewhere and is not in that copy may be lost`;
   const progress = `waiting for ${node} to take writes`;
   return {
     state: withOperation(
@@ -75,7 +74,7 @@ export function onBootstrap(state: ClusterState, database: Database, node: strin
       { id, kind: 'move', group: name, node, progress },
       now,
     ),
-    effects: [event(now, { kind: 'group.move-requested', severity: 'warning', group: name, node, detail })],
+    effects: [event(now, 'group.move-requested/bootstrap', { group: name, node })],
   };
 }
 

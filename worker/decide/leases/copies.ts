@@ -232,24 +232,16 @@ function news(before: ClusterState, after: ClusterState, node: string, copy: Cop
   const effects: Effect[] = [];
   const { disk } = copy;
   if (disk !== old?.disk && (old !== undefined || disk !== 'UpToDate')) {
-    const peers = copy.peers.map((peer) => `${peer.host} ${peer.connection}, ${peer.disk}`).join('; ');
-    const detail = `${copy.name} is ${disk}${old === undefined ? '' : `, it was ${old.disk}`}; peers: ${peers || 'none'}`;
-    const current = disk === 'UpToDate';
-    effects.push(
-      event(now, {
-        kind: current ? 'copy.current' : 'copy.behind',
-        severity: current ? 'info' : 'warning',
-        ...about,
-        detail,
-      }),
-    );
+    const peers = copy.peers.map(({ host, connection, disk }) => ({ host, connection, disk }));
+    const code = disk === 'UpToDate' ? 'copy.current' : 'copy.behind';
+    effects.push(event(now, code, { ...about, name: copy.name, disk, was: old?.disk, peers }));
   }
   for (const other of Object.values(after.durable.nodes)) {
     const theirs = other.name === node || other.removed ? undefined : other.copies?.find(same);
     if (theirs === undefined || !haveDiverged(copy, theirs)) continue;
     if (old !== undefined && haveDiverged(old, theirs)) continue;
-    const detail = `split brain: ${bothSides(node, copy, other.name, theirs)}; nothing is thrown away by itself, \`holdfast drbd resolve-split-brain ${copy.name}\` on the node whose writes may be lost`;
-    effects.push(event(now, { kind: 'copy.split-brain', severity: 'error', ...about, detail }));
+    const sides = bothSides(node, copy, other.name, theirs);
+    effects.push(event(now, 'copy.split-brain', { ...about, name: copy.name, sides }));
   }
   return effects;
 }

@@ -3,6 +3,7 @@
  * else is missing, nothing is granted.
  */
 
+import type { StaleDataEvidence } from '../../../messages/events/cluster.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import { INSTANCE_REPORT_TIMEOUT_MS, takeoverWaitMs } from '../../../schemas/limits.ts';
 import { RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
@@ -27,24 +28,22 @@ export function otherHistory(before: ClusterState, report: Report, now: number):
   const marked = withVolatile(before, {
     lastRefusals: { ...before.volatile.lastRefusals, [key]: report.history ?? '' },
   });
-  // mutant: history/other
-  return olderData(marked, report, `${report.node} knows another history of this cluster (${report.history})`, now);
+  return olderData(marked, report, { by: 'history', history: report.history }, now); // mutant: history/other
 }
 
 /** C7: nothing is granted until all nodes have reported their epochs, or an operator confirms. */
 export function olderData(
   state: ClusterState,
   report: Pick<Report, 'node' | 'leaseMs'>,
-  why: string,
+  evidence: StaleDataEvidence,
   now: number,
 ): Outcome {
   if (state.durable.restored !== null) return { state, effects: [] };
   const longestLeaseMs = Math.max(report.leaseMs, timingOf(state).leaseMs);
   const { node } = report;
-  const detail = `the coordinator’s data is older than what the nodes have seen: ${why}. What runs goes on; nothing is granted until every node has reported, or \`holdfast cluster confirm-history\`. If only ${node} says so and is wrong, \`holdfast node remove ${node}\``;
   return {
     state: withDurable(state, { restored: { since: now, reported: [], longestLeaseMs, confirmed: false } }),
-    effects: [event(now, { kind: 'coordinator.restored', severity: 'error', node, detail })],
+    effects: [event(now, 'coordinator.restored/stale-data', { node, evidence })],
   };
 }
 
@@ -60,8 +59,7 @@ function learnGeneration(before: ClusterState, report: Report, now: number): Out
   if (coordinator.generation === generation && coordinator.instance === before.volatile.instance)
     return { state: before, effects: [] }; // mutant: history/generation-instance
   const state = withDurable(before, { generation: coordinator.generation + 1 });
-  const why = `${report.node} has heard of generation ${coordinator.generation} of the coordinator’s data, which ends before it`;
-  return olderData(state, report, why, now);
+  return olderData(state, report, { by: 'generation', generation: coordinator.generation }, now);
 }
 
 /**
@@ -81,8 +79,7 @@ export function learnOfOlder(before: ClusterState, report: Report, now: number):
     const known = highestKnown(state, name);
     if (epoch <= known) continue;
     state = withDurable(state, { highestEpochs: { ...state.durable.highestEpochs, [name]: epoch } });
-    const why = `${report.node} has seen epoch ${epoch} of ${name}, the data ends at ${known}`;
-    const held = olderData(state, report, why, now);
+    const held = olderData(state, report, { by: 'epoch', lease: name, seen: epoch, stored: known }, now);
     state = held.state;
     effects.push(...held.effects);
   }
@@ -128,8 +125,7 @@ function learnMembers(before: ClusterState, report: Report, now: number): Outcom
   const isNews = (name: string) => nodes[name] === undefined || (isLater && nodes[name].removed);
   const told = (report.members ?? []).filter((name) => name !== report.node && isNews(name));
   if (told.every((name) => before.durable.restored?.unknown?.includes(name))) return { state: before, effects: [] };
-  const why = `${report.node} knows ${told.join(', ')} as ${told.length === 1 ? 'a member' : 'members'} of the cluster`;
-  const { state, effects } = olderData(before, report, why, now);
+  const { state, effects } = olderData(before, report, { by: 'members', members: told }, now);
   const { restored } = state.durable;
   if (restored === null) return { state, effects };
   const unknown = [...new Set([...(restored.unknown ?? []), ...told])];
@@ -147,14 +143,12 @@ function learnRevision(before: ClusterState, report: Report, now: number): Outco
   const revision = documentRevision(report.revision);
   const ours = before.durable.revision;
   if (revision <= Math.max(ours, before.durable.restored?.revision ?? 0)) return { state: before, effects: [] };
-  const why = `${node} works by revision ${revision} of the configuration, the data ends at ${ours}`;
-  const { state, effects } = olderData(before, report, why, now);
+  const { state, effects } = olderData(before, report, { by: 'revision', seen: revision, stored: ours }, now);
   const { restored } = state.durable;
   if (restored === null) return { state, effects };
   const older = withDurable(state, { restored: { ...restored, revision } });
   if (hasOlderConfig(state)) return { state: older, effects };
-  const detail = `${node} works by revision ${revision} of the configuration, the restored data ends at ${ours}. The nodes keep theirs, and nothing is granted, until the newest document is applied (\`holdfast apply\`), or \`holdfast cluster confirm-history\` puts revision ${ours} in force again`;
-  const told = event(now, { kind: 'coordinator.restored', severity: 'error', node, detail });
+  const told = event(now, 'coordinator.restored/stale-config', { node, seen: revision, stored: ours });
   return { state: older, effects: [...effects, told] };
 }
 
@@ -217,9 +211,8 @@ export function enterOwner(before: ClusterState, report: Report, held: HeldLease
   // it was ready when it was granted the group
   if (!isSpare && record !== undefined && (record.mode === 'standby' || record.maintenance !== null))
     state = withNode(state, { ...record, mode: 'ready', maintenance: null });
-  const detail = `${node} runs it in epoch ${held.epoch}, which the coordinator’s data did not know: it goes on there`;
   const about = { node, group: group.name, epoch: held.epoch };
-  return { state, effects: [event(now, { kind: 'coordinator.restored', severity: 'warning', ...about, detail })] };
+  return { state, effects: [event(now, 'coordinator.restored/unknown-owner', about)] };
 }
 
 /**
@@ -361,10 +354,9 @@ function endGathering(before: ClusterState, now: number): Outcome {
   const { gathers: known, ...restored } = before.durable.restored ?? {};
   const isComplete = known !== undefined && laterSpare(before) === undefined && yetToReport(before).length === 0;
   if (!isComplete) return { state: before, effects: [] };
-  const detail = 'every node has gone over to this coordinator: leases are renewed, and soon granted, again';
   return {
     state: withDurable(before, { restored: restored as Restored }),
-    effects: [event(now, { kind: 'coordinator.restored', detail })],
+    effects: [event(now, 'coordinator.restored/nodes-switched', {})],
   };
 }
 
@@ -385,6 +377,5 @@ export function endRestore(before: ClusterState, now: number): Outcome {
   const revision = hasOlderConfig(state) ? nextRevision(state) : state.durable.revision;
   const ended = withDurable(withoutRestoredRoles(state), { restored: null, revision }); // mutant: promotion/restored
   if (restored.confirmed) return { state: ended, effects: [] };
-  const detail = 'every node has reported; grants continue above the highest epoch seen';
-  return { state: ended, effects: [event(now, { kind: 'coordinator.history-confirmed', detail })] };
+  return { state: ended, effects: [event(now, 'coordinator.history-confirmed/nodes', {})] };
 }

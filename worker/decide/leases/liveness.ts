@@ -76,19 +76,14 @@ export function findLost(before: ClusterState, now: number): Outcome {
     // a node whose agent never ran is not lost
     if (lost.lastSeen === null && node.agentVersion === null) continue;
     state = withNode(state, { ...node, lost: true });
-    effects.push(
-      event(now, { kind: 'node.lost', severity: 'error', node: node.name, detail: silence(state, node.name, now) }),
-    );
+    effects.push(lostEvent(state, node.name, now));
   }
   return { state, effects };
 }
 
-/** For how long the node has been silent, in words. */
-function silence(state: ClusterState, node: string, now: number): string {
-  const live = state.volatile.nodes[node];
-  if (live === undefined) return `no report since the coordinator started ${now - state.volatile.startedAt} ms ago`;
-  const agoMs = now - live.lastSeenAt;
-  return live.ended === 'retired'
-    ? `its agent ended ${agoMs} ms ago and has not started again`
-    : `no report for ${agoMs} ms`;
+function lostEvent({ volatile }: ClusterState, node: string, now: number): Effect {
+  const live = volatile.nodes[node];
+  if (live === undefined) return event(now, 'node.lost/never-reported', { node, forMs: now - volatile.startedAt });
+  const code = live.ended === 'retired' ? 'node.lost/agent-exited' : 'node.lost';
+  return event(now, code, { node, forMs: now - live.lastSeenAt });
 }

@@ -90,14 +90,12 @@ export function endPauses(before: ClusterState, now: number): Outcome {
   for (const group of Object.values(before.durable.groups)) {
     if (!isOver(group.pause)) continue;
     state = withGroup(state, { ...group, pause: null });
-    const detail = `the pause ended by itself (${group.pause.reason})`;
-    effects.push(event(now, { kind: 'group.resumed', group: group.name, detail }));
+    effects.push(event(now, 'group.resumed/expired', { group: group.name, reason: group.pause.reason }));
   }
   for (const node of Object.values(before.durable.nodes)) {
     if (!isOver(node.maintenance)) continue;
     state = withNode(state, { ...node, maintenance: null });
-    const detail = `the maintenance ended by itself (${node.maintenance.reason})`;
-    effects.push(event(now, { kind: 'node.ready', node: node.name, detail }));
+    effects.push(event(now, 'node.ready/maintenance-expired', { node: node.name, reason: node.maintenance.reason }));
   }
   return { state, effects };
 }

@@ -72,11 +72,11 @@ export function judgeLease(state: ClusterState, node: string, now: number): Outc
   if ((why !== undefined) === (unkept === true)) return { state, effects: [] };
   // after a restart of the coordinator it may not have said yet how long answers take
   if (why === undefined && isShort(timing) && live.answersMs === undefined) return { state, effects: [] };
-  const lease = `leases of ${timing.leaseMs} ms`;
+  const about = { node, leaseMs: timing.leaseMs };
   const after = withNode(state, why === undefined ? rest : { ...rest, unkept: true });
-  if (why === undefined) return { state: after, effects: acceptsAgain(after, node, now, `can keep ${lease} again`) };
-  const detail = `cannot keep ${lease}: ${why}`;
-  return { state: after, effects: [event(now, { kind: 'node.refuses', severity: 'warning', node, detail })] };
+  if (why === undefined)
+    return { state: after, effects: acceptsAgain(after, node, event(now, 'node.accepts/lease', about)) };
+  return { state: after, effects: [event(now, 'node.refuses/lease', { ...about, reason: why })] };
 }
 
 /**

@@ -1,26 +1,15 @@
 /** What goes into a decision and what comes out: the events that happen to a cluster, and the effects that the shell carries out. */
+
+import type { NewEvent } from '../../../messages/events/index.ts';
 import type { Operation, ProblemCode } from '../../../schemas/api/api.ts';
 import type { Candidate, Cause, Reason } from '../../../schemas/api/decisions.ts';
 import type { Config } from '../../../schemas/document/config.ts';
-import type { EventKind, EventSeverity } from '../../../schemas/events.ts';
 import type { Grant, LeaseAnswer, Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import type { Adoption } from '../../../schemas/wire/spare.ts';
 import type { ClusterState, Took } from './state.ts';
 
-export interface NewEvent {
-  readonly kind: EventKind;
-  readonly severity: EventSeverity;
-  readonly node?: string | undefined;
-  readonly group?: string | undefined;
-  readonly resource?: string | undefined;
-  readonly epoch?: number | undefined;
-  readonly detail: string;
-  /** When it happened, by the coordinator's clock. */
-  readonly at: number;
-  /** Of an agent's event. One that arrives twice is stored once. */
-  readonly id?: string | undefined;
-}
+export type { NewEvent };
 
 export interface NewDecision {
   readonly group: string;

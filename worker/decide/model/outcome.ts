@@ -1,8 +1,9 @@
 /** Refusals of actions, and events. */
+
+import { type EventCode, type EventFacts, newEvent } from '../../../messages/events/index.ts';
 import type { ProblemCode } from '../../../schemas/api/api.ts';
-import { MAX_DETAIL_LENGTH } from '../../../schemas/limits.ts';
 import { namesOffered } from '../../../schemas/spelling.ts';
-import type { Effect, NewEvent, Outcome } from './events.ts';
+import type { Effect, Outcome } from './events.ts';
 import type { ClusterState, GroupRecord, NodeRecord } from './state.ts';
 
 export function refuse(state: ClusterState, code: ProblemCode, detail: string): Outcome {
@@ -34,14 +35,6 @@ export function withJoinedNode(state: ClusterState, name: string, act: (node: No
   return node === undefined || node.removed ? unknownNode(state, name) : act(node);
 }
 
-/** An event of now, with severity `info` by default. Its detail is cut to the length that is stored. */
-export function event(
-  now: number,
-  told: Omit<NewEvent, 'at' | 'severity'> & { severity?: NewEvent['severity'] },
-): Effect {
-  return { kind: 'event', event: { severity: 'info', ...told, detail: cut(told.detail), at: now } };
-}
-
-function cut(detail: string): string {
-  return detail.length <= MAX_DETAIL_LENGTH ? detail : `${detail.slice(0, MAX_DETAIL_LENGTH - 1)}…`;
+export function event<Code extends EventCode>(now: number, code: Code, facts: EventFacts<Code>): Effect {
+  return { kind: 'event', event: newEvent(now, code, facts) };
 }

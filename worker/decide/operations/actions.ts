@@ -82,7 +82,7 @@ function onDesired(
   now: number,
 ): Outcome {
   const stop = action.type === 'group-stop';
-  const { clean, forgiven } = decided(group, stop);
+  const { clean, effects: cleanup } = decided(group, stop, now);
   const first = stop && clean.halt !== null ? undefined : inTheWay(withGroup(state, clean), clean, now);
   if (first !== undefined) return refuse(state, 'not-possible', first);
   const { name } = group;
@@ -95,45 +95,34 @@ function onDesired(
   const begun = stop
     ? ({ kind: 'stop', progress: 'stopping' } as const)
     : ({ kind: 'start', progress: 'starting' } as const);
-  const effects = [
-    stop
-      ? event(now, { kind: 'group.stop-requested', group: name, detail: 'an operator stops it' })
-      : event(now, { kind: 'group.start-requested', group: name, detail: 'an operator starts it' }),
-  ];
-  if (forgiven !== undefined) effects.push(event(now, { kind: 'group.cleaned-up', group: name, detail: forgiven }));
+  const effects = [event(now, stop ? 'group.stop-requested' : 'group.start-requested', { group: name }), ...cleanup];
   return { state: withOperation(next, { id: action.operation, group: name, node: null, ...begun }, now), effects };
 }
 
 /** An operator's decision also settles failures: stopping a group ends a hold, and starting one that is down is a cleanup. */
-function decided(group: GroupRecord, stop: boolean): { clean: GroupRecord; forgiven?: string } {
-  if (!stop) return isServed(group.shown) || !hasFailed(group) ? { clean: group } : forgive(group);
+function decided(group: GroupRecord, stop: boolean, now: number): ReturnType<typeof cleanUp> {
+  if (!stop) return isServed(group.shown) || !hasFailed(group) ? { clean: group, effects: [] } : cleanUp(group, now);
   // its failures stay until it is started
-  return { clean: { ...group, halt: group.halt?.kind === 'hold' ? null : group.halt } };
+  return { clean: { ...group, halt: group.halt?.kind === 'hold' ? null : group.halt }, effects: [] };
 }
 
 function hasFailed({ failures, halt }: GroupRecord): boolean {
   return halt !== null || Object.keys(failures).length > 0;
 }
 
-function forgive(group: GroupRecord): { clean: GroupRecord; forgiven: string } {
-  const { halt } = group;
-  const told = Object.entries(group.failures).map(([node, failure]) => `${node} (${failure.resource})`);
-  if (halt !== null) told.push(`${halt.resource} on ${halt.node}, which a person was to decide on`);
-  return {
-    clean: { ...group, failures: {}, halt: null, cleanups: group.cleanups + 1 },
-    forgiven: told.length === 0 ? 'no node had given it up' : `forgiven: ${told.join(', ')}`,
-  };
+function cleanUp(group: GroupRecord, now: number) {
+  const failures = Object.entries(group.failures).map(([node, { resource }]) => ({ node, resource }));
+  const halt = group.halt && { node: group.halt.node, resource: group.halt.resource };
+  const clean: GroupRecord = { ...group, failures: {}, halt: null, cleanups: group.cleanups + 1 };
+  return { clean, effects: [event(now, 'group.cleaned-up', { group: group.name, failures, halt })] };
 }
 
 /** Also for a group that was removed from the configuration: a hold keeps it on its node. */
 function onCleanup(state: ClusterState, name: string, now: number): Outcome {
   const group = state.durable.groups[name];
   if (group === undefined) return unknownGroup(state, name);
-  const { clean, forgiven } = forgive(group);
-  return {
-    state: withVolatile(withGroup(state, clean), { lastRefusals: {} }),
-    effects: [event(now, { kind: 'group.cleaned-up', group: group.name, detail: forgiven })],
-  };
+  const { clean, effects } = cleanUp(group, now);
+  return { state: withVolatile(withGroup(state, clean), { lastRefusals: {} }), effects };
 }
 
 function onConfirmHistory(state: ClusterState, now: number): Outcome {
@@ -142,10 +131,9 @@ function onConfirmHistory(state: ClusterState, now: number): Outcome {
     return refuse(state, 'not-possible', 'nothing is held back: the coordinator’s history is not in doubt');
   const obstacle = obstacleToRestored(state, now);
   if (obstacle !== undefined) return refuse(state, 'not-possible', obstacle);
-  const detail = `an operator confirmed the restored data; not heard: ${yetToReport(state).join(', ') || 'none'}. Epochs continue above the highest seen`;
   return {
     // the wait for leases that this data does not know goes on (endRestore)
     state: withDurable(state, { restored: { ...restored, confirmed: true } }),
-    effects: [event(now, { kind: 'coordinator.history-confirmed', severity: 'warning', detail })],
+    effects: [event(now, 'coordinator.history-confirmed/operator', { unreported: yetToReport(state) })],
   };
 }

@@ -50,9 +50,10 @@ export function onAdopt(
   const isAhead = eraOf(durable.generation) > eraOf(told);
   const generation = isAhead ? durable.generation : nextEra(Math.max(told, durable.generation));
   const state = withDurable(known, { history: spare.history, generation, highestEpochs, restored });
-  const detail = `this coordinator takes the place of one that is lost, with revision ${state.durable.revision} of the configuration. What runs goes on; nothing is renewed or granted until ${yetToReport(state).join(', ')} have gone over to it, or \`holdfast cluster confirm-history\`${isEmpty(before) && spare.webhooks ? '. Its webhooks are lost with it: `holdfast webhook create URL`' : ''}`;
+  const webhooksLost = isEmpty(before) && spare.webhooks;
+  const facts = { revision: state.durable.revision, waitingFor: yetToReport(state), webhooksLost };
   const dropped = forgotten(spare.timed ?? [], durable, now);
-  return { state, effects: [event(now, { kind: 'coordinator.restored', severity: 'warning', detail }), ...dropped] };
+  return { state, effects: [event(now, 'coordinator.restored/adopted', facts), ...dropped] };
 }
 
 const toldGeneration = ({ spare, coordinator }: Adoption) =>

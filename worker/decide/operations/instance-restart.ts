@@ -1,4 +1,6 @@
 /** An ordered restart of a group that runs everywhere: one node after the other, as any change. */
+
+import { restartScopeText } from '../../../messages/events/groups.ts';
 import type { Operation } from '../../../schemas/api/api.ts';
 import type { Restart } from '../../../schemas/wire/reply.ts';
 import { canRunEverywhere, instanceOn, instanceSentence } from '../instances/instances.ts';
@@ -21,14 +23,12 @@ export function restartEverywhere(
   const { name } = group;
   const { resource } = restart;
   const only = resource === undefined ? {} : { resource };
-  const what = resource === undefined ? 'it' : `${resource}, with what depends on it`;
+  const what = restartScopeText(resource);
   const progress = `each node restarts ${what}, one after the other`;
   const begun = { id, kind: 'start', group: name, node: null, progress, restart: only } as const;
   return {
     state: withOperation(withGroup(state, { ...group, restart }), begun, now),
-    effects: [
-      event(now, { kind: 'group.start-requested', group: name, detail: `an operator restarts ${what} on each node` }),
-    ],
+    effects: [event(now, 'group.start-requested/restart', { group: name, only: resource })],
   };
 }
 

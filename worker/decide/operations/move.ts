@@ -1,5 +1,6 @@
 /** Begins the planned move of a group, or says why it cannot move. */
 
+import { interruptionText } from '../../../messages/events/groups.ts';
 import { reasonText } from '../../../messages/reasons.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import { inTurn } from '../../../schemas/in-turn.ts';
@@ -113,17 +114,13 @@ export function onMove(
   if (against.length > 0) return cannotTake(state, group.name, target, against, to);
   // for instance, a database that recovers begins anew
   const { run, lease } = group;
-  const cutShort =
-    run?.state === 'starting' && run.epoch === lease?.epoch && run.reason !== undefined
-      ? `; its start on ${owner} was not over (${run.reason}), and begins anew on ${target}`
-      : '';
+  const interrupts = run?.state === 'starting' && run.epoch === lease?.epoch ? run.reason : undefined;
   const about = { group: group.name, node: target };
-  const progress = `waiting for ${owner ?? 'nobody'} to release${cutShort}`;
-  const lost = acceptsLoss === undefined ? '' : '; what was written elsewhere and is not in its copy may be lost';
-  const detail = `from ${owner ?? 'nowhere'} to ${target}${cutShort}${lost}`;
+  const move = { ...about, from: owner, interrupts, acceptsLoss: acceptsLoss === true };
+  const progress = `waiting for ${owner ?? 'nobody'} to release${interruptionText(move)}`;
   return {
     state: withOperation(withGroup(state, aimed), { id, kind: 'move', ...about, progress }, now),
-    effects: [event(now, { kind: 'group.move-requested', ...about, detail })],
+    effects: [event(now, 'group.move-requested', move)],
   };
 }
 

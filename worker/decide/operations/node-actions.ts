@@ -70,20 +70,15 @@ export function onEnrol(state: ClusterState, name: string, publicKey: string, no
       nodes: withoutKeys(joined.volatile.nodes, [name]),
       toldRefusals: withoutKeys(joined.volatile.toldRefusals, [name]),
     }),
-    effects: [
-      again
-        ? event(now, { kind: 'node.rejoined', node: name, detail: 'joined again with a new key' })
-        : event(now, { kind: 'node.joined', node: name, detail: 'joined' }),
-    ],
+    effects: [event(now, again ? 'node.rejoined' : 'node.joined', { node: name })],
   };
 }
 
 /** The node signs with another key from now on. */
 export function onRekey(state: ClusterState, node: NodeRecord, publicKey: string, now: number): Outcome {
-  const detail = 'it signs with another key from now on';
   return {
     state: withNode(state, { ...node, publicKey, memberChangedAt: changedAfter(node, now) }),
-    effects: [event(now, { kind: 'node.rekeyed', node: node.name, detail })],
+    effects: [event(now, 'node.rekeyed', { node: node.name })],
   };
 }
 
@@ -111,16 +106,16 @@ export function onStandby(state: ClusterState, record: NodeRecord, id: string, n
   const progress = 'its groups are moving away';
   return {
     state: withOperation(standby, { id, kind: 'standby', group: null, node: name, progress }, now),
-    effects: [event(now, { kind: 'node.standby', node: name, detail: 'drained: its groups move away' })],
+    effects: [event(now, 'node.standby', { node: name })],
   };
 }
 
 /** Ends standby and maintenance. */
 export function onReady(state: ClusterState, record: NodeRecord, now: number): Outcome {
-  const ended = record.maintenance === null ? '' : 'its maintenance is over: ';
+  const code = record.maintenance === null ? 'node.ready' : 'node.ready/maintenance-ended';
   return {
     state: withNode(state, { ...record, mode: 'ready', maintenance: null }),
-    effects: [event(now, { kind: 'node.ready', node: record.name, detail: `${ended}may run groups again` })],
+    effects: [event(now, code, { node: record.name })],
   };
 }
 
@@ -148,7 +143,6 @@ export function onRemove(state: ClusterState, record: NodeRecord, force: boolean
       `${name} runs ${owned.join(', ')}; \`holdfast node drain ${name}\` moves them away first, --force removes it now (its groups move when its leases have run out${ofPaused(state, owned, now)})`,
     );
   const forgotten = { maintenance: null, lost: false, refusals: [], lacks: [], copies: [] };
-  const detail = owned.length === 0 ? 'removed' : `removed while it ran ${owned.join(', ')}`;
   // what it has stopped needs no proof of its death
   const stopped = Object.keys(state.durable.groups).filter((group) => !unleased.includes(group));
   return {
@@ -158,7 +152,7 @@ export function onRemove(state: ClusterState, record: NodeRecord, force: boolean
       removed: true,
       memberChangedAt: changedAfter(record, now),
     }),
-    effects: [event(now, { kind: 'node.removed', severity: 'warning', node: name, detail })],
+    effects: [event(now, 'node.removed', { node: name, groups: owned })],
   };
 }
 
@@ -207,11 +201,11 @@ export function onConfirmDead(before: ClusterState, record: NodeRecord, now: num
   }
   if (alive) state = withLive(state, name, { ...live, deadPredecessors: alone });
   else state = withDead(state, record, [live?.incarnation, owned[0]?.lease?.incarnation, ...alone], now);
-  const said = alive || record.removed ? 'what held its leases before' : 'it';
+  const earlier = alive || record.removed;
   const affected = new Set([...owned, ...formerly.filter(({ lease }) => lease?.provenDeadAt !== null)]);
   const names = [...affected].map((group) => group.name);
-  const detail = [`an operator confirms that ${said} is powered off`, ...freedText(state, names, now)].join('; ');
-  return { state, effects: [event(now, { kind: 'node.declared-dead', severity: 'warning', node: name, detail })] };
+  const facts = { node: name, earlier, ...freedGroups(state, names, now) };
+  return { state, effects: [event(now, 'node.declared-dead', facts)] };
 }
 
 /** Stands for a node that this data never knew: a lost coordinator may have removed it while others abstain for it (A5). */
@@ -244,7 +238,7 @@ function withDead(
 }
 
 /** Which groups are free now, and what keeps the others: a pause, or the owner before an unconfirmed lease. */
-function freedText(state: ClusterState, owned: readonly string[], now: number): string[] {
+function freedGroups(state: ClusterState, owned: readonly string[], now: number) {
   const freed: string[] = [];
   const kept: string[] = [];
   for (const name of owned) {
@@ -255,5 +249,5 @@ function freedText(state: ClusterState, owned: readonly string[], now: number): 
     else if (voters === null) freed.push(name);
     else kept.push(`${name} is not free yet: ${unconfirmedText(voters, earlierOwnerNames(group?.lease ?? null))}`);
   }
-  return [...(freed.length === 0 ? [] : [`freed: ${freed.join(', ')}`]), ...kept];
+  return { freed, blocked: kept };
 }

@@ -1,6 +1,6 @@
 /** Progress and end of operations, by the state of groups and nodes. */
 
-import { finishedText, isAtWork } from '../../../messages/operations.ts';
+import { isAtWork } from '../../../messages/operations.ts';
 import { reasonText } from '../../../messages/reasons.ts';
 import { isServed } from '../../../messages/takeover.ts';
 import type { Operation } from '../../../schemas/api/api.ts';
@@ -46,14 +46,15 @@ export function endOperations(before: ClusterState, now: number): Outcome {
 
 /** What is kept and told of an operation that is over. */
 function endOf(operation: Operation, now: number): Effect[] {
-  const { state, group, node, drill } = operation;
+  const { id, kind, state, progress, group, node, drill, roundTrip, trial } = operation;
   // what a drill finds is no failure yet
   const severity = state !== 'failed' ? 'info' : drill === undefined ? 'error' : 'warning';
   const about = { group: group ?? undefined, node: node ?? undefined };
-  const detail = finishedText(operation);
+  const type = trial !== undefined ? 'trial' : (drill ?? roundTrip) !== undefined ? 'drill' : kind;
+  const scheduled = operation.scheduled !== undefined;
   return [
     { kind: 'operation', operation: { ...operation, finishedAt: iso(now) } },
-    event(now, { kind: 'operation.finished', severity, ...about, detail }),
+    event(now, 'operation.finished', { ...about, severity, id, type, state, progress, scheduled }),
   ];
 }
 

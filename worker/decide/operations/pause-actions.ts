@@ -33,8 +33,7 @@ export function onPause(before: ClusterState, action: Event<'pause'>, now: numbe
   for (const group of groups) {
     const pause = renewed(group.pause, action, now);
     state = withGroup(state, { ...group, pause });
-    const detail = `until ${iso(pause.until)}: ${pause.reason}`;
-    effects.push(event(now, { kind: 'group.paused', severity: 'warning', group: group.name, detail }));
+    effects.push(event(now, 'group.paused', { group: group.name, until: iso(pause.until), reason: pause.reason }));
   }
   return { state, effects };
 }
@@ -48,7 +47,7 @@ export function onResume(before: ClusterState, action: Event<'resume'>, now: num
   for (const group of groups) {
     if (group.pause === null) continue;
     state = withGroup(state, { ...group, pause: null });
-    effects.push(event(now, { kind: 'group.resumed', group: group.name, detail: 'an operator ends the pause' }));
+    effects.push(event(now, 'group.resumed', { group: group.name }));
   }
   const [only] = groups;
   if (state !== before || action.group === null || only === undefined) return { state, effects };
@@ -64,9 +63,10 @@ export function onMaintenance(
   now: number,
 ): Outcome {
   const maintenance = renewed(record.maintenance, action, now);
-  const detail = `until ${iso(maintenance.until)}: ${maintenance.reason}; what it runs stays as it is`;
   return {
     state: withNode(before, { ...record, maintenance }),
-    effects: [event(now, { kind: 'node.maintenance', severity: 'warning', node: action.node, detail })],
+    effects: [
+      event(now, 'node.maintenance', { node: action.node, until: iso(maintenance.until), reason: maintenance.reason }),
+    ],
   };
 }

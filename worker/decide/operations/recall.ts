@@ -45,9 +45,6 @@ export function onRecall(
     declaredDead: known?.declaredDead ?? null,
   };
   const joined = withVolatile(withNode(state, record), { nodes: withoutKeys(state.volatile.nodes, [node]) });
-  const why = `${node} has joined, or changed its key, since it was saved`;
-  const held = olderData(joined, { node, leaseMs: timingOf(joined).leaseMs }, why, now);
-  const detail =
-    'a member again: it has proved that it joined, or changed its key, after the coordinator’s data was saved';
-  return { state: held.state, effects: [event(now, { kind: 'node.rejoined', node, detail }), ...held.effects] };
+  const held = olderData(joined, { node, leaseMs: timingOf(joined).leaseMs }, { by: 'membership' }, now);
+  return { state: held.state, effects: [event(now, 'node.rejoined/after-restore', { node }), ...held.effects] };
 }

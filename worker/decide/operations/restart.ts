@@ -2,6 +2,8 @@
  * A restart of a group in place, or of one resource with what depends on it. The answer to its owner's renewals says so until the owner reports that it is
  * done, so an agent that restarts meanwhile begins it anew. With the lease the restart is over: the start under the next one was one.
  */
+
+import { restartScopeText } from '../../../messages/events/groups.ts';
 import { namesOffered } from '../../../schemas/spelling.ts';
 import { RESTARTS } from '../../../schemas/wire/abilities.ts';
 import type { Restart } from '../../../schemas/wire/reply.ts';
@@ -51,16 +53,14 @@ export function onRestart(
       `the agent of ${owner} is too old to restart a group in place; upgrade it, or: \`holdfast group stop ${name} && holdfast group start ${name}\``,
     );
   const restarting = { epoch: group.lease.epoch, operation: id };
-  const what = resource === undefined ? 'it' : `${resource}, with what depends on it`;
+  const what = restartScopeText(resource);
   return {
     state: withOperation(
       withGroup(state, { ...group, restart, restarting }),
       { id, kind: 'start', group: name, node: null, progress: `${owner} is to restart ${what}`, restart: only },
       now,
     ),
-    effects: [
-      event(now, { kind: 'group.start-requested', group: name, node: owner, detail: `an operator restarts ${what}` }),
-    ],
+    effects: [event(now, 'group.start-requested/restart', { group: name, node: owner, only: resource })],
   };
 }
 

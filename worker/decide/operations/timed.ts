@@ -1,6 +1,5 @@
 /** What a coordinator is to do by the clock. Data that replaces its own may lack some of that, and then people have to hear of it. */
 
-import { forgottenText } from '../../../messages/operations.ts';
 import type { Spare } from '../../../schemas/wire/spare.ts';
 import type { Effect } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
@@ -21,7 +20,5 @@ export function timedOf(durable: Durable): Timed {
 export function forgotten(timed: Timed, { operations }: Durable, now: number): Effect[] {
   return timed
     .filter(({ operation }) => !Object.hasOwn(operations, operation))
-    .map(({ operation, what }) =>
-      event(now, { kind: 'operation.finished', severity: 'error', detail: forgottenText(what, operation) }),
-    );
+    .map(({ operation, what }) => event(now, 'operation.finished/lost', { id: operation, title: what }));
 }

@@ -52,18 +52,8 @@ export function onLacks(state: ClusterState, { node, lacks: told }: Report, now:
     known.some((lack) => lack.group === group && lack.resource === resource);
   const effects: Effect[] = lacks
     .filter((lack) => !wasTold(lack))
-    .map(({ group, resource, reason }) =>
-      event(now, {
-        kind: 'node.refuses',
-        severity: 'warning',
-        node,
-        group,
-        resource,
-        detail: `${group} would run there without it: ${reason}`,
-      }),
-    );
+    .map(({ group, resource, reason }) => event(now, 'node.refuses/non-critical', { node, group, resource, reason }));
   const after = withNode(state, { ...record, lacks });
-  if (lacks.length === 0)
-    effects.push(...acceptsAgain(after, node, now, 'could run its groups with all their parts again'));
+  if (lacks.length === 0) effects.push(...acceptsAgain(after, node, event(now, 'node.accepts/non-critical', { node })));
   return { state: after, effects };
 }

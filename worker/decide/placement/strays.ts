@@ -3,7 +3,6 @@
  * node keeps nothing from others.
  */
 
-import { reasonText } from '../../../messages/reasons.ts';
 import { isServed } from '../../../messages/takeover.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Leftover, Report } from '../../../schemas/wire/report.ts';
@@ -76,9 +75,7 @@ export function onStrays(before: ClusterState, report: Report, now: number): Out
   });
   for (const { group, resource, told } of live.leftovers)
     if (told && !leftovers.some((left) => left.group === group))
-      effects.push(
-        event(now, { kind: 'node.accepts', node, group, resource, detail: `nothing of ${group} is left there` }),
-      );
+      effects.push(event(now, 'node.accepts/orphan-stopped', { node, group, resource }));
   const same =
     leftovers.length === live.leftovers.length && leftovers.every((left, index) => left === live.leftovers[index]);
   return { state: same ? before : withLive(before, node, { ...live, leftovers }), effects };
@@ -89,11 +86,8 @@ function tells(state: ClusterState, { node }: Report, left: Leftover, now: numbe
   const group = state.durable.groups[left.group];
   const owner = ownerNamed(state, left.group, now);
   if (owner === node) return false;
-  const { resource, reason: detail } = left;
-  const reason = reasonText({ rule: 'refuses', resource, detail, holder: node }, { group: left.group, node });
-  const runs = group?.run?.epoch === group?.lease?.epoch && isServed(group?.run?.state);
-  const twice = owner === undefined ? '' : `; ${owner} ${runs ? 'RUNS IT AS WELL' : 'may run it as well'}`;
-  const about = { node, group: left.group, resource };
-  effects.push(event(now, { kind: 'resource.stop-failed', severity: 'error', ...about, detail: `${reason}${twice}` }));
+  const ownerServes = group?.run?.epoch === group?.lease?.epoch && isServed(group?.run?.state);
+  const about = { node, group: left.group, resource: left.resource };
+  effects.push(event(now, 'resource.stop-failed/orphan', { ...about, reason: left.reason, owner, ownerServes }));
   return true;
 }

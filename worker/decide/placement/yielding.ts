@@ -4,7 +4,6 @@ import { FIRST_LOOK_MS } from '../../../schemas/limits.ts';
 import { oldDataBlocker } from '../leases/history.ts';
 import { currentOwner, ownerNamed } from '../leases/lease.ts';
 import { ownerReports } from '../leases/liveness.ts';
-import type { Effect } from '../model/events.ts';
 import { memoized } from '../model/memo.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { canGiveWay, claimantOf, inTheWayOn, missingFor } from './displacement.ts';
@@ -68,16 +67,4 @@ function mayGoElsewhere(state: ClusterState, group: GroupRecord, now: number): b
   if ((yetToLook(state, group, now) ?? othersYetToChoose(state, group, now)) !== undefined) return true;
   const waitedMs = now - Math.max(group.since, state.volatile.startedAt);
   return waitedMs >= 0 && waitedMs < FIRST_LOOK_MS && isUndecided(state, group.name, now);
-}
-
-/** Adds to the event of a release for which group it was. @param before the state in which the report came. */
-export function withWayTold(before: ClusterState, effect: Effect, now: number): Effect {
-  if (effect.kind !== 'event' || effect.event.kind !== 'group.released') return effect;
-  const { group = '', node, detail } = effect.event;
-  const claimant = displacedBy(before, group, now);
-  if (claimant === undefined) return effect;
-  return {
-    ...effect,
-    event: { ...effect.event, detail: `${detail}: it gave way to ${claimant}, which needs ${node}` },
-  };
 }

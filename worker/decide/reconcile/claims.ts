@@ -88,31 +88,13 @@ export function onClaim(
     at: now,
   };
   const severity = cause === 'lease-expired' || cause === 'declared-dead' ? 'warning' : 'info';
-  const detail = grantDetail(cause, lease, report.node, alreadyRunning(before, group, report.node, now));
+  const from = lease?.owner === report.node ? undefined : lease?.owner;
+  const adopted = alreadyRunning(before, group, report.node, now);
   const effects = [
     { kind: 'decision', decision } as const,
-    event(now, { kind: 'group.granted', severity, ...about, detail }),
+    event(now, 'group.granted', { ...about, severity, cause, from, adopted }),
   ];
   return { state: next, effects, grant: grantOf(granted, group.name) };
-}
-
-function grantDetail(cause: string, lease: Lease | null, node: string, runs: readonly string[]): string {
-  const from = lease === null || lease.owner === node ? undefined : lease.owner;
-  const takes = from === undefined ? `${node} takes it again` : `${node} takes it over from ${from}`;
-  switch (cause) {
-    case 'first-start':
-      return runs.length === 0
-        ? `${node} takes it for the first time`
-        : `${node} takes it for the first time, as it is: ${runs.join(', ')} of it runs there already`;
-    case 'released':
-      return `${takes} after its release`;
-    case 'declared-dead':
-      return from === undefined
-        ? `${takes}, after an operator declared it dead`
-        : `${takes}, declared dead by an operator`;
-    default:
-      return `${takes}${from === undefined ? ', as its lease' : ', whose lease'} expired`;
-  }
 }
 
 function grantOf(lease: Lease, group: string): Grant {

@@ -73,7 +73,6 @@ export function onClock(before: ClusterState, now: number): Outcome {
       ];
     }),
   );
-  const detail = `the coordinator’s clock stepped back by ${backMs} ms; every wait counts anew from now`;
   return {
     state: withVolatile(suspected, {
       lastEventAt: now,
@@ -84,7 +83,7 @@ export function onClock(before: ClusterState, now: number): Outcome {
       awaited: {},
       expired: {},
     }),
-    effects: [event(now, { kind: 'coordinator.clock-stepped', severity: 'warning', detail })],
+    effects: [event(now, 'coordinator.clock-stepped/back', { byMs: backMs })],
   };
 }
 
@@ -129,6 +128,5 @@ export function onLate(before: ClusterState, byMs: number, now: number): Outcome
     state = withLease(state, group, { suspectSince: now });
   }
   if (heardAtLast < restoredUntil(before)) state = restoredAnew(state, now); // mutant: clock-late/restored
-  const detail = `the coordinator stood still, or its clock leapt forward, for ${byMs} ms or more; every wait counts anew from now`;
-  return { state, effects: [event(now, { kind: 'coordinator.clock-stepped', severity: 'warning', detail })] };
+  return { state, effects: [event(now, 'coordinator.clock-stepped/forward', { byMs })] };
 }

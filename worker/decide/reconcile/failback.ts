@@ -2,7 +2,6 @@
 
 import { isAtWork } from '../../../messages/operations.ts';
 import type { Candidate } from '../../../schemas/api/decisions.ts';
-import { formatDuration } from '../../../schemas/duration.ts';
 import { runsEverywhere, servingNodes } from '../instances/instances.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { handsOff } from '../leases/maintenance.ts';
@@ -100,9 +99,8 @@ function moveBack(before: ClusterState, group: GroupRecord, node: string, afterM
   const id = `failback-${group.name}-${epoch}`;
   const moving = withGroup(before, { ...group, target: { node, operation: id, aboveEpoch: epoch } });
   const progress = `waiting for ${owner} to stop and release`;
-  const detail = `from ${owner} to ${node}: it is the better node and could run it for ${formatDuration(afterMs)} (failback)`;
   return {
     state: withOperation(moving, { id, kind: 'move', group: group.name, node, progress }, now),
-    effects: [event(now, { kind: 'group.move-requested', group: group.name, node, detail })],
+    effects: [event(now, 'group.move-requested/failback', { group: group.name, node, from: owner, afterMs })],
   };
 }

@@ -144,10 +144,9 @@ function callOff({ state: before, promoter, now }: Subject, drained: string): Ou
   }
   const node = state.durable.nodes[drained];
   if (node?.mode !== 'standby') return { state, effects: [] };
-  const detail = `its drain is called off, because ${promoter.name} could not be handed over`;
   return {
     state: withNode(state, { ...node, mode: 'ready' }),
-    effects: [event(now, { kind: 'node.ready', severity: 'warning', node: drained, detail })],
+    effects: [event(now, 'node.ready/drain-aborted', { node: drained, blockedBy: promoter.name })],
   };
 }
 

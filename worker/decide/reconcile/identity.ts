@@ -7,7 +7,7 @@ import { gathers, isLater, learnOfOlder, otherHistory } from '../leases/history.
 import { freedom, timingOf } from '../leases/lease.ts';
 import { liveNode } from '../leases/liveness.ts';
 import { withRest } from '../leases/paused.ts';
-import type { Effect, NewEvent } from '../model/events.ts';
+import type { Effect } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
 import { deadIncarnations, isDeclaredDead, withLive, withNode } from '../model/records.ts';
 import type { ClusterState, Lease, NodeLive, NodeRecord } from '../model/state.ts';
@@ -134,23 +134,13 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
   }
 
   const effects: Effect[] = [];
-  const tell = (kind: NewEvent['kind'], severity: NewEvent['severity'], detail: string) =>
-    effects.push(event(now, { kind, severity, node: report.node, detail }));
-  if (live !== own) {
-    const detail = 'a new incarnation of the agent: the machine restarted or its guard was lost';
-    tell('node.new-incarnation', 'warning', detail);
-  }
+  const about = { node: report.node };
+  if (live !== own) effects.push(event(now, 'node.new-incarnation', about));
   const rival = own?.rival ?? null;
-  if (rival?.told === false)
-    tell(
-      'node.identity-conflict',
-      'error',
-      `two agents speak as ${report.node}: the second is held off. A cloned disk or state directory? Join the clone under a name of its own`,
-    );
+  if (rival?.told === false) effects.push(event(now, 'node.identity-conflict', about));
   const newest = live !== undefined && overtaken(before, report) ? live : undefined;
   const leaving = newest?.leaving ?? report.leaving === true;
-  if (leaving && own?.leaving !== true)
-    tell('node.leaving', 'info', `${report.node} is shutting down: what it runs is handed over`);
+  if (leaving && own?.leaving !== true) effects.push(event(now, 'node.leaving', about));
   let state = withLive(before, report.node, {
     incarnation: report.incarnation,
     lastSeenAt: now,
@@ -204,7 +194,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
     // a new incarnation proves that the one declared dead is gone
     declaredDead: null,
   };
-  if (record.lost) tell('node.returned', 'info', `${report.node} reports again`);
+  if (record.lost) effects.push(event(now, 'node.returned', about));
   const renewed = record.agentVersion !== report.agentVersion || record.declaredDead !== null;
   if (record.lost || moved || rearmed || learned || renewed) state = withNode(state, seen);
   return { state, effects };

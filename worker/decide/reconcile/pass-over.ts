@@ -1,8 +1,4 @@
-/**
- * A node may report and still not claim a group that it should take, because a stop of the group hangs there. After a while it counts as failed, if another
- * node can take the group.
- */
-import { formatDuration } from '../../../schemas/duration.ts';
+import { unclaimedText } from '../../../messages/events/groups.ts';
 import { TAKE_PATIENCE_MS } from '../../../schemas/limits.ts';
 import { unheardInDoubt } from '../leases/history.ts';
 import { currentOwner, freeAtOnce, takeoverMs, timingOf } from '../leases/lease.ts';
@@ -33,11 +29,9 @@ export function passOver(before: ClusterState, now: number): Outcome {
       awaited[group.name] = one;
       continue;
     }
-    const reason = `it reports, and for ${formatDuration(patienceMs)} it has not taken the group that it was to take`;
-    const failure = { resource: 'agent', severity: 'soft', reason } as const;
+    const failure = { resource: 'agent', severity: 'soft', reason: unclaimedText(patienceMs) } as const;
     state = withGroup(state, { ...group, failures: withFailure(group, node, failure, now) });
-    const detail = `${reason}; another node takes it`;
-    effects.push(event(now, { kind: 'group.failed-on-node', severity: 'error', node, group: group.name, detail }));
+    effects.push(event(now, 'group.failed-on-node/unclaimed', { node, group: group.name, forMs: patienceMs }));
   }
   return {
     state: haveSameEntries(awaited, before.volatile.awaited) ? state : withVolatile(state, { awaited }),

@@ -44,13 +44,13 @@ export function tellUnmet(before: ClusterState, now: number): Outcome {
     if (begun.length === 0 && left.length === unmet.length) continue;
     for (const group of begun) {
       const found = fitness(before, group, node);
-      const detail = `does not meet ${found.is === 'unfit' ? unmetText(found.unmet) : 'its needs'}`;
-      effects.push(event(now, { kind: 'node.refuses', severity: 'warning', node, group, detail }));
+      const needs = found.is === 'unfit' ? unmetText(found.unmet) : undefined;
+      effects.push(event(now, 'node.refuses/needs', { node, group, unmet: needs }));
     }
     const still = [...left, ...begun];
     const { unmet: _, ...rest } = record;
     state = withNode(state, still.length === 0 ? rest : { ...rest, unmet: still });
-    if (still.length === 0) effects.push(...acceptsAgain(state, node, now, 'meets the needs of its groups again'));
+    if (still.length === 0) effects.push(...acceptsAgain(state, node, event(now, 'node.accepts/needs', { node })));
   }
   return { state, effects };
 }

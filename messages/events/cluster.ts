@@ -1,0 +1,110 @@
+/** Events of the cluster as a whole: configuration, coordinator, operations, webhooks. */
+import type { Operation } from '../../schemas/api/api.ts';
+import type { Usage } from '../../schemas/api/usage.ts';
+import { type BrokenInvariant, brokenText } from '../../schemas/invariants.ts';
+import { count } from '../../schemas/phrases.ts';
+import { exceedsText, usageAdvice } from '../usage.ts';
+import { type Catalogue, error, info, type Names, warning } from './entry.ts';
+
+/** How a node proves that the coordinator's data is an older copy (C7). */
+export type StaleDataEvidence =
+  | { readonly by: 'history'; readonly history: string | null }
+  | { readonly by: 'generation'; readonly generation: number }
+  | { readonly by: 'epoch'; readonly lease: string; readonly seen: number; readonly stored: number }
+  | { readonly by: 'members'; readonly members: Names }
+  | { readonly by: 'revision'; readonly seen: number; readonly stored: number }
+  | { readonly by: 'membership' };
+
+function evidenceText(evidence: StaleDataEvidence): string {
+  switch (evidence.by) {
+    case 'history':
+      return `knows another history of this cluster (${evidence.history})`;
+    case 'generation':
+      return `has heard of generation ${evidence.generation} of the coordinator’s data, which ends before it`;
+    case 'epoch':
+      return `has seen epoch ${evidence.seen} of ${evidence.lease}, the data ends at ${evidence.stored}`;
+    case 'members':
+      return `knows ${evidence.members.join(', ')} as ${evidence.members.length === 1 ? 'a member' : 'members'} of the cluster`;
+    case 'revision':
+      return `works by revision ${evidence.seen} of the configuration, the data ends at ${evidence.stored}`;
+    case 'membership':
+      return 'has joined, or changed its key, since it was saved';
+  }
+}
+
+interface Finished extends Pick<Operation, 'id' | 'state' | 'progress'> {
+  readonly type: Operation['kind'] | 'trial' | 'drill';
+  readonly scheduled: boolean;
+}
+
+type Webhook = { id: string; host: string };
+
+export const CLUSTER_EVENTS = {
+  'cluster.created': info((p: { cluster: string }) => `cluster ${p.cluster}`),
+  'cluster.key-changed': info(
+    (p: { oldKey: string }) => `nodes are to know this cluster by another key than ${p.oldKey}`,
+  ),
+  'config.applied': info(
+    (p: { revision: number; groups: number; nodes: number }) =>
+      `revision ${p.revision}: ${count(p.groups, 'group')} on ${count(p.nodes, 'node')}`,
+  ),
+  'config.applied/renamed': info(
+    (p: { revision: number; from: string }) => `revision ${p.revision}: renamed from ${p.from}`,
+  ),
+
+  'coordinator.started': info((p: { until: string }) => `started anew; leases held before may run until ${p.until}`),
+  'coordinator.clock-stepped/back': warning(
+    (p: { byMs: number }) => `the coordinator’s clock stepped back by ${p.byMs} ms; every wait counts anew from now`,
+  ),
+  'coordinator.clock-stepped/forward': warning(
+    (p: { byMs: number }) =>
+      `the coordinator stood still, or its clock leapt forward, for ${p.byMs} ms or more; every wait counts anew from now`,
+  ),
+  'coordinator.limit-near': warning((p: { usage: Usage }) => `${exceedsText(p.usage)}; ${usageAdvice(p.usage)}`),
+
+  'coordinator.restored/backup': warning(
+    (p: { takenAt: string; revision: number }) =>
+      `the backup of ${p.takenAt} was restored, with revision ${p.revision} of the configuration. What runs goes on; nothing is granted until every node has reported`,
+  ),
+  'coordinator.restored/adopted': warning(
+    (p: { revision: number; waitingFor: Names; webhooksLost: boolean }) =>
+      `this coordinator takes the place of one that is lost, with revision ${p.revision} of the configuration. What runs goes on; nothing is renewed or granted until ${p.waitingFor.join(', ')} have gone over to it, or \`holdfast cluster confirm-history\`${p.webhooksLost ? '. Its webhooks are lost with it: `holdfast webhook create URL`' : ''}`,
+  ),
+  'coordinator.restored/nodes-switched': info(
+    'every node has gone over to this coordinator: leases are renewed, and soon granted, again',
+  ),
+  'coordinator.restored/stale-data': error(
+    (p: { node: string; evidence: StaleDataEvidence }) =>
+      `the coordinator’s data is older than what the nodes have seen: ${p.node} ${evidenceText(p.evidence)}. What runs goes on; nothing is granted until every node has reported, or \`holdfast cluster confirm-history\`. If only ${p.node} says so and is wrong, \`holdfast node remove ${p.node}\``,
+  ),
+  'coordinator.restored/stale-config': error(
+    (p: { node: string; seen: number; stored: number }) =>
+      `${p.node} works by revision ${p.seen} of the configuration, the restored data ends at ${p.stored}. The nodes keep theirs, and nothing is granted, until the newest document is applied (\`holdfast apply\`), or \`holdfast cluster confirm-history\` puts revision ${p.stored} in force again`,
+  ),
+  'coordinator.restored/unknown-owner': warning(
+    (p: { node: string; epoch: number }) =>
+      `${p.node} runs it in epoch ${p.epoch}, which the coordinator’s data did not know: it goes on there`,
+  ),
+  'coordinator.restored/unknown-instance': warning(
+    (p: { node: string }) => `${p.node} runs it, which the coordinator’s data did not know: it goes on`,
+  ),
+  'coordinator.restored/confirmation-revoked': error((p: { reason: string }) => p.reason),
+  'coordinator.history-confirmed/nodes': info('every node has reported; grants continue above the highest epoch seen'),
+  'coordinator.history-confirmed/operator': warning(
+    (p: { unreported: Names }) =>
+      `an operator confirmed the restored data; not heard: ${p.unreported.join(', ') || 'none'}. Epochs continue above the highest seen`,
+  ),
+
+  'operation.finished': info(
+    (p: Finished) => `${p.scheduled ? 'scheduled ' : ''}${p.type} ${p.state}: ${p.progress} (${p.id})`,
+  ),
+  'operation.finished/lost': error(
+    (p: { id: string; title: string }) =>
+      `scheduled operation failed: ${p.title} will not happen, because the coordinator’s data was replaced (${p.id})`,
+  ),
+  'invariant.broken': error((p: Pick<BrokenInvariant, 'invariant'> & { trigger: string }) => brokenText(p, p.trigger)),
+
+  'webhook.created': info((p: Webhook & { format: string }) => `webhook ${p.id} to ${p.host} (${p.format})`),
+  'webhook.removed': info((p: Webhook) => `webhook ${p.id} to ${p.host}`),
+  'webhook.disabled': error((p: Webhook & { reason: string }) => `webhook ${p.id} to ${p.host}: ${p.reason}`),
+} satisfies Catalogue;

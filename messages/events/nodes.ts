@@ -1,0 +1,83 @@
+/** Events of a node: membership, liveness, and the conditions that keep it from running a group. */
+import { reasonText } from '../reasons.ts';
+import { ANY_START, refusalText } from '../refusals.ts';
+import { type Catalogue, error, info, type Names, warning } from './entry.ts';
+
+/** @param earlier the proof is about earlier incarnations only. @param blocked why each other group is not free. */
+function declaredDeadText({ earlier, freed, blocked }: { earlier: boolean; freed: Names; blocked: Names }): string {
+  const proof = `an operator confirms that ${earlier ? 'what held its leases before' : 'it'} is powered off`;
+  return [proof, ...(freed.length === 0 ? [] : [`freed: ${freed.join(', ')}`]), ...blocked].join('; ');
+}
+
+type Orphan = { node: string; group: string; resource: string; reason: string };
+
+function orphanText(p: Orphan & { owner: string | undefined; ownerServes: boolean }): string {
+  const text = reasonText({ rule: 'refuses', resource: p.resource, detail: p.reason, holder: p.node }, p);
+  return p.owner === undefined
+    ? text
+    : `${text}; ${p.owner} ${p.ownerServes ? 'RUNS IT AS WELL' : 'may run it as well'}`;
+}
+
+export const NODE_EVENTS = {
+  'node.token-created': info(
+    (p: { node: string; until: string }) => `a join token for ${p.node}, good once until ${p.until}`,
+  ),
+  'node.joined': info('joined'),
+  'node.rejoined': info('joined again with a new key'),
+  'node.rejoined/after-restore': info(
+    'a member again: it has proved that it joined, or changed its key, after the coordinator’s data was saved',
+  ),
+  'node.rekeyed': info('it signs with another key from now on'),
+  'node.trusts-another-key': error(
+    (p: { key: string }) =>
+      `it knows this cluster by key ${p.key}, which is none of its own: the coordinator's data, or that machine, was put back to an older state; join it again`,
+  ),
+  'node.identity-conflict': error(
+    (p: { node: string }) =>
+      `two agents speak as ${p.node}: the second is held off. A cloned disk or state directory? Join the clone under a name of its own`,
+  ),
+  'node.removed': warning((p: { groups: Names }) =>
+    p.groups.length === 0 ? 'removed' : `removed while it ran ${p.groups.join(', ')}`,
+  ),
+
+  'node.new-incarnation': warning('a new incarnation of the agent: the machine restarted or its guard was lost'),
+  'node.lost': error((p: { forMs: number }) => `no report for ${p.forMs} ms`),
+  'node.lost/never-reported': error(
+    (p: { forMs: number }) => `no report since the coordinator started ${p.forMs} ms ago`,
+  ),
+  'node.lost/agent-exited': error(
+    (p: { forMs: number }) => `its agent ended ${p.forMs} ms ago and has not started again`,
+  ),
+  'node.returned': info((p: { node: string }) => `${p.node} reports again`),
+  'node.leaving': info((p: { node: string }) => `${p.node} is shutting down: what it runs is handed over`),
+  'node.declared-dead': warning(declaredDeadText),
+
+  'node.standby': info('drained: its groups move away'),
+  'node.maintenance': warning(
+    (p: { until: string; reason: string }) => `until ${p.until}: ${p.reason}; what it runs stays as it is`,
+  ),
+  'node.ready': info('may run groups again'),
+  'node.ready/maintenance-ended': info('its maintenance is over: may run groups again'),
+  'node.ready/maintenance-expired': info((p: { reason: string }) => `the maintenance ended by itself (${p.reason})`),
+  'node.ready/drain-aborted': warning(
+    (p: { blockedBy: string }) => `its drain is called off, because ${p.blockedBy} could not be handed over`,
+  ),
+
+  'node.refuses': warning((p: { reason: string }) => p.reason),
+  'node.refuses/all': warning((p: { reason: string; running: Names }) =>
+    refusalText({ ...ANY_START, reason: p.reason, ofNode: true }, p.running),
+  ),
+  'node.refuses/non-critical': warning(
+    (p: { group: string; reason: string }) => `${p.group} would run there without it: ${p.reason}`,
+  ),
+  'node.refuses/needs': warning((p: { unmet: string | undefined }) => `does not meet ${p.unmet ?? 'its needs'}`),
+  'node.refuses/lease': warning(
+    (p: { leaseMs: number; reason: string }) => `cannot keep leases of ${p.leaseMs} ms: ${p.reason}`,
+  ),
+  'node.accepts': info('refuses nothing any more'),
+  'node.accepts/non-critical': info('could run its groups with all their parts again'),
+  'node.accepts/needs': info('meets the needs of its groups again'),
+  'node.accepts/lease': info((p: { leaseMs: number }) => `can keep leases of ${p.leaseMs} ms again`),
+  'node.accepts/orphan-stopped': info((p: { group: string }) => `nothing of ${p.group} is left there`),
+  'resource.stop-failed/orphan': error(orphanText),
+} satisfies Catalogue;
