@@ -2,7 +2,7 @@ import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Operation } from '../../schemas/api/api.ts';
 import { LEASE_PROFILES } from '../../schemas/limits.ts';
-import { nextTick } from './decide.ts';
+import { nextTick } from './controllers.ts';
 import { config, TAKEOVER_MS, TestCluster } from './testing/cluster.ts';
 import { ruled } from './testing/cluster-with-agents.ts';
 

@@ -4,7 +4,8 @@
  */
 
 export { statusOf, whyOf } from './cluster-status.ts';
-export { decide, emptyState, hasDeadline, hasOnlyDeadlines, nextTick, restart } from './decide.ts';
+export { hasDeadline, hasOnlyDeadlines, nextTick } from './controllers.ts';
+export { decide, emptyState, restart } from './decide.ts';
 export { type Findings, type Foretold, findingsOf, type Inquiry, inquire } from './documents/examine.ts';
 export { type PlannedChange, planChange } from './documents/plan.ts';
 export { obstacleToPromotion } from './documents/role-changes.ts';

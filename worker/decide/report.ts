@@ -34,6 +34,7 @@ import { onClaim } from './reconcile/claims.ts';
 import { giveWay } from './reconcile/giving-way.ts';
 import { identify, overtaken } from './reconcile/identity.ts';
 import { releaseOrder } from './reconcile/release.ts';
+import { explainWait } from './status/group-state.ts';
 import { onLeaseLost } from './status/served.ts';
 
 const noVerdicts = { leases: [], grants: [], refused: [] };
@@ -105,7 +106,7 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
   }
   const recorded = { ...state.volatile.lastRefusals };
   for (const claim of report.claims) {
-    const answer = onClaim(state, report, claim, now, recorded);
+    const answer = onClaim(state, report, claim, now, recorded, (wait) => explainWait(state, wait, now));
     run(answer);
     if (answer.grant !== undefined) grants.push(answer.grant);
     if (answer.refusal !== undefined) refused.push({ group: claim.group, reason: answer.refusal });

@@ -175,3 +175,8 @@ export function countedLeaseMs(state: ClusterState, lease: Lease, report: Report
   if (!isOld && documentRevision(report.revision) === state.durable.revision) return report.leaseMs;
   return Math.max(lease.leaseMs, report.leaseMs); // mutant: lease-length/overtaken
 }
+
+/** True while the owner has an order to restart the group, and has not reported it done. */
+export function isRestarting(state: ClusterState, group: GroupRecord, now: number): boolean {
+  return group.restarting?.epoch === group.lease?.epoch && currentOwner(state, group, now) !== undefined;
+}

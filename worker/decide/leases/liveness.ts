@@ -87,3 +87,13 @@ function lostEvent({ volatile }: ClusterState, node: string, now: number): Effec
   const code = live.ended === 'retired' ? 'node.lost/agent-exited' : 'node.lost';
   return event(now, code, { node, forMs: now - live.lastSeenAt });
 }
+
+/** When each node counts as lost unless it reports, and when its quarantine ends. */
+export function livenessTimes(state: ClusterState, now: number): number[] {
+  return Object.values(state.durable.nodes).flatMap(({ name, removed, lost, agentVersion }) => {
+    const live = state.volatile.nodes[name];
+    if (removed || lost || (agentVersion === null && live === undefined)) return [];
+    const lostAt = (live?.lastSeenAt ?? state.volatile.startedAt) + patienceMs(state, name) + 1;
+    return live !== undefined && live.readyAt > now ? [lostAt, live.readyAt] : lostAt;
+  });
+}

@@ -3,7 +3,7 @@ import { describe, test } from 'node:test';
 import { reasonText } from '../../../messages/reasons.ts';
 import { LEASE_PROFILES } from '../../../schemas/limits.ts';
 import { statusOf, whyOf } from '../cluster-status.ts';
-import { nextTick } from '../decide.ts';
+import { nextTick } from '../controllers.ts';
 import type { CoordinatorEvent } from '../model/events.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 

@@ -2,7 +2,7 @@ import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { LEASE_PROFILES, VOTER_LOST_MS } from '../../../schemas/limits.ts';
 import { statusOf } from '../cluster-status.ts';
-import { nextTick } from '../decide.ts';
+import { nextTick } from '../controllers.ts';
 import { withGroup, withLease } from '../model/records.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { baseAfter, earlierOwnerNames, eligibleVoters } from './voters.ts';

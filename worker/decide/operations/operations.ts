@@ -8,7 +8,7 @@ import { because } from '../../../schemas/phrases.ts';
 import { instancesOn, runsEverywhere } from '../instances/instances.ts';
 import { unfitness } from '../instances/scores.ts';
 import { causeText } from '../instances/words.ts';
-import { currentOwner } from '../leases/lease.ts';
+import { currentOwner, isRestarting } from '../leases/lease.ts';
 import { lostSince } from '../leases/liveness.ts';
 import { handsOff, maintenance, startBlocker } from '../leases/maintenance.ts';
 import { promisingNodes } from '../leases/voters.ts';
@@ -23,7 +23,6 @@ import { awaitsStandby, leavingFirst, reasonToLeave } from '../reconcile/release
 import { groupState, objectionText, silenceOf, waitReasons } from '../status/group-state.ts';
 import { mayLiveOn } from '../status/outage.ts';
 import { progressEverywhere } from './instance-progress.ts';
-import { isUnderWay } from './restart.ts';
 
 export function endOperations(before: ClusterState, now: number): Outcome {
   let operations = before.durable.operations;
@@ -123,7 +122,7 @@ export function advance(state: ClusterState, operation: Operation, now: number):
       );
     case 'start':
       if (group.desired === 'stopped') return ended('failed', 'the group was stopped again meanwhile');
-      if (group.restarting?.operation === operation.id && isUnderWay(state, group, now))
+      if (group.restarting?.operation === operation.id && isRestarting(state, group, now))
         return going(silence ?? restartingText(group, owner));
       if (isServed(group.shown)) return ended('succeeded', `${runsText(group)} on ${owner}`);
       if (group.shown === 'failed') return ended('failed', failedText(state, group, now));

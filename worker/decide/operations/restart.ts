@@ -9,7 +9,7 @@ import { RESTARTS } from '../../../schemas/wire/abilities.ts';
 import type { Restart } from '../../../schemas/wire/reply.ts';
 import type { GroupReport } from '../../../schemas/wire/report.ts';
 import { runsEverywhere } from '../instances/instances.ts';
-import { currentOwner } from '../leases/lease.ts';
+import { currentOwner, isRestarting } from '../leases/lease.ts';
 import type { CoordinatorEvent, Outcome } from '../model/events.ts';
 import { event, refuse } from '../model/outcome.ts';
 import { withGroup, withOperation } from '../model/records.ts';
@@ -46,7 +46,7 @@ export function onRestart(
     return cannot(`no node has ${name}, so there is nothing to restart; \`holdfast why ${name}\` says why`);
   if (group.target !== null || releaseOrder(state, group, now) !== undefined)
     return cannot(`${name} is leaving ${owner}, and starts anew where it goes`);
-  if (isUnderWay(state, group, now))
+  if (isRestarting(state, group, now))
     return cannot(`${name} is already being restarted (operation ${group.restarting?.operation})`);
   if (state.durable.nodes[owner]?.abilities?.includes(RESTARTS) !== true)
     return cannot(
@@ -67,12 +67,6 @@ export function onRestart(
 /** C7: above every earlier order, also those that restored data lacks. Nodes remember the last that they have carried out, and do none again. */
 function nextCount({ restart }: GroupRecord, now: number): number {
   return Math.max((restart?.count ?? 0) + 1, now);
-}
-
-/** Does its owner still have to restart it? */
-export function isUnderWay(state: ClusterState, group: GroupRecord, now: number): boolean {
-  const { restarting, lease } = group;
-  return restarting?.epoch === lease?.epoch && currentOwner(state, group, now) !== undefined;
 }
 
 /** For the answer to the owner's renewal. */

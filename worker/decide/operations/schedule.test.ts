@@ -2,7 +2,7 @@ import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import { MAX_SCHEDULED, SCHEDULE_GRACE_MS, SCHEDULE_MAX_MS } from '../../../schemas/limits.ts';
 import { statusOf } from '../cluster-status.ts';
-import { nextTick } from '../decide.ts';
+import { nextTick } from '../controllers.ts';
 import { withoutPlans } from '../forecast/assume.ts';
 import type { Schedulable } from '../model/events.ts';
 import { ruled, SOON_MS, settledEverywhere, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
@@ -75,7 +75,7 @@ test('a drain takes no group down for want of a node: it fails after the grace, 
   cluster.kill('bob');
   cluster.runLong(LATER_MS + SCHEDULE_GRACE_MS + 1_000);
   match(cluster.outcome(), /^failed: the drain of alice did not begin within 5m .* no other node can take db/);
-  equal(cluster.events.findLast(({ kind }) => kind === 'operation.finished').params.scheduled, true);
+  equal(cluster.log.findLast(({ kind }) => kind === 'operation.finished').params.scheduled, true);
   cluster.reboot('bob');
   cluster.runFor(SOON_MS);
   deepEqual([cluster.log, cluster.state.durable.nodes.alice?.mode], [[], 'ready']);

@@ -10,7 +10,7 @@ import {
 } from '../../../schemas/limits.ts';
 import type { Release } from '../../../schemas/wire/report.ts';
 import { statusOf, whyOf } from '../cluster-status.ts';
-import { nextTick } from '../decide.ts';
+import { nextTick } from '../controllers.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { ruled } from '../testing/cluster-with-agents.ts';
 

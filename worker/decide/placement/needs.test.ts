@@ -4,7 +4,7 @@ import { reasonsText } from '../../../messages/reasons.ts';
 import { NEEDS_CALM_MS, NEEDS_FORGET_MS, NEEDS_STEADY_MS } from '../../../schemas/limits.ts';
 import { TELLS_NEEDS } from '../../../schemas/wire/abilities.ts';
 import { statusOf } from '../cluster-status.ts';
-import { nextTick } from '../decide.ts';
+import { nextTick } from '../controllers.ts';
 import { TAKEOVER_MS } from '../testing/cluster.ts';
 import { type ClusterWithAgents, reasonOf, SOON_MS, stateOf } from '../testing/cluster-with-agents.ts';
 import { Conditions, unmet } from '../testing/conditions.ts';

@@ -12,6 +12,7 @@ import { withGroup, withLease, withRenewal } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
 import { alreadyRunning } from '../placement/already-running.ts';
 import { claimRefusal, isRepeated, successors } from './grant-conditions.ts';
+import type { Wait } from './waits.ts';
 
 type ClaimAnswer = Outcome & {
   readonly grant?: Grant;
@@ -20,13 +21,14 @@ type ClaimAnswer = Outcome & {
   readonly record?: { readonly key: string; readonly signature: string };
 };
 
-/** @param recorded see `Volatile.lastRefusals`. */
+/** @param recorded see `Volatile.lastRefusals`. @param explain describes a wait for the record of a refusal. */
 export function onClaim(
   before: ClusterState,
   report: Report,
   claim: Claim,
   now: number,
   recorded: Readonly<Record<string, string>>,
+  explain: (wait: Wait) => Reason,
 ): ClaimAnswer {
   const group = before.durable.groups[claim.group];
   const config = before.durable.config?.groups[claim.group];
@@ -44,7 +46,7 @@ export function onClaim(
 
   const candidates = successors(before, group, now);
   const claimant = { state: before, group, node: report.node, now, candidates: () => candidates, claim };
-  const reasons = claimRefusal(claimant);
+  const reasons = claimRefusal(claimant).map((unmet) => ('for' in unmet ? explain(unmet) : unmet));
   if (reasons.length > 0) return refusal(before, group, report, reasons, candidates, now, recorded);
 
   const { lease } = group;

@@ -1,6 +1,6 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { nextTick } from '../decide.ts';
+import { nextTick } from '../controllers.ts';
 import { TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 
 describe('a tick that comes long after its time', () => {

@@ -1,6 +1,6 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { nextTick } from '../decide.ts';
+import { nextTick } from '../controllers.ts';
 import { ClusterWithAgents, ruled } from '../testing/cluster-with-agents.ts';
 
 const SOON_MS = 2_000;

@@ -18,7 +18,7 @@ import { firstOwnerBlocker, othersYetToChoose, yetToLook } from '../placement/fi
 import { outlookOf } from '../placement/outlook.ts';
 import { chosen, rank } from '../placement/ranking.ts';
 import { objectionsByGroups } from '../placement/rules.ts';
-import { waitReasons } from '../status/group-state.ts';
+import { type Wait, waitsOf } from './waits.ts';
 
 interface Claimant {
   readonly state: ClusterState;
@@ -31,7 +31,7 @@ interface Claimant {
 }
 
 /** @returns what keeps this node from the group; empty: nothing does. */
-type Condition = (claimant: Claimant) => readonly Reason[];
+type Condition = (claimant: Claimant) => readonly (Reason | Wait)[];
 
 /**
  * What a node is told while the condition is not met. `never`: not to claim. `claim`: to claim all the same. Then its next claim is granted as soon as
@@ -91,7 +91,7 @@ const successorsOf = memoized((state, name, now): readonly Candidate[] => {
 });
 
 /** @returns why the claim is refused; empty: it is granted. */
-export function claimRefusal(claimant: Claimant): readonly Reason[] {
+export function claimRefusal(claimant: Claimant): ReturnType<Condition> {
   for (const [, unmet] of CONDITIONS) {
     const reasons = unmet(claimant);
     if (reasons.length > 0) return reasons;
@@ -156,8 +156,8 @@ function mayHaveUnknownLease({ state, group, now }: Claimant): Reason[] {
 }
 
 /** C8, `after`, `with`. */
-function waitsForOthers({ state, group, node, now }: Claimant): Reason[] {
-  return waitReasons(state, group.name, now, node);
+function waitsForOthers({ state, group, node, now }: Claimant): Wait[] {
+  return waitsOf(state, group.name, now, node);
 }
 
 function isLeased({ state, group, now, claim }: Claimant): Reason[] {

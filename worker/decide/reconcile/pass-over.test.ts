@@ -1,7 +1,7 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { TAKE_PATIENCE_MS } from '../../../schemas/limits.ts';
-import { nextTick } from '../decide.ts';
+import { nextTick } from '../controllers.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { clusterRunning, documentOf, renewals } from '../testing/things.ts';
 

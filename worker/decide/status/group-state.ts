@@ -9,7 +9,7 @@ import { MAX_LEASE_MS, NEEDS_STEADY_MS } from '../../../schemas/limits.ts';
 import { because, namesText, stateText } from '../../../schemas/phrases.ts';
 import { RELEASES_ON_REQUEST } from '../../../schemas/wire/abilities.ts';
 import { missingSinceRestore, oldDataBlocker } from '../leases/history.ts';
-import { currentOwner, freeAtOnce, remainingMs, timingOf } from '../leases/lease.ts';
+import { currentOwner, freeAtOnce, isRestarting, remainingMs, timingOf } from '../leases/lease.ts';
 import { isGone, liveNode, lostSince, ownerReports, unheardYet } from '../leases/liveness.ts';
 import { frozenUntil, haltedReason, handsOff, startBlocker } from '../leases/maintenance.ts';
 import { isAbandoned } from '../leases/paused.ts';
@@ -18,16 +18,15 @@ import { promisingNodes } from '../leases/voters.ts';
 import { memoized } from '../model/memo.ts';
 import { iso } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
-import { isUnderWay } from '../operations/restart.ts';
 import { firstOwnerBlocker } from '../placement/first-owner.ts';
 import { fitness, unmetText, wayGiven } from '../placement/needs.ts';
-import { awaitedGroups } from '../placement/prerequisites.ts';
 import { rank } from '../placement/ranking.ts';
 import { notReady } from '../placement/relations.ts';
 import { objectionByStray } from '../placement/strays.ts';
 import { replacement } from '../reconcile/giving-way.ts';
 import { handoverProblem } from '../reconcile/handover.ts';
 import { awaitsStandby, leavingFirst, reasonToLeave } from '../reconcile/release.ts';
+import { movedResourceWaits, type Wait, waitsOf } from '../reconcile/waits.ts';
 import { everywhereState } from './instances.ts';
 import { mayLiveOn } from './outage.ts';
 import { needsPerson, withReplicationState } from './roles.ts';
@@ -170,19 +169,28 @@ const atOnceIfOff = (owner: string) =>
 const CHAIN_SHOWN = 4;
 const WAIT_DETAIL_CHARACTERS = 400;
 
-/**
- * The groups that this one waits for, and why they do not run; and the groups whose leases still cover things of it.
- * @param node that is to run it. Left out: any.
- */
 export function waitReasons(state: ClusterState, name: string, now: number, node?: string): Reason[] {
-  const group = state.durable.groups[name];
-  const held = group === undefined ? [] : coveredElsewhere(state, group, now, node);
-  const unready = notReady(state, name, now);
-  return [
-    ...held.map((one) => heldText(state, one, now)),
-    ...waitsForGroups(state, unready, now),
-    ...(group === undefined ? [] : prerequisiteWaits(state, group, now, unready)),
-  ];
+  return waitsOf(state, name, now, node).map((wait) => explainWait(state, wait, now));
+}
+
+/** Adds the state of the awaited group, and the reason for that state. */
+export function explainWait(state: ClusterState, wait: Wait, now: number): Reason {
+  if (wait.for === 'release') return heldText(state, wait, now);
+  const { group } = wait;
+  if (wait.for === 'dependency') {
+    const detail = chainText(state, group, now)?.slice(0, WAIT_DETAIL_CHARACTERS);
+    return {
+      rule: 'waits-for',
+      group,
+      state: shownOf(state, group, now).state,
+      ...(detail !== undefined && { detail }),
+    };
+  }
+  const other = state.durable.groups[group];
+  const off = other && handsOff(state, other, now);
+  const detail = `a resource that has moved there from ${wait.from} does not run yet${because(off && reasonText(off, { group }))}`;
+  // its stored state: the present one may depend on the waiting group
+  return { rule: 'waits-for', group, state: other?.shown ?? 'stopped', detail };
 }
 
 function heldText(state: ClusterState, { thing, group: name, owner, perhaps }: CoveredThing, now: number): Reason {
@@ -194,35 +202,6 @@ function heldText(state: ClusterState, { thing, group: name, owner, perhaps }: C
   const what = perhaps === true ? `a disk that may be ${thing}` : `its ${thing}`;
   const detail = `${owner} has not let go of ${what} yet${way}`;
   return { rule: 'waits-for', group: name, state: group?.shown ?? 'stopping', detail };
-}
-
-/** With the stored states of the other groups: their present ones may depend on this group. */
-function prerequisiteWaits(
-  state: ClusterState,
-  group: GroupRecord,
-  now: number,
-  except: readonly string[] = [],
-): Reason[] {
-  return awaitedGroups(state, group, now).flatMap((name) => {
-    const other = state.durable.groups[name];
-    if (other === undefined || except.includes(name)) return [];
-    const off = handsOff(state, other, now);
-    const why = off === undefined ? '' : `: ${reasonText(off, { group: name })}`;
-    const detail = `a resource that has moved there from ${group.name} does not run yet${why}`;
-    return [{ rule: 'waits-for', group: name, state: other.shown, detail }];
-  });
-}
-
-function waitsForGroups(state: ClusterState, groups: readonly string[], now: number): Reason[] {
-  return groups.map((other) => {
-    const detail = chainText(state, other, now);
-    return {
-      rule: 'waits-for',
-      group: other,
-      state: shownOf(state, other, now).state,
-      ...(detail === undefined ? {} : { detail: detail.slice(0, WAIT_DETAIL_CHARACTERS) }),
-    };
-  });
 }
 
 interface Chain {
@@ -329,7 +308,7 @@ function ownedGroupState(state: ClusterState, group: GroupRecord, now: number): 
   }
   if (order !== undefined) return { state: moves ? 'moving' : 'stopping', reason: `${order}${until}` };
   if (run === null) return { state: group.target === null ? 'starting' : 'moving' };
-  const by = isUnderWay(state, group, now) ? 'an operator restarts it' : undefined;
+  const by = isRestarting(state, group, now) ? 'an operator restarts it' : undefined;
   const why = run.reason ?? by;
   const reason = why === undefined ? {} : { reason: why };
   switch (run.state) {
@@ -362,7 +341,7 @@ function ownedGroupState(state: ClusterState, group: GroupRecord, now: number): 
 
 /** A group whose owner defers its starts is `waiting`, unless the groups that it waits for are on their way. */
 function deferredStart(state: ClusterState, group: GroupRecord, now: number): Shown | undefined {
-  const waits = prerequisiteWaits(state, group, now);
+  const waits = movedResourceWaits(state, group.name, now).map((wait) => explainWait(state, wait, now));
   if (waits.length === 0) return undefined;
   const reason = waits.map((wait) => reasonText(wait)).join('; ');
   return { state: areChanging(waits) ? 'starting' : 'waiting', reason };

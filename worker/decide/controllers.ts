@@ -1,0 +1,114 @@
+import { inTurn } from '../../schemas/in-turn.ts';
+import { holdRestore } from './documents/role-changes.ts';
+import { updateInstances } from './instances/instances.ts';
+import { endRestore, inDoubt, restoreTimes } from './leases/history.ts';
+import { findLost, livenessTimes, lostSince } from './leases/liveness.ts';
+import { endPauses, pauseTimes } from './leases/maintenance.ts';
+import { updateThings } from './leases/things.ts';
+import { updateVoters, voterTimes } from './leases/voters.ts';
+import type { Effect, Outcome } from './model/events.ts';
+import { withDurable } from './model/records.ts';
+import type { ClusterState } from './model/state.ts';
+import { followGroupDrills, groupDrillTimes } from './operations/group-drill.ts';
+import { dropAcceptedLosses } from './operations/move.ts';
+import { endOperations } from './operations/operations.ts';
+import { beginScheduled, dropScheduled, scheduleTimes } from './operations/schedule.ts';
+import { followTrial, trialTimes } from './operations/trial.ts';
+import { failureTimes, forgetFailures } from './placement/failure.ts';
+import { updatePrerequisites } from './placement/prerequisites.ts';
+import { followDatabases } from './reconcile/databases.ts';
+import { dropRemovedGroups, endTargets, expiryTimes, findExpired } from './reconcile/expiry.ts';
+import { failBack, failBackTimes } from './reconcile/failback.ts';
+import { giveWay, giveWayTimes } from './reconcile/giving-way.ts';
+import { handoverTimes } from './reconcile/handover.ts';
+import { concernsOthers } from './reconcile/nudges.ts';
+import { passOver, passOverTimes } from './reconcile/pass-over.ts';
+import { beginTurns, turnTimes, updateTurns } from './reconcile/turns.ts';
+import { tellUnmet, unmetTimes } from './reconcile/unmet-needs.ts';
+import { updateGroupStates } from './status/group-changes.ts';
+
+type DueAt = (state: ClusterState, now: number) => readonly number[];
+
+interface Controller {
+  readonly step: (state: ClusterState, now: number) => Outcome;
+  /** When the passing of time alone gives the step work, by the coordinator's clock. */
+  readonly dueAt: DueAt;
+  /** True if these times are stored with an operation, so that a restart does not postpone them. */
+  readonly isDeadline?: true;
+}
+
+/** For a step that only follows an event or an earlier step. */
+const noTimer: DueAt = () => [];
+
+/** Without a live node the step would only write events, which is no reason to keep the object awake. */
+function whileNodesLive(dueAt: DueAt): DueAt {
+  return (state, now) => {
+    const isLive = (node: string) => lostSince(state, node, now) === undefined;
+    return Object.keys(state.volatile.nodes).some(isLive) ? dueAt(state, now) : [];
+  };
+}
+
+const doubtTimes: DueAt = (state, now) => (inDoubt(state, now) ? [state.volatile.doubtUntil] : []);
+const retryTimes: DueAt = ({ durable }, now) => Object.values(durable.groups).flatMap((one) => failureTimes(one, now));
+
+const CONTROLLERS: readonly Controller[] = [
+  { step: endPauses, dueAt: whileNodesLive(pauseTimes) },
+  // before `endRestore`: a restore ends trials, scheduled operations and moves that accept a loss
+  { step: followTrial, dueAt: trialTimes, isDeadline: true },
+  { step: dropScheduled, dueAt: noTimer },
+  { step: dropAcceptedLosses, dueAt: noTimer },
+  { step: holdRestore, dueAt: noTimer },
+  { step: findLost, dueAt: livenessTimes },
+  { step: endRestore, dueAt: restoreTimes },
+  { step: findExpired, dueAt: expiryTimes },
+  { step: dropRemovedGroups, dueAt: noTimer },
+  { step: updateThings, dueAt: doubtTimes },
+  { step: updateVoters, dueAt: voterTimes },
+  { step: updateInstances, dueAt: noTimer },
+  { step: updatePrerequisites, dueAt: noTimer },
+  { step: updateTurns, dueAt: whileNodesLive(turnTimes) },
+  { step: passOver, dueAt: whileNodesLive(passOverTimes) },
+  { step: endTargets, dueAt: noTimer },
+  { step: giveWay, dueAt: giveWayTimes },
+  { step: beginTurns, dueAt: noTimer },
+  { step: tellUnmet, dueAt: whileNodesLive(unmetTimes) },
+  { step: failBack, dueAt: failBackTimes },
+  { step: beginScheduled, dueAt: scheduleTimes, isDeadline: true },
+  { step: followDatabases, dueAt: whileNodesLive(handoverTimes) },
+  { step: updateGroupStates, dueAt: noTimer },
+  { step: forgetFailures, dueAt: whileNodesLive(retryTimes) },
+  { step: advanceGroupDrills, dueAt: groupDrillTimes, isDeadline: true },
+  { step: endOperations, dueAt: noTimer },
+];
+
+/** A drill may begin its move back, which changes the state of its group. */
+function advanceGroupDrills(before: ClusterState, now: number): Outcome {
+  const drilled = followGroupDrills(before, now);
+  if (drilled.state === before) return drilled;
+  const { state, effects } = updateGroupStates(drilled.state, now);
+  return { state, effects: [...drilled.effects, ...effects] };
+}
+
+/** Runs every controller, and wakes the nodes if the change since `original` concerns them. */
+export function settle(original: ClusterState, changed: ClusterState, now: number): Outcome {
+  const { state, effects } = inTurn(changed, CONTROLLERS, (before, { step }) => step(before, now));
+  if (!concernsOthers(original, state, now)) return { state, effects };
+  const live = Object.entries(state.volatile.nodes).filter(([, { ended }]) => ended === null);
+  return { state, effects: [...effects, ...live.map(([node]): Effect => ({ kind: 'nudge', node }))] };
+}
+
+/** @returns when the next tick is due, by the coordinator's clock; null if none is. */
+export function nextTick(state: ClusterState, now: number): number | null {
+  const times = CONTROLLERS.flatMap(({ dueAt }) => dueAt(state, now));
+  return times.length === 0 ? null : Math.max(now + 1, Math.min(...times));
+}
+
+/** True if an operation waits for a stored time. */
+export function hasDeadline(state: ClusterState, now: number): boolean {
+  return CONTROLLERS.some(({ isDeadline, dueAt }) => isDeadline && dueAt(state, now).length > 0);
+}
+
+/** Whether only operations need a tick: no node lives, and no wait runs that a restart would begin anew. */
+export function hasOnlyDeadlines(state: ClusterState, now: number): boolean {
+  return nextTick(withDurable(state, { operations: {} }), now) === null;
+}

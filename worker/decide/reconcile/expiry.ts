@@ -1,0 +1,94 @@
+/** Ends what is over: leases that were not renewed, records of removed groups, targets of moves. */
+import { isServed } from '../../../messages/takeover.ts';
+import { nodesWith } from '../instances/instances.ts';
+import { isTargetUnfit } from '../instances/scores.ts';
+import { currentOwner, freedom, takeoverMs, timingOf } from '../leases/lease.ts';
+import { isGone, liveNode } from '../leases/liveness.ts';
+import { maintenance } from '../leases/maintenance.ts';
+import { isOver } from '../leases/things.ts';
+import type { Effect, Outcome } from '../model/events.ts';
+import { leaseName } from '../model/group-names.ts';
+import { event } from '../model/outcome.ts';
+import { withDurable, withGroup, withLease, withoutKeys, withVolatile } from '../model/records.ts';
+import type { ClusterState } from '../model/state.ts';
+import { failureInForce } from '../placement/failure.ts';
+import { outlookOf } from '../placement/outlook.ts';
+import { objectionsByGroups } from '../placement/rules.ts';
+
+export function findExpired(before: ClusterState, now: number): Outcome {
+  let state = before;
+  const effects: Effect[] = [];
+  const timing = timingOf(before);
+  for (const group of Object.values(before.durable.groups)) {
+    const { lease } = group;
+    if (lease === null || lease.released || state.volatile.expired[group.name] === lease.epoch) continue;
+    if (!freedom(lease, state.volatile.renewals[group.name], timing, now).free) continue;
+    state = withVolatile(state, { expired: { ...state.volatile.expired, [group.name]: lease.epoch } });
+    // the event was written by an earlier instance
+    if (lease.expired === true) continue;
+    state = withLease(state, group, { expired: true });
+    const about = { node: lease.owner, group: group.name, epoch: lease.epoch };
+    effects.push(
+      lease.provenDeadAt === null
+        ? event(now, 'group.lease-expired', { ...about, forMs: takeoverMs(lease, timing) })
+        : event(now, 'group.lease-expired/declared-dead', about),
+    );
+  }
+  return { state, effects };
+}
+
+export function expiryTimes(state: ClusterState, now: number): number[] {
+  return Object.values(state.durable.groups).flatMap(({ name, lease }) => {
+    if (lease === null || lease.released || state.volatile.expired[name] === lease.epoch) return [];
+    const free = freedom(lease, state.volatile.renewals[name], timingOf(state), now);
+    return free.free ? now : free.until;
+  });
+}
+
+export function dropRemovedGroups(state: ClusterState, now: number): Outcome {
+  const gone = Object.values(state.durable.groups).filter(
+    (group) =>
+      state.durable.config?.groups[group.name] === undefined &&
+      isOver(state, group, now) && // mutant: removed-group
+      nodesWith(group).length === 0,
+  );
+  if (gone.length === 0) return { state, effects: [] };
+  // a group that gets this name later must begin above this epoch
+  const highest = { ...state.durable.highestEpochs };
+  for (const group of gone) {
+    const name = leaseName(group);
+    highest[name] = Math.max(highest[name] ?? 0, group.lease?.epoch ?? 0); // mutant: epoch-grows/removed-group
+  }
+  const names = gone.map(({ name }) => name);
+  const groups = withoutKeys(state.durable.groups, names);
+  return {
+    state: withDurable(state, { groups, highestEpochs: highest }),
+    // this ends the alarms about the group
+    effects: gone
+      .filter(({ shown }) => shown !== 'stopped')
+      .map(({ name, lease }) => event(now, 'group.stopped/removed', { group: name, epoch: lease?.epoch })),
+  };
+}
+
+/** Ends moves that have arrived, or whose target can no longer take the group: it goes where placement says. */
+export function endTargets(before: ClusterState, now: number): Outcome {
+  let state = before;
+  for (const group of Object.values(before.durable.groups)) {
+    const { target, lease } = group;
+    if (target === null) continue;
+    // not by the lease alone: an expired one from before the move may name its target
+    const arrived = currentOwner(state, group, now) === target.node && isServed(group.run?.state);
+    const elsewhere = lease !== null && lease.owner !== target.node && lease.epoch > target.aboveEpoch;
+    const impossible =
+      failureInForce(group, target.node, now) !== undefined ||
+      state.durable.nodes[target.node]?.mode !== 'ready' ||
+      maintenance(state, target.node, now) !== null ||
+      liveNode(state, target.node)?.leaving === true ||
+      isGone(state, target.node, now) ||
+      isTargetUnfit(state, group, now) ||
+      !(state.durable.config?.groups[group.name]?.on.includes(target.node) ?? false) ||
+      objectionsByGroups(state, group, target.node, now, { asked: true, outlook: outlookOf(state, now) }).length > 0;
+    if (arrived || elsewhere || impossible) state = withGroup(state, { ...group, target: null });
+  }
+  return { state, effects: [] };
+}
