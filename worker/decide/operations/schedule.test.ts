@@ -7,6 +7,7 @@ import { withoutPlans } from '../forecast/assume.ts';
 import type { Schedulable } from '../model/events.ts';
 import { ruled, SOON_MS, settledEverywhere, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
 import { ClusterWithOperations as Cluster } from '../testing/operations.ts';
+import { finish } from './operations.ts';
 
 const LATER_MS = 20_000;
 const toBob: Schedulable = { type: 'move', group: 'db', to: 'bob' };
@@ -75,7 +76,7 @@ test('a drain takes no group down for want of a node: it fails after the grace, 
   cluster.kill('bob');
   cluster.runLong(LATER_MS + SCHEDULE_GRACE_MS + 1_000);
   match(cluster.outcome(), /^failed: the drain of alice did not begin within 5m .* no other node can take db/);
-  equal(cluster.log.findLast(({ kind }) => kind === 'operation.finished').params.scheduled, true);
+  equal(finish(cluster.state, cluster.operation(), cluster.now).effects.at(-1).event.params.scheduled, true);
   cluster.reboot('bob');
   cluster.runFor(SOON_MS);
   deepEqual([cluster.log, cluster.state.durable.nodes.alice?.mode], [[], 'ready']);
