@@ -1,8 +1,8 @@
 import { equal, throws } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { preview, resolveEdit } from './changes.ts';
-import { type Edit, force, keep, move, remove, set } from './edits.ts';
-import { markersIn, parse } from './markers.ts';
+import { preview, resolveEdit } from './mutants/source/changes.ts';
+import { type Edit, force, keep, move, remove, set } from './mutants/source/edits.ts';
+import { markersIn, parse } from './mutants/source/markers.ts';
 
 for (const [file, keyword] of [
   ['a.ts', 'function'],
