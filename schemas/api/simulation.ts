@@ -40,18 +40,28 @@ export const simulateSchema = z
 const simulatedEnds = ['stays', 'restarts', 'moves', 'fails-over', 'starts', 'stops', 'down'] as const;
 export type SimulatedEnd = (typeof simulatedEnds)[number];
 
+const impactSchema = z.object({
+  how: z.enum(simulatedEnds),
+  /** The group's downtime; null if it is unknown. */
+  interruptedMs: z.int().nullable(),
+  /** A lower bound of an unknown downtime, if either the stop or the starts have been measured. */
+  minInterruptedMs: z.int().optional(),
+  /** What the downtime consists of, or why it is unknown. */
+  interruption: z.string(),
+});
+
 const simulatedPlace = z.object({ state: z.enum(groupStates), owner: nameSchema.nullable() });
 
 export const simulationSchema = z.object({
   schema: z.literal('holdfast/simulation/v1'),
   cluster: nameSchema,
-  /** What is so now, from which the simulation starts. */
+  /** The time and revision at which the simulation starts. */
   at: z.iso.datetime(),
   revision: z.int(),
   assumed: z.object({
     down: z.array(nameSchema),
     standby: z.array(nameSchema),
-    /** Left out by coordinators that do not know them. */
+    /** Older coordinators omit `move` and `stop`. */
     move: z.array(z.object(movedSchema.shape)).optional(),
     stop: z.array(nameSchema).optional(),
     coordinatorDown: z.boolean(),
@@ -78,12 +88,8 @@ export const simulationSchema = z.object({
       /** Null: there is no such group (yet, or any more). */
       before: simulatedPlace.nullable(),
       after: simulatedPlace.extend({ reason: z.string().optional() }).nullable(),
-      how: z.enum(simulatedEnds),
-      /** For how long it is not served; null where that cannot be known. */
-      interruptedMs: z.int().nullable(),
-      /** What is in that figure, or why there is none. */
-      interruption: z.string(),
-      /** As it was decided who takes it; of a group that nobody took, as it is in the end. */
+      ...impactSchema.shape,
+      /** The candidates at the last grant; without a grant, at the end of the simulation. */
       candidates: z.array(candidateSchema),
     }),
   ),
@@ -106,11 +112,8 @@ export const failuresSchema = z.object({
       /** The groups that would be interrupted; `to`: who would serve it then, null: nobody. The fields are those of a simulation. */
       groups: z.record(
         z.string(),
-        z.object({
-          how: z.enum(simulatedEnds),
+        impactSchema.extend({
           to: nameSchema.nullable(),
-          interruptedMs: z.int().nullable(),
-          interruption: z.string(),
           /** Why nobody would serve it. */
           reason: z.string().optional(),
         }),

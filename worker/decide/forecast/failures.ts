@@ -78,10 +78,10 @@ function interruptedIn(
   if ('refused' in told) return {};
   return Object.fromEntries(
     Object.entries(told.simulation.groups).flatMap(([name, group]) => {
-      const { before, after, how, interruptedMs, interruption } = group;
+      const { before, after, candidates: _, ...fate } = group;
+      const { how } = fate;
       // what is not served now is no consequence of it
       if (how === 'stays' || how === 'starts' || !isServed(before?.state)) return [];
-      const fate = { how, interruptedMs, interruption };
       if (how !== 'down') return [[name, { ...fate, to: after?.owner ?? null }]];
       const reason = reasonWithout(failed, group);
       return [[name, { ...fate, to: null, ...(reason === undefined ? {} : { reason }) }]];

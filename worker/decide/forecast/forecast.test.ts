@@ -176,6 +176,9 @@ describe('a drain', () => {
     ok(interruptedMs !== null && interruptedMs >= 2_700 && interruptedMs < 2_800, `${interruptedMs} ms`);
     const { interruptedMs: unknown, interruption: least } = drained({ stopMs: 2_000 });
     equal(unknown, null);
+    equal(drained({ stopMs: 2_000 }).minInterruptedMs, 2_000);
+    equal(drained({ startMs: 700 }).minInterruptedMs, 700);
+    equal(drained({}).minInterruptedMs, undefined);
     match(least, /at least 2\.0 s \(its stop when last measured\), and what its starts take, which is not known/);
   });
 

@@ -37,6 +37,7 @@ export interface Ending {
 
 type Shown = Status['groups'][string];
 type SimulatedGroup = Simulation['groups'][string];
+type Interruption = Pick<SimulatedGroup, 'interruptedMs' | 'minInterruptedMs' | 'interruption'>;
 
 export function simulationOf(ending: Ending): Simulation {
   const { whatIf, before, after, beganAt, endedAt } = ending;
@@ -157,7 +158,7 @@ function starts({ startsKnown, startedMs }: Entry): string {
 const TOLD_WAIT_MS = 100;
 
 /** The interruption where a group is stopped and started in order. */
-function stopAndStarts(entry: Entry): Pick<SimulatedGroup, 'interruptedMs' | 'interruption'> {
+function stopAndStarts(entry: Entry): Interruption {
   const { waitedMs, stoppedMs, startedMs, stopsKnown, startsKnown } = entry;
   const besidesMs = waitedMs - stoppedMs;
   const wait = besidesMs < TOLD_WAIT_MS ? '' : `${seconds(besidesMs)} until a node can take it, `;
@@ -166,12 +167,12 @@ function stopAndStarts(entry: Entry): Pick<SimulatedGroup, 'interruptedMs' | 'in
       interruptedMs: waitedMs + startedMs,
       interruption: `${wait}its stop, ${seconds(stoppedMs)}, and ${starts(entry)}`,
     };
+  if (!stopsKnown && !startsKnown)
+    return { interruptedMs: null, interruption: 'what its stop and its starts take, which is not known' };
   const interruption = startsKnown
     ? `at least ${seconds(startedMs)} (its starts when last measured), and what its stop takes, which is not known`
-    : stopsKnown
-      ? `at least ${seconds(stoppedMs)} (its stop when last measured), and what its starts take, which is not known`
-      : 'what its stop and its starts take, which is not known';
-  return { interruptedMs: null, interruption };
+    : `at least ${seconds(stoppedMs)} (its stop when last measured), and what its starts take, which is not known`;
+  return { interruptedMs: null, minInterruptedMs: startsKnown ? startedMs : stoppedMs, interruption };
 }
 
 function interruptionOf(
@@ -179,7 +180,7 @@ function interruptionOf(
   name: string,
   how: SimulatedEnd,
   entry: Entry,
-): Pick<SimulatedGroup, 'interruptedMs' | 'interruption'> {
+): Interruption {
   const notKnown = (interruption: string) => ({ interruptedMs: null, interruption });
   switch (how) {
     case 'stays':
