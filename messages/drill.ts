@@ -1,14 +1,14 @@
-/** What a drill has found, in words. */
+/** Texts for the result of a drill. */
 import type { Drilled, DrilledGroup } from '../schemas/api/drill.ts';
 import { lasting } from '../schemas/duration.ts';
 import { because, namesText, someOf } from '../schemas/phrases.ts';
 
-/** Groups that an outage of the coordinator would have stopped, although nobody wants that. */
+/** Groups that a coordinator outage would have stopped, although the document does not ask for that. */
 export function wouldStop({ groups }: Pick<Drilled, 'groups'>): string[] {
   return Object.keys(groups).filter((name) => groups[name]?.verdict === 'stops' && groups[name].wanted !== true);
 }
 
-/** Groups of which nobody could tell. */
+/** Groups for which the drill has no result. */
 export function untold({ groups }: Pick<Drilled, 'groups'>): string[] {
   return Object.keys(groups).filter((name) => groups[name]?.verdict === 'unknown');
 }
@@ -31,12 +31,12 @@ export function fateText({ verdict, afterMs, wanted, reason, needs }: DrilledGro
   }
 }
 
-/** The whole in one sentence, the worst first. */
+/** The result in one sentence, worst group first. */
 export function drilledText(drilled: Pick<Drilled, 'groups'>): string {
   const { groups } = drilled;
-  const told = [...wouldStop(drilled), ...untold(drilled)].flatMap((name) => {
+  const lines = [...wouldStop(drilled), ...untold(drilled)].flatMap((name) => {
     const group = groups[name];
     return group === undefined ? [] : [`${name} ${fateText(group)}`];
   });
-  return told.length === 0 ? 'every group that is to go on would have gone on' : someOf(told, '; ');
+  return lines.length === 0 ? 'every group that is to go on would have gone on' : someOf(lines, '; ');
 }

@@ -1,8 +1,8 @@
-/** What an incident, and a lease that changed hands, are told by. */
+/** Texts for incidents and changes of owner. */
 import type { Decision } from '../schemas/api/decisions.ts';
 import type { Incident, IncidentStory } from '../schemas/api/incident.ts';
 
-/** Who served it and who does, `alice -> bob`. */
+/** The previous and the new owner: `alice -> bob`. */
 export function ownersText({ from, to }: Incident): string {
   if (to === null || to === from) return from ?? '-';
   return from === null ? to : `${from} -> ${to}`;
@@ -12,13 +12,13 @@ export function endText({ outageMs }: Incident): string {
   return outageMs === null ? 'not over yet' : `over; outage ${(outageMs / 1_000).toFixed(2)} s at most`;
 }
 
-/** When something that the incident hit was last served; by older coordinators: the last renewal. */
+/** When the incident's first outage began. Older coordinators report only the last renewal. */
 export function begunAt({ incident, lastRenewalAt, outages = [] }: IncidentStory): string {
   const served = [incident, ...outages].flatMap(({ lastServedAt }) => lastServedAt ?? []);
   return served.toSorted()[0] ?? lastRenewalAt ?? incident.openedAt;
 }
 
-/** Since the beginning, in seconds: what is earlier by the coordinator's clock has a minus. */
+/** The signed offset from the start of the incident, in seconds. */
 export function sinceText(at: string, begun: string): string {
   const seconds = (Date.parse(at) - Date.parse(begun)) / 1_000;
   return `${seconds < 0 ? '-' : '+'}${Math.abs(seconds).toFixed(2)} s`;

@@ -1,9 +1,9 @@
-/** What the loss of a node costs around an outage of the coordinator. `status`, `simulate`, the drill and the page all use these sentences. */
+/** Texts for the loss of a node around a coordinator outage, for `status`, `simulate`, drills and the dashboard. */
 import type { OutageWindows } from '../schemas/api/status.ts';
 import { formatDuration } from '../schemas/duration.ts';
 import { namesText } from '../schemas/phrases.ts';
 
-/** @param owner of the one group that is meant. Left out: any group. */
+/** @param owner the owner of the group in question. Omit it to describe all groups. */
 export function outageWindowsText(windows: OutageWindows, owner?: string): string[] {
   const { voterTimeoutMs, abstainAfterMs, failoverWithinMs, early, unable } = windows;
   const [group, who, name] = owner === undefined ? ['its groups', 'an owner', 'NODE'] : ['the group', owner, owner];

@@ -9,13 +9,13 @@ export function servedBy({ owner, everywhere }: Placed): string[] {
   return Object.entries(everywhere.nodes).flatMap(([node, { served }]) => (served ? [node] : []));
 }
 
-/** `2 of 3 nodes`, of a group that runs on each of its nodes. */
+/** `2 of 3 nodes`, for an `everywhere` group. */
 export function shareText(everywhere: NonNullable<Placed['everywhere']>): string {
   const all = Object.keys(everywhere.nodes).length;
   return `${servedBy({ owner: null, everywhere }).length} of ${all} ${all === 1 ? 'node' : 'nodes'}`;
 }
 
-/** ` on alice`; empty: it runs nowhere. */
+/** ` on alice`, or empty if the group runs nowhere. */
 export function onText({ owner, everywhere }: Placed): string {
   if (everywhere !== undefined) return ` on ${shareText(everywhere)}`;
   return owner === null ? '' : ` on ${owner}`;

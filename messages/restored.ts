@@ -1,9 +1,9 @@
-/** What is said of a coordinator that was restored, or has taken the place of another: it grants nothing yet. */
+/** Texts for a restored or replacement coordinator that grants no leases yet. */
 import type { Status } from '../schemas/api/status.ts';
 
 type Restored = Pick<NonNullable<Status['restored']>, 'waitingFor' | 'revision' | 'gathers'>;
 
-/** @returns why nothing is granted, and what is waited for. @param since when that began, where it is to be named. */
+/** Why no lease is granted, and what the coordinator waits for. @param since a start time to include. */
 export function restoredText(restored: Restored, since?: string): string {
   return `${restoredTitle(restored, since)}; waiting for ${restoredWaitsFor(restored)}`;
 }

@@ -1,6 +1,4 @@
-/**
- * Judges a group by its status: is it served, would another node take it over, and would it survive an outage of the coordinator?
- */
+/** Predicates on a group's status: is it served, would it fail over, would it survive a coordinator outage? */
 import type { GroupState, Status } from '../schemas/api/api.ts';
 import type { Reason } from '../schemas/api/decisions.ts';
 import type { GroupReport } from '../schemas/wire/report.ts';
@@ -13,7 +11,7 @@ export function isServed(state: GroupState | GroupReport['state'] | undefined): 
   return state === 'running' || state === 'degraded';
 }
 
-/** `unheard`: served when its owner was last heard, unknown since. */
+/** `unheard`: the group was served at its owner's last report, and its state has been unknown since. */
 export type Service = 'served' | 'unheard' | 'down' | 'changing' | 'stopped';
 
 export function serviceOf({ state, down, unheardMs }: Pick<Group, 'state' | 'down' | 'unheardMs'>): Service {
@@ -44,18 +42,18 @@ export function successor(group: Group): string | undefined {
     ?.node;
 }
 
-/** Only voters may take over from a lost owner, and none that abstains. */
+/** Only a voter that does not abstain may take over from a lost owner. */
 function mayTakeOver({ owner, outage }: Group, node: string): boolean {
   if (owner === null || outage === undefined) return true;
   return outage.takeover && outage.voters.includes(node) && outage.abstaining?.includes(node) !== true;
 }
 
-/** No other node votes, or all that do still abstain, although the group may run there: if the owner is lost, none takes over. */
+/** True if the group has other nodes, but none can take over, because each is no voter or still abstains. */
 export function hasNoTakeover({ owner, candidates, outage }: Group): boolean {
   return owner !== null && candidates.length > 1 && outage?.takeover === false;
 }
 
-/** The candidates will be known in a moment: the coordinator has just started, or the voters are changing. */
+/** True if the candidates are not known yet: the coordinator has just started, or the voters are changing. */
 export function unheard(group: Group): boolean {
   const { settling, abstaining } = group.outage ?? {};
   if (settling === true && (hasNoTakeover(group) || abstaining !== undefined)) return true;
@@ -65,7 +63,7 @@ export function unheard(group: Group): boolean {
   );
 }
 
-/** @returns the node that could run a group that is not served, if somebody had not drained it. */
+/** A node that could run the group if it were not drained. */
 export function drainedFor({ candidates }: Pick<Group, 'candidates'>): string | undefined {
   return candidates.find(({ reasons }) => {
     const against = reasons.filter(isObjection);
@@ -73,25 +71,25 @@ export function drainedFor({ candidates }: Pick<Group, 'candidates'>): string | 
   })?.node;
 }
 
-/** It runs on a node that does not reach the coordinator, and that other nodes hear. */
+/** True if the owner cannot reach the coordinator, but keeps running the group on its peers' promises. */
 export const livesOnPromises = ({ owner, state }: Group, nodes: Status['nodes']): boolean =>
   state === 'degraded' && owner !== null && nodes[owner]?.state === 'lost';
 
-/** Nobody takes it over because of a pause or maintenance. */
+/** True if a pause or maintenance prevents failover. */
 export function staysPut(group: Group, nodes: Status['nodes']): boolean {
   const owner = group.owner === null ? undefined : nodes[group.owner];
   return group.paused !== undefined || owner?.maintenance !== undefined;
 }
 
-/** None of its other nodes can take it over, and not by its own rules. False for a group with one node. */
+/** True if no other node can take over, unless the group has only one node or its own rules are the cause. */
 export function lacksSuccessor(group: Group): boolean {
   if (group.candidates.length < 2 || successor(group) !== undefined || unheard(group)) return false;
   return ruledOut(group) === undefined;
 }
 
 /**
- * An outage of the coordinator would stop it, which the document does not ask for (`requires: uplink`). False while it does not run, and while
- * that is unknown or about to change.
+ * True if a coordinator outage would stop the group, and the document does not ask for that (`requires: uplink`). False
+ * while the group does not run, and while the answer is unknown or about to change.
  */
 export function isExposed(group: Group): boolean {
   const { outage } = group;
@@ -99,9 +97,9 @@ export function isExposed(group: Group): boolean {
   return !outage.survives && outage.requires === undefined && outage.settling !== true;
 }
 
-/** @returns `with GROUP`, `not without GROUP`, `the next leader` or `by hand` if its own rules prevent an automatic takeover for now. */
+/** The group's own rule against failover, if any: `with GROUP`, `not without GROUP`, `the next leader`, `by hand`. */
 export function ruledOut(group: Group): string | undefined {
-  // then it cannot be moved by hand either
+  // Without another voter, a manual move is impossible too.
   if (hasNoTakeover(group)) return undefined;
   if (group.takeoverWaitsFor !== undefined) return `not without ${group.takeoverWaitsFor}`;
   const waiting = group.candidates.filter((candidate) => candidate.node !== group.owner && meantToWait(candidate));
@@ -113,10 +111,10 @@ export function ruledOut(group: Group): string | undefined {
   return waiting.some(({ reasons }) => reasons.some(isOfLeader)) ? 'the next leader' : 'by hand';
 }
 
-/** The node lacks what one node at a time has. */
+/** True for an unmet leader-only condition. */
 const isOfLeader = (reason: Reason) => reason.rule === 'refuses' && reason.needs === 'unmet' && reason.leader === true;
 
-/** The only reasons against the node are `with` another group, `failover: manual`, and that it is not the leader. */
+/** True if the node is ineligible only because of `with`, `failover: manual` or a leader-only condition. */
 function meantToWait({ reasons }: Group['candidates'][number]): boolean {
   const byRule = (reason: Reason) =>
     reason.rule === 'not-with' || reason.rule === 'manual-failover' || isOfLeader(reason);

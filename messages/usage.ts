@@ -32,7 +32,7 @@ export function usageRows({ measures }: Usage) {
   return MEASURES.map((measure) => ({ measure, name: NAMES[measure], ...measures[measure] }));
 }
 
-/** What one has to know to read the figures. */
+/** Caveats to show with the figures. */
 export function usageRemarks({ plan, monthlyUsd, incomplete, unknownPlan, measures }: Usage): string[] {
   return [
     ...(measures.rowsWritten.forecast === null ? ['a forecast follows after some minutes of counting'] : []),
@@ -48,7 +48,7 @@ export function isExceededToday({ exceeds, resetsAt }: Usage): boolean {
   return exceeds !== undefined && exceeds.at < resetsAt;
 }
 
-/** @returns undefined if no limit is in sight. */
+/** @returns undefined unless a limit is forecast to be reached. */
 export function exceedsText(usage: Usage): string | undefined {
   return usage.exceeds && noteOf(exceedsWording(usage, usage.exceeds, TERMINAL)).text;
 }
@@ -73,7 +73,7 @@ export function usageAdvice({ exceeds, monthlyUsd = PAID_A_MONTH.baseUsd }: Usag
   return exceeds === undefined ? pay : `${REMEDIES[exceeds.measure]}; or ${pay}`;
 }
 
-/** @returns what to tell a caller if this error is Cloudflare's refusal past a limit of the free plan; otherwise undefined. */
+/** The message for a caller if the error means that a limit of Cloudflare's free plan is exhausted. */
 export function usedUpText(error: Error): string | undefined {
   if (!/Durable Objects free tier/.test(error.message)) return undefined;
   return 'a daily limit of Cloudflare’s free plan is used up: until 00:00 UTC what runs goes on, but nothing fails over; the Workers Paid plan lifts the limit (docs/cloudflare.md)';

@@ -1,3 +1,4 @@
+/** Texts of the warnings that `plan`, `status` and `doctor` share. */
 import type { CoordinatorPlace, Doubt, Risk } from '../schemas/api/warnings.ts';
 import { namesText } from '../schemas/phrases.ts';
 import { adviceOf, noteOf, type Style, TERMINAL, type Wording } from './note.ts';

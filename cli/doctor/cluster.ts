@@ -1,3 +1,4 @@
+/** Checks the cluster as a whole, by the status that the coordinator gives. */
 import { eligibility, findingsBySubject, type Finding as StatusFinding } from '../../messages/findings/index.ts';
 import { serviceOf, staysPut } from '../../messages/takeover.ts';
 import { riskText } from '../../messages/warnings.ts';
@@ -11,15 +12,15 @@ import { type Finding, sayer } from './finding.ts';
 
 export interface ClusterFacts {
   readonly status: Status;
-  /** Of the document in force; undefined before the first. */
+  /** The timing of the current document. Undefined before the first `apply`. */
   readonly timing: LeaseTiming | undefined;
   /** The newest events. */
   readonly events: readonly { readonly at: string; readonly kind: string; readonly node?: string | undefined }[];
-  /** Undefined where the token may not see them. */
+  /** Undefined if the token may not list webhooks. */
   readonly webhooks?: readonly Webhook[] | undefined;
 }
 
-/** Older events are not looked at. */
+/** Older events are ignored. */
 const LOOK_BACK_MS = 24 * 3_600_000;
 
 export function clusterFindings(facts: ClusterFacts): Finding[] {
@@ -125,7 +126,7 @@ export function riskFinding(name: string, risk: Risk): Finding[] {
   return sayer('groups').warning(name, what, fix);
 }
 
-/** Older drills say little of the cluster as it is. */
+/** An older drill says little about the present cluster. */
 const DRILL_EVERY_MS = 90 * 86_400_000;
 
 function drillFindings({ at, createdAt, lastDrill, groups }: Status): Finding[] {
@@ -142,7 +143,7 @@ function drillFindings({ at, createdAt, lastDrill, groups }: Status): Finding[] 
     : warning('drill', `the last one, ${day}: ${lastDrill.detail}`, `repair that; then: ${again}`);
 }
 
-/** Leases that ran out on nodes that were up mean that the lease is too short for this network or these machines. */
+/** If leases expire on nodes that are up, the lease is too short for this network or these machines. */
 function leaseFindings({ status, timing, events }: ClusterFacts): Finding[] {
   const { ok, warning } = sayer('timing');
   if (timing === undefined) return [];

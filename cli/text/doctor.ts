@@ -14,7 +14,7 @@ const WORDS: Readonly<Record<Level, { readonly word: string; readonly style: Sty
 };
 const WIDTH = Math.max(...Object.values(WORDS).map(({ word }) => word.length));
 
-/** @param head what was looked at. */
+/** @param head lines that say what was checked. */
 export function doctorText(head: readonly string[], findings: readonly Finding[], io: Paint): string {
   const checks = [...Map.groupBy(findings, ({ check }) => check)];
   const parts = checks.map(([check, found]) => [
@@ -40,9 +40,9 @@ export function summary(findings: readonly Finding[]): string {
     [of('error'), 'error'],
     [of('warning'), 'warning'],
   ] as const;
-  const said = parts.flatMap(([number, noun]) => (number === 0 ? [] : [count(number, noun)]));
+  const counts = parts.flatMap(([number, noun]) => (number === 0 ? [] : [count(number, noun)]));
   const unknown = of('unknown') === 0 ? [] : [`${of('unknown')} could not be looked at`];
-  const all = [...said, ...unknown];
+  const all = [...counts, ...unknown];
   return all.length === 0
     ? `nothing is wrong (${count(findings.length, 'finding')})`
     : `${all.join(', ')}, ${of('ok')} in order`;

@@ -1,4 +1,4 @@
-/** What drills have found, as text. Pure. */
+/** Drill results as text. Pure. */
 
 import { fateText, untold, wouldStop } from '../../messages/drill.ts';
 import { outageWindowsText } from '../../messages/outage.ts';

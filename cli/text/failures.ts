@@ -8,7 +8,7 @@ import { named } from './simulation.ts';
 
 type Failure = Failures['failures'][number];
 
-/** More than this help nobody; `simulate --down NODE` has them all. */
+/** Further reasons are only counted. `simulate --down NODE` lists them all. */
 const SHOWN_REASONS = 8;
 
 export function failuresText({ cluster, failures }: Failures, { paint }: Pick<Io, 'paint'>): string {
@@ -40,13 +40,9 @@ export function failuresText({ cluster, failures }: Failures, { paint }: Pick<Io
 const lostIn = ({ groups }: Failure): readonly string[] =>
   Object.keys(groups).filter((name) => groups[name]?.how === 'down');
 
-/** A line for each reason why something would not be served. */
+/** One line for each reason why groups would not be served. */
 function reasonsIn(failure: Failure): readonly string[] {
-  const byReason = new Map<string, string[]>();
-  for (const name of lostIn(failure)) {
-    const reason = failure.groups[name]?.reason ?? 'no reason is known';
-    byReason.set(reason, [...(byReason.get(reason) ?? []), name]);
-  }
+  const byReason = Map.groupBy(lostIn(failure), (name) => failure.groups[name]?.reason ?? 'no reason is known');
   const without = failure.node ?? 'the coordinator';
   return [...byReason].map(([reason, names]) => `! ${named(names)} without ${without}: ${oneLine(reason)}`);
 }
@@ -59,7 +55,7 @@ function takersIn({ groups }: Failure): string {
   return [...takers].map(([node, taken]) => `${node}: ${named(taken)}`).join('; ');
 }
 
-/** The longest of them. */
+/** The longest outage of any group. */
 function outageIn({ groups }: Failure): string {
   const times = Object.values(groups).flatMap(({ how, interruptedMs }) => (how === 'down' ? [] : [interruptedMs]));
   if (times.length === 0) return '-';

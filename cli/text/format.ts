@@ -43,7 +43,7 @@ export function printableInColour(text: string): string {
     .join('');
 }
 
-/** What `paint` puts around a word. */
+/** The escape sequences that `paint` emits. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: terminals take their colours from these
 const OUR_COLOURS = /(\u001b\[(?:1|2|22|31|32|33|39)m)/;
 

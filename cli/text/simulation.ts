@@ -61,12 +61,12 @@ function headline(simulation: Simulation, { paint }: Paint): string {
   return [
     `${simulation.cluster}, if ${assumptions(simulation)} (nothing is changed)`,
     verdict,
-    ...borne(simulation),
+    ...outageLines(simulation),
   ].join('\n');
 }
 
-/** What happens while the coordinator is away: to groups with promises, and to the others. */
-function borne({ absence, down }: Simulation): string[] {
+/** The effect of a coordinator outage on groups with promises, and on those without. */
+function outageLines({ absence, down }: Simulation): string[] {
   if (absence === undefined) return [];
   const { goesOn = [], windows } = absence;
   const stopped = lasting(absence.stoppedMs);
@@ -85,7 +85,7 @@ function borne({ absence, down }: Simulation): string[] {
   return lines;
 }
 
-/** More names than this in one line help nobody. */
+/** Further names are only counted. */
 const NAMES_SHOWN = 8;
 
 /** The first names, and how many more there are. */
@@ -117,7 +117,7 @@ function painted(how: SimulatedEnd, { paint }: Paint): string {
   return how === 'starts' ? words[how] : paint('yellow', words[how]);
 }
 
-/** How long it is interrupted and by what; if it stays down, why. */
+/** The length and cause of the group's interruption, or the reason why it stays down. */
 function effect({ how, after, interruptedMs, interruption }: Group): string {
   if (how === 'down') return `${interruption}: ${oneLine(after?.reason ?? 'no reason is known')}`;
   return interruptedMs === null ? interruption : `${lasting(interruptedMs)}: ${interruption}`;

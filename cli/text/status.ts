@@ -2,11 +2,12 @@
 
 import { unwellIn } from '../../messages/checks.ts';
 import { CATALOGUE, isAwaited, neverStarted, together } from '../../messages/findings/index.ts';
+import { withoutDetails } from '../../messages/legacy/status.ts';
 import { adviceOf, type Note } from '../../messages/note.ts';
 import { trialText } from '../../messages/operations.ts';
 import { outageWindowsText } from '../../messages/outage.ts';
 import { onText, servedBy, shareText } from '../../messages/place.ts';
-import { reasonLines, reasonText } from '../../messages/reasons.ts';
+import { reasonLines } from '../../messages/reasons.ts';
 import { ruledOut, serviceOf, staysPut, successor, unheard } from '../../messages/takeover.ts';
 import { amountText, usageRemarks, usageRows, usageTitle } from '../../messages/usage.ts';
 import { LEVELS, verdictOf } from '../../messages/verdict.ts';
@@ -23,7 +24,7 @@ export const noteLine = (note: Note) => oneLine(`${note.text} -> ${adviceOf(note
 type Paint = Pick<Io, 'paint'>;
 type Resource = GroupStatus['resources'][number];
 
-/** @param order notes stand last, or before the tables where the end may be cut off. */
+/** @param order `notes-first` is for a screen that may cut off the end. */
 export function statusText(status: Status, io: Paint, order: 'notes-last' | 'notes-first' = 'notes-last'): string {
   const verdict = verdictOf(status);
   const colour = verdict.level === 'OK' ? 'green' : verdict.level === 'DOWN' ? 'red' : 'yellow';
@@ -44,7 +45,7 @@ export function statusText(status: Status, io: Paint, order: 'notes-last' | 'not
   return parts.filter((part) => part !== '').join('\n\n');
 }
 
-/** What the coordinator will do by the clock. It is no trouble, so it is no note. */
+/** A pending rollback and scheduled operations. They are not problems, so they are not findings. */
 function timedText({ unconfirmed, scheduled = [], at: now }: Status): string {
   const left = (at: string) => (at > now ? `in ${lasting(Date.parse(at) - Date.parse(now))}` : 'due');
   return [
@@ -158,7 +159,7 @@ export function groupText(name: string, group: GroupStatus, at: string, io: Pain
   const since = lasting(Date.parse(at) - Date.parse(group.since));
   const epoch = group.everywhere === undefined ? `, epoch ${group.epoch}` : '';
   const parts = [
-    `${name}  ${groupState(group, io)}${onText(group)} for ${since}${epoch}${withoutDetails(oneLine(because(group.reason)), name, group.candidates)}`,
+    `${name}  ${groupState(group, io)}${onText(group)} for ${since}${epoch}${withoutDetails(oneLine(because(group.reason)), name, group.candidates, oneLine)}`,
   ];
   const { paused, halted, risk } = group;
   if (paused !== undefined)
@@ -193,12 +194,12 @@ function resourceTable({ resources }: GroupStatus): string {
   return table(['RESOURCE', 'STATE', ...times.map(({ header }) => header), 'NOTE'], rows);
 }
 
-/** Not what only a check calls failed, nor a group whose node does not meet its needs. */
+/** True if a failed resource is retried automatically. Failed checks and unmet needs cause no retry. */
 function isTriedAgain({ resources }: GroupStatus): boolean {
   return resources.some(({ reason, check }) => reason !== undefined && check === undefined);
 }
 
-/** A group that runs on each of its nodes: how it fares there, and who waits for whom. */
+/** The state of each instance of an `everywhere` group, and what blocks its rolling update. */
 export function everywhereText(
   { nodes, heldUp }: NonNullable<GroupStatus['everywhere']>,
   { paint }: Paint,
@@ -255,13 +256,13 @@ function outageText({ owner, candidates, cutOff }: GroupStatus, outage: NonNulla
   ];
   if (windows !== undefined && owner !== null)
     lines.push(...outageWindowsText(windows, owner).map((line) => `          ${line}`));
-  // a coordinator that sends no windows has voters abstain at once
+  // With an older coordinator, which sends no windows, voters abstain immediately.
   else if (alone === true)
     lines.push(
       `          from the third second on it needs no other node; if ${owner} is lost then, it waits for ${owner} or \`holdfast confirm-dead ${owner}\``,
     );
   if (!takeover) {
-    // the reason stands in the line above
+    // If the group does not survive, the previous line already has the reason.
     const why = survives ? oneLine(because(reason)) : '';
     lines.push(
       `takeover  ${candidates.length > 1 ? `no automatic takeover${why}` : `none: it may run on ${owner} alone`}`,
@@ -269,20 +270,6 @@ function outageText({ owner, candidates, cutOff }: GroupStatus, outage: NonNulla
   }
   if (settling === true) lines.push('(not settled yet: ask again in a few seconds)');
   return lines.join('\n');
-}
-
-/** Removes from a sentence above the table of candidates what the table says as well: the output of failed services, when they are tried again, and what is wrong with needs. */
-export function withoutDetails(text: string, group: string, shown: GroupStatus['candidates']): string {
-  const said = shown.flatMap(({ node, reasons }) =>
-    reasons.flatMap((reason) => {
-      if (reason.rule !== 'failed-here' && (reason.rule !== 'refuses' || reason.needs !== 'unmet')) return [];
-      const detail = `: ${oneLine(reason.detail)}`;
-      const all = oneLine(reasonText(reason, { group, node }));
-      return [all.slice(all.indexOf(detail)), detail, ...(reason.rule === 'refuses' ? [` since ${reason.since}`] : [])];
-    }),
-  );
-  // two nodes may have failed in the same way
-  return said.toSorted((a, b) => b.length - a.length).reduce((rest, some) => rest.replaceAll(some, ''), text);
 }
 
 /** Every candidate with its score and reasons. */

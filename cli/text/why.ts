@@ -1,6 +1,7 @@
 /** `why` as text: every candidate with its reasons, and the last grant. Pure. */
 
 import { causeText } from '../../messages/incident.ts';
+import { withoutDetails } from '../../messages/legacy/status.ts';
 import { onText } from '../../messages/place.ts';
 import { reasonLines, reasonText } from '../../messages/reasons.ts';
 import { whatWouldChange } from '../../messages/remedies.ts';
@@ -11,11 +12,11 @@ import { lasting } from '../../schemas/duration.ts';
 import { someOf, stateText } from '../../schemas/phrases.ts';
 import type { Io } from '../io.ts';
 import { oneLine } from './format.ts';
-import { candidateTable, everywhereText, withoutDetails } from './status.ts';
+import { candidateTable, everywhereText } from './status.ts';
 
 export function whyText(why: Why, only: string | undefined, io: Pick<Io, 'paint'>): string {
   const candidates = only === undefined ? why.candidates : why.candidates.filter(({ node }) => node === only);
-  const once = (text: string) => withoutDetails(text, why.group, candidates);
+  const once = (text: string) => withoutDetails(text, why.group, candidates, oneLine);
   const { everywhere } = why;
   const nodes =
     everywhere === undefined ? candidateTable(why.group, candidates, why.owner) : everywhereText(everywhere, io, only);
@@ -33,12 +34,12 @@ export function whyText(why: Why, only: string | undefined, io: Pick<Io, 'paint'
 
 function headline(why: Why, { paint }: Pick<Io, 'paint'>): string {
   const aside = `${pausedLine(why)}${maintenanceLine(why)}`;
-  // of an unheard group that is paused or in maintenance those lines say everything
-  const isTold = why.reason === undefined || (serviceOf(why) === 'unheard' && aside !== '');
-  // what speaks against a group that runs is no reason for it
+  // The line about the pause or maintenance fully explains an unheard group.
+  const isExplained = why.reason === undefined || (serviceOf(why) === 'unheard' && aside !== '');
+  // For a running group, `reason` names a problem and not the cause of its state.
   const link = why.state === 'running' ? 'but' : 'because';
   const start = why.state === 'stopped' ? `; \`holdfast group start ${why.group}\` starts it` : '';
-  const reason = `${isTold ? '' : `\n  ${link} ${oneLine(why.reason ?? '')}${start}`}${aside}`;
+  const reason = `${isExplained ? '' : `\n  ${link} ${oneLine(why.reason ?? '')}${start}`}${aside}`;
   const is = stateText(why.state);
   if (why.everywhere !== undefined) {
     const where = why.state === 'running' ? onText(why) : `: it runs${onText(why)}`;
@@ -54,7 +55,7 @@ function headline(why: Why, { paint }: Pick<Io, 'paint'>): string {
   return `${name} is ${why.state}${hold} ${where}${reason}`;
 }
 
-/** Of a group that is to run everywhere the table has what is the matter on each node. */
+/** True if the instance table of an `everywhere` group already shows the reason. */
 function isInTable({ state, everywhere }: Why): boolean {
   const isWanted = state !== 'stopping' && state !== 'stopped';
   return isWanted && Object.values(everywhere?.nodes ?? {}).some(({ reason }) => reason !== undefined);
@@ -70,9 +71,9 @@ function unheardText({ owner, candidates, unheardMs, state, paused }: Why): stri
 
 function maintenanceLine({ owner, candidates }: Why): string {
   const reasons = candidates.find(({ node }) => node === owner)?.reasons ?? [];
-  const resting = reasons.find((reason) => reason.rule === 'maintenance');
-  if (resting === undefined || owner === null) return '';
-  return `\n  ${owner} is in maintenance until ${resting.until} (${oneLine(resting.detail)}): nothing there is started, stopped or taken over; \`holdfast node ready ${owner}\` ends it`;
+  const maintenance = reasons.find((reason) => reason.rule === 'maintenance');
+  if (maintenance === undefined || owner === null) return '';
+  return `\n  ${owner} is in maintenance until ${maintenance.until} (${oneLine(maintenance.detail)}): nothing there is started, stopped or taken over; \`holdfast node ready ${owner}\` ends it`;
 }
 
 function pausedLine({ group, paused }: Why): string {
@@ -80,7 +81,7 @@ function pausedLine({ group, paused }: Why): string {
   return `\n  paused until ${paused.until} (${oneLine(paused.reason)}): nothing is started, stopped or taken over; \`holdfast group resume ${group}\` ends it`;
 }
 
-/** Two nodes ask at once, or one asks a moment too late: that explains nothing. */
+/** True if the claim only lost a race, which explains nothing. */
 function isRoutine({ reasons }: Decision): boolean {
   return reasons.length > 0 && reasons.every(({ rule }) => rule === 'renewal-not-newest' || rule === 'owner-has-it');
 }
@@ -137,7 +138,10 @@ function actionsLine(what: 'starts' | 'stops', actions: Decision['starts']): str
   return [`  ${what.padEnd(12)}  ${someOf(each, ', ')}`];
 }
 
-/** Time from the last sign that it was served to the report that it runs again. For a lost owner that sign is its last renewal. */
+/**
+ * The time from the last proof of service to the report that the group runs again. For a lost owner, that proof is its
+ * last renewal.
+ */
 function outageLine({ lastServedAt, lastRenewalAt, runningAt, cause }: Decision): string[] {
   const since = lastServedAt ?? lastRenewalAt;
   if (since === null || runningAt === null || cause === 'first-start') return [];

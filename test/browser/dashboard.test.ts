@@ -154,8 +154,8 @@ describe('the dashboard', { skip: browserUnavailable() ?? false }, () => {
     await press(/^Add a receiver/);
     await page.getByLabel('Its address').fill(`http://127.0.0.1:${port}/alerts`);
     await press('Add it');
-    await page.getByText(/use https, or “It is in a private network”/).waitFor();
-    await page.getByLabel('It is in a private network').check();
+    await page.getByText(/use https, or --allow-private/).waitFor();
+    await page.getByLabel('It is in a private network (--allow-private)').check();
     await press('Add it');
     await press('Close');
     await page.getByText('Nothing was to be told yet.').waitFor();

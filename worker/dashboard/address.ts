@@ -1,14 +1,14 @@
 /**
- * The place in the page's address, behind the `#`: the cluster, the page, and what it is about. So the page works below any path of a proxy, and
- * a link to an incident can be sent around.
+ * Routing by URL fragment: cluster, page and subject. A fragment works under any proxy path, and makes links to
+ * incidents shareable.
  */
 import { signal } from '@preact/signals';
 
-export const pages = ['now', 'groups', 'incidents', 'what-if', 'config', 'alerts'] as const;
+const pages = ['now', 'groups', 'incidents', 'what-if', 'config', 'alerts'] as const;
 export type PageName = (typeof pages)[number];
 
 export interface Place {
-  /** Undefined: none is named. */
+  /** Undefined if the URL names no cluster. */
   readonly cluster: string | undefined;
   readonly page: PageName;
   /** The group, or the id of the incident. */
@@ -16,15 +16,15 @@ export interface Place {
   readonly query: URLSearchParams;
 }
 
-/** `#/shop/groups/web?on=bob`; what is no page leads to the first. */
-export function placeOf(hash: string): Place {
+/** Parses `#/shop/groups/web?on=bob`. An unknown page becomes `now`. */
+function placeOf(hash: string): Place {
   const [path = '', query] = hash.replace(/^#\/?/, '').split('?');
   const [cluster, name, subject] = path.split('/').map(decoded);
   const page = pages.find((one) => one === name) ?? 'now';
   return { cluster: cluster || undefined, page, subject: subject || undefined, query: new URLSearchParams(query) };
 }
 
-/** Somebody may have typed or cut it. */
+/** Tolerates invalid escapes in a mistyped or truncated URL. */
 function decoded(part: string): string {
   try {
     return decodeURIComponent(part);
@@ -46,7 +46,7 @@ export function hrefOf(
 
 export const place = signal<Place>(placeOf(''));
 
-/** Follows the address from now on. A page begins at its top, and the way back leads to where one was. */
+/** Keeps `place` in sync with the URL. A new page starts at the top; going back restores the scroll position. */
 export function followAddress(): void {
   const left = new Map<string, number>();
   const read = (event?: HashChangeEvent) => {
@@ -56,7 +56,7 @@ export function followAddress(): void {
     const { page, subject } = place.value;
     place.value = placeOf(location.hash);
     if (event === undefined || (page === place.value.page && subject === place.value.subject)) return;
-    // when the page is drawn
+    // Scroll after the page has rendered.
     setTimeout(() => scrollTo(0, isBack ? (left.get(location.href) ?? 0) : 0));
   };
   read();

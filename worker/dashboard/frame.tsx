@@ -1,12 +1,11 @@
-/** What stands around every page: where one is, whether it is live, and what it leads to. */
+/** The frame of every page: cluster name, navigation and connection state. */
 import type { ComponentChildren } from 'preact';
 import { isExposed } from '../../messages/takeover.ts';
 import { hrefOf, type PageName } from './address.ts';
 import { type Silence, silence } from './coordinator/live.ts';
-import { Time } from './parts/time.tsx';
+import { Time } from './parts/elements.tsx';
 import type { View } from './view.ts';
-import { names } from './words/names.ts';
-import { shortSpan, span } from './words/times.ts';
+import { names, shortSpan, span } from './words/format.ts';
 
 const TABS: readonly (readonly [PageName, string])[] = [
   ['now', 'Now'],
@@ -63,15 +62,15 @@ export function Frame({ cluster, page, view, children }: Props) {
   );
 }
 
-/** The address belongs to the pages: a link to a part of one would lead away. */
+/** An anchor link would not work here, because the URL fragment selects the page. */
 function toMain(): void {
   document.getElementById('main')?.focus();
 }
 
-/** A group is a part of Now. */
+/** Group pages belong to the tab Now. */
 const isIn = (page: PageName, tab: PageName) => page === tab || (page === 'groups' && tab === 'now');
 
-/** Solid has it, dashed would take over: as everywhere on these pages. */
+/** The logo: a solid owner and a dashed successor, as in the placement map. */
 export const Mark = () => (
   <svg viewBox="0 0 26 22" aria-hidden="true">
     <rect x="1" y="1" width="11" height="20" rx="3" fill="currentColor" />

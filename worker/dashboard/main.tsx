@@ -1,4 +1,4 @@
-/** Shows the page that the address names, to whoever has a token for the cluster in it. */
+/** The entry point: renders the page that the URL names, or the login form if there is no token. */
 import { render } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { Dialogs } from './actions/dialog.tsx';

@@ -1,4 +1,4 @@
-/** What the pages show, as the coordinator last answered. */
+/** The latest data from the coordinator, shared by all pages. */
 import type { Me } from '../../schemas/api/access.ts';
 import type { Failures, Operation, Status } from '../../schemas/api/api.ts';
 import type { Incident } from '../../schemas/api/incident.ts';
@@ -8,7 +8,7 @@ export interface View {
   /** Newest first. */
   readonly incidents: readonly Incident[];
   readonly operations: readonly Operation[];
-  /** What each single failure would do; undefined: not worked out yet for this status. */
+  /** The impact of each single failure. Undefined until it is computed for this status. */
   readonly failures: Failures | undefined;
   readonly me: Me;
 }
@@ -16,5 +16,5 @@ export interface View {
 export type Group = Status['groups'][string];
 export type Node = Status['nodes'][string];
 
-/** How much something needs a look. `busy`: it changes by itself; `off`: on purpose. */
+/** Severity on the page. `busy`: in transition. `off`: stopped on purpose. */
 export type Tone = 'ok' | 'warn' | 'bad' | 'busy' | 'off' | 'pause';

@@ -70,7 +70,7 @@ export function statusOf(state: ClusterState, now: number, failedAt?: ReadonlyMa
     const record = durable.nodes[name];
     if (record?.removed === true && !(durable.config?.nodes.includes(name) ?? false)) continue;
     const live = state.volatile.nodes[name];
-    const resting = pausedOf(record?.maintenance ?? null, now);
+    const maintenance = pausedOf(record?.maintenance ?? null, now);
     nodes[name] = {
       state: nodeState(state, name, now),
       lastSeenMs: live === undefined ? null : Math.max(0, now - live.lastSeenAt),
@@ -86,7 +86,7 @@ export function statusOf(state: ClusterState, now: number, failedAt?: ReadonlyMa
       ...(unchecked.has(name) ? { unchecked: true } : {}),
       ...(record?.copies === undefined || record.copies.length === 0 ? {} : { copies: [...record.copies] }),
       ...nodeNote(state, name),
-      ...(resting === undefined ? {} : { maintenance: resting }),
+      ...(maintenance === undefined ? {} : { maintenance: maintenance }),
     };
   }
   return {
@@ -134,7 +134,6 @@ function fenceOf(state: ClusterState, group: GroupRecord, now: number): Pick<Sho
   };
 }
 
-/** All nodes as placement ranks them now, and which of them have promised to keep out. */
 /** What the coordinator will do by the clock. */
 function timedOf({ durable }: ClusterState): Pick<Status, 'scheduled' | 'unconfirmed'> {
   const scheduled = upcoming(durable);
@@ -142,6 +141,7 @@ function timedOf({ durable }: ClusterState): Pick<Status, 'scheduled' | 'unconfi
   return { ...(scheduled.length === 0 ? {} : { scheduled }), ...(unconfirmed === undefined ? {} : { unconfirmed }) };
 }
 
+/** All nodes as placement ranks them now, and which of them have promised to keep out. */
 function candidatesOf(state: ClusterState, group: GroupRecord, now: number): Candidate[] {
   if (runsEverywhere(state, group.name)) return nodesAsCandidates(state, group, now);
   const candidates = rank(state, group, now);

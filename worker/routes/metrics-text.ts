@@ -23,8 +23,8 @@ function sampleText(name: string, labels: Labels, value: number): string {
 }
 
 /**
- * A metric with a series for each of these; without any it is left out.
- * @param value of one; null: it has no series. A boolean counts as 1 or 0.
+ * A metric with one series for each item. A metric without series is omitted.
+ * @param value returns null to omit the item. A boolean counts as 1 or 0.
  */
 function metric<T>(name: string, help: string, all: Labelled<T>, value: (shown: T) => number | boolean | null): string {
   const samples = all.flatMap(({ labels, shown }) => {
@@ -47,7 +47,7 @@ function stateMetric(name: string, help: string, all: Labelled<{ state: string }
   return metric(name, `${help}: 1 for the one that it is in.`, each, (is) => is);
 }
 
-/** A person keeps a node out for now, or has not brought it in yet. */
+/** Reasons that mean an operator has taken the node out of service, or has not added it yet. */
 const ASIDE: ReadonlySet<Reason['rule']> = new Set(['standby', 'maintenance', 'not-joined', 'not-started'] as const);
 
 export interface Seen {
@@ -56,14 +56,14 @@ export interface Seen {
   readonly newestEvent: number;
   readonly past: readonly PastOutage[];
   readonly webhooks: readonly Webhook[];
-  /** Whoever reads the metrics. */
+  /** The token that reads the metrics. */
   readonly caller: Caller | undefined;
 }
 
 export function metricsText({ status, newestEvent, past, webhooks, caller }: Seen): string {
   const { cluster } = status;
   const verdict = verdictOf(status);
-  // two notes may be of one kind and subject, and Prometheus takes no series twice
+  // Two notes may share kind and subject, and Prometheus rejects duplicate series.
   const notes = Map.groupBy(verdict.notes, ({ kind, subject }) => `${kind}\n${subject}`);
   const groups = Object.entries(status.groups).map(([group, shown]) => ({ labels: { cluster, group }, shown }));
   const owners = groups.flatMap(({ labels, shown: { owner } }) =>

@@ -1,17 +1,16 @@
 /**
- * The first page of the dashboard without JavaScript: for old phones, text browsers and a bad line. A plain form takes the token, and a cookie keeps
- * it that nothing but this page reads.
+ * The dashboard's overview without JavaScript, for old phones, text browsers and slow links. A plain form takes the
+ * token, and stores it in a cookie that only this page reads.
  */
 import { getCookie } from 'hono/cookie';
 import { html } from 'hono/html';
 import { serialize } from 'hono/utils/cookie';
 import type { View } from '../dashboard/view.ts';
 import { cellOf } from '../dashboard/words/cells.ts';
+import { addressesOf, clock, day, span } from '../dashboard/words/format.ts';
 import { headlineOf } from '../dashboard/words/headline.ts';
 import { beganAt, storyText } from '../dashboard/words/incidents.ts';
 import { needsOf } from '../dashboard/words/needs.ts';
-import { addressesOf } from '../dashboard/words/parts.ts';
-import { clock, day, span } from '../dashboard/words/times.ts';
 import { holderOf } from './authorise.ts';
 import { readBytes } from './body.ts';
 import { clusterOf, type Handlers, type RequestContext } from './context.ts';
@@ -39,7 +38,7 @@ export const statusPage = {
     const [cluster, token] = ['cluster', 'token'].map((name) => (fields.get(name) ?? '').trim());
     if (!cluster || !token) return await answer(c, form(cluster, 'Cluster and token are both needed.'), 422);
     const isSecure = new URL(c.req.url).protocol === 'https:' || c.req.header('x-forwarded-proto') === 'https';
-    // without a path it is for where the form is: other pages that a proxy has beside it do not get it
+    // Without a path, the cookie is scoped to the form's directory, so other sites behind a proxy do not get it.
     const options = { httpOnly: true, sameSite: 'Lax', secure: isSecure } as const;
     c.header('set-cookie', serialize(cookieOf(cluster), token, options));
     return c.redirect(`status/${encodeURIComponent(cluster)}`, 303);
@@ -82,7 +81,7 @@ async function viewOf(c: RequestContext, { name, role, groups }: Awaited<ReturnT
   };
 }
 
-/** @param base from the page to where the coordinator is. */
+/** @param base the relative path from this page to the coordinator's root. */
 function page(title: string, base: string, content: Html): Html {
   return html`<!doctype html>
 <html lang="en">
@@ -139,9 +138,9 @@ ${
 <tbody>${Object.entries(status.groups).map(
       ([name, group]) =>
         html`<tr><th scope="row"><b>${name}</b><br>${unbroken(addressesOf(group))}</th>${nodes.map((node) => {
-          const { look, word, detail } = cellOf(view, name, node);
-          const said = look === 'has' ? html`<b>${word}</b>` : word;
-          return html`<td>${look === 'none' ? '' : said}${detail === undefined ? '' : html`<br><small>${detail}</small>`}</td>`;
+          const { style, word, detail } = cellOf(view, name, node);
+          const label = style === 'has' ? html`<b>${word}</b>` : word;
+          return html`<td>${style === 'none' ? '' : label}${detail === undefined ? '' : html`<br><small>${detail}</small>`}</td>`;
         })}</tr>`,
     )}</tbody></table></section>
 ${
@@ -161,8 +160,8 @@ ${
   );
 }
 
-/** A narrow column must not break a short address: 192.0.2.1 and 0 are no 192.0.2.10. */
+/** Prevents a line break inside an IPv4 address, which would make 192.0.2.10 read as 192.0.2.1. */
 const unbroken = (address: string) => (/^[\d.]+$/.test(address) ? html`<span class="num">${address}</span>` : address);
 
-/** Texts without the marks by which the other page sets names and commands apart. */
+/** Strips the markup for bold and code. */
 const plain = (text: string) => text.replaceAll(/\*\*|`/g, '');

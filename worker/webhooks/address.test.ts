@@ -24,7 +24,7 @@ describe('a public receiver', () => {
     test(`may be ${url}`, () => equal(addressProblem(url, false, own), null));
 });
 
-/** Ways to make a server ask what only it can reach; every one is an address of the machine, of its network, or of its cloud. */
+/** Request forgery targets: addresses of the host, its network or its cloud provider. */
 const FORBIDDEN: readonly (readonly [url: string, why: RegExp])[] = [
   ['', /not a URL/],
   ['hooks.example.org/x', /not a URL/],

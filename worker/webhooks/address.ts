@@ -1,7 +1,7 @@
 /**
- * Which addresses a webhook may have: nobody may reach a private network through the coordinator. This looks at the URL alone. Where a name
- * resolves to a private address, workerd refuses to connect on a machine of one's own (worker/config.capnp); a Worker on Cloudflare cannot
- * reach private networks.
+ * Validates webhook URLs, so that the coordinator cannot be used to reach a private network. Only the URL is checked.
+ * If a name resolves to a private address, a self-hosted workerd refuses to connect (worker/config.capnp); a Worker on
+ * Cloudflare cannot reach private networks.
  */
 import ipaddr from 'ipaddr.js';
 import { MAX_WEBHOOK_URL, OWN_HOST } from '../../schemas/api/webhook.ts';
@@ -28,8 +28,8 @@ export function addressProblem(text: string, allowPrivate: boolean, own: readonl
 }
 
 /**
- * Where the links in notices lead: the address by which an administrator created the newest webhook.
- * @param known that of those before; one that opens only on the coordinator's own machine does not replace it.
+ * The origin of links in notices: the one through which the newest webhook was created.
+ * @param known the previous origin, which a loopback origin does not replace.
  */
 export function originOfLinks(origin: string, known: string | undefined): string {
   return known !== undefined && OWN_HOST.test(new URL(origin).hostname) ? known : origin;
@@ -37,7 +37,7 @@ export function originOfLinks(origin: string, known: string | undefined): string
 
 function hostProblem(hostname: string): string | null {
   const why = 'a receiver there needs --allow-private and a coordinator of your own';
-  // URL has already turned every other spelling of an address (0x7f000001, 2130706433, 127.1, ①②⑦.⓪.⓪.①) into its plain form
+  // URL has already normalised other spellings of an address (0x7f000001, 2130706433, 127.1, ①②⑦.⓪.⓪.①).
   const literal = hostname.startsWith('[') ? hostname.slice(1, -1) : hostname;
   if (ipaddr.isValid(literal)) {
     const range = ipaddr.process(literal).range();

@@ -3,14 +3,14 @@ import { type Delivery, MAX_WEBHOOK_ANSWER_BYTES, type Notice, WEBHOOK_TIMEOUT_M
 import { signedHeaders } from '../../schemas/api/webhook-signature.ts';
 import { timestamp } from '../cluster/index.ts';
 import { authorization, FORMATS } from './formats/index.ts';
-import { refusesForGood, retryAfterMs } from './schedule.ts';
+import { isPermanentError, retryAfterMs } from './schedule.ts';
 import type { Subscription } from './store.ts';
 
 const GONE = 410;
-/** Statuses of a busy receiver, or of a proxy before it: their Retry-After is followed. */
+/** Statuses of an overloaded receiver or proxy, for which Retry-After is honoured. */
 const BUSY: readonly number[] = [429, 502, 503, 504];
 
-/** How a coordinator on a machine of one's own sends webhooks. On Cloudflare both are undefined: there is only the public network. */
+/** The outbound networks of a self-hosted coordinator. On Cloudflare both are undefined. */
 export interface Networks {
   readonly PUBLIC_NETWORK?: Fetcher;
   readonly PRIVATE_NETWORK?: Fetcher;
@@ -20,7 +20,7 @@ interface Attempted {
   readonly delivery: Delivery;
   /** The receiver answered 410 Gone: the webhook is disabled. */
   readonly gone: boolean;
-  /** It will answer the same again: it does not want this notice, or none from here. */
+  /** A permanent error: the receiver rejects this notice, or all notices. */
   readonly refused: boolean;
   readonly retryAfterMs: number | null;
 }
@@ -38,7 +38,7 @@ export async function attempt(
     ...(format.authorizes && webhook.key !== null ? { authorization: authorization(webhook.key) } : {}),
   };
   const url = format.endpoint?.(new URL(webhook.url), message.notice.kind) ?? webhook.url;
-  const told = { id: message.id, seq: message.notice.seq, kind: message.notice.kind, at: timestamp(at) };
+  const common = { id: message.id, seq: message.notice.seq, kind: message.notice.kind, at: timestamp(at) };
   try {
     const response = await outbound(env, webhook.allowPrivate)(url, {
       method: 'POST',
@@ -50,14 +50,14 @@ export async function attempt(
     });
     const { status, ok } = response;
     const latencyMs = Date.now() - at;
-    // the text of an error is shown with the delivery; only the status decides
+    // The body of an error is only displayed. The status decides about a retry.
     const said = ok ? '' : await beginningOf(response).catch(() => '');
     if (ok) await response.body?.cancel().catch(() => undefined);
     const detail = `answered ${status}`;
     return {
-      delivery: { ...told, status, latencyMs, ok, detail, ...(said === '' ? {} : { said }) },
+      delivery: { ...common, status, latencyMs, ok, detail, ...(said === '' ? {} : { said }) },
       gone: status === GONE,
-      refused: refusesForGood(status),
+      refused: isPermanentError(status),
       retryAfterMs: BUSY.includes(status) ? retryAfterMs(response.headers.get('retry-after'), Date.now()) : null,
     };
   } catch (error) {
@@ -66,7 +66,7 @@ export async function attempt(
     const detail = late
       ? `no answer within ${WEBHOOK_TIMEOUT_MS / 1_000} s`
       : `not reached: ${error instanceof Error ? error.message : String(error)}`;
-    const delivery = { ...told, status: null, latencyMs, ok: false, detail };
+    const delivery = { ...common, status: null, latencyMs, ok: false, detail };
     return { delivery, gone: false, refused: false, retryAfterMs: null };
   }
 }
@@ -76,7 +76,7 @@ function secretsOf({ secret, previousSecret, previousUntil }: Subscription, now:
   return secret === null ? [] : [secret, ...previous];
 }
 
-/** On a machine of one's own, the network decides which addresses can be reached (worker/config.capnp). */
+/** On a self-hosted coordinator, the network binding limits the reachable addresses (worker/config.capnp). */
 function outbound(env: Networks, allowPrivate: boolean): typeof fetch {
   const network = allowPrivate ? env.PRIVATE_NETWORK : env.PUBLIC_NETWORK;
   return network === undefined ? fetch : network.fetch.bind(network);

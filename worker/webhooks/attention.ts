@@ -1,6 +1,6 @@
 /**
- * What needs a person: for the word `attention`. Most events tell of something that ends by itself: in each failover a group is not served
- * for some seconds. So people are told at once only of what nothing will help, and of the rest if it goes on. Pure.
+ * Decides which events alert the subscribers of `attention`. Most problems resolve themselves: every failover leaves a
+ * group unserved for seconds. So only problems that need an operator alert at once, and the others if they last. Pure.
  */
 
 import { CATALOGUE } from '../../messages/findings/index.ts';
@@ -34,12 +34,12 @@ const AFTER_MS = new Map([
 /** Longer than a failover takes, and than most groups take to start. */
 const TAKEN_WITHIN_MS = 30 * SECOND_MS;
 const STARTED_WITHIN_MS = 5 * MINUTE_MS;
-/** Between two looks at what nobody has to hear of yet: a share of the time that it has gone on, since each look costs a row that is written. */
-const LOOK_SHARE = 0.1;
-const LOOK_MS = 5 * SECOND_MS;
-const LOOK_LAST_MS = 5 * MINUTE_MS;
+/** The recheck interval of a pending alert, as a share of its age. It backs off because each recheck writes a row. */
+const RECHECK_SHARE = 0.1;
+const RECHECK_MIN_MS = 5 * SECOND_MS;
+const RECHECK_MAX_MS = 5 * MINUTE_MS;
 
-/** @returns after how many ms a person may have to be told; null: this needs nobody. */
+/** @returns the alert delay, or null if the event never alerts. */
 export function attentionAfterMs({
   kind,
   severity,
@@ -52,39 +52,42 @@ export function attentionAfterMs({
   return afterMs === 0 && severity !== 'error' ? null : afterMs;
 }
 
-/** Of one group the newest state counts: what it was before is not told any more. */
+/** True for events about a group's state. A newer one replaces the group's pending alert. */
 export const isOfGroupState = (kind: string): boolean => kind.startsWith('group.');
 
 const UNSERVED: readonly string[] = ['group.waiting', 'group.failed'] satisfies EventKind[];
 
 export type Judgement =
-  | { readonly kind: 'tell'; readonly notice: Notice }
-  /** It may end by itself. */
+  | { readonly kind: 'alert'; readonly notice: Notice }
+  /** The problem may still resolve itself. */
   | { readonly kind: 'wait'; readonly forMs: number }
-  /** People know of it, or it is over. */
+  /** The problem is resolved or intended. */
   | { readonly kind: 'forget' };
 
-/** Whether a person is told now of something that has gone on for the time above. */
+/** Decides, by the current status, about an alert whose delay has passed. */
 export function judge(notice: Notice, status: Status, now: number): Judgement {
   const { kind } = notice;
   if (kind === ('node.lost' satisfies EventKind)) return lostNode(notice, status, now);
   const group = isOfGroupState(kind) ? status.groups[notice.group ?? ''] : undefined;
-  // a person is at work on it, and that ends by itself
+  // An operator is working on the group, and the pause will expire.
   if (group?.paused !== undefined) return waitOn(notice, now);
   if (UNSERVED.includes(kind)) return unservedGroup(notice, status, now);
   if (kind === ('group.degraded' satisfies EventKind)) {
-    // it runs on a node that is cut off, which is told of by itself
+    // The owner is cut off, and has its own alert.
     if (group !== undefined && livesOnPromises(group, status.nodes)) return waitOn(notice, now);
     const leftMs = Date.parse(notice.at) + (AFTER_MS.get(kind) ?? 0) - now;
-    // it was not served shortly before, which would have been told sooner
+    // This alert inherited the shorter delay of a preceding outage, so wait for the rest of its own.
     if (leftMs > 0) return { kind: 'wait', forMs: leftMs };
   }
-  return { kind: 'tell', notice: inWords(notice) };
+  return { kind: 'alert', notice: withSummary(notice) };
 }
 
 function waitOn({ at }: Notice, now: number): Judgement {
   const lastedMs = now - Date.parse(at);
-  return { kind: 'wait', forMs: Math.min(LOOK_LAST_MS, Math.max(LOOK_MS, Math.round(LOOK_SHARE * lastedMs))) };
+  return {
+    kind: 'wait',
+    forMs: Math.min(RECHECK_MAX_MS, Math.max(RECHECK_MIN_MS, Math.round(RECHECK_SHARE * lastedMs))),
+  };
 }
 
 function unservedGroup(notice: Notice, { groups }: Pick<Status, 'groups'>, now: number): Judgement {
@@ -92,23 +95,24 @@ function unservedGroup(notice: Notice, { groups }: Pick<Status, 'groups'>, now: 
   if (group === undefined) return { kind: 'forget' };
   const service = serviceOf(group);
   if (service === 'served' || service === 'stopped') return { kind: 'forget' };
-  // it may run on a node that is cut off, which is told of by itself
+  // The group may still run on an owner that is cut off, which has its own alert.
   if (service === 'unheard') return waitOn(notice, now);
   const lastedMs = now - Date.parse(notice.at);
-  const helpsItself = service === 'changing' || successor(group) !== undefined || unheard(group);
+  const isRecovering = service === 'changing' || successor(group) !== undefined || unheard(group);
   const withinMs = service === 'changing' ? STARTED_WITHIN_MS : TAKEN_WITHIN_MS;
-  if (helpsItself && lastedMs < withinMs) return { kind: 'wait', forMs: Math.min(LOOK_MS, withinMs - lastedMs) };
+  if (isRecovering && lastedMs < withinMs)
+    return { kind: 'wait', forMs: Math.min(RECHECK_MIN_MS, withinMs - lastedMs) };
   const detail = service === 'changing' ? `${group.owner ?? 'its node'} still starts it` : group.reason;
   const drained = drainedFor(group);
-  const cure =
+  const fix =
     drained === undefined || service === 'changing' ? '' : `: \`holdfast node ready ${drained}\` lets it run there`;
   return {
-    kind: 'tell',
-    notice: inWords({ ...notice, severity: 'error', detail: `${detail ?? notice.detail}${cure}` }),
+    kind: 'alert',
+    notice: withSummary({ ...notice, severity: 'error', detail: `${detail ?? notice.detail}${fix}` }),
   };
 }
 
-/** Is it news to anybody that the node is still lost, and what hangs on it? */
+/** Alerts if the node is still lost unexpectedly, and names the affected groups. */
 function lostNode(notice: Notice, status: Status, now: number): Judgement {
   const { groups, nodes } = status;
   const { node = '' } = notice;
@@ -130,20 +134,20 @@ function lostNode(notice: Notice, status: Status, now: number): Judgement {
       ? `does not come back; ${what}`
       : `does not reach the coordinator; ${namesText(there)} ${there.length === 1 ? 'runs' : 'run'} on there; ${what}`;
   const severity = names.length === 0 ? 'warning' : notice.severity;
-  return { kind: 'tell', notice: inWords({ ...notice, severity, detail }) };
+  return { kind: 'alert', notice: withSummary({ ...notice, severity, detail }) };
 }
 
-/** The same for notices that are one message for people. */
-export function toldWith({ kind, seq, node, detail }: Notice): string {
+/** Notices with the same key are sent as one chat message. */
+export function messageKey({ kind, seq, node, detail }: Notice): string {
   if (isOfGroupState(kind)) return kind;
   return kind === ('node.refuses' satisfies EventKind) ? `${node}: ${detail}` : `${seq}`;
 }
 
-/** A full disk, of which the node tells by what it refuses, and when it has to write. */
+/** A full disk causes two events: a node-wide refusal, and a failed write of the node's state. */
 export const isOfFullDisk = ({ kind, detail }: Pick<Notice, 'kind' | 'detail'>): boolean =>
   kind === ('agent.state-not-writable' satisfies EventKind) || detail.startsWith('could start nothing: ');
 
-/** Groups that are in the same trouble, as one notice, with each reason once. @param notices not empty. */
+/** Merges the alerts of several groups into one notice that lists each reason once. */
 export function joined(notices: readonly [Notice, ...Notice[]]): Notice {
   const [first] = notices;
   if (notices.length === 1) return first;
@@ -156,18 +160,18 @@ export function joined(notices: readonly [Notice, ...Notice[]]): Notice {
       )}: ${detail}`,
   );
   const detail = reasons.size === 1 ? first.detail : named.join('; ');
-  return inWords({ ...first, detail, groups: notices.flatMap(({ group }) => group ?? []) });
+  return withSummary({ ...first, detail, groups: notices.flatMap(({ group }) => group ?? []) });
 }
 
-/** The end of a trouble: its kind says it all. */
-export function endInWords(notice: Notice): Notice {
+/** The notice that resolves an alert. Its title is enough as a summary. */
+export function resolvedNotice(notice: Notice): Notice {
   const { outageMs } = notice;
   const outage = typeof outageMs === 'number' ? `; ${outageText(outageMs)}` : '';
   return { ...notice, summary: `${titleOf(notice)}${outage}` };
 }
 
-/** As a person reads it on a phone. */
-function inWords(notice: Notice): Notice {
+/** Adds a one-line summary with short timestamps, for a phone. */
+function withSummary(notice: Notice): Notice {
   const detail = readable(notice.detail, notice.at);
   return { ...notice, detail, summary: `${titleOf(notice)}: ${textOf({ ...notice, detail })}` };
 }

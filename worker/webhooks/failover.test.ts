@@ -28,7 +28,7 @@ test('a node loses power: one notice for its ten groups, once, although everythi
     await coordinator.sql('shop', statement, 'WEBHOOKS');
   await coordinator.evict('shop', 'close', 'WEBHOOKS');
 
-  // as a failover writes them, when its incident is not settled yet
+  // The events of a failover whose incident has not settled yet.
   const openedAt = Date.now() - INCIDENT_TOGETHER_MS + 3_000;
   const [{ last = 0 } = {}] = (await coordinator.sql('shop', 'SELECT max(seq) AS last FROM event')) as {
     last: number;
@@ -48,7 +48,7 @@ test('a node loses power: one notice for its ten groups, once, although everythi
     const [row] = await coordinator.sql('shop', 'SELECT count(*) AS n FROM ended', 'WEBHOOKS');
     return row?.n === 10 || receiver.received.length > 0;
   };
-  // the cluster is asked for, which starts it
+  // A request starts the cluster's object.
   await coordinator.admin('GET', '/v1/clusters/shop/status');
   await until(isFollowed, { deadlineMs: 60_000, what: 'the ends of the outages to be read' });
   await coordinator.evict('shop', 'close', 'WEBHOOKS');

@@ -1,6 +1,6 @@
 /** Which events a webhook wants. */
 
-/** @param patterns kinds of events, `room.*` or `*`. */
+/** @param patterns event kinds, prefixes such as `group.*`, or `*`. */
 export function wants(patterns: readonly string[], kind: string): boolean {
   return patterns.some(
     (pattern) =>

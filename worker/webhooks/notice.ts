@@ -1,5 +1,6 @@
-/** Makes the notice that a webhook sends for an event: the event, with cause and outage from the grant that it belongs to. */
+/** Builds the notice for an event, adding cause and outage from the event's grant. */
 
+import { triggerDetail } from '../../messages/legacy/status.ts';
 import type { Decision } from '../../schemas/api/decisions.ts';
 import type { Incident } from '../../schemas/api/incident.ts';
 import { type Delivery, FAILOVER, type Notice } from '../../schemas/api/webhook.ts';
@@ -49,7 +50,7 @@ type Change = Pick<Notice, 'cause' | 'from' | 'to' | 'outageMs'>;
 
 function changeOf(grant: Decision): Change {
   const { cause, from, node, lastRenewalAt, runningAt } = grant;
-  // an owner that releases a group stopped serving it at some time before: its last renewal does not tell when
+  // After a release, the last renewal does not show when the owner stopped serving.
   const since = grant.lastServedAt ?? (cause === 'released' ? null : lastRenewalAt);
   return {
     ...(cause === undefined ? {} : { cause }),
@@ -71,13 +72,10 @@ function summaryOf(cluster: string, event: ClusterEvent, change: Change): string
   return `${cluster}: ${head}${moved}: ${detail}${outage}`;
 }
 
-/** So many within an hour are told: something keeps failing. */
+/** From this many failovers within an hour, the notice includes their count. */
 const OFTEN = 3;
 
-/**
- * One notice for one failover, when it is over.
- * @param told of it: `each` has the outages of its groups, which may have gone to different nodes.
- */
+/** The notice for a finished failover. `each` has the outages of its groups, which may have different new owners. */
 export function failoverNotice(
   cluster: string,
   { incident, each, last, times }: Omit<Extract<Outcome, { kind: 'over' }>, 'incident'> & { incident: Incident },
@@ -86,18 +84,18 @@ export function failoverNotice(
   const { id, group, groups = [group], cause, outageMs, openedAt, closedAt } = incident;
   const base = `${origin}/v1/clusters/${cluster}`;
   const { from } = incident;
-  const ways = Map.groupBy(each, (one) => wayText(one, each.length));
-  const isOne = ways.size < 2;
-  // without a new grant it runs again where it was
+  const moves = Map.groupBy(each, (one) => moveText(one, each.length));
+  const isOne = moves.size < 2;
+  // Without a new grant, the group was recovered in place.
   const to = isOne ? (incident.to ?? from) : null;
   const reasons = [...new Set((isOne ? [incident] : each).map(reasonOf))];
   const reason = [...reasons, ...(times < OFTEN ? [] : [`${times} failovers within an hour`])].join('; ');
-  const said = [...ways.values()].map((ones) => {
+  const moveTexts = [...moves.values()].map((ones) => {
     const of = ones.map((one) => one.group);
-    return `${someOf(of, ', ')} ${ones[0] === undefined ? '' : wayText(ones[0], of.length)}`;
+    return `${someOf(of, ', ')} ${ones[0] === undefined ? '' : moveText(ones[0], of.length)}`;
   });
-  const detail = isOne ? reason : `${said.join('; ')}: ${reason}`;
-  const way = isOne ? `${from === null || from === to ? ':' : ''} ${wayText(incident)}` : `: ${said.join('; ')}`;
+  const detail = isOne ? reason : `${moveTexts.join('; ')}: ${reason}`;
+  const move = isOne ? `${from === null || from === to ? ':' : ''} ${moveText(incident)}` : `: ${moveTexts.join('; ')}`;
   const outage = outageMs === null ? '' : `; ${outageText(outageMs)}`;
   return {
     schema: 'holdfast/notice/v1',
@@ -105,7 +103,7 @@ export function failoverNotice(
     seq: last,
     kind: FAILOVER,
     severity: 'warning',
-    summary: `${cluster}: ${FAILOVER} of ${someOf(groups, ', ')}${way}: ${reason}${outage}`,
+    summary: `${cluster}: ${FAILOVER} of ${someOf(groups, ', ')}${move}: ${reason}${outage}`,
     detail,
     at: closedAt ?? openedAt,
     group,
@@ -123,17 +121,17 @@ export function failoverNotice(
   };
 }
 
-function wayText({ from, to }: Incident, groups = 1): string {
+function moveText({ from, to }: Incident, groups = 1): string {
   const now = to ?? from;
   if (from !== null && from !== now) return `from ${from} to ${now}`;
   return `${groups === 1 ? 'runs' : 'run'} again${now === null ? '' : ` on ${now}`}`;
 }
 
-/** Why, without the names of events. */
+/** The cause of an incident, without event kinds. */
 function reasonOf({ cause, from, trigger, openedAt }: Incident): string {
   if (cause === 'lease-expired') return `${from ?? 'its node'} stopped answering`;
   if (cause === 'declared-dead') return `${from ?? 'its node'} was declared dead`;
-  return readable(trigger.replace(/(^|; )[a-z]+\.[a-z-]+(?: on [^ :]+)?: /, '$1'), openedAt);
+  return readable(triggerDetail(trigger), openedAt);
 }
 
 /** What `webhook test` sends. */
@@ -151,7 +149,7 @@ export function testNotice(cluster: string, origin: string, at: string): Notice 
   };
 }
 
-/** In the place of a notice that the receiver refused: without what may have been the reason. */
+/** Replaces a notice that the receiver rejected. It omits the detail, which may have caused the rejection. */
 export function refusedNotice(webhook: string, refused: Notice, { detail: answer }: Pick<Delivery, 'detail'>): Notice {
   const { schema, cluster, seq, kind, severity, at, links, group, node } = refused;
   const what = [kind, group, node].filter((part) => part !== undefined).join(' ');

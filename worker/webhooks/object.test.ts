@@ -20,7 +20,7 @@ async function subscribe(cluster: string, receiver: Receiver, more: Record<strin
   return answer.body as { webhook: { id: string }; secret: string };
 }
 
-/** A cluster with a receiver that hears everything. */
+/** A cluster with a receiver that is subscribed to all events. */
 async function clusterOf(t: { after: (fn: () => Promise<void>) => void }, name: string) {
   const receiver = await Receiver.start();
   t.after(() => receiver.close());
@@ -32,7 +32,7 @@ const kinds = ({ received }: Receiver) => received.map(({ json }) => json.data.k
 const shown = async (cluster: string, id: string) =>
   (await coordinator.admin('GET', `${webhooksOf(cluster)}/${id}`)).body;
 /** As if the pause before the next attempt were over. */
-async function hurry(cluster: string): Promise<void> {
+async function retryNow(cluster: string): Promise<void> {
   await coordinator.sql(cluster, 'UPDATE message SET next_at = 0', 'WEBHOOKS');
 }
 
@@ -99,7 +99,7 @@ test('a receiver that is down for an hour is tried less and less often, and then
     const attempt = await until(next, { deadlineMs: 60_000, what: 'the next attempt to be written down' });
     lastAt = attempt.at;
     pauses.push(attempt.pauseMs);
-    await hurry('hour');
+    await retryNow('hour');
     // one more event, which wakes the object as well
     await coordinator.admin('POST', '/v1/clusters/hour/groups/web/pause', { reason: `hour, ${pauses.length}` });
   }
@@ -143,7 +143,7 @@ test('a receiver that was down gets every event later, in order, each under the 
   receiver.received.length = 0;
   await until(
     async () => {
-      await hurry('down');
+      await retryNow('down');
       return (await shown('down', webhook.id)).pending === 0;
     },
     { deadlineMs: 60_000, what: 'everything to be delivered', everyMs: 500 },
@@ -206,11 +206,11 @@ test('a webhook is disabled after the last attempt', async (t) => {
   match((await shown('spent', webhook.id)).reason, /10 attempts in vain, the last: answered 500/);
 });
 
-/** As if all pauses were over, until this is so. */
+/** Skips retry delays until the condition holds. */
 const hurried = (cluster: string, what: string, isSo: () => unknown) =>
   until(
     async () => {
-      await hurry(cluster);
+      await retryNow(cluster);
       // an event, which wakes the object
       await coordinator.admin('POST', `/v1/clusters/${cluster}/groups/web/pause`, { reason: `until ${what}` });
       return isSo();
@@ -319,12 +319,12 @@ test('two secrets sign during a rotation, one before and one after', async (t) =
   verified(ping, body.secret);
   await coordinator.sql('rotated', 'UPDATE webhook SET previous_until = 0', 'WEBHOOKS');
   await coordinator.admin('POST', `${webhooksOf('rotated')}/${webhook.id}/test`);
-  const [, later] = pings();
-  ok(later);
-  verified(later, body.secret);
+  const [, deferred] = pings();
+  ok(deferred);
+  verified(deferred, body.secret);
   let refused = false;
   try {
-    verified(later, secret);
+    verified(deferred, secret);
   } catch {
     refused = true;
   }
@@ -366,13 +366,13 @@ test('events after a restore of the cluster are sent, although their numbers wer
     what: 'both revisions to be told',
   });
   const told = Math.max(...receiver.received.map(({ json }) => json.data.seq));
-  // as from a copy without the newest event, which had its time
+  // Simulate a restore from a snapshot that lacks the newest event.
   await coordinator.sql('older', `DELETE FROM event WHERE seq = ${told}`);
   await coordinator.evict('older', 'close');
   receiver.received.length = 0;
   await coordinator.apply('older', documentOf('older', ['alice', 'bob']));
   await coordinator.apply('older', documentOf('older', ['alice'], '192.0.2.12/24'));
-  // the number of the lost event, given out again, and the one after it
+  // Expect the reused sequence number of the lost event, and the next one.
   const heard = () => receiver.received.map(({ json }) => json.data.seq);
   await until(() => heard().includes(told) && heard().includes(told + 1), {
     deadlineMs: 60_000,

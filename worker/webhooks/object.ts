@@ -33,32 +33,32 @@ import {
 } from '../cluster/index.ts';
 import { addressProblem, originOfLinks } from './address.ts';
 import { attempt, type Networks } from './attempt.ts';
+import { type Addressed, sendDeferred, trackEvent, valueIn } from './deferred.ts';
 import { wants } from './filter.ts';
 import { FORMATS } from './formats/index.ts';
 import { noticeOf, refusedNotice, testNotice } from './notice.ts';
 import { pauseAfter, refusals } from './schedule.ts';
 import { type Message, type Source, type Subscription, WebhookStore } from './store.ts';
-import { type Aside, followLater, tellLater, valueIn } from './tell-later.ts';
 
 /** Events read from the cluster at once. */
 const PAGE = 50;
 /** Deliveries of one webhook before its queue is read again. */
-const DELIVERIES_PER_TURN = 50;
+const DELIVERIES_PER_BATCH = 50;
 /** If this instance ends during a delivery, the alarm starts the next one after this time. */
 const BACKSTOP_MS = 30_000;
-/** A webhook is disabled only after the cluster has stored an event about it; this long after a failure it tries again. */
-const UNTOLD_PAUSE_MS = 60_000;
-/** Between two looks at what is told later. */
-const LATER_PAUSE_MS = 1_000;
-/** So often a notice is refused for good before the receiver is given up: within 3 minutes. */
+/** A webhook is disabled only after the cluster has stored an event about it. This is the retry delay for that. */
+const DISABLE_RETRY_MS = 60_000;
+/** The minimum interval between two checks of deferred notices. */
+const DEFERRED_PAUSE_MS = 1_000;
+/** Permanent errors for one notice before the webhook is disabled. They take up to 3 minutes. */
 const MAX_REFUSALS = 5;
-/** After a restore of the cluster's data, so many of the events in it are sent, some perhaps for the second time. */
-const RETOLD_AFTER_RESTORE = 20;
+/** After a restore, this many of the newest events are sent, possibly for the second time. */
+const RESENT_AFTER_RESTORE = 20;
 
 /** What the runtime binds to the object (worker/env.ts). */
 export interface WebhooksEnv extends Networks {
   readonly CLUSTER: DurableObjectNamespace<Cluster>;
-  /** `1` on a machine of one's own: webhooks may be asked to go to private addresses. */
+  /** `1` on a self-hosted coordinator, where webhooks may opt in to private addresses. */
   readonly PRIVATE_RECEIVERS?: string | null;
 }
 
@@ -67,7 +67,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
   readonly #copies: Copies;
   /** Ids of the webhooks that are delivering now. */
   readonly #queues = new Set<string>();
-  #taking: Promise<void> | null = null;
+  #reading: Promise<void> | null = null;
   #more = false;
 
   constructor(ctx: DurableObjectState, env: WebhooksEnv) {
@@ -83,17 +83,17 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
     });
   }
 
-  /** What standbys read, and what a standby writes. */
+  /** The interface for replication to standby coordinators. */
   get copies(): Copies {
     return this.#copies;
   }
 
   /**
-   * The cluster has new events. Returns when they are queued, not when they are delivered; the cluster calls again if this throws.
+   * Reads the cluster's new events, and returns once they are queued. The cluster retries if this throws.
    * @returns the disabled webhooks, for the cluster's status.
    */
   async wake(): Promise<DisabledWebhook[]> {
-    await this.#takeOver();
+    await this.#readEvents();
     this.#deliver();
     return this.#store
       .webhooks()
@@ -105,7 +105,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
   /** Does not wait for deliveries: the next alarm cannot fire before this one returns. */
   override async alarm(): Promise<void> {
     this.#deliver();
-    await this.#takeOver();
+    await this.#readEvents();
     this.#deliver();
   }
 
@@ -123,20 +123,20 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
   }
 
   async erase(): Promise<void> {
-    // through the store first, so that what standbys and backups read begins anew
+    // Erase through the store first, so that standbys and backups restart from a full snapshot.
     this.#store.erase();
     await this.ctx.storage.deleteAll();
   }
 
-  // What people ask for.
+  // The API.
 
   async create(
     cluster: string,
     wanted: CreateWebhook,
     origin: string,
   ): Promise<Result<{ webhook: Webhook; secret: string | null }>> {
-    const unfit = this.#unfit(wanted, origin);
-    if (unfit !== null) return refuse('invalid-value', unfit);
+    const invalid = this.#validate(wanted, origin);
+    if (invalid !== null) return refuse('invalid-value', invalid);
     const { allowPrivate } = wanted;
     if (allowPrivate && this.env.PRIVATE_RECEIVERS !== '1')
       return refuse(
@@ -171,13 +171,13 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
       return true;
     });
     if (!room) return tooMany;
-    // the last webhook may have been removed meanwhile, and the cluster told to stop
+    // A concurrent removal of the last webhook may have unsubscribed this object.
     await this.#cluster(cluster).follow(true);
     await this.#note(cluster, 'webhook.created', `webhook ${id} to ${new URL(url).host} (${format})`);
     return done({ webhook: this.#store.shown(added), secret });
   }
 
-  #unfit({ url, allowPrivate, format, key }: CreateWebhook, origin: string): string | null {
+  #validate({ url, allowPrivate, format, key }: CreateWebhook, origin: string): string | null {
     const problem = addressProblem(url, allowPrivate, [origin]);
     if (problem !== null) return `url: ${problem}`;
     const { key: wanted, endpoint, urlIs } = FORMATS[format];
@@ -187,7 +187,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
     return wanted.pattern.test(key) ? null : `key: it must be ${wanted.is}`;
   }
 
-  /** People reach the coordinator at another URL from now on. */
+  /** Updates the links in notices after the coordinator's URL has changed. */
   async moved(origin: string): Promise<void> {
     const source = this.#store.source();
     if (source !== null) this.#store.setOrigin(originOfLinks(origin, source.origin));
@@ -212,12 +212,12 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
     return done(null);
   }
 
-  /** Enables a disabled webhook. It delivers what has waited first. */
+  /** Enables a disabled webhook. Its backlog is delivered first. */
   async enable(id: string): Promise<Result<Webhook>> {
     return this.#known(id, (webhook) => {
       this.#store.transaction(() => {
         this.#store.setDisabled(id, null);
-        this.#store.hurry(id, Date.now());
+        this.#store.retryNow(id, Date.now());
       });
       this.#deliver();
       this.ctx.waitUntil(this.#showState());
@@ -255,7 +255,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
 
   /** Delivery attempts for events between these sequence numbers. */
   async told(first: number, last: number): Promise<(Delivery & { webhook: string })[]> {
-    return this.#store.told(first, last);
+    return this.#store.attemptsBetween(first, last);
   }
 
   /** Sends a notice that was delivered once more. */
@@ -279,15 +279,15 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
   // Reading events and delivering them.
 
   /** Reads new events. One run at a time: a call meanwhile makes it read once more. */
-  #takeOver(): Promise<void> {
+  #readEvents(): Promise<void> {
     this.#more = true;
-    this.#taking ??= this.#takeAll().finally(() => {
-      this.#taking = null;
+    this.#reading ??= this.#readAll().finally(() => {
+      this.#reading = null;
     });
-    return this.#taking;
+    return this.#reading;
   }
 
-  async #takeAll(): Promise<void> {
+  async #readAll(): Promise<void> {
     while (this.#more) {
       this.#more = false;
       const source = this.#store.source();
@@ -295,50 +295,50 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
       const page = valueIn(await this.#cluster(source.cluster).eventsToTell(source, PAGE));
       const { newest, events, restored, ended } = page;
       if (restored) {
-        this.#store.later.clear();
-        this.#store.setTaken(Math.max(0, Math.min(newest, source.taken) - RETOLD_AFTER_RESTORE), null);
+        this.#store.deferred.clear();
+        this.#store.setTaken(Math.max(0, Math.min(newest, source.taken) - RESENT_AFTER_RESTORE), null);
         this.#more = true;
         continue;
       }
       const last = events.at(-1)?.event;
       if (last === undefined) {
-        await this.#tellLater(source);
+        await this.#sendDeferred(source);
         continue;
       }
       const webhooks = this.#store.webhooks();
       const isAsked = webhooks.some(({ events }) => events.includes(FAILOVER) || events.includes(ATTENTION));
       this.#store.transaction(() => {
-        for (const told of events) {
-          const { event } = told;
-          const notice = noticeOf(source.cluster, told, source.origin);
+        for (const recorded of events) {
+          const { event } = recorded;
+          const notice = noticeOf(source.cluster, recorded, source.origin);
           for (const webhook of webhooks) {
             if (!wants(webhook.events, event.kind) || !FORMATS[webhook.format].takes(event)) continue;
             this.#store.enqueue(webhook.id, `msg_${randomHex(12)}`, notice, Date.now());
           }
-          if (isAsked) this.#enqueue(followLater(this.#store.later, notice, ended, Date.now()));
+          if (isAsked) this.#enqueue(trackEvent(this.#store.deferred, notice, ended, Date.now()));
         }
         for (const { id } of webhooks) this.#store.trim(id);
         this.#store.setTaken(last.seq, last.at);
       });
       if (last.seq < newest) this.#more = true;
-      else await this.#tellLater({ ...source, taken: last.seq });
+      else await this.#sendDeferred({ ...source, taken: last.seq });
     }
   }
 
-  /** What is told some time after its event. Call it when every event so far has been read. */
-  async #tellLater(source: Source): Promise<void> {
-    const { later } = this.#store;
-    const waits = await tellLater(source, later, this.#cluster(source.cluster), Date.now(), (asides, settle) =>
+  /** Queues the deferred notices that are due. Call it after all events have been read. */
+  async #sendDeferred(source: Source): Promise<void> {
+    const { deferred } = this.#store;
+    const waits = await sendDeferred(source, deferred, this.#cluster(source.cluster), Date.now(), (addressed, settle) =>
       this.#store.transaction(() => {
-        this.#enqueue(asides);
+        this.#enqueue(addressed);
         settle();
       }),
     );
     if (waits) this.#more = true;
   }
 
-  #enqueue(asides: readonly Aside[]): void {
-    for (const { notice, isFor } of asides)
+  #enqueue(addressed: readonly Addressed[]): void {
+    for (const { notice, isFor } of addressed)
       for (const webhook of this.#store.webhooks()) {
         if (!isFor(webhook) || !FORMATS[webhook.format].takes(notice)) continue;
         this.#store.enqueue(webhook.id, `msg_${randomHex(12)}`, notice, Date.now());
@@ -360,22 +360,22 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
     this.ctx.waitUntil(this.#arm());
   }
 
-  /** Sets the alarm for the next delivery that is due, and a later one in case this instance ends during a delivery. */
+  /** Sets the alarm for the next due delivery, or as a backstop in case this instance ends during one. */
   async #arm(): Promise<void> {
     const due = this.#store.dueAt(this.#queues) ?? Number.POSITIVE_INFINITY;
     const backstop = this.#queues.size > 0 ? Date.now() + BACKSTOP_MS : Number.POSITIVE_INFINITY;
-    // what is due now was looked at just before; if that failed, it is not tried again at once
-    const later = Math.max(
-      (this.#store.empty ? null : this.#store.later.dueAt()) ?? Number.POSITIVE_INFINITY,
-      Date.now() + LATER_PAUSE_MS,
+    // Notices that are due now were just checked. If that failed, wait before the retry.
+    const deferred = Math.max(
+      (this.#store.empty ? null : this.#store.deferred.dueAt()) ?? Number.POSITIVE_INFINITY,
+      Date.now() + DEFERRED_PAUSE_MS,
     );
-    const at = Math.min(due, backstop, later);
+    const at = Math.min(due, backstop, deferred);
     if (at === Number.POSITIVE_INFINITY) await this.ctx.storage.deleteAlarm();
     else await this.ctx.storage.setAlarm(Math.max(at, Date.now()));
   }
 
   async #drain(id: string): Promise<void> {
-    for (let n = 0; n < DELIVERIES_PER_TURN; n++) {
+    for (let n = 0; n < DELIVERIES_PER_BATCH; n++) {
       const webhook = this.#store.webhook(id);
       if (webhook === null || webhook.disabled !== null) return;
       const message = this.#store.head(id);
@@ -389,7 +389,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
     const { delivery, gone, refused, retryAfterMs } = await attempt(this.env, webhook, message);
     const attempts = message.attempts + 1;
     const refusedTimes = refused ? 1 + this.#refusedBefore(id, message) : 0;
-    const given = refusedTimes < MAX_REFUSALS ? 'nothing' : await this.#tellRefused(webhook, message, delivery);
+    const given = refusedTimes < MAX_REFUSALS ? 'nothing' : await this.#probeReceiver(webhook, message, delivery);
     if (given === 'taken') return;
     const nth = refused ? refusedTimes : attempts;
     const planned = delivery.ok || gone || given === 'refused' ? null : pauseAfter(nth, retryAfterMs, Math.random());
@@ -398,9 +398,9 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
       ? 'the receiver answered 410: it is not there any more'
       : `${attempts} attempts in vain, the last: ${delivery.detail}`;
     // the event comes first: people must learn that this webhook no longer sends anything
-    const disabled = spent && (await this.#tellDisabled(webhook, reason));
+    const disabled = spent && (await this.#recordDisabled(webhook, reason));
     if (this.#store.webhook(id) === null) return;
-    const pause = planned ?? (spent ? UNTOLD_PAUSE_MS : 0);
+    const pause = planned ?? (spent ? DISABLE_RETRY_MS : 0);
     this.#store.transaction(() => {
       this.#store.record(id, delivery);
       this.#store.settle(id, message.id, delivery.ok ? 'delivered' : 'pending', attempts, Date.now() + pause);
@@ -409,7 +409,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
     if (disabled) await this.#showState();
   }
 
-  /** So that the cluster's status knows which webhooks are disabled. */
+  /** Makes the cluster refresh the list of disabled webhooks in its status. */
   async #showState(): Promise<void> {
     const source = this.#store.source();
     if (source !== null) await this.#cluster(source.cluster).follow(true);
@@ -421,29 +421,29 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
   }
 
   /**
-   * The receiver refuses this notice for good. Does it refuse everything, or only what is in this one? A short one in its place, which says so,
-   * finds out; if that is taken, the others go on, and this one can be replayed.
+   * After repeated permanent errors, sends a minimal notice to find out whether the receiver rejects all notices or
+   * only this one. If the probe is accepted, the queue continues, and the rejected notice can be replayed.
    */
-  async #tellRefused(
+  async #probeReceiver(
     webhook: Subscription,
     message: Message,
     delivery: Delivery,
   ): Promise<'taken' | 'refused' | 'nothing'> {
     const { id } = webhook;
     const inPlace = { id: `msg_${randomHex(12)}`, notice: refusedNotice(id, message.notice, delivery) };
-    const { delivery: told, refused, gone } = await attempt(this.env, webhook, inPlace);
+    const { delivery: probe, refused, gone } = await attempt(this.env, webhook, inPlace);
     if (this.#store.webhook(id) === null) return 'taken';
     this.#store.transaction(() => {
-      if (told.ok) this.#store.record(id, delivery);
-      this.#store.record(id, told);
-      if (told.ok) this.#store.settle(id, message.id, 'delivered', message.attempts + 1, Date.now());
+      if (probe.ok) this.#store.record(id, delivery);
+      this.#store.record(id, probe);
+      if (probe.ok) this.#store.settle(id, message.id, 'delivered', message.attempts + 1, Date.now());
     });
-    if (told.ok) return 'taken';
+    if (probe.ok) return 'taken';
     return refused || gone ? 'refused' : 'nothing';
   }
 
-  /** Stores the event about it. @returns whether that worked; if not, the webhook is not disabled yet. */
-  async #tellDisabled({ id, url }: Subscription, reason: string): Promise<boolean> {
+  /** Stores the event `webhook.disabled`. @returns false if that failed, and the webhook must stay enabled. */
+  async #recordDisabled({ id, url }: Subscription, reason: string): Promise<boolean> {
     const source = this.#store.source();
     if (source === null) return false;
     try {

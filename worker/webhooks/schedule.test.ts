@@ -1,7 +1,7 @@
 import { equal, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import { MAX_RETRY_AFTER_MS, WEBHOOK_RETRY_MS } from '../../schemas/api/webhook.ts';
-import { pauseAfter, refusals, refusesForGood, retryAfterMs } from './schedule.ts';
+import { isPermanentError, pauseAfter, refusals, retryAfterMs } from './schedule.ts';
 
 test('every failed attempt but the last is followed by another, later each time, within a fifth of the plan', () => {
   for (const [index, planned] of WEBHOOK_RETRY_MS.entries())
@@ -28,8 +28,9 @@ test('Retry-After is seconds or a date; anything else is ignored', () => {
 });
 
 test('what a receiver refuses for good is told from what may pass', () => {
-  for (const status of [400, 401, 403, 404, 410, 422, 301]) equal(refusesForGood(status), true, String(status));
-  for (const status of [408, 425, 429, 500, 502, 503, 302, null]) equal(refusesForGood(status), false, String(status));
+  for (const status of [400, 401, 403, 404, 410, 422, 301]) equal(isPermanentError(status), true, String(status));
+  for (const status of [408, 425, 429, 500, 502, 503, 302, null])
+    equal(isPermanentError(status), false, String(status));
 });
 
 test('refusals count in a row, and only since the notice was queued or the webhook enabled', () => {

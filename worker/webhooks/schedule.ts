@@ -2,24 +2,24 @@
 import { type Delivery, MAX_RETRY_AFTER_MS, WEBHOOK_RETRY_MS } from '../../schemas/api/webhook.ts';
 
 const JITTER = 0.2;
-/** Moved Permanently, Permanent Redirect: nobody follows it. */
+/** Moved Permanently and Permanent Redirect. Redirects are never followed. */
 const MOVED: readonly number[] = [301, 308];
-/** Of the 4xx, those that may pass: Request Timeout, Conflict, Too Early, Locked, Too Many Requests. */
-const PASSING: readonly number[] = [408, 409, 423, 425, 429];
+/** Retryable client errors: Request Timeout, Conflict, Locked, Too Early, Too Many Requests. */
+const TRANSIENT: readonly number[] = [408, 409, 423, 425, 429];
 
-/** Whether this answer will be the same next time, if nobody changes the receiver or the webhook. */
-export function refusesForGood(status: number | null): boolean {
+/** True if a retry would get the same status until the receiver or the webhook is changed. */
+export function isPermanentError(status: number | null): boolean {
   if (status === null) return false;
-  return MOVED.includes(status) || (status >= 400 && status < 500 && !PASSING.includes(status));
+  return MOVED.includes(status) || (status >= 400 && status < 500 && !TRANSIENT.includes(status));
 }
 
 /**
- * Of these attempts for one notice, newest first, how many in a row the receiver has refused for good.
- * @param attempts made since the notice was queued, or the webhook enabled: those before do not count.
+ * Counts the consecutive permanent errors at the start of a notice's deliveries, which are sorted newest first.
+ * @param attempts the number since the notice was queued or the webhook enabled. Earlier ones do not count.
  */
 export function refusals(deliveries: readonly Pick<Delivery, 'status'>[], attempts: number): number {
   const counted = deliveries.slice(0, attempts);
-  const other = counted.findIndex(({ status }) => !refusesForGood(status));
+  const other = counted.findIndex(({ status }) => !isPermanentError(status));
   return other === -1 ? counted.length : other;
 }
 
@@ -36,7 +36,7 @@ export function pauseAfter(attempts: number, retryAfterMs: number | null, random
   return Math.max(jittered, Math.min(retryAfterMs ?? 0, MAX_RETRY_AFTER_MS));
 }
 
-/** @returns the milliseconds of a Retry-After header (seconds or an HTTP date, RFC 9110 §10.2.3); null for none or nonsense. */
+/** Parses Retry-After (seconds or an HTTP date, RFC 9110 §10.2.3) into milliseconds. Null if absent or invalid. */
 export function retryAfterMs(header: string | null, now: number): number | null {
   if (header === null) return null;
   if (/^\d{1,9}$/.test(header.trim())) return Number(header) * 1_000;

@@ -26,8 +26,8 @@ import {
   type WebhooksToRestore,
   writeChanges,
 } from '../cluster/index.ts';
+import { DEFERRED_TABLES, DeferredStore } from './deferred-store.ts';
 import { FORMATS } from './formats/index.ts';
-import { LATER_TABLES, Later } from './later.ts';
 
 const migrations: readonly Migration[] = [
   {
@@ -71,7 +71,7 @@ const migrations: readonly Migration[] = [
   { version: 2, statements: ['ALTER TABLE source ADD COLUMN taken_at TEXT'] },
 ];
 
-/** An older release opens the database too. It knows the first formats alone, and would deliver nothing at all if a webhook had another. */
+/** Newer formats have their own table: after a downgrade, an unknown value in `webhook` would stop all deliveries. */
 const SENDS_AS = 'CREATE TABLE IF NOT EXISTS sends_as (webhook TEXT PRIMARY KEY, format TEXT NOT NULL) WITHOUT ROWID';
 
 const WEBHOOKS = 'SELECT webhook.*, sends_as.format AS sendsAs FROM webhook LEFT JOIN sends_as ON webhook = id';
@@ -107,7 +107,7 @@ export interface Message {
   readonly id: string;
   readonly notice: Notice;
   readonly attempts: number;
-  /** Not before this time. */
+  /** The earliest time of the next attempt. */
   readonly nextAt: number;
 }
 
@@ -117,35 +117,35 @@ type MessageRow = { id: string; notice: string; attempts: number; nextAt: number
 export class WebhookStore {
   readonly #storage: Database;
   readonly #sql: Sql;
-  /** What is told some time after its event. Use it only while there are tables. */
-  readonly later: Later;
+  /** Deferred notices. Usable only after the tables are created. */
+  readonly deferred: DeferredStore;
 
   constructor(storage: Database) {
     this.#storage = storage;
     this.#sql = storage.sql;
-    this.later = new Later(storage.sql);
+    this.deferred = new DeferredStore(storage.sql);
     // the tables are made with the first webhook
     if (versionOf(this.#sql) > 0) this.transaction(() => this.#makeTables());
   }
 
   #makeTables(): void {
     migrate(this.#sql, migrations);
-    this.#makeMore();
+    this.#makeUnversionedTables();
   }
 
   /** Tables that have no version. */
-  #makeMore(): void {
-    for (const statement of [...LATER_TABLES, SENDS_AS]) this.#sql.exec(statement);
+  #makeUnversionedTables(): void {
+    for (const statement of [...DEFERRED_TABLES, SENDS_AS]) this.#sql.exec(statement);
   }
 
-  /** Writes what a standby has read. It has to be everything, if the coordinator is of another release. @returns false if it is not, or is newer. */
+  /** Writes replicated pages. @returns false for a newer schema, and for an older one unless it is a full snapshot. */
   takeCopy(pages: readonly CopyPage[]): boolean {
     const version = pages.at(-1)?.version ?? 0;
     const known = latestVersion(migrations);
     const isReadable = pages.some(({ anew }) => anew) ? version <= known : [0, known].includes(version);
     if (!isReadable) return false;
     this.transaction(() => {
-      takePages(this.#sql, migrations, pages, () => this.#makeMore());
+      takePages(this.#sql, migrations, pages, () => this.#makeUnversionedTables());
       if (!this.empty) this.#makeTables();
     });
     return true;
@@ -171,7 +171,7 @@ export class WebhookStore {
     return this.webhooks().flatMap(({ id }) => (saved.has(id) ? [] : [id]));
   }
 
-  /** Takes the webhooks of a backup. One that is here already keeps its secret and its queue: its receiver knows the present secret. */
+  /** Restores webhooks from a backup. An existing webhook keeps its queue, and the secret that its receiver knows. */
   restore({ pages, cluster, origin, newest, keepsLogs }: WebhooksToRestore): void {
     this.transaction(() => {
       for (const id of this.missingIn(pages)) this.remove(id);
@@ -183,7 +183,7 @@ export class WebhookStore {
       if (this.empty) return;
       writeChanges(this.#sql, kept);
       if (goesOn) return;
-      this.later.clear();
+      this.deferred.clear();
       this.#sql.exec('DELETE FROM source');
       insert(this.#sql, 'source', { id: 1, cluster, origin, taken: newest });
     });
@@ -210,13 +210,13 @@ export class WebhookStore {
     return this.#sql.exec<SourceRow>('SELECT cluster, origin, taken, taken_at AS takenAt FROM source').one();
   }
 
-  /** Makes the tables. Events after `taken` will be sent; if there are webhooks already, reading goes on where it was. */
+  /** Creates the tables. Delivery starts after the event `taken`, unless webhooks exist already. */
   begin(cluster: string, origin: string, taken: number): void {
     this.transaction(() => {
       this.#makeTables();
       const none = this.#sql.exec('SELECT 1 FROM webhook').toArray().length === 0;
-      const anew = none ? ', taken = excluded.taken, taken_at = NULL' : '';
-      const known = `ON CONFLICT (id) DO UPDATE SET origin = excluded.origin${anew}`;
+      const reset = none ? ', taken = excluded.taken, taken_at = NULL' : '';
+      const known = `ON CONFLICT (id) DO UPDATE SET origin = excluded.origin${reset}`;
       insert(this.#sql, 'source', { id: 1, cluster, origin, taken }, known);
     });
   }
@@ -313,7 +313,7 @@ export class WebhookStore {
   }
 
   /** Makes every undelivered notice due now. */
-  hurry(webhook: string, now: number): void {
+  retryNow(webhook: string, now: number): void {
     const query = "UPDATE message SET attempts = 0, next_at = ? WHERE webhook = ? AND state = 'pending'";
     this.#sql.exec(query, now, webhook);
   }
@@ -341,14 +341,14 @@ export class WebhookStore {
   }
 
   /** Delivery attempts for events between these sequence numbers, both included, oldest first. */
-  told(first: number, last: number): (Delivery & { webhook: string })[] {
+  attemptsBetween(first: number, last: number): (Delivery & { webhook: string })[] {
     if (this.empty) return [];
     const query = `SELECT webhook, delivery FROM attempt WHERE json_extract(delivery, '$.seq') BETWEEN ? AND ? ORDER BY seq`;
     const rows = select<{ webhook: string; delivery: string }>(this.#sql, query, first, last);
     return rows.map(({ webhook, delivery }) => ({ ...(JSON.parse(delivery) as Delivery), webhook }));
   }
 
-  /** When the next delivery is due, those of `busy` webhooks left out; null: none is. */
+  /** When the next delivery of a webhook that is not `busy` is due, or null. */
   dueAt(busy: ReadonlySet<string>): number | null {
     if (this.empty) return null;
     const times = this.webhooks()

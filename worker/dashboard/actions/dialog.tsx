@@ -1,17 +1,17 @@
-/** The dialog of a question: what will happen, and the command that does the same. */
+/** The confirmation dialog of an action: its effect, and the equivalent command. */
 import { useEffect, useState } from 'preact/hooks';
 import { call } from '../coordinator/call.ts';
-import { Command } from '../parts/command.tsx';
+import { Command } from '../parts/elements.tsx';
 import { type Form, FormDialog } from '../parts/form-dialog.tsx';
 import type { View } from '../view.ts';
-import type { Asked } from './asked.ts';
-import { groupAsked } from './of-groups.tsx';
-import { nodeAsked } from './of-nodes.tsx';
-import { asked, type Question } from './question.ts';
+import { groupDialog } from './of-groups.tsx';
+import { nodeDialog } from './of-nodes.tsx';
+import type { DialogContent } from './question.tsx';
+import { asked, type Question } from './question.tsx';
 
-function askedOf(question: Question, view: View, form: Form): Asked | undefined {
-  if ('group' in question) return groupAsked(question, view, form);
-  if ('node' in question) return nodeAsked(question, view, form);
+function contentOf(question: Question, view: View, form: Form): DialogContent | undefined {
+  if ('group' in question) return groupDialog(question, view, form);
+  if ('node' in question) return nodeDialog(question, view, form);
   return {
     title: 'Take it back?',
     go: 'Take it back',
@@ -33,9 +33,9 @@ const close = () => {
 
 function Dialog({ question, view }: { question: Question; view: View }) {
   const [form, fill] = useState<Form>({});
-  const content = askedOf(question, view, form);
+  const content = contentOf(question, view, form);
   useEffect(() => {
-    // the group or node is gone meanwhile
+    // The group or node was removed while the dialog was open.
     if (content === undefined) close();
   });
   if (content === undefined) return null;

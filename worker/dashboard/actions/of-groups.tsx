@@ -1,17 +1,15 @@
-/** What somebody may do to a group. */
+/** The dialogs of actions on a group. */
 import { successor } from '../../../messages/takeover.ts';
 import type { Form } from '../parts/form-dialog.tsx';
 import type { Group, View } from '../view.ts';
-import { names } from '../words/names.ts';
+import { names } from '../words/format.ts';
 import { objections } from '../words/objections.ts';
-import type { Asked } from './asked.ts';
-import { LastingFields, lastingBody, lastingFlags } from './lasting.tsx';
-import { Outcome } from './outcome.tsx';
-import type { Question } from './question.ts';
+import { ExpiryFields, expiryBody, expiryFlags, Outcome } from './fields.tsx';
+import type { DialogContent, Question } from './question.tsx';
 
 type OfGroup = Extract<Question, { readonly group: string }>;
 
-export function groupAsked(question: OfGroup, view: View, form: Form): Asked | undefined {
+export function groupDialog(question: OfGroup, view: View, form: Form): DialogContent | undefined {
   const { group: name, kind } = question;
   const group = view.status.groups[name];
   if (group === undefined) return undefined;
@@ -26,7 +24,7 @@ export function groupAsked(question: OfGroup, view: View, form: Form): Asked | u
   ) : null;
   switch (kind) {
     case 'move':
-      return moveAsked(view, name, group, form.to ?? question.to);
+      return moveDialog(view, name, group, form.to);
     case 'pause':
       return {
         title: `Pause ${name}?`,
@@ -40,11 +38,11 @@ export function groupAsked(question: OfGroup, view: View, form: Form): Asked | u
               </b>
             </p>
             {scope}
-            <LastingFields />
+            <ExpiryFields />
           </>
         ),
-        command: `${command} ${lastingFlags(form)}`,
-        request: post(lastingBody(form)),
+        command: `${command} ${expiryFlags(form)}`,
+        request: post(expiryBody(form)),
       };
     case 'resume': {
       const text = `${name} is looked after again at once: what has failed meanwhile is mended or taken over.`;
@@ -88,7 +86,7 @@ export function groupAsked(question: OfGroup, view: View, form: Form): Asked | u
   }
 }
 
-function moveAsked(view: View, name: string, group: Group, wanted: string | undefined): Asked {
+function moveDialog(view: View, name: string, group: Group, wanted: string | undefined): DialogContent {
   const others = group.candidates.filter(({ node }) => node !== group.owner);
   const able = others.filter(({ eligible }) => eligible).map(({ node }) => node);
   const next = successor(group) ?? able[0];

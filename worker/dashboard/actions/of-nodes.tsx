@@ -1,17 +1,14 @@
-/** What somebody may do to a node. */
+/** The dialogs of actions on a node. */
 import type { Form } from '../parts/form-dialog.tsx';
 import type { View } from '../view.ts';
-import { names } from '../words/names.ts';
-import { span } from '../words/times.ts';
-import { Ask } from './ask.tsx';
-import type { Asked } from './asked.ts';
-import { LastingFields, lastingBody, lastingFlags } from './lasting.tsx';
-import { Outcome } from './outcome.tsx';
-import { mayAsk, type Question } from './question.ts';
+import { names, span } from '../words/format.ts';
+import { ExpiryFields, expiryBody, expiryFlags, Outcome } from './fields.tsx';
+import type { DialogContent } from './question.tsx';
+import { Ask, mayAsk, type Question } from './question.tsx';
 
 type OfNode = Extract<Question, { readonly node: string }>;
 
-export function nodeAsked({ kind, node }: OfNode, view: View, form: Form): Asked | undefined {
+export function nodeDialog({ kind, node }: OfNode, view: View, form: Form): DialogContent | undefined {
   const { groups } = view.status;
   const runs = Object.keys(groups).filter((name) => groups[name]?.owner === node);
   const post = (action: string, body: unknown = {}) => ({ path: `/nodes/${encodeURIComponent(node)}/${action}`, body });
@@ -49,11 +46,11 @@ export function nodeAsked({ kind, node }: OfNode, view: View, form: Form): Asked
               {names(runs) || 'Nothing'} stays there, and nothing more comes to it.{' '}
               <b>Nobody takes over from {node} meanwhile.</b>
             </p>
-            <LastingFields />
+            <ExpiryFields />
           </>
         ),
-        command: `holdfast node maintenance ${node} ${lastingFlags(form)}`,
-        request: post('maintenance', lastingBody(form)),
+        command: `holdfast node maintenance ${node} ${expiryFlags(form)}`,
+        request: post('maintenance', expiryBody(form)),
       };
     case 'confirm-dead':
       return {
@@ -81,8 +78,8 @@ export function nodeAsked({ kind, node }: OfNode, view: View, form: Form): Asked
   }
 }
 
-/** What is known of the node, and what may be done with it. */
-function aboutNode(view: View, name: string, runs: readonly string[]): Asked | undefined {
+/** The node's state and the available actions. */
+function aboutNode(view: View, name: string, runs: readonly string[]): DialogContent | undefined {
   const node = view.status.nodes[name];
   if (node === undefined) return undefined;
   const isAway = node.state === 'standby' || node.maintenance !== undefined;
@@ -95,7 +92,7 @@ function aboutNode(view: View, name: string, runs: readonly string[]): Asked | u
             ['drain', 'Drain it …', 'before a reboot or an upgrade'],
             ['maintenance', 'Work on it …', 'while it goes on running'],
           ];
-  const heard =
+  const contact =
     node.state === 'lost' ? `Silent${node.lastSeenMs === null ? '' : ` for ${span(node.lastSeenMs)}`}.` : 'It answers.';
   const version =
     node.agentVersion === null
@@ -107,7 +104,7 @@ function aboutNode(view: View, name: string, runs: readonly string[]): Asked | u
     body: (
       <>
         <p>
-          {heard} Runs {names(runs) || 'nothing'}.{version}
+          {contact} Runs {names(runs) || 'nothing'}.{version}
         </p>
         <ul class="stack">
           {offers

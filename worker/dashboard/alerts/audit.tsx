@@ -1,23 +1,20 @@
+/** The newest entries of the audit log, as sentences. */
 import type { AuditEntry } from '../../../schemas/api/access.ts';
-import { useAnswer } from '../coordinator/answer.ts';
-import { Card } from '../parts/card.tsx';
-import { Command } from '../parts/command.tsx';
-import { Icon } from '../parts/icon.tsx';
-import { Time } from '../parts/time.tsx';
+import { useAnswer } from '../coordinator/call.ts';
+import { Card, Command, Icon, Time } from '../parts/elements.tsx';
 import type { View } from '../view.ts';
-import { deedsOf } from '../words/audit.ts';
 
 const SHOWN = 15;
-/** Of one request; several of them may become one line. */
-const ASKED = 100;
+/** More entries are fetched than shown, because repetitions are merged. */
+const FETCHED = 100;
 
 export function Audit({ view: { status }, version }: { view: View; version: number }) {
-  const asked = `${version} ${status.revision}`;
-  const { value } = useAnswer<{ entries: AuditEntry[] }>(status.cluster, `/audit?limit=${ASKED}`, asked);
+  const key = `${version} ${status.revision}`;
+  const { value } = useAnswer<{ entries: AuditEntry[] }>(status.cluster, `/audit?limit=${FETCHED}`, key);
   return (
     <Card title="Who did what">
       <ol class="why">
-        {deedsOf(value?.entries ?? [])
+        {auditLines(value?.entries ?? [])
           .slice(0, SHOWN)
           .map(({ seq, at, who, text, isRefused }) => (
             <li key={seq}>
@@ -34,4 +31,86 @@ export function Audit({ view: { status }, version }: { view: View; version: numb
       <Command text="holdfast audit verify" />
     </Card>
   );
+}
+
+interface AuditLine {
+  readonly seq: number;
+  readonly at: string;
+  readonly who: string;
+  /** Predicate: `moved web`. */
+  readonly text: string;
+  readonly isRefused: boolean;
+}
+
+const OF_GROUPS: Readonly<Record<string, string>> = {
+  move: 'moved',
+  stop: 'stopped',
+  start: 'started',
+  restart: 'restarted',
+  pause: 'paused',
+  resume: 'ended the pause of',
+  cleanup: 'tried again',
+  drill: 'ordered a drill of',
+};
+const OF_RECEIVERS: Readonly<Record<string, string>> = {
+  test: 'sent a test to a receiver',
+  enable: 'tried a receiver again',
+  replay: 'sent an alert once more',
+  'rotate-secret': 'made a new secret for a receiver',
+};
+const OF_NODES: Readonly<Record<string, string>> = {
+  token: 'let join:',
+  standby: 'drained',
+  ready: 'made ready',
+  maintenance: 'began maintenance of',
+  'confirm-dead': 'declared dead:',
+};
+
+/** Newest first, with consecutive identical actions of one user merged. @param entries oldest first. */
+function auditLines(entries: readonly AuditEntry[]): AuditLine[] {
+  const lines: (AuditLine & { readonly times: number; readonly plain: string })[] = [];
+  for (const entry of entries.toReversed()) {
+    const { seq, at, who, status, problem, reason } = entry;
+    const isRefused = status === null || status >= 400;
+    const why = reason === null ? '' : `: “${reason}”`;
+    const outcome = status === null ? ', without a result' : isRefused ? `, refused: ${problem ?? status}` : '';
+    const plain = `${doneText(entry)}${why}${outcome}`;
+    const last = lines.at(-1);
+    if (last?.who === who && last.plain === plain) {
+      const times = last.times + 1;
+      lines[lines.length - 1] = { ...last, times, text: `${plain}, ${times} times` };
+    } else lines.push({ seq, at, who, text: plain, plain, isRefused, times: 1 });
+  }
+  return lines;
+}
+
+/** `POST /v1/clusters/shop/groups/db/pause` in words. An unknown request is returned unchanged. */
+function doneText({ what, after }: AuditEntry): string {
+  const [method, url = ''] = what.split(' ');
+  const [path = ''] = url.split('?');
+  const [kind, name = '', verb = ''] = path.split('/').slice(4).map(decodeURIComponent);
+  switch (kind) {
+    case 'config':
+      if (name === 'confirm') return 'confirmed the configuration';
+      return `changed the configuration${after === null ? '' : ` (${after.replace('rev-', 'revision ')})`}`;
+    case 'groups':
+      return `${OF_GROUPS[verb] ?? verb} ${name}`;
+    case 'nodes':
+      return method === 'DELETE' ? `removed ${name}` : `${OF_NODES[verb] ?? verb} ${name}`;
+    case 'operations':
+      return 'took an operation back';
+    case 'tokens':
+      return method === 'DELETE' ? 'revoked a token' : 'made a token';
+    case 'webhooks':
+      if (name === '') return 'added a receiver';
+      return method === 'DELETE' ? 'removed a receiver' : (OF_RECEIVERS[verb] ?? `did “${verb}” of a receiver`);
+    case 'drill':
+      return 'began a drill';
+    case 'pause':
+      return 'paused every group';
+    case 'resume':
+      return 'ended the pause of every group';
+    default:
+      return what;
+  }
 }

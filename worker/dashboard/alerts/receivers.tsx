@@ -1,16 +1,11 @@
 import { useState } from 'preact/hooks';
 import type { Delivery, Webhook } from '../../../schemas/api/webhook.ts';
-import { useAnswer } from '../coordinator/answer.ts';
-import { CallError, call } from '../coordinator/call.ts';
-import { Card } from '../parts/card.tsx';
-import { Command } from '../parts/command.tsx';
-import { FormDialog } from '../parts/form-dialog.tsx';
-import { Icon } from '../parts/icon.tsx';
-import { Time } from '../parts/time.tsx';
+import { count } from '../../../schemas/phrases.ts';
+import { quoted } from '../actions/question.tsx';
+import { call, errorText, useAnswer } from '../coordinator/call.ts';
+import { Card, Command, Icon, Time } from '../parts/elements.tsx';
+import { type Form, FormDialog } from '../parts/form-dialog.tsx';
 import type { View } from '../view.ts';
-import { number } from '../words/names.ts';
-import { hostOf, isFailing } from '../words/receivers.ts';
-import { AddReceiver } from './add-receiver.tsx';
 
 interface Props {
   readonly view: View;
@@ -37,18 +32,18 @@ export function Receivers({ view, webhooks, onChange }: Props) {
 
 function Receiver({ view: { status }, webhook, onChange }: { view: View; webhook: Webhook; onChange: () => void }) {
   const { id, url, state, reason, last, pending, nextAttemptAt, format, sendsAs = format } = webhook;
-  const [said, tell] = useState<string | undefined>();
+  const [result, setResult] = useState<string | undefined>();
   const [isOpen, open] = useState(false);
-  const [isLeaving, remove] = useState(false);
+  const [isRemoving, remove] = useState(false);
   const [isSending, send] = useState(false);
   const post = async (verb: 'test' | 'enable') => {
     send(true);
-    tell('Sending …');
+    setResult('Sending …');
     try {
       const answer = await call<Partial<Delivery>>(status.cluster, `/webhooks/${id}/${verb}`, { body: {} });
-      tell(answer.detail === undefined ? undefined : `Test: ${answer.detail}`);
+      setResult(answer.detail === undefined ? undefined : `Test: ${answer.detail}`);
     } catch (error) {
-      tell(error instanceof CallError ? error.message : String(error));
+      setResult(errorText(error));
     }
     send(false);
     onChange();
@@ -71,7 +66,7 @@ function Receiver({ view: { status }, webhook, onChange }: { view: View; webhook
         {state === 'disabled' ? <span class="line warn">Given up: {reason}</span> : null}
         {pending === 0 ? null : (
           <span class="line">
-            {number(pending, 'alert')} waiting
+            {count(pending, 'alert')} waiting
             {nextAttemptAt === null ? null : (
               <>
                 , next try <Time at={nextAttemptAt} now={status.at} />
@@ -79,9 +74,9 @@ function Receiver({ view: { status }, webhook, onChange }: { view: View; webhook
             )}
           </span>
         )}
-        {said === undefined ? null : (
+        {result === undefined ? null : (
           <span class="line" role="status">
-            {said}
+            {result}
           </span>
         )}
         {last === null ? null : (
@@ -100,7 +95,7 @@ function Receiver({ view: { status }, webhook, onChange }: { view: View; webhook
           Remove …<span class="sr"> {hostOf(url)}</span>
         </button>
       </div>
-      {isLeaving ? (
+      {isRemoving ? (
         <FormDialog
           title={`Remove ${hostOf(url)}?`}
           go="Remove it"
@@ -112,7 +107,7 @@ function Receiver({ view: { status }, webhook, onChange }: { view: View; webhook
             return undefined;
           }}
         >
-          <p>It is told nothing any more{pending === 0 ? '' : `, and ${number(pending, 'alert')} for it go unsent`}.</p>
+          <p>It is told nothing any more{pending === 0 ? '' : `, and ${count(pending, 'alert')} for it go unsent`}.</p>
           <Command text={`holdfast webhook delete ${id}`} />
         </FormDialog>
       ) : null}
@@ -152,4 +147,97 @@ function Attempts({ cluster, webhook, version }: { cluster: string; webhook: str
       </tbody>
     </table>
   );
+}
+
+export const isFailing = ({ state, last }: Webhook): boolean => state === 'disabled' || last?.ok === false;
+
+/** The URL without its scheme, and with the path shortened, as it may contain a secret. */
+export function hostOf(url: string): string {
+  const [host = url, ...path] = url.replace(/^https?:\/\//, '').split('/');
+  const [first] = path;
+  return first === undefined || first === '' ? host : `${host}/${path.length > 1 ? `${first}/…` : first}`;
+}
+
+interface AddReceiverProps {
+  readonly cluster: string;
+  readonly onClose: () => void;
+  readonly onAdded: () => void;
+}
+
+const FORMATS = [
+  ['standard', 'Anything that takes HTTP'],
+  ['slack', 'Slack, Mattermost'],
+  ['teams', 'Microsoft Teams'],
+  ['pagerduty', 'PagerDuty'],
+  ['ntfy', 'ntfy'],
+  ['alertmanager', 'Prometheus Alertmanager'],
+] as const;
+
+const PROPOSED = ['failover', 'attention'];
+
+/** The dialog that adds a webhook, subscribed to `failover` and `attention`. */
+function AddReceiver({ cluster, onClose, onAdded }: AddReceiverProps) {
+  const [form, fill] = useState<Form>({});
+  const [secret, setSecret] = useState<string | undefined>();
+  const { url = '', format = 'standard', key = '', private: isPrivate } = form;
+  const body = {
+    url,
+    format,
+    events: PROPOSED,
+    ...(isPrivate === undefined ? {} : { allowPrivate: true }),
+    ...(format === 'pagerduty' ? { key } : {}),
+  };
+  const send = async () => {
+    const made = await call<{ webhook: Webhook; secret: string | null }>(cluster, '/webhooks', { body });
+    onAdded();
+    if (made.secret === null) return undefined;
+    setSecret(made.secret);
+    return true;
+  };
+  if (secret !== undefined)
+    return (
+      <FormDialog title="Added" onClose={onClose}>
+        <p>It signs each alert with this secret, which is shown only now:</p>
+        <Command text={secret} what="secret" />
+      </FormDialog>
+    );
+  return (
+    <FormDialog title="Who is to be told?" go="Add it" onFill={fill} onSend={send} onClose={onClose}>
+      <label>
+        <span>What it is</span>
+        <select name="format">
+          {FORMATS.map(([value, text]) => (
+            <option key={value} value={value}>
+              {text}
+            </option>
+          ))}
+        </select>
+      </label>
+      <label>
+        <span>Its address</span>
+        <input name="url" type="url" required placeholder="https://" spellcheck={false} />
+      </label>
+      {format === 'pagerduty' ? (
+        <label>
+          <span>Integration key (Events API v2)</span>
+          <input name="key" required spellcheck={false} autocomplete="off" />
+        </label>
+      ) : null}
+      <label class="choice">
+        <input name="private" type="checkbox" value="yes" />
+        It is in a private network (--allow-private)
+      </label>
+      <p class="soft">It gets one notice for each failover, and one for whatever needs a person.</p>
+      <Command text={commandFor(url, format, isPrivate !== undefined)} />
+    </FormDialog>
+  );
+}
+
+function commandFor(url: string, format: string, isPrivate: boolean): string {
+  return [
+    `holdfast webhook create ${url === '' ? 'URL' : quoted(url)} --format ${format} --events ${PROPOSED.join(',')}`,
+    // Other users could read a key on the command line.
+    ...(format === 'pagerduty' ? ['--key-file FILE'] : []),
+    ...(isPrivate ? ['--allow-private'] : []),
+  ].join(' ');
 }

@@ -1,22 +1,19 @@
 import { useState } from 'preact/hooks';
 import type { AccessToken } from '../../../schemas/api/access.ts';
 import { type Role, roles } from '../../../schemas/api/roles.ts';
-import { useAnswer } from '../coordinator/answer.ts';
-import { call } from '../coordinator/call.ts';
-import { Card } from '../parts/card.tsx';
-import { Command } from '../parts/command.tsx';
+import { call, useAnswer } from '../coordinator/call.ts';
+import { logOut } from '../coordinator/session.ts';
+import { Card, Command, Icon } from '../parts/elements.tsx';
 import { type Form, FormDialog } from '../parts/form-dialog.tsx';
-import { Icon } from '../parts/icon.tsx';
 import type { View } from '../view.ts';
-import { endText } from '../words/audit.ts';
-import { names } from '../words/names.ts';
+import { names, span } from '../words/format.ts';
 
-export const MAY: Readonly<Record<Role, string>> = {
+const MAY: Readonly<Record<Role, string>> = {
   viewer: 'may look',
   operator: 'may also move, stop and pause',
   admin: 'may do everything',
 };
-/** A token that ends so soon is marked. */
+/** A token that expires within this time gets a warning icon. */
 const SOON_MS = 7 * 86_400_000;
 
 interface Props {
@@ -40,7 +37,7 @@ export function Tokens({ view: { status }, version, onChange }: Props) {
               {token.groups === null ? '' : ` (${names(token.groups)})`}
               <small class="line">
                 {Date.parse(token.expiresAt) - Date.parse(at) < SOON_MS ? <Icon shape="warn" /> : null}{' '}
-                {endText(token.expiresAt, at)}
+                {expiryText(token.expiresAt, at)}
               </small>
             </div>
             <button type="button" onClick={() => show(token)}>
@@ -75,7 +72,7 @@ export function Tokens({ view: { status }, version, onChange }: Props) {
 
 function MakeToken({ cluster, onClose, onMade }: { cluster: string; onClose: () => void; onMade: () => void }) {
   const [{ name = '', role = 'viewer' }, fill] = useState<Form>({});
-  const [secret, tell] = useState<string | undefined>();
+  const [secret, setSecret] = useState<string | undefined>();
   if (secret !== undefined)
     return (
       <FormDialog title={`The token of ${name}`} onClose={onClose}>
@@ -86,7 +83,7 @@ function MakeToken({ cluster, onClose, onMade }: { cluster: string; onClose: () 
   const send = async () => {
     const made = await call<{ secret: string }>(cluster, '/tokens', { body: { name, role } });
     onMade();
-    tell(made.secret);
+    setSecret(made.secret);
     return true;
   };
   return (
@@ -110,3 +107,21 @@ function MakeToken({ cluster, onClose, onMade }: { cluster: string; onClose: () 
     </FormDialog>
   );
 }
+
+/** `ends in 29 days` */
+function expiryText(expiresAt: string | null, now: string): string {
+  return expiresAt === null ? 'has no end' : `ends in ${span(Date.parse(expiresAt) - Date.parse(now))}`;
+}
+
+/** The token that this tab is logged in with. */
+export const ThisTab = ({ view: { me, status } }: { view: View }) => (
+  <Card title="This tab">
+    <p>
+      You are <b>{me.name}</b>, who {MAY[me.role]}
+      {me.groups === null ? '' : ` (${names(me.groups)})`}. The token {expiryText(me.expiresAt, status.at)}.
+    </p>
+    <button type="button" onClick={() => logOut(status.cluster)}>
+      Log out
+    </button>
+  </Card>
+);

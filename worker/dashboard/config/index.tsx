@@ -1,25 +1,22 @@
-/** The document that says what is meant to run: change it, see what that does, apply it, and go back to an earlier one. */
+/** The page that edits, plans, applies and rolls back the document. */
+
 import { signal } from '@preact/signals';
 import { useRef, useState } from 'preact/hooks';
-import type { Plan } from '../../../schemas/api/api.ts';
-import { may } from '../actions/question.ts';
-import { useAnswer } from '../coordinator/answer.ts';
-import { CallError, call } from '../coordinator/call.ts';
-import { Command } from '../parts/command.tsx';
+import type * as z from 'zod';
+import type { Plan, Problem, revisionListSchema } from '../../../schemas/api/api.ts';
+import { may } from '../actions/question.tsx';
+import { CallError, call, useAnswer } from '../coordinator/call.ts';
+import { Card, Command, Time, Verdict } from '../parts/elements.tsx';
 import type { View } from '../view.ts';
-import { ConfigHeadline } from './headline.tsx';
-import type { Configuration, Judged } from './judged.ts';
-import { Mistakes } from './mistakes.tsx';
-import { Planned } from './planned.tsx';
-import { Revisions } from './revisions.tsx';
+import { Errors, interruptions, Planned } from './planned.tsx';
 
-/** What is typed and not applied yet; it outlives a look at another page. */
+/** Edits that are not applied yet. They survive a visit to another page. */
 interface Draft {
   readonly cluster: string;
   readonly text: string;
-  /** The revision that was in force when it was begun. */
+  /** The revision that was current when editing began. */
   readonly base: number;
-  /** The earlier revision that it is. */
+  /** Set if the draft is an unmodified earlier revision. */
   readonly revision?: number;
 }
 const draft = signal<Draft | undefined>(undefined);
@@ -37,31 +34,33 @@ const MOST_ROWS = 40;
 export function Config({ view }: { view: View }) {
   const { cluster, revision, at } = view.status;
   const { value: read, problem: unread } = useAnswer<Configuration>(cluster, '/config', revision);
-  const [applied, keep] = useState<Configuration | undefined>();
-  const [judged, judge] = useState<Judged | undefined>();
-  const [isAsked, tell] = useState(false);
+  const [applied, setApplied] = useState<Configuration | undefined>();
+  const [result, setResult] = useState<PlanResult | undefined>();
+  const [isBusy, setBusy] = useState(false);
   const field = useRef<HTMLTextAreaElement>(null);
-  // the page hears of a new revision only with the next status
+  // After an apply, `read` is stale until the next status arrives.
   const inForce = (applied?.revision ?? 0) > (read?.revision ?? 0) ? applied : read;
-  if (inForce === undefined)
-    return <ConfigHeadline cluster={cluster} unread={unread ?? 'Reading the configuration …'} />;
+  if (inForce === undefined) return <ConfigHeadline unread={unread ?? 'Reading the configuration …'} />;
 
   const own = draft.value?.cluster === cluster ? draft.value : undefined;
   const text = own?.text ?? (inForce.revision === 0 ? FIRST : inForce.document);
-  const isOfNow = judged !== undefined && (!('plan' in judged) || judged.plan.revision >= inForce.revision);
-  const shown = judged?.text === text && isOfNow ? judged : undefined;
+  const isCurrent = result !== undefined && (!('plan' in result) || result.plan.revision >= inForce.revision);
+  const shown = result?.text === text && isCurrent ? result : undefined;
   const base = own?.base ?? inForce.revision;
 
-  /** Asks the coordinator, and shows why if it refuses. */
-  const during = async (asked: string, act: () => Promise<Judged | undefined>) => {
-    tell(true);
+  /** Runs a request, and shows its result or error. */
+  const during = async (asked: string, act: () => Promise<PlanResult | undefined>) => {
+    setBusy(true);
     try {
-      judge(await act());
+      setResult(await act());
     } catch (error) {
-      judge({ text: asked, problem: error instanceof CallError ? (error.problem ?? error.message) : String(error) });
+      setResult({
+        text: asked,
+        problem: error instanceof CallError ? (error.problem ?? error.message) : String(error),
+      });
     }
-    tell(false);
-    // it was asked for at the end of the document, and the answer stands above it
+    setBusy(false);
+    // The button is below the document, but the result appears above it.
     document.querySelector('h1')?.scrollIntoView({ block: 'nearest' });
   };
   const plan = (wanted = text, accepted?: string) =>
@@ -71,10 +70,10 @@ export function Config({ view }: { view: View }) {
     });
   const apply = (planned: Plan, accepted: string | undefined) =>
     during(text, async () => {
-      // what somebody else applied since is not in this plan
+      // Fail if another revision was applied since this plan was made.
       const headers = { 'if-match': `"rev-${planned.revision}"` };
       await call(cluster, `/config${accepting(accepted)}`, { method: 'PUT', body: text, headers });
-      keep(await call<Configuration>(cluster, '/config').catch(() => undefined));
+      setApplied(await call<Configuration>(cluster, '/config').catch(() => undefined));
       draft.value = undefined;
       return undefined;
     });
@@ -94,20 +93,20 @@ export function Config({ view }: { view: View }) {
 
   return (
     <>
-      <ConfigHeadline cluster={cluster} inForce={inForce} judged={shown} base={base} />
+      <ConfigHeadline inForce={inForce} result={shown} base={base} />
       {shown === undefined || 'plan' in shown ? null : (
-        <Mistakes problem={shown.problem} onShow={show} onAccept={(risk) => void plan(text, risk)} />
+        <Errors problem={shown.problem} onShow={show} onAccept={(risk) => void plan(text, risk)} />
       )}
       {shown === undefined || !('plan' in shown) ? null : (
         <Planned
           plan={shown.plan}
           isAllowed={may(view.me, 'admin')}
-          isBusy={isAsked}
+          isBusy={isBusy}
           now={at}
           onApply={() => void apply(shown.plan, shown.accepted)}
           onDiscard={() => {
             draft.value = undefined;
-            judge(undefined);
+            setResult(undefined);
           }}
         />
       )}
@@ -136,7 +135,7 @@ export function Config({ view }: { view: View }) {
             />
           </label>
           <div class="row">
-            <button type="submit" class={shown === undefined ? 'main' : undefined} disabled={isAsked}>
+            <button type="submit" class={shown === undefined ? 'main' : undefined} disabled={isBusy}>
               See what it would do
             </button>
             <small class="keys">Ctrl Enter</small>
@@ -154,4 +153,101 @@ const accepting = (risk: string | undefined) => (risk === undefined ? '' : `?acc
 function commandFor(cluster: string, own: Draft | undefined): string {
   if (own === undefined) return `holdfast config get > ${cluster}.yaml`;
   return own.revision === undefined ? `holdfast apply ${cluster}.yaml` : `holdfast config rollback ${own.revision}`;
+}
+
+interface Configuration {
+  readonly revision: number;
+  readonly at: string | null;
+  readonly document: string;
+}
+
+/** The result of planning a text. `accepted` is the risk that the user accepted for the plan. */
+type PlanResult =
+  | { readonly text: string; readonly plan: Plan; readonly accepted: string | undefined }
+  | { readonly text: string; readonly problem: Problem | string };
+
+interface ConfigHeadlineProps {
+  readonly inForce?: Configuration;
+  readonly result?: PlanResult | undefined;
+  /** The revision that the draft is based on. */
+  readonly base?: number;
+  /** Why there is no configuration to show. */
+  readonly unread?: string;
+}
+
+function ConfigHeadline({ inForce, result, base, unread = '' }: ConfigHeadlineProps) {
+  if (inForce === undefined) return <Verdict tone="off" colour="soft" title={unread} />;
+  const { revision, at } = inForce;
+  const state = revision === 0 ? 'Nothing is configured yet' : `Revision ${revision} is in force`;
+  const isOvertaken = base !== undefined && base !== revision;
+  if (result === undefined && isOvertaken)
+    return (
+      <Verdict tone="warn" title={`Somebody applied revision ${revision} meanwhile`}>
+        You began with revision {base}. See again what your text would do: it replaces theirs.
+      </Verdict>
+    );
+  if (result === undefined)
+    return (
+      <Verdict tone={revision === 0 ? 'off' : 'ok'} colour="soft" title={state}>
+        {at === null ? null : (
+          <>
+            Since <Time at={at} withDay />.{' '}
+          </>
+        )}
+        Nothing changes before you have seen what it does.
+      </Verdict>
+    );
+  if (!('plan' in result))
+    return (
+      <Verdict tone="bad" title="This cannot be applied">
+        Nothing is changed. {state}.
+      </Verdict>
+    );
+  const breaks = interruptions(result.plan);
+  const would = breaks === '' ? 'This would interrupt nothing' : `This would ${breaks}`;
+  return (
+    <Verdict tone={breaks === '' ? 'ok' : 'warn'} title={result.plan.changed ? would : 'This changes nothing'}>
+      Nothing is changed yet. {state}
+      {isOvertaken ? `, but you began with revision ${base}: the lines below tell what your text takes back` : ''}.
+    </Verdict>
+  );
+}
+
+interface RevisionsProps {
+  readonly cluster: string;
+  readonly inForce: number;
+  /** Plans a rollback to this revision. */
+  readonly onGoBack: (revision: number) => void;
+}
+
+function Revisions({ cluster, inForce, onGoBack }: RevisionsProps) {
+  const { value } = useAnswer<z.infer<typeof revisionListSchema>>(cluster, '/config/history', inForce);
+  const revisions = value?.revisions ?? [];
+  return (
+    <Card title="Revisions">
+      {value !== undefined && revisions.length === 0 ? <p class="soft">None yet.</p> : null}
+      <ol class="why">
+        {revisions.map(({ revision, at, by }) => (
+          <li key={revision}>
+            <div>
+              <b>{revision}</b>{' '}
+              <span class="soft">
+                <Time at={at} withDay />
+                {by === undefined ? '' : `, ${by}`}
+              </span>
+              <span class="line">
+                {revision === inForce ? (
+                  'in force'
+                ) : (
+                  <button type="button" class="plain" onClick={() => onGoBack(revision)}>
+                    See what going back would do
+                  </button>
+                )}
+              </span>
+            </div>
+          </li>
+        ))}
+      </ol>
+    </Card>
+  );
 }

@@ -1,17 +1,13 @@
-/** The effects first, then the button, then the lines. */
-
+/** The result of planning a document: its effects and diff, or its errors. */
 import { planNotes } from '../../../messages/findings/index.ts';
 import { adviceOf } from '../../../messages/note.ts';
-import type { Plan } from '../../../schemas/api/api.ts';
-import { Card } from '../parts/card.tsx';
-import { Icon } from '../parts/icon.tsx';
-import { Rich } from '../parts/rich.tsx';
-import { EFFECTS, interruptions, interrupts } from '../words/plans.ts';
-import { ownTimes } from '../words/times.ts';
+import type { Plan, Problem, ProblemError } from '../../../schemas/api/api.ts';
+import { Card, Icon, Rich } from '../parts/elements.tsx';
+import { localTimes, names, sentence } from '../words/format.ts';
 
 interface Props {
   readonly plan: Plan;
-  /** May this token apply it? */
+  /** True if the token may apply a document. */
   readonly isAllowed: boolean;
   readonly isBusy: boolean;
   readonly now: string;
@@ -21,24 +17,24 @@ interface Props {
 
 export function Planned({ plan, isAllowed, isBusy, now, onApply, onDiscard }: Props) {
   const breaks = interruptions(plan);
-  const told = plan.effects.filter(({ effect }) => effect !== 'unchanged');
-  const same = plan.effects.length - told.length;
+  const changed = plan.effects.filter(({ effect }) => effect !== 'unchanged');
+  const same = plan.effects.length - changed.length;
   return (
     <Card title="What this would do">
       <ul class="why">
-        {told.map((effect) => (
+        {changed.map((effect) => (
           <li key={effect.group}>
             <Icon shape={interrupts(effect) ? 'warn' : 'off'} tone={interrupts(effect) ? 'warn' : 'soft'} />
             <div>
               <b>{effect.group}</b> {EFFECTS[effect.effect]}
-              <small class="line">{ownTimes(effect.detail, now)}</small>
+              <small class="line">{localTimes(effect.detail, now)}</small>
             </div>
           </li>
         ))}
         {same === 0 ? null : (
           <li class="soft">
             <Icon shape="off" tone="soft" />{' '}
-            {told.length === 0
+            {changed.length === 0
               ? 'Every group stays as it is'
               : `${same} more ${same === 1 ? 'stays as it is' : 'stay as they are'}`}
           </li>
@@ -47,7 +43,7 @@ export function Planned({ plan, isAllowed, isBusy, now, onApply, onDiscard }: Pr
           <li key={note.text}>
             <Icon shape="warn" />
             <div>
-              <Rich text={ownTimes(note.text, now)} />
+              <Rich text={localTimes(note.text, now)} />
               {adviceOf(note) === '' ? null : (
                 <small class="line">
                   <Rich text={adviceOf(note)} />
@@ -87,6 +83,79 @@ function Difference({ diff }: { diff: string }) {
           </span>
         ))}
       </pre>
+    </section>
+  );
+}
+
+type Effect = Plan['effects'][number];
+
+const EFFECTS: Readonly<Record<Effect['effect'], string>> = {
+  created: 'is new',
+  removed: 'is removed',
+  restarts: 'restarts',
+  moves: 'moves',
+  settings: 'gets other settings',
+  unchanged: 'does not change',
+};
+
+const interrupts = ({ effect, interrupts: does }: Effect): boolean =>
+  does ?? ['removed', 'restarts', 'moves'].includes(effect);
+
+/** `remove reports and interrupt web`. Empty if no running group is stopped. */
+export function interruptions({ effects }: Plan): string {
+  const hit = effects.filter(interrupts);
+  const removed = hit.filter(({ effect }) => effect === 'removed').map(({ group }) => group);
+  const others = hit.filter(({ effect }) => effect !== 'removed').map(({ group }) => group);
+  return [
+    ...(removed.length === 0 ? [] : [`remove ${names(removed)}`]),
+    ...(others.length === 0 ? [] : [`interrupt ${names(others)}`]),
+  ].join(' and ');
+}
+
+interface ErrorsProps {
+  readonly problem: Problem | string;
+  readonly onShow: (line: number) => void;
+  /** Plans again with this risk accepted. */
+  readonly onAccept: (risk: string) => void;
+}
+
+/** The document's errors, each with its line. */
+export function Errors({ problem, onShow, onAccept }: ErrorsProps) {
+  const { errors = [], detail } = typeof problem === 'string' ? { detail: problem } : problem;
+  const shown: readonly ProblemError[] = errors.length === 0 ? [{ path: '', detail }] : errors;
+  return (
+    <section aria-label="What is wrong" role="alert">
+      <ul class="needs">
+        {shown.map(({ path, line, detail: text, suggestion, acceptRisk }) => (
+          <li key={`${path} ${line} ${text}`} class="bad">
+            <div>
+              <h3>
+                <Icon shape="bad" /> {line === undefined ? path || 'Not applied' : `Line ${line}`}
+              </h3>
+              <p>
+                <Rich text={sentence(text)} />
+                {suggestion === undefined ? null : (
+                  <>
+                    . Did you mean <code>{suggestion}</code>?
+                  </>
+                )}
+              </p>
+            </div>
+            <div class="row">
+              {line === undefined ? null : (
+                <button type="button" onClick={() => onShow(line)}>
+                  Show
+                </button>
+              )}
+              {acceptRisk === undefined ? null : (
+                <button type="button" onClick={() => onAccept(acceptRisk)}>
+                  Plan it all the same
+                </button>
+              )}
+            </div>
+          </li>
+        ))}
+      </ul>
     </section>
   );
 }

@@ -1,4 +1,6 @@
 /** Calls of the coordinator's API. */
+
+import { useEffect, useState } from 'preact/hooks';
 import type { Problem } from '../../../schemas/api/problem.ts';
 import { logOut, tokenOf } from './session.ts';
 
@@ -11,30 +13,32 @@ export class CallError extends Error {
   }
 }
 
-export interface Call {
-  /** Left out: GET, or POST with a body. */
+export const errorText = (error: unknown): string => (error instanceof CallError ? error.message : String(error));
+
+interface Call {
+  /** Default: POST with a body, else GET. */
   readonly method?: 'GET' | 'POST' | 'PUT' | 'DELETE';
-  /** A text is a document in YAML, all else is sent as JSON. */
+  /** A string is sent as YAML, any other value as JSON. */
   readonly body?: unknown;
   readonly headers?: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal;
-  /** Left out: that of the tab. */
+  /** Default: the token of this tab. */
   readonly token?: string;
 }
 
-/** No answer within this time: the coordinator or the way to it is gone. */
-const PATIENCE_MS = 20_000;
+/** After this time the coordinator counts as unreachable. */
+const TIMEOUT_MS = 20_000;
 
-/** @param path below the cluster's: `/status`. @throws {CallError} */
+/** @param path relative to the cluster's URL: `/status`. @throws {CallError} */
 export async function call<T>(cluster: string, path: string, options: Call = {}): Promise<T> {
-  const { signal = AbortSignal.timeout(PATIENCE_MS) } = options;
+  const { signal = AbortSignal.timeout(TIMEOUT_MS) } = options;
   const response = await send(cluster, path, { ...options, signal });
   const answer = (await response.json().catch(() => undefined)) as T | undefined;
   if (answer === undefined) throw new CallError('The answer is not one of the coordinator: is a proxy in between?');
   return answer;
 }
 
-/** The same, with an answer of any type. */
+/** Like {@link call}, but returns the raw response. */
 export async function send(cluster: string, path: string, options: Call): Promise<Response> {
   const { body, method = body === undefined ? 'GET' : 'POST', headers = {}, signal } = options;
   const token = options.token ?? tokenOf(cluster);
@@ -57,7 +61,42 @@ export async function send(cluster: string, path: string, options: Call): Promis
   });
   if (response.ok) return response;
   const problem = (await response.json().catch(() => undefined)) as Problem | undefined;
-  // it has ended or was revoked while the page was open
+  // The token expired or was revoked while the page was open.
   if (response.status === 401 && options.token === undefined) logOut(cluster);
   throw new CallError(problem?.detail ?? `The coordinator answers ${response.status}.`, problem);
+}
+
+interface Answer<T> {
+  /** The previous value is kept during a reload. */
+  readonly value: T | undefined;
+  readonly problem: string | undefined;
+}
+
+/**
+ * Fetches data that only one page needs.
+ * @param path undefined skips the request.
+ * @param version the request is repeated whenever this value changes.
+ */
+export function useAnswer<T>(
+  cluster: string,
+  path: string | undefined,
+  version: unknown = 0,
+  body?: unknown,
+): Answer<T> {
+  const [answer, setAnswer] = useState<Answer<T> & { path?: string }>({ value: undefined, problem: undefined });
+  const question = JSON.stringify(body);
+  useEffect(() => {
+    if (path === undefined) return;
+    const ended = new AbortController();
+    call<T>(cluster, path, question === undefined ? {} : { body: JSON.parse(question) }).then(
+      (value) => ended.signal.aborted || setAnswer({ value, problem: undefined, path }),
+      (error: unknown) => {
+        const problem = errorText(error);
+        if (!ended.signal.aborted) setAnswer(({ value }) => ({ value, problem, path }));
+      },
+    );
+    return () => ended.abort();
+  }, [cluster, path, question, version]);
+  // Do not return the answer for a previous path.
+  return answer.path === path ? answer : { value: undefined, problem: undefined };
 }

@@ -1,6 +1,6 @@
 /**
- * Keeps what the pages show up to date: asks again whenever the stream of events says that something happened, and from time to time, because a node
- * that falls silent makes no event. A hidden tab asks nothing.
+ * Keeps the view up to date. It polls after each event, and also periodically, because a node that falls silent causes
+ * no event. A hidden tab does not poll.
  */
 
 import { signal } from '@preact/signals';
@@ -10,7 +10,7 @@ import type { Me } from '../../../schemas/api/access.ts';
 import type { Failures, Operation, Status } from '../../../schemas/api/api.ts';
 import type { Incident } from '../../../schemas/api/incident.ts';
 import type { View } from '../view.ts';
-import { CallError, call, send } from './call.ts';
+import { call, errorText, send } from './call.ts';
 
 /** Undefined until the first answers are here. */
 export const view = signal<View | undefined>(undefined);
@@ -20,20 +20,20 @@ export interface Silence {
   readonly lastedMs: number;
   readonly reason: string;
 }
-/** Set while what the page shows is old. */
+/** Set while the view is stale. */
 export const silence = signal<Silence | undefined>(undefined);
 
-const CALM_MS = 2_000;
-/** On Cloudflare’s free plan: a look is two requests, and at the usual pace an open page would use most of what a day allows. */
-const FRUGAL_MS = 15_000;
-/** While something changes or a node is silent. */
+const IDLE_MS = 2_000;
+/** A poll costs two requests. At the normal interval, one open page would use most of Cloudflare’s free daily quota. */
+const FREE_PLAN_MS = 15_000;
+/** The interval while a group is changing or a node is silent. */
 const BUSY_MS = 1_000;
-/** A pause lasts at least so many times as long as the look before it took: a large cluster over a slow line is asked less often. */
-const PAUSE_TO_LOOK = 5;
-/** Several events of one cause are answered by one look. */
-const GATHER_MS = 150;
-/** What is older is shown as old. */
-const OLD_MS = 10_000;
+/** The interval is at least this multiple of the last poll's duration, to spare slow links. */
+const INTERVAL_FACTOR = 5;
+/** A burst of events causes one poll. */
+const DEBOUNCE_MS = 150;
+/** An older view is marked as stale. */
+const STALE_MS = 10_000;
 const RECONNECT_MS = 3_000;
 
 /** Follows the cluster until the returned function is called. */
@@ -41,57 +41,56 @@ export function follow(cluster: string): () => void {
   const ended = new AbortController();
   const { signal: end } = ended;
   let timer: ReturnType<typeof setTimeout> | undefined;
-  let heardAt = performance.now();
-  let known: { stories: readonly [readonly Operation[], readonly Incident[]]; me: Me } | undefined;
-  let somethingHappened = true;
-  let isLooking = false;
+  let answeredAt = performance.now();
+  let known: { activity: readonly [readonly Operation[], readonly Incident[]]; me: Me } | undefined;
+  let hasEvents = true;
+  let isPolling = false;
   let isAnswered = true;
 
-  const lookIn = (ms: number) => {
+  const pollIn = (ms: number) => {
     clearTimeout(timer);
-    if (!end.aborted && !document.hidden) timer = setTimeout(() => void look(), ms);
+    if (!end.aborted && !document.hidden) timer = setTimeout(() => void poll(), ms);
   };
 
-  async function look(): Promise<void> {
-    if (isLooking) return;
-    isLooking = true;
+  async function poll(): Promise<void> {
+    if (isPolling) return;
+    isPolling = true;
     const begun = performance.now();
-    const isNews = somethingHappened || view.value?.operations.some(isAtWork) === true;
-    somethingHappened = false;
+    const isOutdated = hasEvents || view.value?.operations.some(isAtWork) === true;
+    hasEvents = false;
     try {
-      const [status, stories, me] = await Promise.all([
+      const [status, activity, me] = await Promise.all([
         call<Status>(cluster, '/status'),
-        isNews || known === undefined ? newStories(cluster) : known.stories,
+        isOutdated || known === undefined ? fetchActivity(cluster) : known.activity,
         known?.me ?? call<Me>(cluster, '/me'),
       ]);
       if (end.aborted) return;
-      known = { stories, me };
-      heardAt = performance.now();
+      known = { activity, me };
+      answeredAt = performance.now();
       isAnswered = true;
       silence.value = undefined;
-      const [operations, incidents] = stories;
+      const [operations, incidents] = activity;
       view.value = { status, operations, incidents, me, failures: failuresFor(cluster, status) };
     } catch (error) {
       if (end.aborted) return;
-      somethingHappened = true;
+      hasEvents = true;
       isAnswered = false;
-      const lastedMs = performance.now() - heardAt;
-      if (lastedMs > OLD_MS || view.value === undefined)
-        silence.value = { lastedMs, reason: error instanceof CallError ? error.message : String(error) };
+      const lastedMs = performance.now() - answeredAt;
+      if (lastedMs > STALE_MS || view.value === undefined) silence.value = { lastedMs, reason: errorText(error) };
     } finally {
-      isLooking = false;
-      const calm = Math.max(pause(view.value), PAUSE_TO_LOOK * (performance.now() - begun));
-      lookIn(isAnswered ? (somethingHappened ? GATHER_MS : calm) : BUSY_MS);
+      isPolling = false;
+      const intervalMs = Math.max(pollInterval(view.value), INTERVAL_FACTOR * (performance.now() - begun));
+      pollIn(isAnswered ? (hasEvents ? DEBOUNCE_MS : intervalMs) : BUSY_MS);
     }
   }
 
   const wake = () => {
-    somethingHappened = true;
-    if (!isLooking) lookIn(GATHER_MS);
+    hasEvents = true;
+    if (!isPolling) pollIn(DEBOUNCE_MS);
   };
   document.addEventListener('visibilitychange', wake, { signal: end });
   void listen(cluster, end, wake);
-  void look();
+  void poll();
   return () => {
     ended.abort();
     clearTimeout(timer);
@@ -100,7 +99,7 @@ export function follow(cluster: string): () => void {
   };
 }
 
-async function newStories(cluster: string): Promise<readonly [readonly Operation[], readonly Incident[]]> {
+async function fetchActivity(cluster: string): Promise<readonly [readonly Operation[], readonly Incident[]]> {
   const [{ operations }, { incidents }] = await Promise.all([
     call<{ operations: Operation[] }>(cluster, '/operations'),
     call<{ incidents: Incident[] }>(cluster, '/incidents'),
@@ -108,42 +107,42 @@ async function newStories(cluster: string): Promise<readonly [readonly Operation
   return [operations, incidents];
 }
 
-function pause(shown: View | undefined): number {
+function pollInterval(shown: View | undefined): number {
   if (shown === undefined) return BUSY_MS;
   const { groups, nodes } = shown.status;
   const isBusy =
     Object.values(groups).some((group) => serviceOf(group) === 'changing') ||
     Object.values(nodes).some(({ silent }) => silent === true);
   if (isBusy) return BUSY_MS;
-  return shown.status.usage?.plan === 'free' ? FRUGAL_MS : CALM_MS;
+  return shown.status.usage?.plan === 'free' ? FREE_PLAN_MS : IDLE_MS;
 }
 
-/** Calls `wake` for every event, over one stream after another. */
+/** Calls `wake` for every event, and reconnects when the stream ends. */
 async function listen(cluster: string, end: AbortSignal, wake: () => void): Promise<void> {
   while (!end.aborted) {
     try {
       const response = await send(cluster, '/events', { headers: { accept: 'text/event-stream' }, signal: end });
       const text = response.body?.pipeThrough(new TextDecoderStream()).getReader();
       for (let part = await text?.read(); part?.done === false; part = await text?.read())
-        // comments, which keep it open, begin with a colon
+        // Ignore keep-alive comments, which begin with a colon.
         if (/^data:/m.test(part.value)) wake();
     } catch {
-      // the next look tells that nobody answers
+      // The next poll reports that the coordinator is unreachable.
     }
     await new Promise((done) => setTimeout(done, RECONNECT_MS));
   }
 }
 
-/** The newest answer, the state of the cluster for which it is or is asked, and who ran what then. */
-let worked: { readonly for: string; readonly places: string; readonly failures: Failures | undefined } = {
+/** The cached failure forecast, with keys for the cluster state (`for`) and the placement that it belongs to. */
+let forecast: { readonly for: string; readonly places: string; readonly failures: Failures | undefined } = {
   for: '',
   places: '',
   failures: undefined,
 };
 
 /**
- * @returns what each failure would do, if that is worked out for this status; else it is asked, and the view gets it later. As long as everything runs
- * where it ran, the answer before stays meanwhile: it is read right now.
+ * The failure forecast for this status. If it is not cached, it is requested and added to the view later. While the
+ * placement is unchanged, the previous forecast stays visible, because the user may be reading it.
  */
 function failuresFor(cluster: string, status: Status): Failures | undefined {
   const groups = Object.entries(status.groups);
@@ -154,23 +153,23 @@ function failuresFor(cluster: string, status: Status): Failures | undefined {
   });
   const nodes = Object.entries(status.nodes).map(([name, node]) => [name, node.state, node.maintenance?.until]);
   const key = JSON.stringify([cluster, status.revision, placement, nodes]);
-  if (worked.for === key) return worked.failures;
+  if (forecast.for === key) return forecast.failures;
   const places = JSON.stringify([
     cluster,
     status.revision,
     groups.map(([name, { state, owner }]) => [name, state, owner]),
   ]);
-  worked = { for: key, places, failures: worked.places === places ? worked.failures : undefined };
+  forecast = { for: key, places, failures: forecast.places === places ? forecast.failures : undefined };
   void call<Failures>(cluster, '/simulate').then(
     (failures) => {
-      if (worked.for !== key) return;
-      worked = { for: key, places, failures };
+      if (forecast.for !== key) return;
+      forecast = { for: key, places, failures };
       if (view.value?.status.cluster === cluster) view.value = { ...view.value, failures };
     },
     () => {
-      // asked again with the next status
-      if (worked.for === key) worked = { for: '', places: '', failures: undefined };
+      // Retry with the next status.
+      if (forecast.for === key) forecast = { for: '', places: '', failures: undefined };
     },
   );
-  return worked.failures;
+  return forecast.failures;
 }

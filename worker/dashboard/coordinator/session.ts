@@ -3,7 +3,7 @@ import { signal } from '@preact/signals';
 
 const keyOf = (cluster: string) => `holdfast:${cluster}`;
 
-/** Grows when somebody logs in or out, so that the page is drawn again. */
+/** Incremented on login and logout, to trigger a render. */
 const changes = signal(0);
 
 export function tokenOf(cluster: string): string | undefined {

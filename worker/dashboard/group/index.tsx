@@ -1,46 +1,32 @@
-/** One group: where it runs and why, what it is made of, who else may have it, and how two nodes are kept from running it at once. */
-
+/** The page of one group: its state, resources, candidates, last outage and lease. */
 import { outageWindowsText } from '../../../messages/outage.ts';
 import { whatWouldChange } from '../../../messages/remedies.ts';
 import { isServed, successor } from '../../../messages/takeover.ts';
 import type { Why } from '../../../schemas/api/api.ts';
 import type { IncidentStory } from '../../../schemas/api/incident.ts';
 import { because } from '../../../schemas/phrases.ts';
-import { Ask } from '../actions/ask.tsx';
-import { useAnswer } from '../coordinator/answer.ts';
+import { Ask } from '../actions/question.tsx';
+import { useAnswer } from '../coordinator/call.ts';
 import { Outages } from '../incidents/outages.tsx';
-import { Card } from '../parts/card.tsx';
-import { Command } from '../parts/command.tsx';
-import { Icon } from '../parts/icon.tsx';
-import { Link } from '../parts/link.tsx';
-import { Rich } from '../parts/rich.tsx';
-import { Time } from '../parts/time.tsx';
-import { Verdict } from '../parts/verdict.tsx';
+import { Card, Command, Icon, Link, Rich, Time, Verdict } from '../parts/elements.tsx';
 import type { Group as Shown, View } from '../view.ts';
-import { groupHeadline } from '../words/group.ts';
+import { localTimes, seconds, sentence } from '../words/format.ts';
+import { groupHeadline } from '../words/headline.ts';
 import { beganAt } from '../words/incidents.ts';
-import { sentence } from '../words/names.ts';
 import { objections } from '../words/objections.ts';
-import { ownTimes, seconds } from '../words/times.ts';
-import { Instances } from './instances.tsx';
-import { Parts } from './parts.tsx';
 
 export function Group({ view, name }: { view: View; name: string }) {
-  const { cluster, groups } = view.status;
-  const group = groups[name];
+  const group = view.status.groups[name];
   if (group === undefined)
     return (
-      <Verdict tone="off" title={`There is no group ${name}`} cluster={cluster}>
-        It was removed, or has another name now.{' '}
-        <Link cluster={cluster} to="now">
-          All groups
-        </Link>
+      <Verdict tone="off" title={`There is no group ${name}`}>
+        It was removed, or has another name now. <Link to="now">All groups</Link>
       </Verdict>
     );
   const { tone, colour, title, text } = groupHeadline(name, group, view);
   return (
     <>
-      <Verdict tone={tone} colour={colour} title={title} cluster={cluster}>
+      <Verdict tone={tone} colour={colour} title={title}>
         {text}
       </Verdict>
       <Buttons view={view} name={name} group={group} />
@@ -94,7 +80,7 @@ function Buttons({ view, name, group }: Props) {
 
 function Candidates({ view, name, group }: Props) {
   const { cluster, at, revision } = view.status;
-  // placement is decided anew with every change of these
+  // Reload when an input of placement changes.
   const version = JSON.stringify([revision, group.state, group.owner, group.epoch, group.paused?.until]);
   const { value: why, problem } = useAnswer<Why>(cluster, `/groups/${encodeURIComponent(name)}/why`, version);
   const next = successor(group);
@@ -124,7 +110,7 @@ function Candidates({ view, name, group }: Props) {
                 )}
                 {remedies.map((text) => (
                   <small key={text} class="line">
-                    What would help: <Rich text={ownTimes(text, at)} />
+                    What would help: <Rich text={localTimes(text, at)} />
                   </small>
                 ))}
               </div>
@@ -149,9 +135,9 @@ function LastOutage({ view, name }: { view: View; name: string }) {
     );
   return (
     <Card title={incident.state === 'open' ? 'Since when' : 'The last time it was out'}>
-      {story === undefined ? null : <Outages cluster={cluster} story={story} now={at} only={name} />}
+      {story === undefined ? null : <Outages story={story} now={at} only={name} />}
       <p>
-        <Link cluster={cluster} to="incidents" subject={incident.id}>
+        <Link to="incidents" subject={incident.id}>
           The whole story
         </Link>
         , <Time at={beganAt(incident)} withDay />
@@ -188,6 +174,81 @@ function Assurance({ view: { status }, name, group: { owner, epoch } }: Props) {
         {name} was handed to a node {epoch === 1 ? 'once' : `${epoch} times`}. Commands and logs call this number its
         epoch.
       </p>
+    </Card>
+  );
+}
+
+/** The role, promotion score and replication state of each instance of a promotable agent. */
+function Instances({ group }: { group: Shown }) {
+  const instances = Object.entries(group.everywhere?.nodes ?? {});
+  if (instances.every(([, { role }]) => role === undefined)) return null;
+  return (
+    <Card title="Instances">
+      <ul class="parts">
+        {instances.map(([node, { role = 'role unknown', score, replication }]) => {
+          const { state, synchronous, condition, position, lag, error } = replication ?? {};
+          const isHealthy = (state === 'primary' || state === 'replicating') && condition === undefined;
+          const details = [
+            state,
+            synchronous && 'synchronous',
+            condition,
+            position !== undefined && `position ${position}`,
+            lag !== undefined && `lag ${lag}`,
+          ];
+          return (
+            <li key={node}>
+              <span>
+                <b>{node}</b> {score === undefined ? role : `${role}, score ${score}`}
+              </span>
+              {state === undefined ? null : (
+                <small class={isHealthy ? undefined : 'warn'}>{details.filter(Boolean).join(', ')}</small>
+              )}
+              {error === undefined ? null : <small class="warn">Replication probe failed: {error}</small>}
+            </li>
+          );
+        })}
+      </ul>
+    </Card>
+  );
+}
+
+/** The resources of a group in the order of their start, each with how long it took. */
+function Parts({ group }: { group: Shown }) {
+  const reports = new Map(group.resources.map((resource) => [resource.id, resource]));
+  const parts = group.parts ?? group.resources.map(({ id }) => ({ id, kind: '' }));
+  const longest = Math.max(1, ...group.resources.map(({ startMs = 0 }) => startMs));
+  return (
+    <Card title="What it is made of">
+      <ol class="parts">
+        {parts.map(({ id, kind }) => {
+          const report = reports.get(id);
+          const took = [
+            ...(report?.startMs === undefined ? [] : [`started in ${seconds(report.startMs)}`]),
+            ...(report?.stopMs === undefined ? [] : [`last stopped in ${seconds(report.stopMs)}`]),
+          ];
+          return (
+            <li key={id}>
+              <span>
+                <b>{id}</b> {kind === '' ? null : <span class="soft">{kind}</span>}
+              </span>
+              {report === undefined ? null : <small>{[report.state, ...took].join(', ')}</small>}
+              {report?.reason === undefined ? null : <small class="warn">{localTimes(report.reason)}</small>}
+              {report?.startMs === undefined ? null : (
+                <svg width="100%" height="6" aria-hidden="true">
+                  <rect class="rail" width="100%" height="6" rx="3" />
+                  <rect
+                    class="bar"
+                    width={`${Math.max(1, (report.startMs / longest) * 100).toFixed(1)}%`}
+                    height="6"
+                    rx="3"
+                  />
+                </svg>
+              )}
+            </li>
+          );
+        })}
+      </ol>
+      <p class="soft">Started in this order, stopped in reverse.</p>
     </Card>
   );
 }

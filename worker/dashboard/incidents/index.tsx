@@ -1,68 +1,57 @@
-/** What happened, as one story: who had each group when, step by step, why this node took over, and who was told. */
+/** The page of one incident: outages, timeline, placement decisions and webhook deliveries. */
 
 import { begunAt } from '../../../messages/incident.ts';
 import type { Incident, IncidentStory } from '../../../schemas/api/incident.ts';
 import type { Webhook } from '../../../schemas/api/webhook.ts';
-import { may } from '../actions/question.ts';
-import { useAnswer } from '../coordinator/answer.ts';
-import { Card } from '../parts/card.tsx';
-import { Command } from '../parts/command.tsx';
-import { Icon } from '../parts/icon.tsx';
-import { Link } from '../parts/link.tsx';
-import { Rich } from '../parts/rich.tsx';
-import { Time } from '../parts/time.tsx';
-import { Verdict } from '../parts/verdict.tsx';
+import { count } from '../../../schemas/phrases.ts';
+import { may } from '../actions/question.tsx';
+import { useAnswer } from '../coordinator/call.ts';
+import { Card, Command, Icon, Link, Rich, Time, Verdict } from '../parts/elements.tsx';
 import type { View } from '../view.ts';
+import { day, seconds, span } from '../words/format.ts';
 import { beganAt, stepsOf, storyText } from '../words/incidents.ts';
-import { number } from '../words/names.ts';
 import { objections } from '../words/objections.ts';
-import { day, seconds, span } from '../words/times.ts';
 import { Outages } from './outages.tsx';
 
-/** @param id left out: the newest. */
+/** @param id defaults to the newest incident. */
 export function Incidents({ view, id }: { view: View; id: string | undefined }) {
   const { incidents, status } = view;
   const wanted = id ?? incidents[0]?.id;
-  // one that goes on gets new events
+  // An open incident gains events, so reload it with every status.
   const version = incidents.find((one) => one.id === wanted)?.state === 'open' ? status.at : 'over';
   const path = wanted === undefined ? undefined : `/incidents/${encodeURIComponent(wanted)}`;
   const { value: story, problem } = useAnswer<IncidentStory>(status.cluster, path, version);
   if (wanted === undefined)
     return (
-      <Verdict tone="ok" colour="soft" title="No failure on record" cluster={status.cluster}>
+      <Verdict tone="ok" colour="soft" title="No failure on record">
         When a group is not served, its story is told here: who had it, how long it was out, and why.
       </Verdict>
     );
   if (story === undefined)
     return (
       <>
-        <Verdict tone="off" colour="soft" title={problem ?? 'Asking what happened …'} cluster={status.cluster} />
-        <Others cluster={status.cluster} incidents={incidents} shown={wanted} />
+        <Verdict tone="off" colour="soft" title={problem ?? 'Asking what happened …'} />
+        <Others incidents={incidents} shown={wanted} />
       </>
     );
   const { incident } = story;
   const isOpen = incident.state === 'open';
   return (
     <>
-      <Verdict
-        tone={isOpen ? 'bad' : 'ok'}
-        colour={isOpen ? 'bad' : 'soft'}
-        title={storyText(incident)}
-        cluster={status.cluster}
-      >
+      <Verdict tone={isOpen ? 'bad' : 'ok'} colour={isOpen ? 'bad' : 'soft'} title={storyText(incident)}>
         {day(beganAt(incident))}. {isOpen ? 'Not over yet.' : overText(story)}
       </Verdict>
       <Card title="Who had it when" hidden>
-        <Outages cluster={status.cluster} story={story} now={status.at} />
+        <Outages story={story} now={status.at} />
       </Card>
       <div class="two">
         <div class="column">
           <Steps story={story} />
-          <Others cluster={status.cluster} incidents={incidents} shown={incident.id} />
+          <Others incidents={incidents} shown={incident.id} />
         </div>
         <div class="column">
           <Choice story={story} now={status.at} />
-          <Told view={view} story={story} />
+          <Deliveries view={view} story={story} />
         </div>
       </div>
     </>
@@ -116,7 +105,7 @@ function since(at: string, begun: string): string {
   return ms < 0 ? `−${seconds(-ms)}` : `+${ms < 60_000 ? seconds(ms) : span(ms)}`;
 }
 
-function Others({ cluster, incidents, shown }: { cluster: string; incidents: readonly Incident[]; shown: string }) {
+function Others({ incidents, shown }: { incidents: readonly Incident[]; shown: string }) {
   const rest = incidents.filter(({ id }) => id !== shown);
   if (rest.length === 0) return null;
   return (
@@ -124,7 +113,7 @@ function Others({ cluster, incidents, shown }: { cluster: string; incidents: rea
       <ul class="stack">
         {rest.map((incident) => (
           <li key={incident.id}>
-            <Link cluster={cluster} to="incidents" subject={incident.id}>
+            <Link to="incidents" subject={incident.id}>
               {storyText(incident)}
             </Link>{' '}
             <small>
@@ -137,7 +126,7 @@ function Others({ cluster, incidents, shown }: { cluster: string; incidents: rea
   );
 }
 
-/** The last decision for each group, with what spoke against the others. */
+/** The last decision for each group, with the reasons against the other nodes. */
 function Choice({ story, now }: { story: IncidentStory; now: string }) {
   const isOpen = story.incident.state === 'open';
   const decisions = new Map(
@@ -179,7 +168,7 @@ function Choice({ story, now }: { story: IncidentStory; now: string }) {
   );
 }
 
-function Told({ view, story }: { view: View; story: IncidentStory }) {
+function Deliveries({ view, story }: { view: View; story: IncidentStory }) {
   const { cluster } = view.status;
   // only administrators may see where alerts go
   const isAdmin = may(view.me, 'admin');
@@ -189,14 +178,7 @@ function Told({ view, story }: { view: View; story: IncidentStory }) {
   return (
     <Card title="Who was told?">
       {receivers.size === 0 ? (
-        <p>
-          Nobody yet.{' '}
-          {value?.webhooks.length === 0 ? (
-            <Link cluster={cluster} to="alerts">
-              Add a receiver
-            </Link>
-          ) : null}
-        </p>
+        <p>Nobody yet. {value?.webhooks.length === 0 ? <Link to="alerts">Add a receiver</Link> : null}</p>
       ) : null}
       <ul class="why">
         {[...receivers].map(([id, attempts]) => {
@@ -209,7 +191,7 @@ function Told({ view, story }: { view: View; story: IncidentStory }) {
                 <b>{url ?? id}</b>
                 <small class="line">
                   {first === undefined
-                    ? `not reached in ${number(attempts.length, 'attempt')}`
+                    ? `not reached in ${count(attempts.length, 'attempt')}`
                     : `told after ${span(Date.parse(first.at) - begun)}`}
                 </small>
               </div>

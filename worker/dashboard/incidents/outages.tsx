@@ -1,24 +1,23 @@
 /** Draws the outages of one incident below each other, on one scale. */
-
 import { begunAt } from '../../../messages/incident.ts';
-import type { IncidentStory } from '../../../schemas/api/incident.ts';
-import { Link } from '../parts/link.tsx';
-import { type Outage, outagesOf } from '../words/outage.ts';
-import { seconds, span } from '../words/times.ts';
+import type { Decision } from '../../../schemas/api/decisions.ts';
+import type { Incident, IncidentStory } from '../../../schemas/api/incident.ts';
+import { count } from '../../../schemas/phrases.ts';
+import { Link } from '../parts/elements.tsx';
+import { names, seconds, span } from '../words/format.ts';
 
-/** Per cent of the width for the time before, and for that after. */
+/** The width of the bars before and after the outage, in per cent. */
 const BESIDE = 15;
 
 interface Props {
-  readonly cluster: string;
   readonly story: IncidentStory;
-  /** Until then an outage that is not over has lasted. */
+  /** An open outage is drawn up to this time. */
   readonly now: string;
-  /** The only group to draw; left out: all. */
+  /** The only group to draw. Default: all. */
   readonly only?: string;
 }
 
-export function Outages({ cluster, story, now, only }: Props) {
+export function Outages({ story, now, only }: Props) {
   const nowMs = Date.parse(now) - Date.parse(begunAt(story));
   const outages = outagesOf(story).filter(({ group }) => only === undefined || group === only);
   const longest = Math.max(1, ...outages.map(({ endedMs }) => endedMs ?? nowMs));
@@ -27,23 +26,22 @@ export function Outages({ cluster, story, now, only }: Props) {
   return (
     <>
       {outages.map((outage) => (
-        <Track key={outage.group} cluster={cluster} outage={outage} nowMs={nowMs} x={(ms) => BESIDE + ms * scale} />
+        <Track key={outage.group} outage={outage} nowMs={nowMs} x={(ms) => BESIDE + ms * scale} />
       ))}
     </>
   );
 }
 
 interface TrackProps {
-  readonly cluster: string;
   readonly outage: Outage;
   readonly nowMs: number;
-  /** Place of a moment, in per cent. */
+  /** The horizontal position of a time, in per cent. */
   readonly x: (ms: number) => number;
 }
 
 const percent = (value: number) => `${Math.max(0, value).toFixed(2)}%`;
 
-function Track({ cluster, outage, nowMs, x }: TrackProps) {
+function Track({ outage, nowMs, x }: TrackProps) {
   const { group, from, to, beganMs, endedMs, takenMs, cuts, triesMs, legend } = outage;
   const end = endedMs ?? nowMs;
   const bar = (kind: string, start: number, stop: number) => (
@@ -52,7 +50,7 @@ function Track({ cluster, outage, nowMs, x }: TrackProps) {
   return (
     <div class="track">
       <div class="row">
-        <Link cluster={cluster} to="groups" subject={group}>
+        <Link to="groups" subject={group}>
           {group}
         </Link>
         <span class="push">
@@ -97,7 +95,7 @@ function Track({ cluster, outage, nowMs, x }: TrackProps) {
   );
 }
 
-/** Cut off where its bar ends. */
+/** A node's name, clipped to its bar. */
 const Name = ({ x, width, text }: { x: number; width: number; text: string }) => (
   <svg x={percent(x)} width={percent(width)} height="26" aria-hidden="true">
     <text x="8" y="18">
@@ -105,3 +103,83 @@ const Name = ({ x, width, text }: { x: number; width: number; text: string }) =>
     </text>
   </svg>
 );
+
+/** The legend omits shorter starts and stops. */
+const SHOWN_MS = 50;
+
+/** Milliseconds since the first group of the incident was last served. */
+interface Outage {
+  readonly group: string;
+  readonly from: string | null;
+  readonly to: string | null;
+  readonly beganMs: number;
+  /** Null while the outage lasts. */
+  readonly endedMs: number | null;
+  /** The time of the grant that ended the outage, if any. */
+  readonly takenMs: number | null;
+  /** The boundaries between the starts of consecutive resources. */
+  readonly cuts: readonly number[];
+  /** The times of grants after which the group did not start. */
+  readonly triesMs: readonly number[];
+  readonly legend: readonly { readonly kind: 'nobody' | 'starts'; readonly text: string }[];
+}
+
+function outagesOf(story: IncidentStory): Outage[] {
+  const t0 = Date.parse(begunAt(story));
+  return (story.outages ?? [story.incident]).map((incident) => {
+    const grants = story.grants.filter(({ group }) => group === incident.group);
+    return outageOf(incident, grants, t0);
+  });
+}
+
+function outageOf(incident: Incident, grants: readonly Decision[], t0: number): Outage {
+  const { group, from, to, cause, outageMs, closedAt, lastServedAt } = incident;
+  const since = (at: string) => Date.parse(at) - t0;
+  // Coordinators of 0.1.0 do not report this time for each group.
+  const beganMs = lastServedAt === undefined ? 0 : since(lastServedAt);
+  const endedMs = outageMs === null ? null : Math.max(beganMs + outageMs, closedAt === null ? 0 : beganMs);
+  const last = grants.at(-1);
+  const taken = endedMs === null || last?.runningAt == null ? undefined : last;
+  const takenMs = taken === undefined ? null : Math.max(beganMs, since(taken.at));
+  const tries = grants.filter((grant) => grant !== taken);
+  const { starts = [] } = taken ?? {};
+  let up = takenMs ?? 0;
+  const cuts = starts.slice(0, -1).map(({ ms }) => {
+    up += ms;
+    return up;
+  });
+  const shown = {
+    group,
+    from,
+    to,
+    beganMs,
+    endedMs,
+    takenMs,
+    cuts: cuts.filter((ms) => endedMs !== null && ms < endedMs),
+    triesMs: tries.map(({ at }) => since(at)),
+  };
+  if (takenMs === null || endedMs === null || taken === undefined) {
+    const text =
+      tries.length === 0
+        ? 'no node could run it'
+        : `tried ${count(tries.length, 'time')}, on ${names([...new Set(tries.map(({ node }) => node))])}`;
+    return { ...shown, legend: [{ kind: 'nobody', text }] };
+  }
+  const waited = seconds(takenMs - beganMs);
+  const why =
+    cause === 'lease-expired' ? `until it was sure that ${from} had let go` : `until ${taken.node} could take it`;
+  const stops = (taken.stops ?? [])
+    .filter(({ ms }) => ms >= SHOWN_MS)
+    .map(({ resource, ms }) => `${resource} ${seconds(ms)}`);
+  const each = starts.filter(({ ms }) => ms >= SHOWN_MS).map(({ resource, ms }) => `${resource} ${seconds(ms)}`);
+  return {
+    ...shown,
+    legend: [
+      { kind: 'nobody', text: `${waited} ${why}${stops.length === 0 ? '' : `, with its stop: ${stops.join(', ')}`}` },
+      {
+        kind: 'starts',
+        text: `${seconds(endedMs - takenMs)} for the start${each.length === 0 ? '' : ` (${each.join(', ')})`}`,
+      },
+    ],
+  };
+}

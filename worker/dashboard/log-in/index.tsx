@@ -1,15 +1,15 @@
-/** The door: cluster and token, as user name and password, so that a password manager fills them in on the phone of whoever is woken. */
+/** The login form. Cluster and token act as user name and password, so that a password manager can fill them in. */
 import { useEffect, useState } from 'preact/hooks';
 import type { Me } from '../../../schemas/api/access.ts';
 import { hrefOf } from '../address.ts';
 import { CallError, call } from '../coordinator/call.ts';
 import { logIn } from '../coordinator/session.ts';
 import { Mark } from '../frame.tsx';
-import { Command } from '../parts/command.tsx';
+import { Command } from '../parts/elements.tsx';
 
-/** @param cluster named by the address. */
+/** @param cluster the cluster in the URL. */
 export function LogIn({ cluster }: { cluster: string | undefined }) {
-  const [state, tell] = useState<{ isSent?: boolean; problem?: string }>({});
+  const [state, setState] = useState<{ isSent?: boolean; problem?: string }>({});
   document.title = 'Log in · Holdfast';
   useEffect(() => scrollTo(0, 0), []);
   const submit = async (event: Event & { currentTarget: HTMLFormElement }) => {
@@ -17,13 +17,13 @@ export function LogIn({ cluster }: { cluster: string | undefined }) {
     const form = new FormData(event.currentTarget);
     const name = String(form.get('cluster')).trim();
     const token = String(form.get('token')).trim();
-    tell({ isSent: true });
+    setState({ isSent: true });
     try {
       await call<Me>(name, '/me', { token });
       logIn(name, token);
       if (name !== cluster) location.hash = hrefOf(name);
     } catch (error) {
-      tell({ problem: problemText(error, name) });
+      setState({ problem: problemText(error, name) });
     }
   };
   return (

@@ -1,12 +1,10 @@
-/** What if one thing more fails, or is rebooted without a drain? */
+/** The predicted impact of one more failure, or of a reboot without a drain. */
 import type { ComponentChildren } from 'preact';
 import { isServed, serviceOf } from '../../../messages/takeover.ts';
-import { Card } from '../parts/card.tsx';
-import { Icon } from '../parts/icon.tsx';
-import { Link } from '../parts/link.tsx';
+import { Card, Icon, Link } from '../parts/elements.tsx';
 import type { View } from '../view.ts';
-import { fateText, isDownThen } from '../words/fates.ts';
-import { ownTimes } from '../words/times.ts';
+import { localTimes } from '../words/format.ts';
+import { impactText, isDownThen } from '../words/impact.ts';
 
 /** Groups named for one failure; the rest are counted. */
 const NAMED = 5;
@@ -26,7 +24,7 @@ export function NextFailure({ view }: { view: View }) {
       </Card>
     );
   }
-  // what is not served anyway cannot fail
+  // Ignore groups that are already unserved.
   const hits = failures.failures.map(({ node, groups: touched }) => ({
     node,
     touched: Object.entries(touched).filter(([group]) => isServed(status.groups[group]?.state)),
@@ -35,10 +33,10 @@ export function NextFailure({ view }: { view: View }) {
   const harmless = hits.filter(({ touched }) => touched.length === 0);
   const harmful = hits
     .filter(({ touched }) => touched.length > 0)
-    .map((hit) => ({ ...hit, lost: hit.touched.filter(([, fate]) => isDownThen(fate)).length }))
+    .map((hit) => ({ ...hit, lost: hit.touched.filter(([, impact]) => isDownThen(impact)).length }))
     .toSorted((a, b) => b.lost - a.lost);
   const name = (node: string | null) => (
-    <Link cluster={status.cluster} to="what-if" query={node === null ? { coordinator: 'down' } : { down: node }}>
+    <Link to="what-if" query={node === null ? { coordinator: 'down' } : { down: node }}>
       {node ?? 'the coordinator'}
     </Link>
   );
@@ -51,14 +49,14 @@ export function NextFailure({ view }: { view: View }) {
               {touched
                 .toSorted(([, a], [, b]) => Number(isDownThen(b)) - Number(isDownThen(a)))
                 .slice(0, NAMED)
-                .map(([group, fate]) => {
-                  const [text, out] = fateText(fate);
+                .map(([group, impact]) => {
+                  const [text, out] = impactText(impact);
                   return (
                     <div key={group}>
-                      <b>{group}</b> {isDownThen(fate) ? <b class="bad">{text}</b> : text}
+                      <b>{group}</b> {isDownThen(impact) ? <b class="bad">{text}</b> : text}
                       {out === undefined ? null : <span class="soft">, {out}</span>}
-                      {fate.reason === undefined ? null : (
-                        <small class="line">{ownTimes(fate.reason, status.at)}</small>
+                      {impact.reason === undefined ? null : (
+                        <small class="line">{localTimes(impact.reason, status.at)}</small>
                       )}
                     </div>
                   );

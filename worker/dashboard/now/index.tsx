@@ -1,21 +1,23 @@
-/** Now: is everything served; if not, what to do; who has what; what if the next thing fails. */
-import { Ask } from '../actions/ask.tsx';
-import { Verdict } from '../parts/verdict.tsx';
+/** The overview page: verdict, findings, placement, and the impact of the next failure. */
+
+import { amountText, usageRemarks, usageRows, usageTitle } from '../../../messages/usage.ts';
+import type { Usage } from '../../../schemas/api/usage.ts';
+import { Ask } from '../actions/question.tsx';
+import { Card, Command, Link, Time, Verdict } from '../parts/elements.tsx';
 import type { View } from '../view.ts';
+import { span } from '../words/format.ts';
 import { headlineOf } from '../words/headline.ts';
-import { Ahead } from './ahead.tsx';
+import { beganAt, storyText } from '../words/incidents.ts';
 import { NextFailure } from './failures.tsx';
-import { Lately } from './lately.tsx';
 import { Needs } from './needs.tsx';
 import { Placement } from './placement.tsx';
-import { UsageToday } from './usage.tsx';
 
 export function Now({ view }: { view: View }) {
   const { tone, title, text, operation } = headlineOf(view);
   const isEmpty = Object.keys(view.status.nodes).length === 0 && Object.keys(view.status.groups).length === 0;
   return (
     <>
-      <Verdict tone={tone} title={title} cluster={view.status.cluster}>
+      <Verdict tone={tone} title={title}>
         {text}{' '}
         {operation === undefined ? null : (
           <Ask view={view} question={{ kind: 'cancel', operation: operation.id }} class="plain">
@@ -32,5 +34,91 @@ export function Now({ view }: { view: View }) {
       </div>
       {view.status.usage === undefined ? null : <UsageToday usage={view.status.usage} />}
     </>
+  );
+}
+
+/** A pending rollback and scheduled operations. */
+function Ahead({ view }: { view: View }) {
+  const { unconfirmed, scheduled = [] } = view.status;
+  if (unconfirmed === undefined && scheduled.length === 0) return null;
+  return (
+    <Card title="Ahead">
+      <ul class="stack">
+        {unconfirmed === undefined ? null : (
+          <li>
+            <Time at={unconfirmed.until} withDay />: the configuration goes back to revision {unconfirmed.backTo},
+            unless somebody confirms revision {unconfirmed.revision}.
+            <Command text={`holdfast config confirm ${unconfirmed.revision}`} />
+          </li>
+        )}
+        {scheduled.map(({ operation, at, what }) => (
+          <li key={operation}>
+            <Time at={at} withDay />: {what}.{' '}
+            <Ask view={view} question={{ kind: 'cancel', operation }} class="plain">
+              Take it back …
+            </Ask>
+          </li>
+        ))}
+      </ul>
+    </Card>
+  );
+}
+
+const SHOWN = 3;
+
+/** The most recent incidents. */
+function Lately({ view: { incidents } }: { view: View }) {
+  if (incidents.length === 0)
+    return (
+      <Card title="Lately">
+        <p>No failure on record.</p>
+        <p class="soft">Want to see one? Turn off a node, and look here again.</p>
+      </Card>
+    );
+  return (
+    <Card title="Lately">
+      <ul class="stack">
+        {incidents.slice(0, SHOWN).map((incident) => (
+          <li key={incident.id}>
+            <Link to="incidents" subject={incident.id}>
+              {storyText(incident)}
+            </Link>
+            <br />
+            <small>
+              <Time at={beganAt(incident)} withDay />,{' '}
+              {incident.outageMs === null ? 'not over yet' : `out for ${span(incident.outageMs)} at most`}
+            </small>
+          </li>
+        ))}
+      </ul>
+    </Card>
+  );
+}
+
+/** Today's usage of Cloudflare's quotas. */
+function UsageToday({ usage }: { usage: Usage }) {
+  return (
+    <Card title={usageTitle(usage)}>
+      <ul class="usage">
+        {usageRows(usage).map(({ measure, name, used, forecast, limit }) => (
+          <li key={measure}>
+            <span>
+              <strong>{amountText(used)}</strong> {limit === null ? '' : `of ${amountText(limit)} `}
+              {name}
+            </span>
+            {limit === null ? null : (
+              <meter aria-label={name} max={limit} low={0.95 * limit} optimum={0} value={used} />
+            )}
+            <small>{forecast === null ? 'today' : `today; ${amountText(forecast)} by 00:00 UTC`}</small>
+          </li>
+        ))}
+      </ul>
+      {usageRemarks(usage).map((remark) => (
+        <p key={remark} class="soft">
+          {remark.charAt(0).toUpperCase()}
+          {remark.slice(1)}.
+        </p>
+      ))}
+    </Card>
   );
 }

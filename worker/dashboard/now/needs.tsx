@@ -1,15 +1,12 @@
-/** What needs a person, each with its consequences and its way out. */
+/** The list of findings, each with its consequences and its fix. */
 
 import type { Action } from '../../../messages/note.ts';
-import { Ask } from '../actions/ask.tsx';
-import { Command } from '../parts/command.tsx';
-import { Icon } from '../parts/icon.tsx';
-import { Link } from '../parts/link.tsx';
-import { Rich } from '../parts/rich.tsx';
+import { Ask } from '../actions/question.tsx';
+import { Command, Icon, Link, Rich } from '../parts/elements.tsx';
 import type { View } from '../view.ts';
 import { type Need, needsOf } from '../words/needs.ts';
 
-/** More at once are folded away: at 200 groups one cause makes 200 lines. */
+/** Further findings are collapsed: with 200 groups, one cause can produce 200. */
 const SHOWN = 6;
 
 export function Needs({ view }: { view: View }) {
@@ -56,7 +53,7 @@ function Item({ view, need }: { view: View; need: Need }) {
       </div>
       <div class="row">
         {incident === undefined ? null : (
-          <Link cluster={view.status.cluster} to="incidents" subject={incident} class="button">
+          <Link to="incidents" subject={incident} class="button">
             What happened
           </Link>
         )}
@@ -73,9 +70,9 @@ const BUTTONS = {
   'confirm-dead': 'It is off …',
 } as const;
 
-/** A button for what the page can do, a link for what it shows, and a command to type for the rest. */
+/** The fix as a button or a link if the dashboard supports it, else as text. */
 function Remedy({ view, need: { note } }: { view: View; need: Need }) {
-  const { cluster, groups, nodes } = view.status;
+  const { groups, nodes } = view.status;
   const { subject, command = '', on, advice } = note;
   if (note.kind === 'lost') return isWaitedFor(view, subject) ? <Off view={view} node={subject} /> : null;
   const hasFailed = groups[subject]?.candidates.some(({ reasons }) =>
@@ -85,7 +82,7 @@ function Remedy({ view, need: { note } }: { view: View; need: Need }) {
     note.kind === 'down' && hasFailed ? { kind: 'cleanup', group: subject } : note.action;
   const more =
     groups[subject] === undefined ? null : (
-      <Link cluster={cluster} to="groups" subject={subject} class="button">
+      <Link to="groups" subject={subject} class="button">
         More
       </Link>
     );
@@ -120,7 +117,7 @@ const Off = ({ view, node }: { view: View; node: string }) => (
   </Ask>
 );
 
-/** To give one's word that it is off helps only where something waits for that. */
+/** True if a group waits for the node, so that `confirm-dead` would help. */
 function isWaitedFor({ status }: View, node: string): boolean {
   return Object.values(status.groups).some(
     ({ owner, candidates }) =>

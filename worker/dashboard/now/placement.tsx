@@ -1,19 +1,16 @@
 // biome-ignore-all lint/a11y/noRedundantRoles: browsers take the roles away from a table that is laid out as boxes
-/** Groups and nodes: who has what, and who would take over. With many nodes only these two, by name. */
+/** The placement map of groups and nodes. With many nodes it shows only owner and successor. */
 import { useState } from 'preact/hooks';
-import { Ask } from '../actions/ask.tsx';
-import { Card } from '../parts/card.tsx';
-import { Icon } from '../parts/icon.tsx';
-import { Link } from '../parts/link.tsx';
+import { Ask } from '../actions/question.tsx';
+import { Card, Icon, Link } from '../parts/elements.tsx';
 import type { Group, Node, View } from '../view.ts';
 import { type Cell, cellOf, isDown } from '../words/cells.ts';
-import { addressesOf } from '../words/parts.ts';
-import { shortSpan } from '../words/times.ts';
+import { addressesOf, shortSpan } from '../words/format.ts';
 
-/** A phone shows so many columns, a desk so many. */
+/** The number of columns that fit on a phone and on a desktop. */
 const PHONE = 4;
 const DESK = 8;
-/** From so many groups on there is a field to find one. */
+/** With more groups than this, a search field appears. */
 const MANY = 12;
 
 export function Placement({ view }: { view: View }) {
@@ -56,7 +53,7 @@ export function Placement({ view }: { view: View }) {
           {found.map(([name, group]) => (
             <tr key={name} role="row">
               <th role="rowheader" scope="row">
-                <Link cluster={status.cluster} to="groups" subject={name}>
+                <Link to="groups" subject={name}>
                   {name}
                 </Link>{' '}
                 <small>{addressesOf(group)}</small>
@@ -81,16 +78,16 @@ function matches(wanted: string, name: string, group: Group): boolean {
   return text === '' || [name, addressesOf(group), group.owner ?? ''].some((one) => one.toLowerCase().includes(text));
 }
 
-/** @param on of the node, shown where the columns have no heads. */
-function MapCell({ node, cell: { look, word, detail, isAlarm } }: { node: string; cell: Cell }) {
-  if (look === 'none')
+/** The cell repeats the node's name for layouts without column headers. */
+function MapCell({ node, cell: { style, word, detail, isAlarm } }: { node: string; cell: Cell }) {
+  if (style === 'none')
     return (
       <td role="cell" class="none">
         <span class="sr">{word}</span>
       </td>
     );
   return (
-    <td role="cell" class={`${look}${isAlarm === true ? ' alarm' : ''}`}>
+    <td role="cell" class={`${style}${isAlarm === true ? ' alarm' : ''}`}>
       <b class="at">{node}</b>
       <span>{word}</span>
       {detail === undefined ? null : <small>{detail}</small>}

@@ -1,21 +1,21 @@
-/** A dialog with fields: tells what they hold, sends them once, and stays open with the reason if that is refused. */
+/** A modal form. It submits once, and stays open with the error if the request fails. */
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { CallError } from '../coordinator/call.ts';
+import { errorText } from '../coordinator/call.ts';
 import { silence } from '../coordinator/live.ts';
 
-/** What the fields of a dialog hold, by their names. */
+/** Field values by name. */
 export type Form = Readonly<Partial<Record<string, string>>>;
 
 interface Props {
   readonly title: string;
-  /** Text of the button; left out: there is nothing to send. */
+  /** The label of the submit button. Omit it for a read-only dialog. */
   readonly go?: string | undefined;
   readonly isDangerous?: boolean | undefined;
-  /** False: something that must be filled in is missing. */
+  /** False disables the submit button. */
   readonly isReady?: boolean | undefined;
   readonly onFill?: (form: Form) => void;
-  /** @returns true to leave the dialog open, for what it shows then. */
+  /** @returns true to keep the dialog open, to show a result. */
   readonly onSend?: (form: Form) => Promise<boolean | undefined>;
   readonly onClose: () => void;
   readonly children: ComponentChildren;
@@ -23,25 +23,25 @@ interface Props {
 
 export function FormDialog({ title, go, isDangerous, isReady = true, onFill, onSend, onClose, children }: Props) {
   const box = useRef<HTMLDialogElement>(null);
-  const [{ isSent, problem }, tell] = useState<{ isSent?: boolean; problem?: string }>({});
+  const [{ isSent, problem }, setState] = useState<{ isSent?: boolean; problem?: string }>({});
   useEffect(() => {
     const dialog = box.current;
     dialog?.showModal();
     return () => dialog?.close();
   }, []);
   const closed = ({ currentTarget }: Event & { currentTarget: HTMLDialogElement }) => {
-    // told late, when the next question may have taken its place
+    // The close event is asynchronous, so another dialog may have replaced this one.
     if (currentTarget.isConnected) onClose();
   };
   const submit = async (event: Event & { currentTarget: HTMLFormElement }) => {
     event.preventDefault();
     if (isSent === true || onSend === undefined) return;
     const form = formOf(event.currentTarget);
-    tell({ isSent: true });
+    setState({ isSent: true });
     try {
       if ((await onSend(form)) !== true) onClose();
     } catch (error) {
-      tell({ problem: error instanceof CallError ? error.message : String(error) });
+      setState({ problem: errorText(error) });
     }
   };
   return (

@@ -1,19 +1,13 @@
-/** What if: somebody supposes that nodes fail or are drained, and the coordinator says what would become of each group. Nothing is changed. */
+/** The page that simulates failed or drained nodes, and shows the impact on each group. */
 import { useState } from 'preact/hooks';
 import type { Simulation } from '../../../schemas/api/api.ts';
-import { Ask } from '../actions/ask.tsx';
+import { Ask } from '../actions/question.tsx';
 import { hrefOf } from '../address.ts';
-import { useAnswer } from '../coordinator/answer.ts';
-import { Card } from '../parts/card.tsx';
-import { Command } from '../parts/command.tsx';
-import { Icon } from '../parts/icon.tsx';
-import { Link } from '../parts/link.tsx';
-import { Verdict } from '../parts/verdict.tsx';
+import { useAnswer } from '../coordinator/call.ts';
+import { Card, Command, Icon, Link, Verdict } from '../parts/elements.tsx';
 import type { View } from '../view.ts';
-import { fateOf, fateText, isDownThen } from '../words/fates.ts';
-import { are, names } from '../words/names.ts';
-import { addressesOf } from '../words/parts.ts';
-import { ownTimes, span } from '../words/times.ts';
+import { addressesOf, are, localTimes, names, span } from '../words/format.ts';
+import { impactOf, impactText, isDownThen } from '../words/impact.ts';
 
 const CHOICES = [
   ['up', 'as it is'],
@@ -42,7 +36,7 @@ export function WhatIf({ view, query }: { view: View; query: URLSearchParams }) 
   const hit = Object.entries(simulation?.groups ?? {}).filter(([, { how }]) => how !== 'stays');
   return (
     <>
-      <Headline cluster={cluster} isNothing={isNothing} simulation={simulation} problem={problem} />
+      <Headline isNothing={isNothing} simulation={simulation} problem={problem} />
       <Card title="Suppose that">
         <table class="list suppose">
           <tbody>
@@ -94,12 +88,12 @@ export function WhatIf({ view, query }: { view: View; query: URLSearchParams }) 
           <table class="list">
             <tbody>
               {hit.map(([name, group]) => {
-                const [text, out] = fateText(fateOf(group));
+                const [text, out] = impactText(impactOf(group));
                 return (
                   <tr key={name}>
                     <th scope="row">
                       {isDownThen(group) ? <Icon shape="bad" /> : <Icon shape="busy" tone="soft" />}{' '}
-                      <Link cluster={cluster} to="groups" subject={name}>
+                      <Link to="groups" subject={name}>
                         {name}
                       </Link>{' '}
                       <small>{addressesOf(groups[name] ?? {})}</small>
@@ -108,7 +102,7 @@ export function WhatIf({ view, query }: { view: View; query: URLSearchParams }) 
                       {isDownThen(group) ? <b class="bad">{text}</b> : text}
                       {out === undefined ? null : <span class="soft">, {out}</span>}
                       {group.after?.reason === undefined ? null : (
-                        <small class="line">{ownTimes(group.after.reason, at)}</small>
+                        <small class="line">{localTimes(group.after.reason, at)}</small>
                       )}
                     </td>
                   </tr>
@@ -126,7 +120,7 @@ export function WhatIf({ view, query }: { view: View; query: URLSearchParams }) 
           </table>
           {simulation.warnings.map((warning) => (
             <p key={warning} class="row tight">
-              <Icon shape="warn" /> <span>{ownTimes(warning, at)}</span>
+              <Icon shape="warn" /> <span>{localTimes(warning, at)}</span>
             </p>
           ))}
         </Card>
@@ -148,7 +142,7 @@ export function WhatIf({ view, query }: { view: View; query: URLSearchParams }) 
   );
 }
 
-/** The supposition stands in the address, so that it can be sent around; going back undoes one step. */
+/** Stores the scenario in the URL, so that it can be shared and the back button undoes one step. */
 function go(cluster: string, query: Readonly<Record<string, string>>): void {
   location.hash = hrefOf(
     cluster,
@@ -169,16 +163,15 @@ function commandFor(down: readonly string[], drained: readonly string[], isAway:
 }
 
 interface HeadlineProps {
-  readonly cluster: string;
   readonly isNothing: boolean;
   readonly simulation: Simulation | undefined;
   readonly problem: string | undefined;
 }
 
-function Headline({ cluster, isNothing, simulation, problem }: HeadlineProps) {
+function Headline({ isNothing, simulation, problem }: HeadlineProps) {
   if (isNothing)
     return (
-      <Verdict tone="off" colour="soft" title="What if something fails?" cluster={cluster}>
+      <Verdict tone="off" colour="soft" title="What if something fails?">
         Choose what fails. Nothing is changed: the coordinator only works out what it would do.
       </Verdict>
     );
@@ -188,7 +181,6 @@ function Headline({ cluster, isNothing, simulation, problem }: HeadlineProps) {
         tone="busy"
         colour="soft"
         title={problem === undefined ? 'Working it out …' : 'That could not be worked out'}
-        cluster={cluster}
       >
         {problem}
       </Verdict>
@@ -200,7 +192,7 @@ function Headline({ cluster, isNothing, simulation, problem }: HeadlineProps) {
   const title =
     down.length > 0 ? `${names(down)} would not be served` : isTouched ? again : 'Nothing would be interrupted';
   return (
-    <Verdict tone={down.length > 0 ? 'bad' : 'ok'} title={title} cluster={cluster}>
+    <Verdict tone={down.length > 0 ? 'bad' : 'ok'} title={title}>
       Nothing is changed. Times are those of the last starts and stops.
       {simulation.absence?.goesOn === undefined || simulation.absence.goesOn.length === 0
         ? ''

@@ -1,21 +1,19 @@
-/** The first thing to read: is everything served, and if not, since when and must somebody get up? */
-
-import { isAtWork } from '../../../messages/operations.ts';
-import { isServed, lacksSuccessor, serviceOf, staysPut } from '../../../messages/takeover.ts';
+/** The headings of the cluster and of a group: is it served, since when not, and must an operator act? */
+import { isAtWork, title } from '../../../messages/operations.ts';
+import { shareText } from '../../../messages/place.ts';
+import { isServed, lacksSuccessor, serviceOf, staysPut, successor } from '../../../messages/takeover.ts';
 import { verdictOf } from '../../../messages/verdict.ts';
 import type { Operation } from '../../../schemas/api/api.ts';
 import type { Group, Tone, View } from '../view.ts';
 import { isDown } from './cells.ts';
-import { are, names } from './names.ts';
-import { needsOf, startsSoonOn } from './needs.ts';
-import { ended, operationText } from './operations.ts';
-import { span } from './times.ts';
+import { addressesOf, are, clock, localTimes, names, sentence, span } from './format.ts';
+import { hasNoEligibleNode, needsOf, startsSoonOn } from './needs.ts';
 
-export interface Headline {
+interface Headline {
   readonly tone: Tone;
   readonly title: string;
   readonly text: string;
-  /** What goes on and can be taken back. */
+  /** The running operation, which the user can cancel. */
   readonly operation?: Operation;
 }
 
@@ -34,7 +32,7 @@ export function headlineOf(view: View): Headline {
   if (status.revision === 0 || groups.length === 0)
     return { tone: 'off', title: 'Nothing is configured yet', text: 'Say what is meant to run, on the page Config.' };
   const stopped = groups.filter(([, { state }]) => state === 'stopped').map(([name]) => name);
-  // or somebody wonders why they do not answer
+  // Name stopped groups, so that nobody takes them for an outage.
   const onPurpose = stopped.length === 0 ? '' : `${are(stopped)} stopped on purpose`;
   if (level === 'OK') {
     const [title, rest] = onPurpose === '' ? ['Everything is served', ''] : [onPurpose, elseServed(view)];
@@ -74,7 +72,7 @@ function notServed(view: View, down: readonly (readonly [string, Group])[], all:
   };
 }
 
-/** Their nodes are silent for good, and a pause or maintenance keeps others from taking over. */
+/** For groups whose owner is lost while a pause or maintenance prevents failover. */
 function unheardText(unheard: readonly (readonly [string, Group])[]): Headline {
   const groups = names(unheard.map(([name]) => name));
   const owners = [...new Set(unheard.flatMap(([, { owner }]) => owner ?? []))];
@@ -107,7 +105,7 @@ function changingText(view: View, changing: readonly (readonly [string, Group])[
   return { tone: 'busy', title: `${are(groups)} coming up${on}`, text: so };
 }
 
-/** For these seconds nobody knows, and the page says so. */
+/** For the seconds in which a node's reports are overdue, but it is not lost yet. */
 function silentText({ status }: View, node: string, silentMs: number | null): Headline {
   const has = Object.entries(status.groups).filter(([, group]) => group.owner === node);
   const stays = has.filter(([, group]) => staysPut(group, status.nodes));
@@ -125,7 +123,7 @@ function silentText({ status }: View, node: string, silentMs: number | null): He
   };
 }
 
-/** Groups that a single failure would leave without a node, by what fails. */
+/** For each single failure, the groups that it would leave unserved. */
 function lostBy(view: View): { readonly node: string | null; readonly groups: readonly string[] }[] {
   return (view.failures?.failures ?? []).flatMap(({ node, groups }) => {
     const gone = Object.entries(groups).flatMap(([name, { how }]) =>
@@ -143,7 +141,7 @@ function safety(view: View): string {
   return failsAsWell(fatal, '');
 }
 
-/** At three in the morning: may this wait? */
+/** Says whether the repair can wait, judging by the impact of one more failure. */
 function nextFailure(view: View): string {
   if (view.status.usage?.exceeds !== undefined) return 'When Cloudflare’s limit is reached, nothing fails over.';
   const fatal = lostBy(view);
@@ -163,7 +161,7 @@ function failsAsWell(fatal: ReturnType<typeof lostBy>, also: string): string {
   return first === undefined ? '' : `If ${first.node ?? 'the coordinator'} fails${also}, ${are(first.groups)} down.`;
 }
 
-/** What is not as usual, worst first; the list below has the rest. */
+/** The worst problem, as a clause of the heading. The list of findings has the rest. */
 function but(view: View, verdict: string): string {
   const { status } = view;
   const nodes = Object.entries(status.nodes);
@@ -182,4 +180,97 @@ function but(view: View, verdict: string): string {
   const needs = needsOf(view).length;
   if (needs === 0) return `but ${verdict}`;
   return needs === 1 ? 'but 1 thing needs a look' : `but ${needs} things need a look`;
+}
+
+interface GroupHeadline {
+  readonly tone: Tone;
+  readonly colour: Tone | 'soft';
+  readonly title: string;
+  readonly text: string;
+}
+
+export function groupHeadline(name: string, group: Group, view: View): GroupHeadline {
+  const { status, operations } = view;
+  const { state, owner, paused, reason, everywhere, unservedSince } = group;
+  const now = Date.parse(status.at);
+  const why = reason === undefined ? '' : `${sentence(localTimes(reason, status.at), status)}.`;
+  if (state === 'stopped')
+    return {
+      tone: 'off',
+      colour: 'soft',
+      title: `${name} is stopped on purpose`,
+      text: 'It starts when somebody starts it.',
+    };
+  if (isDown(group)) {
+    const since = unservedSince === undefined ? '' : `For ${span(now - Date.parse(unservedSince))} now. `;
+    const text = hasNoEligibleNode(group) ? 'No node can run it now. Below is why, and what would help.' : why;
+    return { tone: 'bad', colour: 'bad', title: `${name} is not served`, text: `${since}${text}` };
+  }
+  const operation = operations.find((one) => isAtWork(one) && one.group === name);
+  if (operation !== undefined) return { tone: 'busy', colour: 'busy', ...operationText(operation, view) };
+  const address = addressesOf(group);
+  const at = address === '' ? 'For' : `At ${address}, for`;
+  const lasts = `${at} ${span(now - Date.parse(group.since))}.`;
+  const done = ended(view, name);
+  if (everywhere !== undefined) {
+    const isWhole = state === 'running';
+    return {
+      tone: isWhole ? 'ok' : 'warn',
+      colour: isWhole ? 'ok' : 'warn',
+      title: `${name} runs on ${shareText(everywhere)}`,
+      text: `${lasts} ${why}${done}`,
+    };
+  }
+  if (!isServed(state))
+    return {
+      tone: 'busy',
+      colour: 'busy',
+      title: `${name} is ${state}${owner === null ? '' : ` on ${owner}`}`,
+      text: why,
+    };
+  const title = `${name} runs ${state === 'degraded' ? 'in part ' : ''}on ${owner}`;
+  if (paused !== undefined) {
+    const until = `Paused until ${clock(paused.until, status.at)}: “${paused.reason}”. Nobody takes over.`;
+    return { tone: 'pause', colour: 'warn', title, text: `${lasts} ${until}${done}` };
+  }
+  const next = staysPut(group, status.nodes) ? undefined : successor(group);
+  const then = next === undefined ? 'No other node could take over now.' : `If ${owner} fails, ${next} takes over.`;
+  const tone = next === undefined || state === 'degraded' ? 'warn' : 'ok';
+  return { tone, colour: tone, title, text: `${lasts} ${state === 'degraded' ? `${why} ` : ''}${then}${done}` };
+}
+
+/** How long a result stays in the heading. */
+const RESULT_SHOWN_MS = { succeeded: 15_000, failed: 60_000 };
+
+function operationText(operation: Operation, { status }: View): { title: string; text: string } {
+  const { kind, group, node, progress, restart } = operation;
+  const text = `${sentence(localTimes(progress), status)}.`;
+  if (restart !== undefined) return { title: `${group} restarts`, text };
+  if (operation.roundTrip !== undefined) return { title: `${group} is in a drill`, text };
+  switch (kind) {
+    case 'move':
+      return { title: `${group} is moving${node === null ? '' : ` to ${node}`}`, text };
+    case 'standby':
+      return { title: `${node} is being drained`, text };
+    case 'stop':
+      return { title: `${group} is being stopped`, text };
+    case 'start':
+      return { title: `${group} is starting`, text };
+    default:
+      return kind satisfies never;
+  }
+}
+
+/** The result of an operation that has just finished. @param of limits it to one group. */
+function ended({ status, operations }: View, of?: string): string {
+  const now = Date.parse(status.at);
+  const last = operations.find(({ state, finishedAt, group, drill }) => {
+    if (drill !== undefined || (of !== undefined && group !== of)) return false;
+    const shownMs = RESULT_SHOWN_MS[state === 'succeeded' ? 'succeeded' : 'failed'];
+    return finishedAt !== null && now - Date.parse(finishedAt) < shownMs;
+  });
+  if (last === undefined) return '';
+  const what = ` The ${title({ ...last, node: last.kind === 'standby' ? last.node : null, ...(last.restart && { restart: {} }) })}`;
+  if (last.state === 'succeeded') return `${what} is done.`;
+  return last.state === 'cancelled' ? `${what} was taken back.` : `${what} failed: ${localTimes(last.progress)}.`;
 }

@@ -1,11 +1,11 @@
-/** What happened, as one sentence, and the steps of it. */
+/** Texts for an incident: a summary and its steps. */
+
+import { withoutFailureCount } from '../../../messages/legacy/status.ts';
 import type { Incident } from '../../../schemas/api/incident.ts';
 import type { ClusterEvent } from '../../../schemas/events.ts';
-import { are, names } from './names.ts';
-import { failure } from './objections.ts';
-import { ownTimes } from './times.ts';
+import { are, localTimes, names } from './format.ts';
 
-/** When its groups were last served; coordinators of the first release say only when that was noticed. */
+/** When the groups were last served. Coordinators of 0.1.0 report only when the incident opened. */
 export const beganAt = ({ lastServedAt, openedAt }: Incident): string => lastServedAt ?? openedAt;
 
 /** `alice fell silent, bob took over db and web` */
@@ -29,43 +29,43 @@ export function storyText({ group, groups = [group], unserved = groups, state, f
     : `${from} gave up ${names(all)}, which others took over`;
 }
 
-/** One step of the story: the same at once of several groups, or over and over in one try, is one. */
-export interface Step {
+/** A line of the timeline. Simultaneous events of several groups, and repeats within one epoch, are merged. */
+interface Step {
   readonly at: string;
   readonly text: string;
 }
 
-type Telling = ClusterEvent & { readonly groups: readonly string[]; readonly times: number };
+type MergedEvent = ClusterEvent & { readonly groups: readonly string[]; readonly times: number };
 
-/** Told by other steps, or by nothing that a reader could use. */
-const UNTOLD: readonly string[] = ['group.waiting', 'group.released', 'resource.restarting', 'node.new-incarnation'];
-/** Events of this distance and kind are told together. */
+/** Events that repeat other steps or do not help the reader. */
+const OMITTED: readonly string[] = ['group.waiting', 'group.released', 'resource.restarting', 'node.new-incarnation'];
+/** Events of one kind within this time are merged. */
 const TOGETHER_MS = 500;
 
 export function stepsOf(timeline: readonly ClusterEvent[]): Step[] {
-  const told: Telling[] = [];
+  const steps: MergedEvent[] = [];
   for (const event of timeline) {
-    if (UNTOLD.includes(event.kind)) continue;
-    const index = told.findIndex((one) => isSame(one, event));
-    const same = told[index];
-    if (same === undefined) told.push({ ...event, groups: event.group === undefined ? [] : [event.group], times: 1 });
-    else told[index] = merged(same, event);
+    if (OMITTED.includes(event.kind)) continue;
+    const index = steps.findIndex((one) => isSame(one, event));
+    const same = steps[index];
+    if (same === undefined) steps.push({ ...event, groups: event.group === undefined ? [] : [event.group], times: 1 });
+    else steps[index] = merged(same, event);
   }
-  return told.map((event) => ({ at: event.at, text: stepText(event) }));
+  return steps.map((event) => ({ at: event.at, text: stepText(event) }));
 }
 
-function isSame(one: Telling, event: ClusterEvent): boolean {
+function isSame(one: MergedEvent, event: ClusterEvent): boolean {
   if (one.kind !== event.kind || one.node !== event.node || one.resource !== event.resource) return false;
   if (event.resource !== undefined) return one.group === event.group && one.epoch === event.epoch;
   return event.group !== undefined && Date.parse(event.at) - Date.parse(one.at) < TOGETHER_MS;
 }
 
-function merged(same: Telling, { group, detail }: ClusterEvent): Telling {
+function merged(same: MergedEvent, { group, detail }: ClusterEvent): MergedEvent {
   const isNew = group !== undefined && !same.groups.includes(group);
   return { ...same, detail, times: same.times + 1, groups: isNew ? [...same.groups, group] : same.groups };
 }
 
-function stepText(event: Telling): string {
+function stepText(event: MergedEvent): string {
   const { kind, node = 'a node', resource, detail, groups, times } = event;
   const what = names(groups);
   const it = groups.length > 1 ? 'them' : 'it';
@@ -89,8 +89,8 @@ function stepText(event: Telling): string {
     case 'group.retried':
       return `${node} may try ${what} again`;
     case 'resource.failed':
-      return `${resource} fails on ${node}${times > 1 ? `, ${times} times` : ''}: ${failure(detail).replace(/, \d+ times/, '')}`;
+      return `${resource} fails on ${node}${times > 1 ? `, ${times} times` : ''}: ${localTimes(withoutFailureCount(detail))}`;
     default:
-      return [...groups, ...(resource === undefined ? [] : [resource]), ownTimes(detail)].join(': ');
+      return [...groups, ...(resource === undefined ? [] : [resource]), localTimes(detail)].join(': ');
   }
 }

@@ -10,10 +10,9 @@ import { type Verdict, verdictOf } from '../../../messages/verdict.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Status } from '../../../schemas/api/status.ts';
 import type { Group, View } from '../view.ts';
+import { are, clock, localTimes, names, sentence, span } from './format.ts';
 import { storyText } from './incidents.ts';
-import { are, names, sentence } from './names.ts';
 import { objections } from './objections.ts';
-import { clock, ownTimes, span } from './times.ts';
 
 type Note = Verdict['notes'][number];
 
@@ -72,14 +71,15 @@ export const hasNoEligibleNode = ({ candidates }: Group): boolean =>
 function shownParams({ code, subject, params }: Note, { groups }: Status): unknown {
   const group = groups[subject];
   if (code === 'paused') return [params, group?.owner];
-  if (code !== 'down' || group === undefined || !hasNoEligibleNode(group)) return params;
+  if (code !== 'down' || group === undefined) return params;
+  if (!hasNoEligibleNode(group)) return group.reason;
   return group.candidates.map(({ node, reasons }) => [node, reasons.filter(isObjection)]);
 }
 
 function textOf(status: Status, { code, subject, render }: Note, subjects: readonly string[]): Text {
   const group = status.groups[subject];
   const { maintenance } = status.nodes[subject] ?? {};
-  const local = (text: string) => sentence(ownTimes(text, status.at), status);
+  const local = (text: string) => sentence(localTimes(text, status.at), status);
   if (code === 'down' && group !== undefined) {
     if (!hasNoEligibleNode(group))
       return { title: `${are(subjects)} not served`, lines: group.reason === undefined ? [] : [local(group.reason)] };

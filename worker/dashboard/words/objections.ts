@@ -1,25 +1,27 @@
-/** Why a node cannot run a group: in a sentence, and in two words for a cell of the map. Commands are left out where the page has a button. */
+/** Why a node cannot run a group, in full and for a map cell. Commands are omitted where the page has a button. */
 
+import { withFailureCount } from '../../../messages/legacy/status.ts';
 import { isObjection, reasonText } from '../../../messages/reasons.ts';
 import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
-import { clock, ownTimes } from './times.ts';
+import { clock, localTimes } from './format.ts';
 
 /** @returns predicates of the node: `is lost, last seen 22:53:29`. */
 export function objections({ node, reasons }: Candidate, group: string, now: string): string[] {
   return reasons.filter(isObjection).map((reason) => {
-    if (reason.rule === 'failed-here') {
-      const again = reason.until === undefined ? '' : `. It tries again at ${clock(reason.until, now)}`;
-      return `tried it, and ${reason.resource} failed: ${failure(reason.detail, now)}${again}`;
+    switch (reason.rule) {
+      case 'failed-here': {
+        const again = reason.until === undefined ? '' : `. It tries again at ${clock(reason.until, now)}`;
+        return `tried it, and ${reason.resource} failed: ${localTimes(withFailureCount(reason.detail), now)}${again}`;
+      }
+      case 'maintenance': {
+        const owner = reason.node === undefined ? '' : `${reason.node}, which has it, `;
+        return `${owner}is in maintenance until ${clock(reason.until, now)} (${reason.detail})`;
+      }
+      default:
+        return localTimes(reasonText(reason, { group, node }), now);
     }
-    return ownTimes(withoutCommand(reasonText(reason, { group, node })), now);
   });
 }
-
-/** What a resource said when it failed, without the sentence about its policy. */
-export const failure = (detail: string, now?: string): string =>
-  ownTimes(detail, now).replace(/ \(failed (\d+) times within [^)]*\)/, ', $1 times');
-
-const withoutCommand = (text: string) => text.replace(/; `holdfast [^`]*`[^;]*$/, '');
 
 const SHORT: Readonly<Partial<Record<Reason['rule'], string>>> = {
   'not-joined': 'not joined',
@@ -49,7 +51,7 @@ const SHORT: Readonly<Partial<Record<Reason['rule'], string>>> = {
 };
 
 /** The first objection in two words. */
-export function briefly({ reasons }: Candidate): string {
+export function shortReason({ reasons }: Candidate): string {
   const [first] = reasons.filter(isObjection);
   if (first === undefined) return 'see why';
   if (first.rule === 'refuses' && first.promotion === true) return 'not promotable';

@@ -20,15 +20,15 @@ type About = Pick<Notice, 'kind' | 'group' | 'lease' | 'node' | 'resource' | 'in
   Partial<Pick<Notice, 'seq' | 'detail'>>;
 
 /**
- * The subject: there is one open alarm for each, and only events about the same subject end it. That a group runs does not end an alarm about
- * its data; no event ends that of a split brain. A renamed group keeps its alarm.
+ * The deduplication key of an alarm. Only an event with the same key resolves it, so a running group does not resolve
+ * an alarm about its replica, and nothing resolves a split brain. A renamed group keeps its key.
  */
 export function subjectOf({ kind, group, lease = group, node, resource, incident, seq, detail = '' }: About): string {
-  // that the group runs does not mend the operation
+  // A running group must not resolve the alarm of a failed operation.
   if (kind === 'operation.finished' && isUnattended(detail)) return `operation-${seq}`;
   if (incident !== undefined) return `incident/${incident}`;
   if (kind === 'copy.split-brain') return `split-brain/${lease}/${resource}`;
-  // one alarm for everything that a node refuses, ended when it refuses nothing
+  // All refusals of a node share one alarm, which is resolved when none is left.
   if (['node.refuses', 'node.accepts', 'agent.state-not-writable'].includes(kind)) return `refuses/${node}`;
   if (kind.startsWith('copy.')) return `copy/${lease}/${resource}/${node}`;
   if (kind.startsWith('agent.watchdog-')) return `watchdog/${node}`;

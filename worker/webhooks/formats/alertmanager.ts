@@ -7,13 +7,13 @@ import { textOf, titleOf } from './title.ts';
 const PATH = '/api/v2/alerts';
 const HOUR_MS = 3_600_000;
 /**
- * An alert without an end would end after `resolve_timeout`, 5 minutes, although the trouble goes on: it is sent once. An event ends the
- * alert long before this.
+ * The expiry of an alert that an event resolves. Alerts are sent only once, so without `endsAt` they would expire after
+ * `resolve_timeout` (5 minutes) while the problem lasts.
  */
 const STANDS_MS = 365 * 24 * HOUR_MS;
-/** Of what no event ends. */
+/** The expiry of an alert that no event resolves. */
 const POINT_MS = 24 * HOUR_MS;
-/** Of what is over, and of a test. Longer than `group_interval`, else it might end before somebody is told. */
+/** The expiry for finished failovers and tests. It exceeds `group_interval`, so that a notification is sent first. */
 const SHORT_MS = HOUR_MS / 4;
 
 const NAMES: Readonly<Record<string, string>> = {
@@ -26,7 +26,7 @@ const NAMES: Readonly<Record<string, string>> = {
   node: 'HoldfastNode',
 };
 
-/** The same for each alert about one subject: an alert is known by its labels. */
+/** Alertmanager identifies an alert by its labels, so they must be stable for one subject. */
 function labelsOf(notice: Notice): Record<string, string> {
   const { cluster, group, lease = group, node, resource, incident, kind } = notice;
   const [about = kind] = subjectOf(notice).split('/');
@@ -53,23 +53,23 @@ export const alertmanager: Format = {
   takes: concernsAlarm,
   body: (notice, _, now) => {
     const labels = labelsOf(notice);
-    const told = {
+    const common = {
       annotations: { summary: titleOf(notice), description: textOf(notice) },
       generatorURL: notice.links.page ?? notice.links.events,
     };
     const present = notice.severity === 'error' ? 'critical' : 'warning';
     const begins = {
       labels: { ...labels, severity: present },
-      ...told,
+      ...common,
       startsAt: notice.at,
       endsAt: new Date(now + lastsMs(notice)).toISOString(),
     };
     const ends = (severity: string) => ({
       labels: { ...labels, severity },
-      ...told,
+      ...common,
       endsAt: new Date(now).toISOString(),
     });
-    // people route by severity, so it is a label, and one subject may have an alert of each
+    // Severity is a label, for routing. One subject may therefore have an alert of each severity.
     if (endsAlarm(notice.kind)) return [ends('critical'), ends('warning')];
     return notice.kind === 'group.degraded' && present === 'warning' ? [ends('critical'), begins] : [begins];
   },

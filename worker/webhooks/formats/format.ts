@@ -3,29 +3,29 @@ import type { Notice } from '../../../schemas/api/webhook.ts';
 /** Whom a notice is sent to. */
 export interface Recipient {
   readonly url: string;
-  /** What the format asks for beside the URL: a key or a token; null: none was given. */
+  /** The integration key or access token, if one was given. */
   readonly key: string | null;
 }
 
-/** How a notice looks in one format. Pure. */
+/** The encoding of notices for one kind of receiver. Pure. */
 export interface Format {
   /** Whether this event is sent in this format. */
   readonly takes: (notice: Pick<Notice, 'kind' | 'severity'>) => boolean;
-  /** The JSON that is sent, at this time in milliseconds. */
+  /** The JSON body. `now` is in milliseconds. */
   readonly body: (notice: Notice, to: Recipient, now: number) => unknown;
-  /** Whether the receiver keeps an alarm open until it is told of the end: it gets one for each group. Others show messages. */
+  /** The receiver keeps an alarm open until it is resolved, and gets one for each group. Others show messages. */
   readonly keepsAlarms?: true;
   /** Whether requests are signed. */
   readonly signed: boolean;
-  /** Whether who knows the URL may send: it is not shown. */
+  /** The URL is a credential, so the API hides it. */
   readonly urlIsSecret?: true;
-  /** What `key` must be; left out: there is none. */
+  /** The rules for `key`. Absent if the format takes none. */
   readonly key?: { readonly needed: boolean; readonly pattern: RegExp; readonly is: string };
   /** Whether the key is sent as authorization: a token, or `user:password`. */
   readonly authorizes?: true;
-  /** Where it is posted, if that is not the URL itself. @returns null for a URL that cannot be meant. @param kind of the notice. */
+  /** The URL to post a notice of this kind to, if it differs from the configured one. Null: the URL is invalid. */
   readonly endpoint?: (url: URL, kind?: string) => string | null;
-  /** What the URL has to be, where `endpoint` may be null. */
+  /** Describes a valid URL, for the error when `endpoint` returns null. */
   readonly urlIs?: string;
 }
 

@@ -1,14 +1,14 @@
-/** ntfy, published as JSON, which takes every letter in a title: https://docs.ntfy.sh/publish/#publish-as-json */
+/** ntfy, published as JSON to allow Unicode titles: https://docs.ntfy.sh/publish/#publish-as-json */
 import type { Notice } from '../../../schemas/api/webhook.ts';
 import { CREDENTIALS, type Format } from './format.ts';
 import { textOf, titleOf } from './title.ts';
 
 const TOPIC = /^\/([-_A-Za-z0-9]{1,64})\/?$/;
-/** In bytes: the JSON may have 8 kB, in which a letter may take six. */
+/** In bytes. The JSON is limited to 8 kB, and an escaped character takes up to six. */
 const MAX_MESSAGE = 1_000;
 
-/** 5 sounds longest, 3 is usual; the tags are shown as signs before the title. */
-const LOOKS = {
+/** Priority 3 is the default and 5 the most urgent. Tags appear as emoji before the title. */
+const STYLES = {
   info: { priority: 3, tags: ['white_check_mark'] },
   warning: { priority: 4, tags: ['warning'] },
   error: { priority: 5, tags: ['rotating_light'] },
@@ -20,11 +20,11 @@ export const ntfy: Format = {
     topic: TOPIC.exec(new URL(url).pathname)?.[1],
     title: titleOf(notice),
     message: shortened(textOf(notice), MAX_MESSAGE),
-    ...LOOKS[notice.severity],
+    ...STYLES[notice.severity],
     ...(notice.links.page === undefined ? {} : { click: notice.links.page }),
   }),
   signed: false,
-  // who knows a topic may read and write it
+  // Anyone who knows a topic can read and write it.
   urlIsSecret: true,
   key: CREDENTIALS,
   authorizes: true,
@@ -33,7 +33,7 @@ export const ntfy: Format = {
   urlIs: 'that of a topic: https://ntfy.sh/TOPIC',
 };
 
-/** At most so many bytes of it, in whole letters. */
+/** Truncates to at most `bytes`, at a character boundary. */
 function shortened(text: string, bytes: number): string {
   const all = new TextEncoder().encode(text);
   if (all.length <= bytes) return text;

@@ -1,6 +1,6 @@
 /**
- * PagerDuty Events API v2: https://developer.pagerduty.com/docs/send-alert-event. A failover that is over needs nobody: it is a change event,
- * which calls nobody and stands beside later incidents: https://developer.pagerduty.com/docs/send-change-event
+ * PagerDuty Events API v2: https://developer.pagerduty.com/docs/send-alert-event. A finished failover is sent as a
+ * change event, which pages nobody: https://developer.pagerduty.com/docs/send-change-event
  */
 import { FAILOVER, type Notice } from '../../../schemas/api/webhook.ts';
 import { concernsAlarm, endsAlarm, subjectOf } from './alarm.ts';
@@ -11,7 +11,7 @@ const MAX_KEY = 255;
 
 const ALERTS = /\/v2\/enqueue$/;
 
-/** Where change events go; undefined: the URL is not PagerDuty's, and takes alerts alone. */
+/** The URL for change events. Undefined if the receiver is not PagerDuty itself and accepts only alerts. */
 function changesAt(url: URL): string | undefined {
   return ALERTS.test(url.pathname)
     ? new URL(`${url.pathname.replace(ALERTS, '/v2/change/enqueue')}${url.search}`, url).href

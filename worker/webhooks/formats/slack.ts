@@ -7,16 +7,16 @@ const SIGNS = { info: ':white_check_mark:', warning: ':warning:', error: ':rotat
 /** Longest text of a section block. */
 const MAX_SECTION = 3_000;
 
-/** The three characters that mean something in Slack's text. */
+/** Escapes Slack's three control characters. */
 function escaped(text: string): string {
   return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
 }
 
-/** The page about it comes first: it is what one taps. */
+/** The link to the dashboard comes first, where it is easiest to tap. */
 function context(notice: Notice): string {
   const { page } = notice.links;
-  const told = escaped(fields(notice));
-  return page === undefined ? told : `<${escaped(page)}|Open in Holdfast> · ${told}`;
+  const details = escaped(fields(notice));
+  return page === undefined ? details : `<${escaped(page)}|Open in Holdfast> · ${details}`;
 }
 
 function fields(notice: Notice): string {

@@ -1,4 +1,4 @@
-/** Standard Webhooks 1.0: `{type, timestamp, data}`, signed. Types have no hyphens there: `group.lease-expired` is `group.lease_expired`. */
+/** Standard Webhooks 1.0: `{type, timestamp, data}`, signed. Hyphens in a type become underscores. */
 import type { Format } from './format.ts';
 
 export const standard: Format = {

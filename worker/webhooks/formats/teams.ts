@@ -1,7 +1,7 @@
 /**
- * Microsoft Teams, by a workflow that begins with "When a Teams webhook request is received":
- * https://learn.microsoft.com/connectors/teams/#microsoft-teams-webhook. It answers 202 before it posts the card, so a card must be right:
- * version 1.4 is the newest that every kind of Teams shows.
+ * Microsoft Teams, through a workflow that begins with "When a Teams webhook request is received":
+ * https://learn.microsoft.com/connectors/teams/#microsoft-teams-webhook. It answers 202 before it posts the card, so an
+ * invalid card fails silently. Version 1.4 is the newest that all Teams clients support.
  */
 import type { Notice } from '../../../schemas/api/webhook.ts';
 import type { Format } from './format.ts';
@@ -11,10 +11,10 @@ const COLOURS = { info: 'Good', warning: 'Warning', error: 'Attention' } as cons
 /** A message may have 28 kB. */
 const MAX_TEXT = 4_000;
 
-/** Runs show text as it is; a TextBlock would take it for Markdown. */
-const run = (text: string, look: object = {}) => ({
+/** A TextRun is literal text, whereas a TextBlock is parsed as Markdown. */
+const run = (text: string, style: object = {}) => ({
   type: 'RichTextBlock',
-  inlines: [{ type: 'TextRun', text: text.slice(0, MAX_TEXT), ...look }],
+  inlines: [{ type: 'TextRun', text: text.slice(0, MAX_TEXT), ...style }],
 });
 
 function factsOf({ from, to, group, groups, node, at }: Notice): { title: string; value: string }[] {
@@ -31,7 +31,7 @@ export const teams: Format = {
     attachments: [
       {
         contentType: 'application/vnd.microsoft.card.adaptive',
-        // has to be there, and null
+        // Teams requires this field to be present and null.
         contentUrl: null,
         content: {
           $schema: 'http://adaptivecards.io/schemas/adaptive-card.json',

@@ -1,5 +1,6 @@
 /** A few words about a notice, as the title of a message on a phone. */
 
+import { withTimestamps } from '../../../messages/legacy/status.ts';
 import { finishedTitle } from '../../../messages/operations.ts';
 import type { Notice } from '../../../schemas/api/webhook.ts';
 import { lasting } from '../../../schemas/duration.ts';
@@ -7,7 +8,7 @@ import { someOf } from '../../../schemas/phrases.ts';
 
 type Phrase = (notice: Notice & { readonly what: string; readonly is: string; readonly where: string }) => string;
 
-/** What one has to know of the others is their kind. */
+/** Titles by event kind. Other events use their kind as the title. */
 const PHRASES: Readonly<Record<string, Phrase>> = {
   failover: ({ groups = [], from, to, what }) =>
     to === undefined || from === null || from === to
@@ -37,7 +38,7 @@ const PHRASES: Readonly<Record<string, Phrase>> = {
   'copy.split-brain': ({ what }) => `${what}: split brain`,
   'operation.finished': ({ detail, what, node }) => finishedTitle(detail, what || node),
   'webhook.disabled': () => 'a webhook is disabled',
-  // one with a number stands for a notice that was refused
+  // A ping with a sequence number replaces a notice that the receiver rejected.
   'test.ping': ({ seq }) => (seq === 0 ? 'a test, nothing has happened' : 'a notice was refused'),
 };
 
@@ -54,17 +55,17 @@ export function titleOf(notice: Notice): string {
 
 const MINUTE_MS = 60_000;
 
-/** As people are told it. */
+/** `outage 4.2 s at most` */
 export const outageText = (outageMs: number): string =>
   `outage ${outageMs < MINUTE_MS ? `${(outageMs / 1_000).toFixed(1)} s` : lasting(outageMs)} at most`;
 
-/** In one line, with times as `22:53 UTC`, and the day if it is another one than that of the notice. */
+/** The text on one line, with times as `22:53 UTC`. The date is added if it differs from that of `at`. */
 export function readable(text: string, at: string): string {
-  const time = (_: string, day: string, clock: string) => `${at.startsWith(day) ? '' : `${day} `}${clock} UTC`;
-  return text
-    .replaceAll(/\s*[\r\n]+\s*/g, ' ')
-    .trim()
-    .replaceAll(/(\d{4}-\d\d-\d\d)T(\d\d:\d\d)[\d:.]*Z/g, time);
+  const day = (time: string) => (at.startsWith(time.slice(0, 10)) ? '' : `${time.slice(0, 10)} `);
+  return withTimestamps(
+    text.replaceAll(/\s*[\r\n]+\s*/g, ' ').trim(),
+    (time) => `${day(time)}${time.slice(11, 16)} UTC`,
+  );
 }
 
 /** The text below the title. */

@@ -1,14 +1,14 @@
-/** What is told some time after its event, of clusters with the coordinator's real decisions and storage. */
+/** Deferred notices, tested with the coordinator's real decisions and storage. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import { ANY_START } from '../../messages/refusals.ts';
 import { ATTENTION, FAILOVER, noticeSchema } from '../../schemas/api/webhook.ts';
 import { Cluster } from '../../test/situations/cluster.ts';
 import { newDatabase } from '../cluster/testing/storage.ts';
+import { type Addressed, sendDeferred, trackEvent } from './deferred.ts';
+import { DEFERRED_TABLES, DeferredStore } from './deferred-store.ts';
 import { endsAlarm, subjectOf } from './formats/index.ts';
-import { LATER_TABLES, Later } from './later.ts';
 import { noticeOf } from './notice.ts';
-import { type Aside, followLater, tellLater } from './tell-later.ts';
 
 const ON = { on: ['alice', 'bob'] };
 const MINUTE_MS = 60_000;
@@ -16,23 +16,23 @@ const origin = 'https://ha.example.org';
 
 /** Follows a cluster as the object of webhooks does, each second. */
 class Followed extends Cluster {
-  readonly told: string[] = [];
-  /** That PagerDuty has open. */
+  readonly sent: string[] = [];
+  /** The alarms that are open in PagerDuty. */
   readonly alarms = new Set<string>();
-  /** How often the object was woken by its own clock: each time costs a row that is written. */
-  looks = 0;
-  readonly #later: Later;
+  /** How often the object's own alarm fired. Each time writes a row. */
+  wakeUps = 0;
+  readonly #deferred: DeferredStore;
   #taken: number;
 
   constructor(groups: ConstructorParameters<typeof Cluster>[0] = { db: ON, web: ON }) {
     super(groups);
     const { sql } = newDatabase();
-    for (const table of LATER_TABLES) sql.exec(table);
-    this.#later = new Later(sql);
+    for (const table of DEFERRED_TABLES) sql.exec(table);
+    this.#deferred = new DeferredStore(sql);
     this.#taken = this.ledger?.records.newestEvent() ?? 0;
   }
 
-  async goOn(ms: number): Promise<void> {
+  async advance(ms: number): Promise<void> {
     for (const until = this.now + ms; this.now < until; ) {
       this.runFor(1_000);
       await this.#follow();
@@ -45,30 +45,36 @@ class Followed extends Cluster {
     const events = records.eventsWithGrants(this.#taken, 1_000);
     const last = records.newestEvent();
     if (last === this.#taken) {
-      if ((this.#later.dueAt() ?? Number.POSITIVE_INFINITY) > this.now) return;
-      this.looks += 1;
+      if ((this.#deferred.dueAt() ?? Number.POSITIVE_INFINITY) > this.now) return;
+      this.wakeUps += 1;
     }
     const ended = incidents.endedBetween(this.#taken + 1, last);
     for (const event of events) {
       const notice = noticeOf('shop', event, origin);
-      this.#tell(followLater(this.#later, notice, ended, this.now));
+      this.#send(trackEvent(this.#deferred, notice, ended, this.now));
     }
     this.#taken = last;
-    const asked = {
+    const reader = {
       outcome: async (opening: number) => ({ ok: true, value: incidents.outcome(opening, this.now) }) as const,
       status: async () => ({ ok: true, value: this.answers.status }) as const,
     };
-    await tellLater({ cluster: 'shop', origin, taken: last }, this.#later, asked, this.now, (asides, settle) => {
-      this.#tell(asides);
-      settle();
-    });
+    await sendDeferred(
+      { cluster: 'shop', origin, taken: last },
+      this.#deferred,
+      reader,
+      this.now,
+      (addressed, settle) => {
+        this.#send(addressed);
+        settle();
+      },
+    );
   }
 
-  #tell(asides: readonly Aside[]): void {
+  #send(addressed: readonly Addressed[]): void {
     const events = [FAILOVER, ATTENTION];
-    for (const { notice, isFor } of asides) {
+    for (const { notice, isFor } of addressed) {
       noticeSchema.parse(notice);
-      if (isFor({ events, format: 'slack' })) this.told.push(notice.summary);
+      if (isFor({ events, format: 'slack' })) this.sent.push(notice.summary);
       if (!isFor({ events, format: 'pagerduty' })) continue;
       if (endsAlarm(notice.kind)) this.alarms.delete(subjectOf(notice));
       else this.alarms.add(subjectOf(notice));
@@ -77,41 +83,41 @@ class Followed extends Cluster {
 }
 
 /** `…` stands for anything. */
-function says(told: readonly string[], ...wanted: readonly string[]): void {
+function matchAll(sent: readonly string[], ...wanted: readonly string[]): void {
   const pattern = (text: string) => new RegExp(`^${text.split('…').map(RegExp.escape).join('.*')}$`);
-  equal(told.length, wanted.length, told.join('\n'));
-  for (const [index, text] of wanted.entries()) match(told[index] ?? '', pattern(text));
+  equal(sent.length, wanted.length, sent.join('\n'));
+  for (const [index, text] of wanted.entries()) match(sent[index] ?? '', pattern(text));
 }
 
 test('a node loses power: one notice for all its groups, and later that it does not come back', async () => {
   const cluster = new Followed();
   cluster.kill('alice');
-  await cluster.goOn(MINUTE_MS);
-  says(cluster.told, 'shop: failover of db, web from alice to bob: alice stopped answering; outage 4.… s at most');
-  await cluster.goOn(5 * MINUTE_MS);
-  says(cluster.told.slice(1), 'shop: alice is lost: does not come back; no other node could take over db and web');
+  await cluster.advance(MINUTE_MS);
+  matchAll(cluster.sent, 'shop: failover of db, web from alice to bob: alice stopped answering; outage 4.… s at most');
+  await cluster.advance(5 * MINUTE_MS);
+  matchAll(cluster.sent.slice(1), 'shop: alice is lost: does not come back; no other node could take over db and web');
   cluster.reboot('alice');
-  await cluster.goOn(MINUTE_MS);
-  says(cluster.told.slice(2), 'shop: alice is back');
+  await cluster.advance(MINUTE_MS);
+  matchAll(cluster.sent.slice(2), 'shop: alice is back');
   deepEqual([...cluster.alarms], ['incident/inc_9']);
 });
 
 test('a machine that restarts is told of by its failover alone', async () => {
   const cluster = new Followed();
   cluster.kill('alice');
-  await cluster.goOn(2 * MINUTE_MS);
+  await cluster.advance(2 * MINUTE_MS);
   cluster.reboot('alice');
-  await cluster.goOn(10 * MINUTE_MS);
-  equal(cluster.told.length, 1, cluster.told.join('\n'));
+  await cluster.advance(10 * MINUTE_MS);
+  equal(cluster.sent.length, 1, cluster.sent.join('\n'));
 });
 
 test('nothing is told of a planned move, nor of a drained machine that is switched off', async () => {
   const cluster = new Followed();
   cluster.standby('alice');
-  await cluster.goOn(MINUTE_MS);
+  await cluster.advance(MINUTE_MS);
   cluster.kill('alice');
-  await cluster.goOn(10 * MINUTE_MS);
-  deepEqual(cluster.told, []);
+  await cluster.advance(10 * MINUTE_MS);
+  deepEqual(cluster.sent, []);
 });
 
 test('no node is left for ten groups: people get one message at once, and one when all run again', async () => {
@@ -119,69 +125,69 @@ test('no node is left for ten groups: people get one message at once, and one wh
   const cluster = new Followed(Object.fromEntries(names.map((name) => [name, ON])));
   cluster.kill('alice');
   cluster.kill('bob');
-  await cluster.goOn(10_000);
-  says(cluster.told, 'shop: db, web0, web1, web2, web3, web4, web5, web6 and 2 more are not served: …');
+  await cluster.advance(10_000);
+  matchAll(cluster.sent, 'shop: db, web0, web1, web2, web3, web4, web5, web6 and 2 more are not served: …');
   equal(cluster.alarms.size, 10);
-  await cluster.goOn(MINUTE_MS);
+  await cluster.advance(MINUTE_MS);
   cluster.reboot('bob');
-  await cluster.goOn(MINUTE_MS);
-  says(cluster.told.slice(1), 'shop: failover of db, web0, …and 2 more from alice to bob: …');
+  await cluster.advance(MINUTE_MS);
+  matchAll(cluster.sent.slice(1), 'shop: failover of db, web0, …and 2 more from alice to bob: …');
   deepEqual([...cluster.alarms], []);
 });
 
 test('a node in maintenance may be cut off; not served is told also then, and that the node stays away afterwards', async () => {
   const cutOff = new Followed({ db: ON });
   cutOff.handle({ type: 'node-maintenance', node: 'alice', forMs: 10 * MINUTE_MS, reason: 'a new disk' });
-  await cutOff.goOn(5_000);
+  await cutOff.advance(5_000);
   cutOff.cutOff('alice');
-  await cutOff.goOn(9 * MINUTE_MS);
-  deepEqual(cutOff.told, []);
+  await cutOff.advance(9 * MINUTE_MS);
+  deepEqual(cutOff.sent, []);
   const dead = new Followed({ db: ON });
   dead.handle({ type: 'node-maintenance', node: 'alice', forMs: 10 * MINUTE_MS, reason: 'a new disk' });
   dead.kill('alice');
-  await dead.goOn(9 * MINUTE_MS);
-  says(dead.told, 'shop: db is not served: alice, which has it, is in maintenance until …');
-  await dead.goOn(5 * MINUTE_MS);
-  says(dead.told.slice(1), 'shop: failover of db from alice to bob: …', 'shop: alice is lost: …');
+  await dead.advance(9 * MINUTE_MS);
+  matchAll(dead.sent, 'shop: db is not served: alice, which has it, is in maintenance until …');
+  await dead.advance(5 * MINUTE_MS);
+  matchAll(dead.sent.slice(1), 'shop: failover of db from alice to bob: …', 'shop: alice is lost: …');
 });
 
 test('a machine that is switched off in maintenance is looked at less and less often', async () => {
   const cluster = new Followed({ db: ON, web: ON });
   cluster.handle({ type: 'node-maintenance', node: 'alice', forMs: 60 * MINUTE_MS, reason: 'a new disk' });
-  await cluster.goOn(5_000);
+  await cluster.advance(5_000);
   cluster.cutOff('alice');
-  await cluster.goOn(30 * MINUTE_MS);
-  ok(cluster.looks > 10 && cluster.looks < 100, `${cluster.looks} times`);
-  deepEqual(cluster.told, []);
+  await cluster.advance(30 * MINUTE_MS);
+  ok(cluster.wakeUps > 10 && cluster.wakeUps < 100, `${cluster.wakeUps} times`);
+  deepEqual(cluster.sent, []);
 });
 
 test('nothing is told of a group on which a person works', async () => {
   const cluster = new Followed({ db: ON });
   cluster.handle({ type: 'pause', group: 'db', forMs: 60 * MINUTE_MS, reason: 'a new disk' });
-  await cluster.goOn(5_000);
+  await cluster.advance(5_000);
   cluster.fail('db');
-  await cluster.goOn(10 * MINUTE_MS);
-  deepEqual(cluster.told, []);
+  await cluster.advance(10 * MINUTE_MS);
+  deepEqual(cluster.sent, []);
 });
 
 test('groups that are down for different reasons are one message, which has each reason', async () => {
   const cluster = new Followed({ db: ON, web: { ...ON, after: ['db'] } });
   cluster.kill('alice');
   cluster.kill('bob');
-  await cluster.goOn(10_000);
-  says(cluster.told, 'shop: db, web are not served: db: …; web: waits for db…');
+  await cluster.advance(10_000);
+  matchAll(cluster.sent, 'shop: db, web are not served: db: …; web: waits for db…');
 });
 
 test('a group that fails again meanwhile has a notice for each', async () => {
   const cluster = new Followed({ db: ON });
   cluster.fail('db');
-  await cluster.goOn(3_000);
+  await cluster.advance(3_000);
   equal(cluster.place('db'), 'bob');
   cluster.kill('bob');
   cluster.handle({ type: 'cleanup', group: 'db' });
-  await cluster.goOn(MINUTE_MS);
-  says(
-    cluster.told,
+  await cluster.advance(MINUTE_MS);
+  matchAll(
+    cluster.sent,
     'shop: failover of db from alice to bob: it died; outage …',
     'shop: failover of db from bob to alice: bob stopped answering; outage …',
   );
@@ -191,10 +197,10 @@ test('a group that a person stops in an outage is no failover, and its alarm end
   const cluster = new Followed({ db: ON });
   cluster.kill('alice');
   cluster.kill('bob');
-  await cluster.goOn(10_000);
+  await cluster.advance(10_000);
   cluster.handle({ type: 'group-stop', group: 'db', operation: 'stop' });
-  await cluster.goOn(MINUTE_MS);
-  says(cluster.told, 'shop: db is not served: …', 'shop: db is stopped');
+  await cluster.advance(MINUTE_MS);
+  matchAll(cluster.sent, 'shop: db is not served: …', 'shop: db is stopped');
   deepEqual([...cluster.alarms], []);
 });
 
@@ -203,11 +209,11 @@ test('an owner that only the coordinator does not hear is told of once, after fi
   cluster.kill('alice');
   cluster.runFor(4_100);
   cluster.says('bob', { promised: ['db', 'web'].map((group) => ({ group, epoch: 1 })) });
-  await cluster.goOn(4 * MINUTE_MS);
-  deepEqual([cluster.told, cluster.alarms.size], [[], 0]);
-  await cluster.goOn(2 * MINUTE_MS);
-  says(
-    cluster.told,
+  await cluster.advance(4 * MINUTE_MS);
+  deepEqual([cluster.sent, cluster.alarms.size], [[], 0]);
+  await cluster.advance(2 * MINUTE_MS);
+  matchAll(
+    cluster.sent,
     'shop: alice is lost: does not reach the coordinator; db and web run on there; every group has another node',
   );
 });
@@ -215,11 +221,11 @@ test('an owner that only the coordinator does not hear is told of once, after fi
 test('a node is drained while the other one dies: people are told which command helps', async () => {
   const cluster = new Followed({ db: ON, mail: { on: ['bob', 'carol'] } });
   cluster.standby('bob');
-  await cluster.goOn(10_000);
+  await cluster.advance(10_000);
   cluster.kill('alice');
-  await cluster.goOn(6 * MINUTE_MS);
-  says(
-    cluster.told,
+  await cluster.advance(6 * MINUTE_MS);
+  matchAll(
+    cluster.sent,
     'shop: db is not served: alice is lost, last seen …:… UTC; bob is drained: `holdfast node ready bob` lets it run there',
     'shop: alice is lost: does not come back; every group has another node',
   );
@@ -230,11 +236,11 @@ test('a node that refuses ten groups for one reason is one message', async () =>
   const cluster = new Followed(Object.fromEntries(names.map((name) => [name, ON])));
   const reason = 'the link of eth0 is down';
   cluster.says('bob', { refusals: names.map((group) => ({ group, resource: 'ip', reason })) });
-  await cluster.goOn(5 * MINUTE_MS);
-  says(cluster.told, `shop: bob could not take over db, …and 2 more: ${reason}`);
+  await cluster.advance(5 * MINUTE_MS);
+  matchAll(cluster.sent, `shop: bob could not take over db, …and 2 more: ${reason}`);
   cluster.says('bob', { refusals: [] });
-  await cluster.goOn(MINUTE_MS);
-  says(cluster.told.slice(1), 'shop: bob could take over again');
+  await cluster.advance(MINUTE_MS);
+  matchAll(cluster.sent.slice(1), 'shop: bob could take over again');
   deepEqual([...cluster.alarms], []);
 });
 
@@ -243,13 +249,13 @@ test('a full disk is told once, and its alarm ends when there is room', async ()
   const reason = 'nothing can be written in /var/lib/holdfast: no space left on the device';
   const event = { kind: 'agent.state-not-writable', severity: 'error', detail: reason } as const;
   cluster.says('bob', { refusals: [{ ...ANY_START, reason, ofNode: true }] });
-  await cluster.goOn(50_000);
+  await cluster.advance(50_000);
   cluster.says('bob', { events: [{ ...event, id: 'bob-1', agoMs: 0 }] });
-  await cluster.goOn(5 * MINUTE_MS);
-  says(cluster.told, `shop: bob could start nothing: ${reason}`);
+  await cluster.advance(5 * MINUTE_MS);
+  matchAll(cluster.sent, `shop: bob could start nothing: ${reason}`);
   cluster.says('bob', { refusals: [], events: [] });
-  await cluster.goOn(MINUTE_MS);
-  says(cluster.told.slice(1), 'shop: bob could take over again');
+  await cluster.advance(MINUTE_MS);
+  matchAll(cluster.sent.slice(1), 'shop: bob could take over again');
   deepEqual([...cluster.alarms], []);
 });
 
@@ -257,26 +263,31 @@ test('a node that dies again and again: the third failover within an hour says s
   const cluster = new Followed({ db: ON });
   for (const operation of ['a', 'b', 'c']) {
     cluster.kill('alice');
-    await cluster.goOn(30_000);
+    await cluster.advance(30_000);
     cluster.reboot('alice');
-    await cluster.goOn(30_000);
+    await cluster.advance(30_000);
     cluster.handle({ type: 'move', group: 'db', to: 'alice', operation });
-    await cluster.goOn(10_000);
+    await cluster.advance(10_000);
   }
   const failover = 'shop: failover of db from alice to bob: alice stopped answering; ';
-  says(cluster.told, `${failover}outage …`, `${failover}outage …`, `${failover}3 failovers within an hour; outage …`);
+  matchAll(
+    cluster.sent,
+    `${failover}outage …`,
+    `${failover}outage …`,
+    `${failover}3 failovers within an hour; outage …`,
+  );
 });
 
 test('a scheduled move that fails is told, although the group runs again at once; one by hand is not', async () => {
   const cluster = new Followed({ db: ON });
   cluster.failingStarts.add('db/bob');
   const move = { type: 'move', group: 'db', to: 'bob' } as const;
-  const ofOperations = () => cluster.told.filter((line) => line.includes('move failed'));
+  const ofOperations = () => cluster.sent.filter((line) => line.includes('move failed'));
   cluster.handle({ ...move, operation: 'by-hand' });
-  await cluster.goOn(10_000);
+  await cluster.advance(10_000);
   deepEqual(ofOperations(), []);
   cluster.handle({ type: 'cleanup', group: 'db' });
   cluster.handle({ type: 'schedule', action: move, at: cluster.now + 2_000, operation: 'at-night' });
-  await cluster.goOn(10_000);
+  await cluster.advance(10_000);
   match(ofOperations().join('\n'), /^[^\n]*scheduled move failed: db[^\n]*at-night[^\n]*$/);
 });

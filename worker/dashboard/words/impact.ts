@@ -1,18 +1,20 @@
-/** What would become of a group, in words. */
+/** Texts for the predicted impact of a failure or an action on a group. */
+
+import { leastInterruption } from '../../../messages/legacy/status.ts';
 import type { Failures, Simulation } from '../../../schemas/api/api.ts';
-import { seconds, span } from './times.ts';
+import { seconds, span } from './format.ts';
 
-type Fate = Pick<Failures['failures'][number]['groups'][string], 'how' | 'to' | 'interruptedMs' | 'interruption'>;
+type Impact = Pick<Failures['failures'][number]['groups'][string], 'how' | 'to' | 'interruptedMs' | 'interruption'>;
 
-export const isDownThen = ({ how }: Pick<Fate, 'how'>): boolean => how === 'down';
+export const isDownThen = ({ how }: Pick<Impact, 'how'>): boolean => how === 'down';
 
-/** The same of one group of a simulation. */
-export function fateOf({ how, after, interruptedMs, interruption }: Simulation['groups'][string]): Fate {
+/** The impact on one group of a simulation. */
+export function impactOf({ how, after, interruptedMs, interruption }: Simulation['groups'][string]): Impact {
   return { how, to: after?.owner ?? null, interruptedMs, interruption };
 }
 
 /** @returns the predicate of the group, and for how long it is not served. */
-export function fateText({ how, to, ...gap }: Fate): readonly [text: string, out: string | undefined] {
+export function impactText({ how, to, ...gap }: Impact): readonly [text: string, out: string | undefined] {
   switch (how) {
     case 'down':
       return ['would not be served', undefined];
@@ -32,9 +34,9 @@ export function fateText({ how, to, ...gap }: Fate): readonly [text: string, out
   }
 }
 
-export function outText({ interruptedMs, interruption }: Pick<Fate, 'interruptedMs' | 'interruption'>): string {
+function outText({ interruptedMs, interruption }: Pick<Impact, 'interruptedMs' | 'interruption'>): string {
   if (interruptedMs !== null)
     return interruptedMs < 60_000 ? `out for about ${seconds(interruptedMs)}` : `out for about ${span(interruptedMs)}`;
-  const least = /at least [\d.]+ m?s/.exec(interruption)?.[0];
+  const least = leastInterruption(interruption);
   return least === undefined ? 'for how long is not known' : `out for ${least}`;
 }

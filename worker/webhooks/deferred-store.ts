@@ -1,15 +1,15 @@
-/** What is told some time after its event: failovers when they are over, and troubles that go on. Kept in the database of the webhooks. */
+/** Stores deferred notices in the webhooks' database: finished failovers, and pending or sent alerts. */
 import type { Notice } from '../../schemas/api/webhook.ts';
 import type { Sql } from '../cluster/sql.ts';
 import { attentionAfterMs, isOfFullDisk, isOfGroupState } from './attention.ts';
 import { endsAlarm, subjectOf } from './formats/index.ts';
 
-/** They need no version of the database: an older release opens it, and does not look at them. */
-export const LATER_TABLES = [
-  // outages that are over, by the event that opened them: their incident may not be
-  // `known`: people were told that it went on
+/** These tables need no schema version: an older release ignores them. */
+export const DEFERRED_TABLES = [
+  // Finished outages, keyed by their opening event. Their incident may still be open.
+  // `known`: an alert was sent during the outage.
   'CREATE TABLE IF NOT EXISTS ended (opening INTEGER PRIMARY KEY, due_at INTEGER NOT NULL, known INTEGER NOT NULL DEFAULT 0)',
-  // troubles that go on, by their event
+  // Unresolved alerts, keyed by their event. `told`: the alert was sent.
   `CREATE TABLE IF NOT EXISTS trouble (
     seq INTEGER PRIMARY KEY,
     subject TEXT NOT NULL,
@@ -19,17 +19,17 @@ export const LATER_TABLES = [
   )`,
 ];
 
-const MAX_TROUBLES = 1_000;
+const MAX_ALERTS = 1_000;
 
-type TroubleRow = { seq: number; notice: string; due_at: number; told: number };
+type AlertRow = { seq: number; notice: string; due_at: number; told: number };
 
 const NONE: { readonly seqs: ReadonlySet<number>; readonly until: number } = { seqs: new Set(), until: 0 };
 
-export class Later {
+export class DeferredStore {
   readonly #sql: Sql;
   /**
-   * Troubles that may end by themselves, and when all of them are judged again. Not stored: a group may be down in maintenance for days, and the free
-   * plan of Cloudflare counts each row that is written.
+   * Postponed alerts, and the time of their next recheck. Kept in memory only: a group may be down in maintenance for
+   * days, and Cloudflare's free plan counts every written row.
    */
   #postponed = NONE;
 
@@ -37,26 +37,26 @@ export class Later {
     this.#sql = sql;
   }
 
-  /** When the next of them is due; null: none is. */
+  /** When the next outage or alert is due, or null. */
   dueAt(): number | null {
     const outages = this.#sql.exec<{ due_at: number }>('SELECT due_at FROM ended').toArray();
-    const troubles = this.#sql.exec<{ seq: number; due_at: number }>('SELECT seq, due_at FROM trouble WHERE told = 0');
+    const alerts = this.#sql.exec<{ seq: number; due_at: number }>('SELECT seq, due_at FROM trouble WHERE told = 0');
     const { seqs, until } = this.#postponed;
     const times = [
       ...outages.map((row) => row.due_at),
-      ...troubles.toArray().map((row) => (seqs.has(row.seq) ? until : row.due_at)),
+      ...alerts.toArray().map((row) => (seqs.has(row.seq) ? until : row.due_at)),
     ];
     return times.length === 0 ? null : Math.min(...times);
   }
 
-  /** The log was put back: its numbers are used again. */
+  /** Call this after a restore of the event log, which reuses sequence numbers. */
   clear(): void {
     this.#sql.exec('DELETE FROM ended');
     this.#sql.exec('DELETE FROM trouble');
     this.#postponed = NONE;
   }
 
-  /** An event was read. @returns whether it ends something that people were told of. */
+  /** Updates the alerts for a new event. @returns true if the event resolves an alert that was sent. */
   follow(notice: Notice, now: number): boolean {
     const subject = subjectOf(notice);
     const before = this.#about(subject);
@@ -64,13 +64,13 @@ export class Later {
     if (ends) this.#sql.exec('DELETE FROM trouble WHERE subject = ?', subject);
     const afterMs = attentionAfterMs(notice);
     if (afterMs === null) return ends && before.some(({ told }) => told === 1);
-    // a group whose nodes come and go is told of once, until it runs
+    // A flapping group alerts only once until it runs again.
     if (isOfGroupState(notice.kind) && before.some((row) => row.told === 1 && kindOf(row) === notice.kind))
       return false;
     const isDisk = isOfFullDisk(notice);
     const sameDisk = isDisk ? before.filter((row) => isOfFullDisk(JSON.parse(row.notice) as Notice)) : [];
     if (sameDisk.some(({ told }) => told === 1)) return false;
-    // a group that changes from one trouble to another is told no later for that
+    // If a group's problem changes, the new alert keeps the earlier due time.
     const waiting = isOfGroupState(notice.kind)
       ? before.filter((row) => row.told === 0 && isOfGroupState(kindOf(row)))
       : sameDisk;
@@ -83,48 +83,48 @@ export class Later {
       JSON.stringify(notice),
       dueAt,
     );
-    // no event ends some of them
+    // Bound the table, because some alerts have no resolving event.
     this.#sql.exec(
       'DELETE FROM trouble WHERE seq IN (SELECT seq FROM trouble ORDER BY seq DESC LIMIT -1 OFFSET ?)',
-      MAX_TROUBLES,
+      MAX_ALERTS,
     );
     return false;
   }
 
-  #about(subject: string): TroubleRow[] {
+  #about(subject: string): AlertRow[] {
     const query = 'SELECT seq, notice, due_at, told FROM trouble WHERE subject = ?';
-    return this.#sql.exec<TroubleRow>(query, subject).toArray();
+    return this.#sql.exec<AlertRow>(query, subject).toArray();
   }
 
-  /** Troubles that have gone on for long enough, oldest first. */
-  troubles(now: number): Notice[] {
+  /** Pending alerts that are due, oldest first. */
+  alerts(now: number): Notice[] {
     const query = 'SELECT seq, notice FROM trouble WHERE told = 0 AND due_at <= ? ORDER BY seq';
     const rows = this.#sql.exec<{ seq: number; notice: string }>(query, now).toArray();
     const { seqs, until } = this.#postponed;
     return rows.filter(({ seq }) => until <= now || !seqs.has(seq)).map(({ notice }) => JSON.parse(notice) as Notice);
   }
 
-  /** These may end by themselves: judge them again at this time, or before, with others. */
-  postpone(troubles: readonly Pick<Notice, 'seq'>[], now: number, until: number): void {
+  /** Rechecks these alerts at `until`, or earlier together with other postponed alerts. */
+  postpone(alerts: readonly Pick<Notice, 'seq'>[], now: number, until: number): void {
     const others = this.#postponed.until <= now ? { seqs: [], until } : this.#postponed;
-    const seqs = new Set([...others.seqs, ...troubles.map(({ seq }) => seq)]);
+    const seqs = new Set([...others.seqs, ...alerts.map(({ seq }) => seq)]);
     this.#postponed = { seqs, until: Math.min(others.until, until) };
   }
 
-  /** People know of it, and hear of its end. */
-  told({ seq }: Pick<Notice, 'seq'>): void {
+  /** Marks an alert as sent, so that its resolution is sent too. */
+  markSent({ seq }: Pick<Notice, 'seq'>): void {
     this.#sql.exec('UPDATE trouble SET told = 1 WHERE seq = ?', seq);
   }
 
-  /** It is over, or concerns nobody. */
+  /** Drops an alert without sending it. */
   forget({ seq }: Pick<Notice, 'seq'>): void {
     this.#sql.exec('DELETE FROM trouble WHERE seq = ?', seq);
   }
 
-  /** An outage is over. @param at when to ask whether its whole incident is. */
-  ended(opening: number, at: number, isKnown: boolean): void {
+  /** Records a finished outage. @param at when to check whether its incident is over. */
+  ended(opening: number, at: number, wasAlerted: boolean): void {
     const query = 'INSERT INTO ended (opening, due_at, known) VALUES (?, ?, ?) ON CONFLICT DO NOTHING';
-    this.#sql.exec(query, opening, at, isKnown ? 1 : 0);
+    this.#sql.exec(query, opening, at, wasAlerted ? 1 : 0);
   }
 
   /** Outages whose incident may be over, oldest first. */
@@ -134,21 +134,21 @@ export class Later {
     return rows.map(({ opening }) => opening);
   }
 
-  /** Ask later whether the incident of this outage is over. */
-  askAgain(opening: number, at: number): void {
+  /** Sets the next time to check whether the outage's incident is over. */
+  postponeOutage(opening: number, at: number): void {
     this.#sql.exec('UPDATE ended SET due_at = ? WHERE opening = ?', at, opening);
   }
 
-  /** Whether people were told that one of these outages went on. */
-  isKnown(openings: readonly number[]): boolean {
+  /** True if an alert was sent during one of these outages. */
+  wasAlerted(openings: readonly number[]): boolean {
     const known = this.#sql.exec<{ opening: number }>('SELECT opening FROM ended WHERE known = 1').toArray();
     return known.some(({ opening }) => openings.includes(opening));
   }
 
-  /** Their incident has been told, or is not over. */
+  /** Drops outages whose incident was reported or is still open. */
   drop(openings: readonly number[]): void {
     for (const opening of openings) this.#sql.exec('DELETE FROM ended WHERE opening = ?', opening);
   }
 }
 
-const kindOf = ({ notice }: TroubleRow): string => (JSON.parse(notice) as Notice).kind;
+const kindOf = ({ notice }: AlertRow): string => (JSON.parse(notice) as Notice).kind;

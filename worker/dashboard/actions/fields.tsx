@@ -1,0 +1,90 @@
+/** Parts that the dialogs for groups and nodes share: the expiry of a pause, and the predicted outcome. */
+
+import type { Simulation } from '../../../schemas/api/api.ts';
+import { useAnswer } from '../coordinator/call.ts';
+import { Icon } from '../parts/elements.tsx';
+import type { Form } from '../parts/form-dialog.tsx';
+import type { View } from '../view.ts';
+import { localTimes } from '../words/format.ts';
+import { impactOf, impactText, isDownThen } from '../words/impact.ts';
+import { quoted } from './question.tsx';
+
+const LENGTHS = [
+  ['30m', '30 minutes', 1_800_000],
+  ['1h', '1 hour', 3_600_000],
+  ['4h', '4 hours', 14_400_000],
+  ['12h', '12 hours', 43_200_000],
+  ['3d', '3 days', 259_200_000],
+] as const;
+const DEFAULT_LENGTH = '1h';
+
+export const ExpiryFields = () => (
+  <>
+    <label>
+      <span>Why?</span>
+      <input name="reason" required maxLength={500} placeholder="for whoever finds it so" />
+    </label>
+    <label>
+      <span>It ends by itself after</span>
+      <select name="for">
+        {LENGTHS.map(([value, text]) => (
+          <option key={value} value={value} selected={value === DEFAULT_LENGTH}>
+            {text}
+          </option>
+        ))}
+      </select>
+    </label>
+  </>
+);
+
+export const expiryFlags = ({ reason = '', for: length = DEFAULT_LENGTH }: Form): string =>
+  `--reason ${reason === '' ? '…' : quoted(reason)} --for ${length}`;
+
+export const expiryBody = ({ reason, for: length = DEFAULT_LENGTH }: Form) => ({
+  reason,
+  forMs: LENGTHS.find(([value]) => value === length)?.[2],
+});
+
+interface OutcomeProps {
+  readonly view: View;
+  /** The request body for `POST simulate`. */
+  readonly assumed: unknown;
+  /** The text to show if no group is affected. */
+  readonly nothing: string;
+}
+
+/** The simulated effect of an action on each group. */
+export function Outcome({ view: { status }, assumed, nothing }: OutcomeProps) {
+  const { value, problem } = useAnswer<Simulation>(status.cluster, '/simulate', 0, assumed);
+  if (value === undefined)
+    return (
+      <p class="soft">
+        {problem === undefined ? 'Working out what that does …' : `What that does is not known: ${problem}`}
+      </p>
+    );
+  const hit = Object.entries(value.groups).filter(([, { how }]) => how !== 'stays');
+  return (
+    <>
+      {hit.length === 0 ? <p>{nothing}</p> : null}
+      <ul class="stack">
+        {hit.map(([name, group]) => {
+          const [text, out] = impactText(impactOf(group));
+          return (
+            <li key={name} class="row tight">
+              {isDownThen(group) ? <Icon shape="bad" /> : <Icon shape="busy" tone="soft" />}
+              <span>
+                <b>{name}</b> {text}
+                {out === undefined ? '' : `, ${out}`}
+              </span>
+            </li>
+          );
+        })}
+      </ul>
+      {value.warnings.map((warning) => (
+        <p key={warning} class="row tight">
+          <Icon shape="warn" /> <span>{localTimes(warning, status.at)}</span>
+        </p>
+      ))}
+    </>
+  );
+}

@@ -1,0 +1,77 @@
+/** Formats names, addresses, durations and times. Times are in the reader's time zone. */
+
+import { withTimestamps } from '../../../messages/legacy/status.ts';
+import { namesText } from '../../../schemas/phrases.ts';
+import type { Group } from '../view.ts';
+
+/** A heading with more names does not fit on a phone. */
+const NAMED = 3;
+
+/** `db`, `db and web`, `db, web and 12 more`. */
+export function names(all: readonly string[]): string {
+  const more = all.length - NAMED;
+  return namesText(more > 1 ? [...all.slice(0, NAMED), `${more} more`] : all);
+}
+
+/** `db is`, `db and web are`. */
+export const are = (all: readonly string[]): string => `${names(all)} ${all.length === 1 ? 'is' : 'are'}`;
+
+interface Named {
+  readonly nodes: Readonly<Record<string, unknown>>;
+  readonly groups: Readonly<Record<string, unknown>>;
+}
+
+/** Capitalises the first word, unless it is the name of a node or group in `named`. */
+export function sentence(text: string, named?: Named): string {
+  const [first = ''] = text.split(/[^\w.-]/, 1);
+  if (named?.nodes[first] !== undefined || named?.groups[first] !== undefined) return text;
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}
+
+/** A group's service addresses: `192.0.2.10`, `192.0.2.10 and 2 more`. */
+export function addressesOf({ parts = [] }: Pick<Group, 'parts'>): string {
+  const [first = '', ...more] = parts.flatMap(({ addresses = [] }) => addresses);
+  return more.length === 0 ? first : `${first} and ${more.length} more`;
+}
+
+const SECOND = 1_000;
+const MINUTE = 60 * SECOND;
+const HOUR = 60 * MINUTE;
+const DAY = 24 * HOUR;
+
+/** `0.8 s`, `47 s`, `3 min 10 s`, `2 h 5 min`, `6 days`. */
+export function span(ms: number, units: 1 | 2 = 2): string {
+  if (ms < 10 * SECOND) return `${(Math.max(0, ms) / SECOND).toFixed(1)} s`;
+  if (ms < MINUTE) return `${Math.floor(ms / SECOND)} s`;
+  const [unit, name, part, partName] = ms < HOUR ? [MINUTE, 'min', SECOND, 's'] : [HOUR, 'h', MINUTE, 'min'];
+  if (ms >= 2 * DAY) return `${Math.floor(ms / DAY)} days`;
+  const rest = Math.floor((ms % unit) / part);
+  return `${Math.floor(ms / unit)} ${name}${units === 1 || rest === 0 || ms >= 10 * unit ? '' : ` ${rest} ${partName}`}`;
+}
+
+/** Like {@link span} with one unit, for narrow cells. */
+export const shortSpan = (ms: number): string => span(ms, 1);
+
+/** `12.9 s`: always with one decimal, so that steps can be compared. */
+export const seconds = (ms: number): string => `${(ms / SECOND).toFixed(1)} s`;
+
+/** `22:53:48`, with the day if it is not that of `now`. */
+export function clock(at: string, now?: string): string {
+  const time = new Date(at);
+  const text = time.toLocaleTimeString('en-GB');
+  const isOtherDay = now !== undefined && new Date(now).toDateString() !== time.toDateString();
+  return isOtherDay ? `${text} on ${date(time)}` : text;
+}
+
+const date = (time: Date) => time.toLocaleDateString('en-GB', { day: 'numeric', month: 'short' });
+
+/** `18 Dec, 22:53` */
+export function day(at: string): string {
+  const time = new Date(at);
+  return `${date(time)}, ${time.toLocaleTimeString('en-GB', { hour: '2-digit', minute: '2-digit' })}`;
+}
+
+/** Converts the UTC timestamps in a text to the reader's time zone. */
+export function localTimes(text: string, now?: string): string {
+  return withTimestamps(text, (at) => clock(at, now));
+}
