@@ -41,6 +41,5 @@ export function importFiles(sources: readonly Source[], given: Given, forced?: K
     return found;
   };
   const draft = TRANSLATORS[kind](sources, { ...given, find });
-  const named = given.cluster === undefined ? draft : { ...draft, cluster: given.cluster };
-  return { kind, ...outputOf(named, sources, consulted) };
+  return { kind, ...outputOf({ ...draft, cluster: given.cluster ?? draft.cluster }, sources, consulted) };
 }

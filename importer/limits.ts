@@ -13,7 +13,7 @@ export const MAX_IMPORT_FILES = 256;
  * Of the statements of all files: without comments, indentation and the `status` of a CIB. The time of an import grows with them, and a document has no
  * room for what more of them would make.
  */
-export const MAX_STATEMENT_CHARACTERS = 2 * 1024 * 1024;
+const MAX_STATEMENT_CHARACTERS = 2 * 1024 * 1024;
 
 /** A line without its indentation, unless it is a comment. In manuals `#` is also root's prompt. */
 const STATEMENT = /^[ \t]*((?:[^\s#!]|# (?:pcs|crm) ).*)/gm;

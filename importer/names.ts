@@ -1,5 +1,7 @@
 /** Old names as Holdfast allows them. */
+
 import { MAX_NAME_LENGTH } from '../schemas/limits.ts';
+import { distinctBy } from './collections.ts';
 
 /** Lower case, with a letter or digit at both ends. */
 export function plainName(old: string, length = MAX_NAME_LENGTH): string {
@@ -13,6 +15,9 @@ export function plainName(old: string, length = MAX_NAME_LENGTH): string {
     .replace(/[._-]+$/, '');
   return name === '' ? 'unnamed' : name;
 }
+
+export const isSameHost = (one: string, other: string | undefined) => one.toLowerCase() === other?.toLowerCase();
+export const distinctHosts = (names: readonly string[]) => distinctBy(names, (name) => name.toLowerCase());
 
 /** Hands out names that differ: the second `web` becomes `web-2`. */
 export class Names {

@@ -1,4 +1,5 @@
 /** Collects the parts of a draft while a translator works. */
+
 import { MAX_GROUPS, MAX_NODES } from '../schemas/limits.ts';
 import type { Draft, DraftFile, DraftGroup, DraftNode, DraftScript, Finding, Step, Verdict } from './draft.ts';
 import { Names } from './names.ts';
@@ -13,6 +14,7 @@ const MAX_OLD_LENGTH = 120;
 export class Sheet {
   readonly nodes: readonly DraftNode[];
   readonly groupNames = new Names();
+  readonly unitNames = new Names();
   readonly #groups: DraftGroup[] = [];
   readonly #scripts: DraftScript[] = [];
   readonly #scriptNames = new Names();
@@ -20,7 +22,8 @@ export class Sheet {
   readonly #scriptsByContent = new Map<string, string>();
   readonly #files: DraftFile[] = [];
   readonly #steps = new Map<string, Step>();
-  readonly #findings: Finding[] = [];
+  /** Keyed by content, because a file that several nodes share is read once per node. */
+  readonly #findings = new Map<string, Finding>();
 
   /** @param nodes their old names. @throws {ImportError} when there are too many. */
   constructor(nodes: readonly string[]) {
@@ -35,13 +38,13 @@ export class Sheet {
 
   say(at: Place | undefined, old: string, verdict: Verdict, what: string, group?: string): void {
     const short = old.length > MAX_OLD_LENGTH ? `${old.slice(0, MAX_OLD_LENGTH - 1)}…` : old;
-    this.#findings.push({
-      ...(at === undefined ? {} : { at }),
-      old: short,
-      verdict,
-      what,
-      ...(group === undefined ? {} : { group }),
-    });
+    const key = [at?.file, at?.line, at?.lastLine, short, what, group].join('\n');
+    if (!this.#findings.has(key)) this.#findings.set(key, { at, old: short, verdict, what, group });
+  }
+
+  /** Records a difference in behaviour that belongs to no line. */
+  differs(old: string, what: string): void {
+    this.say(undefined, old, 'differently', what);
   }
 
   add(findings: readonly Finding[], group?: string): void {
@@ -60,7 +63,7 @@ export class Sheet {
   }
 
   step(why: string, command?: string): void {
-    this.#steps.set(`${why}\n${command}`, command === undefined ? { why } : { why, command });
+    this.#steps.set(`${why}\n${command}`, { why, command });
   }
 
   /** Adds a script to the policy of the nodes. @returns the name by which the document calls it. */
@@ -89,24 +92,15 @@ export class Sheet {
     return [...texts].map(([node, text]) => ({ text, node }));
   }
 
-  draft(cluster: string | undefined): Draft {
+  draft(cluster?: string): Draft {
     return {
-      ...(cluster === undefined ? {} : { cluster }),
+      cluster,
       nodes: this.nodes,
       groups: this.#groups,
       scripts: this.#scripts,
       files: this.#files,
       steps: [...this.#steps.values()],
-      findings: withoutRepeats(this.#findings),
+      findings: [...this.#findings.values()],
     };
   }
-}
-
-/** A file that several nodes share is read once for each of them. */
-function withoutRepeats(findings: readonly Finding[]): Finding[] {
-  const seen = new Set<string>();
-  return findings.filter(({ at, old, what, group }) => {
-    const key = `${at?.line} ${at?.lastLine}\n${at?.file}\n${old}\n${what}\n${group}`;
-    return !seen.has(key) && seen.add(key);
-  });
 }

@@ -6,7 +6,7 @@ export interface Source {
   /** Decoded, with `\n` at the end of each line. */
   readonly text: string;
   /** `--node NAME=FILE`: the machine that the file comes from. */
-  readonly node?: string;
+  readonly node?: string | undefined;
 }
 
 /** Whole lines of a file, counted from 1. */
@@ -16,11 +16,16 @@ export interface Place {
   readonly lastLine: number;
 }
 
+export interface Word {
+  readonly text: string;
+  readonly at: Place;
+}
+
 /** What the person says where the files are silent. */
 export interface Given {
-  readonly cluster?: string;
+  readonly cluster?: string | undefined;
   /** Best first, where the files have no order. */
-  readonly nodes?: readonly string[];
+  readonly nodes?: readonly string[] | undefined;
   /**
    * Reads a file that a source refers to: an `include`, a mount unit, a DRBD resource. It looks beside the sources, then on this machine.
    * @param pattern a path, which may have `*` in its last part.

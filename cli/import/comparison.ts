@@ -12,17 +12,12 @@ export function comparisonText(comparison: Comparison, io: Pick<Io, 'paint'>): s
   const headings = scenarios.map((one) =>
     one === 'up' ? 'ALL UP' : one.replace(/^(\w+) (.*)/, '$2 $1').toUpperCase(),
   );
-  const widthOf = (heading: string, cells: readonly string[]) =>
-    2 + cells.reduce((widest, cell) => Math.max(widest, cell.length), heading.length);
-  const names = rows.map(({ resource }) => resource);
-  const room = WIDTH - widthOf('RESOURCE', names);
+  const widthOf = (texts: readonly string[]) => 2 + texts.reduce((widest, text) => Math.max(widest, text.length), 0);
+  const room = WIDTH - widthOf(['RESOURCE', ...rows.map(({ resource }) => resource)]);
   const parts: number[][] = [];
   let left = 0;
   for (const [column, heading] of headings.entries()) {
-    const width = widthOf(
-      heading,
-      rows.map(({ cells }) => cellText(cells[column])),
-    );
+    const width = widthOf([heading, ...rows.map(({ cells }) => cellText(cells[column]))]);
     if (width > left) {
       parts.push([]);
       left = room;

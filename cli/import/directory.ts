@@ -2,6 +2,7 @@
 import { lstatSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { OutputFile } from '../../importer/index.ts';
+import { errnoOf } from '../../node-agent/system/index.ts';
 import { someOf } from '../../schemas/phrases.ts';
 import { CliError, EXIT, whyUnreadable } from '../exit.ts';
 
@@ -35,7 +36,8 @@ export function writeDirectory(directory: string, files: readonly OutputFile[], 
   } catch (error) {
     for (const step of undo.reverse()) step();
     if (error instanceof CliError) throw error;
-    throw new CliError(EXIT.unwritten, `cannot write into ${directory}: ${whyUnwritten(error)}; nothing was written`, {
+    const reason = REASONS[errnoOf(error) ?? ''] ?? whyUnreadable(error);
+    throw new CliError(EXIT.unwritten, `cannot write into ${directory}: ${reason}; nothing was written`, {
       next: 'name another directory with --out',
       cause: error,
     });
@@ -47,15 +49,9 @@ function existingOf(directory: string, files: readonly OutputFile[], force: bool
   const existing = files.map(({ name }) => join(directory, name)).filter((path) => kindOf(path) !== undefined);
   const inTheWay = existing.filter((path) => !force || kindOf(path)?.isDirectory());
   if (inTheWay.length === 0) return existing;
-  throw new CliError(
-    EXIT.refused,
-    `${someOf(inTheWay, ', ')} exist${inTheWay.length === 1 ? 's' : ''}; nothing was written`,
-    {
-      next: force
-        ? 'name another directory: --force replaces only files'
-        : 'name another directory, or replace them with --force',
-    },
-  );
+  const message = `${someOf(inTheWay, ', ')} exist${inTheWay.length === 1 ? 's' : ''}; nothing was written`;
+  const next = `name another directory${force ? ': --force replaces only files' : ', or replace them with --force'}`;
+  throw new CliError(EXIT.refused, message, { next });
 }
 
 const REASONS: Readonly<Record<string, string>> = {
@@ -64,8 +60,3 @@ const REASONS: Readonly<Record<string, string>> = {
   ENOSPC: 'the disk is full',
   EROFS: 'the file system is read-only',
 };
-
-function whyUnwritten(error: unknown): string {
-  const why = whyUnreadable(error);
-  return REASONS[why] ?? why;
-}

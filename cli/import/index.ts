@@ -46,10 +46,13 @@ async function importAndPrint(setting: Setting, paths: readonly string[], option
   const { io, json } = setting;
   const { out, force } = options;
   if (out === '' || (force && out === undefined)) throw usage('name the directory to write into with --out');
-  const said = { ...clusterOf(setting.options.cluster), ...nodesOf(options.nodes) };
+  const { cluster } = setting.options;
+  const problem = nameSchema.optional().safeParse(cluster).error?.issues[0]?.message;
+  if (problem !== undefined) throw usage(`--cluster ${cluster}: ${problem}`);
+  const nodes = options.nodes === undefined ? undefined : nodesOf(options.nodes);
   const reader = new Sources();
   const sources = await reader.read(namedFiles(paths, options.node), io);
-  const imported = importFiles(sources, { ...said, find: reader.find }, options.kind);
+  const imported = importFiles(sources, { cluster, nodes, find: reader.find }, options.kind);
   // the PATH of ordinary users lacks /usr/sbin
   const directories = [...(io.env.PATH ?? '').split(':'), '/usr/sbin'];
   const comparison = options.compare ? await compare(imported, sources, directories) : undefined;
@@ -73,19 +76,11 @@ async function importAndPrint(setting: Setting, paths: readonly string[], option
 
 const usage = (message: string) => new CliError(EXIT.usage, message, { next: 'holdfast import --help' });
 
-function clusterOf(cluster: string | undefined): { readonly cluster?: string } {
-  if (cluster === undefined) return {};
-  const problem = nameSchema.safeParse(cluster).error?.issues[0]?.message;
-  if (problem !== undefined) throw usage(`--cluster ${cluster}: ${problem}`);
-  return { cluster };
-}
-
-function nodesOf(list: string | undefined): { readonly nodes?: readonly string[] } {
-  if (list === undefined) return {};
+function nodesOf(list: string): string[] {
   const nodes = list.split(/[\s,]+/).filter((name) => name !== '');
   if (nodes.length === 0) throw usage('--nodes names no node; write --nodes alice,bob');
   checkNames(nodes, '--nodes');
-  return { nodes };
+  return nodes;
 }
 
 /** Host names may have capitals, which the import lowers. */

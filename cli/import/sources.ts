@@ -30,7 +30,7 @@ export class Sources {
     for (const { path, node } of files) {
       const name = path === '-' ? STANDARD_INPUT : path;
       const text = this.#texts.get(name) ?? this.#take(name, await this.#bytesOf(path, name, io));
-      sources.push({ name, text, ...(node === undefined ? {} : { node }) });
+      sources.push({ name, text, node });
     }
     return sources;
   }
@@ -50,10 +50,8 @@ export class Sources {
     const known = this.#texts.get(name);
     if (known !== undefined) return known;
     this.#refuseBeyond(size, name);
-    return this.#take(
-      name,
-      reading(name, () => readFileSync(name)),
-    );
+    const bytes = reading(name, () => readFileSync(name));
+    return this.#take(name, bytes);
   }
 
   async #bytesOf(path: string, name: string, io: Pick<Io, 'stdinBytes'>): Promise<Buffer> {
@@ -128,11 +126,9 @@ function placesOf(pattern: string, from: string): string[] {
 /** Devices and pipes are left alone: a configuration must not make the import wait. */
 function regularFiles(pattern: string): { readonly name: string; readonly size: number }[] {
   const [directory, last] = [dirname(pattern), basename(pattern)];
-  const inside = () => (ifThere(directory, () => readdirSync(directory)) ?? []).filter((one) => fits(one, last));
+  const entries = () => ifThere(directory, () => readdirSync(directory).sort()) ?? [];
   const names = /[*?]/.test(last)
-    ? inside()
-        .sort()
-        .map((one) => join(directory, one))
+    ? entries().flatMap((one) => (fits(one, last) ? join(directory, one) : []))
     : [pattern];
   return names.flatMap((name) => {
     const found = ifThere(name, () => statSync(name));

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import type { DraftGroup, WrittenResource } from '../draft.ts';
 import { at, group, written } from '../output/testing/drafts.ts';
 import { placesIn } from './cib.ts';
-import { type Comparison, compare } from './compare.ts';
+import { type Comparison, compare } from './index.ts';
 import { parseXml } from './xml.ts';
 
 const skip = existsSync('/usr/sbin/crm_simulate') ? false : 'crm_simulate is not installed';

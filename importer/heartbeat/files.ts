@@ -1,14 +1,11 @@
 /** Heartbeat's files as lines of words, and which file is which. */
-import { ImportError, type Place, type Source } from '../source.ts';
+
+import { wordSet } from '../collections.ts';
+import { ImportError, type Place, type Source, type Word } from '../source.ts';
 
 /** Of one file. */
-export const MAX_WORDS = 20_000;
-export const MAX_WORD_LENGTH = 1_024;
-
-export interface Word {
-  readonly text: string;
-  readonly at: Place;
-}
+const MAX_WORDS = 20_000;
+const MAX_WORD_LENGTH = 1_024;
 
 /** With the lines that `\` joins to it. */
 export interface Line {
@@ -18,11 +15,11 @@ export interface Line {
 }
 
 /** The directives of ha.cf that only concern how Heartbeat's daemons talk, log and time each other. Source: ha.cf(5). */
-export const OF_THE_DAEMON = new Set(
+export const OF_THE_DAEMON = wordSet(
   `apiauth autojoin baud bcast compression compression_threshold conn_logd_time coredumps crm_daemon_dir
    crmd_spawns_pengine debug debugfile hbgenmethod hopfudge initdead logfacility logfile log_badpack max_rexmit_delay
    mcast mcast6 memreserve msgfmt normalpoll quorum_server rds realtime rtprio serial syslogmsgfmt
-   traditional_compression ucast ucast6 udp udpport use_apphbd use_logd uuidfrom env`.split(/\s+/),
+   traditional_compression ucast ucast6 udp udpport use_apphbd use_logd uuidfrom env`,
 );
 const OTHER_DIRECTIVES =
   /^(node|cluster|crm|pacemaker|auto_failback|nice_failback|keepalive|deadtime|warntime|deadping|ping6?|ping_group|hbaping|respawn|failfast|stonith|stonith_host|watchdog|include)$/;
@@ -31,20 +28,17 @@ const isDirective = (word: string) => OF_THE_DAEMON.has(word) || OTHER_DIRECTIVE
 /** A word, the end of a line, a `\` that continues it, or a comment. */
 const TOKEN = /\\[ \t\r]*\n|#[^\n]*|\n|(?:[^\s#\\]|\\(?![ \t\r]*\n)){1,1025}/g;
 
-export interface Lines {
-  readonly lines: readonly Line[];
-  /** Lines that have nothing but a `\`. */
-  readonly blank: readonly Place[];
-}
-
-/** @throws {ImportError} beyond the limits. */
-export function linesOf({ name: file, text }: Source): Lines {
+/**
+ * @param blank receives the lines that hold only a `\`.
+ * @throws {ImportError} if a limit is exceeded.
+ */
+export function linesOf({ name: file, text }: Source, blank: Place[]): Line[] {
   const lines: Line[] = [];
-  const blank: Place[] = [];
   let words: Word[] = [];
   let [line, count] = [1, 0];
   for (const [token] of `${text}\n\n`.matchAll(TOKEN)) {
     if (token.startsWith('#')) continue;
+    const at = { file, line, lastLine: line };
     if (token === '\n' && words.length > 0) {
       const [first, ...rest] = words;
       if (first !== undefined)
@@ -52,12 +46,11 @@ export function linesOf({ name: file, text }: Source): Lines {
       words = [];
     }
     if (token.startsWith('\\') && token.endsWith('\n') && words.at(-1)?.at.line !== line && ++count <= MAX_WORDS)
-      blank.push({ file, line, lastLine: line });
+      blank.push(at);
     if (token.endsWith('\n')) {
       line++;
       continue;
     }
-    const at = { file, line, lastLine: line };
     if (++count > MAX_WORDS || token.length > MAX_WORD_LENGTH)
       throw new ImportError(
         `there are more than ${MAX_WORDS} words, or one has more than ${MAX_WORD_LENGTH} characters`,
@@ -66,7 +59,7 @@ export function linesOf({ name: file, text }: Source): Lines {
       );
     words.push({ text: token, at });
   }
-  return { lines, blank };
+  return lines;
 }
 
 /** An address, or a script with arguments. */

@@ -1,13 +1,14 @@
 /** One line of haresources as a group. */
+
 import ipaddr from 'ipaddr.js';
 import { MAX_RESOURCES_PER_GROUP } from '../../schemas/limits.ts';
-import type { DraftResource, Finding } from '../draft.ts';
+import { memoized } from '../collections.ts';
+import { type DraftResource, FAILBACK, type Finding } from '../draft.ts';
 import { deviceOf, protection } from '../resources/index.ts';
-import { ImportError } from '../source.ts';
-import type { Line, Word } from './files.ts';
-import type { Running } from './repeated.ts';
+import { ImportError, type Word } from '../source.ts';
+import type { Line } from './files.ts';
 import { fromWord, isService, type Surroundings } from './resources.ts';
-import { FAILBACK, type Settings } from './settings.ts';
+import type { Settings } from './settings.ts';
 
 /** Of one line. A group may have fewer; one with too many is shown as a comment. */
 const MAX_WORDS_OF_LINE = 4 * MAX_RESOURCES_PER_GROUP;
@@ -51,15 +52,15 @@ export function addGroup(
   }
   const on = [first, ...sheet.nodes.map(({ name }) => name).filter((name) => name !== first)];
   const name = sheet.groupNames.take(nameOf(members));
-  const safe = protection(members.resources, { nodes: on.length });
-  const fence = safe.fence?.why ?? whyFenced(members, settings);
+  const safe = protection(members.resources, on.length);
+  const fence = safe.fenceReason ?? whyFenced(members, settings);
   const isLed = [...running.values()].some((one) => one.first !== undefined && followed.has(one.group));
   const failback = settings.movesBack && on.length > 1 && !isLed;
   for (const { text } of own)
     if (!running.has(text) && isService(text, surroundings)) running.set(text, { group: name, first });
   sheet.say(line.at, line.first.text, 'over', `the group ${name}, in this order; ${first} is first in \`on\``, name);
   sheet.add([...members.findings, ...safe.findings], name);
-  if (fence !== undefined && safe.fence === undefined)
+  if (fence !== undefined && safe.fenceReason === undefined)
     sheet.say(line.at, line.first.text, 'differently', `fence: watchdog: ${fence}`, name);
   sheet.group({
     name,
@@ -67,17 +68,13 @@ export function addGroup(
     at: line.at,
     rules: {
       on,
-      ...(followed.size === 0 ? {} : { with: [...followed] }),
-      ...(failback ? { failback: FAILBACK } : {}),
-      ...(settings.needs.length === 0 ? {} : { needs: [...settings.needs] }),
-      ...(fence === undefined ? {} : { fence: 'watchdog' }),
+      with: followed.size === 0 ? undefined : [...followed],
+      failback: failback ? FAILBACK : undefined,
+      needs: settings.needs.length === 0 ? undefined : [...settings.needs],
+      fence: fence === undefined ? undefined : 'watchdog',
     },
-    comments: {
-      ...(failback ? { failback: 'auto_failback' } : {}),
-      ...(settings.needs.length === 0 ? {} : { needs: 'ipfail' }),
-      ...(fence === undefined ? {} : { fence }),
-    },
-    ...(members.lacks === undefined ? {} : { leftOut: `it lacks ${members.lacks}` }),
+    comments: { failback: 'auto_failback', needs: 'ipfail', fence },
+    leftOut: members.lacks === undefined ? undefined : `it lacks ${members.lacks}`,
   });
 }
 
@@ -104,7 +101,7 @@ function membersOf(words: readonly Word[], surroundings: Surroundings): Members 
       members.lacks = `the DRBD resource of ${device}`;
     }
     if (script !== undefined) scripts.push(script);
-    resources.push({ written, ...(comment === undefined ? {} : { comment }), old: [text.split('::')[0] ?? text], at });
+    resources.push({ written, comment, old: [text.split('::')[0] ?? text], at });
   }
   return members;
 }
@@ -142,4 +139,45 @@ function whyFenced({ resources, scripts }: Members, { hasStonith, hasWatchdog }:
   if (hasStonith && (hasMore || scripts.length > 0)) return 'it takes the place of stonith';
   const holder = scripts.find((script) => HOLDS_STORAGE.test(script));
   return holder && `by its name ${holder} holds a disk or a guest, which the guard cannot take away`;
+}
+
+/** The group that runs a service. Heartbeat allowed a service on several lines; here a unit belongs to one group. */
+export interface Runner {
+  readonly group: string;
+  /** The node that its line begins with. Undefined: it runs on every node. */
+  readonly first?: string;
+}
+
+/** By the word of the service. */
+export type Running = Map<string, Runner>;
+
+const isAddress = (word: string) => /^((\d+\.){3}\d+(\/|$)|IP(addr2?|v6addr)::)/i.test(word);
+
+/** Gives a group of its own to each service that several nodes run at once, unless it may need a disk or a script of its line. */
+export function runEverywhere(lines: readonly Line[], surroundings: Surroundings): Running {
+  const { sheet } = surroundings;
+  const running: Running = new Map();
+  const uses = lines.flatMap((line) => line.rest.map((word) => ({ line, word })));
+  const isPlain = memoized(({ rest }: Line) =>
+    rest.every(({ text }) => isAddress(text) || isService(text, surroundings)),
+  );
+  for (const [text, own] of Map.groupBy(uses, ({ word }) => word.text)) {
+    const word = own[0]?.word;
+    const nodes = new Set(own.map(({ line }) => line.first.text.toLowerCase()));
+    if (word === undefined || nodes.size < 2 || isAddress(text) || !own.every(({ line }) => isPlain(line))) continue;
+    const made = fromWord(word, surroundings);
+    if (made.is !== 'carried') continue;
+    const name = sheet.groupNames.take(text);
+    sheet.add(made.findings, name);
+    const resources = [{ written: made.written, old: [text], at: word.at }];
+    sheet.group({
+      name,
+      comment: 'on the lines of several nodes',
+      rules: { everywhere: true },
+      at: word.at,
+      resources,
+    });
+    running.set(text, { group: name });
+  }
+  return running;
 }

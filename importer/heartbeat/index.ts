@@ -1,11 +1,12 @@
 /** Heartbeat's haresources, with its ha.cf, as a draft. */
+
+import { memoized } from '../collections.ts';
 import type { Draft } from '../draft.ts';
-import { Names } from '../names.ts';
+import { distinctHosts, isSameHost } from '../names.ts';
 import { Sheet } from '../sheet.ts';
 import { type Given, ImportError, type Place, type Source } from '../source.ts';
 import { type FileKind, isResource, kindOf, type Line, linesOf } from './files.ts';
-import { addGroup } from './groups.ts';
-import { runEverywhere } from './repeated.ts';
+import { addGroup, runEverywhere } from './groups.ts';
 import { readSettings, refusePacemaker, valuesIn } from './settings.ts';
 
 /** Also of authkeys, so that `importHeartbeat` can say why it does not want that file. */
@@ -29,11 +30,7 @@ export function importHeartbeat(sources: readonly Source[], given: Given): Draft
     return given.find(kind, first).filter(({ text }) => (kindOf(text) ?? 'haresources') === kind);
   };
   const blank: Place[] = [];
-  const read = (source: Source) => {
-    const file = linesOf(source);
-    blank.push(...file.blank);
-    return file.lines;
-  };
+  const read = (source: Source) => linesOf(source, blank);
   const directives = filesOf('ha.cf').flatMap(read);
   refusePacemaker(directives);
   const [haresources, ...copies] = filesOf('haresources');
@@ -53,51 +50,41 @@ export function importHeartbeat(sources: readonly Source[], given: Given): Draft
   for (const copy of copies) compare(read(copy), lines, sheet);
   for (const at of blank) sheet.say(at, '\\', 'not needed', 'it only continues a line');
   const settings = readSettings(directives, sheet);
-  const found = new Map<string, boolean>();
-  const exists = (path: string) => {
-    // beside the sources, any file may have that name
-    const isThere = () => given.find(path, haresources).some(({ text }) => /^#!|^\[Service\]/m.test(text));
-    return found.get(path) ?? found.set(path, isThere()).get(path) === true;
-  };
-  const surroundings = { sheet, units: new Names(), exists };
+  // An unrelated file beside the sources may have the same name, so check the content.
+  const exists = memoized((path: string) =>
+    given.find(path, haresources).some(({ text }) => /^#!|^\[Service\]/m.test(text)),
+  );
+  const surroundings = { sheet, exists };
   const running = runEverywhere(lines, surroundings);
   for (const line of lines) {
     const first = sheet.nodes.find(({ old }) => isSameHost(old, line.first.text));
     addGroup(line, first?.name ?? '', settings, surroundings, running);
   }
   if (new Set(lines.map(({ first }) => first.text.toLowerCase())).size < lines.length)
-    sheet.say(
-      undefined,
+    sheet.differs(
       'several lines of one node',
-      'differently',
       'Heartbeat moved them together; now each group starts and moves by itself. Where one needs another, write `with` and `after`',
     );
   const watched = 'Heartbeat only started and stopped resources; Holdfast also restarts one that fails, then moves it';
-  sheet.say(undefined, 'no monitoring', 'differently', watched);
+  sheet.differs('no monitoring', watched);
   sheet.step(
     'Heartbeat must not run the resources any more. Stopping it stops them: do that on the standby node first, right before `apply`',
     'systemctl disable --now heartbeat',
   );
-  return sheet.draft(given.cluster ?? valuesIn(directives, 'cluster')[0]);
+  return sheet.draft(valuesIn(directives, 'cluster')[0]);
 }
-
-const isSameHost = (one: string, other: string) => one.toLowerCase() === other.toLowerCase();
 
 function sheetOf(directives: readonly Line[], lines: readonly Line[], given: Given): Sheet {
   const stated = valuesIn(directives, 'node');
   const known = stated.length > 0 ? stated : (given.nodes ?? []);
   const all = [...known, ...lines.map(({ first }) => first.text)];
-  const nodes = [...new Map(all.map((node) => [node.toLowerCase(), node])).values()];
+  const nodes = distinctHosts(all);
   const strangers = known.length === 0 ? [] : nodes.filter((node) => !known.some((one) => isSameHost(one, node)));
   const peer = known.length === 0 && nodes.length === 1 ? [isSameHost(all[0] ?? '', 'peer') ? 'peer2' : 'peer'] : [];
   const sheet = new Sheet([...nodes, ...peer]);
+  const instead = peer.length === 0 ? 'those of haresources are taken' : `${peer} stands in for the second node`;
   if (known.length === 0)
-    sheet.say(
-      undefined,
-      'names of the nodes',
-      'differently',
-      `they stand in ha.cf${peer.length === 0 ? ', so those of haresources are taken' : `, so ${peer} stands in for the second node`}; name ha.cf too, or say --nodes`,
-    );
+    sheet.differs('names of the nodes', `they stand in ha.cf, so ${instead}; name ha.cf too, or say --nodes`);
   for (const node of strangers) {
     const what = `${stated.length > 0 ? 'ha.cf' : '--nodes'} does not name it, so it is added to \`nodes\`; if it is one of the others, correct the name`;
     sheet.say(lines.find(({ first }) => first.text === node)?.at, node, 'differently', what);

@@ -1,13 +1,12 @@
 /** One word of haresources as a resource. Heartbeat ran /etc/ha.d/resource.d/NAME, or else /etc/init.d/NAME, with what `::` separates as arguments. */
+
 import { oneshotUnit, unitLine, unitPath } from '../commands.ts';
-import type { Names } from '../names.ts';
-import { type AgentCall, fromAgent, fromUnit, impossible, type Translation } from '../resources/index.ts';
+import { type AgentCall, carried, fromAgent, fromUnit, impossible, type Translation } from '../resources/index.ts';
 import type { Sheet } from '../sheet.ts';
-import type { Word } from './files.ts';
+import type { Word } from '../source.ts';
 
 export interface Surroundings {
   readonly sheet: Sheet;
-  readonly units: Names;
   /** Is there a script or a unit at this path, beside the files or on this machine? */
   readonly exists: (path: string) => boolean;
 }
@@ -98,14 +97,14 @@ export function isService(name: string, { exists }: Surroundings): boolean {
 }
 
 function fromScript(name: string, values: readonly string[], { at }: Word, surroundings: Surroundings): Resource {
-  const { sheet, units, exists } = surroundings;
+  const { sheet, exists } = surroundings;
   // arguments may be passwords
   const statement = { old: values.length === 0 ? name : `${name}::…`, at };
   if (!SCRIPT_NAME.test(name))
     return impossible(statement, 'it is neither an address nor the name of a script; correct it and import again');
   const isOwn = exists(`${OWN}/${name}`);
   if (values.length === 0 && isService(name, surroundings)) return fromUnit(name, 'script', statement);
-  const unit = `heartbeat-${units.take(name)}`;
+  const unit = `heartbeat-${sheet.unitNames.take(name)}`;
   const program = isOwn
     ? [`${OWN}/${name}`]
     : ['sh', '-c', `script=${OWN}/${name}; [ -x $script ] || script=/etc/init.d/${name}; exec $script "$@"`, name];
@@ -116,11 +115,5 @@ function fromScript(name: string, values: readonly string[], { at }: Word, surro
   const better =
     isOwn || values.length > 0 ? '' : `; if systemd has a unit of this name, \`service: ${name}\` is better`;
   const what = `the generated unit ${unit} runs the script with start and stop; what the script sets up besides processes stays on a node that falls silent, unless the group has fence: watchdog${better}`;
-  return {
-    is: 'carried',
-    written: { service: unit },
-    comment: `generated: runs ${name}`,
-    script: name,
-    findings: [{ ...statement, verdict: 'differently', what }],
-  };
+  return { ...carried(statement, { service: unit }, ['differently', what], `generated: runs ${name}`), script: name };
 }

@@ -1,24 +1,23 @@
 /** ha.cf: the nodes, and what holds for every group. */
+
 import { MAX_NEEDS } from '../../schemas/limits.ts';
 import { readNeed } from '../../schemas/resources/conditions.ts';
+import { keywordMap } from '../collections.ts';
 import { shellLine, unitLine, unitPath } from '../commands.ts';
-import type { Verdict, WrittenRules } from '../draft.ts';
+import { FAILBACK, type Judgement, type WrittenNeed } from '../draft.ts';
 import { plainName } from '../names.ts';
 import { isFalse, isTrue } from '../resources/index.ts';
 import type { Sheet } from '../sheet.ts';
 import { ImportError } from '../source.ts';
 import { type Line, OF_THE_DAEMON } from './files.ts';
 
-type Need = NonNullable<WrittenRules['needs']>[number];
-
 export interface Settings {
   readonly movesBack: boolean;
-  readonly needs: readonly Need[];
+  readonly needs: readonly WrittenNeed[];
   readonly hasStonith: boolean;
   readonly hasWatchdog: boolean;
 }
 
-export const FAILBACK = '1m';
 const MOVED_BACK = `failback: ${FAILBACK}; Heartbeat moved back at once, Holdfast when the better node has been well for so long`;
 /** Heartbeat's own clients. */
 const CLIENTS = /^(ccm|cib|crmd|lrmd|attrd|stonithd|mgmtd|pingd|hbagent|apphbd|ha_logd|quorumd|evmsd)$/;
@@ -45,12 +44,11 @@ export function refusePacemaker(lines: readonly Line[]): void {
 export function readSettings(lines: readonly Line[], sheet: Sheet): Settings {
   const [auto, nice] = [valuesIn(lines, 'auto_failback').at(-1), valuesIn(lines, 'nice_failback').at(-1)];
   const movesBack = auto === undefined ? !isTrue(nice) : !isFalse(auto);
-  if (auto === undefined && nice === undefined)
-    sheet.say(undefined, 'auto_failback (not in ha.cf)', 'differently', MOVED_BACK);
+  if (auto === undefined && nice === undefined) sheet.differs('auto_failback (not in ha.cf)', MOVED_BACK);
   const hasIpfail = lines.some((line) => isRespawn(line) && programOf(line) === 'ipfail');
-  const needs = new Map<string, Need>();
+  const needs = new Map<string, WrittenNeed>();
   const programs = new Set<string>();
-  const verdictOf = (line: Line): [Verdict, string] => {
+  const verdictOf = (line: Line): Judgement => {
     const word = wordOf(line);
     if (OF_THE_DAEMON.has(word))
       return ['not needed', 'it sets up Heartbeat’s daemons; nodes find each other by the coordinator'];
@@ -71,36 +69,23 @@ export function readSettings(lines: readonly Line[], sheet: Sheet): Settings {
   return { movesBack, needs: [...needs.values()], hasStonith: has(/^stonith/), hasWatchdog: has(/^watchdog$/) };
 }
 
-const TIMES: [Verdict, string] = ['not needed', '`lease` sets how soon another node takes over: 4s by default'];
-const STONITH: [Verdict, string] = [
-  'differently',
-  'no node switches another off: the guard takes addresses and processes away, and groups with a disk, an agent or a script get fence: watchdog',
-];
-const NO_PACEMAKER: [Verdict, string] = ['not needed', 'Pacemaker is off'];
-const VERDICTS = new Map<string, [Verdict, string]>([
-  ['node', ['over', 'in `nodes`']],
-  ['cluster', ['over', 'the name of the cluster']],
-  ['crm', NO_PACEMAKER],
-  ['pacemaker', NO_PACEMAKER],
-  ['keepalive', TIMES],
-  ['deadtime', TIMES],
-  ['warntime', TIMES],
-  [
-    'deadping',
-    ['differently', 'three pings in a row must fail, one a second; `every` and `fall` of the need change that'],
+const VERDICTS = keywordMap<Judgement>({
+  node: ['over', 'in `nodes`'],
+  cluster: ['over', 'the name of the cluster'],
+  'crm pacemaker': ['not needed', 'Pacemaker is off'],
+  'keepalive deadtime warntime': ['not needed', '`lease` sets how soon another node takes over: 4s by default'],
+  deadping: ['differently', 'three pings in a row must fail, one a second; `every` and `fall` of the need change that'],
+  hbaping: ['not possible', 'write a script that asks the adapter, and name it in `needs` of each group'],
+  'stonith stonith_host': [
+    'differently',
+    'no node switches another off: the guard takes addresses and processes away, and groups with a disk, an agent or a script get fence: watchdog',
   ],
-  ['hbaping', ['not possible', 'write a script that asks the adapter, and name it in `needs` of each group']],
-  ['stonith', STONITH],
-  ['stonith_host', STONITH],
-  [
-    'watchdog',
-    ['differently', 'fence: watchdog for every group; the guard feeds the device once Heartbeat has let go'],
-  ],
-  ['include', ['not possible', 'the file was not read: put its lines in place of this one and import again']],
-]);
+  watchdog: ['differently', 'fence: watchdog for every group; the guard feeds the device once Heartbeat has let go'],
+  include: ['not possible', 'the file was not read: put its lines in place of this one and import again'],
+});
 
 /** A `ping_group` answers if any of its members does. */
-function pinged(line: Line, needs: Map<string, Need>, sheet: Sheet): [Verdict, string] {
+function pinged(line: Line, needs: Map<string, WrittenNeed>, sheet: Sheet): Judgement {
   const values = valuesOf(line);
   const sets = wordOf(line) === 'ping_group' ? [values.slice(1)] : values.map((host) => [host]);
   const made: string[] = [];
@@ -116,10 +101,8 @@ function pinged(line: Line, needs: Map<string, Need>, sheet: Sheet): [Verdict, s
       continue;
     }
     const command = hosts.map((one) => shellLine(['ping', '-c1', '-W1', '--', one])).join(' || ');
-    const script = sheet.script(
-      `ping-${values[0] === hosts[0] || sets.length > 1 ? host : values[0]}`,
-      sheet.onEveryNode(command),
-    );
+    const label = values[0] === hosts[0] || sets.length > 1 ? host : values[0];
+    const script = sheet.script(`ping-${label}`, sheet.onEveryNode(command));
     needs.set(key, { script, timeout: `${hosts.length + 1}s` });
     made.push(`script: ${script}`);
   }
@@ -129,7 +112,7 @@ function pinged(line: Line, needs: Map<string, Need>, sheet: Sheet): [Verdict, s
 }
 
 /** Heartbeat kept a program running on every node. @param programs those that have their group. */
-function respawned(line: Line, programs: Set<string>, sheet: Sheet): [Verdict, string] {
+function respawned(line: Line, programs: Set<string>, sheet: Sheet): Judgement {
   const [user, ...command] = valuesOf(line);
   const program = programOf(line);
   if (program === 'ipfail') return ['differently', 'the hosts of `ping` and `ping_group` are `needs` of every group'];
@@ -141,13 +124,11 @@ function respawned(line: Line, programs: Set<string>, sheet: Sheet): [Verdict, s
   const name = sheet.groupNames.take(program);
   const unit = `heartbeat-${name}`;
   // Heartbeat gave the line to a shell
-  const words =
-    command.some((word) => /[^\w@%+=:,./-]/.test(word)) || !/^[\w/]/.test(command[0] ?? '')
-      ? ['sh', '-c', command.join(' ')]
-      : command;
+  const needsShell = command.some((word) => /[^\w@%+=:,./-]/.test(word)) || !/^[\w/]/.test(command[0] ?? '');
+  const words = needsShell ? ['sh', '-c', command.join(' ')] : command;
   const text = `[Unit]\nDescription=${name}, which Heartbeat respawned\n\n[Service]\nUser=${/^[\w.-]+$/.test(user) ? user : plainName(user)}\nExecStart=${unitLine(words)}\n`;
   sheet.file(unitPath(unit), sheet.onEveryNode(text));
   const resources = [{ written: { service: unit }, comment: 'generated', old: [program], at: line.at }];
-  sheet.group({ name, comment: 'respawn', rules: { everywhere: true }, comments: {}, resources, at: line.at });
+  sheet.group({ name, comment: 'respawn', rules: { everywhere: true }, resources, at: line.at });
   return ['differently', what];
 }

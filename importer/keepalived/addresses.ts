@@ -1,9 +1,10 @@
 /** `virtual_ipaddress` and `virtual_ipaddress_excluded` as `vip`. */
+
 import { readVirtualAddress } from '../../schemas/resources/address.ts';
+import { overUnless } from '../draft.ts';
 import type { ByNode } from '../sheet.ts';
 import type { Place } from '../source.ts';
-import { addressesOf, nameOf, type Part } from './bundles.ts';
-import { byNode, type Context, isInterfaceName } from './context.ts';
+import { addressesOf, byNode, type Context, isInterfaceName, nameOf, type Part } from './bundles.ts';
 import { after, lastOf, type Statement, settingOf } from './syntax.ts';
 
 export interface Address {
@@ -89,26 +90,19 @@ function merged(ip: string, parts: ReadonlyMap<Part, Found>, context: Context): 
       without.length > 0 && `the file of ${without.join(', ')} lacks it; now it goes to every node of the group`,
       one.prefix !== prefix && 'the files differ in its prefix length, and the first counts',
       ...differencesOf(one.entry.values),
-    ].filter((text) => text !== false);
+    ];
     const as = `vip: ${ip}/${prefix}${one.device === undefined ? '' : ` on ${one.device}`}`;
-    context.say(one.entry, differences.length > 0 ? 'differently' : 'over', [as, ...differences].join('; '));
+    context.say(one.entry, ...overUnless(as, differences));
     for (const word of ['label', 'brd', 'broadcast'].filter((word) => one.entry.values.includes(word)))
       context.say(one.entry, 'not needed', 'an address has no label and no broadcast address of its own', word);
     if (one.entry.values.includes('peer'))
       context.say(one.entry, 'not possible', 'a `vip` has no peer; give it a `route:` to that address', 'peer');
   }
   const isPrimary = first.device === settingOf(instance.block, 'interface');
-  return [
-    {
-      ip,
-      prefix,
-      old: nameOf(instance),
-      at: entry.at,
-      interfaces: [...interfaces.values()].includes('') ? undefined : interfaces,
-      isUntracked:
-        entry.values.includes('no_track') || (isPrimary && lastOf(instance.block, 'dont_track_primary') !== undefined),
-    },
-  ];
+  const isUntracked =
+    entry.values.includes('no_track') || (isPrimary && lastOf(instance.block, 'dont_track_primary') !== undefined);
+  const named = [...interfaces.values()].includes('') ? undefined : interfaces;
+  return [{ ip, prefix, old: nameOf(instance), at: entry.at, interfaces: named, isUntracked }];
 }
 
 function differencesOf(words: readonly string[]): (string | false)[] {

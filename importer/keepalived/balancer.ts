@@ -44,33 +44,27 @@ export function readBalancer({ sheet, machines, unseen }: Machines): Balancer | 
   if (first === undefined || at === undefined) return undefined;
   const name = sheet.groupNames.take('lvs');
   const told = new Set<Statement>();
-  const each = (of: (machine: Machine) => string) => {
-    const texts = new Map(balancing.map((machine) => [machine.node, of(machine)]));
+  const generate = (path: string, textOf: (machine: Machine) => string) => {
+    const texts = new Map(balancing.map((machine) => [machine.node, textOf(machine)]));
     for (const node of unseen) texts.set(node, texts.get(first.node) ?? '');
+    sheet.file(path, texts);
     return texts;
   };
-  const files = each((machine) => checkerFile(machine, told, sheet, name));
-  sheet.file(FILE, files);
-  sheet.file(
-    unitPath(CHECKER),
-    each(() => CHECKER_UNIT),
-  );
+  const files = generate(FILE, (machine) => checkerFile(machine, told, sheet, name));
+  generate(unitPath(CHECKER), () => CHECKER_UNIT);
   sheet.step(`Keep the package keepalived: ${CHECKER} runs its health checks`);
   const resources: DraftResource[] = [
     { written: { service: CHECKER }, comment: `generated: keepalived --check with ${FILE}`, old: [], at },
   ];
   if (balancing.some((machine) => syncDaemonsOf(machine).length > 0)) {
-    sheet.file(
-      unitPath(SYNC),
-      each((machine) => syncUnit(machine, told, sheet, name)),
-    );
+    generate(unitPath(SYNC), (machine) => syncUnit(machine, told, sheet, name));
     sheet.step(`Install ipvsadm: ${SYNC} starts the kernel’s synchronisation of connections with it`);
     resources.push({ written: { service: SYNC }, comment: 'generated: lvs_sync_daemon', old: [], at });
   }
   const ips = new Set(balancing.flatMap(({ top }) => top.filter(isServer).map(nameOf)));
   const on = files.size === sheet.nodes.length ? {} : { on: [...files.keys()] };
   return {
-    group: { name, comment: 'virtual_server', rules: { ...on, everywhere: true }, comments: {}, resources, at },
+    group: { name, comment: 'virtual_server', rules: { ...on, everywhere: true }, resources, at },
     told,
     serves: (ip) => ips.has(ip) || ips.has('fwmark') || ips.has('group'),
   };

@@ -1,4 +1,8 @@
 /** What moves together: the same virtual router in the files of all nodes, and the routers of a sync group. */
+
+import { memoized, Partition } from '../collections.ts';
+import type { Verdict } from '../draft.ts';
+import type { ByNode, Sheet } from '../sheet.ts';
 import { instancesOf, type Machine } from './machines.ts';
 import { entriesOf, type Statement, settingOf } from './syntax.ts';
 
@@ -17,11 +21,8 @@ export interface Bundle {
   readonly parts: readonly Part[];
 }
 
-interface Router {
-  readonly instances: Map<Machine, Statement>;
-  /** Another router of its sync group; following these leads to the one that stands for all. */
-  joined?: Router;
-}
+/** One virtual router, as the machines that have an instance of it. */
+type Router = Set<Machine>;
 
 export const nameOf = (statement: Statement) => statement.values[0] ?? statement.word;
 
@@ -67,20 +68,17 @@ function matchRouters(machines: readonly Machine[]): Map<Statement, Router> {
   const indexes = KEYS.map((keysOf) => ({ keysOf, known: new Map<string, Set<Router>>() }));
   for (const machine of machines) {
     const instances = instancesOf(machine.top);
-    const take = (instance: Statement, router: Router) => {
-      router.instances.set(machine, instance);
-      routers.set(instance, router);
-    };
+    const take = (instance: Statement, router: Router) => routers.set(instance, router.add(machine));
     for (const { keysOf, known } of indexes)
       for (const instance of instances.filter((one) => !routers.has(one)))
         for (const key of keysOf(instance)) {
-          const router = [...(known.get(key) ?? [])].find((one) => !one.instances.has(machine));
+          const router = [...(known.get(key) ?? [])].find((one) => !one.has(machine));
           if (router === undefined) continue;
           take(instance, router);
           break;
         }
     for (const instance of instances) {
-      const router = routers.get(instance) ?? { instances: new Map() };
+      const router = routers.get(instance) ?? new Set();
       take(instance, router);
       for (const { keysOf, known } of indexes)
         for (const key of keysOf(instance)) known.set(key, (known.get(key) ?? new Set()).add(router));
@@ -89,34 +87,31 @@ function matchRouters(machines: readonly Machine[]): Map<Statement, Router> {
   return routers;
 }
 
-function rootOf(router: Router): Router {
-  let root = router;
-  while (root.joined !== undefined) root = root.joined;
-  if (root !== router) router.joined = root;
-  return root;
-}
-
 /** @returns the bundles in the order of the files. */
 export function bundlesOf(machines: readonly Machine[]): Bundle[] {
   const routers = matchRouters(machines);
+  const together = new Partition<Router>();
   for (const machine of machines) {
     const byName = new Map(instancesOf(machine.top).map((instance) => [nameOf(instance), routers.get(instance)]));
-    for (const syncGroup of machine.top.filter(({ word }) => word === 'vrrp_sync_group')) {
+    for (const syncGroup of machine.top.filter(isSyncGroup)) {
       const [first, ...others] = membersOf(syncGroup).flatMap(({ name }) => byName.get(name) ?? []);
       if (first === undefined) continue;
       routers.set(syncGroup, first);
-      for (const other of others) if (rootOf(other) !== rootOf(first)) rootOf(other).joined = rootOf(first);
+      for (const other of others) together.join(first, other);
     }
   }
-  const parts = new Map<Router, Map<Machine, { machine: Machine; instances: Statement[]; syncGroups: Statement[] }>>();
+  const parts = new Map<
+    Router[],
+    Map<Machine, { machine: Machine; instances: Statement[]; syncGroups: Statement[] }>
+  >();
   for (const machine of machines)
     for (const statement of [...instancesOf(machine.top), ...machine.top.filter(isSyncGroup)]) {
       const router = routers.get(statement);
       if (router === undefined) continue;
-      const ofBundle = parts.get(rootOf(router)) ?? new Map();
+      const ofBundle = parts.get(together.of(router)) ?? new Map();
       const part = ofBundle.get(machine) ?? { machine, instances: [], syncGroups: [] };
       (isSyncGroup(statement) ? part.syncGroups : part.instances).push(statement);
-      parts.set(rootOf(router), ofBundle.set(machine, part));
+      parts.set(together.of(router), ofBundle.set(machine, part));
     }
   return [...parts.values()].flatMap((byMachine) => {
     const all = [...byMachine.values()];
@@ -126,3 +121,34 @@ export function bundlesOf(machines: readonly Machine[]): Bundle[] {
 }
 
 const isSyncGroup = ({ word }: Statement) => word === 'vrrp_sync_group';
+
+/** What the translators of one bundle share. */
+export interface Context {
+  readonly sheet: Sheet;
+  readonly bundle: Bundle;
+  readonly group: string;
+  /** The nodes of the group, best first, each with what its file says. A node without a file has the part of the first. */
+  readonly on: ReadonlyMap<string, Part>;
+  /** Gives a statement its verdict. @param old left out: the statement as it was written, which must not hold a secret. */
+  readonly say: (statement: Statement, verdict: Verdict, what: string, old?: string) => void;
+}
+
+export function byNode({ on }: Context, of: (part: Part) => string): ByNode {
+  const textOf = memoized(of);
+  return new Map([...on].map(([node, part]) => [node, textOf(part)]));
+}
+
+/** One name if the nodes agree, else a name for each. */
+export function oneOrEach(names: ByNode): string | Record<string, string> {
+  const [name = '', other] = new Set(names.values());
+  return other === undefined ? name : Object.fromEntries(names);
+}
+
+/** The statements directly in the part's instances and sync groups that have one of the words. */
+export function statementsOf({ instances, syncGroups }: Part, ...words: readonly string[]): Statement[] {
+  return [...instances, ...syncGroups].flatMap(({ block = [] }) => block.filter(({ word }) => words.includes(word)));
+}
+
+export function isInterfaceName(name: string): boolean {
+  return /^\w[\w.@-]{0,126}$/.test(name);
+}

@@ -5,7 +5,7 @@ import { formatDuration } from '../../schemas/duration.ts';
 import { MAX_MONITORS_IN_A_ROW, MAX_OPERATION_MS, NEED_PACE } from '../../schemas/limits.ts';
 import { needSchema, readNeed } from '../../schemas/resources/conditions.ts';
 import { shellLine } from '../commands.ts';
-import type { Verdict } from '../draft.ts';
+import type { Judgement } from '../draft.ts';
 import type { Machine } from './machines.ts';
 import { commandOf, needsShell, runnerOf, seesItsShell, type Target, targetOf, unitOfProcess } from './scripts.ts';
 import { lastOf, numberOf, type Statement, settingOf } from './syntax.ts';
@@ -19,15 +19,15 @@ export interface Pace {
 
 export interface Check {
   /** The same as `command` in the document's own words, where it has them. */
-  readonly target: Target | undefined;
+  readonly target?: Target | undefined;
   /** For /bin/sh: ends with 0 where the node is fit. */
   readonly command: string;
   /** What differs from the defaults of a need. */
   readonly pace: Pace;
-  /** Who runs the command. */
-  readonly who: string;
+  /** The user that runs the command, for the report. Absent: root. */
+  readonly who?: string;
   /** How it differs from what keepalived did. */
-  readonly differences: readonly string[];
+  readonly differences: readonly (string | false)[];
 }
 
 /** The blocks that define what each list of an instance names. */
@@ -39,20 +39,10 @@ export const DEFINED_BY: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** @returns undefined: the definition names nothing to look at, and keepalived drops it. */
-export function checkOf(
-  definition: Statement,
-  weight: number,
-  isReverse: boolean,
-  machine: Machine,
-): Check | undefined {
-  const { word, block = [] } = definition;
+export function checkOf({ word, block = [] }: Statement, weight: number, isReverse: boolean, machine: Machine) {
   if (word.endsWith('track_file')) return fileCheck(block, weight, isReverse);
-  const check =
-    word === 'vrrp_script'
-      ? scriptCheck(block, machine, isReverse)
-      : word === 'bfd_instance'
-        ? bfdCheck(block)
-        : processCheck(block);
+  const read = word === 'vrrp_script' ? scriptCheck : word === 'bfd_instance' ? bfdCheck : processCheck;
+  const check = read(block, machine, isReverse);
   if (check === undefined) return undefined;
   if (isReverse) return { ...check, target: undefined, command: `! ${check.command}` };
   return check.target === undefined || isAccepted(check.target) ? check : { ...check, target: undefined };
@@ -94,7 +84,7 @@ function scriptCheck(block: readonly Statement[], machine: Machine, isReverse: b
       target === undefined &&
         needsShell(whole) &&
         'a shell runs it, whereas keepalived 2 hands operators such as | to the program as arguments',
-    ].filter((text) => text !== false),
+    ],
   };
 }
 
@@ -124,7 +114,6 @@ function processCheck(block: readonly Statement[]): Check | undefined {
       ? shellLine(['pgrep', ...pattern])
       : `{ [ ${count} -ge ${least} ]${most === undefined ? '' : ` && [ ${count} -le ${most} ]`}; }`,
     pace: paceOf(1, 1, looks('terminate_delay'), looks('fork_delay')),
-    who: 'as root',
     differences: unit === undefined ? ['pgrep looks once a second, whereas the kernel told keepalived at once'] : [],
   };
 }
@@ -135,10 +124,8 @@ function fileCheck(block: readonly Statement[], weight: number, isReverse: boole
   const initial = Math.trunc(numberOf(block, 'init_file') ?? 0);
   const test = weight === 0 ? (isReverse ? '-ne' : '-eq') : weight < 0 !== isReverse ? '-le' : '-ge';
   return {
-    target: undefined,
     command: `value=$(cat ${shellWord(file)} 2>/dev/null || echo ${initial}); [ "\${value:-0}" ${test} 0 ]`,
     pace: paceOf(1, 1, 1, 1),
-    who: 'as root',
     differences: [
       weight === 0
         ? 'the file is read once a second'
@@ -154,13 +141,12 @@ function bfdCheck(block: readonly Statement[]): Check | undefined {
     target: { ping: neighbour },
     command: shellLine(['ping', '-c1', '-W1', neighbour]),
     pace: {},
-    who: 'as root',
     differences: ['the neighbour is pinged once a second; it no longer has a BFD session with this node'],
   };
 }
 
 /** The verdict on a statement of a definition, but for its weight. Undefined: keepalived does not know the word there. */
-export function verdictInDefinition(kind: string, { word, values }: Statement): [Verdict, string] | undefined {
+export function verdictInDefinition(kind: string, { word, values }: Statement): Judgement | undefined {
   if (kind === 'bfd_instance') return ['differently', 'a ping stands in for BFD'];
   switch (`${kind.replace(/^vrrp_/, '')} ${word}`) {
     case 'script interval':

@@ -1,23 +1,8 @@
 /** What keepalived does before it parses: comments, `include`, `@id`, `$NAME=`, `~SEQ` and `~LST`. Source: keepalived.conf(5). */
-import type { Finding } from '../draft.ts';
-import { type Given, ImportError, type Place, type Source } from '../source.ts';
+
+import type { Finding, Verdict } from '../draft.ts';
+import { type Given, ImportError, type Place, type Source, type Word } from '../source.ts';
 import { MAX_CHARACTERS, MAX_DEPTH, MAX_INCLUDES, MAX_LINE_LENGTH, MAX_LINES } from './limits.ts';
-
-export interface Line {
-  readonly text: string;
-  readonly at: Place;
-}
-
-export interface Expanded {
-  readonly lines: readonly Line[];
-  /** Of the lines that end here. */
-  readonly findings: readonly Finding[];
-  /** Lines whose `@id` is for another machine. */
-  readonly skipped: readonly Line[];
-  /** Every `@id` that occurs, in order. */
-  readonly ids: ReadonlySet<string>;
-  readonly included: readonly Source[];
-}
 
 const HOME = '/etc/keepalived';
 /** A short value costs as much time as so many characters. */
@@ -46,13 +31,6 @@ export class Budget {
   }
 }
 
-/** @param id what `@id` is compared with: the host's name, or `--config-id`. */
-export function expand(source: Source, id: string, find: Given['find'], budget: Budget): Expanded {
-  const expander = new Expander(id, find, budget);
-  expander.file(source, HOME, 0);
-  return expander;
-}
-
 /** `#` and `!` begin a comment anywhere outside quotes. */
 function withoutComment(text: string): string {
   let quote = '';
@@ -66,10 +44,14 @@ function withoutComment(text: string): string {
   return text.trim();
 }
 
-class Expander implements Expanded {
-  readonly lines: Line[] = [];
+/** Expands the files of one node. */
+export class Expander {
+  readonly lines: Word[] = [];
+  /** Verdicts on the lines that the parser never sees. */
   readonly findings: Finding[] = [];
-  readonly skipped: Line[] = [];
+  /** Verdicts on the lines whose `@id` selects another machine. */
+  readonly skipped: Finding[] = [];
+  /** Every `@id` that occurs, in order. */
   readonly ids = new Set<string>();
   readonly included: Source[] = [];
   readonly #values = new Map<string, string>();
@@ -77,15 +59,17 @@ class Expander implements Expanded {
   readonly #find: Given['find'];
   readonly #budget: Budget;
 
-  constructor(id: string, find: Given['find'], budget: Budget) {
+  /** @param id what `@id` is compared with: the host name, or `--config-id`. */
+  constructor(source: Source, id: string, find: Given['find'], budget: Budget) {
     this.#id = id;
     this.#find = find;
     this.#budget = budget;
     this.#values.set('_INSTANCE', id).set('_HASH', '#').set('_BANG', '!');
+    this.#file(source, HOME, 0);
   }
 
   /** @param directory where the file lies on the node. */
-  file(source: Source, directory: string, depth: number): void {
+  #file(source: Source, directory: string, depth: number): void {
     const { name: file, text: all } = source;
     this.#budget.characters(all.length, { file, line: 1, lastLine: 1 });
     let continued: { parts: string[]; line: number } | undefined;
@@ -120,8 +104,9 @@ class Expander implements Expanded {
     if (text.startsWith('@')) {
       const [whole = '', not, id = ''] = /^@(\^?)(\S*)/.exec(text) ?? [];
       this.ids.add(id);
+      const what = 'the line counts only for the nodes that its condition selects';
       if ((id === this.#id) === (not === '')) again(text.slice(whole.length));
-      else this.skipped.push({ text: whole, at });
+      else this.skipped.push({ at, old: whole, verdict: 'not needed', what });
       return;
     }
     const [definition, name] = /^\$([A-Za-z_]\w*)=/.exec(text) ?? [];
@@ -188,28 +173,20 @@ class Expander implements Expanded {
         if (source.name === from.name) continue;
         this.#budget.include(at);
         this.included.push(source);
-        this.file(source, there, depth + 1);
+        this.#file(source, there, depth + 1);
         count++;
       }
     }
     this.#values.set('_PWD', directory);
     const fetch = 'copy them beside this file and import again';
-    if (count > 0)
-      this.findings.push({ at, old, verdict: 'over', what: `read: ${count} ${count === 1 ? 'file' : 'files'}` });
+    const say = (verdict: Verdict, what: string) => this.findings.push({ at, old, verdict, what });
+    if (count > 0) say('over', `read: ${count} ${count === 1 ? 'file' : 'files'}`);
     else if (/[*?[]/.test(pattern) && (variant === '' || variant === 'r' || variant === 'b'))
-      this.findings.push({
-        at,
-        old,
-        verdict: 'differently',
-        what: `no file here matches, which keepalived allows, so nothing was read; if the node has such files, ${fetch}`,
-      });
-    else
-      this.findings.push({
-        at,
-        old,
-        verdict: 'not possible',
-        what: `it was not found, so what it says is missing; get the files from the node, ${fetch}`,
-      });
+      say(
+        'differently',
+        `no file here matches, which keepalived allows, so nothing was read; if the node has such files, ${fetch}`,
+      );
+    else say('not possible', `it was not found, so what it says is missing; get the files from the node, ${fetch}`);
   }
 
   /** `a/{b,c}` is `a/b` and `a/c`. */

@@ -1,10 +1,11 @@
 /** One bundle as a group. */
+
 import { MAX_RESOURCES_PER_GROUP } from '../../schemas/limits.ts';
+import { oneOrList } from '../collections.ts';
 import type { DraftGroup, DraftResource } from '../draft.ts';
 import { type Address, readAddresses } from './addresses.ts';
 import type { Balancer } from './balancer.ts';
-import { addressesOf, nameOf } from './bundles.ts';
-import { type Context, oneOrEach } from './context.ts';
+import { addressesOf, type Context, nameOf, oneOrEach } from './bundles.ts';
 import { type Definitions, readNeeds } from './needs.ts';
 import { notifiedService, notifies, readNotify, stoppedUnits } from './notify.ts';
 import { placementOf } from './placement.ts';
@@ -32,7 +33,7 @@ export function addGroup(context: Context, shared: Shared): boolean {
   const addresses = readAddresses(context, shared.addresses);
   const ways = readWays(context, addresses.slice(0, MAX_ADDRESSES), shared.routes);
   if (addresses.length === 0 && ways.unit === undefined && !bundle.parts.some(notifies)) return false;
-  const { failback, why = '' } = placementOf(context);
+  const { failback, why } = placementOf(context);
   const service = notifiedService(context, shared.units);
   const own = { addresses, units: stoppedUnits(bundle), service: service?.old[0] };
   const { needs, checks } = readNeeds(context, own, shared.definitions);
@@ -74,16 +75,16 @@ export function addGroup(context: Context, shared: Shared): boolean {
     ...common,
     rules: {
       on: [...on.keys()],
-      ...(failback === undefined ? {} : { failback }),
-      ...(balanced ? { with: balancer.group.name } : {}),
-      ...(needs.length === 0 ? {} : { needs }),
+      failback,
+      with: balanced ? balancer.group.name : undefined,
+      needs: needs.length === 0 ? undefined : needs,
       ...scripts,
     },
     comments: {
       on: 'by priority',
-      ...(failback === undefined ? {} : { failback: why }),
-      ...(balanced ? { with: 'where the virtual servers work' } : {}),
-      ...(scripts.onStop === undefined ? {} : { onStop: 'it does not run on a node that loses its lease' }),
+      failback: why,
+      with: 'where the virtual servers work',
+      onStop: 'it does not run on a node that loses its lease',
     },
   });
   for (let start = MAX_ADDRESSES; start < vips.length; start += MAX_RESOURCES_PER_GROUP) {
@@ -93,7 +94,6 @@ export function addGroup(context: Context, shared: Shared): boolean {
     sheet.group({
       name: more,
       comment: `further addresses of ${name}`,
-      comments: {},
       ...common,
       rules: { on: [...on.keys()], with: name },
       resources: vips.slice(start, start + MAX_RESOURCES_PER_GROUP),
@@ -108,13 +108,12 @@ const isMeant = ({ word }: Statement) => !/^(127\.|169\.254\.|0\.0\.0\.0|fe80:)/
 function vipOf(one: Address, { ofAddress }: Ways): DraftResource {
   const { ip, prefix, interfaces, isUntracked, old, at } = one;
   const { route = [], rule = [] } = ofAddress.get(one) ?? {};
-  const oneOrList = (texts: readonly string[]) => (texts.length === 1 ? (texts[0] ?? '') : [...texts]);
   const address = `${ip}/${prefix}`;
   const more = {
-    ...(interfaces === undefined ? {} : { interface: oneOrEach(interfaces) }),
-    ...(isUntracked ? { patience: '1d' } : {}),
-    ...(route.length === 0 ? {} : { route: oneOrList(route) }),
-    ...(rule.length === 0 ? {} : { rule: oneOrList(rule) }),
+    interface: interfaces && oneOrEach(interfaces),
+    patience: isUntracked ? '1d' : undefined,
+    route: oneOrList(route),
+    rule: oneOrList(rule),
   };
-  return { written: { vip: Object.keys(more).length === 0 ? address : { address, ...more } }, old: [old], at };
+  return { written: { vip: Object.values(more).some(Boolean) ? { address, ...more } : address }, old: [old], at };
 }

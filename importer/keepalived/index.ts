@@ -1,13 +1,13 @@
 /** keepalived.conf, one for each node, as a draft. */
+
 import type { Draft } from '../draft.ts';
+import type { Sheet } from '../sheet.ts';
 import { type Given, ImportError, type Source } from '../source.ts';
 import { readBalancer } from './balancer.ts';
-import { type Bundle, bundlesOf } from './bundles.ts';
-import type { Context } from './context.ts';
-import { tellHowToEnd } from './ending.ts';
+import { type Bundle, bundlesOf, type Context } from './bundles.ts';
 import { addGroup, type Shared } from './groups.ts';
 import { readHosts } from './host.ts';
-import { readMachines } from './machines.ts';
+import { instancesOf, type Machine, readMachines } from './machines.ts';
 import { Definitions } from './needs.ts';
 import { ranking } from './placement.ts';
 import { tellOfRest } from './rest.ts';
@@ -33,7 +33,7 @@ export function importKeepalived(sources: readonly Source[], given: Given): Draf
     );
   if (balancer !== undefined) sheet.group(balancer.group);
   const shared: Shared = {
-    definitions: new Definitions(machines),
+    definitions: new Definitions(),
     balancer,
     addresses: new Map(),
     units: new Set(),
@@ -49,5 +49,28 @@ export function importKeepalived(sources: readonly Source[], given: Given): Draf
   readHosts(read);
   const told = new Set([...shared.definitions.told, ...(balancer?.told ?? [])]);
   for (const machine of machines) tellOfRest(machine, carried, told, sheet);
-  return sheet.draft(given.cluster);
+  return sheet.draft();
+}
+
+/** What a killed keepalived leaves behind, and nobody takes away when the group moves. */
+const LEFT_BEHIND = /^(use_vmac(_addr)?|use_ipvlan|virtual_routes|virtual_rules|no_accept|vrrp_strict|strict_mode)$/;
+
+/** Adds the step that stops keepalived. */
+function tellHowToEnd(machines: readonly Machine[], hasAddresses: boolean, sheet: Sheet): void {
+  const settings = machines.flatMap(({ top, globals }) => [
+    ...globals,
+    ...instancesOf(top).flatMap(({ block = [] }) => block),
+  ]);
+  const left = [...new Set(settings.map(({ word }) => word).filter((word) => LEFT_BEHIND.test(word)))];
+  const gap = 'The addresses are away from then until `apply` has started the groups';
+  const more =
+    left.length > 0
+      ? `${gap}. Do not kill it: what it made for ${left.join(', ')} would stay on that node`
+      : hasAddresses
+        ? `${gap}; docs/keepalived.md shows how to end it on the last node without that outage`
+        : 'It must not act beside Holdfast';
+  sheet.step(
+    `End keepalived right before \`apply\`, on the backups first. ${more}`,
+    'systemctl disable --now keepalived',
+  );
 }

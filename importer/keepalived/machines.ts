@@ -1,8 +1,10 @@
 /** Which file is that of which node. */
+
 import { MAX_NODES } from '../../schemas/limits.ts';
+import { isSameHost } from '../names.ts';
 import { Sheet } from '../sheet.ts';
 import { type Given, ImportError, type Source } from '../source.ts';
-import { Budget, type Expanded, expand } from './expand.ts';
+import { Budget, Expander } from './expand.ts';
 import { MAX_INSTANCES, MAX_SETTINGS, MAX_VRRP_STATEMENTS } from './limits.ts';
 import { entriesOf, lastOf, numberOf, parse, type Statement, settingOf } from './syntax.ts';
 
@@ -26,10 +28,10 @@ interface Reading {
   readonly source: Source;
   /** The old name of its node, where that is known. */
   readonly name: string | undefined;
-  readonly expanded: Expanded;
+  readonly expanded: Expander;
 }
 
-export const DEFAULT_PRIORITY = 100;
+const DEFAULT_PRIORITY = 100;
 export const priorityOf = (instance: Statement) => numberOf(instance.block, 'priority') ?? DEFAULT_PRIORITY;
 export const isMaster = (instance: Statement) => settingOf(instance.block, 'state') === 'MASTER';
 export const instancesOf = (top: readonly Statement[]) =>
@@ -61,20 +63,16 @@ export function readMachines(sources: readonly Source[], given: Given): Machines
   const whose = readings.map(({ source }, index) => `${source.name} is that of ${nameOf(own[index])}`).join(', ');
   const again = 'import the file of each node: --node NAME=FILE --node NAME=FILE';
   if (isGuessed)
-    sheet.say(
-      undefined,
+    sheet.differs(
       'names of the nodes',
-      'differently',
       `keepalived has none, so ${all.map(nameOf).join(', ')} stand in for them, and ${whose}; rename them, or ${again}`,
     );
   if (unseen.length > 0)
-    sheet.say(
-      undefined,
+    sheet.differs(
       `no file of ${unseen.join(', ')}`,
-      'differently',
       `${whose}; the others are taken to have the same interfaces and scripts; to be sure, ${again}`,
     );
-  tellOfLines(readings, sheet);
+  for (const { expanded } of readings) sheet.add([...expanded.findings, ...expanded.skipped]);
   return { sheet, machines, unseen };
 }
 
@@ -93,19 +91,11 @@ function checkSize(tops: readonly (readonly Statement[])[]): void {
   }
 }
 
-function tellOfLines(readings: readonly Reading[], sheet: Sheet): void {
-  for (const { expanded } of readings) {
-    for (const { at, old, verdict, what } of expanded.findings) sheet.say(at, old, verdict, what);
-    for (const { at, text } of expanded.skipped)
-      sheet.say(at, text, 'not needed', 'the line counts only for the nodes that its condition selects');
-  }
-}
-
 function readAll(sources: readonly Source[], given: Given, budget: Budget): Reading[] {
   const read = (source: Source, name: string | undefined, id = name?.split('.')[0] ?? ''): Reading => ({
     source,
     name,
-    expanded: expand(source, id, given.find, budget),
+    expanded: new Expander(source, id, given.find, budget),
   });
   const first = sources.map((source) => read(source, source.node));
   // `keepalived.conf conf.d/*` names files that the first includes
@@ -131,11 +121,7 @@ function withIds(
   ids: readonly string[],
   isShared: boolean,
 ): [name: string | undefined, id: string][] {
-  const idOf = (name: string | undefined) => {
-    const lower = name?.toLowerCase();
-    return ids.find((id) => id.toLowerCase() === lower || id.toLowerCase() === lower?.split('.')[0]);
-  };
-  const own = names.map(idOf);
+  const own = names.map((name) => ids.find((id) => isSameHost(id, name) || isSameHost(id, name?.split('.')[0])));
   const free = ids.filter((id) => !own.includes(id));
   const pairs = names.map((name, index): [string | undefined, string] => {
     const id = own[index] ?? free.shift();
@@ -165,7 +151,7 @@ function nameAlone(name: string | undefined, top: readonly Statement[], given: G
   const [first] = instances;
   const place = first === undefined || leading(instances).has(first) ? 0 : 1;
   const named = [...new Set(given.nodes)];
-  const known = named.find((one) => one.toLowerCase() === name?.toLowerCase());
+  const known = named.find((one) => isSameHost(one, name));
   if (named.length > 0 && (name === undefined || known !== undefined))
     return { own: [known ?? named[place] ?? named[0] ?? ''], all: named, isGuessed: false };
   const peers = lastOf(first?.block, 'unicast_peer');
@@ -182,8 +168,7 @@ function nameAlone(name: string | undefined, top: readonly Statement[], given: G
 
 function nameEach(readings: readonly Reading[], tops: readonly (readonly Statement[])[], given: Given): Naming {
   const stated = readings.map(({ name }) => name);
-  const isStated = (name: string) => stated.some((one) => one?.toLowerCase() === name.toLowerCase());
-  const free = [...new Set(given.nodes)].filter((name) => !isStated(name));
+  const free = [...new Set(given.nodes)].filter((name) => !stated.some((one) => isSameHost(name, one)));
   const named = stated.map((name) => name ?? free.shift());
   const twice = named.find((name, index) => name !== undefined && named.indexOf(name) !== index);
   if (twice !== undefined)

@@ -1,37 +1,30 @@
 /** The `track_…` lists of a group as its `needs`. */
+
 import { formatDuration } from '../../schemas/duration.ts';
 import { MAX_NEEDS, NEED_PACE } from '../../schemas/limits.ts';
-import type { WrittenRules } from '../draft.ts';
+import { memoized } from '../collections.ts';
+import { type Judgement, overUnless, type WrittenNeed } from '../draft.ts';
 import { ImportError } from '../source.ts';
 import type { Address } from './addresses.ts';
-import { nameOf, type Part } from './bundles.ts';
+import { byNode, type Context, isInterfaceName, nameOf, oneOrEach, type Part, statementsOf } from './bundles.ts';
 import { type Check, checkOf, DEFINED_BY, type Pace, verdictInDefinition } from './checks.ts';
-import { byNode, type Context, isInterfaceName, oneOrEach, statementsOf } from './context.ts';
 import { MAX_TRACKED } from './limits.ts';
 import type { Machine } from './machines.ts';
 import { OWNER, preempts, priorityIn } from './placement.ts';
 import { after, entriesOf, lastOf, type Statement, settingOf } from './syntax.ts';
-import { type Said, unknownWord } from './words.ts';
+import { unknownWord } from './words.ts';
 
-type Need = NonNullable<WrittenRules['needs']>[number];
 export type ScriptCheck = Pace & { readonly script: string };
 
-/** What the `track_…` lists can name, by machine and by list and name. A definition that a group has used is told of. */
+/** The blocks that a `track_…` list can name. */
 export class Definitions {
-  readonly #known = new Map<Machine, Map<string, Statement>>();
+  readonly #byName = memoized(({ top }: Machine) => Map.groupBy(top, nameOf));
+  /** The definitions that already have a verdict. */
   readonly told = new Set<Statement>();
 
-  constructor(machines: readonly Machine[]) {
-    for (const machine of machines) {
-      const known = new Map<string, Statement>();
-      for (const [list, words] of Object.entries(DEFINED_BY))
-        for (const one of machine.top) if (words.includes(one.word)) known.set(`${list} ${nameOf(one)}`, one);
-      this.#known.set(machine, known);
-    }
-  }
-
   find(machine: Machine, list: string, name: string): Statement | undefined {
-    return this.#known.get(machine)?.get(`${list} ${name}`);
+    const named = this.#byName(machine).get(name);
+    return named?.findLast(({ word }) => DEFINED_BY[list]?.includes(word));
   }
 }
 
@@ -53,17 +46,12 @@ export interface Own {
   readonly service: string | undefined;
 }
 
-export interface Needs {
-  readonly needs: Need[];
-  /** What looks at the group itself, by the address or unit whose `check` it becomes. */
-  readonly checks: ReadonlyMap<string, ScriptCheck>;
-}
-
-export function readNeeds(context: Context, own: Own, definitions: Definitions): Needs {
+/** @returns the needs, and the checks of the group's own resources by address or unit. */
+export function readNeeds(context: Context, own: Own, definitions: Definitions) {
   const { addresses } = own;
-  const needs = new Map<string, Need>();
+  const needs = new Map<string, WrittenNeed>();
   const checks = new Map<string, ScriptCheck>();
-  const add = (make: () => Need) => {
+  const add = (make: () => WrittenNeed) => {
     const need = needs.size < MAX_NEEDS ? make() : undefined;
     if (need !== undefined) needs.set(JSON.stringify(need), need);
     return need;
@@ -79,17 +67,16 @@ export function readNeeds(context: Context, own: Own, definitions: Definitions):
       continue;
     }
     const need = add(() => needOf(ofPart, context));
-    for (const [part, tracked] of ofPart)
-      if (need === undefined) context.say(tracked.entry, 'not possible', TOO_MANY);
+    for (const [part, tracked] of ofPart) {
+      const { entry, definition, weight } = tracked;
+      if (need === undefined) context.say(entry, 'not possible', TOO_MANY);
       else {
         tellOfNeed(need, tracked, ofPart, addresses, context);
         tellOfDefinition(tracked, definitions, context);
-        const weighted = tracked.entry.values.includes('weight')
-          ? undefined
-          : lastOf(tracked.definition.block, 'weight');
-        if (tracked.weight !== 0 && !tracked.definition.word.endsWith('track_file'))
-          tellOfWeight(weighted ?? tracked.entry, tracked.weight, part, context);
+        const weighted = entry.values.includes('weight') ? entry : (lastOf(definition.block, 'weight') ?? entry);
+        if (weight !== 0 && !definition.word.endsWith('track_file')) tellOfWeight(weighted, weight, part, context);
       }
+    }
   }
   linkNeeds(context, addresses, add);
   if (needs.size > 0)
@@ -118,7 +105,7 @@ function checkOwn(
   { units, service }: Own,
   checks: Map<string, ScriptCheck>,
   context: Context,
-): Said {
+): Judgement {
   const why = `it looks at ${subject}, which a backup does not have, so it is no need`;
   const then = 'when it fails, the resource is restarted, then the group moves';
   const [first] = ofPart.values();
@@ -178,7 +165,7 @@ function trackedOf(entry: Statement, definition: Statement | undefined, { machin
   return check && { entry, definition, weight, check };
 }
 
-function needOf(ofPart: ReadonlyMap<Part, Tracked>, context: Context): Need {
+function needOf(ofPart: ReadonlyMap<Part, Tracked>, context: Context): WrittenNeed {
   const [first] = ofPart.values();
   const { target, pace = {} } = first?.check ?? {};
   const { fall, ...others } = pace;
@@ -195,7 +182,7 @@ function needOf(ofPart: ReadonlyMap<Part, Tracked>, context: Context): Need {
 }
 
 function tellOfNeed(
-  need: Need,
+  need: WrittenNeed,
   { entry, definition, check }: Tracked,
   ofPart: ReadonlyMap<Part, Tracked>,
   addresses: readonly Address[],
@@ -214,12 +201,10 @@ function tellOfNeed(
     JSON.stringify(first?.check.pace) !== JSON.stringify(check.pace) &&
       'the files differ in its times, and the first counts',
     own !== undefined && `it asks ${own.ip}, which nobody has before the group starts: let it ask 127.0.0.1`,
-  ].filter((text) => text !== false);
-  const as = `needs: ${kind}: ${value}${kind === 'script' ? `; the policy has the command and runs it ${check.who}` : ''}`;
-  const what = [as, ...differences].join('; ');
-  const verdict = differences.length > 0 ? 'differently' : 'over';
+  ];
+  const as = `needs: ${kind}: ${value}${kind === 'script' ? `; the policy has the command and runs it ${check.who ?? 'as root'}` : ''}`;
   say(entry, 'over', `needs: ${kind}: ${value}; where no node meets it, the owner keeps the group`);
-  say(definition, verdict, what);
+  say(definition, ...overUnless(as, differences));
   if (kind === 'script' && definition.word === 'vrrp_script')
     sheet.step(
       'Read the check scripts: only their exit code counts now. One that stops keepalived to give up the address has to end with 1 instead',
@@ -259,9 +244,13 @@ function tellOfWeight(statement: Statement, weight: number, part: Part, { bundle
 }
 
 /** An instance also went into FAULT without its own `interface`. The link of an address counts without a need. */
-function linkNeeds(context: Context, addresses: readonly Address[], add: (make: () => Need) => Need | undefined): void {
+function linkNeeds(
+  context: Context,
+  addresses: readonly Address[],
+  add: (make: () => WrittenNeed) => WrittenNeed | undefined,
+): void {
   const { bundle, say } = context;
-  const links = new Map<Part, Map<string, Statement[]>>();
+  const columns = new Map<Part, [name: string, statements: Statement[]][]>();
   for (const part of bundle.parts) {
     const carrying = new Set(addresses.map((one) => (one.isUntracked ? '' : one.interfaces?.get(part.machine.node))));
     const own = new Map<string, Statement[]>();
@@ -281,10 +270,9 @@ function linkNeeds(context: Context, addresses: readonly Address[], add: (make: 
         else if (addresses.length > 0 && lastOf(block, 'dont_track_primary') === undefined) track(name, statement);
         else say(statement, 'not needed', 'no advertisements are sent; a node that is cut off loses its lease');
       }
-    links.set(part, own);
+    columns.set(part, [...own]);
   }
-  const columns = new Map([...links].map(([part, own]) => [part, [...own]]));
-  const count = Math.max(...[...links.values()].map(({ size }) => size));
+  const count = Math.max(...[...columns.values()].map(({ length }) => length));
   for (let index = 0; index < count; index++) {
     // a node that tracks fewer links is asked for the one that it needs anyway
     const names = byNode(

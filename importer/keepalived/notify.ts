@@ -2,8 +2,7 @@
 import { readUnitName } from '../../schemas/resources/unit-name.ts';
 import { splitWords } from '../commands.ts';
 import type { DraftResource, WrittenRules } from '../draft.ts';
-import { type Bundle, nameOf, type Part } from './bundles.ts';
-import { byNode, type Context, statementsOf } from './context.ts';
+import { type Bundle, byNode, type Context, nameOf, type Part, statementsOf } from './bundles.ts';
 import { priorityOf } from './machines.ts';
 import { commandOf, runnerOf } from './scripts.ts';
 import { lastOf, type Statement } from './syntax.ts';
@@ -96,10 +95,7 @@ export function readNotify(context: Context, hasAddress: boolean): Pick<WrittenR
   const onStart = isUsed(starts) || (!hasAddress && isUsed(stops)) ? script('master', starts) : undefined;
   const onStop = isUsed(stops) ? script('backup', stops) : undefined;
   for (const part of bundle.parts) tell(part, { onStart, onStop, hasAddress }, context);
-  return {
-    ...(onStart === undefined ? {} : { onStart }),
-    ...(onStop === undefined ? {} : { onStop: hasAddress ? { script: onStop, acceptRisk: 'may-run-twice' } : onStop }),
-  };
+  return { onStart, onStop: onStop && hasAddress ? { script: onStop, acceptRisk: 'may-run-twice' } : onStop };
 }
 
 interface Made {

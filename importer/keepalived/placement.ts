@@ -1,12 +1,11 @@
 /** `priority`, `nopreempt` and `preempt_delay` as `on` and `failback`. */
+
 import { formatDuration } from '../../schemas/duration.ts';
-import type { Bundle, Part } from './bundles.ts';
-import { type Context, statementsOf } from './context.ts';
+import { FAILBACK, type Judgement, overUnless } from '../draft.ts';
+import { type Bundle, type Context, type Part, statementsOf } from './bundles.ts';
 import { instancesOf, isMaster, leading, type Machines, priorityOf } from './machines.ts';
 import { lastOf, numberOf, type Statement, settingOf } from './syntax.ts';
 
-/** keepalived takes its addresses back at once. Holdfast first wants to see the node well for a while. */
-const FAILBACK = '1m';
 /** keepalived's own limit. */
 const MAX_DELAY_SECONDS = 1_000;
 /** The priority of the owner of the addresses: it always preempts, and no weight changes it. */
@@ -55,13 +54,8 @@ function stays(instance: Statement): boolean {
 
 export const preempts = (part: Part) => !part.instances.some(stays);
 
-export interface Failback {
-  readonly failback?: string;
-  readonly why?: string;
-}
-
 /** The node that comes back decides, so the best node's file counts. */
-export function placementOf(context: Context): Failback {
+export function placementOf(context: Context): { failback?: string; why?: string } {
   const { bundle, on, say } = context;
   const [best] = on.values();
   if (best === undefined) return {};
@@ -71,20 +65,17 @@ export function placementOf(context: Context): Failback {
   const failback = isFlat || !preempts(best) ? undefined : delay === undefined ? FAILBACK : formatDuration(delay);
   for (const part of bundle.parts) {
     tellOfPriorities(context, part);
-    tellOfPreemption(context, part, failback);
+    for (const instance of part.instances)
+      for (const statement of instance.block ?? [])
+        if (/^(nopreempt|preempt|preempt_delay)$/.test(statement.word))
+          say(statement, ...ofPreemption(statement, instance, failback));
   }
   if (failback === undefined) return {};
   if (delay !== undefined) return { failback, why: 'preempt_delay' };
   const what = `failback: ${failback}; keepalived moved back at once, Holdfast when the better node has been well for so long`;
   for (const instance of best.instances)
     if (lastOf(instance.block, 'nopreempt') === undefined && lastOf(instance.block, 'preempt') === undefined)
-      context.sheet.say(
-        { ...instance.at, lastLine: instance.at.line },
-        'no nopreempt',
-        'differently',
-        what,
-        context.group,
-      );
+      say({ ...instance, at: { ...instance.at, lastLine: instance.at.line } }, 'differently', what, 'no nopreempt');
   for (const statement of statementsOf(best, 'preempt')) say(statement, 'differently', what);
   return { failback, why: 'keepalived preempted' };
 }
@@ -99,27 +90,18 @@ function tellOfPriorities({ bundle, on, say }: Context, part: Part): void {
     else say(statement, 'over', `${order}; the priorities of nodes without a file are not known: check the order`);
 }
 
-function tellOfPreemption({ say }: Context, part: Part, failback: string | undefined): void {
-  const decided = `${failback === undefined ? 'no failback' : `failback: ${failback}`}, as the file of the best node says`;
-  for (const instance of part.instances)
-    for (const statement of instance.block ?? []) {
-      const { word } = statement;
-      if (word === 'nopreempt' && failback === undefined)
-        say(statement, 'over', 'no failback: the group stays where it is');
-      else if (word === 'nopreempt' && !stays(instance))
-        say(
-          statement,
-          'differently',
-          `keepalived ignored it beside state MASTER or priority ${OWNER} and moved back, so failback: ${failback}; take that out if the group is to stay`,
-        );
-      else if (word === 'nopreempt') say(statement, 'differently', `a group has one rule for all nodes: ${decided}`);
-      else if (word !== 'preempt' && word !== 'preempt_delay') continue;
-      else if (failback === undefined) say(statement, 'not needed', 'no node took the addresses back: no failback');
-      else if (word === 'preempt') say(statement, 'over', decided);
-      else if (failback !== formatDuration(Math.round((Number(statement.values[0]) || 0) * 1_000)))
-        say(statement, 'differently', decided);
-      else if (isMaster(instance))
-        say(statement, 'differently', `failback: ${failback}; keepalived ignored the delay beside state MASTER`);
-      else say(statement, 'over', `failback: ${failback}`);
-    }
+function ofPreemption({ word, values }: Statement, instance: Statement, failback: string | undefined): Judgement {
+  if (failback === undefined)
+    return word === 'nopreempt'
+      ? ['over', 'no failback: the group stays where it is']
+      : ['not needed', 'no node took the addresses back: no failback'];
+  const decided = `failback: ${failback}, as the file of the best node says`;
+  const ignored = `keepalived ignored it beside state MASTER or priority ${OWNER} and moved back, so failback: ${failback}; take that out if the group is to stay`;
+  if (word === 'nopreempt')
+    return ['differently', stays(instance) ? `a group has one rule for all nodes: ${decided}` : ignored];
+  if (word === 'preempt') return ['over', decided];
+  if (failback !== formatDuration(Math.round((Number(values[0]) || 0) * 1_000))) return ['differently', decided];
+  return overUnless(`failback: ${failback}`, [
+    isMaster(instance) && 'keepalived ignored the delay beside state MASTER',
+  ]);
 }

@@ -1,20 +1,20 @@
 /** Gives a verdict to every statement that no group has taken. */
+import type { Judgement } from '../draft.ts';
 import type { Sheet } from '../sheet.ts';
 import { isSyncDaemon } from './balancer.ts';
 import { type Bundle, membersOf, nameOf } from './bundles.ts';
 import { DEFINED_BY } from './checks.ts';
 import { isOfHost } from './host.ts';
 import { instancesOf, type Machine } from './machines.ts';
-import { isAboutMail, mailOf } from './mail.ts';
 import { NOTIFY_WORDS } from './notify.ts';
-import type { Statement } from './syntax.ts';
-import { atTop, inGlobals, inInstance, type Said } from './words.ts';
+import { entriesOf, type Statement } from './syntax.ts';
+import { atTop, inGlobals, inInstance } from './words.ts';
 
 const TRACKS = ['track_interface', ...Object.keys(DEFINED_BY)];
 const LISTS = ['virtual_ipaddress', 'virtual_ipaddress_excluded', 'virtual_routes', 'virtual_rules'];
 const PLACES = ['interface', 'priority', 'nopreempt', 'preempt', 'preempt_delay'];
 const DEFINITIONS = Object.values(DEFINED_BY).flat();
-const NO_SERVER: Said = ['not needed', 'the file has no virtual_server'];
+const NO_SERVER: Judgement = ['not needed', 'the file has no virtual_server'];
 
 /** @param told statements that have their verdict. */
 export function tellOfRest(machine: Machine, bundles: readonly Bundle[], told: ReadonlySet<Statement>, sheet: Sheet) {
@@ -24,7 +24,7 @@ export function tellOfRest(machine: Machine, bundles: readonly Bundle[], told: R
     bundles.flatMap(({ parts }) => parts.flatMap((one) => [...one.instances, ...one.syncGroups])),
   );
   // only the word is repeated: what follows it may be a password
-  const say = ({ at, word }: Statement, said: Said) => sheet.say(at, word, ...said);
+  const say = ({ at, word }: Statement, said: Judgement) => sheet.say(at, word, ...said);
   const inside = (statement: Statement, isInstance: boolean) => {
     const { word, block } = statement;
     if (told.has(statement) || NOTIFY_WORDS.includes(word) || (isInstance && PLACES.includes(word))) return;
@@ -65,7 +65,7 @@ function tellOfMembers(syncGroup: Statement, instances: ReadonlySet<string>, she
   return members;
 }
 
-function unusedAtTop(statement: Statement): Said {
+function unusedAtTop(statement: Statement): Judgement {
   const { word } = statement;
   if (DEFINITIONS.includes(word)) return ['not needed', 'no group tracks it'];
   if (word === 'vrrp_sync_group') return ['not needed', 'it has no instance that becomes a group'];
@@ -79,4 +79,19 @@ function unusedAtTop(statement: Statement): Said {
       'Holdfast puts addresses into the network namespace of its agent; run the agent in that one',
     ];
   return atTop(statement);
+}
+
+const isAboutMail = ({ word }: Statement): boolean => /^(notification_email|smtp_|no_email_faults$)/.test(word);
+
+/** The verdict on every statement about mail in the machine's file. */
+function mailOf({ top, globals }: Machine, sheet: Sheet): Judgement {
+  const isAlert = ({ word, values: [value = 'on'] }: Statement) =>
+    (word === 'smtp_alert' || word === 'smtp_alert_vrrp') && !/^(off|false|no)$/.test(value);
+  const alerts = top.some(({ word, block = [] }) => /^(vrrp_|global_defs)/.test(word) && block.some(isAlert));
+  const entries = globals.flatMap((one) => (one.word === 'notification_email' ? entriesOf(one) : []));
+  const people = [...new Set(entries.map(({ word }) => word))].slice(0, 10).join(', ');
+  if (!alerts || people === '')
+    return ['not needed', 'keepalived sent no mail about addresses: that takes both notification_email and smtp_alert'];
+  sheet.step(`Holdfast sends no mail: add a webhook that tells ${people} (docs/webhooks.md)`);
+  return ['differently', `a webhook tells of every change in place of mail to ${people}; add one`];
 }

@@ -9,15 +9,11 @@ export type Target = Partial<Record<'service' | 'tcp' | 'http' | 'ping', string>
 
 /** Daemons whose unit is the same on the common distributions, by the name of their process. Of others only the process is known. */
 const UNITS = new Map([
-  ...[
-    ...['haproxy', 'nginx', 'httpd', 'apache2', 'named', 'dnsmasq', 'unbound', 'squid', 'asterisk', 'kamailio'],
-    ...['opensips', 'freeswitch', 'pgbouncer', 'proxysql', 'maxscale', 'memcached', 'slapd', 'dovecot', 'caddy'],
-    ...['freeradius', 'radiusd', 'kubelet', 'containerd', 'conntrackd', 'vsftpd', 'pihole-FTL', 'openresty'],
-  ].map((name) => [name, name] as const),
-  ['dockerd', 'docker'],
-  ['rsyslogd', 'rsyslog'],
-  ['varnishd', 'varnish'],
-  ['mariadbd', 'mariadb'],
+  ...`haproxy nginx httpd apache2 named dnsmasq unbound squid asterisk kamailio opensips freeswitch pgbouncer proxysql
+    maxscale memcached slapd dovecot caddy freeradius radiusd kubelet containerd conntrackd vsftpd pihole-FTL openresty`
+    .split(/\s+/)
+    .map((name) => [name, name] as const),
+  ...Object.entries({ dockerd: 'docker', rsyslogd: 'rsyslog', varnishd: 'varnish', mariadbd: 'mariadb' }),
 ]);
 
 export const unitOfProcess = (name: string): string | undefined => UNITS.get(name);

@@ -1,6 +1,6 @@
 /** keepalived's lines as a tree. A statement ends with its line or at a brace; a block belongs to the statement before it. */
-import { ImportError, type Place } from '../source.ts';
-import type { Budget, Line } from './expand.ts';
+import { ImportError, type Place, type Word } from '../source.ts';
+import type { Budget } from './expand.ts';
 import { MAX_DEPTH } from './limits.ts';
 
 export interface Statement {
@@ -37,7 +37,7 @@ function unquoted(token: string): string {
  * @returns the statements at the top. A `}` that closes nothing is a statement with that word, and so is one that closes a block of another file.
  * @throws {ImportError} when a block is not closed.
  */
-export function parse(lines: readonly Line[], budget: Budget): Statement[] {
+export function parse(lines: readonly Word[], budget: Budget): Statement[] {
   const top: Open[] = [];
   const open: Open[] = [];
   let last: Open | undefined;

@@ -5,8 +5,7 @@ import { readRoute, readRule, routeText, ruleText } from '../../schemas/resource
 import { oneshotUnit, unitLine, unitPath } from '../commands.ts';
 import type { DraftResource } from '../draft.ts';
 import { type Address, realInterface } from './addresses.ts';
-import { listed, type Part } from './bundles.ts';
-import { byNode, type Context } from './context.ts';
+import { byNode, type Context, listed, type Part } from './bundles.ts';
 import { after, type Statement } from './syntax.ts';
 
 type Kind = 'route' | 'rule';
@@ -19,7 +18,7 @@ interface Way {
 }
 
 export interface Ways {
-  readonly ofAddress: ReadonlyMap<Address, Readonly<Record<Kind, readonly string[]>>>;
+  readonly ofAddress: ReadonlyMap<Address, Readonly<Record<Kind, string[]>>>;
   readonly unit: DraftResource | undefined;
 }
 

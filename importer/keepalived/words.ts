@@ -1,93 +1,77 @@
 /** The verdicts on keepalived's words that change nothing in the document. Source: keepalived.conf(5) of 2.2 and 2.3. */
-import type { Verdict } from '../draft.ts';
+
+import { keywordMap } from '../collections.ts';
+import type { Judgement } from '../draft.ts';
 import type { Statement } from './syntax.ts';
 
-export type Said = readonly [Verdict, string];
-
-const PROTOCOL: Said = ['not needed', 'nodes do not speak VRRP: the coordinator decides who has the group'];
-const ANNOUNCE: Said = ['not needed', 'Holdfast announces an address when it comes, and then every 45s'];
-const PROCESS: Said = ['not needed', 'it sets up keepalived’s own processes'];
-const MAC: Said = [
+const PROTOCOL: Judgement = ['not needed', 'nodes do not speak VRRP: the coordinator decides who has the group'];
+const ANNOUNCE: Judgement = ['not needed', 'Holdfast announces an address when it comes, and then every 45s'];
+const PROCESS: Judgement = ['not needed', 'it sets up keepalived’s own processes'];
+const MAC: Judgement = [
   'differently',
   'the addresses are on the interface itself, with the MAC address of each node, which neighbours learn from the announcements; change firewall rules that name keepalived’s interface',
 ];
-const DROPPED: Said = [
+const DROPPED: Judgement = [
   'differently',
   'the node accepts packets for the addresses; where keepalived dropped them, a rule of the firewall has to',
 ];
-const WATCH: Said = ['differently', 'monitoring reads Holdfast’s metrics, events and webhooks instead'];
-const TOLD: Said = ['not possible', 'Holdfast has no such moment; a webhook gets every event of the cluster'];
+const WATCH: Judgement = ['differently', 'monitoring reads Holdfast’s metrics, events and webhooks instead'];
+const TOLD: Judgement = ['not possible', 'Holdfast has no such moment; a webhook gets every event of the cluster'];
 
-function table(rows: readonly (readonly [string, Said])[]): ReadonlyMap<string, Said> {
-  return new Map(rows.flatMap(([words, said]) => words.split(/\s+/).map((word) => [word, said] as const)));
-}
+const IN_INSTANCE = keywordMap<Judgement>({
+  [`state virtual_router_id version native_ipv6 vrf mcast_src_ip mcast_dst_ip unicast_src_ip unicast_peer unicast_ttl
+    unicast_fault_no_peer check_unicast_src track_src_ip old_unicast_checksum v3_checksum_as_v2 lower_prio_no_advert
+    higher_prio_send_advert skip_check_adv_addr strict_mode owner_ignore_adverts thread_timer_expired vmac_xmit_base
+    fault_init_exit_delay`]: PROTOCOL,
+  'advert_int down_timer_adverts': ['not needed', '`lease` sets how soon another node takes over: 4s by default'],
+  authentication: ['not needed', 'each node has a key of its own'],
+  'debug kernel_rx_buf_size linkbeat_use_polling': PROCESS,
+  'use_vmac use_vmac_addr use_ipvlan': MAC,
+  accept: ['over', 'the node accepts packets for the addresses'],
+  no_accept: DROPPED,
+  promote_secondaries: ['not needed', 'no address of a group depends on another'],
+  'global_tracking sync_group_tracking_weight': ['not needed', 'a need always counts for the whole group'],
+  dont_track_primary: [
+    'differently',
+    'addresses on it have `patience: 1d`: they stay without a link, but do not start without one',
+  ],
+  notify_master_rx_lower_pri: ['not needed', 'two nodes never have the group at once'],
+  notify_deleted: ['not needed', 'a group that is taken out of the document stops, and runs its `onStop`'],
+  notify_priority_changes: ['not needed', 'there are no priorities that change'],
+});
 
-const IN_INSTANCE = table([
-  [
-    `state virtual_router_id version native_ipv6 vrf mcast_src_ip mcast_dst_ip unicast_src_ip unicast_peer unicast_ttl
-     unicast_fault_no_peer check_unicast_src track_src_ip old_unicast_checksum v3_checksum_as_v2 lower_prio_no_advert
-     higher_prio_send_advert skip_check_adv_addr strict_mode owner_ignore_adverts thread_timer_expired vmac_xmit_base
-     fault_init_exit_delay`,
-    PROTOCOL,
-  ],
-  ['advert_int down_timer_adverts', ['not needed', '`lease` sets how soon another node takes over: 4s by default']],
-  ['authentication', ['not needed', 'each node has a key of its own']],
-  ['debug kernel_rx_buf_size linkbeat_use_polling', PROCESS],
-  ['use_vmac use_vmac_addr use_ipvlan', MAC],
-  ['accept', ['over', 'the node accepts packets for the addresses']],
-  ['no_accept', DROPPED],
-  ['promote_secondaries', ['not needed', 'no address of a group depends on another']],
-  ['global_tracking sync_group_tracking_weight', ['not needed', 'a need always counts for the whole group']],
-  [
-    'dont_track_primary',
-    ['differently', 'addresses on it have `patience: 1d`: they stay without a link, but do not start without one'],
-  ],
-  ['notify_master_rx_lower_pri', ['not needed', 'two nodes never have the group at once']],
-  ['notify_deleted', ['not needed', 'a group that is taken out of the document stops, and runs its `onStop`']],
-  ['notify_priority_changes', ['not needed', 'there are no priorities that change']],
-]);
-
-const IN_GLOBALS = table([
-  ['router_id', ['not needed', 'a node has the name with which it joins']],
-  ['script_user', ['over', 'the scripts of the policy change to this user']],
-  [
-    'enable_script_security',
-    ['differently', 'only root can write the policy, but nothing checks who can write a script'],
-  ],
-  ['vrrp_strict', DROPPED],
-  [
-    `vrrp_version vrrp_mcast_group4 vrrp_mcast_group6 vrrp_down_timer_adverts vrrp_lower_prio_no_advert
+const IN_GLOBALS = keywordMap<Judgement>({
+  router_id: ['not needed', 'a node has the name with which it joins'],
+  script_user: ['over', 'the scripts of the policy change to this user'],
+  enable_script_security: ['differently', 'only root can write the policy, but nothing checks who can write a script'],
+  vrrp_strict: DROPPED,
+  [`vrrp_version vrrp_mcast_group4 vrrp_mcast_group6 vrrp_down_timer_adverts vrrp_lower_prio_no_advert
      vrrp_higher_prio_send_advert vrrp_check_unicast_src vrrp_skip_check_adv_addr vrrp_startup_delay v3_checksum_as_v2
-     vrrp_notify_priority_changes log_unknown_vrids disable_local_igmp vrrp_owner_ignore_adverts`,
-    PROTOCOL,
-  ],
-  ['vrrp_gna_interval vrrp_min_garp', ANNOUNCE],
-  ['default_interface', ['over', 'the interface of static addresses that name none']],
-  ['dynamic_interfaces', ['not needed', 'interfaces may come and go at any time']],
-  ['notify_fifo vrrp_notify_fifo notify_fifo_script vrrp_notify_fifo_script', TOLD],
-  ['enable_traps enable_dbus dbus_service_name snmp_socket', WATCH],
-  [
-    `tmp_config_directory config_save_dir max_auto_priority min_auto_priority_delay umask random_seed include_check
+     vrrp_notify_priority_changes log_unknown_vrids disable_local_igmp vrrp_owner_ignore_adverts`]: PROTOCOL,
+  'vrrp_gna_interval vrrp_min_garp': ANNOUNCE,
+  default_interface: ['over', 'the interface of static addresses that name none'],
+  dynamic_interfaces: ['not needed', 'interfaces may come and go at any time'],
+  'notify_fifo vrrp_notify_fifo notify_fifo_script vrrp_notify_fifo_script': TOLD,
+  'enable_traps enable_dbus dbus_service_name snmp_socket': WATCH,
+  [`tmp_config_directory config_save_dir max_auto_priority min_auto_priority_delay umask random_seed include_check
      data_use_instance fifo_write_vrrp_states_on_reload vrrp_iptables vrrp_ipsets vmac_prefix vmac_addr_prefix
      startup_script_timeout shutdown_script_timeout json_version linkbeat_use_polling rs_init_notifies
-     no_checker_emails process_names process_name use_symlink_paths`,
-    PROCESS,
-  ],
-]);
+     no_checker_emails process_names process_name use_symlink_paths`]: PROCESS,
+});
 
-const AT_TOP = table([
-  ['garp_group', ANNOUNCE],
-  ['linkbeat_interfaces linkbeat_use_polling', ['not needed', 'the kernel tells of a link that goes down']],
-  ['namespace_with_ipsets instance use_pid_dir child_wait_time', PROCESS],
-  ['interface_up_down_delays', ['differently', 'a link may be down for 2s; `patience` of a `vip` changes that']],
-  ['track_group', ['differently', 'a static address or route that is lost no longer moves a group']],
-]);
+const AT_TOP = keywordMap<Judgement>({
+  garp_group: ANNOUNCE,
+  'linkbeat_interfaces linkbeat_use_polling': ['not needed', 'the kernel tells of a link that goes down'],
+  'namespace_with_ipsets instance use_pid_dir child_wait_time': PROCESS,
+  interface_up_down_delays: ['differently', 'a link may be down for 2s; `patience` of a `vip` changes that'],
+  track_group: ['differently', 'a static address or route that is lost no longer moves a group'],
+});
 
-export function inInstance(statement: Statement): Said {
+export function inInstance(statement: Statement): Judgement {
   return statement.word.startsWith('garp_') ? ANNOUNCE : (IN_INSTANCE.get(statement.word) ?? unknownWord(statement));
 }
 
-export function inGlobals(statement: Statement): Said {
+export function inGlobals(statement: Statement): Judgement {
   const { word } = statement;
   const known = IN_GLOBALS.get(word);
   if (known !== undefined) return known;
@@ -97,13 +81,13 @@ export function inGlobals(statement: Statement): Said {
   return tunes.test(word) ? PROCESS : unknownWord(statement);
 }
 
-export const atTop = (statement: Statement): Said => AT_TOP.get(statement.word) ?? unknownWord(statement);
+export const atTop = (statement: Statement): Judgement => AT_TOP.get(statement.word) ?? unknownWord(statement);
 
 /** Words whose loss would hurt: where they stand in the wrong place, a brace is probably misplaced. */
 const WEIGHTY =
   /^(vrrp_(instance|sync_group|script)|virtual_(server|ipaddress|routes|rules)|real_server|track_(script|process|interface)|notify(_master|_backup)?)$/;
 
-export function unknownWord({ word }: Statement): Said {
+export function unknownWord({ word }: Statement): Judgement {
   if (word === '}') return ['not needed', 'a brace says nothing by itself'];
   if (WEIGHTY.test(word))
     return [

@@ -1,9 +1,11 @@
 /** Leaves groups out of a draft until `apply` accepts its document and a policy can allow it. */
+
 import type { ProblemError } from '../../schemas/api/api.ts';
 import type { Config } from '../../schemas/document/config.ts';
 import { parseDocument } from '../../schemas/document/document.ts';
 import { property } from '../../schemas/document/source.ts';
 import { MAX_BODY_BYTES, MAX_GROUPS, MAX_RESOURCES_PER_GROUP } from '../../schemas/limits.ts';
+import { memoized } from '../collections.ts';
 import type { DraftGroup, Finding } from '../draft.ts';
 import { ImportError, type Place } from '../source.ts';
 import { documentText, groupText, type Head } from './document.ts';
@@ -22,6 +24,7 @@ export interface Accepted {
 /** The rest of a document is for its head and for the comments that show left-out groups. */
 const MAX_BYTES_OF_GROUPS = MAX_BODY_BYTES / 2;
 const DIVIDE = 'divide the groups among several clusters';
+const CORRECT = 'correct the group and add it to the document';
 const RELATIONS = ['with', 'after', 'near', 'apart'];
 
 /** @throws {ImportError} if the names of the cluster or its nodes are refused. */
@@ -45,7 +48,7 @@ export function accepted(head: Head, drafted: readonly DraftGroup[], scripts: Sc
         const refused = config && policyRefusal(config, scripts);
         if (refused === undefined) continue;
         const at = group.resources[refused.resource ?? -1]?.at;
-        groups.leaveOut(group.name, `no policy can allow it: ${refused.reason}`, at);
+        groups.leaveOut(group.name, `no policy can allow it: ${refused.reason}`, CORRECT, at);
       }
       if (groups.findings.length === before)
         return { text, config: parsed.config, groups: all, findings: groups.findings };
@@ -53,15 +56,14 @@ export function accepted(head: Head, drafted: readonly DraftGroup[], scripts: Sc
     }
     for (const error of parsed.errors) {
       const origin = origins.get(error.line ?? 0);
-      if (origin !== undefined) groups.leaveOut(origin.group.name, refusalText(error), origin.resource?.at);
+      if (origin !== undefined) groups.leaveOut(origin.group.name, refusalText(error), CORRECT, origin.resource?.at);
     }
     if (groups.findings.length > before) continue;
     // no single group is to blame, so the document is too large
     const kept = groups.kept();
     const detail = parsed.errors[0]?.detail;
     if (kept.length === 0) throw new ImportError(`no document can be written: ${detail}`, DIVIDE);
-    for (const { name } of kept.slice(Math.floor(0.75 * kept.length)))
-      groups.leaveOut(name, detail ?? '', undefined, DIVIDE);
+    for (const { name } of kept.slice(Math.floor(0.75 * kept.length))) groups.leaveOut(name, detail ?? '', DIVIDE);
   }
 }
 
@@ -89,17 +91,13 @@ class Groups {
   readonly findings: Finding[] = [];
   readonly #groups = new Map<string, DraftGroup>();
   /** By group, those that need it. */
-  readonly #dependents = new Map<unknown, string[]>();
+  readonly #dependents = memoized<unknown, string[]>(() => []);
 
   constructor(drafted: readonly DraftGroup[]) {
     for (const group of drafted) {
       if (this.#groups.has(group.name)) throw new Error(`the draft has two groups named ${group.name}`);
       this.#groups.set(group.name, group);
-      for (const other of needed(group)) {
-        const known = this.#dependents.get(other);
-        if (known === undefined) this.#dependents.set(other, [group.name]);
-        else known.push(group.name);
-      }
+      for (const other of needed(group)) this.#dependents(other).push(group.name);
     }
     for (const { name, leftOut } of drafted) if (leftOut !== undefined) this.#leaveOutDependents(name);
   }
@@ -116,37 +114,30 @@ class Groups {
       if (leftOut !== undefined) continue;
       if (resources.length > MAX_RESOURCES_PER_GROUP) {
         const reason = `it has ${resources.length} resources, and a group has at most ${MAX_RESOURCES_PER_GROUP}`;
-        this.leaveOut(name, reason, undefined, 'divide it into groups that are `with` and `after` each other');
-      } else if (groups === MAX_GROUPS)
-        this.leaveOut(name, `a cluster has at most ${MAX_GROUPS} groups`, undefined, DIVIDE);
+        this.leaveOut(name, reason, 'divide it into groups that are `with` and `after` each other');
+      } else if (groups === MAX_GROUPS) this.leaveOut(name, `a cluster has at most ${MAX_GROUPS} groups`, DIVIDE);
       else {
         if (bytes <= MAX_BYTES_OF_GROUPS) bytes += Buffer.byteLength(groupText(group));
         if (bytes <= MAX_BYTES_OF_GROUPS) groups += 1;
-        else
-          this.leaveOut(
-            name,
-            `an import writes at most ${MAX_BYTES_OF_GROUPS / 1024} KiB of groups`,
-            undefined,
-            DIVIDE,
-          );
+        else this.leaveOut(name, `an import writes at most ${MAX_BYTES_OF_GROUPS / 1024} KiB of groups`, DIVIDE);
       }
     }
   }
 
   /** Leaves out the group and all that need it. Does nothing if it is left out already. */
-  leaveOut(name: string, reason: string, at?: Place, next = 'correct the group and add it to the document'): void {
-    if (this.#mark(name, reason, at, next)) this.#leaveOutDependents(name);
+  leaveOut(name: string, reason: string, next: string, at?: Place): void {
+    if (this.#mark(name, reason, next, at)) this.#leaveOutDependents(name);
   }
 
   #leaveOutDependents(first: string): void {
     const gone = [first];
     for (const name of gone)
-      for (const other of this.#dependents.get(name) ?? [])
-        if (this.#mark(other, `it needs ${name}, which is left out`, undefined, 'add both to the document together'))
+      for (const other of this.#dependents(name))
+        if (this.#mark(other, `it needs ${name}, which is left out`, 'add both to the document together'))
           gone.push(other);
   }
 
-  #mark(name: string, reason: string, at: Place | undefined, next: string): boolean {
+  #mark(name: string, reason: string, next: string, at?: Place): boolean {
     const group = this.#groups.get(name);
     if (group === undefined || group.leftOut !== undefined) return false;
     this.#groups.set(name, { ...group, leftOut: reason });
@@ -168,10 +159,8 @@ class Groups {
           this.findings.push({ at, old: `${relation}: ${flow(entry)} of ${name}`, verdict: 'not possible', what });
         }
         const rest = entries.filter((entry) => !dangles(entry));
-        this.#groups.set(name, {
-          ...group,
-          rules: { ...group.rules, [relation]: rest.length === 0 ? undefined : rest },
-        });
+        const rules = { ...group.rules, [relation]: rest.length === 0 ? undefined : rest };
+        this.#groups.set(name, { ...group, rules });
       }
     return [...this.#groups.values()];
   }

@@ -15,13 +15,7 @@ export interface Head {
 /** The part of the draft that a line of the document was written for. */
 export interface Origin {
   readonly group: DraftGroup;
-  readonly resource?: DraftResource;
-}
-
-export interface DocumentText {
-  readonly text: string;
-  /** By line, counted from 1. */
-  readonly origins: ReadonlyMap<number, Origin>;
+  readonly resource?: DraftResource | undefined;
 }
 
 interface Passage {
@@ -39,7 +33,8 @@ const FIRST_OF_RESOURCE: readonly string[] = [...RESOURCE_KINDS, 'id'];
 /** Groups that are left out are shown as comments up to so many lines in all: comments count towards the size of a document. */
 const MAX_LEFT_OUT_LINES = 600;
 
-export function documentText({ cluster, nodes, files }: Head, groups: readonly DraftGroup[]): DocumentText {
+/** @returns the text, and the origin of each line by its number, counted from 1. */
+export function documentText({ cluster, nodes, files }: Head, groups: readonly DraftGroup[]) {
   const notes = nodes.flatMap(({ name, old, state }) => [
     ...(old === name ? [] : [`${name} was called ${old}`]),
     ...(state === undefined ? [] : [`${name} was in ${state}`]),
@@ -56,7 +51,7 @@ export function documentText({ cluster, nodes, files }: Head, groups: readonly D
   for (const group of groups) {
     if (group.leftOut === undefined)
       for (const { lines: own, resource } of passagesOf(group))
-        for (const line of own) origins.set(lines.push(line), { group, ...(resource && { resource }) });
+        for (const line of own) origins.set(lines.push(line), { group, resource });
     else if (room <= 0) notShown += 1;
     else {
       const shown = leftOutLines(group, room);
@@ -83,7 +78,7 @@ function leftOutLines(group: DraftGroup, room: number): string[] {
 }
 
 function passagesOf(group: DraftGroup): Passage[] {
-  const { name, comment, rules, comments, resources, state } = group;
+  const { name, comment, rules, comments = {}, resources, state } = group;
   const reasons = new Map(Object.entries(comments));
   const ruleLines = ([key, value]: [string, unknown]) => {
     const isSingle = ENTRY_OR_LIST.includes(key) && Array.isArray(value) && value.length === 1;
@@ -93,20 +88,17 @@ function passagesOf(group: DraftGroup): Passage[] {
         : pairLines(key, isSingle ? value[0] : value, '    ');
     return commented(lines, reasons.get(key));
   };
-  const [last, first] = [true, false].map((isLast) =>
-    inOrder(entriesOf(rules), FIRST_RULES)
-      .filter(([key]) => LAST_RULES.includes(key) === isLast)
-      .flatMap(ruleLines),
-  );
+  const sorted = inOrder(entriesOf(rules), FIRST_RULES);
+  const { first = [], last = [] } = Object.groupBy(sorted, ([key]) => (LAST_RULES.includes(key) ? 'last' : 'first'));
   const about = [comment, state && `was ${state}: follow the steps of the report, or it starts`].filter(Boolean);
   return [
-    { lines: [...commented([`  ${scalar(name)}:`], about.join('; ')), ...(first ?? [])] },
+    { lines: [...commented([`  ${scalar(name)}:`], about.join('; ')), ...first.flatMap(ruleLines)] },
     { lines: resources.length === 0 ? [] : ['    resources:'] },
     ...resources.map((resource) => {
       const written = Object.fromEntries(inOrder(entriesOf(resource.written), FIRST_OF_RESOURCE));
       return { lines: commented(itemLines(written, '      '), resource.comment), resource };
     }),
-    { lines: last ?? [] },
+    { lines: last.flatMap(ruleLines) },
   ];
 }
 

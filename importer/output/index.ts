@@ -1,5 +1,52 @@
 /** From a draft to the document, the policies and the report. */
-export { filesOf, jsonOf, type OutputFile } from './files.ts';
+import type { Finding } from '../draft.ts';
+import { hidden, type Output } from './output.ts';
+import { reportText } from './report.ts';
+import { DOCUMENT_NAME, fileName, policyName } from './steps.ts';
+
 export { NOT_UNDERSTOOD } from './lines.ts';
 export { type Output, outputOf } from './output.ts';
 export { reportText, summaryText } from './report.ts';
+
+export interface OutputFile {
+  /** Relative to the directory. */
+  readonly name: string;
+  readonly text: string;
+}
+
+export function filesOf(output: Output): OutputFile[] {
+  return [
+    { name: DOCUMENT_NAME, text: output.document },
+    ...[...output.policies].map(([node, text]) => ({ name: policyName(node), text })),
+    ...output.files.map((file) => ({ name: fileName(file), text: file.text })),
+    { name: 'report.txt', text: reportText(output) },
+  ];
+}
+
+/** Each line names its findings by their index in `findings`. */
+export function jsonOf(output: Output): object {
+  const indexes = new Map<Finding, number>();
+  const indexOf = (finding: Finding) => indexes.get(finding) ?? indexes.set(finding, indexes.size).size - 1;
+  for (const finding of output.findings) indexOf(finding);
+  const sources = output.sources.map(({ name, passages }) => {
+    const judged: object[] = [];
+    for (const { lines, verdict, findings: own } of passages) {
+      const findings = own.map(indexOf);
+      for (const line of lines) judged.push({ line, verdict, findings });
+    }
+    return { file: name, lines: judged };
+  });
+  return {
+    whole: output.whole,
+    cluster: output.config.cluster,
+    counts: output.lines,
+    nodes: output.nodes,
+    groups: output.groups.map(({ name, state, leftOut }) => ({ name, state, leftOut: leftOut && hidden(leftOut) })),
+    document: output.document,
+    policies: Object.fromEntries(output.policies),
+    files: output.files.map((file) => ({ name: fileName(file), ...file })),
+    steps: output.steps,
+    findings: [...indexes.keys()],
+    sources,
+  };
+}

@@ -54,9 +54,7 @@ export function judged(source: Source, findings: readonly Finding[], isWhole: bo
 }
 
 export function worstOf(findings: readonly Finding[]): Verdict {
-  let worst = 0;
-  for (const { verdict } of findings) worst = Math.max(worst, VERDICTS.indexOf(verdict));
-  return VERDICTS[worst] ?? 'not possible';
+  return VERDICTS.findLast((verdict) => findings.some((one) => one.verdict === verdict)) ?? 'not needed';
 }
 
 function areSame(one: readonly Finding[], other: readonly Finding[]): boolean {
@@ -69,31 +67,21 @@ function areSame(one: readonly Finding[], other: readonly Finding[]): boolean {
 function linesThatSaySomething(text: string): Uint8Array {
   const lines = withoutXmlComments(text).split('\n');
   const saysSomething = /^\s*[^\s#!]/;
-  const says = new Uint8Array(lines.length + 1);
-  for (let index = 0; index < lines.length; index++) if (saysSomething.test(lines[index] ?? '')) says[index + 1] = 1;
-  return says;
+  return Uint8Array.from(['', ...lines], (line) => Number(saysSomething.test(line)));
 }
 
 /** @returns the narrowest first. */
 function statementsOf(findings: readonly Finding[], lines: number): Statement[] {
-  const [single, longer]: [Statement[], Statement[]] = [[], []];
-  const byLine = new Array<Statement | undefined>(lines + 1);
   const byRange = new Map<number, Statement>();
   for (const finding of findings) {
     const line = Math.min(lines, Math.max(1, finding.at?.line ?? 1));
     const lastLine = Math.min(lines, Math.max(line, finding.at?.lastLine ?? line));
     const range = line * (lines + 1) + lastLine;
-    const known = line === lastLine ? byLine[line] : byRange.get(range);
-    if (known !== undefined) {
-      known.findings.push(finding);
-      continue;
-    }
-    const statement = { line, lastLine, findings: [finding] };
-    if (line === lastLine) byLine[line] = statement;
-    else byRange.set(range, statement);
-    (line === lastLine ? single : longer).push(statement);
+    const statement = byRange.get(range) ?? { line, lastLine, findings: [] };
+    statement.findings.push(finding);
+    byRange.set(range, statement);
   }
-  return single.concat(longer.sort((a, b) => a.lastLine - a.line - (b.lastLine - b.line)));
+  return [...byRange.values()].sort((a, b) => a.lastLine - a.line - (b.lastLine - b.line));
 }
 
 /** By line. Marks in `says` each line at which a finding begins: behind a prompt, a command looks like a comment. */

@@ -41,13 +41,9 @@ export interface Output {
  * @throws {ImportError} if the names of the cluster or its nodes are refused.
  */
 export function outputOf(draft: Draft, sources: readonly Source[], consulted: readonly Source[] = []): Output {
-  const { nodes, files } = draft;
+  const { cluster = DEFAULT_CLUSTER, nodes, files } = draft;
   const scripts = Map.groupBy(draft.scripts, ({ name }) => name);
-  const head = {
-    cluster: draft.cluster ?? DEFAULT_CLUSTER,
-    nodes,
-    files: [...new Set(sources.map(({ name }) => name))],
-  };
+  const head = { cluster, nodes, files: [...new Set(sources.map(({ name }) => name))] };
   const { text: document, config, groups, findings: refusals } = accepted(head, draft.groups, scripts);
   const findings = withLeftOut([...draft.findings, ...refusals, ...risksOf(groups, config)], groups).map(
     withoutSecrets,
@@ -81,9 +77,13 @@ function risksOf(groups: readonly DraftGroup[], config: Config): Finding[] {
     const risk = group && riskOf(group);
     if (risk === undefined) return [];
     const { what, fix } = riskText(risk);
-    return [
-      { at, old: `group ${name}`, verdict: 'differently', what: `it ${what}. To prevent that, ${fix}`, group: name },
-    ];
+    return {
+      at,
+      old: `group ${name}`,
+      verdict: 'differently',
+      what: `it ${what}. To prevent that, ${fix}`,
+      group: name,
+    };
   });
 }
 

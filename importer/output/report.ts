@@ -18,15 +18,14 @@ export function reportText(output: Output): string {
   if (general.length > 0)
     parts.push(['Without a line', ...general.map((one) => row('  ', one, sentence(one)))].join('\n'));
   let number = 0;
-  for (const [heading, instructions] of [
-    [
-      'Before apply (in the directory of --out; docs/import.md says when to stop the old cluster manager)',
-      steps.before,
-    ],
-    ['Apply', [steps.apply]],
-    ['After apply', steps.after],
-  ] as const)
+  const section = (heading: string, instructions: readonly Instruction[]) =>
     parts.push([heading, ...instructions.flatMap((one) => stepLines(++number, one, config.nodes))].join('\n'));
+  section(
+    'Before apply (in the directory of --out; docs/import.md says when to stop the old cluster manager)',
+    steps.before,
+  );
+  section('Apply', [steps.apply]);
+  section('After apply', steps.after);
   return `${parts.join('\n\n')}\n`;
 }
 
@@ -34,6 +33,7 @@ export function summaryText({ whole, config, groups, lines, sources }: Output): 
   const leftOut = groups.filter((group) => group.leftOut !== undefined);
   const made = `${count(groups.length - leftOut.length, 'group')} on ${count(config.nodes.length, 'node')}`;
   const counts = Object.entries(lines).map(([verdict, number]) => `${number} ${verdict}`);
+  const others = leftOut.slice(MAX_IN_SUMMARY).map(({ name }) => name);
   const text = [
     `Carried over ${whole ? 'whole' : 'in part'}: ${made} (cluster: ${config.cluster}).`,
     `Lines: ${counts.join(', ')}.`,
@@ -45,14 +45,7 @@ export function summaryText({ whole, config, groups, lines, sources }: Output): 
         : [`Not possible in ${name}: ${ranges.slice(0, MAX_IN_SUMMARY).join(', ')}${more}.`];
     }),
     ...leftOut.slice(0, MAX_IN_SUMMARY).map((group) => `Left out: ${group.name}: ${hidden(group.leftOut ?? '')}`),
-    ...(leftOut.length > MAX_IN_SUMMARY
-      ? [
-          `Left out as well: ${someOf(
-            leftOut.slice(MAX_IN_SUMMARY).map(({ name }) => name),
-            ', ',
-          )}.`,
-        ]
-      : []),
+    ...(others.length > 0 ? [`Left out as well: ${someOf(others, ', ')}.`] : []),
   ];
   return text.map((line) => wrapped(oneLine(line), WIDTH - 2).join('\n  ')).join('\n');
 }
@@ -91,15 +84,8 @@ function fileText({ name, passages }: JudgedFile): string {
     const first = lines[0] ?? 0;
     const isEarlier = (one: Finding) => one !== NOT_UNDERSTOOD && (one.at?.line ?? first) < first;
     const start = `  ${rangeText(first, lines.at(-1)).padEnd(width)}`;
-    const [only] = findings;
-    if (only !== undefined && findings.length === 1 && !isEarlier(only)) {
-      rows.push(row(start, only, sentence(only)));
-      continue;
-    }
     const earlier = findings.filter(isEarlier);
-    const told = findings
-      .filter((one) => !isEarlier(one))
-      .map((one) => ({ verdict: one.verdict, text: sentence(one) }));
+    const told = findings.flatMap((one) => (isEarlier(one) ? [] : { verdict: one.verdict, text: sentence(one) }));
     if (earlier.length > 0) told.push({ verdict: worstOf(earlier), text: `as line ${earlier[0]?.at?.line}` });
     const worstFirst = told.toSorted((a, b) => Number(b.verdict === verdict) - Number(a.verdict === verdict));
     for (const [index, one] of worstFirst.entries()) rows.push(row(index === 0 ? start : blank, one, one.text));

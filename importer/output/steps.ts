@@ -41,11 +41,7 @@ export function instructionsOf(draft: Draft, groups: readonly DraftGroup[], conf
       })),
       ...installations(draft.files, config),
       ...units(draft.files, config),
-      ...draft.steps.map(({ why, command }) => ({
-        nodes: config.nodes,
-        why,
-        commands: command?.split('\n') ?? [],
-      })),
+      ...draft.steps.map(({ why, command }) => ({ nodes: config.nodes, why, commands: command?.split('\n') ?? [] })),
       ...drbd,
       ...before,
     ],

@@ -4,7 +4,7 @@ import type { Given, Source } from '../source.ts';
 import { readPacemaker } from './read/index.ts';
 import { translate } from './translate/index.ts';
 
-export { pacemakerKind } from './read/index.ts';
+export { pacemakerKind } from './read/kind.ts';
 
 export function importPacemaker(sources: readonly Source[], given: Given): Draft {
   return translate(readPacemaker(sources), given);

@@ -12,6 +12,22 @@ export type Action = 'start' | 'stop' | 'promote' | 'demote';
 /** INFINITY is `Infinity`. */
 export type Score = number;
 
+/** Pacemaker treats every score from this value on as INFINITY. */
+const HIGHEST_SCORE = 1_000_000;
+
+/** Text that is not a number scores 0, as in Pacemaker. */
+export function parseScore(text = ''): Score {
+  if (/^[+-]?inf(?:inity)?$/i.test(text)) return text.startsWith('-') ? -Infinity : Infinity;
+  return addScores(Number.parseInt(text, 10) || 0, 0);
+}
+
+/** -INFINITY wins over INFINITY. */
+export function addScores(one: Score, other: Score): Score {
+  if (one === -Infinity || other === -Infinity) return -Infinity;
+  const sum = one + other;
+  return Math.abs(sum) >= HIGHEST_SCORE ? Math.sign(sum) * Infinity : sum;
+}
+
 export interface Pair {
   readonly name: string;
   readonly value: string;
@@ -34,7 +50,7 @@ export type Expression =
   | { readonly kind: 'date' }
   /** Of `rsc_defaults` and `op_defaults`. */
   | { readonly kind: 'resource'; readonly standard?: string; readonly provider?: string; readonly type?: string }
-  | { readonly kind: 'operation'; readonly name: string; readonly interval?: string }
+  | { readonly kind: 'operation'; readonly name: string }
   | Rule;
 
 export interface Rule {
@@ -110,7 +126,7 @@ interface Stated {
 export interface Location extends Stated {
   readonly kind: 'location';
   readonly resource: string;
-  readonly role?: Role;
+  readonly role?: Role | undefined;
   /** A node's name is the rule `#uname eq NAME`. Each rule of a constraint is a location of its own. */
   readonly rule: Rule;
   /** Or `score-attribute`. */
@@ -121,9 +137,9 @@ export interface Location extends Stated {
 export interface Colocation extends Stated {
   readonly kind: 'colocation';
   readonly resource: string;
-  readonly role?: Role;
+  readonly role?: Role | undefined;
   readonly with: string;
-  readonly withRole?: Role;
+  readonly withRole?: Role | undefined;
   readonly score: Score;
   /** `node-attribute`, unless it is `#uname`. */
   readonly attribute?: string;
@@ -162,7 +178,7 @@ export interface Other {
 
 export interface Configuration {
   /** From `pcs cluster setup` or the head of `pcs config`; the property `cluster-name` stays among the properties. */
-  readonly name?: string;
+  readonly name?: string | undefined;
   /** Those that the text declares. */
   readonly nodes: readonly Node[];
   readonly properties: Pairs;

@@ -1,8 +1,9 @@
 /** The files that a promoter refers to: DRBD's configuration, which knows the nodes, and mount units. */
+import { memoized } from '../collections.ts';
 import { type Given, ImportError, type Place, type Source } from '../source.ts';
 
 /** Of DRBD's configuration, and of a mount unit. */
-export const MAX_COMPANION_LENGTH = 1024 * 1024;
+const MAX_COMPANION_LENGTH = 1024 * 1024;
 
 export const isMountUnit = (text: string): boolean => /^\[Mount\][ \t\r]*$/m.test(text);
 export const isDrbdConfiguration = (text: string): boolean =>
@@ -29,8 +30,8 @@ export const wholeOf = ({ name, text }: Source): Place => ({
 export class Companions {
   readonly #named: readonly Source[];
   readonly #find: Given['find'];
-  readonly #hosts = new Map<Source, ReadonlyMap<string, readonly Host[]>>();
-  readonly #mounts = new Map<Source, MountUnit>();
+  readonly #hosts = memoized(readHosts);
+  readonly #mount = memoized(readMountUnit);
   readonly #found = new Map<string, readonly Source[]>();
   /** Those that have told something. */
   readonly used = new Set<Source>();
@@ -56,9 +57,7 @@ export class Companions {
       ? ['/etc/drbd.d', '/var/lib/linstor.d'].map((at) => `${at}/${resource}.res`)
       : [];
     for (const source of this.#candidates([...own, '/etc/drbd.d/*.res'], from)) {
-      const all = this.#hosts.get(source) ?? readHosts(source);
-      this.#hosts.set(source, all);
-      const hosts = all.get(resource);
+      const hosts = this.#hosts(source).get(resource);
       if (hosts === undefined || hosts.length === 0) continue;
       this.used.add(source);
       return hosts;
@@ -72,8 +71,7 @@ export class Companions {
       .replaceAll('-', '/')
       .replace(/\\x([0-9a-f]{2})/g, (_, code: string) => String.fromCharCode(Number.parseInt(code, 16)));
     for (const source of this.#candidates([`/etc/systemd/system/${unit}`, `/lib/systemd/system/${unit}`], from)) {
-      const mount = this.#mounts.get(source) ?? readMountUnit(source);
-      this.#mounts.set(source, mount);
+      const mount = this.#mount(source);
       if (mount.settings.get('Where')?.replace(/\/$/, '') !== directory) continue;
       this.used.add(source);
       return mount;
@@ -97,14 +95,8 @@ function readMountUnit(source: Source): MountUnit {
     if (text.startsWith('[')) section = text;
     if (equals === -1 || /^[#;]/.test(text)) continue;
     const key = text.slice(0, equals).trim();
-    if (section === '[Mount]')
-      settings.set(
-        key,
-        text
-          .slice(equals + 1)
-          .trim()
-          .replaceAll('%%', '%'),
-      );
+    const value = text.slice(equals + 1).trim();
+    if (section === '[Mount]') settings.set(key, value.replaceAll('%%', '%'));
     else if (/^(Requires|Wants|BindsTo)$/.test(key)) dependencies.add(key);
   }
   return { settings, dependencies: [...dependencies] };

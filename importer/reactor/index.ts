@@ -1,8 +1,9 @@
 /** The promoter files of drbd-reactor as a draft. */
+
 import { MAX_GROUPS } from '../../schemas/limits.ts';
 import { shellLine } from '../commands.ts';
 import type { Draft } from '../draft.ts';
-import { Names } from '../names.ts';
+import { distinctHosts } from '../names.ts';
 import { Sheet } from '../sheet.ts';
 import { type Given, ImportError, type Source } from '../source.ts';
 import { Companions, isDrbdConfiguration, isMountUnit, wholeOf } from './companions.ts';
@@ -30,21 +31,17 @@ export function importReactor(sources: readonly Source[], given: Given): Draft {
       'name the files of /etc/drbd-reactor.d that have [promoter.resources.NAME]',
     );
   const sheet = sheetOf(promoters, given);
-  const units = new Names();
-  for (const promoter of promoters) addGroup(promoter, { sheet, companions, units, from: promoter.toml.source });
+  for (const promoter of promoters) addGroup(promoter, { sheet, companions, from: promoter.toml.source });
   for (const toml of files) tellOfRest(toml, copies, sheet);
-  for (const source of named)
-    if (!companions.used.has(source)) sheet.say(wholeOf(source), source.name, 'not needed', 'no promoter refers to it');
-    else if (isMountUnit(source.text))
-      sheet.say(
-        wholeOf(source),
-        source.name,
-        'over',
-        'Holdfast mounts what the unit did; the unit must not be enabled',
-      );
-    else sheet.say(wholeOf(source), source.name, 'over', 'it stays on the nodes; its hosts with a disk run the group');
+  for (const source of named) {
+    const use = isMountUnit(source.text)
+      ? 'Holdfast mounts what the unit did; the unit must not be enabled'
+      : 'it stays on the nodes; its hosts with a disk run the group';
+    if (companions.used.has(source)) sheet.say(wholeOf(source), source.name, 'over', use);
+    else sheet.say(wholeOf(source), source.name, 'not needed', 'no promoter refers to it');
+  }
   const both = 'take the promoters out of /etc/drbd-reactor.d before `apply`, or both promote';
-  sheet.say(undefined, 'drbd-reactor’s file', 'differently', both);
+  sheet.differs('drbd-reactor’s file', both);
   const targets = promoters.map(({ resource }) => `drbd-services@${escaped(resource)}.target`);
   sheet.step(
     'Move the files of the promoters out of /etc/drbd-reactor.d, or both promote; other plugins may stay. Then end what they have started, on the node that is Primary last: its units would react to Holdfast’s stops. The services are away until `apply` has started the groups',
@@ -55,7 +52,7 @@ export function importReactor(sources: readonly Source[], given: Given): Draft {
       'systemctl daemon-reload',
     ].join('\n'),
   );
-  return sheet.draft(given.cluster);
+  return sheet.draft();
 }
 
 /** As `systemd-escape` writes a name that DRBD accepts. */
@@ -111,23 +108,21 @@ function promotersOf(files: readonly Toml[], companions: Companions): { promoter
 }
 
 function sheetOf(promoters: readonly Promoter[], given: Given): Sheet {
-  const distinct = (names: readonly string[]) => [...new Map(names.map((one) => [one.toLowerCase(), one])).values()];
   const hosts = promoters.flatMap((promoter) => promoter.hosts ?? []);
-  const copies = distinct(hosts.filter(({ hasDisk }) => hasDisk).map(({ name }) => name));
-  const preferred = distinct(promoters.flatMap((promoter) => listOf(promoter, 'preferred-nodes')));
+  const copies = distinctHosts(hosts.filter(({ hasDisk }) => hasDisk).map(({ name }) => name));
+  const preferred = distinctHosts(promoters.flatMap((promoter) => listOf(promoter, 'preferred-nodes')));
   // DRBD's quorum takes three nodes
-  const guessed = preferred.length > 1 ? preferred : distinct([...preferred, 'node1', 'node2', 'node3']).slice(0, 3);
+  const guessed =
+    preferred.length > 1 ? preferred : distinctHosts([...preferred, 'node1', 'node2', 'node3']).slice(0, 3);
   const sheet = new Sheet([given.nodes ?? [], copies].find(({ length }) => length > 0) ?? guessed);
-  const witnesses = distinct(hosts.map(({ name }) => name)).filter((name) => !copies.includes(name));
+  const witnesses = distinctHosts(hosts.map(({ name }) => name)).filter((name) => !copies.includes(name));
   if (witnesses.length > 0)
     sheet.say(undefined, witnesses.join(', '), 'not needed', 'a host without a disk gave quorum; the coordinator does');
   const nodes = sheet.nodes.map(({ name }) => name).join(', ');
   for (const { resource, hosts: own } of promoters)
     if (own === undefined)
-      sheet.say(
-        undefined,
+      sheet.differs(
         `the nodes of ${resource}`,
-        'differently',
         `DRBD’s configuration was not found, so ${nodes} are taken to have a copy; name /etc/drbd.d/${resource}.res too, or the nodes with a disk by --nodes`,
       );
   return sheet;

@@ -1,8 +1,9 @@
 /** `[promoter.resources.NAME]` as a group. */
+
 import { MAX_RESOURCES_PER_GROUP } from '../../schemas/limits.ts';
 import { drbdSchema } from '../../schemas/resources/drbd.ts';
-import type { DraftResource, Verdict } from '../draft.ts';
-import { Names } from '../names.ts';
+import { type DraftResource, FAILBACK, type Judgement } from '../draft.ts';
+import { isSameHost, Names } from '../names.ts';
 import { protection } from '../resources/index.ts';
 import { ImportError } from '../source.ts';
 import type { Host } from './companions.ts';
@@ -21,7 +22,6 @@ export interface Promoter {
 
 /** Of one `start`. A group may have fewer; one with too many is shown as a comment. */
 const MAX_ENTRIES = 4 * MAX_RESOURCES_PER_GROUP;
-const FAILBACK = '1m';
 const RESETS = /reboot|poweroff|halt|kexec|shutdown|sysrq|^exit/;
 
 /** @throws {ImportError} if the option is no list of strings. */
@@ -49,12 +49,10 @@ export function addGroup(promoter: Promoter, surroundings: Surroundings): void {
   else sheet.say(at, resource, 'not possible', 'it is not the name of a DRBD resource; correct it', name);
   const members = membersOf(promoter, name, surroundings);
   const { on, isPreferred } = placeOf(promoter, name, surroundings);
-  const safe = protection([{ written: { drbd: resource }, old: [resource], at }, ...members.resources], {
-    nodes: on.length,
-  });
+  const safe = protection([{ written: { drbd: resource }, old: [resource], at }, ...members.resources], on.length);
   sheet.add(safe.findings, name);
   const reset = ['on-drbd-demote-failure', 'on-stop-failure'].find((key) => RESETS.test(textOf(options[key])));
-  const fence = reset ?? safe.fence?.why ?? members.unguarded;
+  const fence = reset ?? safe.fenceReason ?? members.unguarded;
   const movesBack = isPreferred && options['preferred-nodes-policy'] !== 'start-only';
   for (const [key, value] of Object.entries(options))
     sheet.say(toml.placeOf([...path, key]), key, ...verdictOf(key, textOf(value), movesBack), name);
@@ -64,12 +62,12 @@ export function addGroup(promoter: Promoter, surroundings: Surroundings): void {
     resources: safe.resources,
     at,
     rules: {
-      ...(isPreferred || on.length < sheet.nodes.length ? { on } : {}),
-      ...(movesBack ? { failback: FAILBACK } : {}),
-      ...(fence === undefined ? {} : { fence: 'watchdog' }),
+      on: isPreferred || on.length < sheet.nodes.length ? on : undefined,
+      failback: movesBack ? FAILBACK : undefined,
+      fence: fence === undefined ? undefined : 'watchdog',
     },
-    comments: { ...(movesBack ? { failback: 'preferred-nodes' } : {}), ...(fence === undefined ? {} : { fence }) },
-    ...(leftOut === undefined ? {} : { leftOut: `it lacks ${leftOut}` }),
+    comments: { failback: 'preferred-nodes', fence },
+    leftOut: leftOut === undefined ? undefined : `it lacks ${leftOut}`,
   });
 }
 
@@ -99,7 +97,7 @@ function membersOf(promoter: Promoter, group: string, surroundings: Surroundings
     const { written, comment, old } = made;
     members.resources.push({
       written: made.isAgent ? { ...written, id: ids.take(old) } : written,
-      ...(comment === undefined ? {} : { comment }),
+      comment,
       old: [old],
       at,
     });
@@ -111,7 +109,7 @@ function membersOf(promoter: Promoter, group: string, surroundings: Surroundings
 function placeOf(promoter: Promoter, group: string, { sheet }: Surroundings): { on: string[]; isPreferred: boolean } {
   const { hosts, toml, path } = promoter;
   const nodesOf = (olds: readonly string[]) =>
-    olds.flatMap((one) => sheet.nodes.find(({ old }) => old.toLowerCase() === one.toLowerCase())?.name ?? []);
+    olds.flatMap((one) => sheet.nodes.find(({ old }) => isSameHost(old, one))?.name ?? []);
   const copies = nodesOf((hosts ?? []).filter(({ hasDisk }) => hasDisk).map(({ name }) => name));
   const able = copies.length > 0 ? copies : sheet.nodes.map(({ name }) => name);
   const wished = listOf(promoter, 'preferred-nodes');
@@ -125,7 +123,7 @@ function placeOf(promoter: Promoter, group: string, { sheet }: Surroundings): { 
   return { on, isPreferred: wished.some(isAble) && on.length > 1 };
 }
 
-function verdictOf(key: string, value: string, movesBack: boolean): [Verdict, string] {
+function verdictOf(key: string, value: string, movesBack: boolean): Judgement {
   switch (key) {
     case 'start':
       return ['over', 'the resources of the group, in this order, after the DRBD resource'];

@@ -1,8 +1,9 @@
 /** One entry of a promoter's `start` as a resource. */
+import { distinctBy } from '../collections.ts';
 import { oneshotUnit, shellLine, splitWords, unitLine, unitPath } from '../commands.ts';
 import type { Finding } from '../draft.ts';
-import { type Names, plainName } from '../names.ts';
-import { fromAgent, fromUnit, impossible, type Translation } from '../resources/index.ts';
+import { plainName } from '../names.ts';
+import { carried, dropped, fromAgent, fromUnit, impossible, type Translation } from '../resources/index.ts';
 import type { Sheet } from '../sheet.ts';
 import type { Place, Source } from '../source.ts';
 import type { Companions, MountUnit } from './companions.ts';
@@ -10,7 +11,6 @@ import type { Companions, MountUnit } from './companions.ts';
 export interface Surroundings {
   readonly sheet: Sheet;
   readonly companions: Companions;
-  readonly units: Names;
   readonly from: Source;
 }
 
@@ -32,7 +32,7 @@ export function fromEntry(entry: string, at: Place, surroundings: Surroundings):
   if (old !== text)
     return { old, ...impossible({ old, at }, 'it is a command, not a unit; write a service unit that runs it') };
   if (text.startsWith('drbd-reconfigure-suspend-or-error@'))
-    return { old, is: 'dropped', findings: [{ at, old, verdict: 'not needed', what: 'it served DRBD’s quorum' }] };
+    return { old, ...dropped({ at, old }, 'it served DRBD’s quorum') };
   if (!OTHER_UNIT.test(text)) return { old, ...fromUnit(text, 'unit', { old, at }) };
   const mount = text.endsWith('.mount') ? surroundings.companions.mountOf(text, surroundings.from) : undefined;
   return mount === undefined ? wrapped(text, at, surroundings) : { old, ...fromMountUnit(text, mount, at) };
@@ -46,20 +46,17 @@ function fromOcf(text: string, at: Place): Started {
     const what = 'drbd-reactor wants ocf:PROVIDER:AGENT INSTANCE NAME=VALUE …; correct it and import again';
     return { old: agent, ...impossible({ old: agent, at }, what) };
   }
-  const values = new Map(
-    pairs.map((pair) => {
-      const [name = ''] = pair.split('=', 1);
-      return [name, pair.slice(name.length + 1)] as const;
-    }),
-  );
-  const all = [...values].map(([name, value]) => ({ name, value, at }));
+  const written = pairs.map((pair) => {
+    const [name = ''] = pair.split('=', 1);
+    return { name, value: pair.slice(name.length + 1), at };
+  });
+  const all = distinctBy(written, ({ name }) => name);
   const params = all.filter(({ value }) => value !== '');
   const made = fromAgent({ provider, type, params, old: `${agent} ${id}`, at });
   // LINSTOR Gateway writes every parameter, also those that are not set
-  const unset = all.filter(({ value }) => value === '').length;
   const what = 'a document has no empty values, so the agent takes its defaults for them';
   const findings: Finding[] =
-    unset === 0 ? [] : [{ at, old: `empty parameters of ${id}`, verdict: 'differently', what }];
+    params.length === all.length ? [] : [{ at, old: `empty parameters of ${id}`, verdict: 'differently', what }];
   return { old: id, isAgent: true, ...made, findings: [...made.findings, ...findings] };
 }
 
@@ -75,15 +72,15 @@ function fromMountUnit(old: string, { settings, dependencies }: MountUnit, at: P
     return value === undefined || value === '' ? [] : [{ name, value, at }];
   });
   const made = fromAgent({ provider: 'heartbeat', type: 'Filesystem', params, old, at });
-  const dropped = [...dependencies, ...[...settings.keys()].filter((key) => !Object.hasOwn(OF_THE_MOUNT, key))];
-  if (made.is !== 'carried' || dropped.length === 0) return made;
-  const what = `Holdfast mounts it without the unit, so ${dropped.slice(0, 10).join(', ')} of the unit no longer count`;
+  const ignored = [...dependencies, ...[...settings.keys()].filter((key) => !Object.hasOwn(OF_THE_MOUNT, key))];
+  if (made.is !== 'carried' || ignored.length === 0) return made;
+  const what = `Holdfast mounts it without the unit, so ${ignored.slice(0, 10).join(', ')} of the unit no longer count`;
   return { ...made, findings: [...made.findings, { at, old, verdict: 'differently', what }] };
 }
 
 /** Holdfast runs service units only, so a generated one starts and stops a unit of another type. */
-function wrapped(old: string, at: Place, { sheet, units }: Surroundings): Started {
-  const unit = `reactor-${units.take(old.replace(/\.(\w+)$/, '-$1'))}`;
+function wrapped(old: string, at: Place, { sheet }: Surroundings): Started {
+  const unit = `reactor-${sheet.unitNames.take(old.replace(/\.(\w+)$/, '-$1'))}`;
   const line = (verb: string) => [unitLine(['systemctl', verb, old])];
   const text = oneshotUnit({ description: `Starts and stops ${old}`, start: line('start'), stop: line('stop') });
   sheet.file(unitPath(unit), sheet.onEveryNode(text));
@@ -92,12 +89,7 @@ function wrapped(old: string, at: Place, { sheet, units }: Surroundings): Starte
     ? `. Its file was not found: copy /etc/systemd/system/${old} from a node and name it beside this file, and it becomes a \`mount\`, which needs no watchdog`
     : '';
   const what = `the generated unit ${unit} starts and stops it, and a check watches it; the guard cannot take it away, so the group has fence: watchdog${better}`;
-  return {
-    old,
-    isWrapped: true,
-    is: 'carried',
-    comment: `generated: starts and stops ${old}`,
-    written: { service: unit, check: { script } },
-    findings: [{ at, old, verdict: 'differently', what }],
-  };
+  const written = { service: unit, check: { script } };
+  const made = carried({ at, old }, written, ['differently', what], `generated: starts and stops ${old}`);
+  return { ...made, old, isWrapped: true };
 }

@@ -4,11 +4,11 @@ import { splitWords } from '../commands.ts';
 import { ImportError, type Place, type Source } from '../source.ts';
 
 /** Strings, brackets and other words of one file. */
-export const MAX_TOKENS = 50_000;
+const MAX_TOKENS = 50_000;
 /** Of a string, a key or another word. */
-export const MAX_TOKEN_LENGTH = 16_384;
+const MAX_TOKEN_LENGTH = 16_384;
 /** Of a dotted key. */
-export const MAX_KEY_LENGTH = 256;
+const MAX_KEY_LENGTH = 256;
 
 export type Table = Readonly<Record<string, unknown>>;
 /** Keys, and indexes of arrays. */
@@ -43,10 +43,8 @@ export function readToml(source: Source): Toml {
     if (!(error instanceof TomlError)) throw error;
     // the further lines of the message quote the file, which may hold a password
     const reason = error.message.split('\n', 1)[0] ?? '';
-    throw new ImportError(reason, 'correct it: drbd-reactor cannot read it either', {
-      file: source.name,
-      line: error.line,
-    });
+    const at = { file: source.name, line: error.line };
+    throw new ImportError(reason, 'correct it: drbd-reactor cannot read it either', at);
   }
 }
 

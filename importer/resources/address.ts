@@ -1,7 +1,15 @@
 /** `IPaddr2`, `IPaddr` and `IPv6addr` as a `vip`. */
 import { readVirtualAddress } from '../../schemas/resources/address.ts';
-import type { Finding } from '../draft.ts';
-import { type AgentCall, asAgent, impossible, isTrue, parameterOf, type Translation } from './translation.ts';
+import {
+  type AgentCall,
+  asAgent,
+  carried,
+  impossible,
+  isTrue,
+  parameterOf,
+  type Translation,
+  withParameters,
+} from './translation.ts';
 
 const CARRIED = new Set(['ip', 'ipv6addr', 'cidr_netmask', 'netmask', 'nic']);
 
@@ -29,31 +37,19 @@ export function fromAddressAgent(call: AgentCall): Translation {
   const read = readVirtualAddress(`${ip}/${mask ?? (ip.includes(':') ? 128 : 32)}`);
   if (!read.ok) return impossible(call, `${read.detail}; write a \`vip\` for it`);
   const special = call.params.find(({ name, value }) => OF_THE_AGENT.has(name) && value !== '');
-  if (special !== undefined) return asAgent(call, 'differently', `a \`vip\` has nothing for ${special.name}`);
+  if (special !== undefined) return asAgent(call, `a \`vip\` has nothing for ${special.name}`);
 
   const address = `${read.address.ip}/${read.address.prefix}`;
   // eth0:1 is a label on eth0
   const device = parameterOf(call, 'nic')?.split(':')[0];
   const what = `vip: ${address}${device === undefined ? '' : ` on ${device}`}`;
-  const findings: Finding[] = [{ at: call.at, old: call.old, verdict: 'over', what }];
-  for (const { name, value, at } of call.params) {
-    if (CARRIED.has(name)) continue;
+  const vip = device === undefined ? address : { address, interface: device };
+  const comment = mask === undefined ? 'no netmask was given: the interface knows its subnet' : undefined;
+  return withParameters(carried(call, { vip }, ['over', what], comment), call, ({ name, value }) => {
+    if (CARRIED.has(name)) return undefined;
     const why = NOT_NEEDED.find(([names]) => names.test(name))?.[1] ?? `${call.type} does not read it`;
-    findings.push(
-      name === 'lvs_support' && isTrue(value)
-        ? {
-            at,
-            old: name,
-            verdict: 'differently',
-            what: `${why}: a real server of LVS needs its copy on lo from elsewhere`,
-          }
-        : { at, old: name, verdict: 'not needed', what: why },
-    );
-  }
-  return {
-    is: 'carried',
-    written: { vip: device === undefined ? address : { address, interface: device } },
-    ...(mask === undefined ? { comment: 'no netmask was given: the interface knows its subnet' } : {}),
-    findings,
-  };
+    return name === 'lvs_support' && isTrue(value)
+      ? ['differently', `${why}: a real server of LVS needs its copy on lo from elsewhere`]
+      : ['not needed', why];
+  });
 }

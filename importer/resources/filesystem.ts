@@ -1,7 +1,14 @@
 /** `Filesystem` as a `mount`, or as the agent where a `mount` cannot do the same. */
 import { devicePath, mountLine, mountProblems, plainPath } from '../../schemas/resources/mount-fields.ts';
-import type { Finding } from '../draft.ts';
-import { type AgentCall, asAgent, impossible, parameterOf, type Translation } from './translation.ts';
+import {
+  type AgentCall,
+  asAgent,
+  carried,
+  impossible,
+  parameterOf,
+  type Translation,
+  withParameters,
+} from './translation.ts';
 
 const CLUSTER_FILE_SYSTEMS = new Set(['gfs', 'gfs2', 'ocfs2']);
 const CARRIED = new Set(['device', 'directory', 'fstype', 'options']);
@@ -24,18 +31,13 @@ export function fromFilesystemAgent(call: AgentCall): Translation {
       `${fstype} needs a lock manager and its fencing: keep Pacemaker for it, or change to ext4 or xfs on one node at a time`,
     );
   if (fstype === undefined || fstype === 'auto')
-    return asAgent(call, 'differently', 'it names no fstype; with the type that `blkid` prints, a `mount` is better');
+    return asAgent(call, 'it names no fstype; with the type that `blkid` prints, a `mount` is better');
 
   const options = (parameterOf(call, 'options') ?? '')
     .split(',')
     .filter((option) => option !== '' && option !== 'defaults')
     .join(',');
-  const fields = {
-    device: deviceOf(device),
-    directory: plainPath(directory),
-    fstype,
-    ...(options === '' ? {} : { options }),
-  };
+  const fields = { device: deviceOf(device), directory: plainPath(directory), fstype, ...(options && { options }) };
   const [problem] = mountProblems(fields);
   if (problem !== undefined) {
     const why = {
@@ -44,24 +46,16 @@ export function fromFilesystemAgent(call: AgentCall): Translation {
       fstype: `a \`mount\` cannot be ${fstype}`,
       options: 'a `mount` does not take these options',
     }[problem.part];
-    return asAgent(call, 'differently', `${why}, so the agent mounts it, and the guard cannot unmount it`);
+    return asAgent(call, `${why}, so the agent mounts it, and the guard cannot unmount it`);
   }
 
   const fsck = parameterOf(call, 'run_fsck');
-  const findings: Finding[] = [{ at: call.at, old: call.old, verdict: 'over', what: `mount: ${mountLine(fields)}` }];
-  for (const { name, at } of call.params) {
-    if (CARRIED.has(name)) continue;
-    if (name === 'run_fsck' && fsck === 'force')
-      findings.push({ at, old: name, verdict: 'differently', what: 'it is checked only when it is not clean' });
-    else if (name === 'run_fsck')
-      findings.push({ at, old: name, verdict: 'over', what: `fsck: ${fsck === 'no' ? 'never' : 'auto'}` });
-    else if (OF_THE_STOP.has(name))
-      findings.push({ at, old: name, verdict: 'not needed', what: 'an unmount always ends the processes that use it' });
-    else findings.push({ at, old: name, verdict: 'not needed', what: 'it changes nothing about this mount' });
-  }
-  return {
-    is: 'carried',
-    written: { mount: fsck === 'no' ? { ...fields, fsck: 'never' } : mountLine(fields) },
-    findings,
-  };
+  const mount = fsck === 'no' ? { ...fields, fsck: 'never' as const } : mountLine(fields);
+  return withParameters(carried(call, { mount }, ['over', `mount: ${mountLine(fields)}`]), call, ({ name }) => {
+    if (CARRIED.has(name)) return undefined;
+    if (name === 'run_fsck' && fsck === 'force') return ['differently', 'it is checked only when it is not clean'];
+    if (name === 'run_fsck') return ['over', `fsck: ${fsck === 'no' ? 'never' : 'auto'}`];
+    if (OF_THE_STOP.has(name)) return ['not needed', 'an unmount always ends the processes that use it'];
+    return ['not needed', 'it changes nothing about this mount'];
+  });
 }

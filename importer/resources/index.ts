@@ -1,14 +1,87 @@
 /** Single resources of an old cluster as ours, for every kind of configuration that has agents, units or disks. */
-export { fromAgent, isDrbdAgent } from './agent.ts';
-export { deviceOf, protection } from './protection.ts';
-export {
+
+import { drbdSchema } from '../../schemas/resources/drbd.ts';
+import { readUnitName } from '../../schemas/resources/unit-name.ts';
+import { keywordMap } from '../collections.ts';
+import { fromAddressAgent } from './address.ts';
+import { fromFilesystemAgent } from './filesystem.ts';
+import {
   type AgentCall,
   asAgent,
+  carried,
   impossible,
-  isFalse,
-  isTrue,
-  type Parameter,
   parameterOf,
   type Translation,
+  withParameters,
 } from './translation.ts';
-export { fromUnit } from './unit.ts';
+
+export { deviceOf, protection } from './protection.ts';
+export * from './translation.ts';
+
+const LOCKS = 'it serves a lock manager, which needs Corosync and fencing: keep Pacemaker for what depends on it';
+
+/** By type, what to do about agents that cannot run without Pacemaker. */
+const OF_PACEMAKER: ReadonlyMap<string, string> = new Map([
+  ...['controld', 'o2cb', 'clvm', 'clvmd', 'cmirrord', 'lvmlockd'].map((type) => [type, LOCKS] as const),
+  ['CTDB', 'CTDB is a cluster manager of its own: let systemd start it on every node'],
+  ['remote', 'Holdfast has no remote nodes: install the agent on that machine, and name it in `nodes`'],
+  ['booth-site', 'Holdfast has no tickets: one cluster with `lease: wan` can span the sites'],
+  ['attribute', 'Holdfast has no rules on node attributes: write `with` or `apart` for what the attribute told'],
+  ['drbd-attr', 'Holdfast follows DRBD by itself: put `drbd:` first into the group that uses it'],
+]);
+
+export const isDrbdAgent = ({ provider, type }: { provider?: string; type: string }) =>
+  type === 'drbd' && (provider === 'linbit' || provider === 'heartbeat');
+
+/** Translates an OCF agent into the resource type that does its job best. */
+export function fromAgent(call: AgentCall): Translation {
+  const { provider, type, at, old } = call;
+  if (isDrbdAgent(call)) return fromDrbdAgent(call);
+  const advice = OF_PACEMAKER.get(type);
+  if (advice !== undefined) return impossible(call, advice);
+  if (type === 'MailTo' || type === 'ClusterMon') {
+    const to =
+      parameterOf(call, 'email') ?? /(?:--mail-to|-T)[ =](\S+)/.exec(parameterOf(call, 'extra_options') ?? '')?.[1];
+    const what = `a webhook tells of every failover${to === undefined ? '' : `; mail went to ${to}`}: \`holdfast webhook add\``;
+    return { is: 'dropped', findings: [{ at, old, verdict: 'differently', what }] };
+  }
+  if (provider !== 'heartbeat') return asAgent(call);
+  if (type === 'IPaddr' || type === 'IPaddr2' || type === 'IPv6addr') return fromAddressAgent(call);
+  if (type === 'Filesystem') return fromFilesystemAgent(call);
+  if (type === 'LVM-activate' && /^(?:lvmlockd|clvmd)$/.test(parameterOf(call, 'vg_access_mode') ?? ''))
+    return impossible(call, 'its volume group needs a lock manager: change it to vg_access_mode=system_id');
+  return asAgent(call);
+}
+
+function fromDrbdAgent(call: AgentCall): Translation {
+  const name = drbdSchema.safeParse(parameterOf(call, 'drbd_resource'));
+  if (!name.success) return impossible(call, 'it names no DRBD resource: write `drbd: NAME` for it');
+  const what = `drbd: ${name.data}; in /etc/drbd.d set fencing, handlers and auto-promote as \`holdfast doctor\` asks, and remove crm-fence-peer`;
+  return withParameters(carried(call, { drbd: name.data }, ['differently', what]), call, ({ name, value }) => {
+    if (name === 'drbdconf' && value !== '/etc/drbd.conf')
+      return ['differently', `Holdfast reads /etc/drbd.conf: include ${value} there`];
+    return name === 'drbd_resource' ? undefined : ['not needed', 'Holdfast runs DRBD without the agent'];
+  });
+}
+
+/** Init scripts whose units have another name in today's packages. */
+const RENAMED = keywordMap({
+  mysqld: 'mariadb or mysql',
+  mysql: 'mariadb',
+  'nfs nfs-kernel-server nfsserver': 'nfs-server',
+  nfslock: 'rpc-statd',
+  postgresql: 'postgresql@VERSION-main',
+  'smb samba': 'smbd',
+  bind9: 'named',
+});
+
+/** Translates a systemd unit or an init script into a `service`. */
+export function fromUnit(name: string, kind: 'unit' | 'script', statement: Pick<AgentCall, 'old' | 'at'>): Translation {
+  const read = readUnitName(name.replace(/^\/etc\/(?:rc\.d\/)?init\.d\//, '').replace(/\.sh$/, ''));
+  if (!read.ok) return impossible(statement, `${read.detail}; write a service unit that does its job`);
+  const service = read.unit.slice(0, -'.service'.length);
+  if (kind === 'unit') return carried(statement, { service }, ['over', `service: ${service}`]);
+  const today = RENAMED.has(service) ? ` (today often ${RENAMED.get(service)})` : '';
+  const what = `service: ${service}; systemd runs the script: see that the unit has this name on the nodes${today}`;
+  return carried(statement, { service }, ['differently', what], 'was an init script');
+}

@@ -12,16 +12,9 @@ const UNIT_HOLDS_STORAGE = /^(?:target|rtslib-fb-targetctl|scst|nvmet|libvirt-gu
 export interface Protection {
   /** The same, with `disk: shared` where several nodes reach the device. */
   readonly resources: readonly DraftResource[];
-  /** Left out: the guard is enough. */
-  readonly fence?: { readonly value: 'watchdog'; readonly why: string };
+  /** Why the group needs `fence: watchdog`. Absent if the guard is enough. */
+  readonly fenceReason?: string | undefined;
   readonly findings: readonly Finding[];
-}
-
-export interface Surroundings {
-  /** How many nodes may run the group. */
-  readonly nodes: number;
-  /** It runs with another group that has a DRBD resource. */
-  readonly withDrbd?: boolean;
 }
 
 /** The device that a resource mounts, by `mount` or by the agent. */
@@ -30,7 +23,11 @@ export function deviceOf({ mount, ocf }: WrittenResource): string | undefined {
   return mount?.device ?? (ocf?.agent === 'heartbeat:Filesystem' ? ocf.params?.device?.toString() : undefined);
 }
 
-export function protection(resources: readonly DraftResource[], { nodes, withDrbd = false }: Surroundings): Protection {
+/**
+ * @param nodes how many nodes may run the group.
+ * @param withDrbd true if the group is colocated with a group that has a DRBD resource.
+ */
+export function protection(resources: readonly DraftResource[], nodes: number, withDrbd = false): Protection {
   if (nodes < 2) return { resources, findings: [] };
   const hasDrbd = withDrbd || resources.some(({ written }) => written.drbd !== undefined);
   const hasVolumesOnDrbd = hasDrbd && resources.some(({ written }) => /:LVM/.test(written.ocf?.agent ?? ''));
@@ -57,11 +54,7 @@ export function protection(resources: readonly DraftResource[], { nodes, withDrb
     findings.push({ at, old, verdict: 'differently', what });
     return { ...resource, written: { ...written, mount: { ...fields, disk: 'shared' as const } } };
   });
-  return {
-    resources: protectedResources,
-    findings,
-    ...(why === undefined ? {} : { fence: { value: 'watchdog', why } }),
-  };
+  return { resources: protectedResources, findings, fenceReason: why };
 }
 
 /** /dev/GROUP/VOLUME or /dev/mapper/GROUP-VOLUME. Other names below /dev/mapper are multipath devices. */

@@ -1,5 +1,5 @@
 /** What the translators of single resources take and return. */
-import type { Finding, WrittenResource } from '../draft.ts';
+import { type Finding, type Judgement, overUnless, type WrittenResource } from '../draft.ts';
 import type { Place } from '../source.ts';
 
 export interface Parameter {
@@ -20,12 +20,14 @@ export interface AgentCall {
 }
 
 export type Translation = { readonly findings: readonly Finding[] } & (
-  | { readonly is: 'carried'; readonly written: WrittenResource; readonly comment?: string }
+  | { readonly is: 'carried'; readonly written: WrittenResource; readonly comment?: string | undefined }
   /** Holdfast does its job in another way, or the job is gone. */
   | { readonly is: 'dropped' }
   /** What depends on it must not run. `why` completes "the group lacks …". */
   | { readonly is: 'impossible'; readonly why: string }
 );
+export type Carried = Extract<Translation, { is: 'carried' }>;
+type Statement = Pick<AgentCall, 'old' | 'at'>;
 
 export function parameterOf({ params }: Pick<AgentCall, 'params'>, name: string): string | undefined {
   const value = params.find((one) => one.name === name)?.value.trim();
@@ -36,28 +38,35 @@ export function parameterOf({ params }: Pick<AgentCall, 'params'>, name: string)
 export const isTrue = (value: string | undefined) => /^(?:true|yes|on|y|1)$/i.test(value ?? '');
 export const isFalse = (value: string | undefined) => /^(?:false|no|off|n|0)$/i.test(value ?? '');
 
-export function impossible({ old, at }: Pick<AgentCall, 'old' | 'at'>, what: string): Translation {
+export function impossible({ old, at }: Statement, what: string): Translation {
   return { is: 'impossible', why: old, findings: [{ at, old, verdict: 'not possible', what }] };
 }
 
+export function dropped(statement: Statement, what: string): Translation {
+  return { is: 'dropped', findings: [{ ...statement, verdict: 'not needed', what }] };
+}
+
+export function carried({ at, old }: Statement, written: WrittenResource, how: Judgement, comment?: string): Carried {
+  const [verdict, what] = how;
+  return { is: 'carried', written, comment, findings: [{ at, old, verdict, what }] };
+}
+
+/** Adds a finding for each parameter that `judge` has a verdict on. */
+export function withParameters(made: Carried, call: AgentCall, judge: (one: Parameter) => Judgement | undefined) {
+  const findings = call.params.flatMap((one): Finding[] => {
+    const [verdict, what = ''] = judge(one) ?? [];
+    return verdict === undefined ? [] : [{ at: one.at, old: one.name, verdict, what }];
+  });
+  return { ...made, findings: [...made.findings, ...findings] };
+}
+
 /** The agent runs as it did, with the same parameters. */
-export function asAgent(
-  call: AgentCall,
-  verdict: 'over' | 'differently' = 'over',
-  how = '',
-): Extract<Translation, { is: 'carried' }> {
+export function asAgent(call: AgentCall, ...differences: string[]): Carried {
   const agent = `${call.provider}:${call.type}`;
   const given = call.params.filter(({ value }) => value.trim() !== '');
   const params = Object.fromEntries(given.map(({ name, value }) => [name, value]));
   const what = 'a document has no empty values, so the agent takes its default';
-  return {
-    is: 'carried',
-    written: { ocf: { agent, ...(given.length === 0 ? {} : { params }) } },
-    findings: [
-      { at: call.at, old: call.old, verdict, what: `ocf: ${agent}${how === '' ? '' : `; ${how}`}` },
-      ...call.params.flatMap(({ name, value, at }): Finding[] =>
-        value.trim() === '' ? [{ at, old: name, verdict: 'differently', what }] : [],
-      ),
-    ],
-  };
+  const ocf = given.length === 0 ? { agent } : { agent, params };
+  const made = carried(call, { ocf }, overUnless(`ocf: ${agent}`, differences));
+  return withParameters(made, call, ({ value }) => (value.trim() === '' ? ['differently', what] : undefined));
 }

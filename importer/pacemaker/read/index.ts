@@ -1,23 +1,15 @@
 /** Reads a Pacemaker configuration in any of its four notations. Several files make one configuration, in the order given. */
-import { MAX_IMPORT_BYTES, MAX_IMPORT_LINES } from '../../limits.ts';
-import { ImportError, type Source } from '../../source.ts';
-import type { Configuration } from '../model.ts';
+
+import type { Source } from '../../source.ts';
+import type { Configuration, Node } from '../model.ts';
 import { readCib } from './cib/index.ts';
 import { cibStart, pacemakerKind, withoutColours } from './kind.ts';
 import { readPcsConfig } from './pcs-config/index.ts';
-import { resolve } from './resolve/index.ts';
+import { resolveConstraints } from './resolve/constraints.ts';
+import { flatten, present } from './resolve/pairs.ts';
+import { resolveResources } from './resolve/resources.ts';
 import { readScript } from './script/index.ts';
 import { Statements } from './statements.ts';
-
-export { type PacemakerKind, pacemakerKind } from './kind.ts';
-
-function checkSize({ name, text }: Source): void {
-  const next = 'leave out what is not configuration: cibadmin --query --scope configuration';
-  if (text.length > MAX_IMPORT_BYTES) throw new ImportError(`${name} is larger than 10 MB`, next);
-  let lines = 0;
-  for (let index = text.indexOf('\n'); index >= 0; index = text.indexOf('\n', index + 1))
-    if (++lines > MAX_IMPORT_LINES) throw new ImportError(`${name} has more than ${MAX_IMPORT_LINES} lines`, next);
-}
 
 function readXmlFile(statements: Statements, file: string, text: string): void {
   const start = cibStart(text) ?? 0;
@@ -41,7 +33,6 @@ export function readPacemaker(sources: readonly Source[]): Configuration {
   const statements = new Statements();
   const names = sources.map(({ name }) => name);
   for (const source of sources) {
-    checkSize(source);
     const text = withoutColours(source.text);
     const kind = pacemakerKind(text);
     // Where the person has said that a file is Pacemaker's, it need not look so. Each of its lines still gets a verdict.
@@ -50,4 +41,26 @@ export function readPacemaker(sources: readonly Source[]): Configuration {
     else readScript(statements, source.name, text, names);
   }
   return resolve(statements);
+}
+
+/** Builds the model from the collected statements. */
+function resolve(statements: Statements): Configuration {
+  const nodes = [...statements.nodes.values()].flatMap(({ name, type, declared, at, ...sets }): Node[] => {
+    const attributes = flatten(statements, sets.attributes);
+    const utilization = flatten(statements, sets.utilization);
+    return declared || attributes.length + utilization.length > 0 ? [{ name, type, attributes, utilization, at }] : [];
+  });
+  const resources = resolveResources(statements);
+  const top = resources.map(({ id }) => id);
+  return {
+    name: statements.name,
+    nodes,
+    properties: flatten(statements, statements.properties),
+    resourceDefaults: flatten(statements, statements.resourceDefaults).map(present),
+    operationDefaults: flatten(statements, statements.operationDefaults).map(present),
+    resources,
+    constraints: resolveConstraints(statements, top),
+    others: statements.others,
+    findings: statements.findings,
+  };
 }

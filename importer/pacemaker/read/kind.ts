@@ -16,8 +16,7 @@ export function withoutColours(text: string): string {
 /** The index at which the XML of a CIB begins. */
 export function cibStart(text: string): number | undefined {
   const start = text.indexOf('<');
-  if (start < 0) return undefined;
-  if (start > MAX_PREFACE_LENGTH) return undefined;
+  if (start < 0 || start > MAX_PREFACE_LENGTH) return undefined;
   const before = text.slice(0, start).split('\n');
   const isPreface = (line: string) => /^\s*(?:#|$)/.test(line) || /\b(?:cibadmin|cib|xml)\b/.test(line);
   const said = before.filter((line) => line.trim() !== '');

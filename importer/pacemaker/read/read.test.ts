@@ -2,7 +2,8 @@ import { deepEqual, equal, match, ok, throws } from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { ImportError } from '../../source.ts';
-import { pacemakerKind, readPacemaker } from './index.ts';
+import { readPacemaker } from './index.ts';
+import { pacemakerKind } from './kind.ts';
 import { facts, read, refused, uncovered } from './testing/facts.ts';
 import { CIB, CRMSH, PCS_COMMANDS, PCS_CONFIG_0_9, PCS_CONFIG_0_12 } from './testing/samples.ts';
 

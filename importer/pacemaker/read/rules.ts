@@ -74,7 +74,8 @@ export function parseRule(words: readonly string[], from: number): { readonly ru
     }
     if (lower === 'op' && !OPERATIONS.some((known) => known === peek())) {
       const name = take();
-      return { kind: 'operation', name, ...(peek().startsWith('interval=') && { interval: take().slice(9) }) };
+      if (peek().startsWith('interval=')) index++;
+      return { kind: 'operation', name };
     }
     // crmsh writes the type as in `number:lt 5`, pcs as in `lt number 5`.
     const [operation = '', prefix] = take().split(':').reverse();

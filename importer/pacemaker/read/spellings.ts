@@ -1,18 +1,15 @@
 /** The several ways in which Pacemaker and its tools write one thing. */
-import type { Action, Role, Score } from '../model.ts';
+
+import { keywordMap } from '../../collections.ts';
+import { type Action, parseScore, type Role, type Score } from '../model.ts';
 import { type Agent, shown, Unreadable } from './written.ts';
 
-/** Pacemaker's INFINITY. */
-const HIGHEST_SCORE = 1_000_000;
-
-const ROLES = new Map<string, Role>([
-  ['started', 'Started'],
-  ['stopped', 'Stopped'],
-  ['promoted', 'Promoted'],
-  ['master', 'Promoted'],
-  ['unpromoted', 'Unpromoted'],
-  ['slave', 'Unpromoted'],
-]);
+const ROLES = keywordMap<Role>({
+  started: 'Started',
+  stopped: 'Stopped',
+  'promoted master': 'Promoted',
+  'unpromoted slave': 'Unpromoted',
+});
 const ACTIONS: readonly Action[] = ['start', 'stop', 'promote', 'demote'];
 
 export function roleOf(word: string): Role | undefined {
@@ -31,15 +28,7 @@ export function isScore(word: string): boolean {
 /** @throws Unreadable */
 export function scoreOf(word: string): Score {
   if (!isScore(word)) throw new Unreadable(`\`${shown(word)}\` is not a score`);
-  const size = /inf/i.test(word) ? Infinity : Math.abs(Number(word));
-  if (size === 0) return 0;
-  return (word.startsWith('-') ? -1 : 1) * (size >= HIGHEST_SCORE ? Infinity : size);
-}
-
-export function booleanOf(word: string | undefined): boolean | undefined {
-  if (word === undefined) return undefined;
-  if (/^(?:true|on|yes|y|1)$/i.test(word)) return true;
-  return /^(?:false|off|no|n|0)$/i.test(word) ? false : undefined;
+  return parseScore(word);
 }
 
 const PACEMAKER_AGENTS =

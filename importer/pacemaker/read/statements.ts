@@ -31,6 +31,8 @@ export class Statements {
   readonly operationDefaults: PairSet[] = [];
   readonly resources = new Map<string, WrittenResource>();
   readonly constraints = new Map<string, WrittenConstraint>();
+  /** Location constraints of `pcs` by resource and node, because a new one replaces the old one. */
+  readonly locationsByNode = new Map<string, WrittenConstraint>();
   readonly tags = new Map<string, string[]>();
   readonly others: Other[] = [];
   readonly findings: Finding[] = [];
@@ -63,6 +65,11 @@ export class Statements {
     this.findings.push({ at, old, verdict, what });
   }
 
+  /** Records a statement that cannot be imported as written, and offers the CIB as an alternative. */
+  unsupported(at: Place, old: string, advice: string): void {
+    this.note(at, old, 'not possible', `${advice}, or ${USE_THE_CIB}`);
+  }
+
   /** A line that only gives the text its structure. */
   frame(at: Place, old: string): void {
     this.note(at, old, 'not needed', 'it only structures the file');
@@ -75,7 +82,7 @@ export class Statements {
     } catch (thrown) {
       if (!(thrown instanceof Unreadable)) throw thrown;
       this.spend(20 * OBJECT_STEPS, at);
-      this.note(at, old, 'not possible', `${thrown.reason}: correct the line, or ${USE_THE_CIB}`);
+      this.unsupported(at, old, `${thrown.reason}: correct the line`);
       return undefined;
     }
   }
@@ -85,13 +92,22 @@ export class Statements {
     this.note(at, old, 'not needed', `${line} replaces or removes it`);
   }
 
-  /** The node of that name. A second declaration gets a finding. */
-  node(name: string, at: Place, declared: boolean): WrittenNode {
+  /** Finds or adds the node, without declaring it. */
+  node(name: string, at: Place): WrittenNode {
     const node = this.nodes.get(name) ?? { name, type: 'member', declared: false, attributes: [], utilization: [], at };
     this.spend(5 * OBJECT_STEPS, at);
     this.nodes.set(name, node);
-    if (declared && node.declared) this.note(at, `node ${name}`, 'not needed', 'the node is declared already');
-    else if (declared) Object.assign(node, { declared, at });
+    return node;
+  }
+
+  /** @returns undefined for the type `ping`, which is not a cluster node. */
+  declareNode(name: string, at: Place, type?: string): WrittenNode | undefined {
+    const node = type === 'ping' ? undefined : this.node(name, at);
+    if (node === undefined)
+      this.note(at, `node ${name}`, 'not needed', 'it is an address to ping, and runs no resources');
+    else if (node.declared) this.note(at, `node ${name}`, 'not needed', 'the node is declared already');
+    else Object.assign(node, { declared: true, at });
+    if (node !== undefined && type === 'remote') node.type = type;
     return node;
   }
 
@@ -218,10 +234,8 @@ export class Statements {
   /** All constraints, for a command that has to look at each. */
   *searchConstraints(at: Place): Generator<WrittenConstraint> {
     for (const constraint of this.constraints.values()) {
-      this.spend(
-        constraint.sets.reduce((steps, set) => steps + 8 + set.members.length, 8),
-        at,
-      );
+      const steps = constraint.sets.reduce((sum, set) => sum + 8 + set.members.length, 8);
+      this.spend(steps, at);
       yield constraint;
     }
   }

@@ -1,13 +1,8 @@
 /** A command as words that know their lines, and the changes that crmsh and `pcs` both make. */
-import type { Place } from '../../source.ts';
+import type { Place, Word } from '../../source.ts';
 import type { Pair } from '../model.ts';
 import type { Statements } from './statements.ts';
 import { type Options, shown, Unreadable, type WrittenConstraint, type WrittenResource } from './written.ts';
-
-export interface Word {
-  readonly text: string;
-  readonly at: Place;
-}
 
 export interface Command {
   readonly statements: Statements;
@@ -19,13 +14,6 @@ export interface Command {
 }
 
 export type Handler<Given = Command> = (command: Given) => void;
-
-/** Each key may list several names of one command. */
-export function table<Given = Command>(handlers: Record<string, Handler<Given>>): ReadonlyMap<string, Handler<Given>> {
-  return new Map(
-    Object.entries(handlers).flatMap(([names, run]) => names.split(' ').map((name) => [name, run] as const)),
-  );
-}
 
 export function texts(words: readonly Word[]): string[] {
   return words.map(({ text }) => text);
@@ -108,7 +96,7 @@ export function setMeta(command: Command, name: string, value: string): void {
 export function setNodeAttribute({ statements, at }: Command, nodes: readonly string[], name: string, value: string) {
   for (const node of nodes) {
     statements.spend(100, at);
-    statements.assign(statements.node(node, at, false).attributes, [{ name, value, at }]);
+    statements.assign(statements.node(node, at).attributes, [{ name, value, at }]);
   }
 }
 

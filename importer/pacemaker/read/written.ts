@@ -1,6 +1,6 @@
 /** A configuration as it is written, before `resolve/` follows its references. All four readers make these. */
 import type { Place } from '../../source.ts';
-import type { Pair, Rule } from '../model.ts';
+import type { Pair, Primitive, Rule } from '../model.ts';
 
 /** The attributes of an element, under their names in today's CIB. */
 export type Options = Map<string, string>;
@@ -35,10 +35,11 @@ export interface WrittenOperation {
   readonly at: Place;
 }
 
-export interface Agent {
-  readonly standard: string;
-  readonly provider?: string;
-  readonly type: string;
+export type Agent = Pick<Primitive, 'standard' | 'provider' | 'type'>;
+
+/** Old tools wrote a provider for every class, but only OCF has one. */
+export function newAgent(standard: string, provider: string | undefined, type: string): Agent {
+  return { standard, ...(standard === 'ocf' && provider && { provider }), type };
 }
 
 export interface WrittenResource {
@@ -66,8 +67,11 @@ export interface ResourceSet {
   members: string[];
 }
 
+export const CONSTRAINT_KINDS = ['location', 'colocation', 'order', 'ticket'] as const;
+export type ConstraintKind = (typeof CONSTRAINT_KINDS)[number];
+
 export interface WrittenConstraint {
-  readonly kind: 'location' | 'colocation' | 'order' | 'ticket';
+  readonly kind: ConstraintKind;
   readonly id: string;
   readonly options: Options;
   sets: ResourceSet[];

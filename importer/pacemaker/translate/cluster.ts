@@ -1,10 +1,9 @@
 /** What every step of the translation knows, and the groups that the steps fill in. */
-import type { DraftScript, Finding, WrittenResource } from '../../draft.ts';
+import type { DraftScript, Finding, WrittenNeed, WrittenResource } from '../../draft.ts';
 import type { Translation } from '../../resources/index.ts';
 import type { Configuration, Score } from '../model.ts';
 import type { ClusterNode } from './nodes.ts';
 import type { Part, Parts } from './parts.ts';
-import type { WrittenNeed } from './sensors.ts';
 
 export interface Cluster {
   readonly configuration: Configuration;
@@ -63,6 +62,11 @@ export class Plan {
   get leader(): Plan | undefined {
     return [...this.with].find((other) => !other.everywhere);
   }
+
+  /** True if the group runs on one node and chooses that node itself. */
+  get isFree(): boolean {
+    return !this.everywhere && !this.stopped && this.leader === undefined;
+  }
 }
 
 /** The plan of each part. One whose whole group is dropped has none. */
@@ -72,3 +76,5 @@ export function writtenOf({ translations }: Cluster, part: Part): WrittenResourc
   const translation = translations.get(part);
   return translation?.is === 'carried' ? translation.written : undefined;
 }
+
+export const isDropped = ({ translations }: Cluster, part: Part) => translations.get(part)?.is === 'dropped';

@@ -1,12 +1,13 @@
 /** A finished plan as a group of the draft. */
-import type { DraftGroup, Finding, WrittenRules } from '../../draft.ts';
-import { isFalse, isTrue, protection } from '../../resources/index.ts';
-import { withDrbd } from './auto-promote.ts';
+
+import { oneOrList } from '../../collections.ts';
+import { type DraftGroup, type DraftResource, FAILBACK, type Finding, type WrittenRules } from '../../draft.ts';
+import { deviceOf, isFalse, isTrue, protection } from '../../resources/index.ts';
 import { type Cluster, type Plan, type Plans, writtenOf } from './cluster.ts';
 import { stickinessOf } from './grouping.ts';
 import { resourcesOf } from './members.ts';
 import type { Part } from './parts.ts';
-import { FAILBACK, reasonToReturn } from './places.ts';
+import { reasonToReturn } from './places.ts';
 import { valueIn } from './values.ts';
 
 export function drbdNames(cluster: Cluster, parts: readonly Part[]): string[] {
@@ -17,17 +18,9 @@ export function drbdNames(cluster: Cluster, parts: readonly Part[]): string[] {
 export function groupOf(cluster: Cluster, plans: Plans, plan: Plan, takenDrbd: Set<string>): DraftGroup {
   const all = [...new Set(plans.values())];
   const members = resourcesOf(cluster, plans, plan);
-  const ownDrbd = new Set(
-    drbdNames(
-      cluster,
-      [plan, ...plan.with].flatMap(({ parts }) => parts),
-    ),
-  );
+  const ownDrbd = new Set([plan, ...plan.with].flatMap(({ parts }) => drbdNames(cluster, parts)));
   const completed = withDrbd(members.resources, ownDrbd, takenDrbd);
-  const guarded = protection(completed.resources, {
-    nodes: plan.everywhere ? 1 : plan.on.length,
-    withDrbd: ownDrbd.size > 0,
-  });
+  const guarded = protection(completed.resources, plan.everywhere ? 1 : plan.on.length, ownDrbd.size > 0);
   const returns = reasonToReturn(cluster, plan, all);
   const isUsual =
     plan.on.length === 0 ||
@@ -35,49 +28,29 @@ export function groupOf(cluster: Cluster, plans: Plans, plan: Plan, takenDrbd: S
       plan.on.length === cluster.nodes.length &&
       plan.on.every((node, index) => node === cluster.nodes[index]));
   const rules: WrittenRules = {
-    ...(plan.everywhere ? { everywhere: true } : {}),
-    ...(isUsual ? {} : { on: plan.on.map(({ name }) => name) }),
+    everywhere: plan.everywhere || undefined,
+    on: isUsual ? undefined : plan.on.map(({ name }) => name),
     ...relationsOf(plan),
-    ...(returns === undefined ? {} : { failback: FAILBACK }),
-    ...(guarded.fence === undefined ? {} : { fence: guarded.fence.value }),
-    ...(plan.needs.size === 0 ? {} : { needs: [...plan.needs.values()] }),
+    failback: returns && FAILBACK,
+    fence: guarded.fenceReason === undefined ? undefined : 'watchdog',
+    needs: plan.needs.size === 0 ? undefined : [...plan.needs.values()],
   };
-  const comments = {
-    ...(plan.scoredBy.size > 0 ? { on: [...plan.scoredBy].slice(0, 4).join(', ') } : {}),
-    ...(plan.scoredBy.size === 0 && plan.on.length === cluster.nodes.length
-      ? { on: 'as Pacemaker spread the groups' }
-      : {}),
-    ...(returns === undefined ? {} : { failback: returns }),
-    ...(guarded.fence === undefined ? {} : { fence: guarded.fence.why }),
-  };
-  const findings = [
-    ...members.findings,
-    ...completed.findings,
-    ...guarded.findings,
-    ...differencesOf(cluster, plan, all, returns),
-  ];
-  for (const finding of findings) cluster.findings.push({ ...finding, group: plan.name });
-  const leftOut = plan.leftOut ?? completed.leftOut;
-  const state =
-    plan.stopped || plan.on.length === 0
-      ? 'stopped'
-      : plan.parts.some((part) => isUnmanaged(cluster, part))
-        ? 'paused'
-        : undefined;
-  const others = [...new Set(plan.parts.flatMap(({ group }) => group?.id ?? []))].filter(
-    (id) => id.toLowerCase() !== plan.name,
-  );
+  const isSpread = plan.scoredBy.size === 0 && plan.on.length === cluster.nodes.length;
+  const on = isSpread ? 'as Pacemaker spread the groups' : [...plan.scoredBy].slice(0, 4).join(', ');
+  const findings = [members.findings, completed.findings, guarded.findings, differencesOf(cluster, plan, all, returns)];
+  for (const finding of findings.flat()) cluster.findings.push({ ...finding, group: plan.name });
+  const isPaused = plan.parts.some((part) => isUnmanaged(cluster, part));
+  const oldGroups = new Set(plan.parts.flatMap(({ group }) => group?.id ?? []));
+  const others = plan.everywhere ? [] : [...oldGroups].filter((id) => id.toLowerCase() !== plan.name);
   return {
     name: plan.name,
     rules,
-    comments,
+    comments: { on, failback: returns, fence: guarded.fenceReason },
     resources: guarded.resources,
     at: placeOf(plan),
-    ...(others.length === 0 || plan.everywhere
-      ? {}
-      : { comment: `${plan.head === plan ? 'with' : 'a part of'} ${others.join(', ')}` }),
-    ...(leftOut === undefined ? {} : { leftOut }),
-    ...(state === undefined ? {} : { state }),
+    comment: others.length === 0 ? undefined : `${plan.head === plan ? 'with' : 'a part of'} ${others.join(', ')}`,
+    leftOut: plan.leftOut ?? completed.leftOut,
+    state: plan.stopped || plan.on.length === 0 ? 'stopped' : isPaused ? 'paused' : undefined,
   };
 }
 
@@ -94,19 +67,9 @@ function isUnmanaged({ parts, configuration }: Cluster, part: Part): boolean {
   );
 }
 
-/** One entry stands without a list. */
-function listed<Key extends string, Entry>(key: Key, entries: Entry[]): { [K in Key]?: Entry | Entry[] } {
-  const [only, second] = entries;
-  return only === undefined
-    ? {}
-    : ({ [key]: second === undefined ? only : entries } as { [K in Key]: Entry | Entry[] });
-}
-
 function relationsOf(plan: Plan): Pick<WrittenRules, 'with' | 'after' | 'apart' | 'near'> {
   const after = [...plan.after].map(([{ name }, { optional, only }]) =>
-    optional || only !== undefined
-      ? { group: name, ...(optional ? { optional } : {}), ...(only === undefined ? {} : { only }) }
-      : name,
+    optional || only !== undefined ? { group: name, optional: optional || undefined, only } : name,
   );
   const near = [...plan.near]
     .filter(([other]) => plan.on.length > 1 && plan.on.some((node) => other.on.includes(node)))
@@ -114,13 +77,10 @@ function relationsOf(plan: Plan): Pick<WrittenRules, 'with' | 'after' | 'apart' 
     .map(([{ name }, score]) => (score < 0 ? { not: name } : name));
   return {
     // between two that run everywhere it has become `on` and `after`
-    ...listed('with', plan.everywhere ? [] : [...plan.with].map(({ name }) => name)),
-    ...listed('after', after),
-    ...listed(
-      'apart',
-      [...plan.apart].map(({ name }) => ({ group: name, givesWay: true })),
-    ),
-    ...listed('near', plan.leader === undefined ? near : []),
+    with: oneOrList(plan.everywhere ? [] : [...plan.with].map(({ name }) => name)),
+    after: oneOrList(after),
+    apart: oneOrList([...plan.apart].map(({ name }) => ({ group: name, givesWay: true }))),
+    near: oneOrList(plan.leader === undefined ? near : []),
   };
 }
 
@@ -128,12 +88,11 @@ function relationsOf(plan: Plan): Pick<WrittenRules, 'with' | 'after' | 'apart' 
 function differencesOf(cluster: Cluster, plan: Plan, all: readonly Plan[], returns: string | undefined): Finding[] {
   const at = placeOf(plan);
   const notes: string[] = [];
-  const isFree = (one: Plan) => !one.everywhere && !one.stopped && one.leader === undefined;
   if (plan.on.length === 0 || plan.parts.some((part) => cluster.parts.hasNoPlace(part)))
     notes.push('its constraints allow no node, so it stays stopped: choose its `on` before you start it');
   if (returns !== undefined) notes.push(`failback: ${FAILBACK}, for ${returns}; Pacemaker moved it at once`);
   const hasTie = new Set(plan.on.map((node) => plan.scores.get(node) ?? 0)).size < plan.on.length;
-  if (isFree(plan) && all.filter(isFree).length > 1 && hasTie)
+  if (plan.isFree && all.filter(({ isFree }) => isFree).length > 1 && hasTie)
     notes.push(
       stickinessOf(cluster, plan.parts) === 0
         ? 'it stays where it runs, and `on` decides among equal nodes; without stickiness Pacemaker moves it to even out the nodes'
@@ -147,9 +106,38 @@ function differencesOf(cluster: Cluster, plan: Plan, all: readonly Plan[], retur
     one.parts.length > 1 ||
     one.scoredBy.size > 0 ||
     [one.with, one.after, one.apart, one.near].some(({ size }) => size > 0);
-  if (isFree(plan) && all.length > 1 && !all.some(isTied))
+  if (plan.isFree && all.length > 1 && !all.some(isTied))
     notes.push(
       'nothing tied it to the other resources, so it may run on another node than they do; if they belong together, make them one group',
     );
   return notes.map((what) => ({ at, old: `place of ${plan.name}`, verdict: 'differently', what }));
+}
+
+/**
+ * Adds the `drbd` resource to a group that mounted /dev/drbd… and relied on DRBD's `auto-promote`.
+ * @param own the DRBD resources of the group and of those that it runs with.
+ * @param taken those of the whole cluster; what is added here is added there.
+ */
+function withDrbd(resources: readonly DraftResource[], own: ReadonlySet<string>, taken: Set<string>) {
+  const added: DraftResource[] = [];
+  const findings: Finding[] = [];
+  let leftOut: string | undefined;
+  for (const { written, at } of resources) {
+    const device = deviceOf(written) ?? '';
+    const [, name] = /^\/dev\/drbd\/by-res\/([^/]+)/.exec(device) ?? [];
+    if (!device.startsWith('/dev/drbd') || (name === undefined ? own.size > 0 : own.has(name))) continue;
+    if (added.some((one) => one.written.drbd === name)) continue;
+    if (name !== undefined && !taken.has(name)) {
+      taken.add(name);
+      added.push({ written: { drbd: name }, comment: 'was promoted by the mount', old: [], at });
+      const what = `drbd: ${name} comes first in the group; in /etc/drbd.d set fencing, handlers and auto-promote as \`holdfast doctor\` asks`;
+      findings.push({ at, old: device, verdict: 'differently', what });
+      continue;
+    }
+    leftOut = `it lacks the DRBD resource of ${device}`;
+    const what =
+      'no constraint ties it to its DRBD resource: put `drbd: NAME` first into this group, and into no other';
+    findings.push({ at, old: device, verdict: 'not possible', what });
+  }
+  return { resources: [...added, ...resources], findings, leftOut };
 }

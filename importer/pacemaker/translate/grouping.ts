@@ -2,14 +2,16 @@
  * What Pacemaker kept on one node becomes one group: there, too, a dependent that cannot run takes all of them to another node.
  * Two things divide such a group: a part of it was stopped, or it has more resources than a group may have.
  */
+
 import { MAX_GROUPS, MAX_RESOURCES_PER_GROUP } from '../../../schemas/limits.ts';
+import { Partition } from '../../collections.ts';
+import type { WrittenResource } from '../../draft.ts';
 import { Names } from '../../names.ts';
 import { ImportError } from '../../source.ts';
-import { type Cluster, Plan, type Plans, writtenOf } from './cluster.ts';
-import type { Link, PlaceLink } from './links.ts';
+import { addScores, parseScore } from '../model.ts';
+import { type Cluster, isDropped, Plan, type Plans, writtenOf } from './cluster.ts';
+import type { Link, OrderLink, PlaceLink } from './links.ts';
 import { isPromotableInstance, type Part } from './parts.ts';
-import { sequenceOf } from './sequence.ts';
-import { added, scoreOf } from './values.ts';
 
 /** Sorting them takes the square of their number. */
 const MAX_TOGETHER = 512;
@@ -18,11 +20,11 @@ const MAX_TOGETHER = 512;
 export function stickinessOf({ parts }: Cluster, of: readonly Part[]): number {
   return of
     .filter(({ runs }) => runs !== 'role')
-    .reduce((sum, part) => added(sum, scoreOf(parts.meta(part, 'resource-stickiness')?.value)), 0);
+    .reduce((sum, part) => addScores(sum, parseScore(parts.meta(part, 'resource-stickiness')?.value)), 0);
 }
 
 /** Does the link put its two parts into one group? */
-export function joins(cluster: Cluster, { dependent, on, score, constraint }: PlaceLink): boolean {
+function joins(cluster: Cluster, { dependent, on, score, constraint }: PlaceLink): boolean {
   if (constraint === undefined) return true;
   if (dependent.runs === 'everywhere' || on.runs === 'everywhere') return false;
   const { attribute, influence, role, withRole } = constraint;
@@ -35,22 +37,15 @@ export function joins(cluster: Cluster, { dependent, on, score, constraint }: Pl
 }
 
 export function groupsOf(cluster: Cluster, links: readonly Link[]): Plans {
-  const setOf = new Map(cluster.parts.all.map((part) => [part, [part]]));
-  for (const link of links) {
-    const [small = [], large = []] = [link.dependent, link.on]
-      .map((part) => setOf.get(part) ?? [])
-      .sort((a, b) => a.length - b.length);
-    if (small === large || link.kind !== 'place' || !joins(cluster, link)) continue;
-    for (const part of small) setOf.set(part, large);
-    large.push(...small);
-  }
+  const sets = new Partition<Part>();
+  for (const link of links) if (link.kind === 'place' && joins(cluster, link)) sets.join(link.dependent, link.on);
   const inside = Map.groupBy(
-    links.filter(({ dependent, on }) => setOf.get(dependent) === setOf.get(on)),
-    ({ on }) => setOf.get(on),
+    links.filter(({ dependent, on }) => sets.of(dependent) === sets.of(on)),
+    ({ on }) => sets.of(on),
   );
   const names = new Names();
   const plans = new Map<Part, Plan>();
-  for (const together of new Set(setOf.values())) {
+  for (const together of new Set(cluster.parts.all.map((part) => sets.of(part)))) {
     if (together.every((part) => isDropped(cluster, part))) continue;
     if (together.length > MAX_TOGETHER)
       throw new ImportError(
@@ -59,11 +54,7 @@ export function groupsOf(cluster: Cluster, links: readonly Link[]): Plans {
         together[0]?.primitive.at,
       );
     const own = inside.get(together) ?? [];
-    const sequence = sequenceOf(
-      together.toSorted((a, b) => a.index - b.index),
-      own,
-      (part) => writtenOf(cluster, part),
-    );
+    const sequence = sequenceOf(cluster, together, own);
     for (const plan of divided(cluster, sequence, stoppedOf(cluster, sequence, own), names))
       for (const part of plan.parts) plans.set(part, plan);
   }
@@ -75,8 +66,6 @@ export function groupsOf(cluster: Cluster, links: readonly Link[]): Plans {
     );
   return plans;
 }
-
-const isDropped = ({ translations }: Cluster, part: Part) => translations.get(part)?.is === 'dropped';
 
 /** What people stopped, and what Pacemaker stopped with it. */
 function stoppedOf({ parts }: Cluster, sequence: readonly Part[], links: readonly Link[]): Set<Part> {
@@ -119,4 +108,59 @@ function nameOf(cluster: Cluster, parts: readonly Part[], isHead: boolean): stri
   const promoted = kept.find((part) => writtenOf(cluster, part)?.promote !== undefined);
   if (promoted !== undefined) return `${promoted.primitive.id}-primary`;
   return (plain.find((part) => writtenOf(cluster, part)?.vip === undefined) ?? plain[0] ?? first)?.primitive.id ?? '';
+}
+
+/** Where the constraints leave it open: storage from the bottom up, then addresses, then services. */
+function layerOf(written: WrittenResource | undefined): number {
+  const agent = written?.ocf?.agent ?? '';
+  if (written?.drbd !== undefined) return 0;
+  if (/:(?:iscsi|Raid1|mdraid|crypt|LVM|LVM-activate|ZFS)$/.test(agent)) return 1;
+  if (written?.mount !== undefined || agent.endsWith(':Filesystem')) return 2;
+  if (written?.promote !== undefined) return 3;
+  return written?.vip === undefined ? 5 : 4;
+}
+
+/** A mount comes before those inside it. */
+function depthOf(written: WrittenResource | undefined): number {
+  const { mount } = written ?? {};
+  return (typeof mount === 'string' ? mount.split(' ')[1] : mount?.directory)?.split('/').length ?? 0;
+}
+
+/** Of two orders that contradict each other the earlier kind is kept. */
+function weakness({ optional, only }: OrderLink): number {
+  return (only === 'stop' ? 2 : 0) + (optional ? 1 : 0);
+}
+
+/** The order in which the parts of one group start. @param links the links among these parts. */
+function sequenceOf(cluster: Cluster, parts: readonly Part[], links: readonly Link[]): Part[] {
+  const before = Map.groupBy(links, ({ dependent }) => dependent);
+  const left = new Set(parts.toSorted((a, b) => a.index - b.index));
+  const sequence: Part[] = [];
+  /** The lowest goes next. */
+  const keyOf = (part: Part): number[] => {
+    const open = (before.get(part) ?? []).filter(({ on }) => on !== part && left.has(on));
+    const orders = open.filter((link): link is OrderLink => link.kind === 'order' && link.mixed !== true);
+    const continuesGroup = part.group !== undefined && part.group === sequence.at(-1)?.group;
+    return [
+      orders.reduce((most, order) => Math.max(most, 4 - weakness(order)), 0),
+      layerOf(writtenOf(cluster, part)),
+      depthOf(writtenOf(cluster, part)),
+      continuesGroup ? 0 : 1,
+      open.length > 0 ? 1 : 0,
+      part.group === undefined ? 1 : 0,
+    ];
+  };
+  while (left.size > 0) {
+    const { part } = [...left]
+      .map((one) => ({ part: one, key: keyOf(one) }))
+      .reduce((best, one) => (isLower(one.key, best.key) ? one : best));
+    left.delete(part);
+    sequence.push(part);
+  }
+  return sequence;
+}
+
+function isLower(one: readonly number[], other: readonly number[]): boolean {
+  const index = one.findIndex((value, at) => value !== other[at]);
+  return (one[index] ?? 0) < (other[index] ?? 0);
 }

@@ -1,4 +1,5 @@
 /** From a Pacemaker configuration to a draft: parts, the links between them, groups, their places, and a verdict on every statement. */
+import { dependenciesFirst, distinctBy } from '../../collections.ts';
 import type { Draft, Finding } from '../../draft.ts';
 import { plainName } from '../../names.ts';
 import type { Given } from '../../source.ts';
@@ -6,7 +7,7 @@ import type { Configuration, Resource } from '../model.ts';
 import type { Cluster, Plan } from './cluster.ts';
 import { drbdNames, groupOf } from './group.ts';
 import { groupsOf } from './grouping.ts';
-import { linksOf, narrowClones } from './links.ts';
+import { linksOf, narrowClones, resourcesIn } from './links.ts';
 import { locate } from './locations.ts';
 import { instancesOf, ofStatement } from './members.ts';
 import { nodesOf } from './nodes.ts';
@@ -20,12 +21,8 @@ import { valueIn } from './values.ts';
 
 export function translate(configuration: Configuration, given: Given): Draft {
   const cluster = clusterOf(configuration, given);
-  const { parts, translations } = cluster;
-  const { links, findings, lacking } = linksOf(
-    configuration,
-    parts,
-    (part) => translations.get(part)?.is === 'dropped',
-  );
+  const { parts } = cluster;
+  const { links, findings, lacking } = linksOf(cluster);
   const plans = groupsOf(cluster, links);
   const all = [...new Set(plans.values())];
   for (const [part, plan] of plans) {
@@ -33,19 +30,18 @@ export function translate(configuration: Configuration, given: Given): Draft {
     if (instances !== undefined) plan.promotes.add(instances);
     if (lacking.has(part)) plan.leftOut ??= `it lacks ${lacking.get(part)}`;
   }
-  relate(
-    cluster,
-    plans,
-    links.filter((link) => !isPreference(link)),
+  const { mandatory = [], preferred = [] } = Object.groupBy(links, (link) =>
+    isPreference(link) ? 'preferred' : 'mandatory',
   );
+  relate(cluster, plans, mandatory);
   locate(cluster, plans);
-  relate(cluster, plans, links.filter(isPreference));
+  relate(cluster, plans, preferred);
   choosePlaces(cluster, all);
   const takenDrbd = new Set(drbdNames(cluster, parts.all));
   const groups = inReadingOrder(all).map((plan) => groupOf(cluster, plans, plan, takenDrbd));
   const name = valueIn(configuration.properties, 'cluster-name') ?? configuration.name;
   return {
-    ...(name === undefined ? {} : { cluster: plainName(name) }),
+    cluster: name === undefined ? undefined : plainName(name),
     nodes: cluster.nodes.map(({ attributes: _attributes, ...node }) => node),
     groups,
     scripts: [...cluster.scripts.values()],
@@ -65,10 +61,7 @@ export function translate(configuration: Configuration, given: Given): Draft {
       ...findings,
       ...parts.all.filter((part) => !plans.has(part)).flatMap((part) => ofStatement(cluster, part, undefined)),
       ...configuration.resources.flatMap(ofEmptyOrBundle),
-      ...ofCluster(
-        configuration,
-        parts.all.some(({ primitive }) => primitive.utilization.length > 0),
-      ),
+      ...ofCluster(cluster),
       ...ofFailures(cluster, all),
     ]),
   };
@@ -84,45 +77,22 @@ function clusterOf(configuration: Configuration, given: Given): Cluster {
   ]);
   const { nodes, findings } = nodesOf(configuration, given, remote);
   narrowClones(configuration, parts);
-  const named = new Set(
-    configuration.constraints.flatMap((one) =>
-      one.kind === 'order'
-        ? [one.first, one.next]
-        : one.kind === 'colocation'
-          ? [one.resource, one.with]
-          : [one.resource],
-    ),
-  );
-  const surroundings = { nodes: nodes.length, isNamed: (id: string) => named.has(id) };
+  const surroundings = { nodes: nodes.length, constrained: new Set(configuration.constraints.flatMap(resourcesIn)) };
   const translations = new Map(parts.all.map((part) => [part, translationOf(part, surroundings)]));
   return { configuration, nodes, remote, parts, translations, findings: [...findings], scripts: new Map() };
 }
 
 /** What a group waits for stands before it; otherwise they are sorted by name, which is the same for every way to write the cluster. */
 function inReadingOrder(plans: readonly Plan[]): Plan[] {
-  const seen = new Set<Plan>();
-  const order: Plan[] = [];
-  const visit = (plan: Plan) => {
-    if (seen.has(plan)) return;
-    seen.add(plan);
-    const awaited = [...plan.after].filter(([, { optional }]) => !optional).map(([other]) => other);
-    for (const other of [...plan.promotes, ...plan.with, ...awaited]) visit(other);
-    order.push(plan);
-  };
-  for (const plan of plans.toSorted((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))) visit(plan);
-  return order;
+  const sorted = plans.toSorted((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
+  const awaited = ({ after }: Plan) => [...after].filter(([, { optional }]) => !optional).map(([other]) => other);
+  return dependenciesFirst(sorted, (plan) => [...plan.promotes, ...plan.with, ...awaited(plan)]);
 }
 
 function ofEmptyOrBundle(resource: Resource): Finding[] {
   const statement = { at: resource.at, old: `${resource.kind} ${resource.id}` };
-  if (resource.kind === 'bundle')
-    return [
-      {
-        ...statement,
-        verdict: 'not possible',
-        what: 'start the container by a systemd unit, and write `service` for it',
-      },
-    ];
+  const what = 'start the container by a systemd unit, and write `service` for it';
+  if (resource.kind === 'bundle') return [{ ...statement, verdict: 'not possible', what }];
   const inner = resource.kind === 'clone' ? resource.child : resource;
   return inner.kind === 'group' && inner.members.length === 0
     ? [{ ...statement, verdict: 'not needed', what: 'it is empty' }]
@@ -134,23 +104,18 @@ function ofFailures({ parts }: Cluster, plans: readonly Plan[]): Finding[] {
   const leased = plans.filter(({ everywhere }) => !everywhere);
   const hasNoThreshold = (part: Part) => parts.meta(part, 'migration-threshold') === undefined;
   const findings: Finding[] = [];
+  const differs = (old: string, what: string) => findings.push({ old, verdict: 'differently', what });
   if (leased.some((plan) => plan.parts.some(hasNoThreshold)))
-    findings.push({
-      old: 'no migration-threshold',
-      verdict: 'differently',
-      what: `${MOVES_BY_DEFAULT}; Pacemaker restarted in place for ever`,
-    });
+    differs('no migration-threshold', `${MOVES_BY_DEFAULT}; Pacemaker restarted in place for ever`);
   if (leased.some((plan) => plan.parts.length > 1))
-    findings.push({
-      old: 'a resource that fails on every node',
-      verdict: 'differently',
-      what: 'Holdfast stops its group and tries again; Pacemaker ran the rest without it. Write `critical: false` for that',
-    });
+    differs(
+      'a resource that fails on every node',
+      'Holdfast stops its group and tries again; Pacemaker ran the rest without it. Write `critical: false` for that',
+    );
   return findings;
 }
 
 /** A resource set gives many pairs, and a default counts for many resources: the report says each thing once. */
 function distinct(findings: readonly Finding[]): Finding[] {
-  const keyOf = ({ at, old, verdict, what }: Finding) => [at?.file, at?.line, old, verdict, what].join('\n');
-  return [...new Map(findings.map((finding) => [keyOf(finding), finding])).values()];
+  return distinctBy(findings, ({ at, old, verdict, what }) => [at?.file, at?.line, old, verdict, what].join('\n'));
 }

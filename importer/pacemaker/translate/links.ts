@@ -2,6 +2,7 @@
 import type { Finding } from '../../draft.ts';
 import { isFalse } from '../../resources/index.ts';
 import type { Action, Colocation, Configuration, Constraint, Order, Role, Score } from '../model.ts';
+import { type Cluster, isDropped } from './cluster.ts';
 import { isPromotableInstance, type Part, type Parts } from './parts.ts';
 import { valueIn } from './values.ts';
 
@@ -32,15 +33,15 @@ export type Link = PlaceLink | OrderLink;
 
 export const statementOf = ({ kind, id, at }: Constraint) => ({ at, old: `${kind} ${id}` });
 
-export interface Links {
-  readonly links: readonly Link[];
-  readonly findings: readonly Finding[];
-  /** Parts that depend on a resource which could not be read, each with its name. */
-  readonly lacking: ReadonlyMap<Part, string>;
+/** The resources that a constraint names, the dependent first. */
+export function resourcesIn(constraint: Constraint): string[] {
+  if (constraint.kind === 'order') return [constraint.next, constraint.first];
+  return constraint.kind === 'colocation' ? [constraint.resource, constraint.with] : [constraint.resource];
 }
 
-/** @param isDropped Holdfast needs nothing for this part. */
-export function linksOf(configuration: Configuration, parts: Parts, isDropped: (part: Part) => boolean): Links {
+/** @returns in `lacking`, the parts that depend on an unreadable resource, each with that resource's name. */
+export function linksOf(cluster: Cluster) {
+  const { configuration, parts } = cluster;
   const links: Link[] = linksOfGroups(parts);
   const findings: Finding[] = [];
   const lacking = new Map<Part, string>();
@@ -50,8 +51,7 @@ export function linksOf(configuration: Configuration, parts: Parts, isDropped: (
     const link = constraint.kind === 'colocation' ? placeLink(constraint, parts) : orderLink(constraint, parts);
     if (link !== undefined) links.push(link);
     else if (isIncomplete) {
-      const [dependent, on] =
-        constraint.kind === 'order' ? [constraint.next, constraint.first] : [constraint.resource, constraint.with];
+      const [dependent = '', on = ''] = resourcesIn(constraint);
       const binds = constraint.kind === 'order' ? constraint.strength === 'mandatory' : constraint.score === Infinity;
       if (binds) for (const part of parts.named(dependent)) lacking.set(part, on);
       const what = 'it names a resource that the import has not read: correct the line that declares it';
@@ -61,7 +61,7 @@ export function linksOf(configuration: Configuration, parts: Parts, isDropped: (
       findings.push({ ...statementOf(constraint), verdict: 'not needed', what });
     }
   }
-  return { links: [...links, ...bridges(links, isDropped)], findings, lacking };
+  return { links: [...links, ...bridges(links, (part) => isDropped(cluster, part))], findings, lacking };
 }
 
 /** Orders that pass through dropped parts, as orders between what remains: `fs`, `MailTo`, `web` still starts `web` after `fs`. */

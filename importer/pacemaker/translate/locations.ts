@@ -1,20 +1,20 @@
 /** Location constraints as scores of nodes, and as `needs` where a rule asks for what `ping` or `ethmonitor` measure. */
-import type { Verdict } from '../../draft.ts';
+
+import type { Judgement } from '../../draft.ts';
 import { isTrue } from '../../resources/index.ts';
-import type { Location, Score, Ticket } from '../model.ts';
+import { addScores, type Location, parseScore, type Score, type Ticket } from '../model.ts';
 import type { Cluster, Plan, Plans } from './cluster.ts';
 import { statementOf } from './links.ts';
 import { attributeOf, type ClusterNode } from './nodes.ts';
 import type { Part } from './parts.ts';
-import { attributesOf, expressionsOf, hasDate, holds } from './rule.ts';
 import { isSensor, needsOf, type Sensor, sensorOf } from './sensors.ts';
-import { added, scoreOf, valueIn } from './values.ts';
+import { attributesOf, expressionsOf, hasDate, holds, valueIn } from './values.ts';
 
-type Judgement = readonly [Verdict, string];
-
-/** The sensors by their attributes, and the ids of those that became needs. */
-interface Measuring {
+interface Scope extends Cluster {
+  readonly all: readonly Plan[];
+  /** Sensors by the node attribute that they write. */
   readonly sensors: ReadonlyMap<string, Sensor>;
+  /** The ids of the sensors that became needs. */
   readonly asked: Set<string>;
 }
 
@@ -22,37 +22,26 @@ export function locate(cluster: Cluster, plans: Plans): void {
   const { configuration, parts, findings } = cluster;
   const primitives = parts.all.map(({ primitive }) => primitive).filter(isSensor);
   const sensors = new Map(primitives.flatMap((one) => sensorOf(one) ?? []).map((sensor) => [sensor.attribute, sensor]));
-  const measuring: Measuring = { sensors, asked: new Set() };
-  const all = [...new Set(plans.values())];
+  const scope: Scope = { ...cluster, all: [...new Set(plans.values())], sensors, asked: new Set() };
   for (const constraint of configuration.constraints) {
     if (constraint.kind !== 'location' && constraint.kind !== 'ticket') continue;
     const { resource } = constraint;
     // without a role it also counts for the promotion
     const isOfRole = constraint.kind === 'location' && constraint.role === 'Promoted';
     const named = [...parts.named(resource, 'Promoted'), ...(isOfRole ? [] : parts.named(resource))];
-    const heads = new Map(
-      named
-        .flatMap((part) => plans.get(part) ?? [])
-        .toReversed()
-        .map((plan) => [plan.head, plan]),
-    );
+    const located = named.flatMap((part) => plans.get(part) ?? []);
+    const heads = new Map(located.toReversed().map((plan) => [plan.head, plan]));
     const say = ([verdict, what]: Judgement, plan?: Plan) =>
-      findings.push({ ...statementOf(constraint), verdict, what, ...(plan === undefined ? {} : { group: plan.name }) });
+      findings.push({ ...statementOf(constraint), verdict, what, group: plan?.name });
     if (named.length === 0)
       say(['not needed', 'it names a resource that the configuration does not have, so Pacemaker ignores it']);
     else if (heads.size === 0) say(['not needed', `${resource} is no resource in Holdfast`]);
     for (const plan of heads.values())
       if (constraint.kind === 'ticket') say(ofTicket(constraint, plan), plan);
-      else
-        say(
-          residue(constraint) ??
-            obstacle(cluster, constraint, plan) ??
-            ofLocation(cluster, constraint, plan, all, measuring),
-          plan,
-        );
+      else say(residue(constraint) ?? obstacle(cluster, constraint, plan) ?? ofLocation(scope, constraint, plan), plan);
   }
   for (const { id, at } of primitives) {
-    const [verdict, what]: Judgement = measuring.asked.has(id)
+    const [verdict, what]: Judgement = scope.asked.has(id)
       ? ['differently', 'the groups whose rules asked for it look themselves, by `needs`']
       : ['not needed', 'it only measures; the rules that ask for it have their own verdict'];
     findings.push({ at, old: `primitive ${id}`, verdict, what });
@@ -110,55 +99,42 @@ function scoreOn(
     return sensor === undefined ? attributeOf(node, name) : `${sensor.multiplier * well(sensor)}`;
   };
   if (!holds(rule, { attribute })) return undefined;
-  return typeof score === 'object' ? scoreOf(attribute(score.attribute)) : score;
+  return typeof score === 'object' ? parseScore(attribute(score.attribute)) : score;
 }
 
-function ofLocation(
-  cluster: Cluster,
-  location: Location,
-  plan: Plan,
-  all: readonly Plan[],
-  measuring: Measuring,
-): Judgement {
-  const { rule, score } = location;
-  const { nodes } = cluster;
-  const attributes = [...new Set([...attributesOf(rule), ...(typeof score === 'object' ? [score.attribute] : [])])];
+function ofLocation(scope: Scope, location: Location, plan: Plan): Judgement {
+  const { score } = location;
+  const { nodes, parts, sensors } = scope;
+  const attributes = attributesOf(location);
   const unknown = attributes.find(
-    (name) => !measuring.sensors.has(name) && nodes.every((node) => attributeOf(node, name) === undefined),
+    (name) => !sensors.has(name) && nodes.every((node) => attributeOf(node, name) === undefined),
   );
   if (unknown !== undefined)
-    return followsReplicator(location, unknown, plan, all) ?? ofUnknownAttribute(location, unknown);
-  const measured = attributes.flatMap((name) => measuring.sensors.get(name) ?? []);
+    return followsReplicator(location, unknown, plan, scope) ?? ofUnknownAttribute(location, unknown);
+  const measured = attributes.flatMap((name) => sensors.get(name) ?? []);
   // a ban of a part that was set aside does not bind the rest
   const scored = plan.stopped && typeof score === 'number' && score < 0 ? plan : plan.head;
-  const [part] = cluster.parts.named(location.resource);
+  const [part] = parts.named(location.resource);
   const outermost = (part?.around ?? part?.group)?.id ?? location.resource;
   const scores = nodes.flatMap((node) => {
     const found = scoreOn(location, node, measured, ({ targets }) => targets.length);
-    if (found !== undefined) scored.scores.set(node, added(scored.scores.get(node) ?? 0, found));
+    if (found !== undefined) scored.scores.set(node, addScores(scored.scores.get(node) ?? 0, found));
     if (found !== undefined && location.role !== 'Promoted')
       plan.named.set(outermost, (plan.named.get(outermost) ?? new Set()).add(node));
     return found ?? [];
   });
-  if (measured.length > 0) return asNeeds(cluster, location, plan, all, measured, measuring.asked);
+  if (measured.length > 0) return asNeeds(scope, location, plan, measured);
   if (scores.length === 0) return ['not needed', 'it holds for no node of the cluster'];
   scored.scoredBy.add(location.id);
   const first = scored.parts.find(({ runs }) => runs !== 'role');
-  const bindsAll = cluster.parts
-    .named(location.resource, 'Promoted')
-    .some((part) => part === first || part.runs !== 'once');
+  const bindsAll = parts.named(location.resource, 'Promoted').some((part) => part === first || part.runs !== 'once');
   return bindsAll || scores.every((found) => found >= 0)
     ? ['over', `\`on\` of ${scored.name}`]
     : ['differently', `\`on\` of all of ${scored.name}; with no other node left, Pacemaker ran the rest of it there`];
 }
 
 /** SAP's central services prefer the node whose replication server has set `runs_ers_SID`. */
-function followsReplicator(
-  { score }: Location,
-  attribute: string,
-  plan: Plan,
-  all: readonly Plan[],
-): Judgement | undefined {
+function followsReplicator({ score }: Location, attribute: string, plan: Plan, { all }: Scope): Judgement | undefined {
   const [, system] = /^runs_ers_(\w+)$/.exec(attribute) ?? [];
   const isReplicator = ({ primitive: { params } }: Part) =>
     isTrue(valueIn(params, 'IS_ERS')) && valueIn(params, 'InstanceName')?.startsWith(`${system}_`) === true;
@@ -180,17 +156,10 @@ function ofUnknownAttribute({ rule, score }: Location, attribute: string): Judge
       ];
 }
 
-function asNeeds(
-  cluster: Cluster,
-  location: Location,
-  plan: Plan,
-  all: readonly Plan[],
-  measured: readonly Sensor[],
-  asked: Set<string>,
-): Judgement {
+function asNeeds({ nodes, scripts, all, asked }: Scope, location: Location, plan: Plan, measured: Sensor[]): Judgement {
   const found = measured.map((sensor) => {
     const scoresWith = (well: number) =>
-      cluster.nodes.map(
+      nodes.map(
         (node) => scoreOn(location, node, measured, (one) => (one === sensor ? well : one.targets.length)) ?? 0,
       );
     return { sensor, least: leastWell(sensor, scoresWith, typeof location.score === 'object') };
@@ -210,18 +179,13 @@ function asNeeds(
   for (const { sensor, least = 0 } of found.filter((one) => one.least !== 0)) {
     const { needs, script } = needsOf(sensor, least);
     for (const { head } of needy) for (const need of needs) head.needs.set(JSON.stringify(need), need);
-    if (script !== undefined) cluster.scripts.set(script.name, script);
+    if (script !== undefined) scripts.set(script.name, script);
     asked.add(sensor.id);
   }
-  return plan.everywhere
-    ? [
-        'differently',
-        `${plan.name} runs whatever its node reaches; the groups that run with it or promote it have the \`needs\``,
-      ]
-    : [
-        'differently',
-        `\`needs\` of ${plan.head.name}; while no node meets them the group stays where it is, and does not start`,
-      ];
+  const what = plan.everywhere
+    ? `${plan.name} runs whatever its node reaches; the groups that run with it or promote it have the \`needs\``
+    : `\`needs\` of ${plan.head.name}; while no node meets them the group stays where it is, and does not start`;
+  return ['differently', what];
 }
 
 /**

@@ -1,12 +1,14 @@
 /** The parts of a plan as the resources of its group, with the verdicts on their lines. */
-import type { DraftResource, Finding } from '../../draft.ts';
+
+import { createHash } from 'node:crypto';
+import { keywordMap } from '../../collections.ts';
+import { type DraftResource, type Finding, type Judgement, overUnless, type WrittenResource } from '../../draft.ts';
 import { Names } from '../../names.ts';
 import { isFalse, isTrue } from '../../resources/index.ts';
-import type { Clone, Group } from '../model.ts';
+import type { Clone, Group, Primitive, Resource } from '../model.ts';
 import type { Cluster, Plan, Plans } from './cluster.ts';
 import { Operations } from './operations.ts';
 import { cloneNumber, META_AMONG_PARAMS, ownersOf, type Part } from './parts.ts';
-import { renamed } from './renamed.ts';
 import { ofMeta, ofUtilization } from './settings.ts';
 import { judged, pairIn, valueIn } from './values.ts';
 
@@ -19,11 +21,7 @@ export function instancesOf({ parts }: Cluster, plans: Plans, role: Part): Plan 
   return role.runs === 'role' && instance !== undefined ? plans.get(instance) : undefined;
 }
 
-export function resourcesOf(
-  cluster: Cluster,
-  plans: Plans,
-  plan: Plan,
-): { resources: DraftResource[]; findings: Finding[] } {
+export function resourcesOf(cluster: Cluster, plans: Plans, plan: Plan) {
   const ids = new Names();
   const findings: Finding[] = [];
   const resources = plan.parts.flatMap((part): DraftResource[] => {
@@ -40,14 +38,14 @@ export function resourcesOf(
     if (instances !== undefined) return [{ written: { promote: instances.name, id }, old: [own.id], at: own.at }];
     const { comment } = translation;
     const { written, findings: ofName } = renamed(primitive, translation.written, id);
-    const operations = new Operations(part, written, cluster.parts, cluster.configuration);
+    const operations = new Operations(part, written, cluster);
     findings.push(...ofName, ...operations.findings);
     if (operations.script !== undefined) cluster.scripts.set(operations.script.name, operations.script);
     const others =
       part.runs === 'role' ? [primitive] : isPromotable && written.ocf?.promotable !== 'all' ? [] : [around];
     const old = new Set([own, ...others].flatMap((one) => one?.id ?? []));
     const whole = { ...written, ...(written.service === id ? {} : { id }), ...operations.keys };
-    return [{ written: whole, old: [...old], at: primitive.at, ...(comment === undefined ? {} : { comment }) }];
+    return [{ written: whole, old: [...old], at: primitive.at, comment }];
   });
   return { resources, findings };
 }
@@ -58,16 +56,13 @@ export function ofStatement(cluster: Cluster, part: Part, plan: Plan | undefined
   const translation = cluster.translations.get(part);
   const findings = [...(translation?.findings ?? [])];
   const { at, id } = primitive;
+  const say = ({ at, kind, id }: Resource, [verdict, what]: Judgement) =>
+    findings.push({ at, old: `${kind} ${id}`, verdict, what });
   if (translation?.is === 'impossible' && !findings.some((one) => one.at === at))
-    findings.push({
-      at,
-      old: `primitive ${id}`,
-      verdict: 'not possible',
-      what: 'one of its parameters cannot be carried over',
-    });
+    say(primitive, ['not possible', 'one of its parameters cannot be carried over']);
   if (around?.kind === 'clone' && part === cluster.parts.named(around.id)[0])
-    findings.push(...ofClone(cluster, around, part, plan));
-  if (group !== undefined && primitive === group.members[0]) findings.push(ofGroup(group, plan));
+    say(around, ofClone(cluster, around, part, plan));
+  if (group !== undefined && primitive === group.members[0]) say(group, ofGroup(group, plan));
   if (translation?.is !== 'carried') return findings;
   // what a group or clone says is judged with its first member
   const owners = ownersOf(part).filter(
@@ -85,42 +80,52 @@ export function ofStatement(cluster: Cluster, part: Part, plan: Plan | undefined
   return findings;
 }
 
-function ofGroup({ id, at, meta }: Group, plan: Plan | undefined): Finding {
-  const old = `group ${id}`;
-  if (plan === undefined) return { at, old, verdict: 'not needed', what: 'its members are no resources in Holdfast' };
-  if (isFalse(valueIn(meta, 'collocated'))) return { at, old, verdict: 'differently', what: 'a group for each member' };
+function ofGroup({ meta }: Group, plan: Plan | undefined): Judgement {
+  if (plan === undefined) return ['not needed', 'its members are no resources in Holdfast'];
+  if (isFalse(valueIn(meta, 'collocated'))) return ['differently', 'a group for each member'];
   return isFalse(valueIn(meta, 'ordered'))
-    ? { at, old, verdict: 'differently', what: `the group ${plan.name}, whose resources start one after the other` }
-    : { at, old, verdict: 'over', what: `the group ${plan.name}` };
+    ? ['differently', `the group ${plan.name}, whose resources start one after the other`]
+    : ['over', `the group ${plan.name}`];
 }
 
-function ofClone(cluster: Cluster, clone: Clone, part: Part, plan: Plan | undefined): Finding[] {
-  const finding = (verdict: Finding['verdict'], what: string): Finding[] => [
-    { at: clone.at, old: `clone ${clone.id}`, verdict, what },
-  ];
-  if (plan === undefined) return finding('not needed', 'what it clones is no resource in Holdfast');
-  if (cluster.translations.get(part)?.is === 'impossible') return finding('not possible', `see ${part.primitive.id}`);
+function ofClone(cluster: Cluster, clone: Clone, part: Part, plan: Plan | undefined): Judgement {
+  if (plan === undefined) return ['not needed', 'what it clones is no resource in Holdfast'];
+  if (cluster.translations.get(part)?.is === 'impossible') return ['not possible', `see ${part.primitive.id}`];
   const most = cloneNumber(clone, 'clone-max') ?? plan.on.length;
   const fewer =
     most < plan.on.length ? `. It had ${most} instances: name their nodes in \`on\`; the others refuse the group` : '';
   if (part.runs === 'role')
-    return finding(
-      'differently',
-      `\`drbd\` in ${plan.name}: Primary where the group runs, Secondary on the others${fewer}`,
-    );
-  if (part.runs === 'once') return finding('over', `it had one instance, and is part of ${plan.name}`);
+    return ['differently', `\`drbd\` in ${plan.name}: Primary where the group runs, Secondary on the others${fewer}`];
+  if (part.runs === 'once') return ['over', `it had one instance, and is part of ${plan.name}`];
   if (most < plan.on.length)
-    return finding(
+    return [
       'not possible',
       `${plan.name} runs on all ${plan.on.length} nodes of \`on\`, not on any ${most} of them: name ${most} there`,
-    );
-  const notes = [
-    ...(isTrue(valueIn(clone.meta, 'ordered')) ? ['its instances start at the same time'] : []),
-    ...(isTrue(valueIn(clone.meta, 'globally-unique')) ? ['its instances have no numbers'] : []),
-    ...(!clone.promotable && isTrue(valueIn(clone.meta, 'notify')) ? ['its agent gets no notifications'] : []),
-  ];
-  return finding(
-    notes.length === 0 ? 'over' : 'differently',
-    [`the group ${plan.name}, with everywhere: true`, ...notes].join('; '),
-  );
+    ];
+  return overUnless(`the group ${plan.name}, with everywhere: true`, [
+    isTrue(valueIn(clone.meta, 'ordered')) && 'its instances start at the same time',
+    isTrue(valueIn(clone.meta, 'globally-unique')) && 'its instances have no numbers',
+    !clone.promotable && isTrue(valueIn(clone.meta, 'notify')) && 'its agent gets no notifications',
+  ]);
+}
+
+/** By type, agents that name something after the resource, and the parameter that takes the place of that name. */
+const NAMED_AFTER_IT = keywordMap({
+  'anything Pure-FTPd mysql-proxy kamailio': 'pidfile',
+  'AoEtarget corosync-qnetd': 'pid',
+  'azure-lb gcp-ilb iSCSILogicalUnit lxc nfsnotify sfex': '',
+});
+
+/** Handles agents that depend on the resource's id, which the import lowercases. @param id the new id. */
+function renamed({ type, at, id: old }: Primitive, written: WrittenResource, id: string) {
+  const { ocf } = written;
+  const override = NAMED_AFTER_IT.get(type);
+  if (ocf === undefined || old === id || override === undefined || ocf.params?.[override] !== undefined)
+    return { written, findings: [] };
+  const what = `it is ${id} now, and its agent finds it by that name: stop it in Pacemaker before you change over, or it would start a second time`;
+  const findings: Finding[] = [{ at, old: `id ${old}`, verdict: 'differently', what }];
+  if (type !== 'iSCSILogicalUnit') return { written, findings };
+  // with the agent's defaults for the new id, initiators would see another disk
+  const identity = { scsi_id: old.slice(0, 16), scsi_sn: createHash('md5').update(old).digest('hex').slice(0, 8) };
+  return { written: { ...written, ocf: { ...ocf, params: { ...identity, ...ocf.params } } }, findings };
 }

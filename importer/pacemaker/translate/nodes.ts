@@ -1,42 +1,32 @@
 /** The nodes of the cluster. Many texts declare none: then they come from the person, or from what the text mentions. */
+
 import { MAX_NODES } from '../../../schemas/limits.ts';
 import type { DraftNode, Finding } from '../../draft.ts';
-import { Names } from '../../names.ts';
+import { distinctHosts, isSameHost, Names } from '../../names.ts';
 import { isTrue } from '../../resources/index.ts';
 import { type Given, ImportError } from '../../source.ts';
 import type { Configuration, Node, Pair, Pairs, Resource } from '../model.ts';
-import { attributesOf, expressionsOf } from './rule.ts';
-import { judged, valueIn } from './values.ts';
+import { attributesOf, expressionsOf, judged, valueIn } from './values.ts';
 
 export interface ClusterNode extends DraftNode {
   readonly attributes: Pairs;
 }
 
-export interface Nodes {
-  /** By their old names, as Pacemaker decides a tie. */
-  readonly nodes: readonly ClusterNode[];
-  readonly findings: readonly Finding[];
-}
-
-export function nodesOf(configuration: Configuration, given: Given, remote: ReadonlySet<string>): Nodes {
+/** @returns the nodes sorted by their old names, which is how Pacemaker breaks ties. */
+export function nodesOf(configuration: Configuration, given: Given, remote: ReadonlySet<string>) {
   const declared = configuration.nodes.filter(({ name }) => !remote.has(name));
-  const { olds, findings } = namesOf(declared, mentioned(configuration, remote), given);
+  const { olds, what } = namesOf(declared, mentioned(configuration, remote), given);
+  const findings: Finding[] = what === undefined ? [] : [{ old: 'nodes', verdict: 'differently', what }];
   if (olds.length > MAX_NODES)
     throw new ImportError(
       `the cluster has ${olds.length} nodes, and Holdfast runs at most ${MAX_NODES}`,
       'divide it into several clusters',
     );
   const names = new Names();
-  const used = new Set(
-    configuration.constraints.flatMap((one) =>
-      one.kind === 'location'
-        ? [...attributesOf(one.rule), ...(typeof one.score === 'object' ? [one.score.attribute] : [])]
-        : [],
-    ),
-  );
+  const used = new Set(configuration.constraints.filter((one) => one.kind === 'location').flatMap(attributesOf));
   const nodes = olds.toSorted(byName).map((old): ClusterNode => {
     const name = names.take(old);
-    const statements = declared.filter((node) => node.name.toLowerCase() === old.toLowerCase());
+    const statements = declared.filter((node) => isSameHost(node.name, old));
     const attributes = statements.flatMap((node) => node.attributes);
     const renamed = name === old ? '' : ', the name under which it has to join';
     for (const node of statements) {
@@ -86,35 +76,24 @@ function mentioned({ constraints, resources }: Configuration, remote: ReadonlySe
 }
 
 function namesOf(declared: readonly Node[], inRules: readonly string[], { nodes: given }: Given) {
-  const old = 'nodes';
-  const own = [...new Map(declared.map(({ name }) => [name.toLowerCase(), name]))];
-  const [first] = declared;
+  const own = distinctHosts(declared.map(({ name }) => name));
   if (given !== undefined) {
-    const named = new Set(given.map((name) => name.toLowerCase()));
-    const missing = own.find(([name]) => !named.has(name))?.[1];
+    const missing = own.find((name) => !given.some((one) => isSameHost(one, name)));
     if (missing !== undefined)
       throw new ImportError(
         `the configuration has the node ${missing}, and --nodes does not`,
         'name it, or leave --nodes out',
-        first?.at,
+        declared[0]?.at,
       );
-    const spelling = new Map([...inRules.map((name) => [name.toLowerCase(), name] as const), ...own]);
-    const findings: Finding[] =
-      own.length === named.size ? [] : [{ old, verdict: 'differently', what: 'given by --nodes' }];
-    return { olds: given.map((name) => spelling.get(name.toLowerCase()) ?? name), findings };
+    const olds = given.map((name) => [...inRules, ...own].findLast((one) => isSameHost(one, name)) ?? name);
+    return { olds, what: own.length === given.length ? undefined : 'given by --nodes' };
   }
-  const findings: Finding[] = [];
-  if (own.length > 0) return { olds: own.map(([, name]) => name), findings };
+  if (own.length > 0) return { olds: own };
   const madeUp = ['node1', 'node2'].filter((name) => !inRules.includes(name)).slice(inRules.length === 1 ? -1 : 0);
   const olds = inRules.length >= 2 ? [...inRules] : [...inRules, ...madeUp];
   const source =
     inRules.length >= 2 ? 'these are the ones that it mentions' : `${olds.join(' and ')} stand in for them`;
-  findings.push({
-    old,
-    verdict: 'differently',
-    what: `the configuration declares none; ${source}. Name them with --nodes`,
-  });
-  return { olds, findings };
+  return { olds, what: `the configuration declares none; ${source}. Name them with --nodes` };
 }
 
 /** The value that a rule finds for an attribute of the node. */

@@ -1,4 +1,6 @@
 /** The operations of a primitive as `timeouts` and `interval`, and `on-fail` with `migration-threshold` as what follows a failure. */
+
+import { shellWord } from '../../../node-agent/system/index.ts';
 import { formatDuration } from '../../../schemas/duration.ts';
 import {
   FAILURE_COUNT,
@@ -8,25 +10,31 @@ import {
   MIN_INTERVAL_MS,
   OPERATION_TIMES,
 } from '../../../schemas/limits.ts';
-import type { DraftScript, Finding, Verdict, WrittenResource } from '../../draft.ts';
+import { keywordMap } from '../../collections.ts';
+import {
+  type DraftScript,
+  type Finding,
+  type Judgement,
+  overUnless,
+  type Verdict,
+  type WrittenResource,
+} from '../../draft.ts';
+import { plainName } from '../../names.ts';
 import { isFalse } from '../../resources/index.ts';
-import type { Configuration, Operation, Pair } from '../model.ts';
-import { deepMonitorOf } from './deep-monitor.ts';
+import { type Configuration, type Operation, type Pair, type Primitive, parseScore } from '../model.ts';
+import type { Cluster } from './cluster.ts';
 import type { Part, Parts } from './parts.ts';
-import { choosesResources, holds } from './rule.ts';
-import { durationOf, judged, pairIn, scoreOf, valueIn } from './values.ts';
+import { defaultIn, durationOf, judged, pairIn, valueIn } from './values.ts';
 
 type Action = keyof NonNullable<WrittenResource['timeouts']>;
 type Keys = Pick<WrittenResource, 'timeouts' | 'interval' | 'check' | 'onFail' | 'failures' | 'critical'>;
 
-const ON_FAIL: ReadonlyMap<string, Keys['onFail']> = new Map([
-  ['block', 'hold'],
-  ['ignore', 'ignore'],
-  ['stop', 'stop'],
-  ['fence', 'move'],
-  ['standby', 'move'],
-  ['demote', 'move'],
-]);
+const ON_FAIL = keywordMap<Keys['onFail']>({
+  block: 'hold',
+  ignore: 'ignore',
+  stop: 'stop',
+  'fence standby demote': 'move',
+});
 
 export const MOVES_BY_DEFAULT = `Holdfast moves the group at the ${FAILURE_COUNT}rd failure within ${formatDuration(FAILURE_WINDOW_MS)}`;
 
@@ -50,31 +58,26 @@ export class Operations {
   /** The one with the highest level, if that is above 0. */
   readonly #deep: Operation | undefined;
 
-  constructor(part: Part, written: WrittenResource, parts: Parts, configuration: Configuration) {
+  constructor(part: Part, written: WrittenResource, { parts, configuration }: Cluster) {
     this.#part = part;
     this.#written = written;
     this.#configuration = configuration;
     this.#enabled = part.primitive.operations.filter(({ values }) => !isFalse(valueIn(values, 'enabled')));
-    [this.#monitor] = this.#enabled
-      .filter((one) => one.name === 'monitor' && intervalOf(one) > 0)
-      .toSorted((a, b) => Math.sign(levelOf(a)) - Math.sign(levelOf(b)) || intervalOf(a) - intervalOf(b));
-    const [deep] = this.#enabled
-      .filter((one) => one.name === 'monitor' && intervalOf(one) > 0 && levelOf(one) > 0)
-      .toSorted((a, b) => levelOf(b) - levelOf(a));
+    const monitors = this.#enabled.filter((one) => one.name === 'monitor' && intervalOf(one) > 0);
+    [this.#monitor] = monitors.toSorted(
+      (a, b) => Math.sign(levelOf(a)) - Math.sign(levelOf(b)) || intervalOf(a) - intervalOf(b),
+    );
+    const [deep] = monitors.filter((one) => levelOf(one) > 0).toSorted((a, b) => levelOf(b) - levelOf(a));
     // the monitor of a promoted instance does not end with 0
     const isPlain = written.drbd === undefined && written.ocf?.promotable === undefined;
     this.script = deep && isPlain ? deepMonitorOf(part.primitive, levelOf(deep), intervalOf(deep)) : undefined;
     this.#deep = this.script && deep;
-    this.keys = { ...this.#times(), ...this.#check(), ...this.#failures(parts) };
+    this.keys = { ...this.#times(), check: this.#check(), ...this.#failures(parts) };
     for (const operation of part.primitive.operations) this.#judge(operation);
     if (this.#monitor === undefined && part.primitive.advisedOperations !== true && written.drbd === undefined) {
       const what = 'Pacemaker did not watch it; Holdfast does, and restarts it when it fails';
-      this.findings.push({
-        at: part.primitive.at,
-        old: `${part.primitive.id} without a monitor`,
-        verdict: 'differently',
-        what,
-      });
+      const { at, id } = part.primitive;
+      this.findings.push({ at, old: `${id} without a monitor`, verdict: 'differently', what });
     }
   }
 
@@ -86,11 +89,7 @@ export class Operations {
     const own = pairIn(operation?.values ?? [], name);
     if (own !== undefined || (name === 'timeout' && primitive.advisedOperations)) return own;
     const { operationDefaults, properties } = this.#configuration;
-    const byDefault = operationDefaults.find(
-      ({ name: other, rule }) =>
-        other === name &&
-        (rule === undefined || (choosesResources(rule) && holds(rule, { primitive, operation: action }))),
-    );
+    const byDefault = defaultIn(operationDefaults, name, { primitive, operation: action });
     return byDefault ?? (name === 'timeout' ? pairIn(properties, 'default-action-timeout') : undefined);
   }
 
@@ -110,22 +109,16 @@ export class Operations {
     });
     const monitor = this.#timed().includes('monitor') ? this.#monitor : undefined;
     return {
-      ...(timeouts.length === 0 ? {} : { timeouts: Object.fromEntries(timeouts) }),
-      ...(monitor === undefined ? {} : { interval: within(intervalOf(monitor), MIN_INTERVAL_MS) }),
+      timeouts: timeouts.length === 0 ? undefined : Object.fromEntries(timeouts),
+      interval: monitor && within(intervalOf(monitor), MIN_INTERVAL_MS),
     };
   }
 
-  #check(): Pick<Keys, 'check'> {
-    if (this.#deep === undefined || this.script === undefined) return {};
+  #check(): Keys['check'] {
+    if (this.#deep === undefined || this.script === undefined) return undefined;
     const timeout = durationOf(valueIn(this.#deep.values, 'timeout')) || OPERATION_TIMES.ocf.monitorMs;
-    return {
-      check: {
-        script: this.script.name,
-        every: within(intervalOf(this.#deep), MIN_INTERVAL_MS),
-        timeout: within(timeout, MIN_INTERVAL_MS),
-        fall: 1,
-      },
-    };
+    const every = within(intervalOf(this.#deep), MIN_INTERVAL_MS);
+    return { script: this.script.name, every, timeout: within(timeout, MIN_INTERVAL_MS), fall: 1 };
   }
 
   #failures(parts: Parts): Pick<Keys, 'onFail' | 'failures' | 'critical'> {
@@ -133,37 +126,22 @@ export class Operations {
     const asked = ON_FAIL.get(this.#value(this.#monitor === undefined ? 'start' : 'monitor', 'on-fail')?.value ?? '');
     const onFail = asked === 'move' && part.runs === 'everywhere' ? undefined : asked;
     const threshold = parts.meta(part, 'migration-threshold');
-    const count = scoreOf(threshold?.value);
-    const say = (verdict: Verdict, what: string) => {
+    const count = parseScore(threshold?.value);
+    const decided = (keys: Keys, verdict: Verdict, what: string) => {
       if (threshold !== undefined) this.findings.push(judged(threshold, verdict, what));
+      return keys;
     };
-    if (onFail !== undefined) {
-      say('not needed', 'on-fail decides what follows a failure');
-      return { onFail };
-    }
-    if (part.runs === 'everywhere') {
-      say('differently', 'an instance is restarted on its node for ever, with a growing pause');
-      return {};
-    }
-    if (isFalse(parts.meta(part, 'critical')?.value)) {
-      say('differently', 'with `critical: false` it is restarted in place for ever');
-      return { critical: false };
-    }
-    if (count === 1) {
-      say('over', 'onFail: move');
-      return { onFail: 'move' };
-    }
-    if (count < 1 || count > MAX_FAILURE_COUNT) {
-      say('differently', `${MOVES_BY_DEFAULT}, not never`);
-      return {};
-    }
+    if (onFail !== undefined) return decided({ onFail }, 'not needed', 'on-fail decides what follows a failure');
+    if (part.runs === 'everywhere')
+      return decided({}, 'differently', 'an instance is restarted on its node for ever, with a growing pause');
+    if (isFalse(parts.meta(part, 'critical')?.value))
+      return decided({ critical: false }, 'differently', 'with `critical: false` it is restarted in place for ever');
+    if (count === 1) return decided({ onFail: 'move' }, 'over', 'onFail: move');
+    if (count < 1 || count > MAX_FAILURE_COUNT) return decided({}, 'differently', `${MOVES_BY_DEFAULT}, not never`);
     const expiry = durationOf(parts.meta(part, 'failure-timeout')?.value);
     const window = within(expiry || FAILURE_WINDOW_MS, 1_000);
-    say(
-      expiry ? 'over' : 'differently',
-      `failures: ${count} within ${window}${expiry ? '' : '; Pacemaker counted them until a cleanup'}`,
-    );
-    return { failures: { count, window } };
+    const differences = [!expiry && 'Pacemaker counted them until a cleanup'];
+    return decided({ failures: { count, window } }, ...overUnless(`failures: ${count} within ${window}`, differences));
   }
 
   #judge(operation: Operation): void {
@@ -173,12 +151,12 @@ export class Operations {
     this.findings.push({ at, old, verdict, what });
     if (!this.#enabled.includes(operation)) return;
     for (const pair of values) {
-      const finding = this.#ofValue(operation, pair);
-      if (finding !== undefined) this.findings.push(finding);
+      const judgement = this.#ofValue(operation, pair);
+      if (judgement !== undefined) this.findings.push(judged(pair, ...judgement));
     }
   }
 
-  #verdict(operation: Operation): [Verdict, string] {
+  #verdict(operation: Operation): Judgement {
     const { name } = operation;
     const { drbd, vip, mount } = this.#written;
     if (!this.#enabled.includes(operation)) return ['not needed', 'it is disabled'];
@@ -204,36 +182,44 @@ export class Operations {
     return times.length === 0 ? ['not needed', 'the default is enough'] : ['over', times.join(', ')];
   }
 
-  #ofValue(operation: Operation, pair: Pair): Finding | undefined {
-    const { name, value } = pair;
-    if (pair.rule !== undefined) return judged(pair, 'not possible', 'operations follow no rules: choose one value');
+  #ofValue(operation: Operation, { name, value, rule }: Pair): Judgement | undefined {
+    if (rule !== undefined) return ['not possible', 'operations follow no rules: choose one value'];
     if ((name === 'timeout' || name === 'interval') && durationOf(value) === undefined)
-      return judged(pair, 'differently', 'this is no time, so the default holds');
+      return ['differently', 'this is no time, so the default holds'];
     if (name === 'OCF_CHECK_LEVEL' && Number(value) > 0 && operation.name === 'monitor' && this.#deep === undefined)
-      return judged(
-        pair,
-        'not possible',
-        'this monitor runs at level 0: write the deeper test as a `check` of the resource',
-      );
+      return ['not possible', 'this monitor runs at level 0: write the deeper test as a `check` of the resource'];
     if (name === 'start-delay' && operation.name === 'start' && (durationOf(value) ?? 0) > 0)
-      return judged(
-        pair,
-        'differently',
-        'it starts without a delay; put `ocf: heartbeat:Delay` before it if it needs one',
-      );
+      return ['differently', 'it starts without a delay; put `ocf: heartbeat:Delay` before it if it needs one'];
     if (name !== 'on-fail') return undefined;
     if (operation.name === 'stop')
-      return judged(
-        pair,
-        'not needed',
-        'a stop that fails is forced, and no other node starts the group before it is gone',
-      );
+      return ['not needed', 'a stop that fails is forced, and no other node starts the group before it is gone'];
     const { onFail = 'restart' } = this.keys;
     const isSame = value === 'block' ? onFail === 'hold' : value === onFail;
-    return judged(
-      pair,
-      isSame ? 'over' : 'differently',
-      `onFail: ${onFail}${isSame ? '' : ', for every failure of this resource'}`,
-    );
+    return isSame
+      ? ['over', `onFail: ${onFail}`]
+      : ['differently', `onFail: ${onFail}, for every failure of this resource`];
   }
+}
+
+const OCF_ROOT = '/usr/lib/ocf';
+
+/**
+ * A script that calls the agent's monitor with `OCF_CHECK_LEVEL`, for a `check`.
+ * @returns undefined if the agent cannot be called from a script.
+ */
+function deepMonitorOf(primitive: Primitive, level: number, intervalMs: number): DraftScript | undefined {
+  const { id, standard, provider = 'heartbeat', type, params } = primitive;
+  if (standard !== 'ocf' || params.some(({ name, value }) => !/^\w+$/.test(name) || /[\0\n\r]/.test(value)))
+    return undefined;
+  const variables = {
+    OCF_ROOT,
+    OCF_RESOURCE_INSTANCE: plainName(id),
+    OCF_CHECK_LEVEL: `${level}`,
+    // without an interval the agent takes the call for a probe
+    OCF_RESKEY_CRM_meta_interval: `${intervalMs}`,
+    ...Object.fromEntries(params.toReversed().map(({ name, value }) => [`OCF_RESKEY_${name}`, value])),
+  };
+  const environment = Object.entries(variables).map(([name, value]) => `${name}=${shellWord(value)}`);
+  const program = shellWord(`${OCF_ROOT}/resource.d/${provider}/${type}`);
+  return { name: `${plainName(id, 48)}-level-${level}`, command: [...environment, program, 'monitor'].join(' ') };
 }

@@ -2,11 +2,12 @@
  * Takes Pacemaker's resources apart into what becomes one resource of ours each. A promotable clone gives two parts: its instances, which run
  * everywhere, and its promoted role, which runs once. DRBD gives the role alone, because Holdfast keeps its Secondaries by itself.
  */
+
+import { memoized } from '../../collections.ts';
 import { isDrbdAgent, isFalse, isTrue } from '../../resources/index.ts';
 import { ImportError } from '../../source.ts';
 import type { Bundle, Clone, Configuration, Group, Pair, Primitive, Resource, Role } from '../model.ts';
-import { choosesResources, holds } from './rule.ts';
-import { pairIn, valueIn } from './values.ts';
+import { defaultIn, pairIn, valueIn } from './values.ts';
 
 /** About what the 128 KiB of an imported document hold. More would take seconds, and be left out. */
 const MAX_PRIMITIVES = 1_500;
@@ -37,7 +38,7 @@ export class Parts {
   readonly optIn: boolean;
   readonly #configuration: Configuration;
   readonly #located: ReadonlySet<string>;
-  readonly #byId = new Map<string, Part[]>();
+  readonly #byId = memoized<string, Part[]>(() => []);
 
   constructor(configuration: Configuration) {
     this.#configuration = configuration;
@@ -63,16 +64,12 @@ export class Parts {
         'divide it into several clusters',
         part.primitive.at,
       );
-    for (const { id } of ownersOf(part)) {
-      const parts = this.#byId.get(id) ?? [];
-      parts.push(part);
-      this.#byId.set(id, parts);
-    }
+    for (const { id } of ownersOf(part)) this.#byId(id).push(part);
   }
 
   /** The parts that a constraint means by a resource and its role, in the order of their start. */
   named(id: string, role?: Role): readonly Part[] {
-    const parts = this.#byId.get(id) ?? [];
+    const parts = this.#byId(id);
     const meant = parts.filter(({ runs }) => (runs === 'role') === (role === 'Promoted'));
     return meant.length > 0 ? meant : parts;
   }
@@ -84,13 +81,7 @@ export class Parts {
       if (pair !== undefined) return pair;
     }
     const { resourceDefaults, properties } = this.#configuration;
-    const { primitive } = part;
-    return (
-      resourceDefaults.find(
-        ({ name: own, rule }) =>
-          own === name && (rule === undefined || (choosesResources(rule) && holds(rule, { primitive }))),
-      ) ?? pairIn(properties, OLD_DEFAULTS[name] ?? '')
-    );
+    return defaultIn(resourceDefaults, name, part) ?? pairIn(properties, OLD_DEFAULTS[name] ?? '');
   }
 
   /** In an opt-in cluster no location names it, so it never ran. */

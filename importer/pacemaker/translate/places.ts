@@ -2,14 +2,15 @@
  * The order of `on`, and `failback`. Among nodes with equal scores Pacemaker takes the one with the fewest resources; Holdfast does not count,
  * so the import writes that choice into `on`: first the node for a cold start, then the one for the loss of that node.
  */
+
+import { dependenciesFirst } from '../../collections.ts';
+import { parseScore } from '../model.ts';
 import type { Cluster, Plan } from './cluster.ts';
 import { stickinessOf } from './grouping.ts';
 import type { ClusterNode } from './nodes.ts';
-import { scoreOf, scoreText } from './values.ts';
+import { scoreText } from './values.ts';
 
 type Places = Map<Plan, ClusterNode>;
-
-export const FAILBACK = '1m';
 
 const scoreOn = (plan: Plan, node: ClusterNode) => plan.scores.get(node) ?? 0;
 
@@ -57,17 +58,9 @@ const weightOf = ({ parts }: Plan) => parts.filter(({ runs }) => runs !== 'role'
 /** Pacemaker places by priority, then as they are written; what another one avoids comes before that one. */
 function inOrderOfChoice(cluster: Cluster, plans: readonly Plan[]): Plan[] {
   const priority = (plan: Plan) =>
-    Math.max(...plan.parts.map((part) => scoreOf(cluster.parts.meta(part, 'priority')?.value)));
-  const order = new Set<Plan>();
-  const seen = new Set<Plan>();
-  const visit = (plan: Plan) => {
-    if (seen.has(plan)) return;
-    seen.add(plan);
-    for (const other of [...plan.apart, ...plan.near.keys()]) visit(other);
-    order.add(plan);
-  };
-  for (const plan of plans.toSorted((a, b) => compare(priority(b), priority(a)))) visit(plan);
-  return [...order].filter((plan) => !plan.everywhere && !plan.stopped && plan.leader === undefined);
+    Math.max(...plan.parts.map((part) => parseScore(cluster.parts.meta(part, 'priority')?.value)));
+  const sorted = plans.toSorted((a, b) => compare(priority(b), priority(a)));
+  return dependenciesFirst(sorted, ({ apart, near }) => [...apart, ...near.keys()]).filter(({ isFree }) => isFree);
 }
 
 function choose(plan: Plan, places: Places, lost: ClusterNode | undefined): ClusterNode | undefined {
@@ -95,10 +88,8 @@ export function reasonToReturn(cluster: Cluster, plan: Plan, plans: readonly Pla
   // a group that seeks one which avoids it would chase that
   const chases = [...plan.near].some(([other, score]) => score >= 0 && (other.near.get(plan) ?? 0) < 0);
   if (plan.everywhere || plan.leader !== undefined || chases) return undefined;
-  const stickiness = stickinessOf(
-    cluster,
-    plans.filter(({ head }) => head === plan).flatMap(({ parts }) => parts),
-  );
+  const parts = plans.filter(({ head }) => head === plan).flatMap(({ parts }) => parts);
+  const stickiness = stickinessOf(cluster, parts);
   const wish = Math.max(leadOf(plan, plan.on), ...[...plan.near.values()].map(Math.abs));
   if (wish <= stickiness) return undefined;
   return `a preference of ${scoreText(wish)} against ${stickiness === 0 ? 'no stickiness' : `a stickiness of ${scoreText(stickiness)}`}`;

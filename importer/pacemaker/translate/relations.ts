@@ -1,12 +1,10 @@
 /** The links between parts as the order inside a group, or as `with`, `after`, `apart` and `near` between groups. */
-import type { Verdict } from '../../draft.ts';
+import type { Judgement } from '../../draft.ts';
 import { type After, type Cluster, type Plan, type Plans, writtenOf } from './cluster.ts';
 import { type Link, type OrderLink, type PlaceLink, statementOf } from './links.ts';
 import type { Part } from './parts.ts';
 import { leadOf } from './places.ts';
 import { scoreText } from './values.ts';
-
-type Judgement = readonly [Verdict, string];
 
 /** The two ends of a link. */
 interface Ends {
@@ -29,34 +27,18 @@ export function relate(cluster: Cluster, plans: Plans, links: readonly Link[]): 
   // an optional order is the first to go where they make a circle, and orders between a start and a stop look at the places
   const rank = (link: Link) =>
     link.kind === 'place' ? (isBetweenClones(link) ? 2 : 0) : link.optional || link.mixed ? 3 : 1;
+  const apply = (link: Link, plan?: Plan, other?: Plan): Judgement => {
+    if (plan === undefined || other === undefined) return ['not needed', 'what it names is no resource in Holdfast'];
+    const ends = { plan, other };
+    const { index } = link.dependent;
+    if (link.kind === 'place') return ofPlace(cluster, plans, link, ends, ordered.has(`${index} ${link.on.index}`));
+    if (plan.head === other.head) return ofOrderInside(cluster, link, ends);
+    return ofOrder(link, ends, (firstsOf.get(`${link.constraint?.id} ${index}`)?.length ?? 0) > 1);
+  };
   for (const link of links.toSorted((a, b) => rank(a) - rank(b))) {
-    const [plan, other] = [plans.get(link.dependent), plans.get(link.on)];
-    let judgement: Judgement;
-    if (plan === undefined || other === undefined)
-      judgement = ['not needed', 'what it names is no resource in Holdfast'];
-    else if (link.kind === 'place')
-      judgement = ofPlace(
-        cluster,
-        plans,
-        link,
-        { plan, other },
-        ordered.has(`${link.dependent.index} ${link.on.index}`),
-      );
-    else if (plan.head === other.head) judgement = ofOrderInside(cluster, link, { plan, other });
-    else
-      judgement = ofOrder(
-        link,
-        { plan, other },
-        (firstsOf.get(`${link.constraint?.id} ${link.dependent.index}`)?.length ?? 0) > 1,
-      );
-    if (link.constraint === undefined) continue;
-    const [verdict, what] = judgement;
-    cluster.findings.push({
-      ...statementOf(link.constraint),
-      verdict,
-      what,
-      ...(plan === undefined ? {} : { group: plan.name }),
-    });
+    const plan = plans.get(link.dependent);
+    const [verdict, what] = apply(link, plan, plans.get(link.on));
+    if (link.constraint) cluster.findings.push({ ...statementOf(link.constraint), verdict, what, group: plan?.name });
   }
 }
 
@@ -96,11 +78,8 @@ function ofOrderInside(cluster: Cluster, { dependent, on, only, mixed }: OrderLi
   const isKept =
     plan === other ? plan.parts.indexOf(on) < plan.parts.indexOf(dependent) : !waitsFor(other, plan, 'start');
   if (isKept) return ['over', `the order of the resources in ${plan.name}`];
-  if (
-    only === 'stop' &&
-    writtenOf(cluster, dependent)?.promote !== undefined &&
-    writtenOf(cluster, on)?.vip !== undefined
-  )
+  const isDemotion = only === 'stop' && writtenOf(cluster, dependent)?.promote !== undefined;
+  if (isDemotion && writtenOf(cluster, on)?.vip !== undefined)
     return ['over', 'the addresses of a group stay until its instance is demoted'];
   const [first, second] = [on, dependent].map(({ primitive }) => primitive.id);
   return only === 'stop'
@@ -112,8 +91,7 @@ function ofOrder(link: OrderLink, ends: Ends, isOneOfSeveral: boolean): Judgemen
   const { plan, other } = ends;
   const { dependent, on, constraint, only } = link;
   if (link.mixed) return ofMixedOrder(ends);
-  if (dependent.runs === 'role' && dependent.primitive === on.primitive)
-    return ['not needed', 'only an instance that runs is promoted'];
+  if (isInstanceOf(dependent, on)) return ['not needed', 'only an instance that runs is promoted'];
   // each node has its own Secondary, so the order is not about the group that holds the Primary
   if (on.runs === 'role' && (only === 'stop' ? constraint?.nextAction === 'stop' : constraint?.firstAction === 'start'))
     return ['differently', `Holdfast brings DRBD up by itself; ${plan.name} does not wait for it`];

@@ -1,9 +1,13 @@
 /** What one part becomes: which type of resource, or why none. */
 
 import { ofOneNode } from '../../../schemas/resources/ocf-remainders.ts';
+import { keywordMap } from '../../collections.ts';
 import type { Finding } from '../../draft.ts';
 import {
   type AgentCall,
+  type Carried,
+  carried,
+  dropped,
   fromAgent,
   fromUnit,
   impossible,
@@ -13,23 +17,16 @@ import {
 } from '../../resources/index.ts';
 import type { Clone, Pair } from '../model.ts';
 import { cloneNumber, META_AMONG_PARAMS, ownersOf, type Part, promotesSeveral } from './parts.ts';
-import { hasDate } from './rule.ts';
 import { isSensor } from './sensors.ts';
-import { valueIn } from './values.ts';
+import { hasDate, valueIn } from './values.ts';
 
 /** By type, agents that have no job without Pacemaker. */
-const POINTLESS: ReadonlyMap<string, string> = new Map([
-  ['SysInfo', 'it only writes node attributes for Pacemaker'],
-  ['NodeUtilization', 'it only writes node attributes for Pacemaker'],
-  ['machine-info', 'it only writes node attributes for Pacemaker'],
-  [
-    'azure-events',
+const POINTLESS = keywordMap({
+  'SysInfo NodeUtilization machine-info': 'it only writes node attributes for Pacemaker',
+  'azure-events azure-events-az':
     'it only puts nodes of Pacemaker into standby; call `holdfast node standby` before planned maintenance',
-  ],
-  ...['HealthCPU', 'HealthIOWait', 'HealthSMART', 'SystemHealth'].map(
-    (type) => [type, 'it only writes a node attribute; see node-health-strategy'] as const,
-  ),
-]);
+  'HealthCPU HealthIOWait HealthSMART SystemHealth': 'it only writes a node attribute; see node-health-strategy',
+});
 
 /** Promotable agents that docs/replicated.md describes. */
 const KNOWN_PROMOTABLE = new Set(['pgsql', 'pgsqlms', 'redis', 'galera']);
@@ -37,26 +34,23 @@ const KNOWN_PROMOTABLE = new Set(['pgsql', 'pgsqlms', 'redis', 'galera']);
 export interface Surroundings {
   /** How many nodes the cluster has. */
   readonly nodes: number;
-  /** A constraint names it. */
-  readonly isNamed: (id: string) => boolean;
+  /** The ids of the resources that a constraint names. */
+  readonly constrained: ReadonlySet<string>;
 }
 
 export function translationOf(part: Part, surroundings: Surroundings): Translation {
   const { primitive, around } = part;
   const { id, standard, provider = 'heartbeat', type, at } = primitive;
   const statement = { old: `${standard === 'stonith' ? 'stonith device' : 'primitive'} ${id}`, at };
-  const dropped = (what: string): Translation => ({
-    is: 'dropped',
-    findings: [{ ...statement, verdict: 'not needed', what }],
-  });
-  if (standard === 'stonith') return dropped('a lease ends by itself, and the guard or a watchdog enforces that');
+  if (standard === 'stonith')
+    return dropped(statement, 'a lease ends by itself, and the guard or a watchdog enforces that');
   if (around?.kind === 'bundle')
     return impossible(statement, 'it runs in a bundle: start the container by a systemd unit, and write `service`');
   if (isSensor(primitive)) return { is: 'dropped', findings: [] };
-  const pointless = standard === 'ocf' ? POINTLESS.get(type.replace(/^azure-events-az$/, 'azure-events')) : undefined;
-  if (pointless !== undefined) return dropped(pointless);
-  if (type === 'Dummy' && part.group?.members.some((one) => one.type !== 'Dummy') === true && !surroundings.isNamed(id))
-    return dropped('it does nothing, and no constraint names it');
+  const pointless = standard === 'ocf' ? POINTLESS.get(type) : undefined;
+  if (pointless !== undefined) return dropped(statement, pointless);
+  if (type === 'Dummy' && part.group?.members.some((one) => one.type !== 'Dummy') && !surroundings.constrained.has(id))
+    return dropped(statement, 'it does nothing, and no constraint names it');
   const obstacle = around === undefined ? undefined : obstacleOfClone(part, around, surroundings);
   if (obstacle !== undefined) return impossible(statement, obstacle);
   if (standard === 'systemd' || standard === 'service') return fromUnit(type, 'unit', statement);
@@ -80,11 +74,9 @@ export function translationOf(part: Part, surroundings: Surroundings): Translati
   const { params, findings } = parametersOf(part);
   // Pacemaker's own copy goes with its package
   const call = { ...statement, provider: type === 'Dummy' ? 'heartbeat' : provider, type, params };
-  const translation =
-    findings.length > 0 ? { is: 'impossible' as const, why: statement.old, findings } : fromAgent(call);
-  return translation.is === 'carried' && around?.kind === 'clone'
-    ? asCloned(translation, part, around, call)
-    : translation;
+  if (findings.length > 0) return { is: 'impossible', why: statement.old, findings };
+  const made = fromAgent(call);
+  return made.is === 'carried' && around?.kind === 'clone' ? asCloned(made, part, around, call) : made;
 }
 
 /** The agent finds the other nodes in Pacemaker's CIB. RabbitMQ can do that by itself. */
@@ -137,12 +129,7 @@ function obstacleOfClone({ primitive }: Part, clone: Clone, { nodes }: Surroundi
   return undefined;
 }
 
-function asCloned(
-  translation: Extract<Translation, { is: 'carried' }>,
-  part: Part,
-  clone: Clone,
-  call: AgentCall,
-): Translation {
+function asCloned(translation: Carried, part: Part, clone: Clone, call: AgentCall): Translation {
   const { written } = translation;
   if (written.drbd !== undefined) return translation;
   if (part.runs === 'everywhere') {
@@ -162,9 +149,5 @@ function asCloned(
     ? ''
     : '; try a failover first: Holdfast answers only some calls of Pacemaker’s tools';
   const what = `ocf: ${written.ocf.agent} with promotable: ${promotable} (docs/replicated.md)${tried}`;
-  return {
-    is: 'carried',
-    written: { ocf: { ...written.ocf, promotable } },
-    findings: [{ at: call.at, old: call.old, verdict: 'differently', what }],
-  };
+  return carried(call, { ocf: { ...written.ocf, promotable } }, ['differently', what]);
 }

@@ -1,11 +1,10 @@
 /** `ping`, `pingd` and `ethmonitor` only measure, and write a node attribute that rules ask for. Here the group asks by its `needs`. */
+
 import ipaddr from 'ipaddr.js';
-import type { DraftScript, WrittenRules } from '../../draft.ts';
+import type { DraftScript, WrittenNeed } from '../../draft.ts';
 import { plainName } from '../../names.ts';
 import type { Primitive } from '../model.ts';
 import { valueIn } from './values.ts';
-
-export type WrittenNeed = NonNullable<WrittenRules['needs']>[number];
 
 export interface Sensor {
   readonly id: string;

@@ -1,11 +1,10 @@
 /** Verdicts on cluster properties, defaults and meta attributes. What they change in the document is read where it is needed. */
-import type { Finding, Verdict } from '../../draft.ts';
+import type { Finding, Judgement } from '../../draft.ts';
 import { isFalse, isTrue } from '../../resources/index.ts';
 import type { Configuration, Other, Pair, Pairs } from '../model.ts';
-import { choosesResources, hasDate } from './rule.ts';
-import { judged, valueIn } from './values.ts';
+import type { Cluster } from './cluster.ts';
+import { choosesResources, hasDate, judged, valueIn } from './values.ts';
 
-type Judgement = readonly [Verdict, string];
 type Table = readonly (readonly [RegExp, Judgement | ((value: string) => Judgement)])[];
 
 const LEASES: Judgement = ['not needed', 'a lease ends by itself; what shares a disk has `fence: watchdog`'];
@@ -131,7 +130,8 @@ export function ofUtilization(pairs: Pairs, { properties }: Configuration, count
   );
 }
 
-export function ofCluster(configuration: Configuration, usesCapacity: boolean): Finding[] {
+export function ofCluster({ configuration, parts }: Cluster): Finding[] {
+  const usesCapacity = parts.all.some(({ primitive }) => primitive.utilization.length > 0);
   const { properties, resourceDefaults, operationDefaults, others, nodes } = configuration;
   return [
     ...properties.map((pair) => byTable(PROPERTIES, pair)),

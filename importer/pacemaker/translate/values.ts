@@ -1,9 +1,6 @@
 /** Values as Pacemaker reads them. */
 import type { Finding, Verdict } from '../../draft.ts';
-import type { Pair, Pairs, Score } from '../model.ts';
-
-/** Pacemaker counts every score from here on as INFINITY. */
-const HIGHEST_SCORE = 1_000_000;
+import type { Expression, Location, Pair, Pairs, Primitive, Rule, Score } from '../model.ts';
 
 /** The pair that counts: the first that has no rule. `#default` is no value. */
 export function pairIn(pairs: Pairs, name: string): Pair | undefined {
@@ -14,18 +11,6 @@ export const valueIn = (pairs: Pairs, name: string) => pairIn(pairs, name)?.valu
 
 export function judged({ name, value, at }: Pair, verdict: Verdict, what: string): Finding {
   return { at, old: `${name}=${value}`, verdict, what };
-}
-
-export function scoreOf(text: string | undefined): Score {
-  if (/^[+-]?inf(?:inity)?$/i.test(text ?? '')) return text?.startsWith('-') === true ? -Infinity : Infinity;
-  return added(Number.parseInt(text ?? '', 10) || 0, 0);
-}
-
-/** -INFINITY wins over INFINITY. */
-export function added(one: Score, other: Score): Score {
-  if (one === -Infinity || other === -Infinity) return -Infinity;
-  const sum = one + other;
-  return Math.abs(sum) >= HIGHEST_SCORE ? Math.sign(sum) * Infinity : sum;
 }
 
 export const scoreText = (score: Score) => (Number.isFinite(score) ? `${score}` : `${score < 0 ? '-' : ''}INFINITY`);
@@ -57,4 +42,65 @@ export function durationOf(text: string | undefined): number | undefined {
     (ms, seconds, index) => ms + Number(iso[index + 1] ?? 0) * seconds * 1_000,
     0,
   );
+}
+
+type Comparison = Extract<Expression, { kind: 'attribute' }>;
+
+export interface Subject {
+  /** The value of a node attribute. */
+  readonly attribute?: (name: string) => string | undefined;
+  readonly primitive?: Primitive;
+  readonly operation?: string;
+}
+
+export function expressionsOf(rule: Rule): Exclude<Expression, Rule>[] {
+  return rule.expressions.flatMap((one) => (one.kind === 'rule' ? expressionsOf(one) : [one]));
+}
+
+export const hasDate = (rule: Rule) => expressionsOf(rule).some(({ kind }) => kind === 'date');
+
+/** The node attributes that a location reads. */
+export function attributesOf({ rule, score }: Location): string[] {
+  const compared = expressionsOf(rule).flatMap((one) => (one.kind === 'attribute' ? [one.attribute] : []));
+  return [...new Set(typeof score === 'object' ? [...compared, score.attribute] : compared)];
+}
+
+/** Does the rule choose resources or operations, and nothing else? */
+export const choosesResources = (rule: Rule) =>
+  expressionsOf(rule).every(({ kind }) => kind === 'resource' || kind === 'operation');
+
+/** The entry of `rsc_defaults` or `op_defaults` that applies to the subject. */
+export function defaultIn(defaults: Pairs, name: string, subject: Subject): Pair | undefined {
+  const applies = (rule?: Rule) => rule === undefined || (choosesResources(rule) && holds(rule, subject));
+  return defaults.find((pair) => pair.name === name && applies(pair.rule));
+}
+
+/** A date never holds. */
+export function holds(expression: Expression, subject: Subject): boolean {
+  switch (expression.kind) {
+    case 'rule':
+      return expression.expressions[expression.join === 'and' ? 'every' : 'some']((one) => holds(one, subject));
+    case 'attribute':
+      return compares(expression, subject.attribute?.(expression.attribute));
+    case 'resource':
+      return (['standard', 'provider', 'type'] as const).every(
+        (key) => expression[key] === undefined || expression[key] === subject.primitive?.[key],
+      );
+    case 'operation':
+      return expression.name === subject.operation;
+    case 'date':
+      return false;
+  }
+}
+
+function compares({ operation, value = '', type }: Comparison, actual: string | undefined): boolean {
+  if (operation === 'defined' || operation === 'not_defined')
+    return (actual !== undefined) === (operation === 'defined');
+  if (actual === undefined) return operation === 'ne';
+  const byNumber = type === undefined ? operation !== 'eq' && operation !== 'ne' : type !== 'string';
+  const difference = byNumber ? Number.parseFloat(actual) - Number.parseFloat(value) : Number.NaN;
+  const order = Number.isNaN(difference) ? actual.toLowerCase().localeCompare(value.toLowerCase(), 'en') : difference;
+  return { lt: order < 0, gt: order > 0, lte: order <= 0, gte: order >= 0, eq: order === 0, ne: order !== 0 }[
+    operation
+  ];
 }

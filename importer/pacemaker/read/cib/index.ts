@@ -1,58 +1,158 @@
 /** Reads a CIB of any schema, or any part of one. */
+
+import { wordSet } from '../../../collections.ts';
 import type { Place } from '../../../source.ts';
+import type { Expression, Pair, Rule } from '../../model.ts';
+import { comparisonOf, eitherRule, resourceExpression } from '../rules.ts';
+import { scoreOf } from '../spellings.ts';
 import type { Statements } from '../statements.ts';
 import {
+  CONSTRAINT_KINDS,
+  type ConstraintKind,
+  newAgent,
   newResource,
   type Options,
   type PairSet,
   shown,
+  Unreadable,
   type WrittenConstraint,
   type WrittenOperation,
+  type WrittenPair,
   type WrittenResource,
+  type WrittenRule,
 } from '../written.ts';
-import {
-  attribute,
-  attributePairs,
-  frame,
-  hyphenated,
-  isOldSet,
-  optionsOf,
-  readRule,
-  readSet,
-  unknownElement,
-} from './values.ts';
 import { type Element, parseXml } from './xml.ts';
 
-const CONTAINERS = new Set(
-  'cib configuration crm_config nodes resources constraints tags alerts acls fencing-topology xpath-query'.split(' '),
+/** Before Pacemaker 1.0 names had underscores. */
+const hyphenated = (name: string) => name.replaceAll('_', '-');
+
+export function optionsOf({ attributes }: Element): Options {
+  return new Map(Object.entries(attributes).map(([name, value]) => [hyphenated(name), value]));
+}
+
+/** @throws Unreadable */
+function attribute({ tag, attributes }: Element, name: string): string {
+  const value = attributes[name];
+  if (value === undefined) throw new Unreadable(`<${shown(tag)}> has no \`${name}\``);
+  return value;
+}
+
+/** The attributes of an element as pairs, but for those that say what it is. */
+function attributePairs({ attributes, at, opened }: Element, known: readonly string[]): PairSet[] {
+  const pairs: Pair[] = [];
+  const tag = at.lastLine === opened ? at : { ...at, lastLine: opened };
+  for (const name in attributes)
+    if (!known.includes(name)) pairs.push({ name: hyphenated(name), value: attributes[name] ?? '', at: tag });
+  return pairs.length === 0 ? [] : [{ pairs, at: tag }];
+}
+
+function unknownElement(statements: Statements, { tag, at }: Element): void {
+  statements.unsupported(
+    at,
+    `<${shown(tag)}>`,
+    'the import does not know this element at this place: carry it over by hand',
+  );
+}
+
+/** The opening and the closing tag of an element whose children speak for themselves. */
+function frame(statements: Statements, { tag, at, opened }: Element): void {
+  statements.frame({ ...at, lastLine: opened }, `<${tag}>`);
+  if (at.lastLine > opened) statements.frame({ ...at, line: at.lastLine }, `</${tag}>`);
+}
+
+function expressionOf(statements: Statements, element: Element): Expression {
+  const { attributes } = element;
+  const { value, type } = attributes;
+  switch (element.tag) {
+    case 'rule': {
+      const { options, rule } = readRule(statements, element);
+      if (options.has('id-ref')) throw new Unreadable('a rule inside a rule has an `id-ref`');
+      return rule;
+    }
+    case 'expression':
+      if ((attributes['value-source'] ?? 'literal') !== 'literal')
+        throw new Unreadable('the rule compares with a value of the resource (`value-source`)');
+      return comparisonOf(attribute(element, 'attribute'), attribute(element, 'operation'), value, type);
+    case 'date_expression':
+      return { kind: 'date' };
+    case 'rsc_expression':
+      return resourceExpression(attributes.class, attributes.provider, type);
+    case 'op_expression':
+      return { kind: 'operation', name: attribute(element, 'name') };
+    default:
+      throw new Unreadable(`<${shown(element.tag)}> is no part of a rule`);
+  }
+}
+
+/** @throws Unreadable */
+export function readRule(statements: Statements, element: Element): WrittenRule {
+  const options = optionsOf(element);
+  const join = options.get('boolean-op')?.toLowerCase() === 'or' ? 'or' : 'and';
+  const rule: Rule = { kind: 'rule', join, expressions: element.children.map((one) => expressionOf(statements, one)) };
+  const written = { options, rule, at: element.at };
+  if (element.attributes.id !== undefined) statements.named.rules.set(element.attributes.id, written);
+  return written;
+}
+
+/** Before Pacemaker 1.0 the pairs of a set stood in `<attributes>`. */
+function isOldSet({ children }: Element): boolean {
+  return children.some(({ tag }) => tag === 'attributes');
+}
+
+function readPair(statements: Statements, element: Element): WrittenPair | undefined {
+  const { attributes, at } = element;
+  const ref = attributes['id-ref'];
+  if (ref !== undefined) return { name: attributes.name ?? '', value: '', ref, at };
+  const name = attribute(element, 'name');
+  if (attributes.value === undefined) {
+    statements.note(at, shown(name), 'not needed', 'it has no value');
+    return undefined;
+  }
+  const pair = { name, value: attributes.value, at };
+  if (attributes.id !== undefined) statements.named.pairs.set(attributes.id, pair);
+  return pair;
+}
+
+/**
+ * @param names `options`: the names are Pacemaker's own, which old versions spell with underscores.
+ * @throws Unreadable
+ */
+export function readSet(statements: Statements, element: Element, names: 'options' | 'free'): PairSet {
+  const { id, score, 'id-ref': ref } = element.attributes;
+  const set: PairSet = { pairs: [], id, ref, score: score === undefined ? 0 : scoreOf(score), at: element.at };
+  const old = isOldSet(element);
+  const rules: WrittenRule[] = [];
+  for (const child of element.children.flatMap((one) => (one.tag === 'attributes' ? one.children : one))) {
+    if (child.tag === 'nvpair') {
+      const pair = readPair(statements, child);
+      if (pair) set.pairs.push(old && names === 'options' ? { ...pair, name: hyphenated(pair.name) } : pair);
+    } else if (child.tag === 'rule') {
+      rules.push(readRule(statements, child));
+    } else unknownElement(statements, child);
+  }
+  set.rule = eitherRule(rules);
+  if (id !== undefined && ref === undefined) statements.named.sets.set(id, set);
+  return set;
+}
+
+const CONTAINERS = wordSet(
+  'cib configuration crm_config nodes resources constraints tags alerts acls fencing-topology xpath-query',
 );
-const RESOURCES = new Map<string, WrittenResource['kind']>([
-  ['primitive', 'primitive'],
-  ['template', 'template'],
-  ['group', 'group'],
-  ['clone', 'clone'],
-  ['master', 'master'],
-  ['master_slave', 'master'],
-  ['bundle', 'bundle'],
-]);
-const CONSTRAINTS = new Map<string, WrittenConstraint['kind']>([
-  ['rsc_location', 'location'],
-  ['rsc_colocation', 'colocation'],
-  ['rsc_order', 'order'],
-  ['rsc_ticket', 'ticket'],
-]);
+const RESOURCES = ['primitive', 'template', 'group', 'clone', 'master', 'bundle'] as const;
+const resourceKind = (tag: string) => (tag === 'master_slave' ? 'master' : RESOURCES.find((kind) => kind === tag));
+const constraintKind = (tag: string) => CONSTRAINT_KINDS.find((kind) => `rsc_${kind}` === tag);
 
 /** Before Pacemaker 1.0 these meta attributes could stand among the parameters. */
-const OLD_META = new Set(
+const OLD_META = wordSet(
   `target_role is_managed resource_stickiness resource_failure_stickiness multiple_active migration_threshold allow_migrate
-  clone_max clone_node_max master_max master_node_max globally_unique`.split(/\s+/),
+  clone_max clone_node_max master_max master_node_max globally_unique`,
 );
 const OLD_PARENT_META = new Set(['notify', 'ordered', 'interleave', 'collocated', 'priority']);
 
 /** Whether a CIB, or a part of one, can begin with this element. */
 export function isCibTag(tag: string): boolean {
   const others = ['cluster_property_set', 'rsc_defaults', 'op_defaults'];
-  return CONTAINERS.has(tag) || RESOURCES.has(tag) || CONSTRAINTS.has(tag) || others.includes(tag);
+  return CONTAINERS.has(tag) || (resourceKind(tag) ?? constraintKind(tag)) !== undefined || others.includes(tag);
 }
 
 function readOperation(statements: Statements, element: Element): WrittenOperation {
@@ -80,15 +180,7 @@ function readResource(statements: Statements, element: Element, kind: WrittenRes
   const { provider, template } = element.attributes;
   const hasAgent = kind === 'primitive' || kind === 'template';
   if (template !== undefined) resource.template = template;
-  else if (hasAgent) {
-    const standard = attribute(element, 'class');
-    // Old tools wrote a provider for every class.
-    resource.agent = {
-      standard,
-      ...(standard === 'ocf' && provider && { provider }),
-      type: attribute(element, 'type'),
-    };
-  }
+  else if (hasAgent) resource.agent = newAgent(attribute(element, 'class'), provider, attribute(element, 'type'));
   for (const child of element.children) {
     if (child.tag === 'instance_attributes') readParams(statements, resource, child);
     else if (child.tag === 'meta_attributes') resource.meta.push(readSet(statements, child, 'options'));
@@ -99,7 +191,7 @@ function readResource(statements: Statements, element: Element, kind: WrittenRes
       for (const operation of child.children)
         if (operation.tag === 'op') resource.operations.push(readOperation(statements, operation));
         else unknownElement(statements, operation);
-    } else if (RESOURCES.has(child.tag) && !hasAgent && (kind === 'group' || resource.members.length === 0)) {
+    } else if (resourceKind(child.tag) && !hasAgent && (kind === 'group' || resource.members.length === 0)) {
       resource.members.push(attribute(child, 'id'));
       readElement(statements, child);
     } else if (child.tag === 'crmsh-ref' && !hasAgent) resource.members.push(attribute(child, 'id'));
@@ -110,7 +202,7 @@ function readResource(statements: Statements, element: Element, kind: WrittenRes
 }
 
 /** Before Pacemaker 1.0 both sides were `from` and `to`, and an order ran from the later to the earlier unless its type was `before`. */
-function renameSides(kind: WrittenConstraint['kind'], options: Options): void {
+function renameSides(kind: ConstraintKind, options: Options): void {
   const rename = (old: string, name: string) => {
     const value = options.get(old);
     if (value !== undefined) options.set(name, value);
@@ -129,7 +221,7 @@ function renameSides(kind: WrittenConstraint['kind'], options: Options): void {
   options.set(`${to}-action`, options.get('to-action') ?? options.get('action') ?? 'start');
 }
 
-function readConstraint(statements: Statements, element: Element, kind: WrittenConstraint['kind']): void {
+function readConstraint(statements: Statements, element: Element, kind: ConstraintKind): void {
   const options = optionsOf(element);
   if (options.has('from')) renameSides(kind, options);
   const id = attribute(element, 'id');
@@ -146,12 +238,8 @@ function readConstraint(statements: Statements, element: Element, kind: WrittenC
 
 function readNode(statements: Statements, element: Element): void {
   const { uname, type } = element.attributes;
-  if (type === 'ping') {
-    statements.note(element.at, `node ${uname}`, 'not needed', 'it is an address to ping, and runs no resources');
-    return;
-  }
-  const node = statements.node(uname ?? attribute(element, 'id'), element.at, true);
-  if (type === 'remote') node.type = 'remote';
+  const node = statements.declareNode(uname ?? attribute(element, 'id'), element.at, type);
+  if (node === undefined) return;
   for (const child of element.children)
     if (child.tag === 'instance_attributes') node.attributes.push(readSet(statements, child, 'free'));
     else if (child.tag === 'utilization') node.utilization.push(readSet(statements, child, 'free'));
@@ -174,8 +262,8 @@ function isForOperations({ tag, attributes, children }: Element): boolean {
 
 function readKnown(statements: Statements, element: Element): void {
   const { tag, attributes, children, at } = element;
-  const resource = RESOURCES.get(tag);
-  const constraint = CONSTRAINTS.get(tag);
+  const resource = resourceKind(tag);
+  const constraint = constraintKind(tag);
   if (resource !== undefined) readResource(statements, element, resource);
   else if (constraint !== undefined) readConstraint(statements, element, constraint);
   else if (CONTAINERS.has(tag)) {
@@ -189,11 +277,7 @@ function readKnown(statements: Statements, element: Element): void {
       else unknownElement(statements, child);
   } else if (tag === 'cluster_property_set') readOptions(statements, element, statements.properties);
   else if (tag === 'meta_attributes')
-    readOptions(
-      statements,
-      element,
-      isForOperations(element) ? statements.operationDefaults : statements.resourceDefaults,
-    );
+    readOptions(statements, element, statements[isForOperations(element) ? 'operationDefaults' : 'resourceDefaults']);
   else if (tag === 'node') readNode(statements, element);
   else if (tag === 'status') statements.note(at, '<status>', 'not needed', 'it is state, not configuration');
   else if (tag === 'tag') {

@@ -56,12 +56,7 @@ export function parseXml(statements: Statements, text: string, start: Pick<Place
     if (skipped > 0 || blank === content.length || open.at(-1)?.tag === 'status') return;
     const lineAt = (index: number) => Math.min(line(), reached + content.slice(0, index).split('\n').length - 1);
     const at = { file, line: lineAt(blank), lastLine: lineAt(content.trimEnd().length) };
-    statements.note(
-      at,
-      'text',
-      'not possible',
-      `it stands between elements, perhaps as a broken tag: correct it, or ${USE_THE_CIB}`,
-    );
+    statements.unsupported(at, 'text', 'it stands between elements, perhaps as a broken tag: correct it');
   };
   parser.onattribute = () => {
     statements.spend(OBJECT_STEPS / 2, open.at(-1)?.at ?? token());

@@ -1,5 +1,7 @@
 /** The levels and commands of crmsh. What `crm configure show` prints are commands of the level `configure`. */
-import type { Place } from '../../../source.ts';
+
+import { keywordMap, wordSet } from '../../../collections.ts';
+import type { Place, Word } from '../../../source.ts';
 import type { Other } from '../../model.ts';
 import { readCib } from '../cib/index.ts';
 import { type Statements, USE_THE_CIB } from '../statements.ts';
@@ -14,9 +16,7 @@ import {
   notNeeded,
   setMeta,
   setNodeAttribute,
-  table,
   texts,
-  type Word,
   wordAt,
 } from '../words.ts';
 import { type PairSet, shown, Unreadable } from '../written.ts';
@@ -98,7 +98,7 @@ function relocate(verb: 'move' | 'ban'): Handler {
   };
 }
 
-const DECLARATIONS = table({
+const DECLARATIONS = keywordMap<Handler>({
   primitive: (command) => readPrimitive(command, 'primitive'),
   rsc_template: (command) => readPrimitive(command, 'template'),
   group: (command) => readParent(command, 'group'),
@@ -124,50 +124,42 @@ const DECLARATIONS = table({
   modgroup: modifyGroup,
 });
 
-const LEVELS = new Map<string, ReadonlyMap<string, Handler>>([
-  ['configure', DECLARATIONS],
-  [
-    'resource',
-    table({
-      start: (command) => setMeta(command, 'target-role', 'Started'),
-      stop: (command) => setMeta(command, 'target-role', 'Stopped'),
-      promote: (command) => setMeta(command, 'target-role', 'Promoted'),
-      demote: (command) => setMeta(command, 'target-role', 'Unpromoted'),
-      manage: (command) => setMeta(command, 'is-managed', 'true'),
-      unmanage: (command) => setMeta(command, 'is-managed', 'false'),
-      maintenance: (command) => {
-        const value = /^(?:off|false)$/.test(command.words[1]?.text ?? '') ? 'false' : 'true';
-        setMeta({ ...command, words: command.words.slice(0, 1) }, 'maintenance', value);
-      },
-      'move migrate': relocate('move'),
-      ban: relocate('ban'),
-      'clear unmove unmigrate unban': clearLocations,
-      param: attribute(({ statements }, id) => statements.resource(id).params),
-      meta: attribute(({ statements }, id) => statements.resource(id).meta),
-      utilization: attribute(({ statements }, id) => statements.resource(id).utilization),
-      'cleanup restart reprobe failcount locate constraints operations scores trace untrace': noEffect,
-    }),
-  ],
-  [
-    'node',
-    table({
-      standby: nodeState('standby', 'on'),
-      online: nodeState('standby', ''),
-      maintenance: nodeState('maintenance', 'on'),
-      ready: nodeState('maintenance', ''),
-      attribute: attribute(({ statements, at }, name) => statements.node(name, at, false).attributes),
-      utilization: attribute(({ statements, at }, name) => statements.node(name, at, false).utilization),
-      delete: remove,
-      'fence clearstate status-attr server': noEffect,
-    }),
-  ],
-]);
+const RESOURCE_COMMANDS = keywordMap<Handler>({
+  start: (command) => setMeta(command, 'target-role', 'Started'),
+  stop: (command) => setMeta(command, 'target-role', 'Stopped'),
+  promote: (command) => setMeta(command, 'target-role', 'Promoted'),
+  demote: (command) => setMeta(command, 'target-role', 'Unpromoted'),
+  manage: (command) => setMeta(command, 'is-managed', 'true'),
+  unmanage: (command) => setMeta(command, 'is-managed', 'false'),
+  maintenance: (command) => {
+    const value = /^(?:off|false)$/.test(command.words[1]?.text ?? '') ? 'false' : 'true';
+    setMeta({ ...command, words: command.words.slice(0, 1) }, 'maintenance', value);
+  },
+  'move migrate': relocate('move'),
+  ban: relocate('ban'),
+  'clear unmove unmigrate unban': clearLocations,
+  param: attribute(({ statements }, id) => statements.resource(id).params),
+  meta: attribute(({ statements }, id) => statements.resource(id).meta),
+  utilization: attribute(({ statements }, id) => statements.resource(id).utilization),
+  'cleanup restart reprobe failcount locate constraints operations scores trace untrace': noEffect,
+});
+
+const NODE_COMMANDS = keywordMap<Handler>({
+  standby: nodeState('standby', 'on'),
+  online: nodeState('standby', ''),
+  maintenance: nodeState('maintenance', 'on'),
+  ready: nodeState('maintenance', ''),
+  attribute: attribute(({ statements, at }, name) => statements.node(name, at).attributes),
+  utilization: attribute(({ statements, at }, name) => statements.node(name, at).utilization),
+  delete: remove,
+  'fence clearstate status-attr server': noEffect,
+});
+
+const LEVELS = keywordMap({ configure: DECLARATIONS, resource: RESOURCE_COMMANDS, node: NODE_COMMANDS });
 
 /** No command in these levels changes the configuration; a shadow CIB counts as committed. */
-const QUIET_LEVELS = new Set('cib ra status history options corosync cluster report cibstatus'.split(' '));
-const QUIET = new Set(
-  'commit verify show status list help refresh save ptest simulate graph upgrade schema'.split(' '),
-);
+const QUIET_LEVELS = wordSet('cib ra status history options corosync cluster report cibstatus');
+const QUIET = wordSet('commit verify show status list help refresh save ptest simulate graph upgrade schema');
 const LEAVING = new Set(['end', 'up', 'back', 'cd', 'quit', 'exit', 'bye']);
 
 /** Whether a line that begins with this word is for crmsh and not for a shell. */
@@ -230,7 +222,7 @@ export class Crmsh {
     const first = all[0]?.text ?? '';
     // In `configure`, `node NAME` declares a node.
     const isDeclaration =
-      level === 'configure' && first === 'node' && all.length > 1 && !LEVELS.get('node')?.has(all[1]?.text ?? '');
+      level === 'configure' && first === 'node' && all.length > 1 && !NODE_COMMANDS.has(all[1]?.text ?? '');
     const entered = isDeclaration ? undefined : levelNamed(first);
     if (entered !== undefined) [level, words] = [entered, all.slice(1)];
     const name = words[0]?.text;
@@ -249,13 +241,8 @@ export class Crmsh {
   }
 
   #load(file: string, at: Place, hasInput: boolean): void {
-    if (hasInput || this.#hasFile(file)) this.#statements.note(at, 'load', 'not needed', 'the import has those lines');
-    else
-      this.#statements.note(
-        at,
-        'load',
-        'not possible',
-        `it loads \`${shown(file)}\`: give that file to the import too`,
-      );
+    const statements = this.#statements;
+    if (hasInput || this.#hasFile(file)) statements.note(at, 'load', 'not needed', 'the import has those lines');
+    else statements.note(at, 'load', 'not possible', `it loads \`${shown(file)}\`: give that file to the import too`);
   }
 }

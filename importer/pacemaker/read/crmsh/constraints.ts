@@ -1,7 +1,15 @@
 /** The constraints of crmsh. Two resources make a plain constraint; any other number makes sets, whose direction differs. */
+
 import { actionOf, roleOf } from '../spellings.ts';
 import { type Command, texts, wordAt } from '../words.ts';
-import { type Options, type ResourceSet, shown, Unreadable, type WrittenConstraint } from '../written.ts';
+import {
+  type ConstraintKind,
+  type Options,
+  type ResourceSet,
+  shown,
+  Unreadable,
+  type WrittenConstraint,
+} from '../written.ts';
 import { readRules, scoreOption } from './values.ts';
 
 type Qualifier = 'role' | 'action';
@@ -56,17 +64,15 @@ function readSets(words: readonly string[], qualifier: Qualifier): ResourceSet[]
   return sets;
 }
 
-function begin({ words, at }: Command, kind: WrittenConstraint['kind']): WrittenConstraint {
+function begin({ words, at }: Command, kind: ConstraintKind): WrittenConstraint {
   return { kind, id: wordAt(words, 0, 'a name'), options: new Map(), sets: [], rules: [], at };
 }
 
-function finish(
-  command: Command,
-  constraint: WrittenConstraint,
-  from: number,
-  sides: readonly string[],
-  qualifier: Qualifier,
-) {
+const SIDES = { location: ['rsc'], colocation: ['rsc', 'with-rsc'], order: ['first', 'then'], ticket: ['rsc'] };
+
+function finish(command: Command, constraint: WrittenConstraint, from: number): void {
+  const sides = SIDES[constraint.kind];
+  const qualifier = constraint.kind === 'order' ? 'action' : 'role';
   const words = texts(command.words.slice(from));
   while (/^(?:symmetrical|node-attribute|loss-policy|influence|kind)=/.test(words.at(-1) ?? ''))
     constraint.options.set(...split(words.pop() ?? ''));
@@ -91,26 +97,20 @@ export function readColocation(command: Command): void {
   const score = scoreOption(command.words[1]?.text);
   if (score?.[0] !== 'score') throw new Unreadable('it lacks a score such as `inf:`');
   constraint.options.set(...score);
-  finish(command, constraint, 2, ['rsc', 'with-rsc'], 'role');
+  finish(command, constraint, 2);
 }
 
 export function readOrder(command: Command): void {
   const constraint = begin(command, 'order');
   const score = scoreOption(command.words[1]?.text);
   if (score !== undefined) constraint.options.set(score[0] === 'score' ? 'score' : 'kind', score[1]);
-  finish(
-    command,
-    constraint,
-    score === undefined && command.words[1]?.text !== ':' ? 1 : 2,
-    ['first', 'then'],
-    'action',
-  );
+  finish(command, constraint, score === undefined && command.words[1]?.text !== ':' ? 1 : 2);
 }
 
 export function readTicket(command: Command): void {
   const constraint = begin(command, 'ticket');
   constraint.options.set('ticket', wordAt(command.words, 1, 'a ticket').replace(/:$/, ''));
-  finish(command, constraint, 2, ['rsc'], 'role');
+  finish(command, constraint, 2);
 }
 
 /** `location ID (RESOURCE | /PATTERN/ | { SETS }) [name=value …] (SCORE: NODE | rule …)` */

@@ -1,7 +1,8 @@
 /** The statements of crmsh that declare resources and nodes. */
+
+import type { Word } from '../../../source.ts';
 import { agentOf } from '../spellings.ts';
-import { USE_THE_CIB } from '../statements.ts';
-import { type Command, changed, isPair, pairOf, reach, sections, texts, type Word, wordAt } from '../words.ts';
+import { type Command, changed, isPair, pairOf, reach, sections, texts, wordAt } from '../words.ts';
 import { newResource, Unreadable, type WrittenOperation, type WrittenResource } from '../written.ts';
 import { readSet } from './values.ts';
 
@@ -39,7 +40,7 @@ function readParts(command: Command, resource: WrittenResource, all: readonly Wo
 }
 
 export function readPrimitive(command: Command, kind: 'primitive' | 'template'): void {
-  const { words } = command;
+  const { statements, words } = command;
   const resource = newResource(kind, wordAt(words, 0, 'a name'), command.at);
   const agent = wordAt(words, 1, 'a resource agent');
   if (PARTS.includes(agent)) throw new Unreadable('it lacks a resource agent');
@@ -49,9 +50,8 @@ export function readPrimitive(command: Command, kind: 'primitive' | 'template'):
   // The translator drops a stonith device with its parameters.
   if (resource.agent?.standard !== 'stonith')
     for (const { name, value, at } of resource.params.flatMap((set) => set.pairs))
-      if (value === '******')
-        command.statements.note(at, name, 'not possible', `crmsh has hidden the value: write it in, or ${USE_THE_CIB}`);
-  command.statements.declare(resource);
+      if (value === '******') statements.unsupported(at, name, 'crmsh has hidden the value: write it in');
+  statements.declare(resource);
 }
 
 export function readParent(command: Command, kind: 'group' | 'clone' | 'master'): void {
@@ -91,16 +91,10 @@ export function readMonitor(command: Command): void {
 export function readNode({ statements, words: all, at }: Command): void {
   const rest = /^\$id=|:$/.test(all[0]?.text ?? '') ? all.slice(1) : all;
   const [name = '', type] = wordAt(rest, 0, 'a name').split(':');
-  if (type === 'ping') {
-    statements.note(at, `node ${name}`, 'not needed', 'it is an address to ping, and runs no resources');
-    return;
-  }
-  const parts = rest.slice(rest[1]?.text.startsWith('description=') ? 2 : 1);
-  const sets = sections(parts, ['attributes', 'utilization']).map(({ keyword, words }) => ({
-    part: keyword === 'utilization' ? ('utilization' as const) : ('attributes' as const),
-    set: readSet(statements, words, at),
-  }));
-  const node = statements.node(name, at, true);
-  if (type === 'remote') node.type = 'remote';
-  for (const { part, set } of sets) node[part].push(set);
+  const parts = type === 'ping' ? [] : rest.slice(rest[1]?.text.startsWith('description=') ? 2 : 1);
+  const sets = sections(parts, ['attributes', 'utilization']).map(
+    ({ keyword, words }) => [keyword, readSet(statements, words, at)] as const,
+  );
+  const node = statements.declareNode(name, at, type);
+  for (const [keyword, set] of sets) node?.[keyword === 'utilization' ? keyword : 'attributes'].push(set);
 }

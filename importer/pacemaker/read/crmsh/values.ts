@@ -1,16 +1,15 @@
 /** The rules and the lists of name-value pairs of crmsh. */
-import type { Place } from '../../../source.ts';
+
+import { keywordMap } from '../../../collections.ts';
+import type { Place, Word } from '../../../source.ts';
 import { OBJECT_STEPS } from '../limits.ts';
 import { eitherRule, parseRule } from '../rules.ts';
 import { isScore, scoreOf } from '../spellings.ts';
 import type { Statements } from '../statements.ts';
-import { isPair, pairOf, reach, texts, type Word } from '../words.ts';
+import { isPair, pairOf, reach, texts } from '../words.ts';
 import type { Options, PairSet, WrittenPair, WrittenRule } from '../written.ts';
 
-const SCORE_WORDS = new Map([
-  ['mandatory', 'INFINITY'],
-  ['advisory', '0'],
-]);
+const SCORE_WORDS = keywordMap({ mandatory: 'INFINITY', advisory: '0' });
 
 /** Of `inf:`, `100:`, or the name of a node attribute with a colon. Undefined for any other word. */
 export function scoreOption(word = ''): [name: string, value: string] | undefined {

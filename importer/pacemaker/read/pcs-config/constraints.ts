@@ -1,37 +1,29 @@
 /** The constraints in `pcs config`. Up to pcs 0.11.5 their options stand in brackets; later versions put them on the next lines. */
+
 import { readColocation, readOrder, readSets, setId } from '../pcs/constraints.ts';
 import { isScore } from '../spellings.ts';
 import type { Statements } from '../statements.ts';
-import { type Options, type ResourceSet, Unreadable, type WrittenConstraint } from '../written.ts';
-import { annotated, type Entry, leaf, optionsOf } from './outline.ts';
-import { isRule, readRule } from './values.ts';
+import { type ConstraintKind, type Options, type ResourceSet, Unreadable, type WrittenConstraint } from '../written.ts';
+import { annotated, type Entry, isRule, leaf, optionsOf, readRule } from './outline.ts';
 
-type Kind = WrittenConstraint['kind'];
 type Parts = Pick<WrittenConstraint, 'options' | 'sets' | 'rules'>;
 
-function readResourceSet(statements: Statements, entry: Entry, kind: Kind): ResourceSet {
+function readResourceSet(statements: Statements, entry: Entry, kind: ConstraintKind): ResourceSet {
   const set: ResourceSet = { options: new Map(), members: [] };
   for (const { label, text, line } of entry.children)
     if (label === 'Resources') set.members = text.split(',').map((name) => name.trim().replaceAll("'", ''));
     else for (const option of optionsOf(text, line)) set.options.set(...option);
   const sorted =
     set.members.length > 1 && set.members.every((id, index) => index === 0 || (set.members[index - 1] ?? '') < id);
-  if (
-    sorted &&
-    (kind === 'order' || kind === 'colocation') &&
-    !/^(?:0|false)$/.test(set.options.get('sequential') ?? '')
-  )
-    statements.note(
-      entry.at,
-      'Resource Set',
-      'differently',
-      'some versions of pcs list a set by alphabet, not in its order: compare it with `cibadmin --query`',
-    );
+  const isOrdered =
+    (kind === 'order' || kind === 'colocation') && !/^(?:0|false)$/.test(set.options.get('sequential') ?? '');
+  const what = 'some versions of pcs list a set by alphabet, not in its order: compare it with `cibadmin --query`';
+  if (sorted && isOrdered) statements.note(entry.at, 'Resource Set', 'differently', what);
   return set;
 }
 
 /** What stands below a constraint. */
-function partsOf(statements: Statements, entry: Entry, kind: Kind, options: Options): Parts {
+function partsOf(statements: Statements, entry: Entry, kind: ConstraintKind, options: Options): Parts {
   const parts: Parts = { options, sets: [], rules: [] };
   for (const child of entry.children)
     if (child.label === 'Resource Set') parts.sets.push(readResourceSet(statements, child, kind));
@@ -42,12 +34,12 @@ function partsOf(statements: Statements, entry: Entry, kind: Kind, options: Opti
   return parts;
 }
 
-function add(statements: Statements, { at }: Entry, kind: Kind, madeId: string, parts: Parts): void {
+function add(statements: Statements, { at }: Entry, kind: ConstraintKind, madeId: string, parts: Parts): void {
   statements.constrain({ kind, id: parts.options.get('id') || statements.freeId(madeId), ...parts, at });
 }
 
 /** `set A B (id:…) set C setoptions score=1 (id:…)` */
-function readSetLine(statements: Statements, entry: Entry, kind: Kind): void {
+function readSetLine(statements: Statements, entry: Entry, kind: ConstraintKind): void {
   const { text, notes } = annotated(leaf(entry).text);
   const words = text
     .split(' ')
@@ -75,10 +67,8 @@ function readLocationsOf(statements: Statements, entry: Entry): void {
     for (const one of child.text === '' ? child.children : [child]) {
       const { text: node, notes: options } = annotated(leaf(one).text);
       const score = options.get('score') ?? (child.label === 'Enabled on' ? 'INFINITY' : '-INFINITY');
-      options
-        .set(...subject)
-        .set('node', node)
-        .set('score', score);
+      options.set(...subject);
+      options.set('node', node).set('score', score);
       add(statements, one, 'location', `location-${entry.text}-${node}-${score}`, { options, sets: [], rules: [] });
     }
   }
@@ -109,7 +99,7 @@ function readTicket(words: readonly string[], options: Options): string {
 }
 
 /** One entry below a heading of constraints. @throws Unreadable */
-export function readConstraint(statements: Statements, entry: Entry, kind: Kind): void {
+export function readConstraint(statements: Statements, entry: Entry, kind: ConstraintKind): void {
   if (entry.label === 'Resource Sets') {
     statements.frame(entry.line, entry.label);
     for (const child of entry.children) statements.attempt(child.at, 'set', () => readSetLine(statements, child, kind));

@@ -1,17 +1,86 @@
 /** Reads what `pcs config` prints, and the parts of it that `pcs resource config` and `pcs constraint` print, from pcs 0.9 to 0.12. */
-import type { Statements } from '../statements.ts';
-import { type PairSet, Unreadable } from '../written.ts';
-import { readConstraint } from './constraints.ts';
-import { annotated, descendants, type Entry, leaf, outline, pairsIn } from './outline.ts';
-import { isResource, readResource } from './resources.ts';
-import { readSet } from './values.ts';
 
-const CONSTRAINTS = [
-  ['Location', 'location'],
-  ['Order', 'order'],
-  ['Colocation', 'colocation'],
-  ['Ticket', 'ticket'],
-] as const;
+import type { Statements } from '../statements.ts';
+import { texts } from '../words.ts';
+import {
+  CONSTRAINT_KINDS,
+  newAgent,
+  newResource,
+  type PairSet,
+  Unreadable,
+  type WrittenOperation,
+  type WrittenResource,
+} from '../written.ts';
+import { readConstraint } from './constraints.ts';
+import { annotated, descendants, type Entry, leaf, outline, pairsIn, readSet } from './outline.ts';
+
+const KINDS = new Map<string, WrittenResource['kind']>([
+  ['Resource', 'primitive'],
+  ['Group', 'group'],
+  ['Clone', 'clone'],
+  ['Master', 'master'],
+  ['Bundle', 'bundle'],
+]);
+const SETS = new Map<string, 'params' | 'meta' | 'utilization'>([
+  ['Attributes', 'params'],
+  ['Meta Attrs', 'meta'],
+  ['Meta Attributes', 'meta'],
+  ['Utilization', 'utilization'],
+]);
+
+/** Among the locations, too, a line begins with `Resource:`. */
+export function isResource({ label, text }: Entry): boolean {
+  return KINDS.has(label) && (label !== 'Resource' || text.endsWith(')'));
+}
+
+/** `monitor interval=10s (ID)` up to pcs 0.10; since 0.11 `monitor: ID` with the values on further lines. */
+function readOperations(entry: Entry): WrittenOperation[] {
+  const operations: (WrittenOperation & { at: { lastLine: number } })[] = [];
+  for (const { label, text, line } of [{ ...entry, label: '' }, ...descendants(entry)]) {
+    const [first = ''] = text.split(' ', 1);
+    const begins = label === '' && first !== '' && !first.includes('=') && !first.startsWith('(');
+    if (begins) operations.push({ name: first.replace(/:$/, ''), values: [{ pairs: [], at: line }], at: { ...line } });
+    const operation = operations.at(-1);
+    if (text === '' || (label !== '' && !first.includes('='))) continue;
+    if (operation === undefined) throw new Unreadable(`line ${line.line} names no operation`);
+    operation.at.lastLine = line.line;
+    if (begins && first.endsWith(':')) continue;
+    for (const pair of pairsIn(annotated(begins ? text.slice(first.length).trim() : text).text, line))
+      operation.values[0]?.pairs.push(pair);
+  }
+  return operations;
+}
+
+function declare(statements: Statements, entry: Entry): void {
+  const { text: id, notes } = annotated(entry.text);
+  const resource = newResource(KINDS.get(entry.label) ?? 'primitive', id, entry.at);
+  if (resource.kind === 'primitive') {
+    const [standard, provider, type] = ['class', 'provider', 'type'].map((name) => notes.get(name));
+    if (standard === undefined || type === undefined)
+      throw new Unreadable('it lacks the class or the type of its agent');
+    resource.agent = newAgent(standard, provider, type);
+  }
+  for (const child of entry.children) {
+    const part = SETS.get(child.label);
+    if (part !== undefined) resource[part].push(readSet(child));
+    else if (child.label === 'Operations') resource.operations = resource.operations.concat(readOperations(child));
+    else if (child.label === 'Description')
+      resource.meta.push({ pairs: [{ name: 'description', value: child.text, at: child.at }], at: child.at });
+    else if (isResource(child) && resource.kind !== 'primitive') {
+      resource.members.push(annotated(child.text).text);
+      readResource(statements, child);
+    } else if (resource.kind !== 'bundle') throw new Unreadable(`line ${child.line.line} is no part of a resource`);
+    statements.spend(resource.operations.length, child.line);
+  }
+  if (resource.members.length === 0 && resource.kind !== 'primitive' && resource.kind !== 'bundle')
+    throw new Unreadable('no resource is indented below it');
+  statements.declare(resource);
+}
+
+function readResource(statements: Statements, entry: Entry): void {
+  const old = `${entry.label} ${entry.text.slice(0, 60).split(' ', 1)[0]}`;
+  statements.attempt(entry.at, old, () => declare(statements, entry));
+}
 
 /** The line as it was, for a name with a capital letter that looks like a label. */
 function wholeText({ label, text }: Entry): string {
@@ -35,7 +104,7 @@ function readOption(statements: Statements, entry: Entry, sets: PairSet[], plain
 /** `NODE: name=value …`, or `Node: NODE` with sets below it. */
 function readNodeValues(statements: Statements, entry: Entry, part: 'attributes' | 'utilization'): void {
   if (entry.label === 'Node') {
-    const node = statements.node(entry.text, entry.line, false);
+    const node = statements.node(entry.text, entry.line);
     for (const child of entry.children) node[child.label === 'Utilization' ? 'utilization' : part].push(readSet(child));
     statements.frame(entry.at, 'Node');
     return;
@@ -43,12 +112,12 @@ function readNodeValues(statements: Statements, entry: Entry, part: 'attributes'
   const [start, name] = /^(\S+): /.exec(wholeText(leaf(entry))) ?? [];
   if (start === undefined || name === undefined) throw new Unreadable('it names no node');
   const pairs = pairsIn(wholeText(entry).slice(start.length), entry.at);
-  statements.node(name, entry.at, false)[part].push({ pairs, at: entry.at });
+  statements.node(name, entry.at)[part].push({ pairs, at: entry.at });
 }
 
 function readEntry(statements: Statements, { label }: Entry, entry: Entry, options?: [PairSet[], PairSet]): void {
   const { text, at } = entry;
-  const constraint = CONSTRAINTS.find(([start]) => label.startsWith(start))?.[1];
+  const constraint = CONSTRAINT_KINDS.find((kind) => label.toLowerCase().startsWith(kind));
   if (isResource(entry)) readResource(statements, entry);
   else if (/^No \w+ (?:set|defined)$/.test(text)) statements.frame(leaf(entry).at, text);
   else if (constraint !== undefined) readConstraint(statements, entry, constraint);
@@ -56,12 +125,7 @@ function readEntry(statements: Statements, { label }: Entry, entry: Entry, optio
   else if (label.endsWith(' Nodes') && entry.label === '') readNodes(statements, leaf(entry), label);
   else if (label.startsWith('Node '))
     readNodeValues(statements, entry, label === 'Node Attributes' ? 'attributes' : 'utilization');
-  else if (label === 'Tags')
-    statements.tag(
-      text,
-      entry.children.map((child) => child.text),
-      at,
-    );
+  else if (label === 'Tags') statements.tag(text, texts(entry.children), at);
   else if (label === 'Fencing Levels')
     statements.others.push({ kind: 'fencing-level', text: `fencing levels of ${text}`, at });
   else if (label === 'Quorum') {
@@ -81,8 +145,7 @@ function readNodes(statements: Statements, { text, line }: Entry, label: string)
   for (const name of text.split(' '))
     if (name !== '') {
       statements.spend(100, line);
-      const node = statements.node(name, line, true);
-      if (label.includes('Remote')) node.type = 'remote';
+      statements.declareNode(name, line, label.includes('Remote') ? 'remote' : undefined);
     }
 }
 

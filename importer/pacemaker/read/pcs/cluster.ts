@@ -1,4 +1,5 @@
 /** The commands of `pcs` for the whole cluster: nodes, properties, defaults, tags and alerts. */
+
 import type { Other } from '../../model.ts';
 import { scoreOf } from '../spellings.ts';
 import {
@@ -26,11 +27,12 @@ export function setup({ statements, words, flags, at }: PcsCommand): void {
   const name = flags.get('name') ?? names.shift();
   if (name === undefined || names.length === 0) throw new Unreadable('it needs a name and nodes');
   statements.name = name;
-  for (const node of names) statements.node(node.split(',')[0] ?? node, at, true);
+  for (const node of names) statements.declareNode(node.split(',')[0] ?? node, at);
 }
 
 export function addNode({ statements, words, at }: PcsCommand, type: 'member' | 'remote'): void {
-  statements.node(wordAt(words, 0, 'a node').split(',')[0] ?? '', at, true).type = type;
+  const node = statements.declareNode(wordAt(words, 0, 'a node').split(',')[0] ?? '', at);
+  if (node !== undefined) node.type = type;
 }
 
 export function removeNodes(command: PcsCommand): void {
@@ -51,7 +53,7 @@ export function nodeValues(part: 'attributes' | 'utilization'): Handler<PcsComma
     const { statements, words, at } = command;
     if (words.length < 2) return noEffect(command);
     const pairs = words.slice(1).map(pairOf);
-    statements.assign(statements.node(wordAt(words, 0, 'a node'), at, false)[part], pairs);
+    statements.assign(statements.node(wordAt(words, 0, 'a node'), at)[part], pairs);
     carriedOut(command);
   };
 }
@@ -63,7 +65,7 @@ export function setOptions(list: Lists, unset = false): Handler<PcsCommand> {
     if (words.length === 0) return noEffect(command);
     const pairs = words.map((word) => (unset ? { name: word.text, value: '', at } : pairOf(word)));
     const node = flags.get('node');
-    statements.assign(node === undefined ? statements[list] : statements.node(node, at, false).attributes, pairs);
+    statements.assign(node === undefined ? statements[list] : statements.node(node, at).attributes, pairs);
     carriedOut(command);
   };
 }

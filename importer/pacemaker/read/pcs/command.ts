@@ -1,9 +1,9 @@
 /** What the commands of `pcs` share: flags, and rules. */
-import type { Place } from '../../../source.ts';
+import type { Place, Word } from '../../../source.ts';
 import type { Rule } from '../../model.ts';
 import { parseRule } from '../rules.ts';
 import { isScore } from '../spellings.ts';
-import { type Command, isPair, pairOf, type Word } from '../words.ts';
+import { type Command, isPair, optionsIn } from '../words.ts';
 import { type Options, shown, Unreadable, type WrittenRule } from '../written.ts';
 
 export interface PcsCommand extends Command {
@@ -50,12 +50,7 @@ export function wholeRule(words: readonly string[]): Rule {
 export function readRule(words: readonly Word[], at: Place): WrittenRule {
   const isOption = (word: Word) =>
     isPair(word) && /^(?:id|role|score|score-attribute|constraint-id|resource-discovery)=/.test(word.text);
-  const options: Options = new Map(
-    words
-      .filter(isOption)
-      .map(pairOf)
-      .map(({ name, value }) => [name, value]),
-  );
+  const options = optionsIn(words.filter(isOption));
   // Old versions took a score that is no number for the name of an attribute.
   const score = options.get('score');
   if (score !== undefined && !isScore(score)) options.set('score-attribute', score).delete('score');

@@ -1,7 +1,10 @@
 /** `pcs constraint …` */
+
+import type { Word } from '../../../source.ts';
 import { actionOf, isScore, roleOf, scoreOf } from '../spellings.ts';
-import { carriedOut, isPair, optionsIn, removeConstraints, sections, texts, type Word, wordAt } from '../words.ts';
+import { carriedOut, isPair, optionsIn, removeConstraints, sections, texts, wordAt } from '../words.ts';
 import {
+  type ConstraintKind,
   type Options,
   type ResourceSet,
   shown,
@@ -11,18 +14,14 @@ import {
 } from '../written.ts';
 import { type PcsCommand, readRule } from './command.ts';
 
-type Kind = WrittenConstraint['kind'];
-
 function add(
-  command: PcsCommand,
-  kind: Kind,
+  { statements, at }: PcsCommand,
+  kind: ConstraintKind,
   madeId: string,
   options: Options,
   sets: ResourceSet[] = [],
-  rules: WrittenRule[] = [],
 ) {
-  const { statements, at } = command;
-  statements.constrain({ kind, id: options.get('id') ?? statements.freeId(madeId), options, sets, rules, at });
+  statements.constrain({ kind, id: options.get('id') ?? statements.freeId(madeId), options, sets, rules: [], at });
 }
 
 /** `set A B [name=value …] set C … [setoptions name=value …]` */
@@ -39,12 +38,12 @@ export function readSets(words: readonly Word[]): { sets: ResourceSet[]; options
   return { sets, options: optionsIn(parts.flatMap(({ keyword, words }) => (keyword === 'setoptions' ? words : []))) };
 }
 
-export function setId(kind: Kind, sets: readonly ResourceSet[]): string {
+export function setId(kind: ConstraintKind, sets: readonly ResourceSet[]): string {
   const members = sets.flatMap((set) => set.members).slice(0, 3);
   return `${kind}_set_${members.map((id) => `${id[0]}${id.at(-1)}`).join('')}`;
 }
 
-export function addSets(command: PcsCommand, kind: Kind): void {
+export function addSets(command: PcsCommand, kind: ConstraintKind): void {
   const { sets, options } = readSets(command.words);
   if (kind === 'colocation' && !options.has('score')) options.set('score', 'INFINITY');
   add(command, kind, setId(kind, sets), options, sets);
@@ -119,13 +118,9 @@ function subjectOf(word: string): { option: [string, string]; name: string } {
   return { option: ['rsc-pattern', word.slice(7)], name: word.slice(7).replace(/[^\w.-]/g, '') };
 }
 
-/** Locations by resource and node, because a new one replaces the old. */
-const PLACED = new WeakMap<object, Map<string, WrittenConstraint>>();
-
 function place(command: PcsCommand, id: string, options: Options): void {
   const { statements, at } = command;
-  const placed = PLACED.get(statements) ?? new Map<string, WrittenConstraint>();
-  PLACED.set(statements, placed);
+  const { locationsByNode: placed } = statements;
   const key = `${options.get('rsc') ?? `%${options.get('rsc-pattern')}`} ${options.get('node')}`;
   const earlier = placed.get(key);
   if (earlier !== undefined && statements.constraints.get(earlier.id) === earlier)
@@ -147,20 +142,13 @@ export function addLocation(command: PcsCommand): void {
 
 /** `location RESOURCE prefers|avoids NODE[=SCORE] …`, or `location RESOURCE rule …` */
 export function locate(command: PcsCommand): void {
-  const { words, at } = command;
+  const { statements, words, at } = command;
   const { option, name } = subjectOf(words[0]?.text ?? '');
   const verb = wordAt(words, 1, '`prefers`, `avoids` or `rule`');
   if (verb === 'rule') {
     const rule = readRule(words.slice(2), at);
-    const id = rule.options.get('constraint-id');
-    add(
-      command,
-      'location',
-      `location-${name}`,
-      new Map(id === undefined ? [option] : [option, ['id', id]]),
-      [],
-      [rule],
-    );
+    const id = rule.options.get('constraint-id') ?? statements.freeId(`location-${name}`);
+    statements.constrain({ kind: 'location', id, options: new Map([option]), sets: [], rules: [rule], at });
     return;
   }
   if (verb !== 'prefers' && verb !== 'avoids')

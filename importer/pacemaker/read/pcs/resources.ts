@@ -1,4 +1,6 @@
 /** `pcs resource …` and `pcs stonith …` */
+
+import type { Word } from '../../../source.ts';
 import type { Pair } from '../../model.ts';
 import { agentOf, roleOf } from '../spellings.ts';
 import { RESOURCE_OPTIONS } from '../statements.ts';
@@ -6,6 +8,7 @@ import {
   carriedOut,
   changed,
   clearLocations,
+  type Handler,
   isPair,
   leaveLocation,
   noEffect,
@@ -14,9 +17,7 @@ import {
   reach,
   sections,
   setMeta,
-  table,
   texts,
-  type Word,
   wordAt,
 } from '../words.ts';
 import {
@@ -97,6 +98,7 @@ function wrap(command: PcsCommand, kind: 'clone' | 'master', id: string, child: 
 }
 
 const CLONING = ['clone', 'promotable', 'master', '--clone', '--master'];
+const CREATE_KEYWORDS = ['op', 'meta', 'bundle', 'group', 'before', 'after', ...CLONING];
 
 /** A member that cannot be read stays in its group, without an agent: the group must not start without it. */
 function createOrHoldPlace(command: PcsCommand): void {
@@ -114,7 +116,7 @@ function createOrHoldPlace(command: PcsCommand): void {
   }
 }
 
-function create(command: PcsCommand, standard?: 'stonith'): void {
+export function create(command: PcsCommand, standard?: 'stonith'): void {
   const { statements, words, flags, at } = command;
   const resource = newResource('primitive', wordAt(words, 0, 'a name'), at);
   const agent = wordAt(words, 1, 'a resource agent');
@@ -124,15 +126,7 @@ function create(command: PcsCommand, standard?: 'stonith'): void {
   const cloneMeta: Pair[] = [];
   let clone: { keyword: string; id: string | undefined } | undefined;
   let parent: { keyword: string; id: string } | undefined;
-  for (const { keyword, words: part } of sections(words.slice(2), [
-    'op',
-    'meta',
-    'bundle',
-    'group',
-    'before',
-    'after',
-    ...CLONING,
-  ])) {
+  for (const { keyword, words: part } of sections(words.slice(2), CREATE_KEYWORDS)) {
     const named = part[0] !== undefined && !isPair(part[0]);
     if (keyword === 'op') for (const operation of operationsIn(part)) resource.operations.push(operation);
     else if (keyword === 'bundle' || keyword === 'group') parent = { keyword, id: wordAt(part, 0, `a ${keyword}`) };
@@ -202,13 +196,9 @@ function update(command: PcsCommand): void {
   statements.assign(resource.meta, meta);
   const role = (operation: WrittenOperation) => roleOf(valueIn(operation, 'role') ?? '');
   for (const operation of operations) {
-    let found = false;
-    // Only the first of its name and role is replaced.
-    removeOperations(command, resource, (one) => {
-      const replaced = !found && one.name === operation.name && role(one) === role(operation);
-      found ||= replaced;
-      return replaced;
-    });
+    // pcs replaces only the first operation with this name and role.
+    const replaced = resource.operations.find((one) => one.name === operation.name && role(one) === role(operation));
+    removeOperations(command, resource, (one) => one === replaced);
     resource.operations.push(operation);
   }
   carriedOut(command);
@@ -219,22 +209,14 @@ export function deleteOperation(command: PcsCommand): void {
   const { statements, words, at } = command;
   const id = wordAt(words, 0, 'a resource');
   const name = words[1]?.text;
-  if (name === undefined) {
-    statements.spend(8 * statements.resources.size, at);
-    for (const resource of statements.resources.values())
-      removeOperations(
-        command,
-        resource,
-        (one) => (one.id ?? `${resource.id}-${one.name}-interval-${valueIn(one, 'interval') ?? '0s'}`) === id,
-      );
-  } else {
-    const pairs = words.slice(2).map(pairOf);
-    removeOperations(
-      command,
-      statements.resource(id),
-      (one) => one.name === name && pairs.every((pair) => valueIn(one, pair.name) === pair.value),
+  const pairs = words.slice(2).map(pairOf);
+  if (name === undefined) statements.spend(8 * statements.resources.size, at);
+  for (const resource of name === undefined ? statements.resources.values() : [statements.resource(id)])
+    removeOperations(command, resource, (one) =>
+      name === undefined
+        ? (one.id ?? `${resource.id}-${one.name}-interval-${valueIn(one, 'interval') ?? '0s'}`) === id
+        : one.name === name && pairs.every((pair) => valueIn(one, pair.name) === pair.value),
     );
-  }
   carriedOut(command);
 }
 
@@ -300,10 +282,6 @@ function relocate(command: PcsCommand, verb: 'move' | 'ban'): void {
   leaveLocation(command, verb, wordAt(words, 0, 'a resource'), node, role);
 }
 
-export function createStonith(command: PcsCommand): void {
-  create(command, 'stonith');
-}
-
 /** `enable` and `manage` also free the clone around a resource. */
 function unset(command: PcsCommand, name: string): void {
   const { statements, words, at } = command;
@@ -314,7 +292,7 @@ function unset(command: PcsCommand, name: string): void {
   setMeta({ ...command, words: [...words, ...clones] }, name, '');
 }
 
-export const RESOURCE_COMMANDS = table<PcsCommand>({
+export const RESOURCE_COMMANDS: Record<string, Handler<PcsCommand>> = {
   create: createOrHoldPlace,
   update,
   meta: (command) => assign(command, 'meta'),
@@ -337,4 +315,4 @@ export const RESOURCE_COMMANDS = table<PcsCommand>({
   'clear unmove': (command) => (command.words.length === 0 ? noEffect(command) : clearLocations(command)),
   'cleanup refresh restart failcount relocate relations standards providers agents fence confirm history': noEffect,
   'debug-start debug-stop debug-promote debug-demote debug-monitor': noEffect,
-});
+};

@@ -1,12 +1,12 @@
 /** Each constraint becomes statements about single resources: sets, tags, templates and patterns are written out. */
+import { isFalse, isTrue } from '../../../resources/index.ts';
 import type { Action, Colocation, Constraint, Location, Order, Role, Rule, Ticket } from '../../model.ts';
 import { MAX_CONSTRAINTS, OBJECT_STEPS } from '../limits.ts';
-import { actionOf, booleanOf, roleOf, scoreOf } from '../spellings.ts';
+import { actionOf, roleOf, scoreOf } from '../spellings.ts';
 import { type Statements, tooMany } from '../statements.ts';
 import { encloses, type Options, type ResourceSet, shown, Unreadable, type WrittenConstraint } from '../written.ts';
 import { followRule } from './pairs.ts';
 import { type Match, matching } from './pattern.ts';
-import { between, isSequential, type Link, reversed, within } from './sets.ts';
 
 interface Scope {
   readonly statements: Statements;
@@ -100,7 +100,7 @@ function* locations(scope: Scope, written: WrittenConstraint): Generator<Locatio
         kind: 'location',
         id,
         resource: subject.id,
-        ...(role && { role }),
+        role,
         rule: ruleFor(scope, written, rule, subject),
         score:
           score === undefined && attribute !== undefined
@@ -116,28 +116,25 @@ function* colocations(scope: Scope, written: WrittenConstraint): Generator<Coloc
   const score = scoreOf(options.get('score') ?? '0');
   // Pacemaker ignores `node-attribute` where there are sets.
   const attribute = written.sets.length === 0 ? options.get('node-attribute') : undefined;
-  const colocation = (link: Link, strength: number): Colocation => {
-    const role = roleIn(link.oneSet.options);
-    const withRole = roleIn(link.otherSet.options);
-    return {
-      kind: 'colocation',
-      id,
-      resource: link.one,
-      ...(role && { role }),
-      with: link.other,
-      ...(withRole && { withRole }),
-      score: strength,
-      ...(attribute !== undefined && attribute !== '#uname' && { attribute }),
-      ...(booleanOf(options.get('influence')) === false && { influence: false }),
-      at,
-    };
-  };
+  const colocation = (link: Link, strength: number): Colocation => ({
+    kind: 'colocation',
+    id,
+    resource: link.one,
+    role: roleIn(link.oneSet.options),
+    with: link.other,
+    withRole: roleIn(link.otherSet.options),
+    score: strength,
+    ...(attribute !== undefined && attribute !== '#uname' && { attribute }),
+    ...(isFalse(options.get('influence')) && { influence: false }),
+    at,
+  });
   if (written.sets.length === 0) {
     const dependent = side(scope, written, 'rsc', 'role', options.get('rsc-role'));
     const primary = side(scope, written, 'with-rsc', 'role', options.get('with-rsc-role'));
     for (const link of between(dependent, 'all', primary, 'all')) yield colocation(link, score);
   }
   // Inside a set a member depends on the one before it; but a set depends on the set after it.
+  const endOf = (set: ResourceSet, which: End) => (isSequential(set) ? which : 'all');
   let previous: ResourceSet | undefined;
   for (const set of setsOf(scope, written)) {
     const own = set.options.has('score') ? scoreOf(required(set.options, 'score')) : score;
@@ -145,12 +142,7 @@ function* colocations(scope: Scope, written: WrittenConstraint): Generator<Coloc
     if (isSequential(set) && own !== 0)
       for (const link of within(set, own > 0 ? 'next' : 'all')) yield colocation(forwards ? link : reversed(link), own);
     if (previous !== undefined && score !== 0)
-      for (const link of between(
-        previous,
-        isSequential(previous) ? 'first' : 'all',
-        set,
-        isSequential(set) ? 'last' : 'all',
-      ))
+      for (const link of between(previous, endOf(previous, 'first'), set, endOf(set, 'last')))
         yield colocation(link, score);
     previous = set;
   }
@@ -174,7 +166,7 @@ function* orders(scope: Scope, written: WrittenConstraint): Generator<Order> {
     next: link.other,
     nextAction: actionIn(link.otherSet.options),
     strength: kind,
-    symmetrical: kind !== 'serialize' && booleanOf(symmetrical ?? options.get('symmetrical')) !== false,
+    symmetrical: kind !== 'serialize' && !isFalse(symmetrical ?? options.get('symmetrical')),
     ...(oneOfSeveral && { oneOfSeveral }),
     at,
   });
@@ -182,17 +174,18 @@ function* orders(scope: Scope, written: WrittenConstraint): Generator<Order> {
     const action = options.get('first-action');
     const first = side(scope, written, 'first', 'action', action);
     const next = side(scope, written, 'then', 'action', options.get('then-action') ?? action);
-    const any = booleanOf(options.get('require-all')) === false;
+    const any = isFalse(options.get('require-all'));
     for (const link of between(first, 'all', next, 'all')) yield order(link, strength, any);
   }
   // Without `sequential` Pacemaker orders all members of two sets. Where the order is mandatory, the two ends say the same.
   const isChain = (set: ResourceSet) =>
-    booleanOf(set.options.get('sequential')) ?? (strength === 'mandatory' && !set.options.has('kind'));
+    isTrue(set.options.get('sequential')) ||
+    (isSequential(set) && strength === 'mandatory' && !set.options.has('kind'));
   let previous: ResourceSet | undefined;
   for (const set of setsOf(scope, written)) {
     if (previous !== undefined) {
       const starts = ['start', 'promote'].includes(actionIn(previous.options));
-      const any = starts && previous.members.length > 1 && booleanOf(previous.options.get('require-all')) === false;
+      const any = starts && previous.members.length > 1 && isFalse(previous.options.get('require-all'));
       const from = !any && isChain(previous) ? 'last' : 'all';
       for (const link of between(previous, from, set, !any && isChain(set) ? 'first' : 'all'))
         yield order(link, strength, any);
@@ -230,14 +223,11 @@ export function resolveConstraints(statements: Statements, top: readonly string[
   for (const written of statements.constraints.values()) {
     const { kind, at, options } = written;
     const old = `${kind} ${written.id}`;
-    const resolved = statements.attempt(at, old, () => {
-      const some: Constraint[] = [];
-      for (const constraint of RESOLVERS[kind](scope, written)) {
-        if (++made > MAX_CONSTRAINTS) throw tooMany(`${MAX_CONSTRAINTS} constraints once its sets are written out`, at);
-        some.push(constraint);
-      }
-      return some;
-    });
+    const counted = (constraint: Constraint) => {
+      if (++made > MAX_CONSTRAINTS) throw tooMany(`${MAX_CONSTRAINTS} constraints once its sets are written out`, at);
+      return constraint;
+    };
+    const resolved = statements.attempt(at, old, () => Array.from(RESOLVERS[kind](scope, written), counted));
     if (resolved?.length === 0) statements.note(at, old, 'not needed', 'it has no effect on any resource');
     if (kind !== 'location' && options.has('lifetime'))
       statements.note(at, old, 'not possible', 'it has a lifetime, but is imported for good: remove the rule in time');
@@ -246,4 +236,40 @@ export function resolveConstraints(statements: Statements, top: readonly string[
     for (const constraint of resolved ?? []) constraints.push(constraint);
   }
   return constraints;
+}
+
+/** Two resources, each with the set that gives it a role or an action. */
+export interface Link {
+  readonly one: string;
+  readonly oneSet: ResourceSet;
+  readonly other: string;
+  readonly otherSet: ResourceSet;
+}
+
+function isSequential(set: ResourceSet): boolean {
+  return !isFalse(set.options.get('sequential'));
+}
+
+/** Each member with the next one, or with all later ones. */
+function* within(set: ResourceSet, reach: 'next' | 'all'): Generator<Link> {
+  for (const [index, one] of set.members.entries())
+    for (const other of set.members.slice(index + 1, reach === 'next' ? index + 2 : undefined))
+      yield { one, oneSet: set, other, otherSet: set };
+}
+
+export type End = 'first' | 'last' | 'all';
+
+function end({ members }: ResourceSet, which: End): readonly string[] {
+  if (which === 'all') return members;
+  return which === 'first' ? members.slice(0, 1) : members.slice(-1);
+}
+
+/** Pairs the members of two sets as Pacemaker's scheduler does. Lazy, because two sets can yield very many pairs. */
+function* between(oneSet: ResourceSet, oneEnd: End, otherSet: ResourceSet, otherEnd: End): Generator<Link> {
+  for (const one of end(oneSet, oneEnd))
+    for (const other of end(otherSet, otherEnd)) yield { one, oneSet, other, otherSet };
+}
+
+function reversed({ one, oneSet, other, otherSet }: Link): Link {
+  return { one: other, oneSet: otherSet, other: one, otherSet: oneSet };
 }

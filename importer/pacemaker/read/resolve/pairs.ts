@@ -1,4 +1,5 @@
 /** Sets of name-value pairs become one list, in which the first of a name counts. */
+import { keywordMap } from '../../../collections.ts';
 import type { Pair } from '../../model.ts';
 import { OBJECT_STEPS } from '../limits.ts';
 import { roleOf } from '../spellings.ts';
@@ -6,30 +7,25 @@ import type { Statements } from '../statements.ts';
 import { type PairSet, shown, spanning, Unreadable, type WrittenPair, type WrittenRule } from '../written.ts';
 
 /** Among the sets of cluster properties this one comes first, whatever the scores are. */
-export const BOOTSTRAP_SET = 'cib-bootstrap-options';
+const BOOTSTRAP_SET = 'cib-bootstrap-options';
 
-const PRESENT_NAMES = new Map([
-  ['master-max', 'promoted-max'],
-  ['master-node-max', 'promoted-node-max'],
-]);
+const PRESENT_NAMES = keywordMap({ 'master-max': 'promoted-max', 'master-node-max': 'promoted-node-max' });
 
-function missing(id: string): Unreadable {
-  return new Unreadable(`it refers to \`${shown(id)}\`, which the files do not declare`);
+function referenced<Target>(named: ReadonlyMap<string, Target>, id: string): Target {
+  const target = named.get(id);
+  if (target === undefined) throw new Unreadable(`it refers to \`${shown(id)}\`, which the files do not declare`);
+  return target;
 }
 
 /** @throws Unreadable */
 export function followRule(statements: Statements, written: WrittenRule): WrittenRule {
   const ref = written.options.get('id-ref');
-  if (ref === undefined) return written;
-  const rule = statements.named.rules.get(ref);
-  if (rule === undefined) throw missing(ref);
-  return { ...rule, at: written.at };
+  return ref === undefined ? written : { ...referenced(statements.named.rules, ref), at: written.at };
 }
 
 function followSet(statements: Statements, set: PairSet): PairSet {
   if (set.ref === undefined) return set;
-  const found = statements.named.sets.get(set.ref);
-  if (found === undefined) throw missing(set.ref);
+  const found = referenced(statements.named.sets, set.ref);
   statements.spend(OBJECT_STEPS * found.pairs.length, set.at);
   const rule = found.rule && { ...found.rule, at: set.at };
   return { ...found, rule, pairs: found.pairs.map((pair) => ({ ...pair, at: set.at })) };
@@ -39,8 +35,7 @@ function followPair(statements: Statements, pair: WrittenPair): Pair | undefined
   const { ref } = pair;
   if (ref === undefined) return pair;
   return statements.attempt(pair.at, 'id-ref', () => {
-    const found = statements.named.pairs.get(ref);
-    if (found === undefined) throw missing(ref);
+    const found = referenced(statements.named.pairs, ref);
     return { name: pair.name || found.name, value: found.value, at: pair.at };
   });
 }
@@ -55,10 +50,7 @@ function rank(set: PairSet): number {
  */
 export function flatten(statements: Statements, written: readonly PairSet[]): Pair[] {
   const pairs: Pair[] = [];
-  if (written.length === 0) return pairs;
-  const sets = written.flatMap((set) =>
-    set.ref === undefined ? set : (statements.attempt(set.at, 'id-ref', () => followSet(statements, set)) ?? []),
-  );
+  const sets = written.flatMap((set) => statements.attempt(set.at, 'id-ref', () => followSet(statements, set)) ?? []);
   for (const set of sets.reverse().sort((one, other) => rank(other) - rank(one))) {
     const { rule: stated } = set;
     const rule = stated && statements.attempt(set.at, 'rule', () => followRule(statements, stated));

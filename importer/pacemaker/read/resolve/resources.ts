@@ -1,9 +1,9 @@
 /** Builds the tree of resources, with templates written out. */
+import { isTrue } from '../../../resources/index.ts';
 import type { Place } from '../../../source.ts';
 import type { Group, Operation, Primitive, Resource } from '../../model.ts';
 import { OBJECT_STEPS } from '../limits.ts';
-import { booleanOf } from '../spellings.ts';
-import { type Statements, USE_THE_CIB } from '../statements.ts';
+import type { Statements } from '../statements.ts';
 import { type Agent, encloses, newResource, type PairSet, type WrittenResource } from '../written.ts';
 import { flatten, present } from './pairs.ts';
 
@@ -11,8 +11,8 @@ import { flatten, present } from './pairs.ts';
 const UNKNOWN_AGENT: Agent = { standard: 'unknown', type: 'undeclared' };
 
 function lacks(statements: Statements, owner: WrittenResource, id: string): void {
-  const what = `the files do not declare \`${id}\` in a way that fits here: add the file that does, or ${USE_THE_CIB}`;
-  statements.note(owner.at, `${owner.kind} ${owner.id}`, 'not possible', what);
+  const what = `the files do not declare \`${id}\` in a way that fits here: add the file that does`;
+  statements.unsupported(owner.at, `${owner.kind} ${owner.id}`, what);
 }
 
 function size(sets: readonly PairSet[]): number {
@@ -92,18 +92,14 @@ export function resolveResources(statements: Statements): Resource[] {
   });
   const childOf = (written: WrittenResource): Primitive | Group =>
     written.kind === 'group'
-      ? {
-          kind: 'group',
-          ...declared(written),
-          members: membersOf(written).map((member) => primitiveOf(statements, member)),
-        }
+      ? { kind: 'group', ...declared(written), members: membersOf(written).map((one) => primitiveOf(statements, one)) }
       : primitiveOf(statements, written);
 
   const resources: Resource[] = [];
   for (const written of statements.resources.values()) {
     const old = `${written.kind} ${written.id}`;
-    for (const change of written.changes)
-      statements.note(change.at, change.old, 'over', `as a part of ${old}: line ${written.at.line} has the verdict`);
+    const asPart = `as a part of ${old}: line ${written.at.line} has the verdict`;
+    for (const change of written.changes) statements.note(change.at, change.old, 'over', asPart);
     if (owners.has(written.id)) continue;
     if (written.kind === 'template') {
       statements.note(written.at, old, 'not needed', 'each resource that uses it gets its values');
@@ -119,18 +115,13 @@ export function resolveResources(statements: Statements): Resource[] {
       } else {
         const flag = [...common.meta, ...common.params].find(({ name }) => name === 'promotable');
         if (flag !== undefined && !encloses(written.at, flag.at))
-          statements.note(
-            flag.at,
-            'promotable',
-            'over',
-            `as a part of ${old}: line ${written.at.line} has the verdict`,
-          );
+          statements.note(flag.at, 'promotable', 'over', asPart);
         resources.push({
           kind: 'clone',
           ...common,
           meta: common.meta.filter((pair) => pair !== flag),
           params: common.params.filter((pair) => pair !== flag).map(present),
-          promotable: written.kind === 'master' || booleanOf(flag?.value) === true,
+          promotable: written.kind === 'master' || isTrue(flag?.value),
           child: childOf(child),
         });
       }

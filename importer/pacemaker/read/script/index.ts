@@ -2,17 +2,19 @@
  * Runs a script against the statements: `pcs` and `crm` commands, and what crmsh lists. Of the shell it knows variables and `for` loops over words.
  * It evaluates no condition and calls no function: it reads each command once, where it stands.
  */
-import { ImportError, type Place } from '../../../source.ts';
+
+import { wordSet } from '../../../collections.ts';
+import type { Judgement } from '../../../draft.ts';
+import { ImportError, type Place, type Word } from '../../../source.ts';
 import { readCib } from '../cib/index.ts';
 import { Crmsh } from '../crmsh/commands.ts';
 import { cibStart } from '../kind.ts';
 import { MAX_DEPTH, OBJECT_STEPS } from '../limits.ts';
 import { runPcs } from '../pcs/index.ts';
 import { type Statements, USE_THE_CIB } from '../statements.ts';
-import { texts, type Word } from '../words.ts';
+import { texts } from '../words.ts';
 import { shown } from '../written.ts';
 import { type Lines, placeOf } from './lexer.ts';
-import { verdictOn } from './other-commands.ts';
 import { crmshSteps, type Step, stepsOf } from './steps.ts';
 import { type Expanded, Variables } from './variables.ts';
 
@@ -22,11 +24,10 @@ const ASSIGNMENT = /^[A-Za-z_]\w*=/;
 const LEADING = new Set(['if', 'then', 'else', 'elif', 'do', 'while', 'until', '!', '{']);
 const DECLARING = new Set(['export', 'local', 'readonly', 'declare']);
 /** Each of these runs the command among its arguments. */
-const WRAPPERS = new Set('sudo env time timeout nohup command exec ssh docker podman lxc'.split(' '));
+const WRAPPERS = wordSet('sudo env time timeout nohup command exec ssh docker podman lxc');
 
-function program({ text }: Word): string {
-  return text.slice(text.lastIndexOf('/') + 1);
-}
+const baseName = (path: string) => path.slice(path.lastIndexOf('/') + 1);
+const program = ({ text }: Word) => baseName(text);
 
 /** The number of words that `sudo` and its options take. */
 function sudoLength(words: readonly Word[]): number {
@@ -61,8 +62,8 @@ class Script {
   constructor(statements: Statements, files: readonly string[]) {
     this.#statements = statements;
     this.#variables = new Variables(statements);
-    this.#files = new Set(files.map((name) => name.slice(name.lastIndexOf('/') + 1)));
-    this.#crmsh = new Crmsh(statements, (name) => this.#files.has(name.slice(name.lastIndexOf('/') + 1)));
+    this.#files = new Set(files.map(baseName));
+    this.#crmsh = new Crmsh(statements, (name) => this.#files.has(baseName(name)));
   }
 
   run(steps: Iterator<Step>, depth = 0): void {
@@ -147,10 +148,7 @@ class Script {
       this.#crmsh.finish();
     } else if (this.#functions.has(name)) {
       statements.note(at, shown(name), 'not needed', 'the import reads the commands of the function where they stand');
-    } else if (!this.#readWritten(step, name, words, here)) {
-      const { verdict, what } = verdictOn(name);
-      statements.note(at, shown(name), verdict, what);
-    }
+    } else if (!this.#readWritten(step, name, words, here)) statements.note(at, shown(name), ...verdictOn(name));
   }
 
   /** A here-document with statements of crmsh or with a part of a CIB, for a file or for `cibadmin`. */
@@ -187,12 +185,7 @@ class Script {
   #checkKnown(words: readonly Expanded[], at: Place): void {
     const unknown = words.find((word) => word.unknown !== undefined)?.unknown;
     if (unknown !== undefined)
-      this.#statements.note(
-        at,
-        unknown,
-        'not possible',
-        `the script does not give its value: write it in, or ${USE_THE_CIB}`,
-      );
+      this.#statements.unsupported(at, unknown, 'the script does not give its value: write it in');
   }
 }
 
@@ -201,4 +194,31 @@ export function readScript(statements: Statements, file: string, text: string, f
   // biome-ignore lint/suspicious/noControlCharactersInRegex: the lexer marks variables with these
   const lines = text.replace(/[\x01-\x03]/g, '\uFFFD').split('\n');
   new Script(statements, files).run(stepsOf({ statements, file, lines, first: 1 }));
+}
+
+const OF_THE_SCRIPT = wordSet(
+  `echo printf sleep set unset cd pushd popd exit return true false : test [ [[ read wait trap shift break continue clear date
+  grep egrep awk cut head tail wc sort tr less more ls pwd which logger fi done esac }`,
+);
+const SHOWING = wordSet(
+  'crm_mon crm_verify crm_simulate corosync-cfgtool corosync-cmapctl corosync-quorumtool journalctl ps ping df lsblk watch',
+);
+const OF_THE_MACHINE = wordSet(
+  `yum dnf apt apt-get zypper rpm dpkg pip subscription-manager systemctl service chkconfig update-rc.d firewall-cmd ufw iptables
+  setenforce semanage setsebool restorecon chcon passwd chpasswd useradd usermod groupadd mkdir mktemp rm rmdir cp mv ln touch chmod chown
+  chgrp cat tee sed vi vim nano scp rsync wget curl tar mount umount mkfs fdisk parted dd pvcreate vgcreate lvcreate vgchange lvchange
+  pvs vgs lvs drbdadm modprobe sysctl ip hostname hostnamectl ssh-keygen ssh-copy-id corosync-keygen exportfs dracut reboot`,
+);
+const CHANGING = /^(?:cibadmin|crm_\w+|attrd_updater|stonith_admin)$/;
+
+/** The verdict on a command that is neither `pcs` nor `crm`. */
+function verdictOn(program: string): Judgement {
+  if (OF_THE_SCRIPT.has(program)) return ['not needed', 'it only serves the script'];
+  if (SHOWING.has(program)) return ['not needed', 'it only shows something'];
+  if (OF_THE_MACHINE.has(program.startsWith('mkfs.') ? 'mkfs' : program))
+    return ['not needed', 'it prepares the machine, and is no part of the configuration of the cluster'];
+  const what = CHANGING.test(program)
+    ? `it may change the configuration, and the import does not carry it out: ${USE_THE_CIB}`
+    : `the import does not know this line: if it changes the configuration, ${USE_THE_CIB}`;
+  return ['not possible', what];
 }

@@ -1,8 +1,7 @@
 /** Splits lines into words: as a shell does, or as crmsh does, which knows only quotes and backslashes. */
-import type { Place } from '../../../source.ts';
+import type { Place, Word } from '../../../source.ts';
 import { OBJECT_STEPS } from '../limits.ts';
 import type { Statements } from '../statements.ts';
-import type { Word } from '../words.ts';
 
 /** In a word of the shell, a variable's name stands between two of these, until the command runs. */
 export const QUOTED = '\u0001';
@@ -118,8 +117,8 @@ export function lex(source: Lines, index: number, from: number, dialect: 'shell'
       const escapes = quote === undefined || (dialect === 'shell' ? '"\\$`' : '"\\').includes(next);
       wasQuoted = true;
       add(escapes ? next : `\\${next}`, 2);
-    } else if (character === '"' || character === '”' || (character === '“' && quote === undefined)) {
-      quote = quote === undefined ? '"' : undefined;
+    } else if (character === '"' || character === '”' || (quote === undefined && "“'".includes(character))) {
+      quote = quote !== undefined ? undefined : character === "'" ? character : '"';
       wasQuoted = true;
       add('', 1);
     } else if (dialect === 'shell' && (character === '$' || character === '`')) {
@@ -129,11 +128,7 @@ export function lex(source: Lines, index: number, from: number, dialect: 'shell'
       if (variable === null) add(character);
       else add(mark + (variable[1] ?? variable[2] ?? '(…)') + mark, variable[0].length);
     } else if (quote === '"') add(matchAt(IN_QUOTES[dialect], line, column)?.[0] ?? character);
-    else if (character === "'") {
-      quote = "'";
-      wasQuoted = true;
-      add('', 1);
-    } else if (character === '#' && dialect === 'shell' && text === undefined && !matchAt(NODE_ATTRIBUTE, line, column))
+    else if (character === '#' && dialect === 'shell' && text === undefined && !matchAt(NODE_ATTRIBUTE, line, column))
       break;
     else {
       const plain = character === ' ' ? null : matchAt(PLAIN[dialect], line, column);

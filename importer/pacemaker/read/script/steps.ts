@@ -1,8 +1,7 @@
 /** Divides a script, a listing of crmsh or a transcript of a terminal into steps. */
-import type { Place } from '../../../source.ts';
+import type { Place, Word } from '../../../source.ts';
 import { continuesStatement, isCrmshWord } from '../crmsh/commands.ts';
 import { OBJECT_STEPS } from '../limits.ts';
-import type { Word } from '../words.ts';
 import { type Lines, lex, placeOf } from './lexer.ts';
 
 export type Step = { readonly at: Place } & (

@@ -1,8 +1,7 @@
 /** The variables of a shell script, as far as the script itself gives them a value. */
-import type { Place } from '../../../source.ts';
+import type { Place, Word } from '../../../source.ts';
 import { OBJECT_STEPS } from '../limits.ts';
 import type { Statements } from '../statements.ts';
-import type { Word } from '../words.ts';
 import { QUOTED, UNQUOTED } from './lexer.ts';
 
 const MARKED = new RegExp(`([${QUOTED}${UNQUOTED}])([^${QUOTED}${UNQUOTED}]*)\\1`, 'g');
