@@ -3,7 +3,7 @@ import { shellWord } from '../node-agent/system/index.ts';
 
 export const shellLine = (words: readonly string[]): string => words.map(shellWord).join(' ');
 
-/** Splits at blanks outside quotes and removes the quotes, as a shell does. It expands nothing. */
+/** Splits at unquoted whitespace and removes the quotes, as a shell does. Expands nothing. */
 export function splitWords(text: string): string[] {
   const words: string[] = [];
   let word: string | undefined;
@@ -36,14 +36,14 @@ export const unitPath = (unit: string): string => `/etc/systemd/system/${unit}.s
 
 export interface Oneshot {
   readonly description: string;
-  /** Made by `unitLine`. With `-` in front a command may fail. */
+  /** Commands from `unitLine`. A leading `-` makes systemd ignore a failure. */
   readonly start: readonly string[];
   readonly stop: readonly string[];
-  /** It may be enabled at boot. */
+  /** Adds an `[Install]` section, so that the unit can be enabled. */
   readonly atBoot?: boolean;
 }
 
-/** A unit that sets something up and takes it away again. */
+/** A `Type=oneshot` unit that stays active between its start and stop commands. */
 export function oneshotUnit({ description, start, stop, atBoot = false }: Oneshot): string {
   return [
     '[Unit]',

@@ -1,7 +1,7 @@
-/** What a translator makes of an old configuration. `output/` writes it as document, policy and report. */
+/** A translator's result. `output/` renders it as document, policies and report. */
 import type * as z from 'zod';
 import type { groupSchema, resourceSchema } from '../schemas/document/config.ts';
-import type { Place } from './source.ts';
+import type { Span } from './source.ts';
 
 /** From best to worst. */
 export const VERDICTS = ['not needed', 'over', 'differently', 'not possible'] as const;
@@ -10,18 +10,18 @@ export type Verdict = (typeof VERDICTS)[number];
 export type Judgement = readonly [verdict: Verdict, what: string];
 
 /**
- * What became of a statement, or of a part of one. A finding counts for its first line, and for each further line that no narrower finding covers.
- * A line with several findings has the worst of their verdicts.
+ * The verdict on a statement or on a part of one. A finding applies to its first line, and to each further line that no
+ * narrower finding covers. A line with several findings gets the worst verdict.
  */
 export interface Finding {
-  /** Left out: it is about something that the files do not say, such as a default. */
-  readonly at?: Place | undefined;
+  /** Absent if the finding belongs to no line, for example because it is about a default. */
+  readonly at?: Span | undefined;
   /** The statement in a few words: `primitive web`, `cidr_netmask=24`. */
   readonly old: string;
   readonly verdict: Verdict;
-  /** Over: as what. Differently: how. Not needed: why. Not possible: what to do. */
+  /** The new form (`over`), the difference (`differently`), the reason (`not needed`) or the fix (`not possible`). */
   readonly what: string;
-  /** The group that carries it. If that group is left out, the report says so here too. */
+  /** The group that the statement went into. If that group is left out, the finding becomes `not possible`. */
   readonly group?: string | undefined;
 }
 
@@ -41,22 +41,22 @@ export const FAILBACK = '1m';
 export interface DraftResource {
   readonly written: WrittenResource;
   readonly comment?: string | undefined;
-  /** Its names in the old cluster: of the primitive, and of a clone around it. */
+  /** The ids in the old cluster: of the primitive, and of its clone if it has one. */
   readonly old: readonly string[];
-  readonly at: Place;
+  readonly at: Span;
 }
 
 export interface DraftGroup {
   readonly name: string;
   readonly comment?: string | undefined;
   readonly rules: WrittenRules;
-  /** Why a rule is there. */
+  /** The reason for each rule. A comment is written only if its rule is set. */
   readonly comments?: { readonly [Key in keyof WrittenRules]?: string | undefined };
   readonly resources: readonly DraftResource[];
-  readonly at: Place;
-  /** Why it must not run as it is, for instance without its disk. The document has it as a comment, and so every group that needs it. */
+  readonly at: Span;
+  /** Why the group must not run, for example a missing disk. The group and its dependents are commented out. */
   readonly leftOut?: string | undefined;
-  /** What people had ordered in the old cluster. A document has no state: the report has the command. */
+  /** The administrative state in the old cluster. A document has no state, so the report lists a command. */
   readonly state?: 'stopped' | 'paused' | undefined;
 }
 
@@ -71,27 +71,27 @@ export interface DraftNode {
 export interface DraftScript {
   readonly name: string;
   readonly command: string;
-  /** Left out: every node. */
+  /** Absent: every node. */
   readonly node?: string;
 }
 
-/** A unit or another file that a person installs. */
+/** A unit or another file that the administrator installs. */
 export interface DraftFile {
-  /** Where it belongs on the nodes. */
+  /** The installation path on the nodes. */
   readonly path: string;
   readonly text: string;
-  /** Left out: every node. */
+  /** Absent: every node. */
   readonly node?: string;
 }
 
-/** Something that a person does on every node before `apply`. Those that follow from the document are added by `output/`. */
+/** A manual step on every node before `apply`. `output/` adds the steps that follow from the document. */
 export interface Step {
   readonly why: string;
   readonly command?: string | undefined;
 }
 
 export interface Draft {
-  /** Left out: the files do not name it. */
+  /** Absent if the files do not name the cluster. */
   readonly cluster?: string | undefined;
   readonly nodes: readonly DraftNode[];
   /** In the order in which the document shows them. */

@@ -28,8 +28,8 @@ const TRANSLATORS: Readonly<Record<Kind, (sources: readonly Source[], given: Giv
 };
 
 /**
- * @param forced left out: the kind is recognised.
- * @throws {ImportError} if no document can be made of the files.
+ * @param forced skips the detection of the kind.
+ * @throws {ImportError} if the files yield no document.
  */
 export function importFiles(sources: readonly Source[], given: Given, forced?: Kind): Imported {
   checkStatements(sources);

@@ -1,17 +1,17 @@
-/** How much an import reads. More is refused before anything is parsed. */
+/** Input limits. Larger input is rejected before parsing. */
 
 import { ImportError, type Source } from './source.ts';
 import { withoutXmlComments } from './text.ts';
 
-/** Of one file, and of all files together. */
+/** Applies to each file and to all files together. */
 export const MAX_IMPORT_BYTES = 10 * 1024 * 1024;
-/** Of all files together. The report has a verdict for each. */
+/** Applies to all files together. The report has a verdict for each line. */
 export const MAX_IMPORT_LINES = 250_000;
-/** With those that they refer to. */
+/** Includes referenced files. */
 export const MAX_IMPORT_FILES = 256;
 /**
- * Of the statements of all files: without comments, indentation and the `status` of a CIB. The time of an import grows with them, and a document has no
- * room for what more of them would make.
+ * The total size of all statements, without comments, indentation and a CIB's `status`. It bounds the run time, and
+ * more statements would not fit into a document anyway.
  */
 const MAX_STATEMENT_CHARACTERS = 2 * 1024 * 1024;
 
@@ -26,8 +26,8 @@ export function checkStatements(sources: readonly Source[]): void {
       characters += statement.length;
       if (characters > MAX_STATEMENT_CHARACTERS)
         throw new ImportError(
-          `with ${name} there are more than ${MAX_STATEMENT_CHARACTERS / 2 ** 20} MiB of statements, which is more than one cluster can take`,
-          'divide the resources among several clusters, and import each by itself',
+          `${name} brings the input above the limit of ${MAX_STATEMENT_CHARACTERS / 2 ** 20} MiB of statements`,
+          'split the resources into several clusters, and import each separately',
         );
     }
 }

@@ -1,4 +1,4 @@
-/** Old names as Holdfast allows them. */
+/** Converts old names into valid Holdfast names. */
 
 import { MAX_NAME_LENGTH } from '../schemas/limits.ts';
 import { distinctBy } from './collections.ts';
@@ -19,9 +19,9 @@ export function plainName(old: string, length = MAX_NAME_LENGTH): string {
 export const isSameHost = (one: string, other: string | undefined) => one.toLowerCase() === other?.toLowerCase();
 export const distinctHosts = (names: readonly string[]) => distinctBy(names, (name) => name.toLowerCase());
 
-/** Hands out names that differ: the second `web` becomes `web-2`. */
+/** Allocates unique names: the second `web` becomes `web-2`. */
 export class Names {
-  /** How often each name was asked for. */
+  /** How often each name was requested. */
   readonly #taken = new Map<string, number>();
 
   take(old: string): string {

@@ -1,4 +1,4 @@
-/** Which program a set of files configures. */
+/** Detects which cluster manager a set of files belongs to. */
 import { isHeartbeat } from './heartbeat/index.ts';
 import { isKeepalived } from './keepalived/index.ts';
 import { pacemakerKind } from './pacemaker/index.ts';
@@ -15,9 +15,9 @@ const NAMES: Readonly<Record<Kind, string>> = {
 };
 
 const EXPORT = 'export the configuration: cibadmin --query > cib.xml';
-const BESIDE = 'name the cluster manager’s file; this one is read only beside promoter files of drbd-reactor';
+const BESIDE = 'pass the cluster manager’s configuration; this file is read only with drbd-reactor promoters';
 
-/** Files that people take for a configuration. Each has all its patterns near its beginning. */
+/** Files that are often passed by mistake. All patterns of an entry must match near the start of the file. */
 const OTHERS: readonly (readonly [patterns: readonly RegExp[], is: string, next: string])[] = [
   [[/^totem[ \t]*\{/m], 'a corosync.conf, which has no resources', EXPORT],
   [[/^cluster:[ \t]/m, /^nodes:/m], 'a Holdfast document already', 'holdfast plan FILE'],
@@ -26,7 +26,7 @@ const OTHERS: readonly (readonly [patterns: readonly RegExp[], is: string, next:
   [[/^[ \t]{0,16}resource[ \t]+\S{1,80}[ \t]*\{/m], 'a DRBD configuration', BESIDE],
   [[/^\[(?:Unit|Mount|Service)\]$/m], 'a systemd unit', BESIDE],
 ];
-/** A script or a terminal's log may have such a file in it, beside a configuration. */
+/** A script or terminal log may contain one of those files as well as a real configuration. */
 const HAS_RESOURCES = /^[^\n<]{0,200}\bresource create |^[ \t]{0,16}(?:primitive |Resource: |<primitive )/m;
 const BEGINNING = 64 * 1024;
 
@@ -41,14 +41,14 @@ export function recognise(sources: readonly Source[]): Kind {
     if (other !== kind)
       throw new ImportError(
         `${first.name} configures ${NAMES[kind]}, and ${source.name} configures ${NAMES[other]}`,
-        'import each by itself, and put their groups into one document',
+        'import each separately, and merge their groups into one document',
       );
   }
   return kind;
 }
 
 function kindOf({ name, text }: Source): Kind {
-  if (!/\S/.test(text)) throw new ImportError(`${name} is empty`, 'see that the command which wrote it has succeeded');
+  if (!/\S/.test(text)) throw new ImportError(`${name} is empty`, 'check that the command that wrote it succeeded');
   const beginning = text.slice(0, BEGINNING);
   const [, is, next] = OTHERS.find(([patterns]) => patterns.every((one) => one.test(beginning))) ?? [];
   const isMore = is !== undefined && HAS_RESOURCES.test(text);
@@ -56,10 +56,10 @@ function kindOf({ name, text }: Source): Kind {
   if (pacemakerKind(text) !== undefined) return 'pacemaker';
   if (isKeepalived(text)) return 'keepalived';
   if (isReactor(text)) return 'drbd-reactor';
-  // a line with nothing but a node and services looks like any text
+  // A haresources with only node and service names cannot be recognised by its content.
   if (isHeartbeat(text) || /(^|\/)haresources$/.test(name)) return 'heartbeat';
   throw new ImportError(
     `${name} is none of: CIB XML, crm configure show, pcs config, pcs commands, keepalived.conf, haresources, ha.cf, a promoter file of drbd-reactor`,
-    'if it is one of them, say which with --kind',
+    'if it is one of these, select the kind with --kind',
   );
 }

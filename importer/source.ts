@@ -1,7 +1,7 @@
-/** The files that an import reads, and places in them. */
+/** Input files, line ranges in them, and the error that aborts an import. */
 
 export interface Source {
-  /** As the person named it. */
+  /** The path as given on the command line. */
   readonly name: string;
   /** Decoded, with `\n` at the end of each line. */
   readonly text: string;
@@ -10,7 +10,7 @@ export interface Source {
 }
 
 /** Whole lines of a file, counted from 1. */
-export interface Place {
+export interface Span {
   readonly file: string;
   readonly line: number;
   readonly lastLine: number;
@@ -18,28 +18,29 @@ export interface Place {
 
 export interface Word {
   readonly text: string;
-  readonly at: Place;
+  readonly at: Span;
 }
 
-/** What the person says where the files are silent. */
+/** Command-line settings, and access to referenced files. */
 export interface Given {
   readonly cluster?: string | undefined;
-  /** Best first, where the files have no order. */
+  /** In order of preference, which applies if the files define no order. */
   readonly nodes?: readonly string[] | undefined;
   /**
-   * Reads a file that a source refers to: an `include`, a mount unit, a DRBD resource. It looks beside the sources, then on this machine.
-   * @param pattern a path, which may have `*` in its last part.
+   * Reads a referenced file: an `include`, a mount unit or a DRBD resource. Searches next to the sources first, then on
+   * this machine.
+   * @param pattern a path whose last component may contain `*`.
    * @returns the files that exist.
    */
   readonly find: (pattern: string, from: Source) => readonly Source[];
 }
 
-/** The files cannot be imported at all. What is wrong with a single statement is a finding instead. */
+/** The files cannot be imported at all. A problem with a single statement is a finding instead. */
 export class ImportError extends Error {
-  /** What the person can do. */
+  /** The suggested fix. */
   readonly next: string;
 
-  constructor(reason: string, next: string, at?: Pick<Place, 'file' | 'line'>) {
+  constructor(reason: string, next: string, at?: Pick<Span, 'file' | 'line'>) {
     super(at === undefined ? reason : `${at.file}:${at.line}: ${reason}`);
     this.next = next;
   }

@@ -16,13 +16,13 @@ for (const [name, bytes] of Object.entries({
   'colours of a terminal': PLAIN.replace('node', '\u001b[33mnode\u001b(B\u001b[m'),
   'no end of the last line': PLAIN.trimEnd(),
 }))
-  test(`a file with ${name} reads as the plain one`, () => equal(read(bytes), PLAIN));
+  test(`a file with ${name} decodes to plain text`, () => equal(read(bytes), PLAIN));
 
 test('a line in Latin-1 leaves the lines in UTF-8 as they are', () => {
   equal(read(Buffer.concat([Buffer.from('# ä\n', 'latin1'), Buffer.from('path=/srv/ä\n')])), '# ä\npath=/srv/ä\n');
 });
 
-test('quotes and dashes of a web page become plain, but quotes inside plain ones stay', () => {
+test('typographic quotes and dashes become plain, except inside plain quotes', () => {
   for (const [pasted, meant] of [
     ['ip=”192.0.2.1″ nic=“eth0" a=‘b c’', `ip="192.0.2.1" nic="eth0" a='b c'`],
     ['pcs –f cib resource create a –group web', 'pcs -f cib resource create a --group web'],
@@ -32,7 +32,7 @@ test('quotes and dashes of a web page become plain, but quotes inside plain ones
     equal(read(`${pasted}\n`), `${meant}\n`);
 });
 
-test('compressed and binary files are refused with what to do', () => {
+test('compressed and binary files are rejected with advice', () => {
   throws(() => read(gzipSync(PLAIN)), { message: 'old is compressed', next: /zcat/ });
   throws(() => read(Buffer.from('\x7fELF\x02\x01\x01\0\0', 'latin1')), { message: 'old is not text' });
 });

@@ -1,9 +1,9 @@
-/** The bytes of an old configuration as plain text, whatever editor, terminal or web page they came through. */
+/** Decodes a configuration to plain text, undoing what editors, terminals and web pages did to it. */
 import { isUtf8 } from 'node:buffer';
 import { readText, withPlainBlanks, withPlainLines } from '../schemas/text.ts';
 import { ImportError } from './source.ts';
 
-/** By their first bytes, with the program that unpacks them. Pacemaker keeps its `pe-input` files with bzip2. */
+/** Magic numbers, each with its decompressor. Pacemaker compresses its `pe-input` files with bzip2. */
 const COMPRESSED: readonly (readonly [magic: RegExp, program: string])[] = [
   [/^1f8b/, 'zcat'],
   [/^425a683[1-9]31415926/, 'bzcat'],
@@ -15,7 +15,7 @@ const COMPRESSED: readonly (readonly [magic: RegExp, program: string])[] = [
 /**
  * Reads UTF-8, UTF-16, and lines in Latin-1.
  * @returns text with `\n` at the end of each line.
- * @throws {ImportError} if it is compressed or no text.
+ * @throws {ImportError} if it is compressed or binary.
  */
 export function decode(bytes: Buffer, name: string): string {
   const start = bytes.toString('hex', 0, 8);
@@ -25,7 +25,7 @@ export function decode(bytes: Buffer, name: string): string {
   const isWide = bytes[0] === 0 || bytes[1] === 0 || /^(?:fffe|feff)/.test(start);
   const read = isWide || isUtf8(bytes) ? readText(bytes) : ({ ok: true, text: withLatin1(bytes) } as const);
   if (!read.ok || read.text.includes('\0'))
-    throw new ImportError(`${name} is not text`, 'name the configuration itself; if it is in an archive, unpack that');
+    throw new ImportError(`${name} is not text`, 'pass the configuration file itself; unpack an archive first');
   const text = withPlainCharacters(withPlainLines(read.text));
   return text === '' || text.endsWith('\n') ? text : `${text}\n`;
 }
@@ -60,7 +60,7 @@ function withPlainMarks(line: string): string {
   return line.replace(QUOTED, plainly).replace(LONG_OPTION, '--').replace(HYPHEN, '-');
 }
 
-/** Keeps the line breaks, and leaves other text than XML as it is. A prompt may stand before the XML. */
+/** Preserves line numbers, and returns non-XML text unchanged. A shell prompt may precede the XML. */
 export function withoutXmlComments(text: string): string {
   if (!/^(?:[^\n]*\n\s*)?<[?!a-z]/.test(text.slice(0, 4_096).trimStart())) return text;
   return text.replace(/<!--[\s\S]*?(?:-->|$)/g, (comment) => comment.replace(/[^\n]+/g, ''));

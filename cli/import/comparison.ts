@@ -34,16 +34,16 @@ export function comparisonText(comparison: Comparison, io: Pick<Io, 'paint'>): s
   );
   const result =
     differences === 0
-      ? 'The places are the same.'
-      : `${count(differences, 'place')} of ${rows.length * scenarios.length} differ${differences === 1 ? 's' : ''}.`;
+      ? 'The placements are the same.'
+      : `${count(differences, 'placement')} of ${rows.length * scenarios.length} differ${differences === 1 ? 's' : ''}.`;
   const notes =
     withoutPacemaker === undefined
       ? [
-          'Each cell is Holdfast / Pacemaker. -: nowhere. !: they differ. either: Pacemaker decides a tie by the names of the nodes.',
+          'Each cell is Holdfast / Pacemaker. -: nowhere. !: they differ. either: Pacemaker breaks a tie by node name.',
           ...(notCompared.length === 0 ? [] : [`Not in the document, so not compared: ${someOf(notCompared, ', ')}.`]),
           result,
         ]
-      : ['These are the places in Holdfast. -: nowhere.', `Pacemaker’s are missing: ${withoutPacemaker}.`];
+      : ['These are Holdfast’s placements. -: nowhere.', `Pacemaker’s are missing: ${withoutPacemaker}.`];
   return [...tables, notes.join('\n')].join('\n\n');
 }
 

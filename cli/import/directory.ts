@@ -6,7 +6,7 @@ import { errnoOf } from '../../node-agent/system/index.ts';
 import { someOf } from '../../schemas/phrases.ts';
 import { CliError, EXIT, whyUnreadable } from '../exit.ts';
 
-/** Parameters of agents and commands of scripts may hold passwords. */
+/** Agent parameters and script commands may contain passwords. */
 const PRIVATE = 0o600;
 
 /** @throws {CliError} `refused` if a file exists and `force` is not given; `unwritten` if one cannot be written. */
@@ -47,16 +47,16 @@ export function writeDirectory(directory: string, files: readonly OutputFile[], 
 function existingOf(directory: string, files: readonly OutputFile[], force: boolean): string[] {
   const kindOf = (path: string) => lstatSync(path, { throwIfNoEntry: false });
   const existing = files.map(({ name }) => join(directory, name)).filter((path) => kindOf(path) !== undefined);
-  const inTheWay = existing.filter((path) => !force || kindOf(path)?.isDirectory());
-  if (inTheWay.length === 0) return existing;
-  const message = `${someOf(inTheWay, ', ')} exist${inTheWay.length === 1 ? 's' : ''}; nothing was written`;
+  const conflicts = existing.filter((path) => !force || kindOf(path)?.isDirectory());
+  if (conflicts.length === 0) return existing;
+  const message = `${someOf(conflicts, ', ')} exist${conflicts.length === 1 ? 's' : ''}; nothing was written`;
   const next = `name another directory${force ? ': --force replaces only files' : ', or replace them with --force'}`;
   throw new CliError(EXIT.refused, message, { next });
 }
 
 const REASONS: Readonly<Record<string, string>> = {
-  ENOTDIR: 'a file stands where a directory has to be',
-  EEXIST: 'a file stands where a directory has to be',
+  ENOTDIR: 'a component of the path is not a directory',
+  EEXIST: 'a component of the path is not a directory',
   ENOSPC: 'the disk is full',
   EROFS: 'the file system is read-only',
 };

@@ -1,4 +1,4 @@
-/** Carries out `holdfast import`. The executable holds this module apart and loads it only for that command (scripts/build.ts). */
+/** Runs `holdfast import`. This module is bundled separately and loaded only for that command (scripts/build.ts). */
 import { join } from 'node:path';
 import {
   compare,
@@ -22,7 +22,7 @@ import { type NamedFile, Sources } from './sources.ts';
 export interface ImportOptions {
   /** Each `NAME=FILE`. */
   readonly node: readonly string[];
-  /** With commas between them. */
+  /** Comma-separated. */
   readonly nodes?: string;
   readonly kind?: Kind;
   readonly out?: string;
@@ -83,13 +83,13 @@ function nodesOf(list: string): string[] {
   return nodes;
 }
 
-/** Host names may have capitals, which the import lowers. */
+/** Host names may contain upper case; the import lowercases them. */
 function checkNames(nodes: readonly string[], option: string): void {
   if (nodes.length > MAX_NODES)
     throw usage(`${option} names ${nodes.length} nodes; a cluster has at most ${MAX_NODES}`);
   const names = nodes.map((name) => name.toLowerCase());
   for (const [index, name] of names.entries()) {
-    if (!nameSchema.safeParse(name).success) throw usage(`${option}: ${nodes[index]} cannot be the name of a node`);
+    if (!nameSchema.safeParse(name).success) throw usage(`${option}: ${nodes[index]} is not a valid node name`);
     if (names.indexOf(name) !== index) throw usage(`${option} names ${name} twice`);
   }
 }
@@ -98,7 +98,7 @@ function namedFiles(paths: readonly string[], pairs: readonly string[]): NamedFi
   const ofNodes = pairs.map((pair) => {
     const [, node, path] = /^([^=]+)=(.+)$/s.exec(pair) ?? [];
     if (node === undefined || path === undefined)
-      throw usage(`--node ${pair}: write NAME=FILE; --nodes takes names alone`);
+      throw usage(`--node ${pair}: expected NAME=FILE; use --nodes for names alone`);
     return { node, path };
   });
   checkNames([...new Set(ofNodes.map(({ node }) => node))], '--node');

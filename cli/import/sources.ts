@@ -1,4 +1,4 @@
-/** Reads the files of an import, and those that they refer to, within the limits of an import. */
+/** Reads the input files and the files they reference, and enforces the input limits. */
 import { createReadStream, readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join, normalize } from 'node:path';
 import { decode, MAX_IMPORT_BYTES, MAX_IMPORT_FILES, MAX_IMPORT_LINES, type Source } from '../../importer/index.ts';
@@ -14,11 +14,10 @@ export interface NamedFile {
 
 const STANDARD_INPUT = 'standard input';
 const MAX_PATH_LENGTH = 4096;
-const SMALLER =
-  'leave out what is not configuration: `cibadmin --query --scope configuration` prints a CIB without its status';
+const SMALLER = 'pass only the configuration: `cibadmin --query --scope configuration` prints a CIB without its status';
 
 export class Sources {
-  /** Texts by the names of their files. A file is read and counted once. */
+  /** Contents by file name. Each file is read and counted once. */
   readonly #texts = new Map<string, string>();
   #bytes = 0;
   #lines = 0;
@@ -35,11 +34,11 @@ export class Sources {
     return sources;
   }
 
-  /** `Given.find`. The first place that has such files counts. */
+  /** Implements `Given.find`. The first search path with a match wins. */
   readonly find = (pattern: string, from: Source): Source[] => {
     if (pattern.length > MAX_PATH_LENGTH) return [];
-    for (const place of placesOf(pattern, from.name)) {
-      const found = regularFiles(place);
+    for (const path of searchPaths(pattern, from.name)) {
+      const found = regularFiles(path);
       if (found.length > MAX_IMPORT_FILES) throw tooManyFiles();
       if (found.length > 0) return found.map(({ name, size }) => ({ ...from, name, text: this.#textOf(name, size) }));
     }
@@ -98,7 +97,7 @@ export class Sources {
 
 const tooManyFiles = () =>
   new CliError(EXIT.badConfiguration, `an import reads at most ${MAX_IMPORT_FILES} files`, {
-    next: 'join some of them into one',
+    next: 'concatenate some of the files',
   });
 
 const unreadable = (name: string, cause: unknown) =>
@@ -112,31 +111,34 @@ function reading<Result>(name: string, read: () => Result): Result {
   }
 }
 
-/** For `/etc/keepalived/conf.d/*.conf`: `etc/keepalived/conf.d/*.conf` beside the file, then ever shorter ends of it, then the path itself. */
-function placesOf(pattern: string, from: string): string[] {
+/**
+ * For `/etc/keepalived/conf.d/*.conf`: that path below the directory of `from`, then ever shorter suffixes of it, then
+ * the absolute path.
+ */
+function searchPaths(pattern: string, from: string): string[] {
   const beside = (path: string) => join(dirname(from), path);
   if (!isAbsolute(pattern)) return [beside(pattern)];
   const steps = normalize(pattern).split('/').slice(1);
   const ends = steps.map((_, index) => steps.slice(index).join('/'));
-  // a bare `*.conf` would take the file itself, and those of the other nodes
-  const fitsItself = fits(basename(from), basename(pattern));
-  return [...(fitsItself ? ends.slice(0, -1) : ends).map(beside), pattern];
+  // A bare `*.conf` would match the including file and the other nodes' files.
+  const matchesItself = matches(basename(from), basename(pattern));
+  return [...(matchesItself ? ends.slice(0, -1) : ends).map(beside), pattern];
 }
 
-/** Devices and pipes are left alone: a configuration must not make the import wait. */
+/** Skips devices and pipes, so that a configuration cannot block the import. */
 function regularFiles(pattern: string): { readonly name: string; readonly size: number }[] {
   const [directory, last] = [dirname(pattern), basename(pattern)];
-  const entries = () => ifThere(directory, () => readdirSync(directory).sort()) ?? [];
+  const entries = () => ifExists(directory, () => readdirSync(directory).sort()) ?? [];
   const names = /[*?]/.test(last)
-    ? entries().flatMap((one) => (fits(one, last) ? join(directory, one) : []))
+    ? entries().flatMap((one) => (matches(one, last) ? join(directory, one) : []))
     : [pattern];
   return names.flatMap((name) => {
-    const found = ifThere(name, () => statSync(name));
+    const found = ifExists(name, () => statSync(name));
     return found?.isFile() === true ? [{ name, size: found.size }] : [];
   });
 }
 
-function ifThere<Result>(name: string, read: () => Result): Result | undefined {
+function ifExists<Result>(name: string, read: () => Result): Result | undefined {
   try {
     return read();
   } catch (error) {
@@ -145,8 +147,8 @@ function ifThere<Result>(name: string, read: () => Result): Result | undefined {
   }
 }
 
-/** Whether a file's name fits a pattern with `*` and `?`. As in a shell, they do not stand for a leading dot. */
-function fits(name: string, pattern: string): boolean {
+/** Matches a file name against `*` and `?`. As in a shell, wildcards do not match a leading dot. */
+function matches(name: string, pattern: string): boolean {
   if (name.startsWith('.') && !pattern.startsWith('.')) return false;
   let [inName, inPattern, star, resumeAt] = [0, 0, -1, 0];
   while (inName < name.length)

@@ -1,11 +1,11 @@
-/** A CIB as that of a healthy cluster, and the places that a simulated one records. */
+/** Prepares a CIB for `crm_simulate`, and reads the placements from the result. */
 import { isTrue } from '../resources/index.ts';
 import { below, child, type Element, element } from './xml.ts';
 
 /** By the id of a primitive or a clone. */
-export type PacemakerPlaces = ReadonlyMap<string, { readonly active: string[]; readonly promoted?: string[] }>;
+export type Placements = ReadonlyMap<string, { readonly active: string[]; readonly promoted?: string[] }>;
 
-/** Nobody is fenced and no quorum is needed. What was unmanaged is compared as it will be when it is managed again. */
+/** Disables fencing and quorum. Unmanaged resources are compared as if they were managed. */
 const SETTINGS = new Map([
   ['stonith-enabled', 'false'],
   ['fencing-enabled', 'false'],
@@ -19,7 +19,7 @@ const PROPERTIES = ['stonith-enabled', 'fencing-enabled', 'no-quorum-policy'];
 
 /**
  * The configuration alone, with every node up and nothing running.
- * @param nodes those that the configuration does not have are added.
+ * @param nodes are added to the configuration if they are missing.
  * @returns undefined if `root` is neither a CIB nor its configuration.
  */
 export function coldCib(root: Element, nodes: readonly string[]): Element | undefined {
@@ -49,7 +49,7 @@ function pairs(name: string, id: string, all: readonly (readonly [string, string
   return element(name, { id }, children);
 }
 
-/** Either way nothing runs on the node afterwards. */
+/** Also clears the node's resource history, so that nothing runs there. */
 export function setNode(cib: Element, uname: string, state: 'up' | 'down'): void {
   const configuration = child(cib, 'configuration');
   const { id = uname } =
@@ -57,18 +57,18 @@ export function setNode(cib: Element, uname: string, state: 'up' | 'down'): void
   const isUp = state === 'up';
   const member = isUp ? 'member' : 'down';
   const membership = { in_ccm: `${isUp}`, crmd: isUp ? 'online' : 'offline', join: member, expected: member };
-  const told = pairs('instance_attributes', `status-${id}`, isUp ? healthyAttributes(configuration) : []);
+  const transient = pairs('instance_attributes', `status-${id}`, isUp ? healthyAttributes(configuration) : []);
   const status = child(cib, 'status');
   status.children = [
     ...status.children.filter((one) => one.attributes.uname !== uname),
     element('node_state', { id, uname, ...membership }, [
       element('lrm', { id }, [element('lrm_resources')]),
-      element('transient_attributes', { id }, [told]),
+      element('transient_attributes', { id }, [transient]),
     ]),
   ];
 }
 
-/** What agents write about a healthy node: its copies may be promoted, its links are up, and what it pings answers. */
+/** The transient attributes of a healthy node: promotion scores, links that are up, and reachable ping targets. */
 function healthyAttributes(configuration: Element): [string, string][] {
   const values = new Map<string, string>();
   for (const clone of below(configuration, 'master', 'clone').filter(isPromotable))
@@ -89,7 +89,7 @@ function isPromotable({ name, children }: Element): boolean {
   );
 }
 
-/** Gives nodes other names, in place. */
+/** Renames nodes in place. */
 export function rename(cib: Element, names: ReadonlyMap<string, string>): void {
   for (const { attributes } of below(cib, 'node', 'node_state', 'rsc_location', 'expression', 'nvpair'))
     for (const key of ['uname', 'node', 'value']) {
@@ -101,8 +101,8 @@ export function rename(cib: Element, names: ReadonlyMap<string, string>): void {
 /** `migrate_from` is the start of a resource that comes by live migration. */
 const CHANGES = ['start', 'migrate_from', 'stop', 'promote', 'demote'];
 
-/** By the last action of each resource on each node. Stonith devices are left out. */
-export function placesIn(cib: Element): PacemakerPlaces {
+/** Derives placements from each resource's last action on each node. Ignores stonith devices. */
+export function placementsIn(cib: Element): Placements {
   const places = new Map<string, { active: string[]; promoted?: string[] }>();
   const resources = child(child(cib, 'configuration'), 'resources');
   const idsOf = (some: readonly Element[]) => some.map(({ attributes }) => attributes.id ?? '');

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { test } from 'node:test';
 import type { DraftGroup, WrittenResource } from '../draft.ts';
 import { at, group, written } from '../output/testing/drafts.ts';
-import { placesIn } from './cib.ts';
+import { placementsIn } from './cib.ts';
 import { type Comparison, compare } from './index.ts';
 import { parseXml } from './xml.ts';
 
@@ -38,7 +38,7 @@ test('a promoted clone is compared by its promoted node, and a missing failback 
   deepEqual([comparison.differences, comparison.notCompared], [1, ['other']]);
 });
 
-test('a tie is no difference, but two resources that Pacemaker spreads differ from two on one node', {
+test('a tie is not a difference, but spread resources differ from colocated ones', {
   skip,
 }, async () => {
   const web = named('web', { service: 'web' }, { on: ['bob', 'alice'] });
@@ -50,7 +50,7 @@ test('a tie is no difference, but two resources that Pacemaker spreads differ fr
   deepEqual([row(both, 0)?.[0], row(both, 1)?.[0]], ['bob alice differs', 'bob bob same']);
 });
 
-test('without crm_simulate, or without a CIB, there are the places in Holdfast and what to do', async () => {
+test('without crm_simulate or a CIB, the result has Holdfast’s placements and advice', async () => {
   const web = named('web', { service: 'web' }, {});
   const alone = await compared(cib(primitive('web')), [web], []);
   match(alone.withoutPacemaker ?? '', /apt-get install pacemaker-cli-utils/);
@@ -63,5 +63,5 @@ test('a resource that came by live migration runs on its new node', () => {
     `<node_state uname="${node}"><lrm_resource id="vm">${operations.map((one, call) => `<op operation="${one}" call-id="${call}"/>`).join('')}</lrm_resource></node_state>`;
   const status = history('Alice', 'start', 'migrate_to', 'stop') + history('Bob', 'migrate_from', 'monitor');
   const root = parseXml(cib(primitive('vm')).replace('<status/>', `<status>${status}</status>`));
-  deepEqual(root && placesIn(root).get('vm'), { active: ['Bob'] });
+  deepEqual(root && placementsIn(root).get('vm'), { active: ['Bob'] });
 });

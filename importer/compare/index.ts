@@ -4,16 +4,16 @@ import { isAbsolute, join } from 'node:path';
 import { placesOf } from '../../worker/decide/forecast/places.ts';
 import type { Output } from '../output/index.ts';
 import type { Source } from '../source.ts';
-import { coldCib, type PacemakerPlaces } from './cib.ts';
+import { coldCib, type Placements } from './cib.ts';
 import { SimulationError, simulate } from './simulate.ts';
 import { parseXml } from './xml.ts';
 
-/** Nodes have their names in the document. */
+/** Node names are those of the document. */
 export interface Cell {
   readonly holdfast: readonly string[];
-  /** Left out, as `verdict`: Pacemaker was not asked, or does not know the resource. */
+  /** Absent, like `verdict`, if `crm_simulate` did not run or does not know the resource. */
   readonly pacemaker?: readonly string[];
-  /** `either`: Pacemaker chooses as Holdfast does if the nodes have each other's names. */
+  /** `either`: a tie. Pacemaker agrees with Holdfast under some permutation of the node names. */
   readonly verdict?: 'same' | 'either' | 'differs';
 }
 
@@ -23,7 +23,7 @@ export interface Row {
   /** All its old names. */
   readonly old: readonly string[];
   readonly group: string;
-  /** Of a promotable clone, the cells have the promoted nodes. */
+  /** True for a promotable clone, whose cells list the promoted nodes. */
   readonly promoted: boolean;
   /** One for each scenario. */
   readonly cells: readonly Cell[];
@@ -37,14 +37,14 @@ export interface Comparison {
   readonly differences: number;
   /** Resources of the CIB that no row has. */
   readonly notCompared: readonly string[];
-  /** Why the cells have only the places in Holdfast, and what to do. */
+  /** Why Pacemaker's placements are missing, and how to get them. */
   readonly withoutPacemaker?: string;
 }
 
-/** The search for ties ends after so many scenarios: enough for every naming of four nodes. */
+/** The search for ties stops after this many scenarios: enough for all permutations of four nodes. */
 const MAX_SIMULATED = 216;
 
-/** The places in Holdfast alone. A group that is left out runs nowhere. */
+/** Holdfast's placements only. A left-out group runs nowhere. */
 export function forecast({ config, groups, nodes }: Output): Comparison {
   const places = placesOf(config, {
     stopped: groups.flatMap(({ name, state, leftOut }) => (state === 'stopped' && leftOut === undefined ? [name] : [])),
@@ -73,7 +73,7 @@ export async function compare(
   const ours = forecast(output);
   const oldNames = output.nodes.map(({ old }) => old);
   const { text = '' } = (sources.length === 1 && sources[0]) || {};
-  // without the prompts around it
+  // Strip shell prompts around the XML.
   const root = parseXml(text.slice(text.indexOf('<'), text.lastIndexOf('>') + 1));
   const cold = root && coldCib(root, oldNames);
   if (cold === undefined)
@@ -85,12 +85,12 @@ export async function compare(
   if (program === undefined)
     return { ...ours, withoutPacemaker: 'crm_simulate is not installed: apt-get install pacemaker-cli-utils' };
   const newNames = new Map(output.nodes.map(({ old, name }) => [old, name]));
-  const outcomes: Map<string, PacemakerPlaces>[] = [];
+  const outcomes: Map<string, Placements>[] = [];
   let comparison = ours;
   try {
-    for (const order of namings(oldNames)) {
+    for (const order of permutations(oldNames)) {
       outcomes.push(await simulate(program, cold, new Map(oldNames.map((old, index) => [old, order[index] ?? old]))));
-      comparison = beside(ours, outcomes, newNames);
+      comparison = compareOutcomes(ours, outcomes, newNames);
       if (comparison.differences === 0 || (outcomes.length + 1) * ours.scenarios.length > MAX_SIMULATED) break;
     }
   } catch (error) {
@@ -100,27 +100,27 @@ export async function compare(
   return comparison;
 }
 
-/** Every order of the names, their own first. Rotations come early, so that each node is soon the first once. */
-function* namings(names: readonly string[]): Generator<readonly string[]> {
+/** All permutations, starting with the identity. Rotations come early, so that each node is soon first. */
+function* permutations(names: readonly string[]): Generator<readonly string[]> {
   const [first, ...others] = names;
   if (first === undefined) {
     yield [];
     return;
   }
-  for (const rest of namings(others)) {
+  for (const rest of permutations(others)) {
     const order = [first, ...rest];
-    for (let turn = 0; turn < order.length; turn++) yield [...order.slice(turn), ...order.slice(0, turn)];
+    for (let shift = 0; shift < order.length; shift++) yield [...order.slice(shift), ...order.slice(0, shift)];
   }
 }
 
 /**
- * Each scenario is compared as a whole with the outcome that is nearest to ours: two resources that Pacemaker spreads over two nodes differ from two that
- * share a node, although each could be on either.
- * @param outcomes the first is that with the nodes' own names.
+ * Compares each scenario as a whole with Pacemaker's closest outcome. Two resources that Pacemaker spreads over two
+ * nodes thus differ from two that share a node, although each could run on either.
+ * @param outcomes one per permutation, starting with the real node names.
  */
-function beside(
+function compareOutcomes(
   ours: Comparison,
-  outcomes: readonly ReadonlyMap<string, PacemakerPlaces>[],
+  outcomes: readonly ReadonlyMap<string, Placements>[],
   newNames: ReadonlyMap<string, string>,
 ): Comparison {
   const oldNames = new Map([...newNames].map(([old, name]) => [name, old]));
@@ -146,7 +146,7 @@ function beside(
     });
   });
   const places = outcomes[0]?.get('up') ?? new Map();
-  // a clone has the place of its primitive
+  // A clone shares the placement object of its primitive.
   const compared = new Set(ours.rows.flatMap(({ old }) => old.map((id) => places.get(id))));
   return {
     scenarios: ours.scenarios,

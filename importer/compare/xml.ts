@@ -1,4 +1,4 @@
-/** XML as a tree that can be changed and written again. A CIB says everything in elements and attributes, so text and comments are dropped. */
+/** A mutable XML tree. Text and comments are dropped, because a CIB uses only elements and attributes. */
 import { parser } from 'sax';
 
 export interface Element {

@@ -1,21 +1,21 @@
-/** Heartbeat's files as lines of words, and which file is which. */
+/** Tokenises Heartbeat's files and detects their kind. */
 
 import { wordSet } from '../collections.ts';
-import { ImportError, type Place, type Source, type Word } from '../source.ts';
+import { ImportError, type Source, type Span, type Word } from '../source.ts';
 
-/** Of one file. */
+/** Per file. */
 const MAX_WORDS = 20_000;
 const MAX_WORD_LENGTH = 1_024;
 
-/** With the lines that `\` joins to it. */
+/** A logical line, including `\` continuations. */
 export interface Line {
   readonly first: Word;
   readonly rest: readonly Word[];
-  readonly at: Place;
+  readonly at: Span;
 }
 
-/** The directives of ha.cf that only concern how Heartbeat's daemons talk, log and time each other. Source: ha.cf(5). */
-export const OF_THE_DAEMON = wordSet(
+/** Directives that only configure the daemons' messaging, logging and timing. Source: ha.cf(5). */
+export const DAEMON_SETTINGS = wordSet(
   `apiauth autojoin baud bcast compression compression_threshold conn_logd_time coredumps crm_daemon_dir
    crmd_spawns_pengine debug debugfile hbgenmethod hopfudge initdead logfacility logfile log_badpack max_rexmit_delay
    mcast mcast6 memreserve msgfmt normalpoll quorum_server rds realtime rtprio serial syslogmsgfmt
@@ -23,7 +23,7 @@ export const OF_THE_DAEMON = wordSet(
 );
 const OTHER_DIRECTIVES =
   /^(node|cluster|crm|pacemaker|auto_failback|nice_failback|keepalive|deadtime|warntime|deadping|ping6?|ping_group|hbaping|respawn|failfast|stonith|stonith_host|watchdog|include)$/;
-const isDirective = (word: string) => OF_THE_DAEMON.has(word) || OTHER_DIRECTIVES.test(word);
+const isDirective = (word: string) => DAEMON_SETTINGS.has(word) || OTHER_DIRECTIVES.test(word);
 
 /** A word, the end of a line, a `\` that continues it, or a comment. */
 const TOKEN = /\\[ \t\r]*\n|#[^\n]*|\n|(?:[^\s#\\]|\\(?![ \t\r]*\n)){1,1025}/g;
@@ -32,7 +32,7 @@ const TOKEN = /\\[ \t\r]*\n|#[^\n]*|\n|(?:[^\s#\\]|\\(?![ \t\r]*\n)){1,1025}/g;
  * @param blank receives the lines that hold only a `\`.
  * @throws {ImportError} if a limit is exceeded.
  */
-export function linesOf({ name: file, text }: Source, blank: Place[]): Line[] {
+export function linesOf({ name: file, text }: Source, blank: Span[]): Line[] {
   const lines: Line[] = [];
   let words: Word[] = [];
   let [line, count] = [1, 0];
@@ -54,7 +54,7 @@ export function linesOf({ name: file, text }: Source, blank: Place[]): Line[] {
     if (++count > MAX_WORDS || token.length > MAX_WORD_LENGTH)
       throw new ImportError(
         `there are more than ${MAX_WORDS} words, or one has more than ${MAX_WORD_LENGTH} characters`,
-        'see whether this is haresources or ha.cf',
+        'check that this is haresources or ha.cf',
         at,
       );
     words.push({ text: token, at });
@@ -69,16 +69,16 @@ export type FileKind = 'ha.cf' | 'haresources' | 'authkeys';
 
 /** The stock files begin with 10 kB of comments. */
 const BEGINNING = 256 * 1024;
-const LINES_TO_TELL = 50;
+const DETECTION_LINES = 50;
 
-/** @returns undefined for a file that is none of them for sure, such as a haresources with nothing but names of services. */
+/** @returns undefined if the content is inconclusive, as for a haresources with only service names. */
 export function kindOf(text: string): FileKind | undefined {
   const lines = text
     .slice(0, BEGINNING)
     .split('\n')
     .map((line) => (line.split('#', 1)[0] ?? '').slice(0, MAX_WORD_LENGTH).trim())
     .filter((line) => line !== '')
-    .slice(0, LINES_TO_TELL)
+    .slice(0, DETECTION_LINES)
     .map((line) => line.split(/\s+/));
   if (lines.some(([word, key = '']) => word === 'auth' && /^\d+$/.test(key))) return 'authkeys';
   if (lines.some(([word = '', method = '']) => /^\d+$/.test(word) && /^(sha1|md5|crc)$/.test(method)))

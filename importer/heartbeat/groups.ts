@@ -1,4 +1,4 @@
-/** One line of haresources as a group. */
+/** Translates the lines of haresources into groups. */
 
 import ipaddr from 'ipaddr.js';
 import { MAX_RESOURCES_PER_GROUP } from '../../schemas/limits.ts';
@@ -7,12 +7,12 @@ import { type DraftResource, FAILBACK, type Finding } from '../draft.ts';
 import { deviceOf, protection } from '../resources/index.ts';
 import { ImportError, type Word } from '../source.ts';
 import type { Line } from './files.ts';
-import { fromWord, isService, type Surroundings } from './resources.ts';
+import { type Context, fromWord, isService } from './resources.ts';
 import type { Settings } from './settings.ts';
 
-/** Of one line. A group may have fewer; one with too many is shown as a comment. */
+/** Higher than the limit of a group, so that an oversized group still appears as a comment. */
 const MAX_WORDS_OF_LINE = 4 * MAX_RESOURCES_PER_GROUP;
-/** Scripts that, by their name, hold a disk or run a guest. */
+/** Script names that suggest storage or a virtual machine. */
 const HOLDS_STORAGE = /mount|drbd|disk|lvm|^vg|zfs|zpool|raid|scsi|crypt|xen|kvm|vserver|openvz|^vz|fs$/i;
 
 interface Members {
@@ -20,18 +20,12 @@ interface Members {
   readonly findings: Finding[];
   /** Names of the administrator's own scripts. */
   readonly scripts: string[];
-  lacks?: string;
+  missing?: string;
 }
 
 /** @param first the node that the line begins with. */
-export function addGroup(
-  line: Line,
-  first: string,
-  settings: Settings,
-  surroundings: Surroundings,
-  running: Running,
-): void {
-  const { sheet } = surroundings;
+export function addGroup(line: Line, first: string, settings: Settings, context: Context, running: Running): void {
+  const { draft } = context;
   if (line.rest.length > MAX_WORDS_OF_LINE)
     throw new ImportError(`the line has more than ${MAX_WORDS_OF_LINE} resources`, 'divide it into several', line.at);
   const followed = new Set<string>();
@@ -40,29 +34,29 @@ export function addGroup(
     if (runner === undefined || (runner.first ?? first) !== first) return true;
     const where =
       runner.first === undefined ? ' on every node, so it has to start without the addresses' : ' once for all lines';
-    sheet.say(at, text, 'differently', `the group ${runner.group} runs it${where}; this line is \`with\` that group`);
+    draft.note(at, text, 'differently', `the group ${runner.group} runs it${where}; this line is \`with\` that group`);
     followed.add(runner.group);
     return false;
   });
-  const members = membersOf(own, surroundings);
-  if (members.resources.length === 0 && members.lacks === undefined) {
-    sheet.say(line.at, line.first.text, 'not needed', 'the line has nothing that a group would run');
-    sheet.add(members.findings);
+  const members = membersOf(own, context);
+  if (members.resources.length === 0 && members.missing === undefined) {
+    draft.note(line.at, line.first.text, 'not needed', 'the line has no resource for a group to run');
+    draft.add(members.findings);
     return;
   }
-  const on = [first, ...sheet.nodes.map(({ name }) => name).filter((name) => name !== first)];
-  const name = sheet.groupNames.take(nameOf(members));
+  const on = [first, ...draft.nodes.map(({ name }) => name).filter((name) => name !== first)];
+  const name = draft.groupNames.take(nameOf(members));
   const safe = protection(members.resources, on.length);
   const fence = safe.fenceReason ?? whyFenced(members, settings);
   const isLed = [...running.values()].some((one) => one.first !== undefined && followed.has(one.group));
-  const failback = settings.movesBack && on.length > 1 && !isLed;
+  const failback = settings.failsBack && on.length > 1 && !isLed;
   for (const { text } of own)
-    if (!running.has(text) && isService(text, surroundings)) running.set(text, { group: name, first });
-  sheet.say(line.at, line.first.text, 'over', `the group ${name}, in this order; ${first} is first in \`on\``, name);
-  sheet.add([...members.findings, ...safe.findings], name);
+    if (!running.has(text) && isService(text, context)) running.set(text, { group: name, first });
+  draft.note(line.at, line.first.text, 'over', `the group ${name}, in this order; ${first} is first in \`on\``, name);
+  draft.add([...members.findings, ...safe.findings], name);
   if (fence !== undefined && safe.fenceReason === undefined)
-    sheet.say(line.at, line.first.text, 'differently', `fence: watchdog: ${fence}`, name);
-  sheet.group({
+    draft.note(line.at, line.first.text, 'differently', `fence: watchdog: ${fence}`, name);
+  draft.group({
     name,
     resources: safe.resources,
     at: line.at,
@@ -74,11 +68,11 @@ export function addGroup(
       fence: fence === undefined ? undefined : 'watchdog',
     },
     comments: { failback: 'auto_failback', needs: 'ipfail', fence },
-    leftOut: members.lacks === undefined ? undefined : `it lacks ${members.lacks}`,
+    leftOut: members.missing === undefined ? undefined : `it lacks ${members.missing}`,
   });
 }
 
-function membersOf(words: readonly Word[], surroundings: Surroundings): Members {
+function membersOf(words: readonly Word[], context: Context): Members {
   const members: Members = { resources: [], findings: [], scripts: [] };
   const { resources, findings, scripts } = members;
   for (const word of words) {
@@ -88,17 +82,17 @@ function membersOf(words: readonly Word[], surroundings: Surroundings): Members 
       findings.push(route);
       continue;
     }
-    const made = fromWord(word, surroundings);
+    const made = fromWord(word, context);
     findings.push(...made.findings);
-    if (made.is === 'impossible') members.lacks ??= made.why;
+    if (made.is === 'impossible') members.missing ??= made.why;
     if (made.is !== 'carried') continue;
     const { written, comment, script } = made;
     const device = deviceOf(written) ?? '';
     const isPromoted = scripts.length > 0 || resources.some((one) => one.written.drbd !== undefined);
-    if (device.startsWith('/dev/drbd') && !isPromoted && members.lacks === undefined) {
-      const what = 'nothing before it on the line makes the device Primary: put drbddisk::NAME there and import again';
+    if (device.startsWith('/dev/drbd') && !isPromoted && members.missing === undefined) {
+      const what = 'no earlier resource promotes the device: add drbddisk::NAME before it and import again';
       findings.push({ at, old: device, verdict: 'not possible', what });
-      members.lacks = `the DRBD resource of ${device}`;
+      members.missing = `the DRBD resource of ${device}`;
     }
     if (script !== undefined) scripts.push(script);
     resources.push({ written, comment, old: [text.split('::')[0] ?? text], at });
@@ -106,7 +100,7 @@ function membersOf(words: readonly Word[], surroundings: Surroundings): Members 
   return members;
 }
 
-/** Gives the default route to an address before it that is in the gateway's subnet, if there is one. */
+/** Attaches the default route to an earlier address in the gateway's subnet, if there is one. */
 function addRoute({ text, at }: Word, resources: DraftResource[]): Finding | undefined {
   const gateway = text.slice('IProute::'.length);
   if (!ipaddr.IPv4.isValidFourPartDecimal(gateway)) return undefined;
@@ -117,13 +111,13 @@ function addRoute({ text, at }: Word, resources: DraftResource[]): Finding | und
     if (!ipaddr.IPv4.parse(gateway).match(ipaddr.IPv4.parseCIDR(long.address))) continue;
     const route = `default via ${gateway}`;
     resources[index] = { ...resource, written: { vip: { ...long, route } } };
-    const what = `route: ${route}, with ${long.address}; the script is taken to set the default route. One of the host needs a higher metric`;
+    const what = `route: ${route}, with ${long.address}; the script is assumed to set the default route. The host’s own default route needs a higher metric`;
     return { at, old: text, verdict: 'differently', what };
   }
   return undefined;
 }
 
-/** A line has no name. People call it after its service, or else after its disk or address. */
+/** A line has no name, so the group is named after its service, or else its disk or address. */
 function nameOf({ resources }: Members): string {
   const service = resources.findLast(({ written }) => written.service !== undefined)?.old[0];
   const drbd = resources.map(({ written }) => written.drbd).find((name) => typeof name === 'string');
@@ -144,33 +138,31 @@ function whyFenced({ resources, scripts }: Members, { hasStonith, hasWatchdog }:
 /** The group that runs a service. Heartbeat allowed a service on several lines; here a unit belongs to one group. */
 export interface Runner {
   readonly group: string;
-  /** The node that its line begins with. Undefined: it runs on every node. */
+  /** The preferred node of the service's line. Absent if the service runs on every node. */
   readonly first?: string;
 }
 
-/** By the word of the service. */
+/** By service name. */
 export type Running = Map<string, Runner>;
 
 const isAddress = (word: string) => /^((\d+\.){3}\d+(\/|$)|IP(addr2?|v6addr)::)/i.test(word);
 
-/** Gives a group of its own to each service that several nodes run at once, unless it may need a disk or a script of its line. */
-export function runEverywhere(lines: readonly Line[], surroundings: Surroundings): Running {
-  const { sheet } = surroundings;
+/** Clones each service that several nodes run at once, unless it may depend on a disk or script of its line. */
+export function runEverywhere(lines: readonly Line[], context: Context): Running {
+  const { draft } = context;
   const running: Running = new Map();
   const uses = lines.flatMap((line) => line.rest.map((word) => ({ line, word })));
-  const isPlain = memoized(({ rest }: Line) =>
-    rest.every(({ text }) => isAddress(text) || isService(text, surroundings)),
-  );
+  const isPlain = memoized(({ rest }: Line) => rest.every(({ text }) => isAddress(text) || isService(text, context)));
   for (const [text, own] of Map.groupBy(uses, ({ word }) => word.text)) {
     const word = own[0]?.word;
     const nodes = new Set(own.map(({ line }) => line.first.text.toLowerCase()));
     if (word === undefined || nodes.size < 2 || isAddress(text) || !own.every(({ line }) => isPlain(line))) continue;
-    const made = fromWord(word, surroundings);
+    const made = fromWord(word, context);
     if (made.is !== 'carried') continue;
-    const name = sheet.groupNames.take(text);
-    sheet.add(made.findings, name);
+    const name = draft.groupNames.take(text);
+    draft.add(made.findings, name);
     const resources = [{ written: made.written, old: [text], at: word.at }];
-    sheet.group({
+    draft.group({
       name,
       comment: 'on the lines of several nodes',
       rules: { everywhere: true },

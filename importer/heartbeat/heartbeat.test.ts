@@ -1,10 +1,10 @@
 import { deepEqual, doesNotMatch, equal, match, ok, throws } from 'node:assert/strict';
 import { test } from 'node:test';
 import { recognise } from '../recognise.ts';
-import { imported, type Surroundings, survivesDamage } from '../testing/imported.ts';
+import { type Context, imported, survivesCorruption } from '../testing/imported.ts';
 import { importHeartbeat, isHeartbeat } from './index.ts';
 
-const run = (files: readonly string[], around?: Surroundings) => imported(importHeartbeat, files, around);
+const run = (files: readonly string[], context?: Context) => imported(importHeartbeat, files, context);
 
 const HA_CF = 'keepalive 1\nbcast eth1\nnode Anna\nnode ben # the spare\n';
 const FILES = `# files
@@ -12,19 +12,19 @@ BEN drbddisk::home Filesystem::/dev/drbd2::/srv/home::xfs::defaults \\
   IPaddr::192.0.2.5/255.255.255.0/eth0:1 smbd MailTo::root@example.org::moved
 `;
 
-test('a line is a group that prefers its first word, in whichever order the files are named', () => {
-  const { nodes, groups, whole, said } = run([FILES, HA_CF]);
+test('a line becomes a group that prefers the line’s node, in any order of the files', () => {
+  const { nodes, groups, whole, verdictOn } = run([FILES, HA_CF]);
   deepEqual(nodes, ['anna', 'ben']);
   const vip = { address: '192.0.2.5/24', interface: 'eth0' };
   const resources = [{ drbd: 'home' }, { mount: '/dev/drbd2 /srv/home xfs' }, { vip }, { service: 'smbd' }];
   deepEqual(groups, { smbd: { on: ['ben', 'anna'], failback: '1m', resources } });
   deepEqual(run([HA_CF, FILES, FILES]).groups, groups);
-  match(said('MailTo'), /^differently: .*webhook.*root@example.org/);
+  match(verdictOn('MailTo'), /^differently: .*webhook.*root@example.org/);
   ok(whole && isHeartbeat(FILES) && isHeartbeat(HA_CF) && !isHeartbeat('some other text\n'));
   equal(run([FILES, `${HA_CF}auto_failback off\n`]).groups.smbd.failback, undefined);
 });
 
-test('without ha.cf the nodes are those that are given, or a placeholder stands in', () => {
+test('without ha.cf the nodes come from --nodes or are placeholders', () => {
   deepEqual(run([FILES], { nodes: ['anna', 'ben'] }).groups.smbd.on, ['ben', 'anna']);
   deepEqual(run([FILES], { found: { 'ha.cf': HA_CF } }).nodes, ['anna', 'ben']);
   const { nodes, findings } = run([FILES]);
@@ -40,7 +40,7 @@ test('ping hosts are needs only with ipfail', () => {
   equal(script('ping-routers'), 'ping -c1 -W1 -- 192.0.2.2 || ping -c1 -W1 -- 192.0.2.3');
 });
 
-test('what stonith, a watchdog or nothing at all protected gets a watchdog', () => {
+test('a shared disk, stonith or a watchdog in ha.cf gives fence: watchdog', () => {
   const shared = run(['ben Filesystem::/dev/sdb1::/srv/a::ext4\nben LVM::data\n', HA_CF]).groups;
   deepEqual([shared.group.resources[0].mount.disk, shared.lvm.fence], ['shared', 'watchdog']);
   const { groups, findings } = run([`${FILES}anna 192.0.2.6\n`, `${HA_CF}stonith_host * apc 192.0.2.9 hunter2\n`]);
@@ -49,7 +49,7 @@ test('what stonith, a watchdog or nothing at all protected gets a watchdog', () 
   equal(run(['ben 192.0.2.6 nginx\n', `${HA_CF}watchdog /dev/watchdog\n`]).groups.nginx.fence, 'watchdog');
 });
 
-test('a script of one’s own runs in a generated unit, with its arguments', () => {
+test('a custom script runs in a generated unit, with its arguments', () => {
   const found = { '/etc/ha.d/resource.d/nginx': '#!/bin/sh\n', '/etc/init.d/shop': '#!/bin/sh\n' };
   const { groups, file } = run(['ben IPv6addr::2001:db8::5/64 nginx Tell::50%::$x shop\n', HA_CF], { found });
   const services = ['heartbeat-nginx', 'heartbeat-tell', 'shop'].map((service) => ({ service }));
@@ -65,7 +65,7 @@ test('a group whose disk cannot be carried over is left out', () => {
   }
 });
 
-test('keys, a cluster of Pacemaker and files that disagree are refused', () => {
+test('authkeys, a Pacemaker cluster and conflicting files are rejected', () => {
   const keys = 'auth 1\n1 sha1 hunter2\n';
   ok(isHeartbeat(keys));
   throws(() => run([FILES, keys]), /^Error: file1 holds Heartbeat’s secret keys(?!.*hunter2)/);
@@ -74,7 +74,7 @@ test('keys, a cluster of Pacemaker and files that disagree are refused', () => {
   throws(() => run([HA_CF]), /no resources/);
 });
 
-test('a service on several lines has one group, which the others are with', () => {
+test('a service on several lines gets one group, and the other groups are colocated with it', () => {
   const both = run(['anna 192.0.2.5 nginx\nben 192.0.2.6 nginx\n', HA_CF]);
   deepEqual(both.groups.nginx, { everywhere: true, resources: [{ service: 'nginx' }] });
   deepEqual([both.groups['ip-192.0.2.6'].with, both.whole], ['nginx', true]);
@@ -89,20 +89,20 @@ test('a respawned command goes through a shell, as it did', () => {
   match(file('heartbeat-watch.service'), /^ExecStart=sh -c "\/opt\/watch 'a b' >\/dev\/null"$/m);
 });
 
-test('a line that lacks its backslash does not make a node of a resource', () => {
+test('a missing backslash does not turn a resource into a node', () => {
   throws(
     () => run(['ben drbddisk::a\nFilesystem::/dev/drbd0::/srv::xfs\n']),
     /file0:2: the line begins with a resource/,
   );
 });
 
-test('haresources with nothing but services is known by its name', () => {
+test('a haresources with only services is recognised by its file name', () => {
   equal(recognise([{ name: 'ha.d/haresources', text: 'ben nginx\n' }]), 'heartbeat');
 });
 
-test('no damage makes the reader throw anything but its own error, or lose a line', () => {
-  survivesDamage(importHeartbeat, `${FILES}anna 192.0.2.6/24 IProute::192.0.2.1 Own::a LVM::data\n`);
+test('corrupted input gives an ImportError or a verdict for every line', () => {
+  survivesCorruption(importHeartbeat, `${FILES}anna 192.0.2.6/24 IProute::192.0.2.1 Own::a LVM::data\n`);
   const withResources: typeof importHeartbeat = (sources, given) =>
     importHeartbeat(sources, { ...given, find: (name) => (name === 'haresources' ? [{ name, text: FILES }] : []) });
-  survivesDamage(withResources, `${HA_CF}ping a\nrespawn x /opt/ipfail\nrespawn x /opt/y z\nwatchdog /dev/w\n`, 25);
+  survivesCorruption(withResources, `${HA_CF}ping a\nrespawn x /opt/ipfail\nrespawn x /opt/y z\nwatchdog /dev/w\n`, 25);
 });

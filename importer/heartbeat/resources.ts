@@ -1,23 +1,26 @@
-/** One word of haresources as a resource. Heartbeat ran /etc/ha.d/resource.d/NAME, or else /etc/init.d/NAME, with what `::` separates as arguments. */
+/**
+ * Translates one resource of haresources. Heartbeat ran /etc/ha.d/resource.d/NAME, or else /etc/init.d/NAME, with the
+ * `::`-separated fields as arguments.
+ */
 
 import { oneshotUnit, unitLine, unitPath } from '../commands.ts';
+import type { DraftBuilder } from '../draft-builder.ts';
 import { type AgentCall, carried, fromAgent, fromUnit, impossible, type Translation } from '../resources/index.ts';
-import type { Sheet } from '../sheet.ts';
 import type { Word } from '../source.ts';
 
-export interface Surroundings {
-  readonly sheet: Sheet;
-  /** Is there a script or a unit at this path, beside the files or on this machine? */
+export interface Context {
+  readonly draft: DraftBuilder;
+  /** True if a script or unit exists at this path, next to the sources or on this machine. */
   readonly exists: (path: string) => boolean;
 }
 
-/** `script`: the name of one of the administrator's own, which a generated unit runs. */
+/** `script` names a custom script, which a generated unit runs. */
 export type Resource = Translation & { readonly script?: string };
 
 const OWN = '/etc/ha.d/resource.d';
 const SCRIPT_NAME = /^\w[\w.+@-]*$/;
 
-/** Heartbeat's stock scripts only call the OCF agent of their name. These are the parameters that their arguments fill. */
+/** Heartbeat's stock scripts wrap the OCF agent of the same name. Their arguments map to these parameters. */
 const WRAPPERS = new Map<string, readonly string[]>([
   ['Filesystem', ['device', 'directory', 'fstype', 'options']],
   ['LVM', ['volgrpname']],
@@ -42,7 +45,7 @@ const WRAPPERS = new Map<string, readonly string[]>([
 const PACKAGED =
   /^(apache2|httpd|nginx|lighttpd|haproxy|pound|varnish|squid3?|tomcat\d*|jboss|php[\d.]*-fpm|mysqld?(-ndb(-mgm)?)?|mariadb|postgresql(-[\d.]+)?|mongod(b)?|redis(-server)?|memcached|rabbitmq-server|nfs(d|lock|server|-kernel-server|-common|-server)?|portmap|rpcbind|smbd?|nmbd?|samba|winbind|(vs|pro|pure-)ftpd|postfix|sendmail|exim4?|dovecot|cyrus-imapd|named|bind9|dnsmasq|dhcpd|isc-dhcp-server|slapd|ldap|(free)?radiusd?|asterisk|kamailio|opensips|freeswitch|openvpn|ipsec|racoon|strongswan|iscsitarget|iscsi-target|tgtd?|crond?|cups|nagios\d?|icinga2?|zabbix-server|ipvsadm|shorewall|stunnel4?|xinetd|docker|mon|monit|rsyslog|syslog-ng)$/;
 
-export function fromWord({ text, at }: Word, surroundings: Surroundings): Resource {
+export function fromWord({ text, at }: Word, context: Context): Resource {
   const whole = /^(\d+\.){3}\d+(\/|$)/.test(text) ? `IPaddr::${text}` : text;
   const [name = ''] = whole.split('::');
   // an IPv6 address has `::` of its own
@@ -59,7 +62,7 @@ export function fromWord({ text, at }: Word, surroundings: Surroundings): Resour
   if (name === 'drbdupper')
     return impossible(
       { old: text, at },
-      'Holdfast runs no stacked DRBD resource; with DRBD 9 make it one resource with three nodes, and write `drbd:` for that',
+      'Holdfast does not support stacked DRBD: convert it to one three-node DRBD 9 resource, and add that as `drbd:`',
     );
   if (name === 'drbddisk' && (values[0] ?? 'all') === 'all')
     return impossible({ old: text, at }, 'it means all DRBD resources: write drbddisk::NAME for each and import again');
@@ -72,7 +75,7 @@ export function fromWord({ text, at }: Word, surroundings: Surroundings): Resour
   }
   const keys = WRAPPERS.get(name);
   if (keys === undefined || (name === 'ldirectord' && values.length === 0))
-    return fromScript(name, values, { text, at }, surroundings);
+    return fromScript(name, values, { text, at }, context);
   const params = Object.fromEntries(keys.map((key, index) => [key, values[index]]));
   if (name === 'ldirectord' && !argument.startsWith('/')) params.configfile = `/etc/ha.d/${values[0]}`;
   // the options of a network file system may hold a password
@@ -89,31 +92,31 @@ function addressOf(argument: string): Record<string, string | undefined> {
   return { ip, cidr_netmask: mask, nic, broadcast: parts[0] };
 }
 
-/** Is the word the name of a unit or an init script? */
-export function isService(name: string, { exists }: Surroundings): boolean {
+/** True if the name is that of a unit or an init script. */
+export function isService(name: string, { exists }: Context): boolean {
   if (!SCRIPT_NAME.test(name) || exists(`${OWN}/${name}`)) return false;
-  const places = [`/etc/init.d/${name}`, `/etc/systemd/system/${name}.service`, `/lib/systemd/system/${name}.service`];
-  return PACKAGED.test(name) || places.some(exists);
+  const paths = [`/etc/init.d/${name}`, `/etc/systemd/system/${name}.service`, `/lib/systemd/system/${name}.service`];
+  return PACKAGED.test(name) || paths.some(exists);
 }
 
-function fromScript(name: string, values: readonly string[], { at }: Word, surroundings: Surroundings): Resource {
-  const { sheet, exists } = surroundings;
+function fromScript(name: string, values: readonly string[], { at }: Word, context: Context): Resource {
+  const { draft, exists } = context;
   // arguments may be passwords
   const statement = { old: values.length === 0 ? name : `${name}::…`, at };
   if (!SCRIPT_NAME.test(name))
     return impossible(statement, 'it is neither an address nor the name of a script; correct it and import again');
   const isOwn = exists(`${OWN}/${name}`);
-  if (values.length === 0 && isService(name, surroundings)) return fromUnit(name, 'script', statement);
-  const unit = `heartbeat-${sheet.unitNames.take(name)}`;
+  if (values.length === 0 && isService(name, context)) return fromUnit(name, 'script', statement);
+  const unit = `heartbeat-${draft.unitNames.take(name)}`;
   const program = isOwn
     ? [`${OWN}/${name}`]
     : ['sh', '-c', `script=${OWN}/${name}; [ -x $script ] || script=/etc/init.d/${name}; exec $script "$@"`, name];
   const line = (action: string) => [unitLine([...program, ...values, action])];
   const text = oneshotUnit({ description: `${name} of haresources`, start: line('start'), stop: line('stop') });
-  sheet.file(unitPath(unit), sheet.onEveryNode(text));
-  sheet.step(`Keep ${OWN}, and the files of Heartbeat that its scripts read, such as /etc/ha.d/shellfuncs`);
+  draft.file(unitPath(unit), draft.onEveryNode(text));
+  draft.step(`Keep ${OWN} and the Heartbeat files that its scripts read, such as /etc/ha.d/shellfuncs`);
   const better =
     isOwn || values.length > 0 ? '' : `; if systemd has a unit of this name, \`service: ${name}\` is better`;
-  const what = `the generated unit ${unit} runs the script with start and stop; what the script sets up besides processes stays on a node that falls silent, unless the group has fence: watchdog${better}`;
+  const what = `the generated unit ${unit} runs the script with start and stop; on an unresponsive node only its processes are killed, unless the group has fence: watchdog${better}`;
   return { ...carried(statement, { service: unit }, ['differently', what], `generated: runs ${name}`), script: name };
 }

@@ -1,24 +1,24 @@
-/** ha.cf: the nodes, and what holds for every group. */
+/** Reads ha.cf: the nodes, and the settings that apply to every group. */
 
 import { MAX_NEEDS } from '../../schemas/limits.ts';
 import { readNeed } from '../../schemas/resources/conditions.ts';
 import { keywordMap } from '../collections.ts';
 import { shellLine, unitLine, unitPath } from '../commands.ts';
 import { FAILBACK, type Judgement, type WrittenNeed } from '../draft.ts';
+import type { DraftBuilder } from '../draft-builder.ts';
 import { plainName } from '../names.ts';
 import { isFalse, isTrue } from '../resources/index.ts';
-import type { Sheet } from '../sheet.ts';
 import { ImportError } from '../source.ts';
-import { type Line, OF_THE_DAEMON } from './files.ts';
+import { DAEMON_SETTINGS, type Line } from './files.ts';
 
 export interface Settings {
-  readonly movesBack: boolean;
+  readonly failsBack: boolean;
   readonly needs: readonly WrittenNeed[];
   readonly hasStonith: boolean;
   readonly hasWatchdog: boolean;
 }
 
-const MOVED_BACK = `failback: ${FAILBACK}; Heartbeat moved back at once, Holdfast when the better node has been well for so long`;
+const FAILBACK_TEXT = `failback: ${FAILBACK}; Heartbeat failed back at once, Holdfast waits until the preferred node has been healthy for that long`;
 /** Heartbeat's own clients. */
 const CLIENTS = /^(ccm|cib|crmd|lrmd|attrd|stonithd|mgmtd|pingd|hbagent|apphbd|ha_logd|quorumd|evmsd)$/;
 
@@ -30,7 +30,7 @@ const isRespawn = (line: Line) => wordOf(line) === 'respawn' || wordOf(line) ===
 export const valuesIn = (lines: readonly Line[], word: string): string[] =>
   lines.filter((line) => wordOf(line) === word).flatMap(valuesOf);
 
-/** @throws {ImportError} if Heartbeat only carried Pacemaker's messages. */
+/** @throws {ImportError} if Heartbeat was only Pacemaker's messaging layer. */
 export function refusePacemaker(lines: readonly Line[]): void {
   const found = lines.find((line) => /^(crm|pacemaker)$/.test(wordOf(line)) && !isFalse(valuesOf(line)[0]));
   if (found === undefined) return;
@@ -41,32 +41,32 @@ export function refusePacemaker(lines: readonly Line[]): void {
   );
 }
 
-export function readSettings(lines: readonly Line[], sheet: Sheet): Settings {
+export function readSettings(lines: readonly Line[], draft: DraftBuilder): Settings {
   const [auto, nice] = [valuesIn(lines, 'auto_failback').at(-1), valuesIn(lines, 'nice_failback').at(-1)];
-  const movesBack = auto === undefined ? !isTrue(nice) : !isFalse(auto);
-  if (auto === undefined && nice === undefined) sheet.differs('auto_failback (not in ha.cf)', MOVED_BACK);
+  const failsBack = auto === undefined ? !isTrue(nice) : !isFalse(auto);
+  if (auto === undefined && nice === undefined) draft.differs('auto_failback (not in ha.cf)', FAILBACK_TEXT);
   const hasIpfail = lines.some((line) => isRespawn(line) && programOf(line) === 'ipfail');
   const needs = new Map<string, WrittenNeed>();
   const programs = new Set<string>();
   const verdictOf = (line: Line): Judgement => {
     const word = wordOf(line);
-    if (OF_THE_DAEMON.has(word))
-      return ['not needed', 'it sets up Heartbeat’s daemons; nodes find each other by the coordinator'];
+    if (DAEMON_SETTINGS.has(word))
+      return ['not needed', 'it configures Heartbeat’s daemons; nodes find each other through the coordinator'];
     if (/^(ping6?|ping_group|hbaping|deadping)$/.test(word) && !hasIpfail)
-      return ['not needed', 'without ipfail it moved nothing'];
-    if (isRespawn(line)) return respawned(line, programs, sheet);
-    if (/^(ping6?|ping_group)$/.test(word)) return pinged(line, needs, sheet);
+      return ['not needed', 'it had no effect without ipfail'];
+    if (isRespawn(line)) return respawned(line, programs, draft);
+    if (/^(ping6?|ping_group)$/.test(word)) return pinged(line, needs, draft);
     if (word.endsWith('_failback'))
-      return movesBack ? ['differently', MOVED_BACK] : ['over', 'no failback: a group stays where it is'];
-    return VERDICTS.get(word) ?? ['not needed', 'it is no directive of ha.cf'];
+      return failsBack ? ['differently', FAILBACK_TEXT] : ['over', 'no failback: a group stays where it is'];
+    return VERDICTS.get(word) ?? ['not needed', 'it is not a ha.cf directive'];
   };
   for (const line of lines) {
     // the arguments of a stonith device and of a program may hold passwords
     const isPublic = /^(node|ping.*|\w+_failback|watchdog)$/.test(wordOf(line));
-    sheet.say(line.at, [line.first.text, ...(isPublic ? valuesOf(line) : [])].join(' '), ...verdictOf(line));
+    draft.note(line.at, [line.first.text, ...(isPublic ? valuesOf(line) : [])].join(' '), ...verdictOf(line));
   }
   const has = (pattern: RegExp) => lines.some((line) => pattern.test(wordOf(line)));
-  return { movesBack, needs: [...needs.values()], hasStonith: has(/^stonith/), hasWatchdog: has(/^watchdog$/) };
+  return { failsBack, needs: [...needs.values()], hasStonith: has(/^stonith/), hasWatchdog: has(/^watchdog$/) };
 }
 
 const VERDICTS = keywordMap<Judgement>({
@@ -75,17 +75,17 @@ const VERDICTS = keywordMap<Judgement>({
   'crm pacemaker': ['not needed', 'Pacemaker is off'],
   'keepalive deadtime warntime': ['not needed', '`lease` sets how soon another node takes over: 4s by default'],
   deadping: ['differently', 'three pings in a row must fail, one a second; `every` and `fall` of the need change that'],
-  hbaping: ['not possible', 'write a script that asks the adapter, and name it in `needs` of each group'],
+  hbaping: ['not possible', 'write a script that probes the adapter, and add it to `needs` of each group'],
   'stonith stonith_host': [
     'differently',
-    'no node switches another off: the guard takes addresses and processes away, and groups with a disk, an agent or a script get fence: watchdog',
+    'there is no power fencing: the guard removes addresses and kills processes, and groups with a disk, an agent or a script get fence: watchdog',
   ],
-  watchdog: ['differently', 'fence: watchdog for every group; the guard feeds the device once Heartbeat has let go'],
+  watchdog: ['differently', 'fence: watchdog for every group; the guard feeds the device once Heartbeat has closed it'],
   include: ['not possible', 'the file was not read: put its lines in place of this one and import again'],
 });
 
 /** A `ping_group` answers if any of its members does. */
-function pinged(line: Line, needs: Map<string, WrittenNeed>, sheet: Sheet): Judgement {
+function pinged(line: Line, needs: Map<string, WrittenNeed>, draft: DraftBuilder): Judgement {
   const values = valuesOf(line);
   const sets = wordOf(line) === 'ping_group' ? [values.slice(1)] : values.map((host) => [host]);
   const made: string[] = [];
@@ -102,7 +102,7 @@ function pinged(line: Line, needs: Map<string, WrittenNeed>, sheet: Sheet): Judg
     }
     const command = hosts.map((one) => shellLine(['ping', '-c1', '-W1', '--', one])).join(' || ');
     const label = values[0] === hosts[0] || sets.length > 1 ? host : values[0];
-    const script = sheet.script(`ping-${label}`, sheet.onEveryNode(command));
+    const script = draft.script(`ping-${label}`, draft.onEveryNode(command));
     needs.set(key, { script, timeout: `${hosts.length + 1}s` });
     made.push(`script: ${script}`);
   }
@@ -111,24 +111,24 @@ function pinged(line: Line, needs: Map<string, WrittenNeed>, sheet: Sheet): Judg
   return ['differently', `needs: ${made.join(', ')}; ${how}`];
 }
 
-/** Heartbeat kept a program running on every node. @param programs those that have their group. */
-function respawned(line: Line, programs: Set<string>, sheet: Sheet): Judgement {
+/** Turns a `respawn` program into a group on every node. @param programs the commands that already have a group. */
+function respawned(line: Line, programs: Set<string>, draft: DraftBuilder): Judgement {
   const [user, ...command] = valuesOf(line);
   const program = programOf(line);
   if (program === 'ipfail') return ['differently', 'the hosts of `ping` and `ping_group` are `needs` of every group'];
-  if (program === 'dopd') return ['not needed', 'Holdfast’s fence-peer handler keeps an outdated DRBD copy back'];
-  if (user === undefined || program === '' || CLIENTS.test(program)) return ['not needed', 'it served Heartbeat'];
+  if (program === 'dopd') return ['not needed', 'Holdfast’s fence-peer handler blocks an outdated DRBD replica'];
+  if (user === undefined || program === '' || CLIENTS.test(program)) return ['not needed', 'only Heartbeat used it'];
   const what = 'a generated unit runs the program on every node, in a group of its own, which restarts it';
   if (programs.has(command.join(' '))) return ['differently', what];
   programs.add(command.join(' '));
-  const name = sheet.groupNames.take(program);
+  const name = draft.groupNames.take(program);
   const unit = `heartbeat-${name}`;
-  // Heartbeat gave the line to a shell
+  // Heartbeat ran the command through a shell.
   const needsShell = command.some((word) => /[^\w@%+=:,./-]/.test(word)) || !/^[\w/]/.test(command[0] ?? '');
   const words = needsShell ? ['sh', '-c', command.join(' ')] : command;
   const text = `[Unit]\nDescription=${name}, which Heartbeat respawned\n\n[Service]\nUser=${/^[\w.-]+$/.test(user) ? user : plainName(user)}\nExecStart=${unitLine(words)}\n`;
-  sheet.file(unitPath(unit), sheet.onEveryNode(text));
+  draft.file(unitPath(unit), draft.onEveryNode(text));
   const resources = [{ written: { service: unit }, comment: 'generated', old: [program], at: line.at }];
-  sheet.group({ name, comment: 'respawn', rules: { everywhere: true }, resources, at: line.at });
+  draft.group({ name, comment: 'respawn', rules: { everywhere: true }, resources, at: line.at });
   return ['differently', what];
 }

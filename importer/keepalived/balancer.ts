@@ -1,7 +1,7 @@
-/** Load balancing stays with keepalived: its health checker runs alone on every node, with the rest of the file. */
+/** Load balancing stays with keepalived, whose health checker runs on every node without VRRP. */
 import { oneshotUnit, unitLine, unitPath } from '../commands.ts';
 import type { DraftGroup, DraftResource } from '../draft.ts';
-import type { Sheet } from '../sheet.ts';
+import type { DraftBuilder } from '../draft-builder.ts';
 import { nameOf } from './bundles.ts';
 import { instancesOf, type Machine, type Machines } from './machines.ts';
 import { after, lastOf, type Statement, settingOf, written } from './syntax.ts';
@@ -10,7 +10,7 @@ const FILE = '/etc/keepalived/lvs.conf';
 const CHECKER = 'keepalived-lvs';
 const SYNC = 'keepalived-lvs-sync';
 
-/** Its own pid files let it start while the old keepalived still runs. */
+/** Separate pid files let the checker start while the old keepalived still runs. */
 const CHECKER_UNIT = `[Unit]
 Description=Virtual servers of keepalived, without VRRP
 After=network-online.target
@@ -25,68 +25,68 @@ ExecReload=kill -HUP $MAINPID
 export const isSyncDaemon = ({ word }: Statement) => /^lvs_sync_daemon(_interface|_inteface)?$/.test(word);
 
 const isServer = ({ word }: Statement) => word === 'virtual_server';
-const OF_CHECKER = /^(virtual_server(_group)?|SSL|net_namespace_ipvs|local_address_group)$/;
-const GLOBAL_OF_CHECKER =
+const CHECKER_BLOCKS = /^(virtual_server(_group)?|SSL|net_namespace_ipvs|local_address_group)$/;
+const CHECKER_GLOBALS =
   /^(router_id|notification_email.*|smtp_(?!alert_vrrp).*|script_user|enable_script_security|lvs_(?!sync_daemon).*|checker_.*|rs_init_notifies|no_checker_emails|nftables_ipvs.*|enable_snmp_checker|snmp_socket|umask)$/;
 
 export interface Balancer {
   readonly group: DraftGroup;
-  /** Statements that have their verdict. */
-  readonly told: ReadonlySet<Statement>;
-  /** Does a virtual server listen on this address? */
+  /** Statements that already have a verdict. */
+  readonly reported: ReadonlySet<Statement>;
+  /** True if a virtual server listens on this address. */
   readonly serves: (ip: string) => boolean;
 }
 
-export function readBalancer({ sheet, machines, unseen }: Machines): Balancer | undefined {
+export function readBalancer({ draft, machines, fileless }: Machines): Balancer | undefined {
   const balancing = machines.filter(({ top }) => top.some(isServer));
   const [first] = balancing;
   const at = first?.top.find(isServer)?.at;
   if (first === undefined || at === undefined) return undefined;
-  const name = sheet.groupNames.take('lvs');
-  const told = new Set<Statement>();
+  const name = draft.groupNames.take('lvs');
+  const reported = new Set<Statement>();
   const generate = (path: string, textOf: (machine: Machine) => string) => {
     const texts = new Map(balancing.map((machine) => [machine.node, textOf(machine)]));
-    for (const node of unseen) texts.set(node, texts.get(first.node) ?? '');
-    sheet.file(path, texts);
+    for (const node of fileless) texts.set(node, texts.get(first.node) ?? '');
+    draft.file(path, texts);
     return texts;
   };
-  const files = generate(FILE, (machine) => checkerFile(machine, told, sheet, name));
+  const files = generate(FILE, (machine) => checkerFile(machine, reported, draft, name));
   generate(unitPath(CHECKER), () => CHECKER_UNIT);
-  sheet.step(`Keep the package keepalived: ${CHECKER} runs its health checks`);
+  draft.step(`Keep the package keepalived: ${CHECKER} runs its health checks`);
   const resources: DraftResource[] = [
     { written: { service: CHECKER }, comment: `generated: keepalived --check with ${FILE}`, old: [], at },
   ];
   if (balancing.some((machine) => syncDaemonsOf(machine).length > 0)) {
-    generate(unitPath(SYNC), (machine) => syncUnit(machine, told, sheet, name));
-    sheet.step(`Install ipvsadm: ${SYNC} starts the kernel’s synchronisation of connections with it`);
+    generate(unitPath(SYNC), (machine) => syncUnit(machine, reported, draft, name));
+    draft.step(`Install ipvsadm: ${SYNC} uses it to start IPVS connection synchronisation`);
     resources.push({ written: { service: SYNC }, comment: 'generated: lvs_sync_daemon', old: [], at });
   }
   const ips = new Set(balancing.flatMap(({ top }) => top.filter(isServer).map(nameOf)));
-  const on = files.size === sheet.nodes.length ? {} : { on: [...files.keys()] };
+  const on = files.size === draft.nodes.length ? {} : { on: [...files.keys()] };
   return {
     group: { name, comment: 'virtual_server', rules: { ...on, everywhere: true }, resources, at },
-    told,
+    reported,
     serves: (ip) => ips.has(ip) || ips.has('fwmark') || ips.has('group'),
   };
 }
 
-function checkerFile({ top, globals }: Machine, told: Set<Statement>, sheet: Sheet, group: string): string {
-  const servers = top.filter(({ word }) => OF_CHECKER.test(word));
+function checkerFile({ top, globals }: Machine, reported: Set<Statement>, draft: DraftBuilder, group: string): string {
+  const servers = top.filter(({ word }) => CHECKER_BLOCKS.test(word));
   const body = written(servers);
   const used = new Set(body.map((line) => line.trim().split(' ')[0]));
   const defined = top.filter(
     ({ word }) =>
       (word.endsWith('track_file') && used.has('FILE_CHECK')) || (word === 'bfd_instance' && used.has('BFD_CHECK')),
   );
-  const kept = globals.filter(({ word }) => GLOBAL_OF_CHECKER.test(word));
+  const kept = globals.filter(({ word }) => CHECKER_GLOBALS.test(word));
   for (const statement of [...servers, ...defined]) {
     const what = `it stays with keepalived, in ${FILE}; the group ${group} runs \`keepalived --check\` with that on every node`;
-    sheet.say(statement.at, statement.text, 'differently', what, group);
-    told.add(statement);
+    draft.note(statement.at, statement.text, 'differently', what, group);
+    reported.add(statement);
   }
   for (const statement of kept) {
-    sheet.say(statement.at, statement.word, 'over', `in ${FILE}, for the virtual servers`, group);
-    if (!/^(notification_email|smtp_|script_user|enable_script)/.test(statement.word)) told.add(statement);
+    draft.note(statement.at, statement.word, 'over', `in ${FILE}, for the virtual servers`, group);
+    if (!/^(notification_email|smtp_|script_user|enable_script)/.test(statement.word)) reported.add(statement);
   }
   const head = kept.length === 0 ? [] : ['global_defs {', ...written(kept, '    '), '}'];
   return ['# The virtual servers. Holdfast moves the addresses.', ...head, ...written(defined), ...body, ''].join('\n');
@@ -104,14 +104,14 @@ function syncDaemonsOf({ top, globals }: Machine): { statement: Statement; insta
   ];
 }
 
-/** Every node sends and receives. Only the node with the address has connections to send, so nothing has to change with a move. */
-function syncUnit(machine: Machine, told: Set<Statement>, sheet: Sheet, group: string): string {
+/** Every node sends and receives. Only the address's owner has connections to send, so a failover changes nothing. */
+function syncUnit(machine: Machine, reported: Set<Statement>, draft: DraftBuilder, group: string): string {
   const description = 'Synchronisation of IPVS connections';
   const daemons = syncDaemonsOf(machine);
   for (const { statement } of daemons) {
-    const what = `the generated unit ${SYNC} has every node send and receive connections, with ipvsadm`;
-    sheet.say(statement.at, statement.text, 'differently', what, group);
-    told.add(statement);
+    const what = `the generated unit ${SYNC} runs both IPVS sync daemons on every node, with ipvsadm`;
+    draft.note(statement.at, statement.text, 'differently', what, group);
+    reported.add(statement);
   }
   const [first] = daemons;
   if (first === undefined) return oneshotUnit({ description, start: ['true'], stop: [] });

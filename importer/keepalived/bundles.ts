@@ -1,19 +1,19 @@
-/** What moves together: the same virtual router in the files of all nodes, and the routers of a sync group. */
+/** Finds bundles: instances that move together, as one virtual router on several nodes or as a sync group. */
 
 import { memoized, Partition } from '../collections.ts';
 import type { Verdict } from '../draft.ts';
-import type { ByNode, Sheet } from '../sheet.ts';
+import type { ByNode, DraftBuilder } from '../draft-builder.ts';
 import { instancesOf, type Machine } from './machines.ts';
 import { entriesOf, type Statement, settingOf } from './syntax.ts';
 
-/** What one node's file says of a bundle. */
+/** One node's statements for a bundle. */
 export interface Part {
   readonly machine: Machine;
   readonly instances: readonly Statement[];
   readonly syncGroups: readonly Statement[];
 }
 
-/** It becomes one group. */
+/** A bundle becomes one group. */
 export interface Bundle {
   readonly old: string;
   /** Its sync group, or its first instance. */
@@ -26,14 +26,14 @@ type Router = Set<Machine>;
 
 export const nameOf = (statement: Statement) => statement.values[0] ?? statement.word;
 
-/** The entries of all lists with one of these words. */
+/** The entries of all lists with one of these keywords. */
 export function listed(owner: Statement, ...words: readonly string[]): Statement[] {
   return (owner.block ?? []).flatMap((list) => (words.includes(list.word) ? entriesOf(list) : []));
 }
 
 export const addressesOf = (instance: Statement) => listed(instance, 'virtual_ipaddress', 'virtual_ipaddress_excluded');
 
-/** The names in a sync group, each with its statement. The first versions had them without `group { }`. */
+/** The members of a sync group. Early versions listed them without `group { }`. */
 export function membersOf(syncGroup: Statement): { readonly name: string; readonly entry: Statement }[] {
   const grouped = listed(syncGroup, 'group');
   const bare = (syncGroup.block ?? []).filter(({ values, block }) => values.length === 0 && block === undefined);
@@ -41,7 +41,7 @@ export function membersOf(syncGroup: Statement): { readonly name: string; readon
   return entries.flatMap((entry) => [entry.word, ...entry.values].map((name) => ({ name, entry })));
 }
 
-/** What tells that two instances are the same router, from the surest to the weakest. Names are local, so they only decide between equal ids. */
+/** Keys that match instances across nodes, strongest first. Names are local, so they only break ties between ids. */
 const KEYS: readonly ((instance: Statement) => string[])[] = [
   (instance) => {
     const id = idOf(instance);
@@ -124,13 +124,13 @@ const isSyncGroup = ({ word }: Statement) => word === 'vrrp_sync_group';
 
 /** What the translators of one bundle share. */
 export interface Context {
-  readonly sheet: Sheet;
+  readonly draft: DraftBuilder;
   readonly bundle: Bundle;
   readonly group: string;
-  /** The nodes of the group, best first, each with what its file says. A node without a file has the part of the first. */
+  /** The group's nodes in order of preference. A node without a file uses the first node's part. */
   readonly on: ReadonlyMap<string, Part>;
-  /** Gives a statement its verdict. @param old left out: the statement as it was written, which must not hold a secret. */
-  readonly say: (statement: Statement, verdict: Verdict, what: string, old?: string) => void;
+  /** Records a verdict. @param old defaults to the statement's text, so pass it if that may contain a secret. */
+  readonly note: (statement: Statement, verdict: Verdict, what: string, old?: string) => void;
 }
 
 export function byNode({ on }: Context, of: (part: Part) => string): ByNode {
@@ -138,13 +138,13 @@ export function byNode({ on }: Context, of: (part: Part) => string): ByNode {
   return new Map([...on].map(([node, part]) => [node, textOf(part)]));
 }
 
-/** One name if the nodes agree, else a name for each. */
+/** One name if all nodes agree, otherwise a name per node. */
 export function oneOrEach(names: ByNode): string | Record<string, string> {
   const [name = '', other] = new Set(names.values());
   return other === undefined ? name : Object.fromEntries(names);
 }
 
-/** The statements directly in the part's instances and sync groups that have one of the words. */
+/** The direct children of the part's instances and sync groups that have one of the keywords. */
 export function statementsOf({ instances, syncGroups }: Part, ...words: readonly string[]): Statement[] {
   return [...instances, ...syncGroups].flatMap(({ block = [] }) => block.filter(({ word }) => words.includes(word)));
 }

@@ -1,4 +1,4 @@
-/** What `vrrp_script`, `vrrp_track_process`, `track_file` and `bfd_instance` look at, and how often. */
+/** Reads the target and timing of `vrrp_script`, `vrrp_track_process`, `track_file` and `bfd_instance`. */
 
 import { shellWord } from '../../node-agent/system/index.ts';
 import { formatDuration } from '../../schemas/duration.ts';
@@ -7,10 +7,10 @@ import { needSchema, readNeed } from '../../schemas/resources/conditions.ts';
 import { shellLine } from '../commands.ts';
 import type { Judgement } from '../draft.ts';
 import type { Machine } from './machines.ts';
-import { commandOf, needsShell, runnerOf, seesItsShell, type Target, targetOf, unitOfProcess } from './scripts.ts';
+import { commandOf, matchesOwnShell, needsShell, runnerOf, type Target, targetOf, unitOfProcess } from './scripts.ts';
 import { lastOf, numberOf, type Statement, settingOf } from './syntax.ts';
 
-export interface Pace {
+export interface Timing {
   readonly every?: string;
   readonly timeout?: string;
   readonly fall?: number;
@@ -18,19 +18,19 @@ export interface Pace {
 }
 
 export interface Check {
-  /** The same as `command` in the document's own words, where it has them. */
+  /** The built-in probe that is equivalent to `command`, if there is one. */
   readonly target?: Target | undefined;
-  /** For /bin/sh: ends with 0 where the node is fit. */
+  /** A /bin/sh command that exits with 0 on a healthy node. */
   readonly command: string;
-  /** What differs from the defaults of a need. */
-  readonly pace: Pace;
+  /** Only the values that differ from a need's defaults. */
+  readonly timing: Timing;
   /** The user that runs the command, for the report. Absent: root. */
   readonly who?: string;
-  /** How it differs from what keepalived did. */
+  /** Differences from keepalived's behaviour. */
   readonly differences: readonly (string | false)[];
 }
 
-/** The blocks that define what each list of an instance names. */
+/** For each `track_…` list, the blocks that define its entries. */
 export const DEFINED_BY: Readonly<Record<string, readonly string[]>> = {
   track_script: ['vrrp_script'],
   track_process: ['vrrp_track_process'],
@@ -38,7 +38,7 @@ export const DEFINED_BY: Readonly<Record<string, readonly string[]>> = {
   track_bfd: ['bfd_instance'],
 };
 
-/** @returns undefined: the definition names nothing to look at, and keepalived drops it. */
+/** @returns undefined if the definition has no target. keepalived ignores such a definition. */
 export function checkOf({ word, block = [] }: Statement, weight: number, isReverse: boolean, machine: Machine) {
   if (word.endsWith('track_file')) return fileCheck(block, weight, isReverse);
   const read = word === 'vrrp_script' ? scriptCheck : word === 'bfd_instance' ? bfdCheck : processCheck;
@@ -56,7 +56,7 @@ function isAccepted(target: Target): boolean {
 const within = (value: number, most: number) => Math.min(Math.max(Math.trunc(value), 1), most);
 const MAX_SECONDS = MAX_OPERATION_MS / 1_000;
 
-function paceOf(seconds: number, timeout: number, fall: number, rise: number): Pace {
+function timingOf(seconds: number, timeout: number, fall: number, rise: number): Timing {
   return {
     ...(seconds * 1_000 === NEED_PACE.everyMs ? {} : { every: formatDuration(seconds * 1_000) }),
     ...(timeout * 1_000 === NEED_PACE.timeoutMs ? {} : { timeout: formatDuration(timeout * 1_000) }),
@@ -71,13 +71,18 @@ function scriptCheck(block: readonly Statement[], machine: Machine, isReverse: b
   const seconds = within(numberOf(block, 'interval') ?? 1, MAX_SECONDS);
   const inARow = (word: string) => within(numberOf(block, word) ?? 1, MAX_MONITORS_IN_A_ROW);
   const runner = runnerOf(lastOf(block, 'user')?.values ?? [], machine);
-  // people who leave the quotes out mean the whole line
+  // An unquoted command was meant to include its arguments.
   const whole = ignored.length === 0 || /\s/.test(command) ? command : [command, ...ignored].join(' ');
   const target = targetOf(whole);
   return {
     target,
-    command: (seesItsShell(whole) && !isReverse ? 'exec ' : '') + commandOf(whole, runner),
-    pace: paceOf(seconds, within(numberOf(block, 'timeout') || seconds, MAX_SECONDS), inARow('fall'), inARow('rise')),
+    command: (matchesOwnShell(whole) && !isReverse ? 'exec ' : '') + commandOf(whole, runner),
+    timing: timingOf(
+      seconds,
+      within(numberOf(block, 'timeout') || seconds, MAX_SECONDS),
+      inARow('fall'),
+      inARow('rise'),
+    ),
     who: runner.who,
     differences: [
       whole !== command && 'without quotes keepalived ran only the first word, and now the whole line runs',
@@ -88,7 +93,7 @@ function scriptCheck(block: readonly Statement[], machine: Machine, isReverse: b
   };
 }
 
-/** The kernel keeps so many characters of the name of a process. */
+/** The kernel truncates process names to this length. */
 const PROCESS_NAME_LENGTH = 15;
 
 function processCheck(block: readonly Statement[]): Check | undefined {
@@ -106,15 +111,16 @@ function processCheck(block: readonly Statement[]): Check | undefined {
   const count = `"$(${shellLine(['pgrep', '-c', ...pattern])})"`;
   const isAny = least === 1 && most === undefined;
   const unit = isAny && !isFull ? unitOfProcess(name) : undefined;
-  const looks = (word: string) =>
+  const probes = (word: string) =>
     within(Math.ceil(numberOf(block, word) ?? numberOf(block, 'delay') ?? 0) + 1, MAX_MONITORS_IN_A_ROW);
   return {
     target: unit === undefined ? undefined : { service: unit },
     command: isAny
       ? shellLine(['pgrep', ...pattern])
       : `{ [ ${count} -ge ${least} ]${most === undefined ? '' : ` && [ ${count} -le ${most} ]`}; }`,
-    pace: paceOf(1, 1, looks('terminate_delay'), looks('fork_delay')),
-    differences: unit === undefined ? ['pgrep looks once a second, whereas the kernel told keepalived at once'] : [],
+    timing: timingOf(1, 1, probes('terminate_delay'), probes('fork_delay')),
+    differences:
+      unit === undefined ? ['pgrep polls once a second, whereas the kernel notified keepalived at once'] : [],
   };
 }
 
@@ -125,11 +131,11 @@ function fileCheck(block: readonly Statement[], weight: number, isReverse: boole
   const test = weight === 0 ? (isReverse ? '-ne' : '-eq') : weight < 0 !== isReverse ? '-le' : '-ge';
   return {
     command: `value=$(cat ${shellWord(file)} 2>/dev/null || echo ${initial}); [ "\${value:-0}" ${test} 0 ]`,
-    pace: paceOf(1, 1, 1, 1),
+    timing: timingOf(1, 1, 1, 1),
     differences: [
       weight === 0
         ? 'the file is read once a second'
-        : 'the node is unfit while the number in the file would lower its priority; one that would raise it does not draw the group, `holdfast move` does',
+        : 'the node is ineligible while the file’s value would lower its priority; a value that would raise it has no effect: use `holdfast move`',
     ],
   };
 }
@@ -140,35 +146,35 @@ function bfdCheck(block: readonly Statement[]): Check | undefined {
   return {
     target: { ping: neighbour },
     command: shellLine(['ping', '-c1', '-W1', neighbour]),
-    pace: {},
+    timing: {},
     differences: ['the neighbour is pinged once a second; it no longer has a BFD session with this node'],
   };
 }
 
-/** The verdict on a statement of a definition, but for its weight. Undefined: keepalived does not know the word there. */
+/** The verdict on a setting other than `weight`. Undefined if the keyword is not valid in this block. */
 export function verdictInDefinition(kind: string, { word, values }: Statement): Judgement | undefined {
-  if (kind === 'bfd_instance') return ['differently', 'a ping stands in for BFD'];
+  if (kind === 'bfd_instance') return ['differently', 'a ping replaces BFD'];
   switch (`${kind.replace(/^vrrp_/, '')} ${word}`) {
     case 'script interval':
     case 'script timeout':
       return Number(values[0]) > MAX_SECONDS
         ? ['differently', `at most ${formatDuration(MAX_OPERATION_MS)}`]
-        : ['over', `\`${word === 'interval' ? 'every' : word}\` of the need; a service tells of a change at once`];
+        : ['over', `\`${word === 'interval' ? 'every' : word}\` of the need; systemd reports a unit’s state at once`];
     case 'script fall':
     case 'script rise':
       return Number(values[0]) > MAX_MONITORS_IN_A_ROW
-        ? ['differently', `${word}: ${MAX_MONITORS_IN_A_ROW}, which is the most`]
+        ? ['differently', `${word}: ${MAX_MONITORS_IN_A_ROW}, the maximum`]
         : ['over', `\`${word}\` of the need`];
     case 'script init_fail':
       return ['not needed', 'a node always has to meet a need before it gets the group'];
     case 'script user':
-      return ['over', 'a script of the policy changes to this user; the other needs run no command'];
+      return ['over', 'a policy script switches to this user; built-in probes run no command'];
     case 'track_process delay':
     case 'track_process fork_delay':
     case 'track_process terminate_delay':
-      return ['differently', `\`fall\` and \`rise\` of the need: up to ${MAX_MONITORS_IN_A_ROW} looks, one a second`];
+      return ['differently', `\`fall\` and \`rise\` of the need: up to ${MAX_MONITORS_IN_A_ROW} probes, one a second`];
     case 'track_file init_file':
-      return ['differently', 'nobody writes the file; while it is missing, this value counts'];
+      return ['differently', 'the file is not created; this value applies while it is missing'];
     case 'script script':
     case 'track_process process':
     case 'track_process param_match':
@@ -176,7 +182,7 @@ export function verdictInDefinition(kind: string, { word, values }: Statement): 
     case 'track_process quorum':
     case 'track_process quorum_max':
     case 'track_file file':
-      return ['over', 'what the need looks at'];
+      return ['over', 'the target of the need'];
     default:
       return undefined;
   }

@@ -1,31 +1,31 @@
-/** What keepalived does before it parses: comments, `include`, `@id`, `$NAME=`, `~SEQ` and `~LST`. Source: keepalived.conf(5). */
+/** keepalived's preprocessor: comments, `include`, `@id`, `$NAME=`, `~SEQ` and `~LST`. Source: keepalived.conf(5). */
 
 import type { Finding, Verdict } from '../draft.ts';
-import { type Given, ImportError, type Place, type Source, type Word } from '../source.ts';
+import { type Given, ImportError, type Source, type Span, type Word } from '../source.ts';
 import { MAX_CHARACTERS, MAX_DEPTH, MAX_INCLUDES, MAX_LINE_LENGTH, MAX_LINES } from './limits.ts';
 
 const HOME = '/etc/keepalived';
-/** A short value costs as much time as so many characters. */
+/** The minimum cost of a substitution, in characters. */
 const LEAST_SUBSTITUTED = 32;
 const TOO_MUCH = 'import the instances in parts, or look for a loop of `include`, `$NAME` or `~SEQ`';
 
-/** The work that one import may do. */
+/** Bounds the work of one import. */
 export class Budget {
   #lines = 0;
   #characters = 0;
   #includes = 0;
 
-  line(at: Place): void {
+  line(at: Span): void {
     if (++this.#lines > MAX_LINES) throw new ImportError(`there are more than ${MAX_LINES} statements`, TOO_MUCH, at);
   }
 
-  characters(count: number, at: Place): void {
+  characters(count: number, at: Span): void {
     this.#characters += count;
     if (this.#characters > MAX_CHARACTERS)
       throw new ImportError(`the files come to more than ${MAX_CHARACTERS} characters`, TOO_MUCH, at);
   }
 
-  include(at: Place): void {
+  include(at: Span): void {
     if (++this.#includes > MAX_INCLUDES)
       throw new ImportError(`more than ${MAX_INCLUDES} files are included`, TOO_MUCH, at);
   }
@@ -68,7 +68,7 @@ export class Expander {
     this.#file(source, HOME, 0);
   }
 
-  /** @param directory where the file lies on the node. */
+  /** @param directory the file's directory on the node. */
   #file(source: Source, directory: string, depth: number): void {
     const { name: file, text: all } = source;
     this.#budget.characters(all.length, { file, line: 1, lastLine: 1 });
@@ -81,8 +81,8 @@ export class Expander {
       if (text === '' && continued === undefined) continue;
       const at = { file, line: continued?.line ?? line, lastLine: line };
       checkLength(text, at);
-      const goesOn = text.endsWith('\\') && (continued !== undefined || /^(@\S+\s+)?\$\w+=/.test(text));
-      if (goesOn && found !== -1) {
+      const continues = text.endsWith('\\') && (continued !== undefined || /^(@\S+\s+)?\$\w+=/.test(text));
+      if (continues && found !== -1) {
         this.#budget.line(at);
         continued ??= { parts: [], line };
         continued.parts.push(text.slice(0, -1).trim());
@@ -94,7 +94,7 @@ export class Expander {
     }
   }
 
-  #line(text: string, at: Place, source: Source, depth: number): void {
+  #line(text: string, at: Span, source: Source, depth: number): void {
     if (text === '') return;
     this.#budget.line(at);
     this.#budget.characters(depth === 0 ? 0 : text.length, at);
@@ -104,7 +104,7 @@ export class Expander {
     if (text.startsWith('@')) {
       const [whole = '', not, id = ''] = /^@(\^?)(\S*)/.exec(text) ?? [];
       this.ids.add(id);
-      const what = 'the line counts only for the nodes that its condition selects';
+      const what = 'the line applies only to the nodes that its condition selects';
       if ((id === this.#id) === (not === '')) again(text.slice(whole.length));
       else this.skipped.push({ at, old: whole, verdict: 'not needed', what });
       return;
@@ -112,7 +112,7 @@ export class Expander {
     const [definition, name] = /^\$([A-Za-z_]\w*)=/.exec(text) ?? [];
     if (definition !== undefined && name !== undefined) {
       this.#values.set(name, text.slice(definition.length).trim());
-      this.findings.push({ at, old: `$${name}`, verdict: 'over', what: 'its value is filled in where it is used' });
+      this.findings.push({ at, old: `$${name}`, verdict: 'over', what: 'its value is substituted where it is used' });
       return;
     }
     checkLength(text, at);
@@ -122,7 +122,7 @@ export class Expander {
     }
     const replaced = this.#substitute(text, at);
     if (replaced !== text) {
-      if (depth === 0) this.findings.push({ at, old: 'a parameter', verdict: 'not needed', what: 'it is filled in' });
+      if (depth === 0) this.findings.push({ at, old: 'a parameter', verdict: 'not needed', what: 'it is substituted' });
       for (const part of replaced.split('\n')) again(part);
       return;
     }
@@ -131,8 +131,8 @@ export class Expander {
     else this.#include(variant ?? '', pattern.replace(/^"(.*)"$/, '$1'), at, source, depth);
   }
 
-  /** One round. A value of several lines is filled in as it is, because its lines may define parameters for each other. */
-  #substitute(text: string, at: Place): string {
+  /** One pass. A multi-line value is inserted verbatim, because its lines may define parameters for each other. */
+  #substitute(text: string, at: Span): string {
     if (!text.includes('$')) return text;
     return text.replace(/\$\{(\w+)\}|\$(\w+)(?=\s|$)/g, (whole, braced?: string, bare?: string) => {
       const value = this.#values.get(braced ?? bare ?? '') ?? whole;
@@ -141,7 +141,7 @@ export class Expander {
     });
   }
 
-  #loop(text: string, at: Place, again: (rest: string) => void): void {
+  #loop(text: string, at: Span, again: (rest: string) => void): void {
     const [open, close] = [text.indexOf('('), text.indexOf(')')];
     const kind = text.slice(1, open).trim();
     const inside = this.#substitute(text.slice(open + 1, Math.max(close, open)), at);
@@ -153,7 +153,7 @@ export class Expander {
         'write ~SEQ(NAME, FIRST, STEP, LAST) or ~LST(NAME, VALUE, …) before the rest of the line',
         at,
       );
-    this.findings.push({ at, old: `~${kind}`, verdict: 'not needed', what: 'the loop is written out' });
+    this.findings.push({ at, old: `~${kind}`, verdict: 'not needed', what: 'the loop is expanded' });
     for (const round of rounds) {
       this.#budget.line(at);
       for (const [name, value] of round) this.#values.set(name, value);
@@ -161,7 +161,7 @@ export class Expander {
     }
   }
 
-  #include(variant: string, pattern: string, at: Place, from: Source, depth: number): void {
+  #include(variant: string, pattern: string, at: Span, from: Source, depth: number): void {
     const directory = this.#values.get('_PWD') ?? HOME;
     const old = `include${variant} ${pattern}`;
     let count = 0;
@@ -169,7 +169,7 @@ export class Expander {
       const folder = one.slice(0, Math.max(0, one.lastIndexOf('/')));
       const there = one.startsWith('/') ? folder : [directory, folder].filter((part) => part !== '').join('/');
       for (const source of this.#find(one, from)) {
-        // a pattern that is looked for beside the sources may meet the file that has it
+        // A pattern that is searched next to the sources may match the including file.
         if (source.name === from.name) continue;
         this.#budget.include(at);
         this.included.push(source);
@@ -179,18 +179,15 @@ export class Expander {
     }
     this.#values.set('_PWD', directory);
     const fetch = 'copy them beside this file and import again';
-    const say = (verdict: Verdict, what: string) => this.findings.push({ at, old, verdict, what });
-    if (count > 0) say('over', `read: ${count} ${count === 1 ? 'file' : 'files'}`);
+    const note = (verdict: Verdict, what: string) => this.findings.push({ at, old, verdict, what });
+    if (count > 0) note('over', `read: ${count} ${count === 1 ? 'file' : 'files'}`);
     else if (/[*?[]/.test(pattern) && (variant === '' || variant === 'r' || variant === 'b'))
-      say(
-        'differently',
-        `no file here matches, which keepalived allows, so nothing was read; if the node has such files, ${fetch}`,
-      );
-    else say('not possible', `it was not found, so what it says is missing; get the files from the node, ${fetch}`);
+      note('differently', `no file matches, which keepalived allows; if the node has such files, ${fetch}`);
+    else note('not possible', `the file was not found; get the included files from the node, ${fetch}`);
   }
 
   /** `a/{b,c}` is `a/b` and `a/c`. */
-  #alternatives(pattern: string, at: Place): string[] {
+  #alternatives(pattern: string, at: Span): string[] {
     const done = new Set<string>();
     const open = [pattern];
     for (const one of open) {
@@ -206,11 +203,11 @@ export class Expander {
   }
 }
 
-function checkLength(text: string, at: Place): void {
+function checkLength(text: string, at: Span): void {
   if (text.length > MAX_LINE_LENGTH)
     throw new ImportError(
       `the line has more than ${MAX_LINE_LENGTH} characters`,
-      'see whether this is a keepalived.conf; put a long command into a script',
+      'check that this is a keepalived.conf; move a long command into a script',
       at,
     );
 }
@@ -219,7 +216,7 @@ type Round = readonly (readonly [name: string, value: string])[];
 
 const parts = (text: string) => text.split(',').map((part) => part.trim());
 
-/** `N, 1, 2, 9`; the step and the first value may be left out. */
+/** `N, 1, 2, 9`. The step and the first value are optional. */
 function counted(inside: string, base: number): Iterable<Round> | undefined {
   const [name = '', ...written] = parts(inside);
   const numbers = written.map((part) => (part === '' ? Number.NaN : Number(part)));

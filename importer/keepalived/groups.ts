@@ -9,10 +9,10 @@ import { addressesOf, type Context, nameOf, oneOrEach } from './bundles.ts';
 import { type Definitions, readNeeds } from './needs.ts';
 import { notifiedService, notifies, readNotify, stoppedUnits } from './notify.ts';
 import { placementOf } from './placement.ts';
+import { type Routing, readRouting } from './routing.ts';
 import { lastOf, type Statement } from './syntax.ts';
-import { readWays, type Ways } from './ways.ts';
 
-/** What the groups of one document share. */
+/** State shared by all groups of one document. */
 export interface Shared {
   readonly definitions: Definitions;
   readonly balancer: Balancer | undefined;
@@ -24,15 +24,15 @@ export interface Shared {
   readonly routes: Map<string, number>;
 }
 
-/** A unit for routes, and the scripts or their service, count as resources too. */
+/** Reserves two resources: the route unit, and the notify scripts or their service. */
 const MAX_ADDRESSES = MAX_RESOURCES_PER_GROUP - 2;
 
-/** @returns false if the bundle has nothing that a group could carry. */
+/** @returns false if the bundle has no address, route or script. */
 export function addGroup(context: Context, shared: Shared): boolean {
-  const { bundle, group: name, on, sheet, say } = context;
+  const { bundle, group: name, on, draft, note } = context;
   const addresses = readAddresses(context, shared.addresses);
-  const ways = readWays(context, addresses.slice(0, MAX_ADDRESSES), shared.routes);
-  if (addresses.length === 0 && ways.unit === undefined && !bundle.parts.some(notifies)) return false;
+  const routing = readRouting(context, addresses.slice(0, MAX_ADDRESSES), shared.routes);
+  if (addresses.length === 0 && routing.unit === undefined && !bundle.parts.some(notifies)) return false;
   const { failback, why } = placementOf(context);
   const service = notifiedService(context, shared.units);
   const own = { addresses, units: stoppedUnits(bundle), service: service?.old[0] };
@@ -44,16 +44,16 @@ export function addGroup(context: Context, shared: Shared): boolean {
     return check === undefined ? resource : { ...resource, written: { ...resource.written, check } };
   };
   const scripts = service === undefined ? readNotify(context, addresses.length > 0) : {};
-  const vips = addresses.map((address) => checked(vipOf(address, ways), address.ip));
-  const resources = [...vips.slice(0, MAX_ADDRESSES), ways.unit, service && checked(service, own.service)].filter(
+  const vips = addresses.map((address) => checked(vipOf(address, routing), address.ip));
+  const resources = [...vips.slice(0, MAX_ADDRESSES), routing.unit, service && checked(service, own.service)].filter(
     (one) => one !== undefined,
   );
-  const absent = sheet.nodes.filter((node) => !on.has(node.name)).map((node) => node.name);
+  const absent = draft.nodes.filter((node) => !on.has(node.name)).map((node) => node.name);
   for (const { instances, syncGroups } of bundle.parts)
     for (const statement of [...syncGroups, ...instances]) {
       const where = absent.length === 0 ? '' : `; the file of ${absent.join(', ')} lacks it, so it does not run there`;
       const what = `${syncGroups.length > 0 && statement.word === 'vrrp_instance' ? 'part of ' : ''}the group ${name}`;
-      say(statement, 'over', what + where);
+      note(statement, 'over', what + where);
     }
   const { balancer } = shared;
   const balanced =
@@ -68,7 +68,7 @@ export function addGroup(context: Context, shared: Shared): boolean {
     ...(lacksAddress && { leftOut: 'none of its addresses can be carried over' }),
     ...(namespace && { leftOut: `its addresses belong into the network namespace ${nameOf(namespace)}` }),
   };
-  sheet.group({
+  draft.group({
     name,
     comment: `${bundle.head.word} ${bundle.old}`,
     resources,
@@ -88,10 +88,10 @@ export function addGroup(context: Context, shared: Shared): boolean {
     },
   });
   for (let start = MAX_ADDRESSES; start < vips.length; start += MAX_RESOURCES_PER_GROUP) {
-    const more = sheet.groupNames.take(name);
+    const more = draft.groupNames.take(name);
     const what = `a group has at most ${MAX_RESOURCES_PER_GROUP} resources, so ${more} has further addresses and follows ${name}`;
-    say(bundle.head, 'differently', what);
-    sheet.group({
+    note(bundle.head, 'differently', what);
+    draft.group({
       name: more,
       comment: `further addresses of ${name}`,
       ...common,
@@ -102,10 +102,10 @@ export function addGroup(context: Context, shared: Shared): boolean {
   return true;
 }
 
-/** A loopback or link-local address may stand there only because keepalived wants one. */
+/** A loopback or link-local address may be a placeholder, because keepalived requires an address. */
 const isMeant = ({ word }: Statement) => !/^(127\.|169\.254\.|0\.0\.0\.0|fe80:)/i.test(word);
 
-function vipOf(one: Address, { ofAddress }: Ways): DraftResource {
+function vipOf(one: Address, { ofAddress }: Routing): DraftResource {
   const { ip, prefix, interfaces, isUntracked, old, at } = one;
   const { route = [], rule = [] } = ofAddress.get(one) ?? {};
   const address = `${ip}/${prefix}`;

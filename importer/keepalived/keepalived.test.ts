@@ -2,11 +2,11 @@ import { deepEqual, doesNotMatch, equal, match, ok, throws } from 'node:assert/s
 import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
 import type { Source } from '../source.ts';
-import { imported, type Surroundings, survivesDamage } from '../testing/imported.ts';
+import { type Context, imported, survivesCorruption } from '../testing/imported.ts';
 import { importKeepalived, isKeepalived } from './index.ts';
 import { targetOf } from './scripts.ts';
 
-const run = (files: readonly (string | Source)[], around?: Surroundings) => imported(importKeepalived, files, around);
+const run = (files: readonly (string | Source)[], context?: Context) => imported(importKeepalived, files, context);
 const of = (node: string, text: string): Source => ({ name: `${node}.conf`, node, text });
 /** `;` stands for a line break. */
 const conf = (text: string) => `${text.replaceAll(/; */g, '\n')}\n`;
@@ -20,13 +20,13 @@ test('the files of the nodes become one group, in the order of their priorities'
   const file = (priority: number) =>
     script('proxy', 'script "killall -0 haproxy"; weight 2') +
     instance(`priority ${priority}; track_script { proxy }; authentication {; auth_pass hunter2; }`);
-  const { nodes, groups, whole, said, findings } = run([of('Alice', file(90)), of('bob', file(100))]);
+  const { nodes, groups, whole, verdictOn, findings } = run([of('Alice', file(90)), of('bob', file(100))]);
   deepEqual(nodes, ['alice', 'bob']);
   deepEqual(groups, {
     web: { on: ['bob', 'alice'], failback: '1m', needs: [{ service: 'haproxy' }], resources: [vip('192.0.2.10/24')] },
   });
   ok(whole);
-  match(said('weight 2'), /^differently: alone it never moved the address: the priorities differ by 10/);
+  match(verdictOn('weight 2'), /^differently: alone it never moved the address: the priorities differ by 10/);
   doesNotMatch(JSON.stringify(findings), /hunter2/);
 });
 
@@ -39,14 +39,14 @@ test('instances are matched by id and address, and what differs between the file
     script('up', 'script "/opt/up bob"') +
     instance('virtual_router_id 2; priority 200', 'A', '192.0.2.11/24; 192.0.2.12/24') +
     instance('virtual_router_id 1; interface ens3; track_script { up }', 'B');
-  const { groups, script: command, said } = run([of('alice', alice), of('bob', bob)]);
+  const { groups, script: command, verdictOn } = run([of('alice', alice), of('bob', bob)]);
   deepEqual(groups.a.resources, [vip('192.0.2.10/24', { interface: { alice: 'eth0', bob: 'ens3' } })]);
   deepEqual(groups.b.on, ['bob', 'alice']);
   deepEqual([command('up', 'alice'), command('up', 'bob')], ['/opt/up alice', '/opt/up bob']);
-  match(said('192.0.2.12'), /^differently: .*the file of alice lacks it/);
+  match(verdictOn('192.0.2.12'), /^differently: .*the file of alice lacks it/);
 });
 
-test('one file stands for all nodes, and crossed instances stay crossed', () => {
+test('one file applies to all nodes, and active/active instances prefer different nodes', () => {
   const crossed = instance('state MASTER', 'A') + instance('state BACKUP; priority 50', 'B', '192.0.2.11/24');
   const { groups } = run([crossed], { nodes: ['alice', 'bob'] });
   deepEqual(
@@ -59,7 +59,7 @@ test('one file stands for all nodes, and crossed instances stay crossed', () => 
   deepEqual(run([of('bob', instance('state BACKUP'))]).groups.web.on, ['node1', 'bob']);
 });
 
-test('the best node decides whether and when the group moves back', () => {
+test('the preferred node’s file determines failback', () => {
   const failback = (best: string, other = 'priority 50') =>
     run([of('a', instance(best)), of('b', instance(other))]).groups.web.failback;
   equal(failback('state BACKUP; nopreempt'), undefined);
@@ -78,15 +78,15 @@ test('a sync group is one group, whose scripts get keepalived’s arguments', ()
   equal(command('both-backup'), '/opt/down; /opt/tell -v GROUP BOTH BACKUP 0');
 });
 
-test('a script that moves an address at a provider may fail the start, and its risk is not accepted unasked', () => {
+test('a script that moves a provider’s address can fail the start, and gets no acceptRisk', () => {
   const {
     groups,
     script: command,
-    said,
+    verdictOn,
   } = run([instance('notify_master /opt/claim; notify_backup /opt/free', 'IP', '')]);
   deepEqual([groups.ip.onStart, groups.ip.onStop, groups.ip.resources], ['ip-master', 'ip-backup', undefined]);
   equal(command('ip-master'), '/opt/claim');
-  match(said('notify_backup'), /may run twice/);
+  match(verdictOn('notify_backup'), /may run twice/);
 });
 
 test('scripts that only start and stop a unit make it a resource', () => {
@@ -94,7 +94,7 @@ test('scripts that only start and stop a unit make it a resource', () => {
   deepEqual([groups.web.resources.at(-1), groups.web.onStart], [{ service: 'kea' }, undefined]);
 });
 
-test('a command becomes a need of its own kind only where that means the same', () => {
+test('a command becomes a built-in probe only if that is equivalent', () => {
   const same = {
     '/usr/bin/pgrep -x nginx >/dev/null': { service: 'nginx' },
     'systemctl is-active --quiet kea.service': { service: 'kea' },
@@ -105,26 +105,31 @@ test('a command becomes a need of its own kind only where that means the same', 
   };
   for (const [command, target] of Object.entries(same)) deepEqual(targetOf(command), target, command);
   for (const command of [
-    ...['pidof java', 'killall -0 haproxy && exit 1', 'nc -z 192.0.2.7 80', 'ping -c3 192.0.2.1'],
-    ...['curl -s http://127.0.0.1/', 'curl -fL http://127.0.0.1/', 'curl -f https://127.0.0.1/'],
+    'pidof java',
+    'killall -0 haproxy && exit 1',
+    'nc -z 192.0.2.7 80',
+    'ping -c3 192.0.2.1',
+    'curl -s http://127.0.0.1/',
+    'curl -fL http://127.0.0.1/',
+    'curl -f https://127.0.0.1/',
   ])
     equal(targetOf(command), undefined, command);
 });
 
-test('a check keeps its pace and its user, and its command stays out of the report', () => {
+test('a check keeps its timing and user, and its command stays out of the report', () => {
   const file =
     conf('global_defs {; script_user watcher staff; }') +
     script('db', 'script "/opt/ask -phunter2"; interval 5; fall 30; rise 2') +
     instance('track_script {; db; missing; }');
-  const { groups, script: command, said, findings } = run([file]);
+  const { groups, script: command, verdictOn, findings } = run([file]);
   deepEqual(groups.web.needs, [{ script: 'db', every: '5s', timeout: '5s', fall: 20 }]);
   equal(command('db'), 'setpriv --reuid=watcher --regid=staff --init-groups -- /opt/ask -phunter2');
-  match(said('fall 30'), /^differently/);
-  match(said('missing'), /^not needed/);
+  match(verdictOn('fall 30'), /^differently/);
+  match(verdictOn('missing'), /^not needed/);
   doesNotMatch(JSON.stringify(findings), /hunter2/);
 });
 
-test('the commands of checks end as keepalived would have judged them', () => {
+test('check commands exit with the result that keepalived would have seen', () => {
   const file =
     script('bashism', 'script "false &>/dev/null"') +
     script('turned', 'script "false"; weight 0 reverse') +
@@ -137,7 +142,7 @@ test('the commands of checks end as keepalived would have judged them', () => {
   );
 });
 
-test('other links and processes are needs, the link of the address is none', () => {
+test('tracked links and processes become needs, except the link of the address', () => {
   const file =
     conf('vrrp_track_process workers {; process worker; quorum 2; }') +
     instance('track_interface {; eth0; eth1 weight -5; }; track_process { workers }');
@@ -146,7 +151,7 @@ test('other links and processes are needs, the link of the address is none', () 
   match(command('workers'), /pgrep -c -x worker\)" -ge 2/);
 });
 
-test('routes go with their address where they can, and into a unit where they cannot', () => {
+test('routes attach to their address if possible, and otherwise go into a unit', () => {
   const routes = 'virtual_routes {; 0.0.0.0/0 gw 192.0.2.1; blackhole 198.51.100.0/24; }; virtual_rules {; table 7; }';
   const second = instance('virtual_routes { default via 192.0.2.1 }', 'B', '192.0.2.11/24');
   const { groups, file, whole } = run([instance(routes) + second]);
@@ -192,7 +197,7 @@ $ROUTER= \\
 ~SEQ(N, 1, 2) $ROUTER # twice
 `;
 
-test('conditions, parameters and loops are written out for each node', () => {
+test('conditions, parameters and loops are expanded for each node', () => {
   const { nodes, groups, whole } = run([SHARED]);
   deepEqual(nodes, ['left', 'right']);
   deepEqual(groups.v2.on, ['right', 'left']);
@@ -200,31 +205,31 @@ test('conditions, parameters and loops are written out for each node', () => {
   ok(whole && isKeepalived(SHARED));
 });
 
-test('an included file is read, and a missing one is not passed over', () => {
-  const { groups, said } = run([conf('include {web,none}.conf; include gone.conf; include more/*')], {
+test('an included file is read, and a missing one is reported', () => {
+  const { groups, verdictOn } = run([conf('include {web,none}.conf; include gone.conf; include more/*')], {
     found: { 'web.conf': instance('frobnicate 3') },
   });
   deepEqual(Object.keys(groups), ['web']);
-  match(said('gone.conf'), /^not possible/);
-  match(said('more/*'), /^differently/);
-  match(said('frobnicate'), /^not needed: keepalived does not know/);
+  match(verdictOn('gone.conf'), /^not possible/);
+  match(verdictOn('more/*'), /^differently/);
+  match(verdictOn('frobnicate'), /^not needed: keepalived does not know/);
 });
 
-test('addresses beyond the size of a group follow it in another', () => {
+test('addresses beyond a group’s limit go into a colocated group', () => {
   const { groups, whole } = run([instance('', 'WEB', '~SEQ(N, 40) 192.0.2.$N')]);
   deepEqual([groups.web.resources.length, groups['web-2'].resources.length, groups['web-2'].with], [30, 10, 'web']);
   ok(whole);
 });
 
-test('an instance with nothing to move is no group', () => {
-  const { groups, said } = run([instance('priority 7', 'IDLE', '') + instance('')]);
+test('an instance without addresses, routes or scripts gives no group', () => {
+  const { groups, verdictOn } = run([instance('priority 7', 'IDLE', '') + instance('')]);
   deepEqual(Object.keys(groups), ['web']);
-  match(said('priority 7'), /^not needed/);
+  match(verdictOn('priority 7'), /^not needed/);
 });
 
-test('what Holdfast cannot do is not possible', () => {
-  match(run([instance('', 'WEB', '2001:db8::1; fe80::1')]).said('fe80::1'), /^not possible/);
-  match(run([instance('') + conf('notify_master /opt/up')]).said('notify_master'), /^not possible: .*braces/);
+test('link-local addresses, misplaced keywords and network namespaces are not imported', () => {
+  match(run([instance('', 'WEB', '2001:db8::1; fe80::1')]).verdictOn('fe80::1'), /^not possible/);
+  match(run([instance('') + conf('notify_master /opt/up')]).verdictOn('notify_master'), /^not possible: .*braces/);
   deepEqual(run([instance('') + conf('net_namespace blue')]).groups ?? {}, {});
 });
 
@@ -237,7 +242,7 @@ test('a file that is cut off, a template and an endless loop are refused with th
   throws(() => run(['include a\n'], { found: { a: 'include b\n', b: 'include a\n' } }), /nested more than 32/);
 });
 
-test('what a backup does not have is no need, or the group could never start there', () => {
+test('a check of the group’s own address or unit does not become a need', () => {
   const scripts = 'notify_master "/etc/init.d/haproxy restart"; notify_backup "/etc/init.d/haproxy stop"';
   const file = (command: string, more: string) =>
     script('up', `script "${command}"; weight 2; fall 2`) + instance(`track_script { up }; ${more}`);
@@ -250,10 +255,10 @@ test('what a backup does not have is no need, or the group could never start the
   deepEqual([asked.needs, asked.resources], [undefined, [{ ...vip('192.0.2.10/24'), check }]]);
   const mixed = run([file('pidof haproxy', `${scripts}; notify /opt/tell`)]);
   equal(mixed.groups.web.needs, undefined);
-  match(mixed.said('pidof'), /^not possible: .*service: haproxy/);
+  match(mixed.verdictOn('pidof'), /^not possible: .*service: haproxy/);
 });
 
-test('a check ends as it did without the shell of the policy', () => {
+test('the policy’s shell does not change a check’s exit code', () => {
   const commands = { shell: 'pgrep -f no-such-program', test: '[[ -d / ]]', exit: 'exit 0' };
   const file = Object.entries(commands).map(([name, command]) => script(name, `script "${command}"`));
   const { script: command } = run([file.join('') + instance('track_script {; shell; test; exit; }')]);
@@ -261,28 +266,28 @@ test('a check ends as it did without the shell of the policy', () => {
   deepEqual([exitOf(command('test')), exitOf(command('exit'))], [0, 0]);
 });
 
-test('a script that follows its word without a blank is not lost', () => {
+test('a quoted script directly after its keyword is read', () => {
   equal(run([instance('notify_master"/opt/up now"')]).script('web-master'), '/opt/up now || true');
 });
 
-test('the steps end keepalived before the static routes are set, and in order where it would leave something', () => {
+test('the steps stop keepalived before restoring static routes, and warn against killing it with use_vmac', () => {
   const { steps } = run([conf('static_routes { 198.51.100.0/24 via 192.0.2.1 }') + instance('use_vmac')]);
   match(steps.at(-2) ?? '', /Do not kill it: .*use_vmac.*\nsystemctl disable --now keepalived$/);
   match(steps.at(-1) ?? '', /\n\[ ! -e \S+ \] \|\| systemctl enable --now keepalived-static$/);
   match(run([instance('')]).steps.at(-1) ?? '', /without that outage/);
 });
 
-test('scripts do not run without the address that they were for, and the first step says so', () => {
+test('a group without a valid address is left out with its scripts, and the first step reports that', () => {
   const { groups, steps } = run([instance('notify_master /opt/up', 'WEB', 'x.x.x.x')]);
   deepEqual(groups ?? {}, {});
-  match(steps[0] ?? '', /^First mend what is left out \(web\)/);
+  match(steps[0] ?? '', /^First repair the left-out groups \(web\)/);
 });
 
-test('no damage makes the reader throw anything but its own error, or lose a line', () => {
+test('corrupted input gives an ImportError or a verdict for every line', () => {
   const settings =
     'track_script { up }; notify /opt/tell; virtual_routes {; 10.0.0.0/8 via 192.0.2.1; }; preempt_delay 5';
   const rest = conf('vrrp_sync_group G {; group { WEB }; }; virtual_server 192.0.2.10 80 {; lb_algo rr; }');
-  survivesDamage(
+  survivesCorruption(
     importKeepalived,
     SHARED + script('up', 'script "pidof x"; weight 3; fall 2') + instance(settings) + rest,
   );

@@ -1,27 +1,27 @@
-/** Which file is that of which node. */
+/** Assigns the files to nodes. */
 
 import { MAX_NODES } from '../../schemas/limits.ts';
+import { DraftBuilder } from '../draft-builder.ts';
 import { isSameHost } from '../names.ts';
-import { Sheet } from '../sheet.ts';
 import { type Given, ImportError, type Source } from '../source.ts';
 import { Budget, Expander } from './expand.ts';
 import { MAX_INSTANCES, MAX_SETTINGS, MAX_VRRP_STATEMENTS } from './limits.ts';
 import { entriesOf, lastOf, numberOf, parse, type Statement, settingOf } from './syntax.ts';
 
-/** What keepalived reads on one node. */
+/** One node's parsed configuration. */
 export interface Machine {
   /** Its name in the document. */
   readonly node: string;
   readonly top: readonly Statement[];
-  /** What all `global_defs` have. */
+  /** The contents of all `global_defs` blocks. */
   readonly globals: readonly Statement[];
 }
 
 export interface Machines {
-  readonly sheet: Sheet;
+  readonly draft: DraftBuilder;
   readonly machines: readonly Machine[];
-  /** Nodes without a file. They are taken to be like the first machine. */
-  readonly unseen: readonly string[];
+  /** Nodes without a file. They are assumed to match the first machine. */
+  readonly fileless: readonly string[];
 }
 
 interface Reading {
@@ -39,7 +39,7 @@ export const instancesOf = (top: readonly Statement[]) =>
 const globalsOf = (top: readonly Statement[]) =>
   top.flatMap(({ word, block = [] }) => (word === 'global_defs' ? block : []));
 
-/** Guesses from one file alone for which of its instances the machine is the best node. */
+/** Guesses from a single file the instances for which this machine is the preferred node. */
 export function leading(instances: readonly Statement[]): Set<Statement> {
   const masters = instances.filter(isMaster);
   const hasBackup = instances.some(({ block }) => settingOf(block, 'state') === 'BACKUP');
@@ -56,24 +56,24 @@ export function readMachines(sources: readonly Source[], given: Given): Machines
   checkSize(tops);
   const { own, all, isGuessed } =
     readings.length === 1 ? nameAlone(readings[0]?.name, tops[0] ?? [], given) : nameEach(readings, tops, given);
-  const sheet = new Sheet(all);
-  const nameOf = (old: string | undefined) => sheet.nodes.find((node) => node.old === old)?.name ?? '';
+  const draft = new DraftBuilder(all);
+  const nameOf = (old: string | undefined) => draft.nodes.find((node) => node.old === old)?.name ?? '';
   const machines = tops.map((top, index) => ({ node: nameOf(own[index]), top, globals: globalsOf(top) }));
-  const unseen = all.filter((old) => !own.includes(old)).map(nameOf);
-  const whose = readings.map(({ source }, index) => `${source.name} is that of ${nameOf(own[index])}`).join(', ');
+  const fileless = all.filter((old) => !own.includes(old)).map(nameOf);
+  const whose = readings.map(({ source }, index) => `${source.name} belongs to ${nameOf(own[index])}`).join(', ');
   const again = 'import the file of each node: --node NAME=FILE --node NAME=FILE';
   if (isGuessed)
-    sheet.differs(
+    draft.differs(
       'names of the nodes',
-      `keepalived has none, so ${all.map(nameOf).join(', ')} stand in for them, and ${whose}; rename them, or ${again}`,
+      `keepalived does not name nodes, so ${all.map(nameOf).join(', ')} are placeholders, and ${whose}; rename them, or ${again}`,
     );
-  if (unseen.length > 0)
-    sheet.differs(
-      `no file of ${unseen.join(', ')}`,
-      `${whose}; the others are taken to have the same interfaces and scripts; to be sure, ${again}`,
+  if (fileless.length > 0)
+    draft.differs(
+      `no file of ${fileless.join(', ')}`,
+      `${whose}; the other nodes are assumed to have the same interfaces and scripts; to be sure, ${again}`,
     );
-  for (const { expanded } of readings) sheet.add([...expanded.findings, ...expanded.skipped]);
-  return { sheet, machines, unseen };
+  for (const { expanded } of readings) draft.add([...expanded.findings, ...expanded.skipped]);
+  return { draft, machines, fileless };
 }
 
 function checkSize(tops: readonly (readonly Statement[])[]): void {
@@ -98,13 +98,16 @@ function readAll(sources: readonly Source[], given: Given, budget: Budget): Read
     expanded: new Expander(source, id, given.find, budget),
   });
   const first = sources.map((source) => read(source, source.node));
-  // `keepalived.conf conf.d/*` names files that the first includes
+  // With `keepalived.conf conf.d/*` as arguments, the later files are includes and not other nodes.
   const parts = new Set(first.flatMap(({ expanded }) => expanded.included.map(({ text }) => text)));
   const mains = first.filter(({ source }) => source.node !== undefined || !parts.has(source.text));
   const [only] = mains;
   if (only === undefined) throw new ImportError('there is no main file', 'name the keepalived.conf of each node');
   if (mains.length > MAX_NODES)
-    throw new ImportError(`${mains.length} files are more than ${MAX_NODES} nodes`, 'name one file for each node');
+    throw new ImportError(
+      `${mains.length} files exceed the limit of ${MAX_NODES} nodes`,
+      'name one file for each node',
+    );
   if (mains.every(({ expanded }) => expanded.ids.size === 0)) return mains;
   const ids = [...new Set(mains.flatMap(({ expanded }) => [...expanded.ids]))];
   const names = mains.length > 1 ? mains.map(({ name }, index) => name ?? given.nodes?.[index]) : given.nodes;
@@ -113,8 +116,8 @@ function readAll(sources: readonly Source[], given: Given, budget: Budget): Read
 }
 
 /**
- * Gives each node the id that its `@` lines go by: its name, or else the ids in the order in which they occur, as `--config-id` may have set them.
- * @param isShared one file is that of all nodes, so each id that is left over is a further node.
+ * Assigns each node the id for its `@` lines: its name, or else the next unused id, which `--config-id` may have set.
+ * @param isShared all nodes use one file, so each unused id is another node.
  */
 function withIds(
   names: readonly (string | undefined)[],
@@ -134,7 +137,7 @@ function withIds(
 }
 
 interface Naming {
-  /** Of each reading. */
+  /** The node of each reading. */
   readonly own: readonly string[];
   readonly all: readonly string[];
   readonly isGuessed: boolean;
@@ -145,7 +148,7 @@ function placeholders(count: number, taken: readonly (string | undefined)[]): st
   return names.filter((name) => !taken.includes(name)).slice(0, count);
 }
 
-/** The nodes are best first, so the file is that of the first or of the second. */
+/** Names the nodes for a single file. It belongs to the first node if it is a master's, otherwise to the second. */
 function nameAlone(name: string | undefined, top: readonly Statement[], given: Given): Naming {
   const instances = instancesOf(top);
   const [first] = instances;

@@ -7,20 +7,20 @@ import { type Judgement, overUnless, type WrittenNeed } from '../draft.ts';
 import { ImportError } from '../source.ts';
 import type { Address } from './addresses.ts';
 import { byNode, type Context, isInterfaceName, nameOf, oneOrEach, type Part, statementsOf } from './bundles.ts';
-import { type Check, checkOf, DEFINED_BY, type Pace, verdictInDefinition } from './checks.ts';
+import { type Check, checkOf, DEFINED_BY, type Timing, verdictInDefinition } from './checks.ts';
+import { unknownKeyword } from './keywords.ts';
 import { MAX_TRACKED } from './limits.ts';
 import type { Machine } from './machines.ts';
 import { OWNER, preempts, priorityIn } from './placement.ts';
 import { after, entriesOf, lastOf, type Statement, settingOf } from './syntax.ts';
-import { unknownWord } from './words.ts';
 
-export type ScriptCheck = Pace & { readonly script: string };
+export type ScriptCheck = Timing & { readonly script: string };
 
 /** The blocks that a `track_…` list can name. */
 export class Definitions {
   readonly #byName = memoized(({ top }: Machine) => Map.groupBy(top, nameOf));
   /** The definitions that already have a verdict. */
-  readonly told = new Set<Statement>();
+  readonly reported = new Set<Statement>();
 
   find(machine: Machine, list: string, name: string): Statement | undefined {
     const named = this.#byName(machine).get(name);
@@ -37,12 +37,12 @@ interface Tracked {
 
 const TOO_MANY = `a group has at most ${MAX_NEEDS} needs; put several checks into one script`;
 
-/** What is there only on the node that has the group. No other node could meet a need that looks at it. */
+/** Resources that exist only on the group's owner. No other node could meet a need that probes them. */
 export interface Own {
   readonly addresses: readonly Address[];
-  /** Stopped on a backup. */
+  /** Units that are stopped on a backup. */
   readonly units: readonly string[];
-  /** The one of them that is a resource. */
+  /** The unit among them that became a resource. */
   readonly service: string | undefined;
 }
 
@@ -61,36 +61,36 @@ export function readNeeds(context: Context, own: Own, definitions: Definitions) 
     if (subject !== undefined) {
       const [verdict, what] = checkOwn(subject, ofPart, own, checks, context);
       for (const { entry, definition } of ofPart.values()) {
-        definitions.told.add(definition);
-        for (const statement of [entry, definition]) context.say(statement, verdict, what);
+        definitions.reported.add(definition);
+        for (const statement of [entry, definition]) context.note(statement, verdict, what);
       }
       continue;
     }
     const need = add(() => needOf(ofPart, context));
     for (const [part, tracked] of ofPart) {
       const { entry, definition, weight } = tracked;
-      if (need === undefined) context.say(entry, 'not possible', TOO_MANY);
+      if (need === undefined) context.note(entry, 'not possible', TOO_MANY);
       else {
-        tellOfNeed(need, tracked, ofPart, addresses, context);
-        tellOfDefinition(tracked, definitions, context);
+        reportNeed(need, tracked, ofPart, addresses, context);
+        reportDefinition(tracked, definitions, context);
         const weighted = entry.values.includes('weight') ? entry : (lastOf(definition.block, 'weight') ?? entry);
-        if (weight !== 0 && !definition.word.endsWith('track_file')) tellOfWeight(weighted, weight, part, context);
+        if (weight !== 0 && !definition.word.endsWith('track_file')) reportWeight(weighted, weight, part, context);
       }
     }
   }
   linkNeeds(context, addresses, add);
   if (needs.size > 0)
-    context.sheet.step(
-      'A group starts only on a node that meets all its `needs`. See that each node does now, also a backup; what a notify script stops there has to be a resource instead',
+    context.draft.step(
+      'A group starts only on a node that meets all its `needs`. Check that every node does, including the backups; a service that a notify script stops there must become a resource',
     );
   return { needs: [...needs.values()], checks };
 }
 
-/** @returns the group's own address or unit that the check looks at. */
+/** @returns the group's own address or unit that the check probes. */
 function subjectOf({ definition, weight, check }: Tracked, { addresses, units }: Own): string | undefined {
   const words = new Set(`${nameOf(definition)} ${check.command}`.toLowerCase().split(/[^a-z\d]+/));
   const unit = units.find((one) => one === check.target?.service || words.has(one.toLowerCase()));
-  // without a weight keepalived could not have started either, so such a script must do without the address
+  // An unweighted script cannot depend on the address, or keepalived would never have become MASTER.
   return unit ?? (weight === 0 ? undefined : addressIn(check.command, addresses)?.ip);
 }
 
@@ -106,19 +106,19 @@ function checkOwn(
   checks: Map<string, ScriptCheck>,
   context: Context,
 ): Judgement {
-  const why = `it looks at ${subject}, which a backup does not have, so it is no need`;
+  const why = `it probes ${subject}, which a backup does not have, so it cannot be a need`;
   const then = 'when it fails, the resource is restarted, then the group moves';
   const [first] = ofPart.values();
   if (units.includes(subject) && subject !== service)
     return ['not possible', `${why}; write \`service: ${subject}\` among the resources, in place of the scripts`];
   if (first === undefined || first.check.target?.service === subject)
-    return ['differently', `${why}; Holdfast watches the resource: ${then}`];
+    return ['differently', `${why}; Holdfast monitors the resource: ${then}`];
   if (checks.has(subject)) return ['not possible', `${why}; a resource has one \`check\`: put both into one script`];
   const commands = byNode(context, (part) => ofPart.get(part)?.check.command ?? 'true');
-  const script = context.sheet.script(first.entry.word, commands);
+  const script = context.draft.script(first.entry.word, commands);
   const [every, timeout] = [formatDuration(NEED_PACE.everyMs), formatDuration(NEED_PACE.timeoutMs)];
-  checks.set(subject, { script, every, timeout, rise: NEED_PACE.rise, ...first.check.pace });
-  return ['differently', `${why}, but its \`check\`: ${then}`];
+  checks.set(subject, { script, every, timeout, rise: NEED_PACE.rise, ...first.check.timing });
+  return ['differently', `${why}; it becomes the resource’s \`check\`: ${then}`];
 }
 
 function entriesIn(part: Part, list: string): Statement[] {
@@ -129,7 +129,7 @@ function entriesIn(part: Part, list: string): Statement[] {
   return entries;
 }
 
-/** The same check in the files of all nodes: that of the same name, or else of the same command. */
+/** Matches checks across the nodes' files by name, or else by command. */
 function matchTracked(context: Context, definitions: Definitions): Set<Map<Part, Tracked>> {
   const known = new Map<string, Map<Part, Tracked>>();
   const all = new Set<Map<Part, Tracked>>();
@@ -138,13 +138,13 @@ function matchTracked(context: Context, definitions: Definitions): Set<Map<Part,
       for (const entry of entriesIn(part, list)) {
         const name = `${list} ${entry.word}`;
         if (known.get(name)?.has(part) === true) {
-          context.say(entry, 'not needed', 'the group has this need already');
+          context.note(entry, 'not needed', 'the group has this need already');
           continue;
         }
         const tracked = trackedOf(entry, definitions.find(part.machine, list, entry.word), part);
         if (tracked === undefined) {
-          const why = `no ${DEFINED_BY[list]?.[0]} of this name says what to look at, so keepalived ignored it`;
-          context.say(entry, 'not needed', why);
+          const why = `its ${DEFINED_BY[list]?.[0]} is missing or has no target, so keepalived ignored it`;
+          context.note(entry, 'not needed', why);
           continue;
         }
         const alike = known.get(tracked.check.command);
@@ -157,36 +157,36 @@ function matchTracked(context: Context, definitions: Definitions): Set<Map<Part,
 
 function trackedOf(entry: Statement, definition: Statement | undefined, { machine }: Part): Tracked | undefined {
   if (definition === undefined) return undefined;
-  const [stated, way] = lastOf(definition.block, 'weight')?.values ?? [];
+  const [stated, direction] = lastOf(definition.block, 'weight')?.values ?? [];
   const usual = definition.word.endsWith('track_file') ? 1 : 0;
   const weight = Number(after(entry.values, 'weight') ?? stated ?? usual) || 0;
-  const isReverse = (entry.values.find((word) => word.endsWith('reverse')) ?? way) === 'reverse';
+  const isReverse = (entry.values.find((word) => word.endsWith('reverse')) ?? direction) === 'reverse';
   const check = checkOf(definition, weight, isReverse, machine);
   return check && { entry, definition, weight, check };
 }
 
 function needOf(ofPart: ReadonlyMap<Part, Tracked>, context: Context): WrittenNeed {
   const [first] = ofPart.values();
-  const { target, pace = {} } = first?.check ?? {};
-  const { fall, ...others } = pace;
-  const paced = fall === NEED_PACE.fall ? others : pace;
+  const { target, timing = {} } = first?.check ?? {};
+  const { fall, ...others } = timing;
+  const timed = fall === NEED_PACE.fall ? others : timing;
   const isSame = (part: Part) => JSON.stringify(ofPart.get(part)?.check.target) === JSON.stringify(target);
   if (target === undefined || !context.bundle.parts.every(isSame)) {
     const commands = byNode(context, (part) => ofPart.get(part)?.check.command ?? 'true');
-    return { script: context.sheet.script(first?.entry.word ?? '', commands), ...paced };
+    return { script: context.draft.script(first?.entry.word ?? '', commands), ...timed };
   }
-  if (target.service === undefined) return { ...target, ...paced };
-  // systemd tells of a change at once, so the pace matters only where several looks in a row count
-  const { timeout: _timeout, ...counted } = pace;
-  return fall === 1 && (pace.rise ?? NEED_PACE.rise) === 1 ? target : { ...target, ...counted };
+  if (target.service === undefined) return { ...target, ...timed };
+  // systemd reports changes at once, so the timing matters only if `fall` or `rise` is above 1.
+  const { timeout: _timeout, ...counted } = timing;
+  return fall === 1 && (timing.rise ?? NEED_PACE.rise) === 1 ? target : { ...target, ...counted };
 }
 
-function tellOfNeed(
+function reportNeed(
   need: WrittenNeed,
   { entry, definition, check }: Tracked,
   ofPart: ReadonlyMap<Part, Tracked>,
   addresses: readonly Address[],
-  { bundle, say, sheet }: Context,
+  { bundle, note, draft }: Context,
 ): void {
   const [kind, value] = Object.entries(need)[0] ?? [];
   const without = bundle.parts.filter((part) => !ofPart.has(part)).map(({ machine }) => machine.node);
@@ -196,36 +196,37 @@ function tellOfNeed(
     ...check.differences,
     kind === 'service' &&
       !/systemctl|service /.test(check.command) &&
-      'systemd is asked for the unit, not for the process, so it has to run as that unit; it keeps running on every node',
+      'the unit is probed instead of the process, so the process must run in that unit; it keeps running on every node',
     without.length > 0 && `the file of ${without.join(', ')} lacks it, so the script is \`true\` there`,
-    JSON.stringify(first?.check.pace) !== JSON.stringify(check.pace) &&
-      'the files differ in its times, and the first counts',
-    own !== undefined && `it asks ${own.ip}, which nobody has before the group starts: let it ask 127.0.0.1`,
+    JSON.stringify(first?.check.timing) !== JSON.stringify(check.timing) &&
+      'the files disagree on its timing; the first file wins',
+    own !== undefined && `it probes ${own.ip}, which no node has before the group starts: probe 127.0.0.1`,
   ];
   const as = `needs: ${kind}: ${value}${kind === 'script' ? `; the policy has the command and runs it ${check.who ?? 'as root'}` : ''}`;
-  say(entry, 'over', `needs: ${kind}: ${value}; where no node meets it, the owner keeps the group`);
-  say(definition, ...overUnless(as, differences));
+  note(entry, 'over', `needs: ${kind}: ${value}; where no node meets it, the owner keeps the group`);
+  note(definition, ...overUnless(as, differences));
   if (kind === 'script' && definition.word === 'vrrp_script')
-    sheet.step(
-      'Read the check scripts: only their exit code counts now. One that stops keepalived to give up the address has to end with 1 instead',
+    draft.step(
+      'Review the check scripts: only the exit code matters now. A script that stops keepalived to release the address must exit with 1 instead',
     );
 }
 
-function tellOfDefinition({ definition, weight }: Tracked, definitions: Definitions, { sheet }: Context): void {
-  if (definitions.told.has(definition)) return;
-  definitions.told.add(definition);
+function reportDefinition({ definition, weight }: Tracked, definitions: Definitions, { draft }: Context): void {
+  if (definitions.reported.has(definition)) return;
+  definitions.reported.add(definition);
   for (const statement of definition.block ?? []) {
     const { word, at } = statement;
     const [verdict, what] =
       word === 'weight'
-        ? (['over', weight === 0 ? 'a node that fails it is unfit' : 'part of the need'] as const)
-        : (verdictInDefinition(definition.word, statement) ?? unknownWord(statement));
+        ? (['over', weight === 0 ? 'a failing node is ineligible' : 'part of the need'] as const)
+        : (verdictInDefinition(definition.word, statement) ?? unknownKeyword(statement));
     // a command may hold a password
-    if (word !== 'weight' || weight === 0 || definition.word.endsWith('track_file')) sheet.say(at, word, verdict, what);
+    if (word !== 'weight' || weight === 0 || definition.word.endsWith('track_file'))
+      draft.note(at, word, verdict, what);
   }
 }
 
-function tellOfWeight(statement: Statement, weight: number, part: Part, { bundle, on, say }: Context): void {
+function reportWeight(statement: Statement, weight: number, part: Part, { bundle, on, note }: Context): void {
   const [best = 0, next = 0] = bundle.parts.map(priorityIn).sort((a, b) => b - a);
   const size = Math.abs(weight);
   const then = () => {
@@ -239,26 +240,28 @@ function tellOfWeight(statement: Statement, weight: number, part: Part, { bundle
     const never = size === best - next ? 'alone it only made a tie' : 'alone it never moved the address';
     return `${never}: the priorities differ by ${best - next}`;
   };
-  const now = 'now a node that fails this gives the group to one that does not, and does not start it';
-  say(statement, 'differently', `${then()}; ${now}; take the need out if that is not wanted`, `weight ${weight}`);
+  const now = 'now the group leaves a failing node for a healthy one, and does not start on a failing node';
+  note(statement, 'differently', `${then()}; ${now}; remove the need if you do not want that`, `weight ${weight}`);
 }
 
-/** An instance also went into FAULT without its own `interface`. The link of an address counts without a need. */
+/** Tracked links, including the instance's own `interface`. A link that carries an address is monitored anyway. */
 function linkNeeds(
   context: Context,
   addresses: readonly Address[],
   add: (make: () => WrittenNeed) => WrittenNeed | undefined,
 ): void {
-  const { bundle, say } = context;
+  const { bundle, note } = context;
   const columns = new Map<Part, [name: string, statements: Statement[]][]>();
   for (const part of bundle.parts) {
     const carrying = new Set(addresses.map((one) => (one.isUntracked ? '' : one.interfaces?.get(part.machine.node))));
     const own = new Map<string, Statement[]>();
     const track = (name: string, statement: Statement) => {
-      if (carrying.has(name)) say(statement, 'not needed', 'an address of the group is on it, and fails with its link');
-      else if (!isInterfaceName(name)) say(statement, 'not possible', 'it is not the name of an interface: correct it');
+      if (carrying.has(name))
+        note(statement, 'not needed', 'an address of the group is on it, and fails with its link');
+      else if (!isInterfaceName(name))
+        note(statement, 'not possible', 'it is not the name of an interface: correct it');
       else if (statement.values.includes('reverse'))
-        say(statement, 'not possible', 'a need cannot ask for a link that is down; write a `script` that does');
+        note(statement, 'not possible', 'a need cannot require a link to be down; write a `script` for that');
       else if (own.has(name)) own.get(name)?.push(statement);
       else own.set(name, [statement]);
     };
@@ -266,15 +269,15 @@ function linkNeeds(
     for (const { block = [] } of part.instances)
       for (const statement of block.filter(({ word }) => word === 'interface')) {
         const [name = ''] = statement.values;
-        if (carrying.has(name)) say(statement, 'over', 'the interface of the addresses');
+        if (carrying.has(name)) note(statement, 'over', 'the interface of the addresses');
         else if (addresses.length > 0 && lastOf(block, 'dont_track_primary') === undefined) track(name, statement);
-        else say(statement, 'not needed', 'no advertisements are sent; a node that is cut off loses its lease');
+        else note(statement, 'not needed', 'no advertisements are sent; a node that is cut off loses its lease');
       }
     columns.set(part, [...own]);
   }
   const count = Math.max(...[...columns.values()].map(({ length }) => length));
   for (let index = 0; index < count; index++) {
-    // a node that tracks fewer links is asked for the one that it needs anyway
+    // A node that tracks fewer links gets its instance's interface, which it needs anyway.
     const names = byNode(
       context,
       (part) => columns.get(part)?.[index]?.[0] ?? settingOf(part.instances[0]?.block, 'interface') ?? 'lo',
@@ -283,9 +286,9 @@ function linkNeeds(
     for (const [part, column] of columns) {
       const [name, statements = []] = column[index] ?? [];
       for (const statement of statements) {
-        say(statement, need === undefined ? 'not possible' : 'over', need ? `needs: interface: ${name}` : TOO_MANY);
+        note(statement, need === undefined ? 'not possible' : 'over', need ? `needs: interface: ${name}` : TOO_MANY);
         const weight = Number(after(statement.values, 'weight')) || 0;
-        if (need !== undefined && weight !== 0) tellOfWeight(statement, weight, part, context);
+        if (need !== undefined && weight !== 0) reportWeight(statement, weight, part, context);
       }
     }
   }

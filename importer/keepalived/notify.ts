@@ -1,4 +1,4 @@
-/** `notify` and its relatives as `onStart` and `onStop`. */
+/** Translates `notify` and `notify_…` into `onStart` and `onStop`. */
 import { readUnitName } from '../../schemas/resources/unit-name.ts';
 import { splitWords } from '../commands.ts';
 import type { DraftResource, WrittenRules } from '../draft.ts';
@@ -14,7 +14,7 @@ type State = 'MASTER' | 'BACKUP' | 'FAULT' | 'STOP';
 const hasCommand = (statement: Statement | undefined): statement is Statement =>
   splitWords(statement?.values[0] ?? '').length > 0;
 
-/** The script of this state, then `notify` with keepalived's four arguments; those of the instances before those of their sync group. */
+/** The state's script, then `notify` with keepalived's four arguments. Instances come before their sync group. */
 function commandsOf(part: Part, state: State, scriptOf: State = state): string[] {
   return [...part.instances, ...part.syncGroups].flatMap((owner) => {
     const isInstance = owner.word === 'vrrp_instance';
@@ -35,7 +35,7 @@ const has = (part: Part, word: string) => statementsOf(part, word).some(hasComma
 
 export const notifies = (part: Part): boolean => NOTIFY_WORDS.some((word) => has(part, word));
 
-/** The script that undoes `notify_master`. People who have none for BACKUP use another. */
+/** The state whose script undoes `notify_master`: BACKUP if it has a script, otherwise FAULT or STOP. */
 function undoing(part: Part): State {
   return (['BACKUP', 'FAULT', 'STOP'] as const).find((state) => has(part, `notify_${state.toLowerCase()}`)) ?? 'BACKUP';
 }
@@ -65,10 +65,10 @@ export function stoppedUnits({ parts }: Bundle): string[] {
 }
 
 /**
- * Scripts that do nothing but start and stop one unit are a resource, which the guard can take away.
- * @param taken the units of other groups; this one is added.
+ * Turns scripts that only start and stop one unit into a `service`, which the guard can stop.
+ * @param taken the units of other groups. This group's unit is added.
  */
-export function notifiedService({ bundle, say }: Context, taken: Set<string>): DraftResource | undefined {
+export function notifiedService({ bundle, note }: Context, taken: Set<string>): DraftResource | undefined {
   const statements = bundle.parts.flatMap((part) => statementsOf(part, ...NOTIFY_WORDS));
   const [unit, ...others] = new Set(statements.map(unitOf));
   const [first] = statements;
@@ -76,25 +76,25 @@ export function notifiedService({ bundle, say }: Context, taken: Set<string>): D
   if (first === undefined || unit === undefined || others.length > 0 || !isPair || taken.has(unit)) return undefined;
   taken.add(unit);
   const what = `service: ${unit}; Holdfast starts and stops it with the group, and restarts it when it fails`;
-  for (const statement of statements) say(statement, 'differently', what, statement.word);
+  for (const statement of statements) note(statement, 'differently', what, statement.word);
   return { written: { service: unit }, comment: 'notify_master started it', old: [unit], at: first.at };
 }
 
-/** @param hasAddress without one the script is what moves the service, as at a cloud provider. */
+/** @param hasAddress if false, the script itself moves the service, as with a cloud provider's address. */
 export function readNotify(context: Context, hasAddress: boolean): Pick<WrittenRules, 'onStart' | 'onStop'> {
-  const { bundle, group, sheet } = context;
+  const { bundle, group, draft } = context;
   const starts = byNode(context, (part) => {
     const commands = commandsOf(part, 'MASTER');
-    // keepalived never looked at the exit code, so many scripts end with any; that must not take an address down
+    // keepalived ignored the exit code, so many scripts return an arbitrary one. That must not stop the address.
     return hasAddress && commands.length > 0 ? `${commands.join('; ')} || true` : commands.join('; ');
   });
   const stops = byNode(context, stopCommand);
   const script = (state: string, commands: ReadonlyMap<string, string>) =>
-    sheet.script(`${group}-${state}`, new Map([...commands].map(([node, command]) => [node, command || 'true'])));
+    draft.script(`${group}-${state}`, new Map([...commands].map(([node, command]) => [node, command || 'true'])));
   const isUsed = (commands: ReadonlyMap<string, string>) => [...commands.values()].some((command) => command !== '');
   const onStart = isUsed(starts) || (!hasAddress && isUsed(stops)) ? script('master', starts) : undefined;
   const onStop = isUsed(stops) ? script('backup', stops) : undefined;
-  for (const part of bundle.parts) tell(part, { onStart, onStop, hasAddress }, context);
+  for (const part of bundle.parts) reportScripts(part, { onStart, onStop, hasAddress }, context);
   return { onStart, onStop: onStop && hasAddress ? { script: onStop, acceptRisk: 'may-run-twice' } : onStop };
 }
 
@@ -104,18 +104,18 @@ interface Made {
   readonly hasAddress: boolean;
 }
 
-function tell(part: Part, { onStart, onStop, hasAddress }: Made, { say }: Context): void {
+function reportScripts(part: Part, { onStart, onStop, hasAddress }: Made, { note }: Context): void {
   const start = hasAddress
-    ? `onStart: ${onStart}; it may take 20s, what it leaves running ends with the group, and its exit code is ignored as before`
-    : `onStart: ${onStart}; it may take 20s, and if it fails it is repeated, then on another node; the guard cannot take back what it does, so an address at a provider stays with a silent node until the next one claims it`;
+    ? `onStart: ${onStart}; the timeout is 20s, its background processes stop with the group, and its exit code is still ignored`
+    : `onStart: ${onStart}; the timeout is 20s, and a failure is retried, then on another node; the guard cannot undo the script, so a provider’s address stays on an unresponsive node until the next owner claims it`;
   const risk = hasAddress
     ? '`acceptRisk: may-run-twice` accepts that; if it stops something that must never run twice, make that a resource of the group'
-    : 'so what it takes back may run twice, and `plan` warns until the group has `fence: watchdog` or `acceptRisk: may-run-twice`';
+    : 'so whatever it stops may run twice, and `plan` warns until the group has `fence: watchdog` or `acceptRisk: may-run-twice`';
   const stop = `onStop: ${onStop}; it runs when the group stops, not when a node starts as backup, nor on a node that loses its lease: ${risk}`;
   const undoes = `notify_${undoing(part).toLowerCase()}`;
   const whats: Readonly<Record<string, string>> = {
-    notify_fault: `onStop: ${onStop} runs it when the group has failed on the node; after a need that is not met it runs the script for BACKUP`,
-    notify_stop: `a node that shuts down stops the group and runs onStop: ${onStop}, which has ${undoes} in its place; add this command there if it does more`,
+    notify_fault: `onStop: ${onStop} runs it when the group has failed on the node; an unmet need runs the BACKUP script instead`,
+    notify_stop: `a node that shuts down stops the group and runs onStop: ${onStop}, which calls ${undoes} instead; add this command there if it does more`,
     notify: `with keepalived's arguments for MASTER and BACKUP: ${start}; ${stop}`,
     notify_master: start,
     [undoes]: stop,
@@ -125,7 +125,7 @@ function tell(part: Part, { onStart, onStop, hasAddress }: Made, { say }: Contex
     const { who } = runnerOf(values.slice(1), part.machine);
     const quotes =
       values.length > 1 ? '; if that word was meant as an argument, quote the command and import again' : '';
-    if (hasCommand(statement)) say(statement, 'differently', `${whats[word]}; it runs ${who}${quotes}`, word);
-    else say(statement, 'not needed', 'it names no script', word);
+    if (hasCommand(statement)) note(statement, 'differently', `${whats[word]}; it runs ${who}${quotes}`, word);
+    else note(statement, 'not needed', 'it names no script', word);
   }
 }

@@ -18,8 +18,8 @@ function addressOf({ instances: [first] }: Part): string {
   return settingOf(first?.block, 'unicast_src_ip') ?? settingOf(first?.block, 'mcast_src_ip') ?? '';
 }
 
-/** @returns a function that gives the nodes of a bundle, best first. */
-export function ranking({ sheet, machines, unseen }: Machines): (bundle: Bundle) => Map<string, Part> {
+/** @returns a function that lists a bundle's nodes in order of preference. */
+export function ranking({ draft, machines, fileless }: Machines): (bundle: Bundle) => Map<string, Part> {
   const [only, second] = machines;
   const instances = instancesOf(only?.top ?? []);
   const leads = leading(instances);
@@ -35,9 +35,9 @@ export function ranking({ sheet, machines, unseen }: Machines): (bundle: Bundle)
           addressOf(b).localeCompare(addressOf(a), 'en', { numeric: true }),
       );
       const seen = ranked.map((part) => [part.machine.node, part] as const);
-      return new Map([...seen, ...unseen.map((node) => [node, first] as const)]);
+      return new Map([...seen, ...fileless.map((node) => [node, first] as const)]);
     }
-    const nodes = sheet.nodes.map(({ name }) => name);
+    const nodes = draft.nodes.map(({ name }) => name);
     const own = first.machine.node;
     const isCrossed = leads.size > 0 && leads.size < instances.length;
     const others = nodes.filter((node) => node !== own);
@@ -54,9 +54,9 @@ function stays(instance: Statement): boolean {
 
 export const preempts = (part: Part) => !part.instances.some(stays);
 
-/** The node that comes back decides, so the best node's file counts. */
+/** The returning node decides whether to preempt, so the preferred node's file wins. */
 export function placementOf(context: Context): { failback?: string; why?: string } {
-  const { bundle, on, say } = context;
+  const { bundle, on, note } = context;
   const [best] = on.values();
   if (best === undefined) return {};
   const isFlat = bundle.parts.length === on.size && new Set(bundle.parts.map(priorityIn)).size === 1;
@@ -64,44 +64,42 @@ export function placementOf(context: Context): { failback?: string; why?: string
   const delay = seconds > 0 && seconds <= MAX_DELAY_SECONDS ? Math.max(1_000, Math.round(seconds * 1_000)) : undefined;
   const failback = isFlat || !preempts(best) ? undefined : delay === undefined ? FAILBACK : formatDuration(delay);
   for (const part of bundle.parts) {
-    tellOfPriorities(context, part);
+    reportPriorities(context, part);
     for (const instance of part.instances)
       for (const statement of instance.block ?? [])
         if (/^(nopreempt|preempt|preempt_delay)$/.test(statement.word))
-          say(statement, ...ofPreemption(statement, instance, failback));
+          note(statement, ...ofPreemption(statement, instance, failback));
   }
   if (failback === undefined) return {};
   if (delay !== undefined) return { failback, why: 'preempt_delay' };
-  const what = `failback: ${failback}; keepalived moved back at once, Holdfast when the better node has been well for so long`;
+  const what = `failback: ${failback}; keepalived failed back at once, Holdfast waits until the preferred node has been healthy for that long`;
   for (const instance of best.instances)
     if (lastOf(instance.block, 'nopreempt') === undefined && lastOf(instance.block, 'preempt') === undefined)
-      say({ ...instance, at: { ...instance.at, lastLine: instance.at.line } }, 'differently', what, 'no nopreempt');
-  for (const statement of statementsOf(best, 'preempt')) say(statement, 'differently', what);
+      note({ ...instance, at: { ...instance.at, lastLine: instance.at.line } }, 'differently', what, 'no nopreempt');
+  for (const statement of statementsOf(best, 'preempt')) note(statement, 'differently', what);
   return { failback, why: 'keepalived preempted' };
 }
 
-function tellOfPriorities({ bundle, on, say }: Context, part: Part): void {
+function reportPriorities({ bundle, on, note }: Context, part: Part): void {
   const order = `on: [${[...on.keys()].join(', ')}]`;
   const isTied = bundle.parts.some((other) => other !== part && priorityIn(other) === priorityIn(part));
   for (const statement of statementsOf(part, 'priority'))
     if (isTied)
-      say(statement, 'differently', `${order}; among equal priorities the higher address won, now this order decides`);
-    else if (bundle.parts.length === on.size) say(statement, 'over', `${order}, in the order of the priorities`);
-    else say(statement, 'over', `${order}; the priorities of nodes without a file are not known: check the order`);
+      note(statement, 'differently', `${order}; among equal priorities the higher address won, now this order decides`);
+    else if (bundle.parts.length === on.size) note(statement, 'over', `${order}, in the order of the priorities`);
+    else note(statement, 'over', `${order}; the priorities of nodes without a file are not known: check the order`);
 }
 
 function ofPreemption({ word, values }: Statement, instance: Statement, failback: string | undefined): Judgement {
   if (failback === undefined)
     return word === 'nopreempt'
       ? ['over', 'no failback: the group stays where it is']
-      : ['not needed', 'no node took the addresses back: no failback'];
-  const decided = `failback: ${failback}, as the file of the best node says`;
-  const ignored = `keepalived ignored it beside state MASTER or priority ${OWNER} and moved back, so failback: ${failback}; take that out if the group is to stay`;
+      : ['not needed', 'no node preempted: no failback'];
+  const decided = `failback: ${failback}, from the preferred node’s file`;
+  const ignored = `keepalived ignored it with state MASTER or priority ${OWNER} and preempted, so failback: ${failback}; remove that to keep the group in place`;
   if (word === 'nopreempt')
     return ['differently', stays(instance) ? `a group has one rule for all nodes: ${decided}` : ignored];
   if (word === 'preempt') return ['over', decided];
   if (failback !== formatDuration(Math.round((Number(values[0]) || 0) * 1_000))) return ['differently', decided];
-  return overUnless(`failback: ${failback}`, [
-    isMaster(instance) && 'keepalived ignored the delay beside state MASTER',
-  ]);
+  return overUnless(`failback: ${failback}`, [isMaster(instance) && 'keepalived ignored the delay with state MASTER']);
 }

@@ -1,13 +1,13 @@
-/** The commands of keepalived's scripts: what they mean, and how the policy runs them. */
+/** Recognises common check commands, and builds the command lines for the policy. */
 import { shellWord } from '../../node-agent/system/index.ts';
 import { shellLine, splitWords } from '../commands.ts';
 import type { Machine } from './machines.ts';
 import { lastOf } from './syntax.ts';
 
-/** What a need of the document looks at. */
+/** A built-in probe. */
 export type Target = Partial<Record<'service' | 'tcp' | 'http' | 'ping', string>>;
 
-/** Daemons whose unit is the same on the common distributions, by the name of their process. Of others only the process is known. */
+/** Units by process name, for daemons whose unit has the same name on all common distributions. */
 const UNITS = new Map([
   ...`haproxy nginx httpd apache2 named dnsmasq unbound squid asterisk kamailio opensips freeswitch pgbouncer proxysql
     maxscale memcached slapd dovecot caddy freeradius radiusd kubelet containerd conntrackd vsftpd pihole-FTL openresty`
@@ -18,12 +18,12 @@ const UNITS = new Map([
 
 export const unitOfProcess = (name: string): string | undefined => UNITS.get(name);
 
-/** Does it have more than a program and its arguments? */
+/** True if the command uses shell syntax. */
 export const needsShell = (command: string): boolean =>
   /[|;&<>`$]|^(!|\(|\[\[|exit\b|\w+=)/.test(command.replace(/'[^']*'/g, '').trimStart());
 
 /** `pgrep -f` would find its pattern in the command line of the shell that runs it, and always succeed. */
-export const seesItsShell = (command: string): boolean =>
+export const matchesOwnShell = (command: string): boolean =>
   !needsShell(command) && /^\S*p(grep|kill) (.* )?(-[a-z]*f[a-z]*|--full)( |$)/.test(command.trim().slice(0, 300));
 
 const LOCAL = '(127\\.0\\.0\\.1|localhost)';
@@ -37,7 +37,7 @@ const NETCAT = new RegExp(`^(?:nc|ncat|netcat) ((?:-[zvn4]+ |-[zvn]*w ?\\d+ ){1,
 const LOCAL_URL = new RegExp(`^https?://${LOCAL}(:\\d{1,5})?(/[\\w./?=-]*)?$`);
 const PING = /^ping ((?:-[qn] |-[cWw] ?\d+ ){1,6})([\d.]{7,15})$/;
 
-/** @returns the need that means the same as the command, if there is one. */
+/** @returns the built-in probe that is equivalent to the command, if there is one. */
 export function targetOf(command: string): Target | undefined {
   if (command.length > 300) return undefined;
   const quiet = command.replace(/ ?(?:[12&]?> ?\/dev\/null|2>&1)/g, '').trim();
@@ -58,7 +58,10 @@ export function targetOf(command: string): Target | undefined {
   return words[0] === 'curl' ? curlTarget(rest) : undefined;
 }
 
-/** `curl --fail` is well below 400 and follows no redirect, like `http`. Without `--insecure` it verifies a certificate, which `http` does not. */
+/**
+ * Like `http`, `curl --fail` succeeds below status 400 and follows no redirect. Unlike `http`, it verifies the
+ * certificate unless `--insecure` is given.
+ */
 function curlTarget(words: readonly string[]): Target | undefined {
   const known = /^(-[sSfk]+|--(silent|show-error|fail|insecure))$/;
   const rest = words
@@ -76,13 +79,13 @@ function curlTarget(words: readonly string[]): Target | undefined {
 const DEFAULT_USER = 'keepalived_script';
 
 export interface Runner {
-  /** Stands before the command. Empty: root runs it. */
+  /** The command prefix that switches the user. Empty for root. */
   readonly prefix: string;
   /** For the report. */
   readonly who: string;
 }
 
-/** The policy's scripts run as root, so one that had a user changes to it. @param named the user and group that the script names. */
+/** Policy scripts run as root and have to switch user themselves. @param named the script's user and group. */
 export function runnerOf(named: readonly string[], { globals }: Machine): Runner {
   const [user, group] = named.length > 0 ? named : (lastOf(globals, 'script_user')?.values ?? []);
   const change = (user: string) =>

@@ -1,31 +1,31 @@
-/** keepalived's lines as a tree. A statement ends with its line or at a brace; a block belongs to the statement before it. */
-import { ImportError, type Place, type Word } from '../source.ts';
+/** Parses keepalived's syntax. A statement ends at a newline or brace; a block belongs to the preceding statement. */
+import { ImportError, type Span, type Word } from '../source.ts';
 import type { Budget } from './expand.ts';
 import { MAX_DEPTH } from './limits.ts';
 
 export interface Statement {
   readonly word: string;
-  /** What follows the word, without the quotes around each. */
+  /** The unquoted arguments. */
   readonly values: readonly string[];
-  /** As it was written, without its block. */
+  /** The original text, without the block. */
   readonly text: string;
-  /** With its block. */
-  readonly at: Place;
+  /** Includes the block. */
+  readonly at: Span;
   readonly block?: readonly Statement[];
 }
 
 interface Open extends Statement {
-  at: Place;
+  at: Span;
   block?: Statement[];
 }
 
-/** A brace, or a word whose parts may be quoted. A quote that is not closed ends with the line. `${NAME}` stays in its word. */
+/** A brace, or a word with optional quoted parts and `${NAME}`. An unclosed quote ends with the line. */
 const TOKEN = /[{}]|(?:\$\{\w+\}|[^\s{}"']|"(?:[^"\\]|\\.?)*"?|'[^']*'?)+/gs;
 
 /** keepalived 1 needed no blank before a quote. */
 const GLUED = /^(?:script|notify(?:_\w+)?)(?=")/;
 
-/** Only the outer quotes go: those inside a command group its arguments. */
+/** Removes only the outer quotes. Inner quotes group a command's arguments. */
 function unquoted(token: string): string {
   const [quote] = token;
   if (quote !== '"' && quote !== "'") return token;
@@ -34,14 +34,14 @@ function unquoted(token: string): string {
 }
 
 /**
- * @returns the statements at the top. A `}` that closes nothing is a statement with that word, and so is one that closes a block of another file.
- * @throws {ImportError} when a block is not closed.
+ * @returns the top-level statements. A `}` is a statement if it is unmatched or closes a block of another file.
+ * @throws {ImportError} if a block is not closed.
  */
 export function parse(lines: readonly Word[], budget: Budget): Statement[] {
   const top: Open[] = [];
   const open: Open[] = [];
   let last: Open | undefined;
-  const add = (tokens: readonly string[], at: Place): Open => {
+  const add = (tokens: readonly string[], at: Span): Open => {
     const [word = '', ...values] = tokens.map(unquoted);
     const statement = { word, values, text: tokens.join(' '), at };
     (open.at(-1)?.block ?? top).push(statement);
@@ -50,7 +50,7 @@ export function parse(lines: readonly Word[], budget: Budget): Statement[] {
   for (const { text, at } of lines) {
     if (text.includes('{{') || text.startsWith('{%') || text.includes('<%')) refuseTemplate(text, at);
     if (/^(<{7}|>{7}) /.test(text))
-      throw new ImportError('this is the mark of a merge conflict', 'import the file as it stands on the node', at);
+      throw new ImportError('this is a merge conflict marker', 'import the file that is deployed on the node', at);
     let tokens: string[] = [];
     for (const token of text.replace(GLUED, '$& ').match(TOKEN) ?? []) {
       if (token !== '{' && token !== '}') {
@@ -84,12 +84,12 @@ export function parse(lines: readonly Word[], budget: Budget): Statement[] {
   return top;
 }
 
-function refuseTemplate(text: string, at: Place): void {
+function refuseTemplate(text: string, at: Span): void {
   if (!/\{\{|^\{%|<%/.test(text.replace(/"[^"]*"|'[^']*'/g, ''))) return;
-  throw new ImportError('this is a template with places to fill in', 'import the file as it stands on the node', at);
+  throw new ImportError('this is a template with placeholders', 'import the file that is deployed on the node', at);
 }
 
-/** The last one counts. */
+/** If a keyword is repeated, the last occurrence wins. */
 export function lastOf(block: readonly Statement[] | undefined, word: string): Statement | undefined {
   return block?.findLast((statement) => statement.word === word);
 }
@@ -102,14 +102,14 @@ export function numberOf(block: readonly Statement[] | undefined, word: string):
   return Number.isFinite(number) ? number : undefined;
 }
 
-/** The entries of a list such as `track_script { … }`. One that people wrote without braces has what stands on its line. */
+/** The entries of a list such as `track_script { … }`. Without braces, the rest of the line is the only entry. */
 export function entriesOf(list: Statement): readonly Statement[] {
   if (list.block !== undefined) return list.block;
   const [word, ...values] = list.values;
   return word === undefined ? [] : [{ word, values, text: list.values.join(' '), at: list.at }];
 }
 
-/** The value behind a word of an entry: `eth0` of `192.0.2.1 dev eth0`. */
+/** The value after a keyword: `eth0` in `192.0.2.1 dev eth0`. */
 export function after(words: readonly string[], word: string): string | undefined {
   const index = words.indexOf(word);
   return index === -1 ? undefined : words[index + 1];

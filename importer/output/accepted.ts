@@ -7,9 +7,9 @@ import { property } from '../../schemas/document/source.ts';
 import { MAX_BODY_BYTES, MAX_GROUPS, MAX_RESOURCES_PER_GROUP } from '../../schemas/limits.ts';
 import { memoized } from '../collections.ts';
 import type { DraftGroup, Finding } from '../draft.ts';
-import { ImportError, type Place } from '../source.ts';
+import { ImportError, type Span } from '../source.ts';
 import { documentText, groupText, type Head } from './document.ts';
-import { policyRefusal, type Scripts } from './policy.ts';
+import { policyRejection, type Scripts } from './policy.ts';
 import { flow } from './yaml.ts';
 
 export interface Accepted {
@@ -17,11 +17,11 @@ export interface Accepted {
   readonly config: Config;
   /** All groups of the draft. */
   readonly groups: readonly DraftGroup[];
-  /** Of the groups and rules that were left out here. */
+  /** Findings about the groups and rules that were left out here. */
   readonly findings: readonly Finding[];
 }
 
-/** The rest of a document is for its head and for the comments that show left-out groups. */
+/** The other half is reserved for the header and for commented-out groups. */
 const MAX_BYTES_OF_GROUPS = MAX_BODY_BYTES / 2;
 const DIVIDE = 'divide the groups among several clusters';
 const CORRECT = 'correct the group and add it to the document';
@@ -45,7 +45,7 @@ export function accepted(head: Head, drafted: readonly DraftGroup[], scripts: Sc
     if (parsed.ok) {
       for (const group of groups.kept()) {
         const config = parsed.config.groups[group.name];
-        const refused = config && policyRefusal(config, scripts);
+        const refused = config && policyRejection(config, scripts);
         if (refused === undefined) continue;
         const at = group.resources[refused.resource ?? -1]?.at;
         groups.leaveOut(group.name, `no policy can allow it: ${refused.reason}`, CORRECT, at);
@@ -56,7 +56,7 @@ export function accepted(head: Head, drafted: readonly DraftGroup[], scripts: Sc
     }
     for (const error of parsed.errors) {
       const origin = origins.get(error.line ?? 0);
-      if (origin !== undefined) groups.leaveOut(origin.group.name, refusalText(error), CORRECT, origin.resource?.at);
+      if (origin !== undefined) groups.leaveOut(origin.group.name, rejectionText(error), CORRECT, origin.resource?.at);
     }
     if (groups.findings.length > before) continue;
     // no single group is to blame, so the document is too large
@@ -67,7 +67,7 @@ export function accepted(head: Head, drafted: readonly DraftGroup[], scripts: Sc
   }
 }
 
-function refusalText({ path, detail }: ProblemError): string {
+function rejectionText({ path, detail }: ProblemError): string {
   const key = /([A-Za-z]\w*)(?:\[\d+\])?$/.exec(path.slice(-100))?.[1];
   return `\`apply\` would refuse ${key === undefined || key === 'resources' ? 'it' : `its \`${key}\``}: ${detail}`;
 }
@@ -90,7 +90,7 @@ function needed(group: DraftGroup): unknown[] {
 class Groups {
   readonly findings: Finding[] = [];
   readonly #groups = new Map<string, DraftGroup>();
-  /** By group, those that need it. */
+  /** The dependents of each group. */
   readonly #dependents = memoized<unknown, string[]>(() => []);
 
   constructor(drafted: readonly DraftGroup[]) {
@@ -106,7 +106,7 @@ class Groups {
     return [...this.#groups.values()].filter(({ leftOut }) => leftOut === undefined);
   }
 
-  /** Spares the parser a document that it would refuse as a whole. */
+  /** Leaves out groups beyond the limits, because the parser would reject the whole document. */
   keepWithinLimits(): void {
     let [groups, bytes] = [0, 0];
     for (const group of this.#groups.values()) {
@@ -125,7 +125,7 @@ class Groups {
   }
 
   /** Leaves out the group and all that need it. Does nothing if it is left out already. */
-  leaveOut(name: string, reason: string, next: string, at?: Place): void {
+  leaveOut(name: string, reason: string, next: string, at?: Span): void {
     if (this.#mark(name, reason, next, at)) this.#leaveOutDependents(name);
   }
 
@@ -137,7 +137,7 @@ class Groups {
           gone.push(other);
   }
 
-  #mark(name: string, reason: string, next: string, at?: Place): boolean {
+  #mark(name: string, reason: string, next: string, at?: Span): boolean {
     const group = this.#groups.get(name);
     if (group === undefined || group.leftOut !== undefined) return false;
     this.#groups.set(name, { ...group, leftOut: reason });
@@ -146,7 +146,7 @@ class Groups {
     return true;
   }
 
-  /** Drops the rules that name a left-out group and that a group can run without. @returns all groups. */
+  /** Drops optional rules that refer to a left-out group. @returns all groups. */
   withoutDanglingRules(): DraftGroup[] {
     const dangles = (entry: unknown) => this.#groups.get(String(named(entry)))?.leftOut !== undefined;
     for (const { name, at } of this.kept())

@@ -23,14 +23,14 @@ interface Passage {
   readonly resource?: DraftResource;
 }
 
-/** Keys that are not named here stand between these and `resources`. */
+/** Other keys follow these and precede `resources`. */
 const FIRST_RULES = ['everywhere', 'on', 'prefer', 'failback', 'failover', 'with', 'after', 'near', 'apart', 'fence'];
 const LAST_RULES = ['onStart', 'onStop'];
 /** A list of one entry is written as that entry. */
 const ENTRY_OR_LIST = ['with', 'after', 'near', 'apart', 'prefer'];
 const FIRST_OF_RESOURCE: readonly string[] = [...RESOURCE_KINDS, 'id'];
 
-/** Groups that are left out are shown as comments up to so many lines in all: comments count towards the size of a document. */
+/** The total length of commented-out groups is limited, because comments count towards a document's size. */
 const MAX_LEFT_OUT_LINES = 600;
 
 /** @returns the text, and the origin of each line by its number, counted from 1. */

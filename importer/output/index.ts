@@ -1,6 +1,6 @@
 /** From a draft to the document, the policies and the report. */
 import type { Finding } from '../draft.ts';
-import { hidden, type Output } from './output.ts';
+import { type Output, redacted } from './output.ts';
 import { reportText } from './report.ts';
 import { DOCUMENT_NAME, fileName, policyName } from './steps.ts';
 
@@ -41,7 +41,7 @@ export function jsonOf(output: Output): object {
     cluster: output.config.cluster,
     counts: output.lines,
     nodes: output.nodes,
-    groups: output.groups.map(({ name, state, leftOut }) => ({ name, state, leftOut: leftOut && hidden(leftOut) })),
+    groups: output.groups.map(({ name, state, leftOut }) => ({ name, state, leftOut: leftOut && redacted(leftOut) })),
     document: output.document,
     policies: Object.fromEntries(output.policies),
     files: output.files.map((file) => ({ name: fileName(file), ...file })),

@@ -1,4 +1,4 @@
-/** Gives each line of a file its findings and its verdict, by the rule of `Finding`. */
+/** Assigns findings and a verdict to each line of a file, as `Finding` describes. */
 import { type Finding, VERDICTS, type Verdict } from '../draft.ts';
 import type { Source } from '../source.ts';
 import { withoutXmlComments } from '../text.ts';
@@ -19,7 +19,7 @@ export interface JudgedFile {
 export const NOT_UNDERSTOOD: Finding = {
   old: 'not understood',
   verdict: 'not possible',
-  what: 'the import does not know this line; if it has an effect, add that to the document by hand',
+  what: 'the import does not recognise this line; if it has an effect, add that to the document by hand',
 };
 
 /** Findings with the same first and last line. */
@@ -30,17 +30,17 @@ interface Statement {
 }
 
 /**
- * @param findings those with a place in this file.
+ * @param findings the findings in this file.
  * @param isWhole false for a file that was only consulted: its lines without a finding are not judged.
  */
 export function judged(source: Source, findings: readonly Finding[], isWhole: boolean): JudgedFile {
-  const says = linesThatSaySomething(source.text);
-  const covering = coveringFindings(statementsOf(findings, says.length - 1), says);
+  const significant = significantLines(source.text);
+  const covering = coveringFindings(statementsOf(findings, significant.length - 1), significant);
   const unknown = [NOT_UNDERSTOOD];
   const passages: Passage[] = [];
   let open: { readonly lines: number[]; readonly findings: readonly Finding[] } | undefined;
-  for (let line = 1; line < says.length; line++) {
-    if (says[line] === 0) continue;
+  for (let line = 1; line < significant.length; line++) {
+    if (significant[line] === 0) continue;
     const own = covering[line] ?? (isWhole ? unknown : undefined);
     if (own === undefined) open = undefined;
     else if (open !== undefined && areSame(open.findings, own)) open.lines.push(line);
@@ -64,10 +64,10 @@ function areSame(one: readonly Finding[], other: readonly Finding[]): boolean {
 }
 
 /** By line, counted from 1: 1 if it is neither blank nor a comment. */
-function linesThatSaySomething(text: string): Uint8Array {
+function significantLines(text: string): Uint8Array {
   const lines = withoutXmlComments(text).split('\n');
-  const saysSomething = /^\s*[^\s#!]/;
-  return Uint8Array.from(['', ...lines], (line) => Number(saysSomething.test(line)));
+  const content = /^\s*[^\s#!]/;
+  return Uint8Array.from(['', ...lines], (line) => Number(content.test(line)));
 }
 
 /** @returns the narrowest first. */
@@ -84,22 +84,25 @@ function statementsOf(findings: readonly Finding[], lines: number): Statement[] 
   return [...byRange.values()].sort((a, b) => a.lastLine - a.line - (b.lastLine - b.line));
 }
 
-/** By line. Marks in `says` each line at which a finding begins: behind a prompt, a command looks like a comment. */
-function coveringFindings(statements: readonly Statement[], says: Uint8Array): (readonly Finding[] | undefined)[] {
-  const covering = new Array<readonly Finding[] | undefined>(says.length);
-  // by line: the span of the narrowest statement on it, and the last line of the widest one so far that begins there
-  const spans = new Int32Array(says.length);
-  const ends = new Int32Array(says.length);
+/** Findings by line. Also marks each finding's first line as significant: after a `#` prompt it is not a comment. */
+function coveringFindings(
+  statements: readonly Statement[],
+  significant: Uint8Array,
+): (readonly Finding[] | undefined)[] {
+  const covering = new Array<readonly Finding[] | undefined>(significant.length);
+  // Per line: the length of the narrowest statement on it, and the end of the widest one so far that starts there.
+  const spans = new Int32Array(significant.length);
+  const ends = new Int32Array(significant.length);
   for (const { line: first, lastLine, findings } of statements) {
     const span = lastLine - first + 1;
-    says[first] = 1;
+    significant[first] = 1;
     for (let line = first; line <= lastLine; line++) {
       const known = covering[line];
       if (known === undefined) {
         covering[line] = findings;
         spans[line] = span;
       } else if (line === first || spans[line] === span) covering[line] = findings.concat(known);
-      // narrower statements have these lines
+      // Skip lines that narrower statements cover.
       const end = ends[line] ?? 0;
       if (end > line && end - line + 1 < span) line = end;
     }

@@ -5,7 +5,7 @@ import { parse } from 'yaml';
 import type { Finding, Verdict } from '../draft.ts';
 import { ImportError } from '../source.ts';
 import { reportText } from './report.ts';
-import { at, group, refusals, written } from './testing/drafts.ts';
+import { at, group, rejections, written } from './testing/drafts.ts';
 
 const finding = (line: number, lastLine: number, verdict: Verdict, more: Partial<Finding> = {}): Finding => ({
   at: at(line, lastLine),
@@ -69,13 +69,13 @@ test('no value is misread by YAML 1.1 or 1.2, and no text leaves its comment', (
           parse(output.document, { version }).groups,
           isKept ? { '007': { resources: [resources[0]?.written] } } : {},
         );
-      deepEqual(refusals(output), []);
+      deepEqual(rejections(output), []);
     }),
     { seed: 21, numRuns: 15 },
   );
 });
 
-test('a group that apply would refuse is left out with all that needs it, and soft rules that name it are dropped', () => {
+test('an invalid group is left out with its dependents, and optional rules on it are dropped', () => {
   const output = written({
     groups: [
       group('db', [{ service: 'mariadb' }, { mount: '/dev/sdb1 /etc/data ext4' }]),
@@ -136,7 +136,7 @@ scripts:
   tell: "tell \\"bob\\""
 `,
   );
-  deepEqual(refusals(output), []);
+  deepEqual(rejections(output), []);
 });
 
 test('a script without a command for one of its nodes leaves its group out', () => {
@@ -150,7 +150,7 @@ test('a group that may run twice gets a finding', () => {
   match(reportText(output), /^ {2}10 +differently +group app: it may run twice/m);
 });
 
-test('a line has the findings that begin on it or the narrowest around it, and the worst of their verdicts', () => {
+test('a line gets the worst verdict of the findings that start on it or most narrowly enclose it', () => {
   const text = 'a\nb\n# note\nc\nd\ne\n\nf\n# g\nh\ni\n';
   const findings = [
     finding(1, 6, 'differently'),

@@ -1,4 +1,4 @@
-/** Everything that an import makes of a draft. */
+/** Turns a draft into the complete result of an import. */
 
 import { riskText } from '../../messages/warnings.ts';
 import type { Config } from '../../schemas/document/config.ts';
@@ -10,23 +10,23 @@ import { type JudgedFile, judged } from './lines.ts';
 import { policiesOf } from './policy.ts';
 import { type Instructions, instructionsOf } from './steps.ts';
 
-/** Of a cluster whose files name none. */
+/** The name of a cluster that the files do not name. */
 const DEFAULT_CLUSTER = 'cluster';
 
 export interface Output {
-  /** Nothing is "not possible". */
+  /** True if no verdict is `not possible`. */
   readonly whole: boolean;
-  /** `apply` accepts it. */
+  /** Passes the validation of `apply`. */
   readonly document: string;
-  /** What the document says. */
+  /** The parsed document. */
   readonly config: Config;
   readonly nodes: readonly DraftNode[];
-  /** Also those that are left out. */
+  /** Includes left-out groups. */
   readonly groups: readonly DraftGroup[];
   /** By node. */
   readonly policies: ReadonlyMap<string, string>;
   readonly files: readonly DraftFile[];
-  /** With and without a place. */
+  /** All findings, including `general`. */
   readonly findings: readonly Finding[];
   readonly sources: readonly JudgedFile[];
   /** Findings that belong to no line of `sources`. */
@@ -44,8 +44,8 @@ export function outputOf(draft: Draft, sources: readonly Source[], consulted: re
   const { cluster = DEFAULT_CLUSTER, nodes, files } = draft;
   const scripts = Map.groupBy(draft.scripts, ({ name }) => name);
   const head = { cluster, nodes, files: [...new Set(sources.map(({ name }) => name))] };
-  const { text: document, config, groups, findings: refusals } = accepted(head, draft.groups, scripts);
-  const findings = withLeftOut([...draft.findings, ...refusals, ...risksOf(groups, config)], groups).map(
+  const { text: document, config, groups, findings: rejections } = accepted(head, draft.groups, scripts);
+  const findings = withLeftOut([...draft.findings, ...rejections, ...risksOf(groups, config)], groups).map(
     withoutSecrets,
   );
   const byFile = Map.groupBy(findings, ({ at }) => at?.file);
@@ -87,7 +87,7 @@ function risksOf(groups: readonly DraftGroup[], config: Config): Finding[] {
   });
 }
 
-/** What a left-out group would have carried is not carried over, and each such group has a finding that says why. */
+/** Downgrades the findings of left-out groups to `not possible`, and ensures that one finding gives the reason. */
 function withLeftOut(findings: readonly Finding[], groups: readonly DraftGroup[]): Finding[] {
   const gone = new Map(groups.filter(({ leftOut }) => leftOut !== undefined).map((group) => [group.name, group]));
   const unexplained = new Map(gone);
@@ -95,7 +95,7 @@ function withLeftOut(findings: readonly Finding[], groups: readonly DraftGroup[]
     const { group, verdict, what } = finding;
     if (group === undefined || verdict === 'not needed' || !gone.has(group)) return finding;
     if (verdict !== 'not possible')
-      return { ...finding, verdict: 'not possible', what: `left out with the group ${group}; there: ${what}` };
+      return { ...finding, verdict: 'not possible', what: `left out with the group ${group}; otherwise: ${what}` };
     unexplained.delete(group);
     return finding;
   });
@@ -108,14 +108,14 @@ const MAY_BE_SECRET = /pass|secret|token|key/i;
 const SECRET =
   /(auth_pass[ \t]+(?=\S+$)|(?:pass(?:wd|word|phrase)?|secret|token|(?:api|access|secret)_?key)=)(?:"[^"]*"?|'[^']*'?|\S+)/gi;
 
-/** The translators keep secrets out of their findings. This also catches those that a refusal quotes. */
-export function hidden(text: string): string {
+/** Masks secrets. The translators omit them, but a validation error may quote one. */
+export function redacted(text: string): string {
   return MAY_BE_SECRET.test(text) ? text.replace(SECRET, '$1***') : text;
 }
 
 function withoutSecrets(finding: Finding): Finding {
-  const old = hidden(finding.old);
+  const old = redacted(finding.old);
   // `auth_pass` in a sentence is followed by a word, not by the password
-  const what = finding.what.includes('=') ? hidden(finding.what) : finding.what;
+  const what = finding.what.includes('=') ? redacted(finding.what) : finding.what;
   return old === finding.old && what === finding.what ? finding : { ...finding, old, what };
 }

@@ -5,18 +5,18 @@ import type { Config, GroupConfig } from '../../schemas/document/config.ts';
 import { type Condition, type ResourceDeclaration, scriptNames } from '../../schemas/resources/index.ts';
 import type { DraftScript } from '../draft.ts';
 
-/** Commands of scripts by name, each for one node or for all. */
+/** Scripts by name. Each entry is for one node or for all. */
 export type Scripts = ReadonlyMap<string, readonly DraftScript[]>;
 
-export interface Refused {
+export interface Rejection {
   readonly reason: string;
-  /** Its index among the resources of the configuration. */
+  /** The index of the rejected resource in its group. */
   readonly resource?: number;
 }
 
 const ANY_ADDRESS = { vip: ['0.0.0.0/0', '::/0'] };
 
-const hasWays = (one: ResourceDeclaration) => one.type === 'vip' && (one.routes ?? one.rules) !== undefined;
+const hasRouting = (one: ResourceDeclaration) => one.type === 'vip' && (one.routes ?? one.rules) !== undefined;
 
 const conditionsOf = ({ resources, needs = [] }: GroupConfig): Condition[] => [
   ...resources.flatMap(({ check }) => check ?? []),
@@ -36,15 +36,15 @@ function commandOf(scripts: Scripts, name: string, node: string): string | undef
 }
 
 /** @returns why no policy can allow the group on all its nodes. */
-export function policyRefusal(group: GroupConfig, scripts: Scripts): Refused | undefined {
+export function policyRejection(group: GroupConfig, scripts: Scripts): Rejection | undefined {
   for (const name of scriptsOf(group)) {
     const isUsable = (command = '') => command.trim() !== '' && !command.includes('\0');
     const without = group.on.filter((node) => !isUsable(commandOf(scripts, name, node)));
     if (without.length > 0) return { reason: `the script ${name} has no command for ${without.join(', ')}` };
   }
   const text = new PolicyText();
-  // a policy compares each address with every network that it lists, which is slow, so the defaults stand in for the list
-  const networks = group.resources.some(hasWays) ? text : new PolicyText();
+  // Checking each address against every listed network is slow, so `ANY_ADDRESS` replaces the list.
+  const networks = group.resources.some(hasRouting) ? text : new PolicyText();
   for (const [resource, one] of group.resources.entries()) {
     const reason = (one.type === 'vip' ? networks : text).addDeclaration(one);
     if (reason !== undefined) return { reason, resource };
@@ -54,7 +54,7 @@ export function policyRefusal(group: GroupConfig, scripts: Scripts): Refused | u
     if (reason !== undefined) return { reason };
   }
   try {
-    return refusalBy(new Policy(text.rules(), ANY_ADDRESS), group);
+    return rejectionBy(new Policy(text.rules(), ANY_ADDRESS), group);
   } catch (error) {
     if (error instanceof PolicyError) return { reason: error.message };
     throw error;
@@ -62,7 +62,7 @@ export function policyRefusal(group: GroupConfig, scripts: Scripts): Refused | u
 }
 
 /** @returns the first resource or need of the group that the policy does not allow. */
-export function refusalBy(policy: Policy, { resources, needs = [] }: GroupConfig): Refused | undefined {
+export function rejectionBy(policy: Policy, { resources, needs = [] }: GroupConfig): Rejection | undefined {
   for (const [resource, one] of resources.entries()) {
     const verdict = policy.checkWhole(one, resources);
     if (!verdict.allowed) return { reason: verdict.reason, resource };
@@ -77,7 +77,7 @@ export function refusalBy(policy: Policy, { resources, needs = [] }: GroupConfig
 /** An address without an interface runs only in a subnet of the node, and the defaults allow those. */
 const mayBeForeign = (one: ResourceDeclaration) => one.type === 'vip' && one.interface !== undefined;
 
-/** @param config has only groups without a `policyRefusal`. @returns the texts by node. */
+/** @param config must have no group with a `policyRejection`. @returns the policy text by node. */
 export function policiesOf({ nodes, groups: all }: Config, scripts: Scripts): Map<string, string> {
   // most nodes may run the same groups
   const known = new Map<string, string[]>();
@@ -106,15 +106,15 @@ function allowedLines(groups: readonly GroupConfig[]): string[] {
   for (const one of resources) text.addDeclaration(one);
   for (const condition of groups.flatMap(conditionsOf)) text.addCondition(condition);
   const defaults = new Policy(new PolicyText().rules(), ANY_ADDRESS);
-  const mayRoute = (one: ResourceDeclaration) => !hasWays(one) || defaults.check(one).allowed;
-  const mayAsk = (group: GroupConfig) =>
+  const mayRoute = (one: ResourceDeclaration) => !hasRouting(one) || defaults.check(one).allowed;
+  const mayProbe = (group: GroupConfig) =>
     conditionsOf(group).every((one) => one.kind === 'script' || defaults.checkCondition(one, group.resources).allowed);
   return [
     ...(resources.some(mayBeForeign) ? text.linesOf('vip') : []),
     ...(resources.every(mayRoute) ? [] : text.linesOf('route')),
     ...text.linesOf('mount'),
     ...text.linesOf('service'),
-    ...(groups.every(mayAsk) ? [] : text.linesOf('check')),
+    ...(groups.every(mayProbe) ? [] : text.linesOf('check')),
     ...text.linesOf('ocf'),
   ];
 }

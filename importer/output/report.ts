@@ -1,15 +1,15 @@
-/** The report of an import for a person: summary, the verdict of every line, and the steps. */
+/** The text report: summary, the verdict on every line, and the steps. */
 import { count, namesText, someOf } from '../../schemas/phrases.ts';
 import type { Finding } from '../draft.ts';
 import { type JudgedFile, NOT_UNDERSTOOD, type Passage, worstOf } from './lines.ts';
-import { hidden, type Output } from './output.ts';
+import { type Output, redacted } from './output.ts';
 import type { Instruction } from './steps.ts';
 import { oneLine, wrapped } from './yaml.ts';
 
 const WIDTH = 120;
 const VERDICT_WIDTH = 'not possible  '.length;
 const MAX_FINDING_LENGTH = 2_000;
-/** The summary names so many left-out groups, and so many places of each file. */
+/** The maximum number of left-out groups, and of line ranges per file, in the summary. */
 const MAX_IN_SUMMARY = 20;
 
 export function reportText(output: Output): string {
@@ -44,7 +44,7 @@ export function summaryText({ whole, config, groups, lines, sources }: Output): 
         ? []
         : [`Not possible in ${name}: ${ranges.slice(0, MAX_IN_SUMMARY).join(', ')}${more}.`];
     }),
-    ...leftOut.slice(0, MAX_IN_SUMMARY).map((group) => `Left out: ${group.name}: ${hidden(group.leftOut ?? '')}`),
+    ...leftOut.slice(0, MAX_IN_SUMMARY).map((group) => `Left out: ${group.name}: ${redacted(group.leftOut ?? '')}`),
     ...(others.length > 0 ? [`Left out as well: ${someOf(others, ', ')}.`] : []),
   ];
   return text.map((line) => wrapped(oneLine(line), WIDTH - 2).join('\n  ')).join('\n');
@@ -85,15 +85,15 @@ function fileText({ name, passages }: JudgedFile): string {
     const isEarlier = (one: Finding) => one !== NOT_UNDERSTOOD && (one.at?.line ?? first) < first;
     const start = `  ${rangeText(first, lines.at(-1)).padEnd(width)}`;
     const earlier = findings.filter(isEarlier);
-    const told = findings.flatMap((one) => (isEarlier(one) ? [] : { verdict: one.verdict, text: sentence(one) }));
-    if (earlier.length > 0) told.push({ verdict: worstOf(earlier), text: `as line ${earlier[0]?.at?.line}` });
-    const worstFirst = told.toSorted((a, b) => Number(b.verdict === verdict) - Number(a.verdict === verdict));
+    const entries = findings.flatMap((one) => (isEarlier(one) ? [] : { verdict: one.verdict, text: sentence(one) }));
+    if (earlier.length > 0) entries.push({ verdict: worstOf(earlier), text: `as line ${earlier[0]?.at?.line}` });
+    const worstFirst = entries.toSorted((a, b) => Number(b.verdict === verdict) - Number(a.verdict === verdict));
     for (const [index, one] of worstFirst.entries()) rows.push(row(index === 0 ? start : blank, one, one.text));
   }
   return rows.join('\n');
 }
 
-/** Neighbours that are not needed for the same reason share a row. Its `lines` are only the first and the last. */
+/** Merges adjacent passages that are not needed for the same reason. `lines` keeps only the first and last. */
 function joined(passages: readonly Passage[]): Passage[] {
   const needless = (index: number) => {
     const { verdict, findings } = passages[index] ?? {};

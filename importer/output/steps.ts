@@ -1,4 +1,4 @@
-/** What a person does before and after `apply`. The commands are run in the directory that `--out` has written. */
+/** The manual steps before and after `apply`. Their commands run in the `--out` directory. */
 import { posix } from 'node:path';
 import { shellWord } from '../../node-agent/system/index.ts';
 import type { Config, GroupConfig } from '../../schemas/document/config.ts';
@@ -6,7 +6,7 @@ import { namesText, someOf } from '../../schemas/phrases.ts';
 import type { Draft, DraftFile, DraftGroup } from '../draft.ts';
 
 export interface Instruction {
-  /** Left out: wherever `holdfast` reaches the coordinator. */
+  /** Absent: any machine from which `holdfast` reaches the coordinator. */
   readonly nodes?: readonly string[];
   readonly why: string;
   readonly commands: readonly string[];
@@ -20,15 +20,15 @@ export interface Instructions {
 
 export const DOCUMENT_NAME = 'cluster.yaml';
 export const policyName = (node: string): string => `policy/${node}.yaml`;
-/** Below the output directory, whatever the path has in it. */
+/** Always inside the output directory, even if the path contains `..`. */
 export const fileName = ({ path, node }: DraftFile): string =>
   `files${node === undefined ? '' : `-${node}`}${posix.resolve('/', path)}`;
 
 const LONGEST_PAUSE = '--for 30d';
 
 export function instructionsOf(draft: Draft, groups: readonly DraftGroup[], config: Config): Instructions {
-  const { before, after } = ordersOf(draft, groups);
-  const { drbd, watchdog } = demands(config);
+  const { before, after } = stateSteps(draft, groups);
+  const { drbd, watchdog } = prerequisites(config);
   const join = 'Join the cluster under this name (docs/install.md), then install the policy';
   return {
     before: [
@@ -46,16 +46,16 @@ export function instructionsOf(draft: Draft, groups: readonly DraftGroup[], conf
       ...before,
     ],
     apply: {
-      why: 'Look at the plan, then apply',
+      why: 'Review the plan, then apply',
       commands: ['plan', 'apply'].map((word) => `holdfast ${word} ${DOCUMENT_NAME}`),
     },
-    after: [...after, { why: 'See that each group runs where you expect it', commands: ['holdfast status'] }],
+    after: [...after, { why: 'Check that each group runs where you expect it', commands: ['holdfast status'] }],
   };
 }
 
 function leftOut(groups: readonly DraftGroup[]): Instruction[] {
   const names = groups.filter((group) => group.leftOut !== undefined).map(({ name }) => name);
-  const why = `First mend what is left out (${someOf(names, ', ')}): nothing runs it once the old cluster manager has ended`;
+  const why = `First repair the left-out groups (${someOf(names, ', ')}): nothing runs them once the old cluster manager has stopped`;
   return names.length === 0 ? [] : [{ why, commands: [] }];
 }
 
@@ -83,14 +83,14 @@ function units(files: readonly DraftFile[], { nodes, groups }: Config): Instruct
       .flatMap(({ resources }) => resources)
       .flatMap((one) => (one.type === 'service' && !generated.has(one.unit) ? [shellWord(one.unit)] : []))
       .join(' ');
-  const why = 'Only Holdfast may start these units. Without --now, what runs goes on';
+  const why = 'Only Holdfast may start these units. Without --now, active units keep running';
   return [...Map.groupBy(nodes, unitsOn)].flatMap(([names, same]) =>
     names === '' ? [] : [{ nodes: same, why, commands: [`systemctl disable ${names}`] }],
   );
 }
 
-/** What DRBD and `fence` demand of the nodes. */
-function demands({ nodes, groups }: Config): Record<'drbd' | 'watchdog', Instruction[]> {
+/** The node setup that DRBD and `fence` require. */
+function prerequisites({ nodes, groups }: Config): Record<'drbd' | 'watchdog', Instruction[]> {
   const nodesOf = (some: readonly GroupConfig[]) => nodes.filter((node) => some.some(({ on }) => on.includes(node)));
   const drbdOf = ({ resources }: GroupConfig) =>
     resources.flatMap((one) => (one.type === 'drbd' ? [one.resource] : []));
@@ -98,22 +98,23 @@ function demands({ nodes, groups }: Config): Record<'drbd' | 'watchdog', Instruc
   const fenced = Object.values(groups).filter(({ fence }) => fence === 'watchdog');
   const drbd = {
     nodes: nodesOf(replicated),
-    why: `In /etc/drbd.d give ${namesText(replicated.flatMap(drbdOf))} \`fencing resource-and-stonith\`, the handlers \`fence-peer\` and \`unfence-peer\` of /usr/lib/holdfast/holdfast-drbd in place of the old ones, and in DRBD 9 \`auto-promote no\` (docs/drbd.md). Do it once the old cluster manager has let go. \`doctor\` checks it`,
+    why: `In /etc/drbd.d give ${namesText(replicated.flatMap(drbdOf))} \`fencing resource-and-stonith\`, the handlers \`fence-peer\` and \`unfence-peer\` of /usr/lib/holdfast/holdfast-drbd in place of the old ones, and in DRBD 9 \`auto-promote no\` (docs/drbd.md). Do it once the old cluster manager has released the resources. \`doctor\` checks it`,
     commands: [...replicated.flatMap(drbdOf).map((name) => `drbdadm adjust ${shellWord(name)}`), 'holdfast doctor'],
   };
   const watchdog = {
     nodes: nodesOf(fenced),
-    why: `Give the node a watchdog: ${namesText(fenced.map(({ name }) => name))} start${fenced.length === 1 ? 's' : ''} only where one resets a node that cannot let go. Join with --reset=watchdog (docs/operations.md, Watchdog); sbd must not hold the device. \`doctor\` lists the devices`,
+    why: `Give the node a watchdog: ${namesText(fenced.map(({ name }) => name))} start${fenced.length === 1 ? 's' : ''} only on a node that can fence itself. Join with --reset=watchdog (docs/operations.md, Watchdog); sbd must not hold the device. \`doctor\` lists the devices`,
     commands: ['holdfast doctor'],
   };
   return { drbd: replicated.length === 0 ? [] : [drbd], watchdog: fenced.length === 0 ? [] : [watchdog] };
 }
 
 /**
- * Carries over what was stopped, paused, in standby or in maintenance. A group can be stopped or paused only after `apply`, which would start it; so every
- * node is in maintenance meanwhile. All groups are paused while the nodes return, or the first node would get them all.
+ * Restores stopped and paused groups, and nodes in standby or maintenance. A group can be stopped or paused only after
+ * `apply`, which would start it, so all nodes are in maintenance meanwhile. All groups are paused while the nodes
+ * return, or the first node would get them all.
  */
-function ordersOf({ nodes }: Draft, groups: readonly DraftGroup[]): Pick<Instructions, 'before' | 'after'> {
+function stateSteps({ nodes }: Draft, groups: readonly DraftGroup[]): Pick<Instructions, 'before' | 'after'> {
   const kept = groups.filter(({ leftOut }) => leftOut === undefined);
   const groupsThat = (state: DraftGroup['state']) => kept.filter((one) => one.state === state).map(({ name }) => name);
   const nodesIn = (state?: string) => nodes.filter((one) => one.state === state).map(({ name }) => name);
@@ -130,11 +131,11 @@ function ordersOf({ nodes }: Draft, groups: readonly DraftGroup[]): Pick<Instruc
   const before = [
     { why: 'These nodes were in standby', commands: each(nodesIn('standby'), 'node standby') },
     {
-      why: 'These nodes were in maintenance. Here that ends by itself, after 30 days at most',
+      why: 'These nodes were in maintenance. In Holdfast, maintenance expires after 30 days at most',
       commands: each(nodesIn('maintenance'), 'node maintenance', asBefore),
     },
     {
-      why: 'Keep `apply` from starting the groups that were stopped or unmanaged. What runs goes on',
+      why: 'Keep `apply` from starting the groups that were stopped or unmanaged. Active resources keep running',
       commands: each(held, 'node maintenance', meanwhile),
     },
   ];
@@ -146,7 +147,7 @@ function ordersOf({ nodes }: Draft, groups: readonly DraftGroup[]): Pick<Instruc
         held.length === 0 ? [] : [`holdfast group pause --all ${meanwhile}`, ...each(held, 'node ready'), ...resume],
     },
     {
-      why: 'These groups were unmanaged. A pause ends by itself, after 30 days at most',
+      why: 'These groups were unmanaged. A pause expires after 30 days at most',
       commands: each(paused, 'group pause', asBefore),
     },
   ];

@@ -1,4 +1,4 @@
-/** Writes YAML as the documents in the manual are written: flow forms where they fit on a line, and comments beside or above. */
+/** Writes YAML in the style of the manual: flow style where it fits on a line, and comments beside or above. */
 
 const WIDTH = 120;
 const MAX_COMMENT_LENGTH = 1_000;
@@ -8,7 +8,7 @@ const AGENT = /^[A-Za-z][\w.-]*:[A-Za-z][\w.-]*$/;
 /** What YAML 1.1 or 1.2 reads as a boolean, null, number or date. */
 const NO_TEXT =
   /^(?:true|false|null|yes|no|on|off|y|n|0[xob][0-9a-f_]+|\d[\d_]*(?:\.[\d_]*)?(?:e[-+]?\d+)?|\d{4}-\d\d?-\d\d?)$/i;
-/** Control characters, line separators, and what cannot be seen. */
+/** Control characters, line separators and invisible characters. */
 const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]/gu;
 
 export function scalar(text: string): string {
@@ -29,7 +29,7 @@ export function flow(value: unknown): string {
   return pairs.length === 0 ? '{}' : `{ ${pairs.join(', ')} }`;
 }
 
-/** @param key as it is to be written. */
+/** @param key already quoted if necessary. */
 export function pairLines(key: string, value: unknown, indent: string): string[] {
   const line = `${indent}${key}: ${flow(value)}`;
   if (line.length <= WIDTH || typeof value !== 'object' || value === null) return [line];
@@ -51,7 +51,7 @@ export function itemLines(value: unknown, indent: string): string[] {
   return [`${indent}- ${first.trimStart()}`, ...others];
 }
 
-/** The text on one line, with nothing in it that ends a comment or steers a terminal. */
+/** The text on one line, without characters that end a comment or control a terminal. */
 export function oneLine(text: string, maxLength = MAX_COMMENT_LENGTH): string {
   const cut = text.length > maxLength ? `${text.slice(0, maxLength)}…` : text;
   return /^[ -~]*$/.test(cut) ? cut : cut.replace(/\s+/g, ' ').replace(UNPRINTABLE, '?');

@@ -1,9 +1,9 @@
 /**
- * A Pacemaker configuration, whichever way it was written. The readers resolve what is only notation: templates, `id-ref`, tags, resource sets,
- * `rsc-pattern`, old and new spellings, and the sequence of commands. They judge nothing else; `translate/` does.
+ * A Pacemaker configuration, independent of its notation. The readers resolve templates, `id-ref`, tags, resource sets,
+ * `rsc-pattern`, legacy spellings and command sequences. `translate/` interprets the result.
  */
 import type { Finding } from '../draft.ts';
-import type { Place } from '../source.ts';
+import type { Span } from '../source.ts';
 
 /** `Master` is `Promoted`, `Slave` is `Unpromoted`. */
 export type Role = 'Started' | 'Stopped' | 'Promoted' | 'Unpromoted';
@@ -31,12 +31,12 @@ export function addScores(one: Score, other: Score): Score {
 export interface Pair {
   readonly name: string;
   readonly value: string;
-  readonly at: Place;
-  /** It counts only where or when the rule of its set holds. */
+  readonly at: Span;
+  /** The pair applies only where or when this rule holds. */
   readonly rule?: Rule;
 }
 
-/** Where a name stands several times, the first counts. */
+/** If a name is repeated, the first pair wins. */
 export type Pairs = readonly Pair[];
 
 export type Expression =
@@ -48,7 +48,7 @@ export type Expression =
       readonly type?: string;
     }
   | { readonly kind: 'date' }
-  /** Of `rsc_defaults` and `op_defaults`. */
+  /** Used in `rsc_defaults` and `op_defaults`. */
   | { readonly kind: 'resource'; readonly standard?: string; readonly provider?: string; readonly type?: string }
   | { readonly kind: 'operation'; readonly name: string }
   | Rule;
@@ -63,26 +63,26 @@ export interface Node {
   readonly name: string;
   /** `remote`: it runs `pacemaker_remote`. */
   readonly type: 'member' | 'remote';
-  /** With `standby` and `maintenance`. */
+  /** Includes `standby` and `maintenance`. */
   readonly attributes: Pairs;
   readonly utilization: Pairs;
-  readonly at: Place;
+  readonly at: Span;
 }
 
 export interface Operation {
   readonly name: string;
   /** `interval`, `timeout`, `role`, `on-fail`, `OCF_CHECK_LEVEL` and all others, as they are written. */
   readonly values: Pairs;
-  readonly at: Place;
+  readonly at: Span;
 }
 
 interface Declared {
   readonly id: string;
-  /** With `description`. */
+  /** Includes `description`. */
   readonly meta: Pairs;
-  /** Of a group or clone: its members inherit them. crmsh also takes meta attributes of a clone here. */
+  /** Members inherit these from a group or clone. crmsh also accepts a clone's meta attributes here. */
   readonly params: Pairs;
-  readonly at: Place;
+  readonly at: Span;
 }
 
 export interface Primitive extends Declared {
@@ -93,7 +93,7 @@ export interface Primitive extends Declared {
   readonly type: string;
   readonly operations: readonly Operation[];
   readonly utilization: Pairs;
-  /** `pcs resource create` made it, which adds the operations that the agent advises: `op_defaults` do not reach those. */
+  /** `pcs resource create` adds the agent's advised operations, to which `op_defaults` do not apply. */
   readonly advisedOperations?: true;
 }
 
@@ -118,9 +118,9 @@ export type Resource = Primitive | Group | Clone | Bundle;
 
 /** One statement may give several constraints, which share `id` and `at`. */
 interface Stated {
-  /** Where the text has none, the one that `pcs` would make. */
+  /** If the text has no id, the one that `pcs` would generate. */
   readonly id: string;
-  readonly at: Place;
+  readonly at: Span;
 }
 
 export interface Location extends Stated {
@@ -129,7 +129,7 @@ export interface Location extends Stated {
   readonly role?: Role | undefined;
   /** A node's name is the rule `#uname eq NAME`. Each rule of a constraint is a location of its own. */
   readonly rule: Rule;
-  /** Or `score-attribute`. */
+  /** A score, or the `score-attribute`. */
   readonly score: Score | { readonly attribute: string };
 }
 
@@ -143,7 +143,7 @@ export interface Colocation extends Stated {
   readonly score: Score;
   /** `node-attribute`, unless it is `#uname`. */
   readonly attribute?: string;
-  /** `influence=false`: `resource` has no say in where `with` runs. */
+  /** `influence=false`: `resource` does not affect the placement of `with`. */
   readonly influence?: false;
 }
 
@@ -171,23 +171,23 @@ export type Constraint = Location | Colocation | Order | Ticket;
 /** A statement that no resource depends on. */
 export interface Other {
   readonly kind: 'fencing-level' | 'sbd' | 'quorum' | 'alert' | 'acl';
-  /** In a few words; of an alert with its recipients. */
+  /** A short description. An alert's includes its recipients. */
   readonly text: string;
-  readonly at: Place;
+  readonly at: Span;
 }
 
 export interface Configuration {
   /** From `pcs cluster setup` or the head of `pcs config`; the property `cluster-name` stays among the properties. */
   readonly name?: string | undefined;
-  /** Those that the text declares. */
+  /** Only the nodes that the text declares. */
   readonly nodes: readonly Node[];
   readonly properties: Pairs;
   readonly resourceDefaults: Pairs;
   readonly operationDefaults: Pairs;
-  /** Stonith devices too. Constraints may name resources that are not here. */
+  /** Includes stonith devices. Constraints may name resources that are missing here. */
   readonly resources: readonly Resource[];
   readonly constraints: readonly Constraint[];
   readonly others: readonly Other[];
-  /** The reader's verdicts on all that has no place above: headings, `status`, templates, commands that were undone, lines that it cannot read. */
+  /** The reader's verdicts on everything else: headings, `status`, templates, undone commands, unreadable lines. */
   readonly findings: readonly Finding[];
 }

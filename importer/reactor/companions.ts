@@ -1,8 +1,8 @@
-/** The files that a promoter refers to: DRBD's configuration, which knows the nodes, and mount units. */
+/** The files that a promoter refers to: DRBD's configuration, which lists the nodes, and mount units. */
 import { memoized } from '../collections.ts';
-import { type Given, ImportError, type Place, type Source } from '../source.ts';
+import { type Given, ImportError, type Source, type Span } from '../source.ts';
 
-/** Of DRBD's configuration, and of a mount unit. */
+/** Applies to each DRBD configuration and mount unit. */
 const MAX_COMPANION_LENGTH = 1024 * 1024;
 
 export const isMountUnit = (text: string): boolean => /^\[Mount\][ \t\r]*$/m.test(text);
@@ -11,7 +11,7 @@ export const isDrbdConfiguration = (text: string): boolean =>
 
 export interface Host {
   readonly name: string;
-  /** Without one it only gave quorum. */
+  /** A diskless host was only a quorum tiebreaker. */
   readonly hasDisk: boolean;
 }
 
@@ -21,7 +21,7 @@ export interface MountUnit {
   readonly dependencies: readonly string[];
 }
 
-export const wholeOf = ({ name, text }: Source): Place => ({
+export const wholeOf = ({ name, text }: Source): Span => ({
   file: name,
   line: 1,
   lastLine: text.trimEnd().split('\n').length,
@@ -33,16 +33,16 @@ export class Companions {
   readonly #hosts = memoized(readHosts);
   readonly #mount = memoized(readMountUnit);
   readonly #found = new Map<string, readonly Source[]>();
-  /** Those that have told something. */
+  /** The files that a promoter has used. */
   readonly used = new Set<Source>();
 
-  /** @param named those among the sources. They count before any that are found. */
+  /** @param named the files from the command line. They take precedence over discovered files. */
   constructor(named: readonly Source[], find: Given['find']) {
     this.#named = named;
     this.#find = find;
   }
 
-  /** The named files, then each pattern's, which are looked for only when those before have not helped. */
+  /** Yields the named files, then searches for each pattern lazily. */
   *#candidates(patterns: readonly string[], from: Source): Generator<Source> {
     yield* this.#named;
     for (const pattern of patterns) {
@@ -65,7 +65,7 @@ export class Companions {
     return undefined;
   }
 
-  /** @param unit a valid name. systemd demands that it is made of the mount point, so the file may be called anything. */
+  /** Finds a unit by the mount point that its name encodes, whatever the file is called. @param unit a valid name. */
   mountOf(unit: string, from: Source): MountUnit | undefined {
     const directory = `/${unit.slice(0, -'.mount'.length)}`
       .replaceAll('-', '/')

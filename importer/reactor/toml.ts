@@ -1,13 +1,13 @@
-/** A TOML file with the lines of its keys. The library reads the values, but does not tell where they stand. */
+/** A TOML file with the line numbers of its keys, which the TOML library does not report. */
 import { parse, TomlError } from 'smol-toml';
 import { splitWords } from '../commands.ts';
-import { ImportError, type Place, type Source } from '../source.ts';
+import { ImportError, type Source, type Span } from '../source.ts';
 
-/** Strings, brackets and other words of one file. */
+/** Strings, brackets and other tokens per file. */
 const MAX_TOKENS = 50_000;
-/** Of a string, a key or another word. */
+/** Applies to strings, keys and other tokens. */
 const MAX_TOKEN_LENGTH = 16_384;
-/** Of a dotted key. */
+/** Applies to a whole dotted key. */
 const MAX_KEY_LENGTH = 256;
 
 export type Table = Readonly<Record<string, unknown>>;
@@ -16,7 +16,7 @@ export type Path = readonly (string | number)[];
 
 export interface Statement {
   readonly path: Path;
-  readonly at: Place;
+  readonly at: Span;
 }
 
 export interface Toml {
@@ -24,21 +24,21 @@ export interface Toml {
   readonly table: Table;
   /** Each `[header]` and each `key = value`. */
   readonly statements: readonly Statement[];
-  /** Where the key or the string of an array stands; or else the nearest thing around it. */
-  readonly placeOf: (path: Path) => Place;
+  /** The lines of a key or of a string in an array, or else those of its closest ancestor. */
+  readonly spanOf: (path: Path) => Span;
 }
 
 export const isTable = (value: unknown): value is Table =>
   typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Date);
 
-/** @throws {ImportError} if it is no TOML, or beyond a limit. */
+/** @throws {ImportError} if the file is not TOML or exceeds a limit. */
 export function readToml(source: Source): Toml {
-  const { statements, places } = locate(source);
-  const placeOf = (path: Path): Place =>
-    places.get(JSON.stringify(path)) ??
-    (path.length === 0 ? { file: source.name, line: 1, lastLine: 1 } : placeOf(path.slice(0, -1)));
+  const { statements, spans } = locate(source);
+  const spanOf = (path: Path): Span =>
+    spans.get(JSON.stringify(path)) ??
+    (path.length === 0 ? { file: source.name, line: 1, lastLine: 1 } : spanOf(path.slice(0, -1)));
   try {
-    return { source, table: parse(source.text), statements, placeOf };
+    return { source, table: parse(source.text), statements, spanOf };
   } catch (error) {
     if (!(error instanceof TomlError)) throw error;
     // the further lines of the message quote the file, which may hold a password
@@ -56,7 +56,7 @@ interface Token {
 
 const WORD = /[^\s#"'[\]{}=,]+/y;
 
-/** @returns the index behind the token that begins at `start`. */
+/** @returns the index after the token that begins at `start`. */
 function endOf(text: string, start: number): number {
   const char = text.charAt(start);
   if (char !== '"' && char !== "'") {
@@ -86,7 +86,7 @@ function* tokensOf({ name: file, text }: Source): Generator<Token> {
       if (++count > MAX_TOKENS || token.length > MAX_TOKEN_LENGTH)
         throw new ImportError(
           `there are more than ${MAX_TOKENS} words, or one has more than ${MAX_TOKEN_LENGTH} characters`,
-          'see whether this is a file of drbd-reactor, and whether its quotes are closed',
+          'check that this is a drbd-reactor file, and that its quotes are closed',
           { file, line },
         );
       const lastLine = line + token.split('\n').length - 1;
@@ -117,24 +117,24 @@ const nesting = ({ text }: Token) => (text === '[' || text === '{' ? 1 : text ==
 const keysOf = (tokens: readonly Token[]): string[] =>
   tokens.flatMap(({ text }) => (/^["']/.test(text) ? splitWords(text) : text.split('.').filter((key) => key !== '')));
 
-function locate(source: Source): { statements: Statement[]; places: Map<string, Place> } {
+function locate(source: Source): { statements: Statement[]; spans: Map<string, Span> } {
   const statements: Statement[] = [];
-  const places = new Map<string, Place>();
+  const spans = new Map<string, Span>();
   /** The index of the latest `[[table]]` of each name at the top. */
   const latest = new Map<string, number>();
-  const placeOf = (first: Token, last = first) => ({ file: source.name, line: first.line, lastLine: last.lastLine });
+  const spanOf = (first: Token, last = first) => ({ file: source.name, line: first.line, lastLine: last.lastLine });
   let header: Path = [];
   for (const tokens of statementsIn(source)) {
     const [first] = tokens;
     if (first === undefined) continue;
-    const at = placeOf(first, tokens.at(-1));
+    const at = spanOf(first, tokens.at(-1));
     const equals = tokens.findIndex(({ text }) => text === '=');
     const isHeader = first.text === '[';
     const keys = keysOf(
       isHeader ? tokens.filter((token) => nesting(token) === 0) : tokens.slice(0, Math.max(equals, 0)),
     );
     if (keys.join('.').length > MAX_KEY_LENGTH)
-      throw new ImportError(`a key has more than ${MAX_KEY_LENGTH} characters`, 'see whether the file is damaged', at);
+      throw new ImportError(`a key has more than ${MAX_KEY_LENGTH} characters`, 'check if the file is damaged', at);
     if (isHeader) {
       const [name = '', ...inner] = keys;
       if (tokens[1]?.text === '[' && inner.length === 0) latest.set(name, (latest.get(name) ?? -1) + 1);
@@ -144,13 +144,13 @@ function locate(source: Source): { statements: Statement[]; places: Map<string, 
     const path = isHeader ? header : [...header, ...keys];
     statements.push({ path, at });
     if (path[0] !== 'promoter' && path.length > 1) continue;
-    places.set(JSON.stringify(path), at);
+    spans.set(JSON.stringify(path), at);
     // a dotted key also makes the table that its first part names
     const outer = JSON.stringify([...header, ...keys.slice(0, 1)]);
-    if (!isHeader && !places.has(outer)) places.set(outer, at);
+    if (!isHeader && !spans.has(outer)) spans.set(outer, at);
     if (path.at(-1) !== 'start' || tokens[equals + 1]?.text !== '[') continue;
     const strings = tokens.slice(equals).filter(({ text }) => /^["']/.test(text));
-    for (const [index, token] of strings.entries()) places.set(JSON.stringify([...path, index]), placeOf(token));
+    for (const [index, token] of strings.entries()) spans.set(JSON.stringify([...path, index]), spanOf(token));
   }
-  return { statements, places };
+  return { statements, spans };
 }

@@ -13,21 +13,18 @@ import {
 
 const CARRIED = new Set(['ip', 'ipv6addr', 'cidr_netmask', 'netmask', 'nic']);
 
-/** Why a `vip` does without a parameter. */
+/** Parameters that a `vip` does not need, each with the reason. */
 const NOT_NEEDED: readonly (readonly [RegExp, string])[] = [
   [/^iflabel$/, 'an address has no label'],
   [/^broadcast$/, 'the address is added alone, and the subnet keeps its broadcast address'],
-  [/^(?:arp_|ARP_|send_arp_opts$|run_arping$)/, 'Holdfast asks for conflicts and announces the address by itself'],
-  [/^(?:lvs_support|lvs_ipv6_addrlabel(?:_value)?)$/, 'Holdfast touches no other address, also none on lo'],
-  [
-    /^(?:flush_routes|noprefixroute|nodad|preferred_lft|monitor_retries)$/,
-    'Holdfast sets the address up in its own way',
-  ],
-  [/^(?:clusterip_hash|mac|unique_clone_address)$/, 'it counts only for an address with several owners'],
+  [/^(?:arp_|ARP_|send_arp_opts$|run_arping$)/, 'Holdfast detects conflicts and announces the address itself'],
+  [/^(?:lvs_support|lvs_ipv6_addrlabel(?:_value)?)$/, 'Holdfast changes no other address, not even on lo'],
+  [/^(?:flush_routes|noprefixroute|nodad|preferred_lft|monitor_retries)$/, 'Holdfast configures the address itself'],
+  [/^(?:clusterip_hash|mac|unique_clone_address)$/, 'it applies only to a cloned address'],
 ];
 
-/** A `vip` cannot do what these do. */
-const OF_THE_AGENT = new Set(['network_namespace', 'table', 'metric', 'local_start_script', 'local_stop_script']);
+/** Parameters that only the agent supports. */
+const AGENT_ONLY = new Set(['network_namespace', 'table', 'metric', 'local_start_script', 'local_stop_script']);
 
 export function fromAddressAgent(call: AgentCall): Translation {
   const written = parameterOf(call, 'ip') ?? parameterOf(call, 'ipv6addr');
@@ -36,8 +33,8 @@ export function fromAddressAgent(call: AgentCall): Translation {
   const mask = parameterOf(call, 'cidr_netmask') ?? parameterOf(call, 'netmask') ?? ownMask;
   const read = readVirtualAddress(`${ip}/${mask ?? (ip.includes(':') ? 128 : 32)}`);
   if (!read.ok) return impossible(call, `${read.detail}; write a \`vip\` for it`);
-  const special = call.params.find(({ name, value }) => OF_THE_AGENT.has(name) && value !== '');
-  if (special !== undefined) return asAgent(call, `a \`vip\` has nothing for ${special.name}`);
+  const special = call.params.find(({ name, value }) => AGENT_ONLY.has(name) && value !== '');
+  if (special !== undefined) return asAgent(call, `a \`vip\` does not support ${special.name}`);
 
   const address = `${read.address.ip}/${read.address.prefix}`;
   // eth0:1 is a label on eth0
@@ -49,7 +46,7 @@ export function fromAddressAgent(call: AgentCall): Translation {
     if (CARRIED.has(name)) return undefined;
     const why = NOT_NEEDED.find(([names]) => names.test(name))?.[1] ?? `${call.type} does not read it`;
     return name === 'lvs_support' && isTrue(value)
-      ? ['differently', `${why}: a real server of LVS needs its copy on lo from elsewhere`]
+      ? ['differently', `${why}: configure an LVS real server’s address on lo separately`]
       : ['not needed', why];
   });
 }

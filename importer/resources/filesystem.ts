@@ -12,9 +12,9 @@ import {
 
 const CLUSTER_FILE_SYSTEMS = new Set(['gfs', 'gfs2', 'ocfs2']);
 const CARRIED = new Set(['device', 'directory', 'fstype', 'options']);
-const OF_THE_STOP = new Set(['force_unmount', 'fast_stop', 'term_signals', 'kill_signals', 'signal_delay']);
+const STOP_PARAMETERS = new Set(['force_unmount', 'fast_stop', 'term_signals', 'kill_signals', 'signal_delay']);
 
-/** `-U 1234`, `-L data` and `UUID=1234` by their paths below /dev/disk. */
+/** Converts `-U 1234`, `-L data` and `UUID=1234` to paths below /dev/disk. */
 function deviceOf(written: string): string {
   const [, flag, value] = /^(-U|--uuid|-L|--label)[ =]*(\S+)$/.exec(written) ?? [];
   const tagged = flag === undefined ? written : `${/^-(?:U|-uuid)/.test(flag) ? 'UUID' : 'LABEL'}=${value}`;
@@ -31,7 +31,7 @@ export function fromFilesystemAgent(call: AgentCall): Translation {
       `${fstype} needs a lock manager and its fencing: keep Pacemaker for it, or change to ext4 or xfs on one node at a time`,
     );
   if (fstype === undefined || fstype === 'auto')
-    return asAgent(call, 'it names no fstype; with the type that `blkid` prints, a `mount` is better');
+    return asAgent(call, 'it has no fstype; add the type that `blkid` prints to get a native `mount`');
 
   const options = (parameterOf(call, 'options') ?? '')
     .split(',')
@@ -41,7 +41,7 @@ export function fromFilesystemAgent(call: AgentCall): Translation {
   const [problem] = mountProblems(fields);
   if (problem !== undefined) {
     const why = {
-      device: `${device} is no block device`,
+      device: `${device} is not a block device`,
       directory: `a \`mount\` cannot be at ${directory}`,
       fstype: `a \`mount\` cannot be ${fstype}`,
       options: 'a `mount` does not take these options',
@@ -55,7 +55,7 @@ export function fromFilesystemAgent(call: AgentCall): Translation {
     if (CARRIED.has(name)) return undefined;
     if (name === 'run_fsck' && fsck === 'force') return ['differently', 'it is checked only when it is not clean'];
     if (name === 'run_fsck') return ['over', `fsck: ${fsck === 'no' ? 'never' : 'auto'}`];
-    if (OF_THE_STOP.has(name)) return ['not needed', 'an unmount always ends the processes that use it'];
+    if (STOP_PARAMETERS.has(name)) return ['not needed', 'an unmount always kills the processes that use the mount'];
     return ['not needed', 'it changes nothing about this mount'];
   });
 }

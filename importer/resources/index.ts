@@ -1,4 +1,4 @@
-/** Single resources of an old cluster as ours, for every kind of configuration that has agents, units or disks. */
+/** Translates single agents, units and disks. Shared by Pacemaker, Heartbeat and drbd-reactor. */
 
 import { drbdSchema } from '../../schemas/resources/drbd.ts';
 import { readUnitName } from '../../schemas/resources/unit-name.ts';
@@ -20,14 +20,14 @@ export * from './translation.ts';
 
 const LOCKS = 'it serves a lock manager, which needs Corosync and fencing: keep Pacemaker for what depends on it';
 
-/** By type, what to do about agents that cannot run without Pacemaker. */
-const OF_PACEMAKER: ReadonlyMap<string, string> = new Map([
+/** Advice for agent types that cannot run without Pacemaker. */
+const NEEDS_PACEMAKER: ReadonlyMap<string, string> = new Map([
   ...['controld', 'o2cb', 'clvm', 'clvmd', 'cmirrord', 'lvmlockd'].map((type) => [type, LOCKS] as const),
   ['CTDB', 'CTDB is a cluster manager of its own: let systemd start it on every node'],
   ['remote', 'Holdfast has no remote nodes: install the agent on that machine, and name it in `nodes`'],
   ['booth-site', 'Holdfast has no tickets: one cluster with `lease: wan` can span the sites'],
-  ['attribute', 'Holdfast has no rules on node attributes: write `with` or `apart` for what the attribute told'],
-  ['drbd-attr', 'Holdfast follows DRBD by itself: put `drbd:` first into the group that uses it'],
+  ['attribute', 'Holdfast has no rules on node attributes: express the dependency by `with` or `apart`'],
+  ['drbd-attr', 'Holdfast monitors DRBD itself: add `drbd:` at the start of the group that uses it'],
 ]);
 
 export const isDrbdAgent = ({ provider, type }: { provider?: string; type: string }) =>
@@ -37,12 +37,12 @@ export const isDrbdAgent = ({ provider, type }: { provider?: string; type: strin
 export function fromAgent(call: AgentCall): Translation {
   const { provider, type, at, old } = call;
   if (isDrbdAgent(call)) return fromDrbdAgent(call);
-  const advice = OF_PACEMAKER.get(type);
+  const advice = NEEDS_PACEMAKER.get(type);
   if (advice !== undefined) return impossible(call, advice);
   if (type === 'MailTo' || type === 'ClusterMon') {
     const to =
       parameterOf(call, 'email') ?? /(?:--mail-to|-T)[ =](\S+)/.exec(parameterOf(call, 'extra_options') ?? '')?.[1];
-    const what = `a webhook tells of every failover${to === undefined ? '' : `; mail went to ${to}`}: \`holdfast webhook add\``;
+    const what = `a webhook reports every failover${to === undefined ? '' : `; mail went to ${to}`}: \`holdfast webhook add\``;
     return { is: 'dropped', findings: [{ at, old, verdict: 'differently', what }] };
   }
   if (provider !== 'heartbeat') return asAgent(call);
@@ -82,6 +82,6 @@ export function fromUnit(name: string, kind: 'unit' | 'script', statement: Pick<
   const service = read.unit.slice(0, -'.service'.length);
   if (kind === 'unit') return carried(statement, { service }, ['over', `service: ${service}`]);
   const today = RENAMED.has(service) ? ` (today often ${RENAMED.get(service)})` : '';
-  const what = `service: ${service}; systemd runs the script: see that the unit has this name on the nodes${today}`;
+  const what = `service: ${service}; systemd runs the script: check that the unit has this name on the nodes${today}`;
   return carried(statement, { service }, ['differently', what], 'was an init script');
 }

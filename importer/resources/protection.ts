@@ -1,4 +1,4 @@
-/** What ends a group on a node that falls silent. The old cluster may have fenced that node; an import must not leave less. */
+/** Decides whether a group needs a watchdog. An import must not protect less than the old cluster's fencing did. */
 import { readMountLine } from '../../schemas/resources/mount-fields.ts';
 import { remainderOf } from '../../schemas/resources/ocf-remainders.ts';
 import type { DraftResource, Finding, WrittenResource } from '../draft.ts';
@@ -10,7 +10,7 @@ const HOLDS_STORAGE =
 const UNIT_HOLDS_STORAGE = /^(?:target|rtslib-fb-targetctl|scst|nvmet|libvirt-guests|xendomains|zfs-.*)$/;
 
 export interface Protection {
-  /** The same, with `disk: shared` where several nodes reach the device. */
+  /** The resources, with `disk: shared` added where several nodes reach the device. */
   readonly resources: readonly DraftResource[];
   /** Why the group needs `fence: watchdog`. Absent if the guard is enough. */
   readonly fenceReason?: string | undefined;
@@ -39,18 +39,18 @@ export function protection(resources: readonly DraftResource[], nodes: number, w
     const left = leftBehind(written);
     if (left !== undefined) {
       why ??= `the guard cannot take ${old} away`;
-      const what = `fence: watchdog, because the guard cannot take it away (${left}): a node that falls silent resets itself`;
+      const what = `fence: watchdog, because the guard cannot stop it (${left}): an unresponsive node resets itself`;
       findings.push({ at, old, verdict: 'differently', what });
     }
     const fields = typeof written.mount === 'string' ? readMountLine(written.mount) : written.mount;
     if (fields === undefined || 'detail' in fields || fields.device.startsWith('/dev/drbd')) return resource;
     if (hasVolumesOnDrbd && isLogicalVolume(fields.device)) {
-      const what = `${fields.device} counts as a volume on the group’s DRBD resource; if several nodes reach its disk, write \`disk: shared\``;
+      const what = `${fields.device} is assumed to be a volume on the group’s DRBD resource; if several nodes reach its disk, write \`disk: shared\``;
       findings.push({ at, old, verdict: 'over', what });
       return resource;
     }
     why ??= `several nodes reach ${fields.device}`;
-    const what = `disk: shared and fence: watchdog: a node that cannot let go of ${fields.device} resets itself. Leave both out only if each node has a disk of its own there`;
+    const what = `disk: shared and fence: watchdog: a node that cannot release ${fields.device} resets itself. Remove both only if this is a local disk on each node`;
     findings.push({ at, old, verdict: 'differently', what });
     return { ...resource, written: { ...written, mount: { ...fields, disk: 'shared' as const } } };
   });
@@ -64,7 +64,7 @@ function isLogicalVolume(device: string): boolean {
   return folder !== 'mapper' || (name.includes('-') && !/-part\d+$/.test(name));
 }
 
-/** @returns what stays of the resource when the guard has killed its processes. */
+/** @returns why the resource stays active after the guard has killed its processes, if it does. */
 function leftBehind({ ocf, service }: WrittenResource): string | undefined {
   if (typeof service === 'string' && UNIT_HOLDS_STORAGE.test(service)) return 'no process of its own holds the disk';
   if (ocf === undefined) return undefined;
@@ -72,7 +72,7 @@ function leftBehind({ ocf, service }: WrittenResource): string | undefined {
   const remainder = remainderOf(ocf.agent, params);
   if (remainder === 'nothing') return undefined;
   if (remainder !== 'unknown') return remainder.why;
-  if (HOLDS_STORAGE.test(ocf.agent.split(':')[1] ?? '')) return 'by its name it holds a disk or a guest';
+  if (HOLDS_STORAGE.test(ocf.agent.split(':')[1] ?? '')) return 'its name suggests a disk or a guest';
   const disk = Object.values(params).find((value) =>
     /^\/dev\/(?:[shv]d|xvd|nvme|md|dm-|mapper\/|disk\/|mpath)/.test(value),
   );

@@ -1,29 +1,29 @@
-/** What the translators of single resources take and return. */
+/** The input and result of translating one resource. */
 import { type Finding, type Judgement, overUnless, type WrittenResource } from '../draft.ts';
-import type { Place } from '../source.ts';
+import type { Span } from '../source.ts';
 
 export interface Parameter {
   readonly name: string;
   readonly value: string;
-  readonly at: Place;
+  readonly at: Span;
 }
 
 /** An OCF agent as the old cluster called it. */
 export interface AgentCall {
   readonly provider: string;
   readonly type: string;
-  /** Each name once. */
+  /** Names are unique. */
   readonly params: readonly Parameter[];
   /** The statement in a few words, for the report. */
   readonly old: string;
-  readonly at: Place;
+  readonly at: Span;
 }
 
 export type Translation = { readonly findings: readonly Finding[] } & (
   | { readonly is: 'carried'; readonly written: WrittenResource; readonly comment?: string | undefined }
-  /** Holdfast does its job in another way, or the job is gone. */
+  /** The resource is obsolete, or Holdfast has a built-in replacement. */
   | { readonly is: 'dropped' }
-  /** What depends on it must not run. `why` completes "the group lacks …". */
+  /** Dependents must not run. `why` completes "the group lacks …". */
   | { readonly is: 'impossible'; readonly why: string }
 );
 export type Carried = Extract<Translation, { is: 'carried' }>;
@@ -34,7 +34,7 @@ export function parameterOf({ params }: Pick<AgentCall, 'params'>, name: string)
   return value === '' ? undefined : value;
 }
 
-/** As OCF agents and Pacemaker read a switch. */
+/** Booleans as OCF agents and Pacemaker read them. */
 export const isTrue = (value: string | undefined) => /^(?:true|yes|on|y|1)$/i.test(value ?? '');
 export const isFalse = (value: string | undefined) => /^(?:false|no|off|n|0)$/i.test(value ?? '');
 
@@ -60,7 +60,7 @@ export function withParameters(made: Carried, call: AgentCall, judge: (one: Para
   return { ...made, findings: [...made.findings, ...findings] };
 }
 
-/** The agent runs as it did, with the same parameters. */
+/** Keeps the OCF agent and its parameters. */
 export function asAgent(call: AgentCall, ...differences: string[]): Carried {
   const agent = `${call.provider}:${call.type}`;
   const given = call.params.filter(({ value }) => value.trim() !== '');

@@ -1,4 +1,4 @@
-/** Imports files that a test has written, and looks at the result as a person would. */
+/** Imports a test's files and gives access to the document and report. */
 import { deepEqual, ok } from 'node:assert/strict';
 import fc from 'fast-check';
 import { parse } from 'yaml';
@@ -8,18 +8,18 @@ import { type Given, ImportError, type Source } from '../source.ts';
 
 type Translator = (sources: readonly Source[], given: Given) => Draft;
 
-export interface Surroundings {
+export interface Context {
   readonly nodes?: readonly string[];
-  /** What `find` finds, by the pattern that is asked for. */
+  /** The results of `find`, by pattern. */
   readonly found?: Readonly<Record<string, string>>;
 }
 
-/** Fails if a line has no verdict. A text stands for a file. */
-export function imported(translate: Translator, files: readonly (string | Source)[], around: Surroundings = {}) {
+/** Fails if a line has no verdict. A string is the content of a file. */
+export function imported(translate: Translator, files: readonly (string | Source)[], context: Context = {}) {
   const sources = files.map((file, index) => (typeof file === 'string' ? { name: `file${index}`, text: file } : file));
-  const found = new Map(Object.entries(around.found ?? {}).map(([name, text]) => [name, { name, text }]));
+  const found = new Map(Object.entries(context.found ?? {}).map(([name, text]) => [name, { name, text }]));
   const find: Given['find'] = (pattern) => [found.get(pattern) ?? []].flat();
-  const draft = translate(sources, { find, ...(around.nodes === undefined ? {} : { nodes: around.nodes }) });
+  const draft = translate(sources, { find, ...(context.nodes === undefined ? {} : { nodes: context.nodes }) });
   const output = outputOf(draft, sources, [...found.values()]);
   const passages = output.sources.flatMap((source) => source.passages);
   deepEqual(
@@ -36,7 +36,7 @@ export function imported(translate: Translator, files: readonly (string | Source
     /** The steps before `apply`, each with its commands on further lines. */
     steps: output.steps.before.map(({ why, commands }) => [why, ...commands].join('\n')),
     /** The verdict and the findings of the first line that has this text. */
-    said(text: string): string {
+    verdictOn(text: string): string {
       const source = [...sources, ...found.values()].find((one) => one.text.includes(text));
       const line = (source?.text.split('\n') ?? []).findIndex((one) => one.includes(text)) + 1;
       const own = output.sources.find(({ name }) => name === source?.name)?.passages;
@@ -51,8 +51,8 @@ export function imported(translate: Translator, files: readonly (string | Source
   };
 }
 
-/** Random text, and the valid file with pieces cut out or put in, is refused with an `ImportError` or gets a verdict for every line. */
-export function survivesDamage(translate: Translator, valid: string, numRuns = 40): void {
+/** Asserts that random text and corrupted copies of `valid` give an `ImportError` or a verdict for every line. */
+export function survivesCorruption(translate: Translator, valid: string, numRuns = 40): void {
   const piece = fc.oneof(
     fc.constantFrom(...new Set(valid.split(/ +/))),
     fc.constantFrom(...'{}[]"\'\\\n#$@~=,:/. ', '', '__proto__', 'constructor', '-1', '1e99'),

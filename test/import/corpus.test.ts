@@ -1,6 +1,6 @@
 /**
- * The import against real configurations. `HOLDFAST_IMPORT_TABLE=1` prints a line for each, and `HOLDFAST_IMPORT_TABLE=2` also what is not possible and
- * which places differ. `HOLDFAST_IMPORT_CORPUS` names another place of the corpus.
+ * Imports real configurations. `HOLDFAST_IMPORT_TABLE=1` prints a line for each; `2` adds what is not possible and
+ * which placements differ. `HOLDFAST_IMPORT_CORPUS` overrides the corpus directory.
  */
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { basename } from 'node:path';
@@ -8,7 +8,7 @@ import { describe, test } from 'node:test';
 import { table } from '../../cli/text/format.ts';
 import type { Imported } from '../../importer/index.ts';
 import { NOT_UNDERSTOOD } from '../../importer/output/index.ts';
-import { refusals } from '../../importer/output/testing/drafts.ts';
+import { rejections } from '../../importer/output/testing/drafts.ts';
 import { parseDocument } from '../../schemas/document/document.ts';
 import {
   cibOf,
@@ -34,14 +34,14 @@ const KINDS = {
   haresources: 'heartbeat',
   'drbd-reactor': 'drbd-reactor',
 };
-/** Files that tell of a cluster which another file has too. They do not count. */
+/** Files that duplicate another file's cluster. They are not counted. */
 const REPEATED =
   /^as-cib\/|^crmsh\/nagios-master|^pcs\/(?:three-drbd-groups|oracle-lvm-three-nodes|drbd-mysql-lsb|tomcat-two-addresses|nfs-exports-and-guests)\./;
 const AT_LEAST_WHOLE = 97;
 
 interface Outcome {
   readonly result: Imported;
-  /** Undefined: Pacemaker's places are not known. */
+  /** Undefined if Pacemaker's placements are unknown. */
   readonly differing: readonly Difference[] | undefined;
 }
 
@@ -63,12 +63,12 @@ describe('the corpus', { skip }, () => {
 
   for (const [folder, kind] of Object.entries(KINDS))
     for (const file of filesIn(folder))
-      test(`${file} is understood, its policies allow its document, and other places are reported`, () => {
+      test(`${file} is understood, its policies allow its document, and placement differences are reported`, () => {
         const result = imported(file);
         const outcome = { result, differing: differing(file, result) };
         outcomes.set(file, outcome);
         equal(result.kind, kind);
-        deepEqual(refusals(result), []);
+        deepEqual(rejections(result), []);
         const passages = result.sources.flatMap((source) => source.passages);
         deepEqual(
           passages.flatMap(({ findings, lines }) => (findings.includes(NOT_UNDERSTOOD) ? lines : [])),
@@ -79,11 +79,11 @@ describe('the corpus', { skip }, () => {
         deepEqual(unreported ?? [], []);
       });
 
-  test(`at least ${AT_LEAST_WHOLE} clusters are carried over whole, with the same places`, () => {
+  test(`at least ${AT_LEAST_WHOLE} clusters are carried over whole, with the same placements`, () => {
     const clusters = [...outcomes].filter(([file]) => !REPEATED.test(file)).map(([, outcome]) => outcome);
     const whole = clusters.filter(({ result }) => result.whole);
     const placed = whole.filter(({ differing = [] }) => differing.length === 0);
-    const sum = `${clusters.length} clusters, ${whole.length} whole, ${placed.length} of them with the same places`;
+    const sum = `${clusters.length} clusters, ${whole.length} whole, ${placed.length} of them with the same placements`;
     const detail = process.env.HOLDFAST_IMPORT_TABLE;
     if (detail !== undefined) console.log(`${overview(outcomes, detail === '2')}\n${sum}`);
     ok(placed.length >= AT_LEAST_WHOLE, sum);
@@ -111,7 +111,7 @@ function overview(outcomes: ReadonlyMap<string, Outcome>, withReasons: boolean):
 
 interface Golden {
   readonly make: () => Imported;
-  /** Replacements in the golden document, where a word that it did not have yet says it better. */
+  /** Updates to the golden document, for keys that are newer than it. */
   readonly better?: readonly (readonly [string | RegExp, string])[];
 }
 
@@ -130,7 +130,7 @@ const GOLDEN: Readonly<Record<string, Golden>> = {
       }));
       return importOf(files);
     },
-    // haproxy goes on running on every node
+    // haproxy keeps running on every node.
     better: [[/ {4}resources:\n.*haproxy.*\n/, '    needs: [{ service: haproxy }]\n    resources:\n']],
   },
   'linbit-mysql': {
@@ -139,7 +139,7 @@ const GOLDEN: Readonly<Record<string, Golden>> = {
   mariadb: { make: () => of('drbd-reactor/mariadb.toml', 'node1', 'node2', 'node3') },
   'nfs-and-two-web-servers': {
     make: () => of('crmsh/nfs-and-two-web-servers.crm'),
-    // the guard can take away neither a volume group nor an NFS server
+    // The guard can stop neither a volume group nor an NFS server.
     better: [[/ {2}nfs-disk:.*\n/, '$&    fence: watchdog\n']],
   },
   'oracle-lvm-three-nodes': { make: () => of('cib/standby.xml') },

@@ -1,4 +1,4 @@
-/** Real configurations, which lie beside the repository because some are under the GPL, and Pacemaker's own places for them. */
+/** Real configurations with Pacemaker's placements. They are outside the repository, because some are under the GPL. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { forecast } from '../../importer/compare/index.ts';
@@ -15,7 +15,7 @@ export const sourceOf = (file: string): Source => ({ name: file, text: textOf(`c
 export const filesIn = (folder: string): string[] =>
   readdirSync(join(ROOT, 'corpus', folder)).map((name) => `${folder}/${name}`);
 
-/** What `crm` or `pcs` makes of the file. */
+/** The CIB that `crm` or `pcs` generates from the file. */
 export function cibOf(file: string): string | undefined {
   const [, folder, name] = /^(crmsh|pcs)\/(.*)\.(?:crm|txt)$/.exec(file) ?? [];
   const cib = `as-cib/${name}.${folder}.xml`;
@@ -26,7 +26,7 @@ export function cibOf(file: string): string | undefined {
 export const importOf = (sources: readonly Source[], nodes?: readonly string[]): Imported =>
   importFiles(sources, { find: () => [], ...(nodes === undefined ? {} : { nodes }) });
 
-/** As a person would: with `--nodes` where the file does not name them all. */
+/** Imports a file, with `--nodes` if it does not name all nodes. */
 export function imported(file: string): Imported {
   const source = sourceOf(file);
   const cib = cibOf(file);
@@ -58,7 +58,7 @@ export interface Difference {
   readonly text: string;
 }
 
-/** Against the outcome of each scenario that is nearest to ours. */
+/** Compares each scenario with Pacemaker's closest outcome. */
 export function differences(result: Imported, outcomes: Outcomes): Difference[] {
   const { scenarios, rows } = forecast(result);
   return Object.entries(outcomes).flatMap(([scenario, all]) => {

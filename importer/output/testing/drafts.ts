@@ -1,28 +1,28 @@
-/** For tests: drafts, and whether the policies of an import allow its document. */
+/** Test helpers that build drafts and check the generated policies. */
 import { parsePolicy } from '../../../node-agent/policy/file.ts';
 import { Policy } from '../../../node-agent/policy/index.ts';
 import type { Draft, DraftGroup, WrittenResource } from '../../draft.ts';
-import type { Place } from '../../source.ts';
+import type { Span } from '../../source.ts';
 import { type Output, outputOf } from '../output.ts';
-import { refusalBy } from '../policy.ts';
+import { rejectionBy } from '../policy.ts';
 
-export const at = (line: number, lastLine = line): Place => ({ file: 'old.conf', line, lastLine });
+export const at = (line: number, lastLine = line): Span => ({ file: 'old.conf', line, lastLine });
 
-/** Its resources stand on the lines 11, 12 and so on. */
+/** The resources are on lines 11, 12 and so on. */
 export function group(name: string, written: readonly WrittenResource[], more: Partial<DraftGroup> = {}): DraftGroup {
   const resources = written.map((one, index) => ({ written: one, old: [], at: at(11 + index) }));
   return { name, rules: {}, comments: {}, resources, at: at(10), ...more };
 }
 
-/** Of a cluster of alice and bob. @param text left out: twenty blank lines. */
+/** The output for a cluster of alice and bob. @param text the source file. */
 export function written(draft: Partial<Draft>, text = '\n'.repeat(20)): Output {
   const nodes = ['alice', 'bob'].map((name) => ({ name, old: name }));
   const empty = { cluster: 'shop', nodes, groups: [], scripts: [], files: [], steps: [], findings: [] };
   return outputOf({ ...empty, ...draft }, [{ name: 'old.conf', text }]);
 }
 
-/** What the policies refuse, on nodes that have every DRBD resource and the subnet of each address without an interface. */
-export function refusals({ config, policies }: Output): string[] {
+/** The policies' rejections, assuming each node has all DRBD resources and the subnets of interface-less addresses. */
+export function rejections({ config, policies }: Output): string[] {
   const groups = Object.values(config.groups);
   const resources = groups.flatMap((one) => one.resources);
   const defaults = {
@@ -32,6 +32,6 @@ export function refusals({ config, policies }: Output): string[] {
   return config.nodes.flatMap((node) => {
     const policy = new Policy(parsePolicy(policies.get(node) ?? '', `${node}.yaml`), defaults);
     const own = groups.filter(({ on }) => on.includes(node));
-    return own.flatMap((one) => refusalBy(policy, one)?.reason ?? []);
+    return own.flatMap((one) => rejectionBy(policy, one)?.reason ?? []);
   });
 }

@@ -1,4 +1,4 @@
-/** Reads a Pacemaker configuration in any of its four notations. Several files make one configuration, in the order given. */
+/** Reads a Pacemaker configuration in any of its four notations. Several files are combined in the order given. */
 
 import type { Source } from '../../source.ts';
 import type { Configuration, Node } from '../model.ts';
@@ -6,7 +6,7 @@ import { readCib } from './cib/index.ts';
 import { cibStart, pacemakerKind, withoutColours } from './kind.ts';
 import { readPcsConfig } from './pcs-config/index.ts';
 import { resolveConstraints } from './resolve/constraints.ts';
-import { flatten, present } from './resolve/pairs.ts';
+import { flatten, modernised } from './resolve/pairs.ts';
 import { resolveResources } from './resolve/resources.ts';
 import { readScript } from './script/index.ts';
 import { Statements } from './statements.ts';
@@ -20,7 +20,7 @@ function readXmlFile(statements: Statements, file: string, text: string): void {
   const outside = (lines: readonly string[], first: number) => {
     for (const [index, content] of lines.entries()) {
       const at = { file, line: first + index, lastLine: first + index };
-      if (content.trim() !== '') statements.note(at, 'text', 'not needed', 'it stands outside of the XML');
+      if (content.trim() !== '') statements.note(at, 'text', 'not needed', 'it is outside the XML');
     }
   };
   outside(before, 1);
@@ -35,7 +35,7 @@ export function readPacemaker(sources: readonly Source[]): Configuration {
   for (const source of sources) {
     const text = withoutColours(source.text);
     const kind = pacemakerKind(text);
-    // Where the person has said that a file is Pacemaker's, it need not look so. Each of its lines still gets a verdict.
+    // With `--kind pacemaker` the notation may be unrecognised. Every line still gets a verdict.
     if (kind === 'cib' || (kind === undefined && /^\s*</.test(text))) readXmlFile(statements, source.name, text);
     else if (kind === 'pcs-config') readPcsConfig(statements, source.name, text);
     else readScript(statements, source.name, text, names);
@@ -56,8 +56,8 @@ function resolve(statements: Statements): Configuration {
     name: statements.name,
     nodes,
     properties: flatten(statements, statements.properties),
-    resourceDefaults: flatten(statements, statements.resourceDefaults).map(present),
-    operationDefaults: flatten(statements, statements.operationDefaults).map(present),
+    resourceDefaults: flatten(statements, statements.resourceDefaults).map(modernised),
+    operationDefaults: flatten(statements, statements.operationDefaults).map(modernised),
     resources,
     constraints: resolveConstraints(statements, top),
     others: statements.others,

@@ -1,4 +1,4 @@
-/** Tells from a file's text which of Pacemaker's tools wrote it. */
+/** Detects which of Pacemaker's tools wrote a file. */
 import { isCibTag } from './cib/index.ts';
 
 export type PacemakerKind = 'cib' | 'crmsh' | 'pcs-config' | 'pcs-commands';
@@ -19,8 +19,8 @@ export function cibStart(text: string): number | undefined {
   if (start < 0 || start > MAX_PREFACE_LENGTH) return undefined;
   const before = text.slice(0, start).split('\n');
   const isPreface = (line: string) => /^\s*(?:#|$)/.test(line) || /\b(?:cibadmin|cib|xml)\b/.test(line);
-  const said = before.filter((line) => line.trim() !== '');
-  if (before.at(-1)?.trim() !== '' || said.length > LINES_BEFORE_XML || !said.every(isPreface)) return undefined;
+  const preface = before.filter((line) => line.trim() !== '');
+  if (before.at(-1)?.trim() !== '' || preface.length > LINES_BEFORE_XML || !preface.every(isPreface)) return undefined;
   let index = start;
   while (text.startsWith('<!--', index) || text.startsWith('<?', index)) {
     const end = text.indexOf(text[index + 1] === '?' ? '?>' : '-->', index);
@@ -40,23 +40,23 @@ const CRM_COMMAND = /(?:^|[ \t/;&(])crm(?:\([^)]{0,80}\)|(?: -\S{1,20}){0,4} (?:
 const CRM_STATEMENT =
   /^(?:(?:primitive|rsc_template) +[\w.-]+ +[\w@\\]|(?:colocation|order|location) +[\w.-]+ .{0,200}(?:: |\\$)|(?:property|rsc_defaults|op_defaults) +(?:\S+=|[\w-]+: |\\$)|node +(?:\d+: |\$id=)|xml +<)/;
 
-/** Longer lines say what they are at their beginning. */
-const TELLING_LENGTH = 500;
-/** And longer files. */
-const TELLING_CHARACTERS = 512 * 1024;
+/** Detection reads only this much of each line. */
+const DETECTION_LINE_LENGTH = 500;
+/** Detection reads only this much of the file. */
+const DETECTION_CHARACTERS = 512 * 1024;
 
-/** Lines that only the files of other programs have. A comment in those may well name `pcs` or `crm`. */
+/** Lines that identify another program's file, even if a comment there mentions `pcs` or `crm`. */
 const FOREIGN = /^(?:vrrp_\w+|global_defs|virtual_server|\[\[promoter\]\]|groups:|deadtime|auto_failback)(?:\s|$)/;
 
 export function pacemakerKind(raw: string): PacemakerKind | undefined {
-  const text = withoutColours(raw.slice(0, TELLING_CHARACTERS));
+  const text = withoutColours(raw.slice(0, DETECTION_CHARACTERS));
   if (cibStart(text) !== undefined) return 'cib';
   // A listing often begins with the command that printed it, so a command decides at once only if it changes something.
   let commands: PacemakerKind | undefined;
   let listing = false;
   let creates = false;
   for (const [whole] of text.matchAll(/\S[^\n]*/g)) {
-    const line = whole.slice(0, TELLING_LENGTH);
+    const line = whole.slice(0, DETECTION_LINE_LENGTH);
     if (FOREIGN.test(line)) return undefined;
     // In manuals `#` is root's prompt.
     const isComment = line.startsWith('#') || line.startsWith('!');

@@ -17,7 +17,7 @@ const SAMPLES = [
 
 const constraints = (text: string) => facts(`primitive z Dummy\n${text}`).slice(1);
 
-test('one cluster is the same in every notation, and each of its lines has a place', () => {
+test('every notation gives the same model, which covers every line', () => {
   for (const [kind, text] of SAMPLES) {
     equal(pacemakerKind(text), kind);
     deepEqual(facts(text), [
@@ -60,7 +60,7 @@ test('a set depends on the next set, and its members on the member before', () =
   ]);
 });
 
-test('templates, tags, patterns and references are written out', () => {
+test('templates, tags, patterns and references are expanded', () => {
   const text = `rsc_template t Dummy params a=1 b=2 op monitor interval=5 op start timeout=9
 primitive web1 @t params $id=p b=3 op monitor interval=7
 primitive db Dummy params $id-ref=p
@@ -76,7 +76,7 @@ location m /^web([[:digit:]])/ rule -inf: not_defined net%1`;
   ]);
 });
 
-test('of two sets of values the higher score counts, and then the later set', () => {
+test('the attribute set with the higher score wins, then the later one', () => {
   deepEqual(facts('primitive a Dummy params 5: x=1 params x=2 params x=3'), ['ocf:heartbeat:Dummy a x=1 x=3 x=2']);
 });
 
@@ -93,7 +93,7 @@ test('a CIB from before Pacemaker 1.0 has today’s names and directions', () =>
   ]);
 });
 
-test('parts of a CIB in several files make one configuration, and its status is no part of it', () => {
+test('CIB fragments in several files are combined, and the status is ignored', () => {
   const { nodes, resources } = readPacemaker([
     {
       name: 'a',
@@ -145,17 +145,17 @@ crm(live/alice)resource# stop a`;
   }
 });
 
-test('the commands of a shell function are read where they stand', () => {
+test('the commands of a shell function are read at its definition', () => {
   const text = 'make() {\n  pcs resource show a || pcs resource create a lsb:a\n}\nmake\nsudo -u root mkdir /srv/a';
   deepEqual([facts(text), refused(text)], [['lsb:a a'], []]);
 });
 
-test('`# pcs` is a command only where all commands are written so', () => {
+test('`# pcs` is a command only if all commands have that prompt', () => {
   deepEqual(facts('# pcs resource create a lsb:a\n'), ['lsb:a a']);
   deepEqual(facts('# pcs resource create a lsb:a\npcs resource create b lsb:b\n'), ['lsb:b b']);
 });
 
-test('what the import cannot follow is not possible, and no finding shows a password', () => {
+test('unsupported commands are not possible, and no finding shows a password', () => {
   const text = `pcs host auth alice -u hacluster -p s3cret
 pcs resource create a IPaddr2 ip=$1
   op monitor interval=5
@@ -168,20 +168,20 @@ echo "s3cret`;
   ok(!JSON.stringify(read(text).findings).includes('s3cret'));
 });
 
-test('a group keeps a place for a member that the files do not declare', () => {
+test('a group keeps a placeholder for an undeclared member', () => {
   const text = 'primitive a Dummy\ngroup g disk a';
   deepEqual(facts(text), ['group g [unknown:undeclared disk, ocf:heartbeat:Dummy a]']);
   deepEqual(refused(text), [2]);
 });
 
-test('a short text that asks for much work is refused', () => {
+test('a short text that causes too much work is rejected', () => {
   const many = Array.from({ length: 400 }, (_, index) => `r${index}`).join(' ');
   throws(() => constraints(`colocation c -inf: ${many}`), /more than 50000 constraints/);
   throws(() => read(`pcs property set a=b\nA=a\n${'A=$A$A\n'.repeat(60)}`), /too large/);
   match(read('primitive a Dummy\nlocation l /(a+)+b/ 1: n').findings[0]?.what ?? '', /repeats a group/);
 });
 
-test('no change to a valid file makes a reader throw anything but an ImportError, or lose a line', () => {
+test('corrupted input gives an ImportError or a model that covers every line', () => {
   const pieces = SAMPLES.flatMap(([, text]) => text.split(/\s+/)).concat('\n', '\\\n', ...'"\'$`;()[]{}<>=:# ');
   const edit = fc.tuple(fc.nat(), fc.nat(12), fc.oneof(fc.constantFrom(...pieces), fc.string({ unit: 'binary' })));
   fc.assert(

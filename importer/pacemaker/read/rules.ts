@@ -19,7 +19,7 @@ export function resourceExpression(standard?: string, provider?: string, type?: 
   return { kind: 'resource', ...(standard && { standard }), ...(provider && { provider }), ...(type && { type }) };
 }
 
-/** A set of values with several rules counts if one of them holds. */
+/** A set with several rules applies if any of them holds. */
 export function eitherRule(rules: readonly WrittenRule[]): WrittenRule | undefined {
   const [first] = rules;
   if (first === undefined || rules.length === 1) return first;
@@ -28,7 +28,7 @@ export function eitherRule(rules: readonly WrittenRule[]): WrittenRule | undefin
 }
 
 /**
- * Reads the expression that starts at `words[from]`, as far as it goes. `and` and `or` bind equally, from the left, as in `pcs`.
+ * Parses the longest expression at `words[from]`. As in `pcs`, `and` and `or` bind equally, from the left.
  * @returns the rule, and the index of the first word after it.
  * @throws Unreadable
  */

@@ -1,4 +1,4 @@
-/** The several ways in which Pacemaker and its tools write one thing. */
+/** The alternative spellings of roles, actions, scores and agents. */
 
 import { keywordMap } from '../../collections.ts';
 import { type Action, parseScore, type Role, type Score } from '../model.ts';
@@ -36,7 +36,7 @@ const PACEMAKER_AGENTS =
 const HEARTBEAT_AGENTS =
   'IPaddr IPaddr2 IPv6addr IPsrcaddr Filesystem LVM LVM-activate VirtualDomain Dummy MailTo Route apache nginx mysql';
 
-/** The tools look for a bare name among the installed agents, `pcs` in any case of letters. These are the ones where that matters. */
+/** Agents whose provider or case matters when a bare name is resolved. `pcs` ignores case. */
 const KNOWN_AGENTS = new Map<string, Agent>(
   [
     ...PACEMAKER_AGENTS.split(' ').map((type) => ({ standard: 'ocf', provider: 'pacemaker', type })),

@@ -1,6 +1,6 @@
-/** What the files have said so far. Declarations add to it, commands change it, and what they undo becomes a finding. */
+/** The configuration read so far. Declarations add to it, commands change it, and undone lines become findings. */
 import type { Finding, Verdict } from '../../draft.ts';
-import { ImportError, type Place } from '../../source.ts';
+import { ImportError, type Span } from '../../source.ts';
 import type { Other, Pair } from '../model.ts';
 import { MAX_CONSTRAINTS, MAX_RESOURCES, MAX_STEPS, OBJECT_STEPS } from './limits.ts';
 import {
@@ -19,7 +19,7 @@ export const USE_THE_CIB = 'import the output of `cibadmin --query` instead';
 /** The options of a constraint that name a resource. */
 export const RESOURCE_OPTIONS = ['rsc', 'with-rsc', 'first', 'then'] as const;
 
-export function tooMany(what: string, at: Place): ImportError {
+export function tooMany(what: string, at: Span): ImportError {
   return new ImportError(`the configuration has more than ${what}`, 'import it in parts', at);
 }
 
@@ -50,33 +50,33 @@ export class Statements {
   #steps = 0;
 
   /** @throws ImportError once the work exceeds `MAX_STEPS`. */
-  spend(steps: number, at: Place): void {
+  spend(steps: number, at: Span): void {
     this.#steps += steps;
     if (this.#steps > MAX_STEPS)
       throw new ImportError(
-        'the configuration is too large once its commands, templates and references are written out',
+        'the configuration is too large after its commands, templates and references are expanded',
         'import it in parts',
         at,
       );
   }
 
-  note(at: Place, old: string, verdict: Verdict, what: string): void {
+  note(at: Span, old: string, verdict: Verdict, what: string): void {
     this.spend(2 * OBJECT_STEPS, at);
     this.findings.push({ at, old, verdict, what });
   }
 
   /** Records a statement that cannot be imported as written, and offers the CIB as an alternative. */
-  unsupported(at: Place, old: string, advice: string): void {
+  unsupported(at: Span, old: string, advice: string): void {
     this.note(at, old, 'not possible', `${advice}, or ${USE_THE_CIB}`);
   }
 
-  /** A line that only gives the text its structure. */
-  frame(at: Place, old: string): void {
+  /** Records a purely structural line, such as a heading. */
+  frame(at: Span, old: string): void {
     this.note(at, old, 'not needed', 'it only structures the file');
   }
 
   /** Runs `read`. If the statement is unreadable, the result is a finding and undefined. */
-  attempt<Result>(at: Place, old: string, read: () => Result): Result | undefined {
+  attempt<Result>(at: Span, old: string, read: () => Result): Result | undefined {
     try {
       return read();
     } catch (thrown) {
@@ -87,13 +87,13 @@ export class Statements {
     }
   }
 
-  undone(at: Place, old: string, by: Place): void {
+  undone(at: Span, old: string, by: Span): void {
     const line = by.file === at.file ? `line ${by.line}` : `${by.file}:${by.line}`;
     this.note(at, old, 'not needed', `${line} replaces or removes it`);
   }
 
   /** Finds or adds the node, without declaring it. */
-  node(name: string, at: Place): WrittenNode {
+  node(name: string, at: Span): WrittenNode {
     const node = this.nodes.get(name) ?? { name, type: 'member', declared: false, attributes: [], utilization: [], at };
     this.spend(5 * OBJECT_STEPS, at);
     this.nodes.set(name, node);
@@ -101,7 +101,7 @@ export class Statements {
   }
 
   /** @returns undefined for the type `ping`, which is not a cluster node. */
-  declareNode(name: string, at: Place, type?: string): WrittenNode | undefined {
+  declareNode(name: string, at: Span, type?: string): WrittenNode | undefined {
     const node = type === 'ping' ? undefined : this.node(name, at);
     if (node === undefined)
       this.note(at, `node ${name}`, 'not needed', 'it is an address to ping, and runs no resources');
@@ -111,7 +111,7 @@ export class Statements {
     return node;
   }
 
-  removeNode(name: string, by: Place): void {
+  removeNode(name: string, by: Span): void {
     const node = this.nodes.get(name);
     if (node === undefined) return;
     this.nodes.delete(name);
@@ -119,7 +119,7 @@ export class Statements {
       this.undone(at, `node ${name}`, by);
   }
 
-  /** The id itself if no constraint has it, else with a number as `pcs` adds one. */
+  /** Returns the id, with a numeric suffix like that of `pcs` if a constraint already has it. */
   freeId(id: string): string {
     let free = id;
     let count = this.#idCounts.get(id) ?? 0;
@@ -128,13 +128,13 @@ export class Statements {
     return free;
   }
 
-  tag(id: string, members: string[], at: Place): void {
+  tag(id: string, members: string[], at: Span): void {
     this.tags.set(id, members);
-    this.note(at, `tag ${id}`, 'not needed', 'a constraint that names the tag counts for each of its resources');
+    this.note(at, `tag ${id}`, 'not needed', 'a constraint on the tag applies to each of its resources');
   }
 
-  /** Of a URL the text keeps only the host, because the rest often is a secret. */
-  alert(name: string, recipients: readonly string[], at: Place): void {
+  /** Keeps only the host of a URL, because the rest is often a secret. */
+  alert(name: string, recipients: readonly string[], at: Span): void {
     const named = recipients.map((recipient) =>
       recipient.includes('://') ? (URL.parse(recipient)?.host ?? 'a URL') : recipient,
     );
@@ -162,7 +162,7 @@ export class Statements {
   /** @throws Unreadable */
   resource(id: string): WrittenResource {
     const resource = this.resources.get(id);
-    if (resource === undefined) throw new Unreadable(`no line before it declares the resource \`${shown(id)}\``);
+    if (resource === undefined) throw new Unreadable(`no earlier line declares the resource \`${shown(id)}\``);
     return resource;
   }
 
@@ -189,7 +189,7 @@ export class Statements {
   }
 
   /** Moves a resource into a group, clone or bundle. */
-  adopt(parent: WrittenResource, id: string, at: Place, beside?: { readonly id: string; readonly after: boolean }) {
+  adopt(parent: WrittenResource, id: string, at: Span, beside?: { readonly id: string; readonly after: boolean }) {
     this.release(id, at, parent);
     this.spend(beside === undefined ? 1 : parent.members.length, at);
     const index = beside === undefined ? -1 : parent.members.indexOf(beside.id);
@@ -197,8 +197,8 @@ export class Statements {
     this.#parents.set(id, parent);
   }
 
-  /** Takes a resource out of its parent. A group or clone that becomes empty goes too, unless it is `kept`. */
-  release(id: string, by: Place, kept?: WrittenResource): void {
+  /** Removes a resource from its parent. An emptied group or clone is removed too, unless it is `kept`. */
+  release(id: string, by: Span, kept?: WrittenResource): void {
     const parent = this.#parents.get(id);
     if (parent === undefined) return;
     this.#parents.delete(id);
@@ -207,8 +207,8 @@ export class Statements {
     if (parent.members.length === 0 && parent !== kept && parent.kind !== 'bundle') this.removeResource(parent.id, by);
   }
 
-  /** Removes it from its parent and from the constraints. Its members stay. */
-  removeResource(id: string, by: Place): void {
+  /** Also removes the resource from its parent and from constraints. Its members remain. */
+  removeResource(id: string, by: Span): void {
     const resource = this.resources.get(id);
     if (resource === undefined) return;
     this.resources.delete(id);
@@ -223,7 +223,7 @@ export class Statements {
     }
   }
 
-  removeConstraint(id: string, by: Place): boolean {
+  removeConstraint(id: string, by: Span): boolean {
     const constraint = this.constraints.get(id);
     if (constraint === undefined) return false;
     for (const at of [constraint.at, ...constraint.rules.map((rule) => rule.at)])
@@ -231,8 +231,8 @@ export class Statements {
     return this.constraints.delete(id);
   }
 
-  /** All constraints, for a command that has to look at each. */
-  *searchConstraints(at: Place): Generator<WrittenConstraint> {
+  /** Iterates over all constraints and charges the work to the budget. */
+  *searchConstraints(at: Span): Generator<WrittenConstraint> {
     for (const constraint of this.constraints.values()) {
       const steps = constraint.sets.reduce((sum, set) => sum + 8 + set.members.length, 8);
       this.spend(steps, at);
@@ -240,7 +240,7 @@ export class Statements {
     }
   }
 
-  #retire(resource: WrittenResource, by: Place): void {
+  #retire(resource: WrittenResource, by: Span): void {
     const old = `${resource.kind} ${resource.id}`;
     this.undone(resource.at, old, by);
     const sets = [...resource.params, ...resource.meta, ...resource.utilization];

@@ -1,5 +1,5 @@
-/** A configuration as it is written, before `resolve/` follows its references. All four readers make these. */
-import type { Place } from '../../source.ts';
+/** The unresolved configuration that all four readers produce. `resolve/` follows its references. */
+import type { Span } from '../../source.ts';
 import type { Pair, Primitive, Rule } from '../model.ts';
 
 /** The attributes of an element, under their names in today's CIB. */
@@ -10,29 +10,29 @@ export interface WrittenRule {
   /** `id`, `id-ref`, `score`, `score-attribute`, `role`. */
   readonly options: Options;
   readonly rule: Rule;
-  readonly at: Place;
+  readonly at: Span;
 }
 
 export interface WrittenPair extends Pair {
-  /** The id of the pair whose value it takes, and whose name if its own is empty. */
+  /** The id of the pair that supplies the value, and also the name if this one is empty. */
   readonly ref?: string;
 }
 
 export interface PairSet {
   pairs: WrittenPair[];
   id?: string | undefined;
-  /** `id-ref`: it stands for that set. */
+  /** `id-ref`: the id of the set to use instead. */
   ref?: string | undefined;
   score?: number | undefined;
   rule?: WrittenRule | undefined;
-  readonly at: Place;
+  readonly at: Span;
 }
 
 export interface WrittenOperation {
   readonly name: string;
   readonly id?: string | undefined;
   readonly values: PairSet[];
-  readonly at: Place;
+  readonly at: Span;
 }
 
 export type Agent = Pick<Primitive, 'standard' | 'provider' | 'type'>;
@@ -46,7 +46,7 @@ export interface WrittenResource {
   /** `master` is a promotable clone. */
   readonly kind: 'primitive' | 'template' | 'group' | 'clone' | 'master' | 'bundle';
   readonly id: string;
-  readonly at: Place;
+  readonly at: Span;
   agent?: Agent | undefined;
   template?: string | undefined;
   readonly params: PairSet[];
@@ -59,7 +59,7 @@ export interface WrittenResource {
   /** Ids: of a group's members, or of the one child. */
   members: string[];
   /** Later commands that changed it and left no value of their own. */
-  readonly changes: { readonly old: string; readonly at: Place }[];
+  readonly changes: { readonly old: string; readonly at: Span }[];
 }
 
 export interface ResourceSet {
@@ -76,22 +76,22 @@ export interface WrittenConstraint {
   readonly options: Options;
   sets: ResourceSet[];
   readonly rules: WrittenRule[];
-  readonly at: Place;
+  readonly at: Span;
 }
 
 export interface WrittenNode {
   readonly name: string;
   type: 'member' | 'remote';
-  /** False: a command only mentions it. */
+  /** False if a command only mentions the node. */
   declared: boolean;
   readonly attributes: PairSet[];
   readonly utilization: PairSet[];
-  at: Place;
+  at: Span;
 }
 
-/** One statement cannot be read; `Statements.attempt` makes a finding of it. It is no `Error`, because a stack for each bad line is too slow. */
+/** An unreadable statement, caught by `Statements.attempt`. Not an `Error`: a stack trace per line is too slow. */
 export class Unreadable {
-  /** Without values, which may be secrets. */
+  /** Must not contain values, which may be secrets. */
   readonly reason: string;
 
   constructor(reason: string) {
@@ -99,21 +99,21 @@ export class Unreadable {
   }
 }
 
-export function newResource(kind: WrittenResource['kind'], id: string, at: Place): WrittenResource {
+export function newResource(kind: WrittenResource['kind'], id: string, at: Span): WrittenResource {
   return { kind, id, at, params: [], meta: [], utilization: [], operations: [], members: [], changes: [] };
 }
 
-/** From the first line of either to the last line of either. */
-export function spanning(one: Place, other: Place): Place {
+/** The smallest span that covers both. */
+export function spanning(one: Span, other: Span): Span {
   if (one.file !== other.file || encloses(one, other)) return one;
   return { file: one.file, line: Math.min(one.line, other.line), lastLine: Math.max(one.lastLine, other.lastLine) };
 }
 
-export function encloses(outer: Place, inner: Place): boolean {
+export function encloses(outer: Span, inner: Span): boolean {
   return outer.file === inner.file && outer.line <= inner.line && inner.lastLine <= outer.lastLine;
 }
 
-/** A word for a message: short, and without the value that may follow it. */
+/** Shortens a word for a message, and drops any value after `=`. */
 export function shown(word: string): string {
   const start = word.slice(0, 60);
   const equals = start.indexOf('=');

@@ -1,4 +1,4 @@
-/** For the tests of the translator: a cluster in the words of crmsh, imported. */
+/** Imports a crmsh configuration for the translator's tests. */
 import { ok } from 'node:assert/strict';
 import { parse } from 'yaml';
 import type { Finding, WrittenResource, WrittenRules } from '../../draft.ts';
@@ -6,12 +6,12 @@ import { type Output, outputOf } from '../../output/index.ts';
 import { importPacemaker } from '../index.ts';
 
 export interface Imported extends Output {
-  /** As the document has them. */
+  /** The groups as written in the document. */
   readonly written: Record<string, WrittenRules & { resources: WrittenResource[] }>;
   /** By group, the ids of its resources. */
   readonly members: Record<string, string[]>;
   /** `verdict: what` of the findings about a statement. */
-  readonly said: (old: string) => string;
+  readonly verdictOn: (old: string) => string;
 }
 
 /** @param nodes null: the text declares none. */
@@ -19,14 +19,21 @@ export function imported(statements: string, nodes: readonly string[] | null = [
   const lines = [...(nodes ?? []).map((node) => `node ${node}`), ...statements.split('\n').map((line) => line.trim())];
   const sources = [{ name: 'cluster.crm', text: `${lines.join('\n')}\n` }];
   const output = outputOf(importPacemaker(sources, { find: () => [] }), sources);
-  const said = (old: string) => {
+  const verdictOn = (old: string) => {
     const findings: Finding[] = output.findings.filter((finding) => finding.old === old);
     ok(findings.length > 0, `no finding about ${old}`);
     return findings.map(({ verdict, what }) => `${verdict}: ${what}`).join('\n');
   };
   const groups = Object.values(output.config.groups);
   const members = Object.fromEntries(groups.map(({ name, resources }) => [name, resources.map(({ id }) => id)]));
-  return { ...output, written: parse(output.document).groups ?? {}, members, said };
+  return {
+    ...output,
+    members,
+    verdictOn,
+    get written() {
+      return parse(output.document).groups ?? {};
+    },
+  };
 }
 
 /** Primitives that are systemd units of the same names. */

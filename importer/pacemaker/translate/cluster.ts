@@ -1,4 +1,4 @@
-/** What every step of the translation knows, and the groups that the steps fill in. */
+/** The state that all translation steps share, and the groups that they fill in. */
 import type { DraftScript, Finding, WrittenNeed, WrittenResource } from '../../draft.ts';
 import type { Translation } from '../../resources/index.ts';
 import type { Configuration, Score } from '../model.ts';
@@ -21,29 +21,29 @@ export interface After {
   readonly only?: 'start' | 'stop' | undefined;
 }
 
-/** A group of the document while it is being made. */
+/** A group of the document under construction. */
 export class Plan {
   readonly name: string;
-  /** In the order of their start. */
+  /** In start order. */
   readonly parts: readonly Part[];
   readonly stopped: boolean;
-  /** It chooses the node: the plan itself, or the first of several that Pacemaker kept together. */
+  /** The plan that chooses the node: this one, or the first of several that Pacemaker kept together. */
   readonly head: Plan;
   readonly with = new Set<Plan>();
   /** The groups whose instances it promotes. */
   readonly promotes = new Set<Plan>();
   readonly after = new Map<Plan, After>();
-  /** It gives way to these. */
+  /** The groups that displace this one from a node. */
   readonly apart = new Set<Plan>();
   readonly near = new Map<Plan, Score>();
   readonly needs = new Map<string, WrittenNeed>();
-  /** Of the nodes for which a location has one. */
+  /** Summed location scores. Nodes that no location names are absent. */
   readonly scores = new Map<ClusterNode, Score>();
-  /** By resource, the nodes that its locations name. With `symmetric-cluster=false` it ran on no others. */
+  /** By resource, the nodes that its locations name: the only ones allowed with `symmetric-cluster=false`. */
   readonly named = new Map<string, Set<ClusterNode>>();
   /** The constraints that gave the scores. */
   readonly scoredBy = new Set<string>();
-  /** Best first. */
+  /** In order of preference. */
   on: readonly ClusterNode[] = [];
   leftOut: string | undefined;
 
@@ -69,7 +69,7 @@ export class Plan {
   }
 }
 
-/** The plan of each part. One whose whole group is dropped has none. */
+/** The plan of each part. A part has none if its whole group is dropped. */
 export type Plans = ReadonlyMap<Part, Plan>;
 
 export function writtenOf({ translations }: Cluster, part: Part): WrittenResource | undefined {

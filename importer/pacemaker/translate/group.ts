@@ -7,7 +7,7 @@ import { type Cluster, type Plan, type Plans, writtenOf } from './cluster.ts';
 import { stickinessOf } from './grouping.ts';
 import { resourcesOf } from './members.ts';
 import type { Part } from './parts.ts';
-import { reasonToReturn } from './places.ts';
+import { failbackReason } from './placement.ts';
 import { valueIn } from './values.ts';
 
 export function drbdNames(cluster: Cluster, parts: readonly Part[]): string[] {
@@ -21,7 +21,7 @@ export function groupOf(cluster: Cluster, plans: Plans, plan: Plan, takenDrbd: S
   const ownDrbd = new Set([plan, ...plan.with].flatMap(({ parts }) => drbdNames(cluster, parts)));
   const completed = withDrbd(members.resources, ownDrbd, takenDrbd);
   const guarded = protection(completed.resources, plan.everywhere ? 1 : plan.on.length, ownDrbd.size > 0);
-  const returns = reasonToReturn(cluster, plan, all);
+  const returns = failbackReason(cluster, plan, all);
   const isUsual =
     plan.on.length === 0 ||
     (plan.scoredBy.size === 0 &&
@@ -47,16 +47,16 @@ export function groupOf(cluster: Cluster, plans: Plans, plan: Plan, takenDrbd: S
     rules,
     comments: { on, failback: returns, fence: guarded.fenceReason },
     resources: guarded.resources,
-    at: placeOf(plan),
+    at: spanOf(plan),
     comment: others.length === 0 ? undefined : `${plan.head === plan ? 'with' : 'a part of'} ${others.join(', ')}`,
     leftOut: plan.leftOut ?? completed.leftOut,
     state: plan.stopped || plan.on.length === 0 ? 'stopped' : isPaused ? 'paused' : undefined,
   };
 }
 
-function placeOf({ parts }: Plan) {
-  const places = parts.map(({ group, primitive }) => (group ?? primitive).at);
-  return places.reduce((first, at) => (at.file === first.file && at.line < first.line ? at : first));
+function spanOf({ parts }: Plan) {
+  const spans = parts.map(({ group, primitive }) => (group ?? primitive).at);
+  return spans.reduce((first, at) => (at.file === first.file && at.line < first.line ? at : first));
 }
 
 function isUnmanaged({ parts, configuration }: Cluster, part: Part): boolean {
@@ -76,7 +76,7 @@ function relationsOf(plan: Plan): Pick<WrittenRules, 'with' | 'after' | 'apart' 
     .toSorted(([, one], [, other]) => Math.abs(other) - Math.abs(one))
     .map(([{ name }, score]) => (score < 0 ? { not: name } : name));
   return {
-    // between two that run everywhere it has become `on` and `after`
+    // A colocation of two clones has already become `on` and `after`.
     with: oneOrList(plan.everywhere ? [] : [...plan.with].map(({ name }) => name)),
     after: oneOrList(after),
     apart: oneOrList([...plan.apart].map(({ name }) => ({ group: name, givesWay: true }))),
@@ -84,23 +84,23 @@ function relationsOf(plan: Plan): Pick<WrittenRules, 'with' | 'after' | 'apart' 
   };
 }
 
-/** Where the group as a whole behaves in another way than under Pacemaker. */
+/** How the group's placement differs from Pacemaker's. */
 function differencesOf(cluster: Cluster, plan: Plan, all: readonly Plan[], returns: string | undefined): Finding[] {
-  const at = placeOf(plan);
+  const at = spanOf(plan);
   const notes: string[] = [];
-  if (plan.on.length === 0 || plan.parts.some((part) => cluster.parts.hasNoPlace(part)))
+  if (plan.on.length === 0 || plan.parts.some((part) => cluster.parts.hasNoLocation(part)))
     notes.push('its constraints allow no node, so it stays stopped: choose its `on` before you start it');
-  if (returns !== undefined) notes.push(`failback: ${FAILBACK}, for ${returns}; Pacemaker moved it at once`);
+  if (returns !== undefined) notes.push(`failback: ${FAILBACK}, because of ${returns}; Pacemaker failed back at once`);
   const hasTie = new Set(plan.on.map((node) => plan.scores.get(node) ?? 0)).size < plan.on.length;
   if (plan.isFree && all.filter(({ isFree }) => isFree).length > 1 && hasTie)
     notes.push(
       stickinessOf(cluster, plan.parts) === 0
-        ? 'it stays where it runs, and `on` decides among equal nodes; without stickiness Pacemaker moves it to even out the nodes'
-        : '`on` decides among equal nodes; Pacemaker takes the one that has the fewest resources at that moment',
+        ? 'the group stays where it runs, and `on` breaks ties; without stickiness Pacemaker moves it to balance the nodes'
+        : '`on` breaks ties; Pacemaker chooses the node with the fewest resources',
     );
   if (plan.head !== plan)
     notes.push(
-      `a group of its own beside ${plan.head.name}, because ${plan.stopped ? 'it was stopped' : 'that is full'}; when it fails, ${plan.head.name} stays`,
+      `a separate group colocated with ${plan.head.name}, because ${plan.stopped ? 'it was stopped' : 'that group is full'}; its failure does not move ${plan.head.name}`,
     );
   const isTied = (one: Plan) =>
     one.parts.length > 1 ||
@@ -108,15 +108,15 @@ function differencesOf(cluster: Cluster, plan: Plan, all: readonly Plan[], retur
     [one.with, one.after, one.apart, one.near].some(({ size }) => size > 0);
   if (plan.isFree && all.length > 1 && !all.some(isTied))
     notes.push(
-      'nothing tied it to the other resources, so it may run on another node than they do; if they belong together, make them one group',
+      'it has no constraints, so it may run apart from the other resources; if they belong together, make them one group',
     );
   return notes.map((what) => ({ at, old: `place of ${plan.name}`, verdict: 'differently', what }));
 }
 
 /**
  * Adds the `drbd` resource to a group that mounted /dev/drbd… and relied on DRBD's `auto-promote`.
- * @param own the DRBD resources of the group and of those that it runs with.
- * @param taken those of the whole cluster; what is added here is added there.
+ * @param own the DRBD resources of the group and of the groups it is colocated with.
+ * @param taken the DRBD resources of the whole cluster. New ones are added.
  */
 function withDrbd(resources: readonly DraftResource[], own: ReadonlySet<string>, taken: Set<string>) {
   const added: DraftResource[] = [];
@@ -135,8 +135,7 @@ function withDrbd(resources: readonly DraftResource[], own: ReadonlySet<string>,
       continue;
     }
     leftOut = `it lacks the DRBD resource of ${device}`;
-    const what =
-      'no constraint ties it to its DRBD resource: put `drbd: NAME` first into this group, and into no other';
+    const what = 'no constraint ties it to its DRBD resource: add `drbd: NAME` at the start of this group only';
     findings.push({ at, old: device, verdict: 'not possible', what });
   }
   return { resources: [...added, ...resources], findings, leftOut };

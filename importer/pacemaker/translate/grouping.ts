@@ -1,6 +1,6 @@
 /**
- * What Pacemaker kept on one node becomes one group: there, too, a dependent that cannot run takes all of them to another node.
- * Two things divide such a group: a part of it was stopped, or it has more resources than a group may have.
+ * Colocated resources become one group, because in Pacemaker too a dependent that cannot run moves them all. A group is
+ * split if a part of it was stopped, or if it has too many resources.
  */
 
 import { MAX_GROUPS, MAX_RESOURCES_PER_GROUP } from '../../../schemas/limits.ts';
@@ -10,27 +10,27 @@ import { Names } from '../../names.ts';
 import { ImportError } from '../../source.ts';
 import { addScores, parseScore } from '../model.ts';
 import { type Cluster, isDropped, Plan, type Plans, writtenOf } from './cluster.ts';
-import type { Link, OrderLink, PlaceLink } from './links.ts';
+import type { ColocationLink, Link, OrderLink } from './links.ts';
 import { isPromotableInstance, type Part } from './parts.ts';
 
-/** Sorting them takes the square of their number. */
+/** Ordering the parts of a group takes quadratic time. */
 const MAX_TOGETHER = 512;
 
-/** That of a promotable clone keeps its instances on their nodes, and not the promoted role. */
+/** Ignores promoted roles: a promotable clone's stickiness applies to its instances only. */
 export function stickinessOf({ parts }: Cluster, of: readonly Part[]): number {
   return of
     .filter(({ runs }) => runs !== 'role')
     .reduce((sum, part) => addScores(sum, parseScore(parts.meta(part, 'resource-stickiness')?.value)), 0);
 }
 
-/** Does the link put its two parts into one group? */
-function joins(cluster: Cluster, { dependent, on, score, constraint }: PlaceLink): boolean {
+/** True if the link puts its two parts into one group. */
+function joins(cluster: Cluster, { dependent, on, score, constraint }: ColocationLink): boolean {
   if (constraint === undefined) return true;
   if (dependent.runs === 'everywhere' || on.runs === 'everywhere') return false;
   const { attribute, influence, role, withRole } = constraint;
   if (attribute !== undefined || influence === false || role === 'Unpromoted' || withRole === 'Unpromoted')
     return false;
-  // guides write a large number for the address of a promoted instance, and mean that it follows
+  // Guides colocate an address with the promoted instance by a large finite score, and mean it as mandatory.
   return (
     score === Infinity || (on.runs === 'role' && withRole === 'Promoted' && score > stickinessOf(cluster, [dependent]))
   );
@@ -38,7 +38,7 @@ function joins(cluster: Cluster, { dependent, on, score, constraint }: PlaceLink
 
 export function groupsOf(cluster: Cluster, links: readonly Link[]): Plans {
   const sets = new Partition<Part>();
-  for (const link of links) if (link.kind === 'place' && joins(cluster, link)) sets.join(link.dependent, link.on);
+  for (const link of links) if (link.kind === 'colocation' && joins(cluster, link)) sets.join(link.dependent, link.on);
   const inside = Map.groupBy(
     links.filter(({ dependent, on }) => sets.of(dependent) === sets.of(on)),
     ({ on }) => sets.of(on),
@@ -49,7 +49,7 @@ export function groupsOf(cluster: Cluster, links: readonly Link[]): Plans {
     if (together.every((part) => isDropped(cluster, part))) continue;
     if (together.length > MAX_TOGETHER)
       throw new ImportError(
-        `${together.length} resources have to run on one node; an import takes ${MAX_TOGETHER}`,
+        `${together.length} resources are colocated; the limit is ${MAX_TOGETHER}`,
         'divide them',
         together[0]?.primitive.at,
       );
@@ -67,13 +67,13 @@ export function groupsOf(cluster: Cluster, links: readonly Link[]): Plans {
   return plans;
 }
 
-/** What people stopped, and what Pacemaker stopped with it. */
+/** The parts that were disabled or have no allowed node, and their dependents. */
 function stoppedOf({ parts }: Cluster, sequence: readonly Part[], links: readonly Link[]): Set<Part> {
   const binding = links.filter((link) =>
-    link.kind === 'place' ? link.score > 0 : !link.optional && link.only !== 'stop' && link.mixed !== true,
+    link.kind === 'colocation' ? link.score > 0 : !link.optional && link.only !== 'stop' && link.mixed !== true,
   );
   const dependents = Map.groupBy(binding, ({ on }) => on);
-  const stopped = new Set(sequence.filter((part) => parts.isStopped(part) || parts.hasNoPlace(part)));
+  const stopped = new Set(sequence.filter((part) => parts.isStopped(part) || parts.hasNoLocation(part)));
   for (const part of stopped) for (const { dependent } of dependents.get(part) ?? []) stopped.add(dependent);
   return stopped;
 }
@@ -96,21 +96,21 @@ function divided(cluster: Cluster, sequence: readonly Part[], stopped: ReadonlyS
   return plans;
 }
 
-/** That of the clone or of the first Pacemaker group, else of the first resource that says what the group is for. */
+/** The id of the clone or first Pacemaker group, or else of the most descriptive resource. */
 function nameOf(cluster: Cluster, parts: readonly Part[], isHead: boolean): string {
   const kept = parts.filter((part) => !isDropped(cluster, part));
   const [first] = kept;
   if (first?.group !== undefined && first.group.members.length > 1 && isPromotableInstance(first))
     return first.primitive.id;
   const plain = kept.filter(({ runs }) => runs !== 'role');
-  const around = first?.runs === 'everywhere' ? first.around : plain.find(({ group }) => group !== undefined)?.group;
-  if (isHead && around !== undefined) return around.id;
+  const wrapper = first?.runs === 'everywhere' ? first.wrapper : plain.find(({ group }) => group !== undefined)?.group;
+  if (isHead && wrapper !== undefined) return wrapper.id;
   const promoted = kept.find((part) => writtenOf(cluster, part)?.promote !== undefined);
   if (promoted !== undefined) return `${promoted.primitive.id}-primary`;
   return (plain.find((part) => writtenOf(cluster, part)?.vip === undefined) ?? plain[0] ?? first)?.primitive.id ?? '';
 }
 
-/** Where the constraints leave it open: storage from the bottom up, then addresses, then services. */
+/** The default start order: storage from the bottom up, then addresses, then services. */
 function layerOf(written: WrittenResource | undefined): number {
   const agent = written?.ocf?.agent ?? '';
   if (written?.drbd !== undefined) return 0;
@@ -126,7 +126,7 @@ function depthOf(written: WrittenResource | undefined): number {
   return (typeof mount === 'string' ? mount.split(' ')[1] : mount?.directory)?.split('/').length ?? 0;
 }
 
-/** Of two orders that contradict each other the earlier kind is kept. */
+/** Of two conflicting orders, the one with the lower value is kept. */
 function weakness({ optional, only }: OrderLink): number {
   return (only === 'stop' ? 2 : 0) + (optional ? 1 : 0);
 }
@@ -136,7 +136,7 @@ function sequenceOf(cluster: Cluster, parts: readonly Part[], links: readonly Li
   const before = Map.groupBy(links, ({ dependent }) => dependent);
   const left = new Set(parts.toSorted((a, b) => a.index - b.index));
   const sequence: Part[] = [];
-  /** The lowest goes next. */
+  /** The part with the lowest key starts next. */
   const keyOf = (part: Part): number[] => {
     const open = (before.get(part) ?? []).filter(({ on }) => on !== part && left.has(on));
     const orders = open.filter((link): link is OrderLink => link.kind === 'order' && link.mixed !== true);

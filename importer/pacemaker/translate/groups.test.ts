@@ -1,4 +1,4 @@
-/** Which resources become one group, in which order, and which rules stand between groups. */
+/** Grouping, start order, and the rules between groups. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import { drbd, imported, units } from '../testing/imported.ts';
@@ -8,19 +8,19 @@ const DISK = 'primitive fs Filesystem params device=/dev/drbd0 directory=/srv/db
 const POSTGRES =
   'primitive pg ocf:heartbeat:pgsqlms params pgdata=/srv/pg op promote timeout=30\nclone pgs pg meta promotable=true';
 
-test('what colocations tie becomes one group: storage, address, service where no order says more', () => {
-  const { members, whole, said } = imported(`${units('db')}\n${ADDRESS}\n${DISK}\n${drbd('r0')}
+test('colocated resources become one group, by default in the order storage, address, service', () => {
+  const { members, whole, verdictOn } = imported(`${units('db')}\n${ADDRESS}\n${DISK}\n${drbd('r0')}
     colocation c1 inf: db ip
     colocation c2 inf: db fs
     colocation c3 inf: fs ms_r0:Master
     order o1 Mandatory: fs db`);
   deepEqual(members, { fs: ['ms_r0', 'fs', 'ip', 'db'] });
-  match(said('colocation c2'), /^over/);
-  match(said('colocation c1'), /^differently: .*also gives them an order/);
+  match(verdictOn('colocation c2'), /^over/);
+  match(verdictOn('colocation c1'), /^differently: .*also gives them an order/);
   ok(whole);
 });
 
-test('an order wins over the usual sequence, also when it is written as one of stops', () => {
+test('an order constraint overrides the default order, even if it orders stops', () => {
   for (const order of ['db ip', 'ip:stop db:stop'])
     deepEqual(imported(`${ADDRESS}\n${units('db')}\ncolocation c inf: db ip\norder o Mandatory: ${order}`).members, {
       db: ['db', 'ip'],
@@ -28,12 +28,12 @@ test('an order wins over the usual sequence, also when it is written as one of s
 });
 
 test('orders that contradict each other in a group are reported', () => {
-  const { said, whole } = imported(`${units('a', 'b')}\ngroup g a b\norder o Mandatory: b a`);
-  match(said('order o'), /^not possible: other constraints start a before b/);
+  const { verdictOn, whole } = imported(`${units('a', 'b')}\ngroup g a b\norder o Mandatory: b a`);
+  match(verdictOn('order o'), /^not possible: other constraints start a before b/);
   equal(whole, false);
 });
 
-test('a stopped member and what follows it become a stopped group beside the rest', () => {
+test('a stopped member and its successors become a separate, stopped group', () => {
   const { members, written, groups } = imported(`${ADDRESS}\n${units('db', 'mail')}
     primitive web systemd:web meta target-role=Stopped
     group shop ip db web mail`);
@@ -45,7 +45,7 @@ test('a stopped member and what follows it become a stopped group beside the res
   );
 });
 
-test('a stopped DRBD clone stops all that is on it, as one group', () => {
+test('a stopped DRBD clone and its dependents become one stopped group', () => {
   const { groups } = imported(`${DISK}\n${drbd('r0', 'target-role=Slave')}\ncolocation c inf: fs ms_r0:Master`);
   deepEqual(
     groups.map(({ name, state }) => [name, state]),
@@ -53,7 +53,7 @@ test('a stopped DRBD clone stops all that is on it, as one group', () => {
   );
 });
 
-test('more resources than a group takes continue in a second one', () => {
+test('resources beyond a group’s limit go into a second group', () => {
   const names = Array.from({ length: 40 }, (_, index) => `s${index}`);
   const { members, written, whole } = imported(`${units(...names)}\ngroup all ${names.join(' ')}`);
   deepEqual(members, { all: names.slice(0, 32), s32: names.slice(32) });
@@ -77,11 +77,11 @@ for (const [constraint, rules] of [
     deepEqual([found, whole], [rules, true]);
   });
 
-test('an order that would make groups wait for each other is not possible, and the groups stay', () => {
-  const { said, members } = imported(
+test('an order that creates a cycle is not possible, and the groups are kept', () => {
+  const { verdictOn, members } = imported(
     `${units('a', 'b', 'c')}\ngroup g a c\norder o Mandatory: a b\norder p Mandatory: b c`,
   );
-  match(said('order p'), /^not possible: .*wait for each other/);
+  match(verdictOn('order p'), /^not possible: .*wait for each other/);
   deepEqual(Object.keys(members), ['g', 'b']);
 });
 
@@ -93,7 +93,7 @@ test('a clone runs everywhere, and its address runs with it', () => {
   equal(written.ip.with, 'proxies');
 });
 
-test('a clone that is tied to a Primary ran once', () => {
+test('a clone colocated with a DRBD Primary runs once', () => {
   const { members } = imported(`${ADDRESS}\nclone ips ip\n${drbd('r0')}\ncolocation c inf: ips ms_r0:Master`);
   deepEqual(members, { ip: ['ms_r0', 'ip'] });
 });
@@ -111,15 +111,15 @@ test('a promotable clone runs everywhere, and the group of its address promotes 
   }
 });
 
-test('the address of a primary comes after the promotion, and goes after the demotion', () => {
-  const { members, said } = imported(`${ADDRESS}\n${POSTGRES}\ncolocation c inf: ip pgs:Promoted
+test('a primary’s address starts after the promotion and stops after the demotion', () => {
+  const { members, verdictOn } = imported(`${ADDRESS}\n${POSTGRES}\ncolocation c inf: ip pgs:Promoted
     order up Mandatory: pgs:promote ip:start symmetrical=false
     order down Mandatory: pgs:demote ip:stop symmetrical=false`);
   deepEqual(members['pg-primary'], ['pgs', 'ip']);
-  match(said('order down'), /^over/);
+  match(verdictOn('order down'), /^over/);
 });
 
-test('the address of a replica runs with an instance and gives way to the primary', () => {
+test('a replica’s address runs with an instance and yields to the primary', () => {
   const { written } = imported(`${ADDRESS}\n${POSTGRES}\ncolocation c inf: ip pgs:Unpromoted`);
   deepEqual([written.ip.with, written.ip.apart], ['pgs', { group: 'pg-primary', givesWay: true }]);
 });
@@ -131,33 +131,33 @@ test('a clone with every instance promoted needs no lease', () => {
   });
 });
 
-test('a mount of DRBD by auto-promote gets its resource; one that cannot be told leaves the group out', () => {
+test('an auto-promoted mount gets its DRBD resource, or is left out if the name is unknown', () => {
   const named = imported(DISK.replace('/dev/drbd0', '/dev/drbd/by-res/data/0'));
   deepEqual(named.members, { fs: ['drbd-data', 'fs'] });
   const numbered = imported(DISK);
   deepEqual([numbered.members, numbered.whole], [{}, false]);
 });
 
-test('a group that would lack its disk is left out, and so is what needs it', () => {
-  const { members, whole, said } = imported(`${units('web', 'cron', 'mail')}
+test('a group without its disk is left out with its dependents', () => {
+  const { members, whole, verdictOn } = imported(`${units('web', 'cron', 'mail')}
     primitive fs Filesystem params device=/dev/sdb directory=/srv fstype=gfs2
     group g fs web
     order o Mandatory: g cron`);
   deepEqual([Object.keys(members), whole], [['mail'], false]);
-  match(said('primitive fs'), /^not possible: gfs2/);
+  match(verdictOn('primitive fs'), /^not possible: gfs2/);
 });
 
-test('names that differ only in case stay apart', () => {
+test('names that differ only in case remain distinct', () => {
   deepEqual(Object.keys(imported('primitive Web systemd:one\nprimitive web systemd:two').members), ['web', 'web-2']);
 });
 
-test('what is tied and ordered by way of a resource that is dropped stays so', () => {
+test('colocations and orders through a dropped resource are preserved', () => {
   const chain = `${units('web', 'db')}\nprimitive mail MailTo params email=root\norder o Mandatory: db mail web`;
   deepEqual(imported(`${chain}\ncolocation c inf: db mail web`).members, { db: ['db', 'web'] });
   equal(imported(chain).written.web.after, 'db');
 });
 
-test('a clone that is ordered after the address which runs with it starts first', () => {
+test('a clone starts before its colocated address, even if it is ordered after it', () => {
   const { written, whole } = imported(
     `${ADDRESS}\n${units('proxy')}\nclone cl proxy\ncolocation c inf: ip cl\norder o Mandatory: ip cl`,
   );

@@ -1,4 +1,4 @@
-/** From a Pacemaker configuration to a draft: parts, the links between them, groups, their places, and a verdict on every statement. */
+/** Translates a Pacemaker configuration into a draft: parts, links, groups, placement and verdicts. */
 import { dependenciesFirst, distinctBy } from '../../collections.ts';
 import type { Draft, Finding } from '../../draft.ts';
 import { plainName } from '../../names.ts';
@@ -13,7 +13,7 @@ import { instancesOf, ofStatement } from './members.ts';
 import { nodesOf } from './nodes.ts';
 import { MOVES_BY_DEFAULT } from './operations.ts';
 import { type Part, Parts } from './parts.ts';
-import { choosePlaces } from './places.ts';
+import { orderNodes } from './placement.ts';
 import { isPreference, relate } from './relations.ts';
 import { translationOf } from './resource.ts';
 import { ofCluster } from './settings.ts';
@@ -22,13 +22,13 @@ import { valueIn } from './values.ts';
 export function translate(configuration: Configuration, given: Given): Draft {
   const cluster = clusterOf(configuration, given);
   const { parts } = cluster;
-  const { links, findings, lacking } = linksOf(cluster);
+  const { links, findings, missing } = linksOf(cluster);
   const plans = groupsOf(cluster, links);
   const all = [...new Set(plans.values())];
   for (const [part, plan] of plans) {
     const instances = instancesOf(cluster, plans, part);
     if (instances !== undefined) plan.promotes.add(instances);
-    if (lacking.has(part)) plan.leftOut ??= `it lacks ${lacking.get(part)}`;
+    if (missing.has(part)) plan.leftOut ??= `it lacks ${missing.get(part)}`;
   }
   const { mandatory = [], preferred = [] } = Object.groupBy(links, (link) =>
     isPreference(link) ? 'preferred' : 'mandatory',
@@ -36,7 +36,7 @@ export function translate(configuration: Configuration, given: Given): Draft {
   relate(cluster, plans, mandatory);
   locate(cluster, plans);
   relate(cluster, plans, preferred);
-  choosePlaces(cluster, all);
+  orderNodes(cluster, all);
   const takenDrbd = new Set(drbdNames(cluster, parts.all));
   const groups = inReadingOrder(all).map((plan) => groupOf(cluster, plans, plan, takenDrbd));
   const name = valueIn(configuration.properties, 'cluster-name') ?? configuration.name;
@@ -48,11 +48,11 @@ export function translate(configuration: Configuration, given: Given): Draft {
     files: [],
     steps: [
       {
-        why: 'Put Pacemaker into maintenance, with sbd before all other steps; retire it after `apply` (docs/pacemaker.md)',
+        why: 'Put Pacemaker into maintenance mode (with sbd, before all other steps); retire it after `apply` (docs/pacemaker.md)',
         command: 'crm_attribute --name maintenance-mode --update true',
       },
       ...(groups.some(({ resources }) => resources.some(({ written }) => written.vip !== undefined))
-        ? [{ why: 'Mark each address as its group’s, as step 4 of docs/pacemaker.md shows' }]
+        ? [{ why: 'Mark each address as owned by its group (docs/pacemaker.md, step 4)' }]
         : []),
     ],
     findings: distinct([
@@ -77,12 +77,12 @@ function clusterOf(configuration: Configuration, given: Given): Cluster {
   ]);
   const { nodes, findings } = nodesOf(configuration, given, remote);
   narrowClones(configuration, parts);
-  const surroundings = { nodes: nodes.length, constrained: new Set(configuration.constraints.flatMap(resourcesIn)) };
-  const translations = new Map(parts.all.map((part) => [part, translationOf(part, surroundings)]));
+  const context = { nodes: nodes.length, constrained: new Set(configuration.constraints.flatMap(resourcesIn)) };
+  const translations = new Map(parts.all.map((part) => [part, translationOf(part, context)]));
   return { configuration, nodes, remote, parts, translations, findings: [...findings], scripts: new Map() };
 }
 
-/** What a group waits for stands before it; otherwise they are sorted by name, which is the same for every way to write the cluster. */
+/** Dependencies first, otherwise by name, so that every notation of a cluster gives the same order. */
 function inReadingOrder(plans: readonly Plan[]): Plan[] {
   const sorted = plans.toSorted((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
   const awaited = ({ after }: Plan) => [...after].filter(([, { optional }]) => !optional).map(([other]) => other);
@@ -99,14 +99,14 @@ function ofEmptyOrBundle(resource: Resource): Finding[] {
     : [];
 }
 
-/** Differences that no line of the configuration stands for. */
+/** Differences in failure handling that belong to no line. */
 function ofFailures({ parts }: Cluster, plans: readonly Plan[]): Finding[] {
   const leased = plans.filter(({ everywhere }) => !everywhere);
   const hasNoThreshold = (part: Part) => parts.meta(part, 'migration-threshold') === undefined;
   const findings: Finding[] = [];
   const differs = (old: string, what: string) => findings.push({ old, verdict: 'differently', what });
   if (leased.some((plan) => plan.parts.some(hasNoThreshold)))
-    differs('no migration-threshold', `${MOVES_BY_DEFAULT}; Pacemaker restarted in place for ever`);
+    differs('no migration-threshold', `${MOVES_BY_DEFAULT}; Pacemaker kept restarting in place`);
   if (leased.some((plan) => plan.parts.length > 1))
     differs(
       'a resource that fails on every node',
@@ -115,7 +115,7 @@ function ofFailures({ parts }: Cluster, plans: readonly Plan[]): Finding[] {
   return findings;
 }
 
-/** A resource set gives many pairs, and a default counts for many resources: the report says each thing once. */
+/** Removes the duplicates that resource sets and defaults produce. */
 function distinct(findings: readonly Finding[]): Finding[] {
   return distinctBy(findings, ({ at, old, verdict, what }) => [at?.file, at?.line, old, verdict, what].join('\n'));
 }

@@ -1,4 +1,4 @@
-/** Colocations and orders as links between two parts. A Pacemaker group is a colocation and an order between each member and the next. */
+/** Colocations and orders as links between two parts. A Pacemaker group implies both between adjacent members. */
 import type { Finding } from '../../draft.ts';
 import { isFalse } from '../../resources/index.ts';
 import type { Action, Colocation, Configuration, Constraint, Order, Role, Score } from '../model.ts';
@@ -9,12 +9,12 @@ import { valueIn } from './values.ts';
 interface Between {
   readonly dependent: Part;
   readonly on: Part;
-  /** Left out: the two follow each other in a Pacemaker group. */
+  /** Absent for adjacent members of a Pacemaker group. */
   readonly constraint?: Colocation | Order;
 }
 
-export interface PlaceLink extends Between {
-  readonly kind: 'place';
+export interface ColocationLink extends Between {
+  readonly kind: 'colocation';
   readonly score: Score;
   readonly constraint?: Colocation;
 }
@@ -24,12 +24,12 @@ export interface OrderLink extends Between {
   readonly kind: 'order';
   readonly optional: boolean;
   readonly only?: 'start' | 'stop';
-  /** It orders a start against a stop, which says nothing about the sequence in a group. */
+  /** The link orders a start against a stop, so it does not affect the order within a group. */
   readonly mixed?: true;
   readonly constraint?: Order;
 }
 
-export type Link = PlaceLink | OrderLink;
+export type Link = ColocationLink | OrderLink;
 
 export const statementOf = ({ kind, id, at }: Constraint) => ({ at, old: `${kind} ${id}` });
 
@@ -44,27 +44,27 @@ export function linksOf(cluster: Cluster) {
   const { configuration, parts } = cluster;
   const links: Link[] = linksOfGroups(parts);
   const findings: Finding[] = [];
-  const lacking = new Map<Part, string>();
+  const missing = new Map<Part, string>();
   const isIncomplete = configuration.findings.some(({ verdict }) => verdict === 'not possible');
   for (const constraint of configuration.constraints) {
     if (constraint.kind !== 'colocation' && constraint.kind !== 'order') continue;
-    const link = constraint.kind === 'colocation' ? placeLink(constraint, parts) : orderLink(constraint, parts);
+    const link = constraint.kind === 'colocation' ? colocationLink(constraint, parts) : orderLink(constraint, parts);
     if (link !== undefined) links.push(link);
     else if (isIncomplete) {
       const [dependent = '', on = ''] = resourcesIn(constraint);
       const binds = constraint.kind === 'order' ? constraint.strength === 'mandatory' : constraint.score === Infinity;
-      if (binds) for (const part of parts.named(dependent)) lacking.set(part, on);
+      if (binds) for (const part of parts.named(dependent)) missing.set(part, on);
       const what = 'it names a resource that the import has not read: correct the line that declares it';
       findings.push({ ...statementOf(constraint), verdict: 'not possible', what });
     } else {
-      const what = 'it names a resource that the configuration does not have, so Pacemaker ignores it';
+      const what = 'it names an undeclared resource, so Pacemaker ignores it';
       findings.push({ ...statementOf(constraint), verdict: 'not needed', what });
     }
   }
-  return { links: [...links, ...bridges(links, (part) => isDropped(cluster, part))], findings, lacking };
+  return { links: [...links, ...bridges(links, (part) => isDropped(cluster, part))], findings, missing };
 }
 
-/** Orders that pass through dropped parts, as orders between what remains: `fs`, `MailTo`, `web` still starts `web` after `fs`. */
+/** Preserves orders across dropped parts: `fs`, `MailTo`, `web` still starts `web` after `fs`. */
 function bridges(links: readonly Link[], isDropped: (part: Part) => boolean): OrderLink[] {
   const orders = links.filter((link): link is OrderLink => link.kind === 'order' && link.mixed !== true);
   const before = Map.groupBy(orders, ({ dependent }) => dependent);
@@ -85,20 +85,20 @@ function linksOfGroups(parts: Parts): Link[] {
     // a member of a promotable group has two parts
     const on = [parts.all[index - 1], parts.all[index - 2]].find((part) => part?.runs === runs);
     if (group === undefined || on?.group !== group) return [];
-    // a group has one promotable agent
+    // A Holdfast group can have only one promotable agent.
     const together = !isFalse(valueIn(group.meta, 'collocated')) && !isPromotableInstance(dependent);
     const ordered = !isFalse(valueIn(group.meta, 'ordered'));
     return [
-      ...(together ? [{ kind: 'place' as const, dependent, on, score: Infinity }] : []),
+      ...(together ? [{ kind: 'colocation' as const, dependent, on, score: Infinity }] : []),
       ...(together || ordered ? [{ kind: 'order' as const, dependent, on, optional: !ordered }] : []),
     ];
   });
 }
 
-function placeLink(constraint: Colocation, parts: Parts): PlaceLink | undefined {
+function colocationLink(constraint: Colocation, parts: Parts): ColocationLink | undefined {
   const [dependent] = parts.named(constraint.resource, constraint.role);
   const on = parts.named(constraint.with, constraint.withRole).at(-1);
-  return dependent && on && { kind: 'place', dependent, on, score: constraint.score, constraint };
+  return dependent && on && { kind: 'colocation', dependent, on, score: constraint.score, constraint };
 }
 
 const isStart = (action: Action) => action === 'start' || action === 'promote';
@@ -108,7 +108,7 @@ function orderLink(constraint: Order, parts: Parts): OrderLink | undefined {
   const { firstAction, nextAction, strength, symmetrical } = constraint;
   const first = parts.named(constraint.first, roleOf(firstAction));
   const next = parts.named(constraint.next, roleOf(nextAction));
-  // "stop A, then stop B" is the way back of "start B, then start A"
+  // "Stop A, then stop B" is the inverse of "start B, then start A".
   const isStop = !isStart(firstAction) && !isStart(nextAction);
   const [dependent] = isStop ? first : next;
   const on = (isStop ? next : first).at(-1);
@@ -124,23 +124,23 @@ function orderLink(constraint: Order, parts: Parts): OrderLink | undefined {
   };
 }
 
-/** A clone that has to run beside a resource which runs once can have only one instance. Marks such parts as `once`. */
+/** Marks a clone as `once` if it is colocated with a resource that runs once, which limits it to one instance. */
 export function narrowClones(configuration: Configuration, parts: Parts): void {
   const links = configuration.constraints.flatMap((one) =>
     one.kind === 'colocation' && one.score === Infinity && one.attribute === undefined
-      ? (placeLink(one, parts) ?? [])
+      ? (colocationLink(one, parts) ?? [])
       : [],
   );
   const dependents = Map.groupBy(links, ({ on }) => on);
-  // what is added while the list is gone through is visited as well
+  // The loop also visits the parts that it appends.
   const single = parts.all.filter(({ runs }) => runs !== 'everywhere');
   for (const on of single)
     for (const { dependent, constraint } of dependents.get(on) ?? []) {
-      const { around } = dependent;
+      const { wrapper } = dependent;
       // DRBD runs on several nodes, unless the constraint names its Primary
       if (on.runs === 'role' && constraint?.withRole !== 'Promoted') continue;
-      if (dependent.runs !== 'everywhere' || around?.kind !== 'clone' || around.promotable) continue;
-      for (const part of parts.named(around.id)) {
+      if (dependent.runs !== 'everywhere' || wrapper?.kind !== 'clone' || wrapper.promotable) continue;
+      for (const part of parts.named(wrapper.id)) {
         part.runs = 'once';
         single.push(part);
       }

@@ -12,7 +12,7 @@ import { cloneNumber, META_AMONG_PARAMS, ownersOf, type Part } from './parts.ts'
 import { ofMeta, ofUtilization } from './settings.ts';
 import { judged, pairIn, valueIn } from './values.ts';
 
-/** Agents that move a guest while it runs. */
+/** Agents that support live migration. */
 const MIGRATES = /^(?:VirtualDomain|Xen|ManageVE)$/;
 
 /** The group whose instances a role promotes. DRBD has none. */
@@ -25,15 +25,15 @@ export function resourcesOf(cluster: Cluster, plans: Plans, plan: Plan) {
   const ids = new Names();
   const findings: Finding[] = [];
   const resources = plan.parts.flatMap((part): DraftResource[] => {
-    const { primitive, around } = part;
+    const { primitive, wrapper } = part;
     const translation = cluster.translations.get(part);
     const instances = instancesOf(cluster, plans, part);
     if (translation?.is === 'impossible') plan.leftOut ??= `it lacks ${translation.why}`;
     // the lines of a promotable clone are judged with its instances
     if (instances === undefined) findings.push(...ofStatement(cluster, part, plan));
     if (translation?.is !== 'carried') return [];
-    const isPromotable = around?.kind === 'clone' && around.promotable;
-    const own = part.runs === 'role' ? (around ?? primitive) : primitive;
+    const isPromotable = wrapper?.kind === 'clone' && wrapper.promotable;
+    const own = part.runs === 'role' ? (wrapper ?? primitive) : primitive;
     const id = ids.take(own.id);
     if (instances !== undefined) return [{ written: { promote: instances.name, id }, old: [own.id], at: own.at }];
     const { comment } = translation;
@@ -42,7 +42,7 @@ export function resourcesOf(cluster: Cluster, plans: Plans, plan: Plan) {
     findings.push(...ofName, ...operations.findings);
     if (operations.script !== undefined) cluster.scripts.set(operations.script.name, operations.script);
     const others =
-      part.runs === 'role' ? [primitive] : isPromotable && written.ocf?.promotable !== 'all' ? [] : [around];
+      part.runs === 'role' ? [primitive] : isPromotable && written.ocf?.promotable !== 'all' ? [] : [wrapper];
     const old = new Set([own, ...others].flatMap((one) => one?.id ?? []));
     const whole = { ...written, ...(written.service === id ? {} : { id }), ...operations.keys };
     return [{ written: whole, old: [...old], at: primitive.at, comment }];
@@ -50,21 +50,21 @@ export function resourcesOf(cluster: Cluster, plans: Plans, plan: Plan) {
   return { resources, findings };
 }
 
-/** The verdicts on a primitive and on what stands around it, but for its operations. */
+/** The verdicts on a primitive and its group or clone, excluding operations. */
 export function ofStatement(cluster: Cluster, part: Part, plan: Plan | undefined): Finding[] {
-  const { primitive, group, around } = part;
+  const { primitive, group, wrapper } = part;
   const translation = cluster.translations.get(part);
   const findings = [...(translation?.findings ?? [])];
   const { at, id } = primitive;
-  const say = ({ at, kind, id }: Resource, [verdict, what]: Judgement) =>
+  const note = ({ at, kind, id }: Resource, [verdict, what]: Judgement) =>
     findings.push({ at, old: `${kind} ${id}`, verdict, what });
   if (translation?.is === 'impossible' && !findings.some((one) => one.at === at))
-    say(primitive, ['not possible', 'one of its parameters cannot be carried over']);
-  if (around?.kind === 'clone' && part === cluster.parts.named(around.id)[0])
-    say(around, ofClone(cluster, around, part, plan));
-  if (group !== undefined && primitive === group.members[0]) say(group, ofGroup(group, plan));
+    note(primitive, ['not possible', 'one of its parameters cannot be carried over']);
+  if (wrapper?.kind === 'clone' && part === cluster.parts.named(wrapper.id)[0])
+    note(wrapper, ofClone(cluster, wrapper, part, plan));
+  if (group !== undefined && primitive === group.members[0]) note(group, ofGroup(group, plan));
   if (translation?.is !== 'carried') return findings;
-  // what a group or clone says is judged with its first member
+  // The settings of a group or clone are judged with its first member.
   const owners = ownersOf(part).filter(
     (owner) => owner === primitive || primitive === (group?.members[0] ?? primitive),
   );
@@ -81,7 +81,7 @@ export function ofStatement(cluster: Cluster, part: Part, plan: Plan | undefined
 }
 
 function ofGroup({ meta }: Group, plan: Plan | undefined): Judgement {
-  if (plan === undefined) return ['not needed', 'its members are no resources in Holdfast'];
+  if (plan === undefined) return ['not needed', 'its members are not resources in Holdfast'];
   if (isFalse(valueIn(meta, 'collocated'))) return ['differently', 'a group for each member'];
   return isFalse(valueIn(meta, 'ordered'))
     ? ['differently', `the group ${plan.name}, whose resources start one after the other`]
@@ -89,7 +89,7 @@ function ofGroup({ meta }: Group, plan: Plan | undefined): Judgement {
 }
 
 function ofClone(cluster: Cluster, clone: Clone, part: Part, plan: Plan | undefined): Judgement {
-  if (plan === undefined) return ['not needed', 'what it clones is no resource in Holdfast'];
+  if (plan === undefined) return ['not needed', 'its child is not a resource in Holdfast'];
   if (cluster.translations.get(part)?.is === 'impossible') return ['not possible', `see ${part.primitive.id}`];
   const most = cloneNumber(clone, 'clone-max') ?? plan.on.length;
   const fewer =
@@ -100,7 +100,7 @@ function ofClone(cluster: Cluster, clone: Clone, part: Part, plan: Plan | undefi
   if (most < plan.on.length)
     return [
       'not possible',
-      `${plan.name} runs on all ${plan.on.length} nodes of \`on\`, not on any ${most} of them: name ${most} there`,
+      `${plan.name} runs on all ${plan.on.length} nodes of \`on\`, not on any ${most}: list ${most} nodes there`,
     ];
   return overUnless(`the group ${plan.name}, with everywhere: true`, [
     isTrue(valueIn(clone.meta, 'ordered')) && 'its instances start at the same time',
@@ -109,8 +109,8 @@ function ofClone(cluster: Cluster, clone: Clone, part: Part, plan: Plan | undefi
   ]);
 }
 
-/** By type, agents that name something after the resource, and the parameter that takes the place of that name. */
-const NAMED_AFTER_IT = keywordMap({
+/** Agents that derive a name from the resource id, each with the parameter that overrides it, if any. */
+const USES_RESOURCE_ID = keywordMap({
   'anything Pure-FTPd mysql-proxy kamailio': 'pidfile',
   'AoEtarget corosync-qnetd': 'pid',
   'azure-lb gcp-ilb iSCSILogicalUnit lxc nfsnotify sfex': '',
@@ -119,10 +119,10 @@ const NAMED_AFTER_IT = keywordMap({
 /** Handles agents that depend on the resource's id, which the import lowercases. @param id the new id. */
 function renamed({ type, at, id: old }: Primitive, written: WrittenResource, id: string) {
   const { ocf } = written;
-  const override = NAMED_AFTER_IT.get(type);
+  const override = USES_RESOURCE_ID.get(type);
   if (ocf === undefined || old === id || override === undefined || ocf.params?.[override] !== undefined)
     return { written, findings: [] };
-  const what = `it is ${id} now, and its agent finds it by that name: stop it in Pacemaker before you change over, or it would start a second time`;
+  const what = `the id is now ${id}, and the agent finds the resource by its id: stop it in Pacemaker before you migrate, or it starts a second time`;
   const findings: Finding[] = [{ at, old: `id ${old}`, verdict: 'differently', what }];
   if (type !== 'iSCSILogicalUnit') return { written, findings };
   // with the agent's defaults for the new id, initiators would see another disk

@@ -1,4 +1,4 @@
-/** The nodes of the cluster. Many texts declare none: then they come from the person, or from what the text mentions. */
+/** The cluster's nodes. If the text declares none, they come from `--nodes` or from names that it mentions. */
 
 import { MAX_NODES } from '../../../schemas/limits.ts';
 import type { DraftNode, Finding } from '../../draft.ts';
@@ -49,10 +49,10 @@ function ofAttribute(pair: Pair, node: string, used: ReadonlySet<string>): Findi
   if (pair.name === 'standby' || pair.name === 'maintenance')
     return isTrue(pair.value)
       ? judged(pair, 'differently', `state, not configuration: \`holdfast node ${pair.name} ${node}\``)
-      : judged(pair, 'not needed', 'that is how a node begins');
+      : judged(pair, 'not needed', 'that is the default');
   return used.has(pair.name)
-    ? judged(pair, 'differently', 'the rules that ask for it are written as names of nodes')
-    : judged(pair, 'not needed', 'no rule asks for it, and a promotable agent begins with no attributes');
+    ? judged(pair, 'differently', 'the rules that use it are translated into node names')
+    : judged(pair, 'not needed', 'no rule uses it, and a promotable agent starts without attributes');
 }
 
 /** Parameters of stonith devices and of replicating agents that list nodes. */
@@ -82,7 +82,7 @@ function namesOf(declared: readonly Node[], inRules: readonly string[], { nodes:
     if (missing !== undefined)
       throw new ImportError(
         `the configuration has the node ${missing}, and --nodes does not`,
-        'name it, or leave --nodes out',
+        'add the node to --nodes, or omit that option',
         declared[0]?.at,
       );
     const olds = given.map((name) => [...inRules, ...own].findLast((one) => isSameHost(one, name)) ?? name);
@@ -91,8 +91,7 @@ function namesOf(declared: readonly Node[], inRules: readonly string[], { nodes:
   if (own.length > 0) return { olds: own };
   const madeUp = ['node1', 'node2'].filter((name) => !inRules.includes(name)).slice(inRules.length === 1 ? -1 : 0);
   const olds = inRules.length >= 2 ? [...inRules] : [...inRules, ...madeUp];
-  const source =
-    inRules.length >= 2 ? 'these are the ones that it mentions' : `${olds.join(' and ')} stand in for them`;
+  const source = inRules.length >= 2 ? 'the names that it mentions are used' : `${olds.join(' and ')} are placeholders`;
   return { olds, what: `the configuration declares none; ${source}. Name them with --nodes` };
 }
 

@@ -1,4 +1,4 @@
-/** The operations of a primitive as `timeouts` and `interval`, and `on-fail` with `migration-threshold` as what follows a failure. */
+/** Translates operations into `timeouts`, `interval` and `check`, and failure settings into their equivalents. */
 
 import { shellWord } from '../../../node-agent/system/index.ts';
 import { formatDuration } from '../../../schemas/duration.ts';
@@ -43,19 +43,19 @@ const intervalOf = ({ values }: Operation) => durationOf(valueIn(values, 'interv
 const levelOf = ({ values }: Operation) =>
   Math.min(Number.parseInt(valueIn(values, 'OCF_CHECK_LEVEL') ?? '', 10) || 0, 999);
 
-/** Reads the operations of one part. @param written what the part has become. */
+/** Translates the operations of one part. `written` is the resource that the part became. */
 export class Operations {
   readonly findings: Finding[] = [];
   readonly keys: Keys;
-  /** Of `keys.check`. */
+  /** The script that `keys.check` names. */
   readonly script: DraftScript | undefined;
   readonly #part: Part;
   readonly #written: WrittenResource;
   readonly #configuration: Configuration;
   readonly #enabled: readonly Operation[];
-  /** The most frequent of those that Holdfast can run. */
+  /** The most frequent monitor, preferring check level 0. */
   readonly #monitor: Operation | undefined;
-  /** The one with the highest level, if that is above 0. */
+  /** The monitor with the highest `OCF_CHECK_LEVEL` above 0. */
   readonly #deep: Operation | undefined;
 
   constructor(part: Part, written: WrittenResource, { parts, configuration }: Cluster) {
@@ -68,14 +68,14 @@ export class Operations {
       (a, b) => Math.sign(levelOf(a)) - Math.sign(levelOf(b)) || intervalOf(a) - intervalOf(b),
     );
     const [deep] = monitors.filter((one) => levelOf(one) > 0).toSorted((a, b) => levelOf(b) - levelOf(a));
-    // the monitor of a promoted instance does not end with 0
+    // A promoted instance's monitor does not exit with 0, so it cannot be a check.
     const isPlain = written.drbd === undefined && written.ocf?.promotable === undefined;
     this.script = deep && isPlain ? deepMonitorOf(part.primitive, levelOf(deep), intervalOf(deep)) : undefined;
     this.#deep = this.script && deep;
     this.keys = { ...this.#times(), check: this.#check(), ...this.#failures(parts) };
     for (const operation of part.primitive.operations) this.#judge(operation);
     if (this.#monitor === undefined && part.primitive.advisedOperations !== true && written.drbd === undefined) {
-      const what = 'Pacemaker did not watch it; Holdfast does, and restarts it when it fails';
+      const what = 'Pacemaker did not monitor it; Holdfast does, and restarts it when it fails';
       const { at, id } = part.primitive;
       this.findings.push({ at, old: `${id} without a monitor`, verdict: 'differently', what });
     }
@@ -93,7 +93,7 @@ export class Operations {
     return byDefault ?? (name === 'timeout' ? pairIn(properties, 'default-action-timeout') : undefined);
   }
 
-  /** The actions whose time-outs the resource takes. */
+  /** The actions for which this resource type accepts a timeout. */
   #timed(): readonly Action[] {
     const { ocf, service, mount } = this.#written;
     if (ocf?.promotable !== undefined) return ['start', 'stop', 'monitor', 'promote', 'demote'];
@@ -123,21 +123,24 @@ export class Operations {
 
   #failures(parts: Parts): Pick<Keys, 'onFail' | 'failures' | 'critical'> {
     const part = this.#part;
-    const asked = ON_FAIL.get(this.#value(this.#monitor === undefined ? 'start' : 'monitor', 'on-fail')?.value ?? '');
-    const onFail = asked === 'move' && part.runs === 'everywhere' ? undefined : asked;
+    const requested = ON_FAIL.get(
+      this.#value(this.#monitor === undefined ? 'start' : 'monitor', 'on-fail')?.value ?? '',
+    );
+    const onFail = requested === 'move' && part.runs === 'everywhere' ? undefined : requested;
     const threshold = parts.meta(part, 'migration-threshold');
     const count = parseScore(threshold?.value);
     const decided = (keys: Keys, verdict: Verdict, what: string) => {
       if (threshold !== undefined) this.findings.push(judged(threshold, verdict, what));
       return keys;
     };
-    if (onFail !== undefined) return decided({ onFail }, 'not needed', 'on-fail decides what follows a failure');
+    if (onFail !== undefined) return decided({ onFail }, 'not needed', 'on-fail takes precedence');
     if (part.runs === 'everywhere')
-      return decided({}, 'differently', 'an instance is restarted on its node for ever, with a growing pause');
+      return decided({}, 'differently', 'an instance is restarted in place indefinitely, with backoff');
     if (isFalse(parts.meta(part, 'critical')?.value))
-      return decided({ critical: false }, 'differently', 'with `critical: false` it is restarted in place for ever');
+      return decided({ critical: false }, 'differently', 'with `critical: false` it is always restarted in place');
     if (count === 1) return decided({ onFail: 'move' }, 'over', 'onFail: move');
-    if (count < 1 || count > MAX_FAILURE_COUNT) return decided({}, 'differently', `${MOVES_BY_DEFAULT}, not never`);
+    if (count < 1 || count > MAX_FAILURE_COUNT)
+      return decided({}, 'differently', `${MOVES_BY_DEFAULT}; Pacemaker never did`);
     const expiry = durationOf(parts.meta(part, 'failure-timeout')?.value);
     const window = within(expiry || FAILURE_WINDOW_MS, 1_000);
     const differences = [!expiry && 'Pacemaker counted them until a cleanup'];
@@ -161,15 +164,12 @@ export class Operations {
     const { drbd, vip, mount } = this.#written;
     if (!this.#enabled.includes(operation)) return ['not needed', 'it is disabled'];
     if (operation === this.#deep)
-      return [
-        'differently',
-        `a \`check\`: the script ${this.script?.name} of the policy calls the agent at this level`,
-      ];
+      return ['differently', `a \`check\`: the policy script ${this.script?.name} calls the agent at this level`];
     if (name === 'migrate_to' || name === 'migrate_from')
       return ['not needed', 'a move stops the resource and starts it'];
     if (drbd !== undefined || vip !== undefined)
-      return ['not needed', 'Holdfast does this itself, and the kernel tells it of every change'];
-    if (name === 'monitor' && mount !== undefined) return ['not needed', 'Holdfast watches a mount by itself'];
+      return ['not needed', 'Holdfast manages this resource natively, and the kernel reports every change'];
+    if (name === 'monitor' && mount !== undefined) return ['not needed', 'Holdfast monitors a mount natively'];
     if (name === 'monitor' && this.#monitor !== undefined && operation !== this.#monitor)
       return ['differently', `a resource has one monitor, here every ${this.keys.interval}`];
     const action = this.#timed().find((one) => one === name);
@@ -183,16 +183,16 @@ export class Operations {
   }
 
   #ofValue(operation: Operation, { name, value, rule }: Pair): Judgement | undefined {
-    if (rule !== undefined) return ['not possible', 'operations follow no rules: choose one value'];
+    if (rule !== undefined) return ['not possible', 'rules on operations are not supported: choose one value'];
     if ((name === 'timeout' || name === 'interval') && durationOf(value) === undefined)
-      return ['differently', 'this is no time, so the default holds'];
+      return ['differently', 'it is not a duration, so the default applies'];
     if (name === 'OCF_CHECK_LEVEL' && Number(value) > 0 && operation.name === 'monitor' && this.#deep === undefined)
       return ['not possible', 'this monitor runs at level 0: write the deeper test as a `check` of the resource'];
     if (name === 'start-delay' && operation.name === 'start' && (durationOf(value) ?? 0) > 0)
       return ['differently', 'it starts without a delay; put `ocf: heartbeat:Delay` before it if it needs one'];
     if (name !== 'on-fail') return undefined;
     if (operation.name === 'stop')
-      return ['not needed', 'a stop that fails is forced, and no other node starts the group before it is gone'];
+      return ['not needed', 'a failed stop is forced, and no other node starts the group until it has stopped'];
     const { onFail = 'restart' } = this.keys;
     const isSame = value === 'block' ? onFail === 'hold' : value === onFail;
     return isSame
@@ -215,7 +215,7 @@ function deepMonitorOf(primitive: Primitive, level: number, intervalMs: number):
     OCF_ROOT,
     OCF_RESOURCE_INSTANCE: plainName(id),
     OCF_CHECK_LEVEL: `${level}`,
-    // without an interval the agent takes the call for a probe
+    // Without an interval the agent treats the call as a probe.
     OCF_RESKEY_CRM_meta_interval: `${intervalMs}`,
     ...Object.fromEntries(params.toReversed().map(({ name, value }) => [`OCF_RESKEY_${name}`, value])),
   };

@@ -1,6 +1,7 @@
 /**
- * Takes Pacemaker's resources apart into what becomes one resource of ours each. A promotable clone gives two parts: its instances, which run
- * everywhere, and its promoted role, which runs once. DRBD gives the role alone, because Holdfast keeps its Secondaries by itself.
+ * Splits Pacemaker's resources into parts, each of which becomes one Holdfast resource. A promotable clone yields two:
+ * its instances, which run everywhere, and its promoted role, which runs once. DRBD yields only the role, because
+ * Holdfast manages the Secondaries itself.
  */
 
 import { memoized } from '../../collections.ts';
@@ -9,16 +10,16 @@ import { ImportError } from '../../source.ts';
 import type { Bundle, Clone, Configuration, Group, Pair, Primitive, Resource, Role } from '../model.ts';
 import { defaultIn, pairIn, valueIn } from './values.ts';
 
-/** About what the 128 KiB of an imported document hold. More would take seconds, and be left out. */
+/** About as many as fit into the 128 KiB of an imported document. More would take seconds and be left out. */
 const MAX_PRIMITIVES = 1_500;
 
 export interface Part {
   readonly primitive: Primitive;
   readonly group?: Group;
-  readonly around?: Clone | Bundle;
-  /** Its place in the configuration. */
+  readonly wrapper?: Clone | Bundle;
+  /** The position in the configuration. */
   readonly index: number;
-  /** `once`: on one node at a time. `role`: so, and it is the promoted role of a clone. `everywhere`: the instances of a clone. */
+  /** `once`: on one node at a time. `role`: a clone's promoted role. `everywhere`: a clone's instances. */
   runs: 'once' | 'role' | 'everywhere';
 }
 
@@ -47,34 +48,34 @@ export class Parts {
     for (const resource of configuration.resources) this.#add(resource, {});
   }
 
-  #add(resource: Resource, inside: Pick<Part, 'group' | 'around'>): void {
+  #add(resource: Resource, inside: Pick<Part, 'group' | 'wrapper'>): void {
     if (resource.kind === 'group')
       for (const member of resource.members) this.#add(member, { ...inside, group: resource });
     else if (resource.kind !== 'primitive') {
-      if (resource.child !== undefined) this.#add(resource.child, { around: resource });
+      if (resource.child !== undefined) this.#add(resource.child, { wrapper: resource });
     } else
-      for (const runs of waysToRun(resource, inside.around))
+      for (const runs of runModes(resource, inside.wrapper))
         this.#push({ ...inside, primitive: resource, index: this.all.length, runs });
   }
 
   #push(part: Part): void {
     if (this.all.push(part) > MAX_PRIMITIVES)
       throw new ImportError(
-        `the cluster has more than ${MAX_PRIMITIVES} resources, which is all that an import takes`,
+        `the cluster exceeds the import’s limit of ${MAX_PRIMITIVES} resources`,
         'divide it into several clusters',
         part.primitive.at,
       );
     for (const { id } of ownersOf(part)) this.#byId(id).push(part);
   }
 
-  /** The parts that a constraint means by a resource and its role, in the order of their start. */
+  /** The parts that a constraint's resource and role refer to, in start order. */
   named(id: string, role?: Role): readonly Part[] {
     const parts = this.#byId(id);
     const meant = parts.filter(({ runs }) => (runs === 'role') === (role === 'Promoted'));
     return meant.length > 0 ? meant : parts;
   }
 
-  /** The meta attribute that counts for a part: its own, that of what is around it, or the default. */
+  /** The effective meta attribute: the primitive's, else its group's or clone's, else the default. */
   meta(part: Part, name: string): Pair | undefined {
     for (const owner of ownersOf(part)) {
       const pair = pairIn(owner.meta, name) ?? (META_AMONG_PARAMS.test(name) ? pairIn(owner.params, name) : undefined);
@@ -84,33 +85,33 @@ export class Parts {
     return defaultIn(resourceDefaults, name, part) ?? pairIn(properties, OLD_DEFAULTS[name] ?? '');
   }
 
-  /** In an opt-in cluster no location names it, so it never ran. */
-  hasNoPlace(part: Part): boolean {
+  /** True if the cluster is opt-in and no location names the part, so that it never ran. */
+  hasNoLocation(part: Part): boolean {
     const members = part.group?.members ?? [];
     return this.optIn && ![...ownersOf(part), ...members].some(({ id }) => this.#located.has(id));
   }
 
-  /** Did people order it to be stopped? For a role it is enough that they forbade the promotion. */
+  /** True if the part was disabled. For a promoted role, a `target-role` that forbids promotion is enough. */
   isStopped(part: Part): boolean {
     if (isTrue(valueIn(this.#configuration.properties, 'stop-all-resources'))) return true;
     const role = this.meta(part, 'target-role')?.value.toLowerCase();
     // a member's own "Started" does not start it while the clone around it is stopped
-    const ofClone = valueIn(part.around?.meta ?? [], 'target-role')?.toLowerCase();
+    const ofClone = valueIn(part.wrapper?.meta ?? [], 'target-role')?.toLowerCase();
     return [role, ofClone].some(
       (one) => one === 'stopped' || (part.runs === 'role' && (one === 'slave' || one === 'unpromoted')),
     );
   }
 }
 
-/** The primitive and what stands around it, from the inside out. */
-export function ownersOf({ primitive, group, around }: Part): Resource[] {
-  return [primitive, group, around].filter((owner) => owner !== undefined);
+/** The primitive, its group, and its clone or bundle, innermost first. */
+export function ownersOf({ primitive, group, wrapper }: Part): Resource[] {
+  return [primitive, group, wrapper].filter((owner) => owner !== undefined);
 }
 
-export const isPromotableInstance = ({ runs, around }: Part) =>
-  runs === 'everywhere' && around?.kind === 'clone' && around.promotable;
+export const isPromotableInstance = ({ runs, wrapper }: Part) =>
+  runs === 'everywhere' && wrapper?.kind === 'clone' && wrapper.promotable;
 
-/** A number among the settings of a clone. */
+/** A numeric clone option. */
 export function cloneNumber({ meta, params }: Clone, name: string): number | undefined {
   const names = [name, name.replace('promoted', 'master')];
   const [value] = names.flatMap((one) => [valueIn(meta, one), valueIn(params, one)]).filter((one) => one !== undefined);
@@ -120,9 +121,9 @@ export function cloneNumber({ meta, params }: Clone, name: string): number | und
 /** Galera: Pacemaker promotes several instances, so none is special. */
 export const promotesSeveral = (clone: Clone) => (cloneNumber(clone, 'promoted-max') ?? 1) > 1;
 
-function waysToRun(primitive: Primitive, around: Part['around']): Part['runs'][] {
+function runModes(primitive: Primitive, wrapper: Part['wrapper']): Part['runs'][] {
   if (isDrbdAgent(primitive)) return ['role'];
-  if (around?.kind !== 'clone') return ['once'];
-  if (around.promotable) return promotesSeveral(around) ? ['everywhere'] : ['everywhere', 'role'];
-  return [cloneNumber(around, 'clone-max') === 1 ? 'once' : 'everywhere'];
+  if (wrapper?.kind !== 'clone') return ['once'];
+  if (wrapper.promotable) return promotesSeveral(wrapper) ? ['everywhere'] : ['everywhere', 'role'];
+  return [cloneNumber(wrapper, 'clone-max') === 1 ? 'once' : 'everywhere'];
 }

@@ -1,9 +1,9 @@
-/** The links between parts as the order inside a group, or as `with`, `after`, `apart` and `near` between groups. */
+/** Translates links into the order within a group, or into `with`, `after`, `apart` and `near` between groups. */
 import type { Judgement } from '../../draft.ts';
 import { type After, type Cluster, type Plan, type Plans, writtenOf } from './cluster.ts';
-import { type Link, type OrderLink, type PlaceLink, statementOf } from './links.ts';
+import { type ColocationLink, type Link, type OrderLink, statementOf } from './links.ts';
 import type { Part } from './parts.ts';
-import { leadOf } from './places.ts';
+import { leadOf } from './placement.ts';
 import { scoreText } from './values.ts';
 
 /** The two ends of a link. */
@@ -12,8 +12,9 @@ interface Ends {
   readonly other: Plan;
 }
 
-/** It is weighed against the locations, or depends on what is. */
-export const isPreference = (link: Link) => (link.kind === 'place' ? Number.isFinite(link.score) : link.mixed === true);
+/** True for links that depend on location scores, directly or through `near`, and must be applied after them. */
+export const isPreference = (link: Link) =>
+  link.kind === 'colocation' ? Number.isFinite(link.score) : link.mixed === true;
 
 export function relate(cluster: Cluster, plans: Plans, links: readonly Link[]): void {
   const orders = links.filter((link) => link.kind === 'order');
@@ -24,14 +25,15 @@ export function relate(cluster: Cluster, plans: Plans, links: readonly Link[]): 
     orders.filter(({ constraint }) => constraint?.oneOfSeveral),
     ({ constraint, dependent }) => `${constraint?.id} ${dependent.index}`,
   );
-  // an optional order is the first to go where they make a circle, and orders between a start and a stop look at the places
+  // Optional orders come last, so that a cycle drops them first. Mixed orders need the colocations to be known.
   const rank = (link: Link) =>
-    link.kind === 'place' ? (isBetweenClones(link) ? 2 : 0) : link.optional || link.mixed ? 3 : 1;
+    link.kind === 'colocation' ? (isBetweenClones(link) ? 2 : 0) : link.optional || link.mixed ? 3 : 1;
   const apply = (link: Link, plan?: Plan, other?: Plan): Judgement => {
-    if (plan === undefined || other === undefined) return ['not needed', 'what it names is no resource in Holdfast'];
+    if (plan === undefined || other === undefined) return ['not needed', 'it names a resource that is dropped'];
     const ends = { plan, other };
     const { index } = link.dependent;
-    if (link.kind === 'place') return ofPlace(cluster, plans, link, ends, ordered.has(`${index} ${link.on.index}`));
+    if (link.kind === 'colocation')
+      return ofColocation(cluster, plans, link, ends, ordered.has(`${index} ${link.on.index}`));
     if (plan.head === other.head) return ofOrderInside(cluster, link, ends);
     return ofOrder(link, ends, (firstsOf.get(`${link.constraint?.id} ${index}`)?.length ?? 0) > 1);
   };
@@ -45,8 +47,8 @@ export function relate(cluster: Cluster, plans: Plans, links: readonly Link[]): 
 const isBetweenClones = ({ dependent, on }: Link) => dependent.runs === 'everywhere' && on.runs === 'everywhere';
 
 /**
- * Does `plan` wait for `other`, maybe by way of further groups?
- * @param forInstances a group also waits for the instances that it runs with; an optional order of those gives way to that.
+ * True if `plan` waits for `other`, directly or transitively.
+ * @param forInstances also count the implicit wait for colocated clones, which overrides a clone's optional order.
  */
 function waitsFor(plan: Plan, other: Plan, phase: 'start' | 'stop', forInstances = true): boolean {
   const reached = new Set([plan]);
@@ -58,7 +60,7 @@ function waitsFor(plan: Plan, other: Plan, phase: 'start' | 'stop', forInstances
   return reached.has(other);
 }
 
-/** Adds the order, or widens the one that is there. @returns false: it would close a circle. */
+/** Adds the order or strengthens an existing one. @returns false if it would create a cycle. */
 function addOrder({ plan, other }: Ends, wanted: After): boolean {
   const known = plan.after.get(other);
   const after =
@@ -100,7 +102,7 @@ function ofOrder(link: OrderLink, ends: Ends, isOneOfSeveral: boolean): Judgemen
   if (!isAdded && plan.everywhere && addOrder(ends, { optional: true, only }))
     return [
       'differently',
-      `${other.name} starts only where ${plan.name} runs, so ${plan.name} starts first, and also runs without it`,
+      `${other.name} starts only where ${plan.name} runs, so ${plan.name} starts first and independently`,
     ];
   if (!isAdded)
     return optional
@@ -110,53 +112,50 @@ function ofOrder(link: OrderLink, ends: Ends, isOneOfSeveral: boolean): Judgemen
   if (isOneOfSeveral)
     return [
       'not possible',
-      `\`after\` cannot wait for one of several groups; ${rule}, so it also starts when none runs`,
+      `\`after\` cannot wait for any one of several groups; ${rule}, so it starts even if none runs`,
     ];
   if (constraint?.strength === 'serialize') return ['differently', `${rule}, which puts them into one fixed order`];
   if (optional || only === 'stop') return ['over', rule];
   return [
     'differently',
-    `${rule}; it runs on when ${other.name} restarts or stops, where Pacemaker restarted or stopped it too`,
+    `${rule}; it keeps running when ${other.name} restarts or stops, whereas Pacemaker restarted or stopped both`,
   ];
 }
 
-/** "Start A, then stop B" and the reverse describe a change of places between two that avoid each other. */
+/** "Start A, then stop B" and its reverse describe a handover between two anti-colocated resources. */
 function ofMixedOrder({ plan, other }: Ends): Judgement {
   const avoids = (one: Plan, two: Plan) => (one.head.near.get(two.head) ?? 0) < 0;
   if (plan.apart.has(other) || other.apart.has(plan))
-    return ['over', '`apart` stops the one before the other starts on its node'];
+    return ['over', '`apart` stops one group before the other starts on its node'];
   if (avoids(plan, other) || avoids(other, plan))
-    return ['differently', 'by `near`, a group leaves the node of the other one only after that is up'];
-  return [
-    'not possible',
-    '`after` orders starts against starts and stops against stops; use `apart` if the two must not meet',
-  ];
+    return ['differently', 'with `near`, a group leaves the other group’s node only after that group has started'];
+  return ['not possible', '`after` cannot order a start against a stop; use `apart` to separate the groups'];
 }
 
-function ofPlace(cluster: Cluster, plans: Plans, link: PlaceLink, ends: Ends, isOrdered: boolean): Judgement {
+function ofColocation(cluster: Cluster, plans: Plans, link: ColocationLink, ends: Ends, isOrdered: boolean): Judgement {
   const { score, constraint, on } = link;
   const { plan, other } = ends;
   if (score === 0) return ['not needed', 'a score of 0 changes nothing'];
   if (constraint?.attribute !== undefined)
     return [
       'not possible',
-      `groups are related by their node, not by the attribute ${constraint.attribute}: restrict both by \`on\``,
+      `colocation by the attribute ${constraint.attribute} is not supported: restrict \`on\` of both`,
     ];
-  if (constraint?.role === 'Unpromoted' && link.dependent.around !== undefined)
+  if (constraint?.role === 'Unpromoted' && link.dependent.wrapper !== undefined)
     return ['not possible', 'unpromoted instances run on every node of `on`: restrict that instead'];
-  if (constraint?.withRole === 'Unpromoted' && on.around !== undefined) {
+  if (constraint?.withRole === 'Unpromoted' && on.wrapper !== undefined) {
     const role = cluster.parts.named(constraint.with, 'Promoted').find(({ runs }) => runs === 'role');
     const primary = role && plans.get(role);
     if (primary !== undefined && !plan.everywhere) return besideUnpromoted(score, ends, primary);
   }
-  if (plan.head === other.head) return ofPlaceInside(link, plan, isOrdered);
+  if (plan.head === other.head) return ofColocationInside(link, plan, isOrdered);
   if (plan.everywhere) return ofClone(score, ends);
   if (other.everywhere) return besideClone(link, ends);
   if (score === -Infinity) {
     if (other.apart.has(plan))
-      return ['differently', `${other.name} gives way to ${plan.name} already, and only one of the two can`];
+      return ['differently', `${other.name} already yields to ${plan.name}, and only one of the two can`];
     plan.apart.add(other);
-    return ['over', `${plan.name} has apart: ${other.name}, and gives way`];
+    return ['over', `${plan.name} has apart: ${other.name}, with givesWay`];
   }
   if (score === Infinity) {
     if (waitsFor(other, plan, 'start'))
@@ -164,13 +163,13 @@ function ofPlace(cluster: Cluster, plans: Plans, link: PlaceLink, ends: Ends, is
     plan.with.add(other);
     return ['over', `${plan.name} has with: ${other.name}`];
   }
-  const pointless = whyNotNear(cluster, plan.head, other.head, score);
-  if (pointless !== undefined) return ['not needed', pointless];
+  const needless = whyNotNear(cluster, plan.head, other.head, score);
+  if (needless !== undefined) return ['not needed', needless];
   plan.head.near.set(other.head, score);
   const rule = `${plan.head.name} has near: ${score < 0 ? 'not ' : ''}${other.head.name}`;
   return [
     'differently',
-    `${rule}; it outranks the order of \`on\`, where Pacemaker added ${score} to the scores of the locations`,
+    `${rule}; it overrides the order of \`on\`, whereas Pacemaker added ${score} to the location scores`,
   ];
 }
 
@@ -185,16 +184,13 @@ function whyNotNear({ nodes }: Cluster, plan: Plan, other: Plan, score: number):
   return undefined;
 }
 
-function ofPlaceInside({ score }: PlaceLink, plan: Plan, isOrdered: boolean): Judgement {
+function ofColocationInside({ score }: ColocationLink, plan: Plan, isOrdered: boolean): Judgement {
   if (score < 0)
     return score === -Infinity
       ? ['not possible', `other constraints keep the two together in ${plan.name}: divide that group`]
       : ['not needed', `other constraints keep the two together in ${plan.name}`];
   if (score !== Infinity)
-    return [
-      'differently',
-      `one group, ${plan.name}: they always run together, not only by a score of ${scoreText(score)}`,
-    ];
+    return ['differently', `one group, ${plan.name}: the colocation with score ${scoreText(score)} is now mandatory`];
   return isOrdered
     ? ['over', `one group, ${plan.name}`]
     : ['differently', `one group, ${plan.name}, which also gives them an order`];
@@ -207,17 +203,14 @@ function besideUnpromoted(score: number, { plan, other }: Ends, primary: Plan): 
       : ['not needed', `it runs with the promoted instance, in ${primary.name}`];
   if (score < 0) {
     plan.head.near.set(primary.head, Math.min(-score, Number.MAX_SAFE_INTEGER));
-    return [
-      'differently',
-      `${plan.head.name} has near: ${primary.head.name}; it avoids the other nodes only while it can`,
-    ];
+    return ['differently', `${plan.head.name} has near: ${primary.head.name}, which is only a preference`];
   }
   if (other.everywhere) plan.with.add(other);
   if (score === Infinity) plan.apart.add(primary);
   else plan.head.near.set(primary.head, -score);
   return [
     'differently',
-    `${plan.name} runs beside an instance, and ${score === Infinity ? 'apart from' : 'if it can not near'} ${primary.name}`,
+    `${plan.name} runs with an instance, and ${score === Infinity ? 'apart from' : 'preferably not near'} ${primary.name}`,
   ];
 }
 
@@ -230,18 +223,18 @@ function ofClone(score: number, ends: Ends): Judgement {
     return ['not possible', `${plan.name} runs on each node of \`on\`, whatever else runs there: restrict its \`on\``];
   plan.with.add(other);
   const order = addOrder(ends, { optional: false }) ? ' and starts after it' : '';
-  return ['differently', `${plan.name} has only nodes of ${other.name}${order}; it runs on where that fails`];
+  return ['differently', `${plan.name} uses only nodes of ${other.name}${order}; it keeps running if that fails`];
 }
 
 /** The dependent runs once, the other everywhere. */
-function besideClone({ score, dependent, on }: PlaceLink, { plan, other }: Ends): Judgement {
+function besideClone({ score, dependent, on }: ColocationLink, { plan, other }: Ends): Judgement {
   if (score < 0)
     return ['not possible', `${other.name} runs on each of its nodes: keep ${plan.name} off them by its \`on\``];
   if (isInstanceOf(dependent, on)) return ['not needed', 'only an instance that runs is promoted'];
   plan.with.add(other);
   const rule = `${plan.name} has with: ${other.name}`;
   return score === Infinity
-    ? ['differently', `${rule}; when that runs on no node, ${plan.name} stays where it is instead of stopping`]
+    ? ['differently', `${rule}; if that group runs nowhere, ${plan.name} keeps running instead of stopping`]
     : ['differently', `${rule}, so it starts only where that runs; in Pacemaker this was a preference`];
 }
 

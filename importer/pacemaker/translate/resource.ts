@@ -1,4 +1,4 @@
-/** What one part becomes: which type of resource, or why none. */
+/** Chooses the resource type for one part, or explains why there is none. */
 
 import { ofOneNode } from '../../../schemas/resources/ocf-remainders.ts';
 import { keywordMap } from '../../collections.ts';
@@ -20,8 +20,8 @@ import { cloneNumber, META_AMONG_PARAMS, ownersOf, type Part, promotesSeveral } 
 import { isSensor } from './sensors.ts';
 import { hasDate, valueIn } from './values.ts';
 
-/** By type, agents that have no job without Pacemaker. */
-const POINTLESS = keywordMap({
+/** Agent types that have no purpose without Pacemaker. */
+const OBSOLETE = keywordMap({
   'SysInfo NodeUtilization machine-info': 'it only writes node attributes for Pacemaker',
   'azure-events azure-events-az':
     'it only puts nodes of Pacemaker into standby; call `holdfast node standby` before planned maintenance',
@@ -31,28 +31,28 @@ const POINTLESS = keywordMap({
 /** Promotable agents that docs/replicated.md describes. */
 const KNOWN_PROMOTABLE = new Set(['pgsql', 'pgsqlms', 'redis', 'galera']);
 
-export interface Surroundings {
+export interface Context {
   /** How many nodes the cluster has. */
   readonly nodes: number;
   /** The ids of the resources that a constraint names. */
   readonly constrained: ReadonlySet<string>;
 }
 
-export function translationOf(part: Part, surroundings: Surroundings): Translation {
-  const { primitive, around } = part;
+export function translationOf(part: Part, context: Context): Translation {
+  const { primitive, wrapper } = part;
   const { id, standard, provider = 'heartbeat', type, at } = primitive;
   const statement = { old: `${standard === 'stonith' ? 'stonith device' : 'primitive'} ${id}`, at };
   if (standard === 'stonith')
-    return dropped(statement, 'a lease ends by itself, and the guard or a watchdog enforces that');
-  if (around?.kind === 'bundle')
+    return dropped(statement, 'leases expire, and the guard or a watchdog enforces the expiry');
+  if (wrapper?.kind === 'bundle')
     return impossible(statement, 'it runs in a bundle: start the container by a systemd unit, and write `service`');
   if (isSensor(primitive)) return { is: 'dropped', findings: [] };
-  const pointless = standard === 'ocf' ? POINTLESS.get(type) : undefined;
-  if (pointless !== undefined) return dropped(statement, pointless);
-  if (type === 'Dummy' && part.group?.members.some((one) => one.type !== 'Dummy') && !surroundings.constrained.has(id))
+  const needless = standard === 'ocf' ? OBSOLETE.get(type) : undefined;
+  if (needless !== undefined) return dropped(statement, needless);
+  if (type === 'Dummy' && part.group?.members.some((one) => one.type !== 'Dummy') && !context.constrained.has(id))
     return dropped(statement, 'it does nothing, and no constraint names it');
-  const obstacle = around === undefined ? undefined : obstacleOfClone(part, around, surroundings);
-  if (obstacle !== undefined) return impossible(statement, obstacle);
+  const unsupported = wrapper === undefined ? undefined : cloneLimitation(part, wrapper, context);
+  if (unsupported !== undefined) return impossible(statement, unsupported);
   if (standard === 'systemd' || standard === 'service') return fromUnit(type, 'unit', statement);
   if (standard === 'lsb' || standard === 'upstart') return fromUnit(type, 'script', statement);
   if (type === 'rabbitmq-cluster') return asRabbitUnit(statement);
@@ -61,28 +61,22 @@ export function translationOf(part: Part, surroundings: Surroundings): Translati
     return fromAgent({ ...statement, provider: 'linbit', type: 'drbd', params });
   }
   if (standard === 'unknown')
-    return impossible(
-      statement,
-      'the import has not read its declaration: correct that, or import the whole configuration',
-    );
+    return impossible(statement, 'its declaration was not read: correct it, or import the whole configuration');
   if (standard !== 'ocf')
-    return impossible(
-      statement,
-      `Holdfast runs no resources of the class ${standard}: write a systemd unit for it, or a \`check\``,
-    );
+    return impossible(statement, `the class ${standard} is not supported: write a systemd unit or a \`check\``);
 
   const { params, findings } = parametersOf(part);
-  // Pacemaker's own copy goes with its package
+  // ocf:pacemaker:Dummy is uninstalled with Pacemaker, so use ocf:heartbeat:Dummy.
   const call = { ...statement, provider: type === 'Dummy' ? 'heartbeat' : provider, type, params };
   if (findings.length > 0) return { is: 'impossible', why: statement.old, findings };
   const made = fromAgent(call);
-  return made.is === 'carried' && around?.kind === 'clone' ? asCloned(made, part, around, call) : made;
+  return made.is === 'carried' && wrapper?.kind === 'clone' ? asCloned(made, part, wrapper, call) : made;
 }
 
 /** The agent finds the other nodes in Pacemaker's CIB. RabbitMQ can do that by itself. */
 function asRabbitUnit(statement: Pick<AgentCall, 'old' | 'at'>): Translation {
   const what =
-    'service: rabbitmq-server, because the agent needs the CIB. List the nodes as cluster_formation.classic_config.nodes in rabbitmq.conf, set its policy with rabbitmqctl, and stop it in Pacemaker before you change over';
+    'service: rabbitmq-server, because the agent needs the CIB. List the nodes as cluster_formation.classic_config.nodes in rabbitmq.conf, set its policy with rabbitmqctl, and stop it in Pacemaker before you migrate';
   return {
     is: 'carried',
     written: { service: 'rabbitmq-server' },
@@ -90,7 +84,7 @@ function asRabbitUnit(statement: Pick<AgentCall, 'old' | 'at'>): Translation {
   };
 }
 
-/** Its own parameters and those that it inherits. One that depends on a rule is a finding. */
+/** Own and inherited parameters. A parameter with a rule becomes a finding. */
 function parametersOf(part: Part): { params: Pair[]; findings: Finding[] } {
   const params = new Map<string, Pair>();
   const findings: Finding[] = [];
@@ -99,7 +93,7 @@ function parametersOf(part: Part): { params: Pair[]; findings: Finding[] } {
     if (pair.rule === undefined) params.set(pair.name, pair);
     else {
       const what = hasDate(pair.rule)
-        ? 'parameters do not change with the time: choose one value'
+        ? 'time-based parameters are not supported: choose one value'
         : 'parameters are the same on every node: choose one value; only `interface` of a `vip` can be given for each node';
       findings.push({ at: pair.at, old: pair.name, verdict: 'not possible', what });
     }
@@ -107,12 +101,12 @@ function parametersOf(part: Part): { params: Pair[]; findings: Finding[] } {
   return { params: [...params.values()], findings };
 }
 
-function obstacleOfClone({ primitive }: Part, clone: Clone, { nodes }: Surroundings): string | undefined {
+function cloneLimitation({ primitive }: Part, clone: Clone, { nodes }: Context): string | undefined {
   if (isDrbdAgent(primitive)) {
     if (promotesSeveral(clone))
       return 'Holdfast makes one node Primary, never two: keep Pacemaker for it, or use one Primary';
     if (cloneNumber(clone, 'clone-max') === 1)
-      return 'this DRBD resource is stacked or floats with an address, which Holdfast does not run: one resource of DRBD 9 can span all nodes';
+      return 'Holdfast does not support stacked or floating DRBD: one DRBD 9 resource can span all nodes';
     return undefined;
   }
   if (isTrue(valueIn(clone.meta, 'globally-unique')) && (cloneNumber(clone, 'clone-node-max') ?? 1) > 1)
@@ -120,9 +114,9 @@ function obstacleOfClone({ primitive }: Part, clone: Clone, { nodes }: Surroundi
   if (!clone.promotable) return undefined;
   if (primitive.standard !== 'ocf') return 'only an OCF agent can be promoted';
   if (primitive.type === 'mysql' || primitive.type === 'mariadb')
-    return 'this agent passes values between nodes that Holdfast refuses (docs/replicated.md): use Galera, or one server on DRBD';
+    return 'Holdfast rejects the values that this agent passes between nodes (docs/replicated.md): use Galera, or one server on DRBD';
   if (primitive.type.startsWith('SAPHana'))
-    return 'HANA’s replication hook writes into Pacemaker’s CIB, and the agent decides by that: keep Pacemaker for it';
+    return 'the agent depends on HANA’s replication hook, which writes to the CIB: keep Pacemaker for it';
   const instances = Math.min(cloneNumber(clone, 'clone-max') ?? nodes, nodes);
   if (promotesSeveral(clone) && (cloneNumber(clone, 'promoted-max') ?? 1) < instances)
     return 'Holdfast promotes one instance or all of them: choose one of the two';
@@ -147,7 +141,7 @@ function asCloned(translation: Carried, part: Part, clone: Clone, call: AgentCal
   const promotable = promotesSeveral(clone) ? ('all' as const) : true;
   const tried = KNOWN_PROMOTABLE.has(call.type)
     ? ''
-    : '; try a failover first: Holdfast answers only some calls of Pacemaker’s tools';
+    : '; test a failover first: Holdfast emulates only part of Pacemaker’s tools';
   const what = `ocf: ${written.ocf.agent} with promotable: ${promotable} (docs/replicated.md)${tried}`;
   return carried(call, { ocf: { ...written.ocf, promotable } }, ['differently', what]);
 }

@@ -1,4 +1,4 @@
-/** What a primitive becomes, with its operations, and what protects it. */
+/** The translation of primitives and operations, and the choice of fencing. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
@@ -38,7 +38,7 @@ for (const [primitive, written] of [
 ] as const)
   test(primitive, () => deepEqual(resource(primitive), written));
 
-test('op_defaults reach operations without a time-out of their own', () => {
+test('op_defaults apply to operations without their own timeout', () => {
   deepEqual(resource('nginx op stop timeout=10', 'op_defaults timeout=120').timeouts, {
     start: '2m',
     stop: '10s',
@@ -46,7 +46,7 @@ test('op_defaults reach operations without a time-out of their own', () => {
   });
 });
 
-test('times are read as Pacemaker reads them', () => {
+test('durations are parsed as in Pacemaker', () => {
   const times = ['30', '500ms', '2min', '1h', 'P1DT1M', '10 s', 'soon', ''].map(durationOf);
   deepEqual(times, [30_000, 500, 120_000, 3_600_000, 86_460_000, 10_000, undefined, undefined]);
 });
@@ -62,7 +62,7 @@ test('a deep monitor is a check whose script gives the agent its parameters', ()
   match(shown, /^OCF_RESKEY_test_table=it's here$/m);
 });
 
-test('an export to everybody is allowed by the policy, and nothing else by it', () => {
+test('the policy allows clientspec=* literally, not as a wildcard', () => {
   const { policies, whole } = imported('primitive e exportfs params clientspec=* directory=/srv fsid=1');
   deepEqual([parse(policies.get('bob')).allow.ocf['heartbeat:exportfs'].clientspec, whole], [['\\*'], true]);
 });
@@ -79,7 +79,7 @@ for (const [what, primitive] of [
   ['a guest', 'VirtualDomain params config=/etc/libvirt/a.xml'],
   ['a storage agent of another provider', 'ocf:acme:iSCSITarget params iqn=x'],
 ])
-  test(`${what} demands a watchdog, also beside DRBD`, () => {
+  test(`${what} requires a watchdog, even with DRBD`, () => {
     const own = `primitive r ${primitive}\nprimitive s stonith:fence_ipmilan params passwd=hush`;
     for (const text of [own, `${own}\n${drbd('r0')}\ncolocation c inf: r ms_r0:Master`]) {
       const { config, findings } = imported(text);
@@ -88,7 +88,7 @@ for (const [what, primitive] of [
     }
   });
 
-test('DRBD, NFS and a disk of one node demand none', () => {
+test('DRBD, NFS and a single-node disk require no watchdog', () => {
   const fs = (device: string, type: string) =>
     `primitive r Filesystem params device=${device} directory=/srv fstype=${type}`;
   for (const text of [
@@ -120,7 +120,7 @@ test('whatever the constraints, apply accepts every group and each line has a ve
     fc.property(fc.array(statement, { maxLength: 14, size: 'max' }), (statements) => {
       const text = statements.map((one, index) => one.replace('ID', `c${index}`)).join('\n');
       const { groups, config, sources } = imported(`${resources}\n${text}`, ['alice', 'bob', 'carol']);
-      // together and apart at once: Pacemaker ran that nowhere either
+      // Colocated and anti-colocated at once: Pacemaker could not place that either.
       fc.pre(!groups.some(({ leftOut }) => leftOut?.includes('can never be apart')));
       deepEqual(
         groups.flatMap(({ leftOut }) => leftOut ?? []),
@@ -135,9 +135,11 @@ test('whatever the constraints, apply accepts every group and each line has a ve
 });
 
 test('a logical unit keeps its serial number under its new id, and the report says to stop it first', () => {
-  const { written, said } = imported('primitive LUN1 iSCSILogicalUnit params lun=1 path=/dev/sdb target_iqn=iqn.x');
+  const { written, verdictOn } = imported(
+    'primitive LUN1 iSCSILogicalUnit params lun=1 path=/dev/sdb target_iqn=iqn.x',
+  );
   const serial = execFileSync('md5sum', { input: 'LUN1', encoding: 'utf8' }).slice(0, 8);
   const { scsi_id, scsi_sn } = written.lun1.resources[0].ocf.params;
   deepEqual([scsi_id, scsi_sn], ['LUN1', serial]);
-  match(said('id LUN1'), /stop it in Pacemaker before/);
+  match(verdictOn('id LUN1'), /stop it in Pacemaker before/);
 });

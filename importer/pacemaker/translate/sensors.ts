@@ -1,4 +1,4 @@
-/** `ping`, `pingd` and `ethmonitor` only measure, and write a node attribute that rules ask for. Here the group asks by its `needs`. */
+/** Sensors are `ping`, `pingd` and `ethmonitor`, which set a node attribute for rules. They become `needs`. */
 
 import ipaddr from 'ipaddr.js';
 import type { DraftScript, WrittenNeed } from '../../draft.ts';
@@ -9,20 +9,20 @@ import { valueIn } from './values.ts';
 export interface Sensor {
   readonly id: string;
   readonly attribute: string;
-  /** The attribute is this times the number of targets that are well. */
+  /** The attribute's value is this times the number of healthy targets. */
   readonly multiplier: number;
   readonly kind: 'ping' | 'interface';
   readonly targets: readonly string[];
 }
 
-/** Such a name can stand in a shell command as it is. */
+/** Host names that are safe in a shell command without quotes. */
 const HOST = /^[A-Za-z0-9:][A-Za-z0-9.:_-]{0,252}$/;
 const MAX_TARGETS = 16;
 
 export const isSensor = ({ standard, type }: Primitive) =>
   standard === 'ocf' && ['ping', 'pingd', 'ethmonitor'].includes(type);
 
-/** @returns undefined: it does not say what it measures. */
+/** @returns undefined if the primitive has no usable targets. */
 export function sensorOf({ id, type, params }: Primitive): Sensor | undefined {
   const kind = type === 'ethmonitor' ? 'interface' : 'ping';
   const targets = (valueIn(params, kind === 'ping' ? 'host_list' : 'interface') ?? '').split(/\s+/).filter(Boolean);
@@ -32,7 +32,7 @@ export function sensorOf({ id, type, params }: Primitive): Sensor | undefined {
   return { id, attribute, multiplier: Number(valueIn(params, 'multiplier')) || 1, kind, targets };
 }
 
-/** The needs that a node meets while at least `least` targets are well. */
+/** The needs that a node meets while at least `least` targets are healthy. */
 export function needsOf({ id, kind, targets }: Sensor, least: number): { needs: WrittenNeed[]; script?: DraftScript } {
   if (kind === 'interface') return { needs: targets.map((name) => ({ interface: name })) };
   const isAddress = (host: string) =>

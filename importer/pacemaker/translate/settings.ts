@@ -1,4 +1,4 @@
-/** Verdicts on cluster properties, defaults and meta attributes. What they change in the document is read where it is needed. */
+/** Verdicts on cluster properties, defaults and meta attributes. Other modules apply their effects. */
 import type { Finding, Judgement } from '../../draft.ts';
 import { isFalse, isTrue } from '../../resources/index.ts';
 import type { Configuration, Other, Pair, Pairs } from '../model.ts';
@@ -7,14 +7,14 @@ import { choosesResources, hasDate, judged, valueIn } from './values.ts';
 
 type Table = readonly (readonly [RegExp, Judgement | ((value: string) => Judgement)])[];
 
-const LEASES: Judgement = ['not needed', 'a lease ends by itself; what shares a disk has `fence: watchdog`'];
+const LEASES: Judgement = ['not needed', 'leases expire; groups on a shared disk get `fence: watchdog`'];
 const QUORUM: Judgement = ['not needed', 'the coordinator decides who runs a group'];
-const USUAL: Judgement = ['not needed', 'that is how a group begins'];
+const USUAL: Judgement = ['not needed', 'that is a group’s default state'];
 const PAUSED: Judgement = ['differently', 'state, not configuration: `holdfast group pause`'];
 const STOPPED: Judgement = ['differently', 'state, not configuration: `holdfast group stop`'];
 const STICKINESS: Judgement = ['over', 'a group stays where it is, and has `failback` where a preference was stronger'];
 const TOKENS: Judgement = ['differently', 'tokens have roles: `holdfast token create`'];
-const WEBHOOK: Judgement = ['differently', 'a webhook tells of every event: `holdfast webhook add`'];
+const WEBHOOK: Judgement = ['differently', 'a webhook reports every event: `holdfast webhook add`'];
 
 const PROPERTIES: Table = [
   [/^cluster-name$/, ['over', 'cluster']],
@@ -31,7 +31,7 @@ const PROPERTIES: Table = [
   [/^is-managed-default$/, (value) => (isFalse(value) ? PAUSED : USUAL)],
   [/^stop-all-resources$/, (value) => (isTrue(value) ? STOPPED : USUAL)],
   [/^default-resource-stickiness$/, STICKINESS],
-  [/^default-action-timeout$/, ['over', 'the time-out of each operation that has none']],
+  [/^default-action-timeout$/, ['over', 'the default timeout of operations']],
   [/^enable-acl$/, (value) => (isTrue(value) ? TOKENS : ['not needed', 'it is off'])],
   [/^notification-(?:agent|recipient)$/, WEBHOOK],
   [/^start-failure-is-fatal$/, ['differently', 'a start that fails counts like any other failure']],
@@ -49,9 +49,9 @@ const PROPERTIES: Table = [
         ? ['not needed', 'it is off']
         : ['not possible', 'Holdfast has no health scores: write `needs` with a script for each group'],
   ],
-  [/^placement-strategy$/, ['not needed', 'it counts only with the utilization of resources']],
+  [/^placement-strategy$/, ['not needed', 'it matters only if resources have a utilization']],
   [/^(?:dc-version|cluster-infrastructure|last-lrm-refresh)$/, ['not needed', 'Pacemaker wrote it for itself']],
-  [/./, ['not needed', 'it tunes Pacemaker itself, or is a note of an agent']],
+  [/./, ['not needed', 'it tunes Pacemaker itself, or holds an agent’s state']],
 ];
 
 const META: Table = [
@@ -59,17 +59,17 @@ const META: Table = [
   [/^target[-_]role$/, (value) => (/^(?:stopped|slave|unpromoted)$/i.test(value) ? STOPPED : USUAL)],
   [/^is[-_]managed$/, (value) => (isFalse(value) ? PAUSED : USUAL)],
   [/^maintenance$/, (value) => (isTrue(value) ? PAUSED : USUAL)],
-  [/^migration-threshold$/, ['not needed', 'it is written at each resource that it counts for']],
+  [/^migration-threshold$/, ['not needed', 'it is translated for each resource that it applies to']],
   [
     /^failure-timeout$/,
-    ['not needed', 'a node is tried again by itself; with a migration-threshold this is the `window` of `failures`'],
+    ['not needed', 'a failed node is retried automatically; with migration-threshold it is `failures.window`'],
   ],
-  [/^allow[-_]migrate$/, ['not needed', 'it counts only for agents that can migrate']],
+  [/^allow[-_]migrate$/, ['not needed', 'it applies only to agents that can migrate']],
   [
     /^critical$/,
     (value) =>
       isFalse(value)
-        ? ['differently', 'critical: false; the group also runs on behind it when it fails']
+        ? ['differently', 'critical: false; later resources of the group keep running when it fails']
         : ['not needed', 'that is the default'],
   ],
   [
@@ -78,7 +78,7 @@ const META: Table = [
   ],
   [
     /^(?:clone|master|promoted)[-_]|^(?:promotable|notify|interleave|globally[-_]unique)$/,
-    ['not needed', 'the type of the resource, `everywhere` and `on` say how often it runs'],
+    ['not needed', 'the resource type, `everywhere` and `on` determine the number of instances'],
   ],
   [/^(?:ordered|collocated)$/, ['not needed', 'it is part of the verdict on the group or clone']],
   [/^priority$/, ['not needed', 'no group is stopped to make room for another']],
@@ -89,10 +89,7 @@ const META: Table = [
 ];
 
 const OPERATION_DEFAULTS: Table = [
-  [
-    /^timeout$/,
-    ['over', 'the time-out of operations that have none; what `pcs resource create` made keeps the agent’s own'],
-  ],
+  [/^timeout$/, ['over', 'the default timeout; `pcs resource create` uses the agent’s timeouts instead']],
   [/^on-fail$/, ['differently', '`onFail` of each resource whose monitor has none']],
   [/./, ['not needed', 'it tunes Pacemaker itself']],
 ];
@@ -111,8 +108,8 @@ function byTable(table: Table, pair: Pair): Finding {
       pair,
       'not possible',
       hasDate(pair.rule)
-        ? 'settings do not change with the time, so this one is left out: for a move at a set time use `holdfast move --at`'
-        : 'settings are the same on every node, so this one is left out: choose one value',
+        ? 'time-based settings are not supported, so this one is dropped: schedule a move with `holdfast move --at`'
+        : 'per-node settings are not supported, so this one is dropped: choose one value',
     );
   const entry = table.find(([names]) => names.test(pair.name))?.[1] ?? ['not needed', 'it has no name'];
   return judged(pair, ...(typeof entry === 'function' ? entry(pair.value) : entry));
@@ -120,13 +117,13 @@ function byTable(table: Table, pair: Pair): Finding {
 
 export const ofMeta = (pairs: Pairs) => pairs.map((pair) => byTable(META, pair));
 
-/** Capacities count only under a placement strategy. */
+/** Utilization matters only with a placement strategy. */
 export function ofUtilization(pairs: Pairs, { properties }: Configuration, counts = true): Finding[] {
   const strategy = valueIn(properties, 'placement-strategy') ?? 'default';
   return pairs.map((pair) =>
     strategy === 'default' || !counts
-      ? judged(pair, 'not needed', 'Pacemaker placed nothing by it')
-      : judged(pair, 'not possible', 'Holdfast counts no capacities: keep groups from each other by `on` and `apart`'),
+      ? judged(pair, 'not needed', 'it did not affect placement')
+      : judged(pair, 'not possible', 'Holdfast does not place by utilization: separate groups with `on` and `apart`'),
   );
 }
 

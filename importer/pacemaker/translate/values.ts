@@ -1,8 +1,8 @@
-/** Values as Pacemaker reads them. */
+/** Evaluates values and rules as Pacemaker does. */
 import type { Finding, Verdict } from '../../draft.ts';
 import type { Expression, Location, Pair, Pairs, Primitive, Rule, Score } from '../model.ts';
 
-/** The pair that counts: the first that has no rule. `#default` is no value. */
+/** The effective pair: the first one without a rule, ignoring `#default`. */
 export function pairIn(pairs: Pairs, name: string): Pair | undefined {
   return pairs.find((pair) => pair.name === name && pair.rule === undefined && pair.value !== '#default');
 }
@@ -29,7 +29,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   hr: 3_600_000,
 };
 
-/** `30`, `30s`, `1min`, `PT30S`. @returns milliseconds; undefined: it is no time. */
+/** Parses `30`, `30s`, `1min` or `PT30S`. @returns milliseconds, or undefined if the text is not a duration. */
 export function durationOf(text: string | undefined): number | undefined {
   if (text === undefined || text.length > 40) return undefined;
   const [, amount, unit = ''] =
@@ -65,7 +65,7 @@ export function attributesOf({ rule, score }: Location): string[] {
   return [...new Set(typeof score === 'object' ? [...compared, score.attribute] : compared)];
 }
 
-/** Does the rule choose resources or operations, and nothing else? */
+/** True if the rule selects only by resource or operation. */
 export const choosesResources = (rule: Rule) =>
   expressionsOf(rule).every(({ kind }) => kind === 'resource' || kind === 'operation');
 
@@ -75,7 +75,7 @@ export function defaultIn(defaults: Pairs, name: string, subject: Subject): Pair
   return defaults.find((pair) => pair.name === name && applies(pair.rule));
 }
 
-/** A date never holds. */
+/** Evaluates a rule. Date expressions are always false. */
 export function holds(expression: Expression, subject: Subject): boolean {
   switch (expression.kind) {
     case 'rule':

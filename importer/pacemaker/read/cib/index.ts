@@ -1,7 +1,7 @@
 /** Reads a CIB of any schema, or any part of one. */
 
 import { wordSet } from '../../../collections.ts';
-import type { Place } from '../../../source.ts';
+import type { Span } from '../../../source.ts';
 import type { Expression, Pair, Rule } from '../../model.ts';
 import { comparisonOf, eitherRule, resourceExpression } from '../rules.ts';
 import { scoreOf } from '../spellings.ts';
@@ -37,7 +37,7 @@ function attribute({ tag, attributes }: Element, name: string): string {
   return value;
 }
 
-/** The attributes of an element as pairs, but for those that say what it is. */
+/** An element's attributes as pairs, except the `known` ones. */
 function attributePairs({ attributes, at, opened }: Element, known: readonly string[]): PairSet[] {
   const pairs: Pair[] = [];
   const tag = at.lastLine === opened ? at : { ...at, lastLine: opened };
@@ -47,14 +47,10 @@ function attributePairs({ attributes, at, opened }: Element, known: readonly str
 }
 
 function unknownElement(statements: Statements, { tag, at }: Element): void {
-  statements.unsupported(
-    at,
-    `<${shown(tag)}>`,
-    'the import does not know this element at this place: carry it over by hand',
-  );
+  statements.unsupported(at, `<${shown(tag)}>`, 'this element is not expected here: translate it by hand');
 }
 
-/** The opening and the closing tag of an element whose children speak for themselves. */
+/** Gives a verdict to the opening and closing tags of a container. */
 function frame(statements: Statements, { tag, at, opened }: Element): void {
   statements.frame({ ...at, lastLine: opened }, `<${tag}>`);
   if (at.lastLine > opened) statements.frame({ ...at, line: at.lastLine }, `</${tag}>`);
@@ -80,7 +76,7 @@ function expressionOf(statements: Statements, element: Element): Expression {
     case 'op_expression':
       return { kind: 'operation', name: attribute(element, 'name') };
     default:
-      throw new Unreadable(`<${shown(element.tag)}> is no part of a rule`);
+      throw new Unreadable(`<${shown(element.tag)}> is not valid in a rule`);
   }
 }
 
@@ -94,7 +90,7 @@ export function readRule(statements: Statements, element: Element): WrittenRule 
   return written;
 }
 
-/** Before Pacemaker 1.0 the pairs of a set stood in `<attributes>`. */
+/** Before Pacemaker 1.0 the pairs of a set were wrapped in `<attributes>`. */
 function isOldSet({ children }: Element): boolean {
   return children.some(({ tag }) => tag === 'attributes');
 }
@@ -142,7 +138,7 @@ const RESOURCES = ['primitive', 'template', 'group', 'clone', 'master', 'bundle'
 const resourceKind = (tag: string) => (tag === 'master_slave' ? 'master' : RESOURCES.find((kind) => kind === tag));
 const constraintKind = (tag: string) => CONSTRAINT_KINDS.find((kind) => `rsc_${kind}` === tag);
 
-/** Before Pacemaker 1.0 these meta attributes could stand among the parameters. */
+/** Before Pacemaker 1.0 these meta attributes could appear among the parameters. */
 const OLD_META = wordSet(
   `target_role is_managed resource_stickiness resource_failure_stickiness multiple_active migration_threshold allow_migrate
   clone_max clone_node_max master_max master_node_max globally_unique`,
@@ -201,7 +197,7 @@ function readResource(statements: Statements, element: Element, kind: WrittenRes
   statements.declare(resource);
 }
 
-/** Before Pacemaker 1.0 both sides were `from` and `to`, and an order ran from the later to the earlier unless its type was `before`. */
+/** Before Pacemaker 1.0 the sides were `from` and `to`. In an order, `to` came first unless the type was `before`. */
 function renameSides(kind: ConstraintKind, options: Options): void {
   const rename = (old: string, name: string) => {
     const value = options.get(old);
@@ -254,7 +250,7 @@ function readOptions(statements: Statements, element: Element, sets: PairSet[]):
   for (const child of element.children) if (child.tag === 'attributes') frame(statements, child);
 }
 
-/** crmsh shows a set of defaults that it cannot say as XML, without the element around it that tells which defaults they are. */
+/** Guesses whether a bare set belongs to `op_defaults`. crmsh prints some sets as XML without the parent element. */
 function isForOperations({ tag, attributes, children }: Element): boolean {
   const isOption = tag === 'nvpair' && /^(?:timeout|interval|on-fail|record-pending)$/.test(attributes.name ?? '');
   return isOption || tag === 'op_expression' || children.some(isForOperations);
@@ -299,8 +295,8 @@ function readElement(statements: Statements, element: Element): void {
 
 /**
  * @param start where the text begins in its file.
- * @throws ImportError if the text is not XML that a CIB can be.
+ * @throws ImportError if the text is malformed XML or exceeds a limit.
  */
-export function readCib(statements: Statements, text: string, start: Pick<Place, 'file' | 'line'>): void {
+export function readCib(statements: Statements, text: string, start: Pick<Span, 'file' | 'line'>): void {
   for (const root of parseXml(statements, text, start)) readElement(statements, root);
 }

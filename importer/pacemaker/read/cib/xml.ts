@@ -1,6 +1,6 @@
-/** XML as a tree of elements that know their lines. */
+/** Parses XML into a tree with line numbers. */
 import { SAXParser } from 'sax';
-import { ImportError, type Place } from '../../../source.ts';
+import { ImportError, type Span } from '../../../source.ts';
 import { MAX_ATTRIBUTES, MAX_DEPTH, OBJECT_STEPS } from '../limits.ts';
 import { type Statements, USE_THE_CIB } from '../statements.ts';
 
@@ -22,7 +22,7 @@ export interface Element {
  * @param start where the text begins.
  * @throws ImportError if it is not well-formed, has a DOCTYPE, or is too deep.
  */
-export function parseXml(statements: Statements, text: string, start: Pick<Place, 'file' | 'line'>): Element[] {
+export function parseXml(statements: Statements, text: string, start: Pick<Span, 'file' | 'line'>): Element[] {
   const { file } = start;
   const parser = new SAXParser(true, {
     strictEntities: true,
@@ -31,7 +31,7 @@ export function parseXml(statements: Statements, text: string, start: Pick<Place
     maxBufferLength: Infinity,
   });
   const line = () => start.line + parser.line;
-  const token = (): Place => ({ file, line: start.line + (parser.tokenStart?.line ?? parser.line), lastLine: line() });
+  const token = (): Span => ({ file, line: start.line + (parser.tokenStart?.line ?? parser.line), lastLine: line() });
   const refuse = (reason: string, next: string): never => {
     throw new ImportError(reason, next, { file, line: line() });
   };
@@ -56,7 +56,7 @@ export function parseXml(statements: Statements, text: string, start: Pick<Place
     if (skipped > 0 || blank === content.length || open.at(-1)?.tag === 'status') return;
     const lineAt = (index: number) => Math.min(line(), reached + content.slice(0, index).split('\n').length - 1);
     const at = { file, line: lineAt(blank), lastLine: lineAt(content.trimEnd().length) };
-    statements.unsupported(at, 'text', 'it stands between elements, perhaps as a broken tag: correct it');
+    statements.unsupported(at, 'text', 'it is outside any tag, perhaps because a tag is broken: correct it');
   };
   parser.onattribute = () => {
     statements.spend(OBJECT_STEPS / 2, open.at(-1)?.at ?? token());

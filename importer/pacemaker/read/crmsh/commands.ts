@@ -1,13 +1,12 @@
-/** The levels and commands of crmsh. What `crm configure show` prints are commands of the level `configure`. */
+/** The levels and commands of crmsh. The output of `crm configure show` consists of `configure` commands. */
 
 import { keywordMap, wordSet } from '../../../collections.ts';
-import type { Place, Word } from '../../../source.ts';
+import type { Span, Word } from '../../../source.ts';
 import type { Other } from '../../model.ts';
 import { readCib } from '../cib/index.ts';
-import { type Statements, USE_THE_CIB } from '../statements.ts';
 import {
+  applied,
   type Command,
-  carriedOut,
   changed,
   clearLocations,
   type Handler,
@@ -18,7 +17,8 @@ import {
   setNodeAttribute,
   texts,
   wordAt,
-} from '../words.ts';
+} from '../command.ts';
+import { type Statements, USE_THE_CIB } from '../statements.ts';
 import { type PairSet, shown, Unreadable } from '../written.ts';
 import { readColocation, readLocation, readOrder, readTicket } from './constraints.ts';
 import { readBundle, readMonitor, readNode, readParent, readPrimitive } from './resources.ts';
@@ -55,7 +55,7 @@ function remove(command: Command): void {
     statements.tags.delete(id);
     statements.removeNode(id, at);
   }
-  carriedOut(command);
+  applied(command);
 }
 
 /** `modgroup GROUP add ID [after|before ID]`, `modgroup GROUP remove ID` */
@@ -85,8 +85,8 @@ function attribute(setsOf: (command: Command, owner: string) => PairSet[]): Hand
 function nodeState(name: string, value: string): Handler {
   return (command) => {
     const nodes = texts(command.words).filter((word) => word !== 'forever');
-    if (nodes.includes('reboot')) notNeeded(command, 'it lasts until the node restarts, and is no configuration');
-    else if (nodes.length === 0) notNeeded(command, 'it is about the node on which it ran, and does not name it');
+    if (nodes.includes('reboot')) notNeeded(command, 'it is transient state, which ends when the node restarts');
+    else if (nodes.length === 0) notNeeded(command, 'it applies to the local node, whose name is unknown');
     else setNodeAttribute(command, nodes, name, value);
   };
 }
@@ -168,14 +168,14 @@ export function isCrmshWord(word: string): boolean {
   return DECLARATIONS.has(word) || LEVELS.has(word) || QUIET.has(word) || LEAVING.has(word) || word === 'cib';
 }
 
-/** People drop the backslashes when they quote a listing. */
+/** True for a continuation line. Pasted listings often lose their backslashes. */
 export function continuesStatement(line: string): boolean {
   return /^\s*(?:(?:params|op|op_params|operations|rule|attributes)\s|(?:meta|utilization)\s+\S+=)|^\s+[$\w-]+=/.test(
     line.slice(0, 200),
   );
 }
 
-/** crmsh takes any beginning of a level's name that is unique. */
+/** crmsh accepts any unique prefix of a level's name. */
 function levelNamed(word: string): string | undefined {
   return word.length < 3 ? undefined : [...LEVELS.keys()].find((level) => level.startsWith(word));
 }
@@ -183,7 +183,7 @@ function levelNamed(word: string): string | undefined {
 export class Crmsh {
   readonly #statements: Statements;
   readonly #hasFile: (name: string) => boolean;
-  /** A listing has no `configure` before it. Empty: the top. */
+  /** Starts at `configure`, because a listing does not enter that level. Empty at the top level. */
   #level = 'configure';
 
   constructor(statements: Statements, hasFile: (name: string) => boolean) {
@@ -193,9 +193,9 @@ export class Crmsh {
 
   /**
    * The arguments of `crm` in a shell. Lines for its standard input go to `run`, and `finish` ends the call.
-   * @returns whether the values of its words matter.
+   * @returns true if the arguments go into the configuration.
    */
-  start(all: readonly Word[], at: Place, hasInput: boolean): boolean {
+  start(all: readonly Word[], at: Span, hasInput: boolean): boolean {
     let index = 0;
     for (let flag = all[0]?.text; flag?.startsWith('-'); flag = all[++index]?.text) {
       if (flag === '-f' || flag === '--file') this.#load(all[index + 1]?.text ?? '', at, hasInput);
@@ -215,7 +215,7 @@ export class Crmsh {
   }
 
   /** @param prompt the level that the line's prompt shows. */
-  run(all: readonly Word[], at: Place, prompt?: string): void {
+  run(all: readonly Word[], at: Span, prompt?: string): void {
     const statements = this.#statements;
     let level = prompt ?? this.#level;
     let words = all;
@@ -237,12 +237,12 @@ export class Crmsh {
     else if (name === 'load') this.#load(words.at(-1)?.text ?? '', at, false);
     else if (name === 'erase' && statements.resources.size === 0) noEffect(command);
     else if (QUIET.has(name) || QUIET_LEVELS.has(name) || QUIET_LEVELS.has(level)) noEffect(command);
-    else statements.note(at, old, 'not possible', `the import does not carry out this command: ${USE_THE_CIB}`);
+    else statements.note(at, old, 'not possible', `the import does not support this command: ${USE_THE_CIB}`);
   }
 
-  #load(file: string, at: Place, hasInput: boolean): void {
+  #load(file: string, at: Span, hasInput: boolean): void {
     const statements = this.#statements;
-    if (hasInput || this.#hasFile(file)) statements.note(at, 'load', 'not needed', 'the import has those lines');
-    else statements.note(at, 'load', 'not possible', `it loads \`${shown(file)}\`: give that file to the import too`);
+    if (hasInput || this.#hasFile(file)) statements.note(at, 'load', 'not needed', 'the loaded lines are imported');
+    else statements.note(at, 'load', 'not possible', `it loads \`${shown(file)}\`: pass that file too`);
   }
 }

@@ -1,7 +1,7 @@
-/** The constraints of crmsh. Two resources make a plain constraint; any other number makes sets, whose direction differs. */
+/** crmsh constraints. Two resources form a plain constraint; any other number forms sets, whose direction differs. */
 
+import { type Command, texts, wordAt } from '../command.ts';
 import { actionOf, roleOf } from '../spellings.ts';
-import { type Command, texts, wordAt } from '../words.ts';
 import {
   type ConstraintKind,
   type Options,
@@ -33,7 +33,7 @@ function readSets(words: readonly string[], qualifier: Qualifier): ResourceSet[]
   };
   for (const word of words.flatMap((text) => text.match(/[()[\]]|[^()[\]\s]+/g) ?? [])) {
     if (word === '(' || word === '[') {
-      if (closing !== undefined) throw new Unreadable('a set stands inside a set');
+      if (closing !== undefined) throw new Unreadable('resource sets cannot be nested');
       endSet();
       closing = word === '(' ? ')' : ']';
       options = new Map([['sequential', 'false']]);
@@ -47,14 +47,14 @@ function readSets(words: readonly string[], qualifier: Qualifier): ResourceSet[]
       const [name, value] = split(word);
       if (name !== 'sequential' && name !== 'require-all')
         throw new Unreadable(`a set has no option \`${shown(name)}\``);
-      // crmsh leaves out what is the default, and Pacemaker reads an order without `sequential` in its own way.
+      // crmsh omits default values, and Pacemaker treats an order without `sequential` specially.
       if (/^(?:true|yes|on|1)$/i.test(value)) options.delete(name);
       else options.set(name, value);
     } else if (word !== '_rsc_set_') {
       const [id = '', qualified = ''] = word.split(':');
       if (qualified !== current) endSet();
       current = qualified;
-      if (id === '') throw new Unreadable('a colon follows no resource');
+      if (id === '') throw new Unreadable('a resource is missing before a colon');
       members.push(id);
     }
   }
@@ -86,7 +86,7 @@ function finish(command: Command, constraint: WrittenConstraint, from: number): 
       if (qualified === undefined) continue;
       const isInstance = /^\d+$/.test(qualified);
       if (!isInstance && (qualifier === 'role' ? roleOf(qualified) : actionOf(qualified)) === undefined)
-        throw new Unreadable(`\`${shown(qualified)}\` is no ${qualifier}`);
+        throw new Unreadable(`\`${shown(qualified)}\` is not a valid ${qualifier}`);
       constraint.options.set(`${side}-${isInstance ? 'instance' : qualifier}`, qualified);
     }
   command.statements.constrain(constraint);

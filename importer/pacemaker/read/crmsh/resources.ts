@@ -1,8 +1,8 @@
 /** The statements of crmsh that declare resources and nodes. */
 
 import type { Word } from '../../../source.ts';
+import { type Command, changed, isPair, pairOf, reach, sections, texts, wordAt } from '../command.ts';
 import { agentOf } from '../spellings.ts';
-import { type Command, changed, isPair, pairOf, reach, sections, texts, wordAt } from '../words.ts';
 import { newResource, Unreadable, type WrittenOperation, type WrittenResource } from '../written.ts';
 import { readSet } from './values.ts';
 
@@ -32,7 +32,7 @@ function readParts(command: Command, resource: WrittenResource, all: readonly Wo
       if (set.id !== undefined) statements.named.operations.set(set.id, resource);
     } else if (keyword === 'op_params' || keyword === 'op_meta') {
       const operation = resource.operations.pop();
-      if (operation === undefined) throw new Unreadable(`\`${keyword}\` follows no \`op\``);
+      if (operation === undefined) throw new Unreadable(`\`${keyword}\` must follow an \`op\``);
       operation.values.push(set);
       resource.operations.push({ ...operation, at: reach(operation.at, words) });
     } else resource[keyword === 'meta' || keyword === 'utilization' ? keyword : 'params'].push(set);
@@ -50,7 +50,7 @@ export function readPrimitive(command: Command, kind: 'primitive' | 'template'):
   // The translator drops a stonith device with its parameters.
   if (resource.agent?.standard !== 'stonith')
     for (const { name, value, at } of resource.params.flatMap((set) => set.pairs))
-      if (value === '******') statements.unsupported(at, name, 'crmsh has hidden the value: write it in');
+      if (value === '******') statements.unsupported(at, name, 'crmsh masked the value: fill it in');
   statements.declare(resource);
 }
 
@@ -61,7 +61,7 @@ export function readParent(command: Command, kind: 'group' | 'clone' | 'master')
   const end = found < 0 ? words.length : found;
   resource.members = texts(words.slice(1, end));
   if (resource.members.length === 0) throw new Unreadable('it lacks a resource');
-  if (kind !== 'group' && resource.members.length > 1) throw new Unreadable('a clone has one resource');
+  if (kind !== 'group' && resource.members.length > 1) throw new Unreadable('a clone takes exactly one resource');
   readParts(command, resource, words.slice(end));
   command.statements.declare(resource);
 }

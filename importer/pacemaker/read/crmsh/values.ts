@@ -1,17 +1,17 @@
 /** The rules and the lists of name-value pairs of crmsh. */
 
 import { keywordMap } from '../../../collections.ts';
-import type { Place, Word } from '../../../source.ts';
+import type { Span, Word } from '../../../source.ts';
+import { isPair, pairOf, reach, texts } from '../command.ts';
 import { OBJECT_STEPS } from '../limits.ts';
 import { eitherRule, parseRule } from '../rules.ts';
 import { isScore, scoreOf } from '../spellings.ts';
 import type { Statements } from '../statements.ts';
-import { isPair, pairOf, reach, texts } from '../words.ts';
 import type { Options, PairSet, WrittenPair, WrittenRule } from '../written.ts';
 
 const SCORE_WORDS = keywordMap({ mandatory: 'INFINITY', advisory: '0' });
 
-/** Of `inf:`, `100:`, or the name of a node attribute with a colon. Undefined for any other word. */
+/** Parses `inf:`, `100:` or `ATTRIBUTE:`. Undefined for any other word. */
 export function scoreOption(word = ''): [name: string, value: string] | undefined {
   if (word.length < 2 || word.indexOf(':') !== word.length - 1 || word.includes('=')) return undefined;
   const value = SCORE_WORDS.get(word.slice(0, -1).toLowerCase()) ?? word.slice(0, -1);
@@ -52,7 +52,7 @@ function readPair(statements: Statements, word: Word): WrittenPair | undefined {
     return { name, value: '', ref, at: word.at };
   }
   if (!isPair(word)) {
-    const what = 'a word stands without a value: put quotes around the value before it, or remove the word';
+    const what = 'a word has no value: quote the preceding value, or remove the word';
     statements.note(word.at, 'parameter', 'not possible', what);
     return undefined;
   }
@@ -65,7 +65,7 @@ function readPair(statements: Statements, word: Word): WrittenPair | undefined {
 }
 
 /** `[$id=ID | ID:] [SCORE:] [rule …] name=value …`, or `$id-ref=ID` */
-export function readSet(statements: Statements, words: readonly Word[], at: Place): PairSet {
+export function readSet(statements: Statements, words: readonly Word[], at: Span): PairSet {
   const set: PairSet = { pairs: [], at };
   let index = 0;
   for (let word = words[0]; word !== undefined; word = words[++index]) {

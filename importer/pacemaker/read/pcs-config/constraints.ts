@@ -1,4 +1,4 @@
-/** The constraints in `pcs config`. Up to pcs 0.11.5 their options stand in brackets; later versions put them on the next lines. */
+/** The constraints in `pcs config`. Options are in brackets up to pcs 0.11.5, and on the following lines later. */
 
 import { readColocation, readOrder, readSets, setId } from '../pcs/constraints.ts';
 import { isScore } from '../spellings.ts';
@@ -17,12 +17,12 @@ function readResourceSet(statements: Statements, entry: Entry, kind: ConstraintK
     set.members.length > 1 && set.members.every((id, index) => index === 0 || (set.members[index - 1] ?? '') < id);
   const isOrdered =
     (kind === 'order' || kind === 'colocation') && !/^(?:0|false)$/.test(set.options.get('sequential') ?? '');
-  const what = 'some versions of pcs list a set by alphabet, not in its order: compare it with `cibadmin --query`';
+  const what = 'some pcs versions sort a set alphabetically: check its order with `cibadmin --query`';
   if (sorted && isOrdered) statements.note(entry.at, 'Resource Set', 'differently', what);
   return set;
 }
 
-/** What stands below a constraint. */
+/** Reads the lines indented below a constraint. */
 function partsOf(statements: Statements, entry: Entry, kind: ConstraintKind, options: Options): Parts {
   const parts: Parts = { options, sets: [], rules: [] };
   for (const child of entry.children)
@@ -62,7 +62,7 @@ function readLocationsOf(statements: Statements, entry: Entry): void {
       continue;
     }
     if (child.label !== 'Enabled on' && child.label !== 'Disabled on')
-      throw new Unreadable(`line ${child.line.line} is no location`);
+      throw new Unreadable(`line ${child.line.line} is not a location`);
     if (child.text === '') statements.frame(child.line, child.label);
     for (const one of child.text === '' ? child.children : [child]) {
       const { text: node, notes: options } = annotated(leaf(one).text);

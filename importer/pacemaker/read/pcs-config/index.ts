@@ -1,7 +1,7 @@
-/** Reads what `pcs config` prints, and the parts of it that `pcs resource config` and `pcs constraint` print, from pcs 0.9 to 0.12. */
+/** Reads the output of `pcs config`, `pcs resource config` and `pcs constraint`, from pcs 0.9 to 0.12. */
 
+import { texts } from '../command.ts';
 import type { Statements } from '../statements.ts';
-import { texts } from '../words.ts';
 import {
   CONSTRAINT_KINDS,
   newAgent,
@@ -28,7 +28,7 @@ const SETS = new Map<string, 'params' | 'meta' | 'utilization'>([
   ['Utilization', 'utilization'],
 ]);
 
-/** Among the locations, too, a line begins with `Resource:`. */
+/** Location constraints also begin with `Resource:`, but have no agent in brackets. */
 export function isResource({ label, text }: Entry): boolean {
   return KINDS.has(label) && (label !== 'Resource' || text.endsWith(')'));
 }
@@ -69,7 +69,7 @@ function declare(statements: Statements, entry: Entry): void {
     else if (isResource(child) && resource.kind !== 'primitive') {
       resource.members.push(annotated(child.text).text);
       readResource(statements, child);
-    } else if (resource.kind !== 'bundle') throw new Unreadable(`line ${child.line.line} is no part of a resource`);
+    } else if (resource.kind !== 'bundle') throw new Unreadable(`line ${child.line.line} is not valid in a resource`);
     statements.spend(resource.operations.length, child.line);
   }
   if (resource.members.length === 0 && resource.kind !== 'primitive' && resource.kind !== 'bundle')
@@ -82,7 +82,7 @@ function readResource(statements: Statements, entry: Entry): void {
   statements.attempt(entry.at, old, () => declare(statements, entry));
 }
 
-/** The line as it was, for a name with a capital letter that looks like a label. */
+/** The original line, for a capitalised name that was mistaken for a label. */
 function wholeText({ label, text }: Entry): string {
   return label === '' ? text : `${label}: ${text}`;
 }
@@ -138,7 +138,7 @@ function readEntry(statements: Statements, { label }: Entry, entry: Entry, optio
     statements.alert(annotated(text).notes.get('path') ?? text, recipients, at);
   } else if (entry.label === 'Warning' || entry.label === 'Deprecation Warning')
     statements.note(at, entry.label, 'not needed', 'it is a message of pcs');
-  else throw new Unreadable('`pcs config` prints no such line at this place, or its indentation is lost');
+  else throw new Unreadable('`pcs config` does not print such a line here, or the indentation was lost');
 }
 
 function readNodes(statements: Statements, { text, line }: Entry, label: string): void {

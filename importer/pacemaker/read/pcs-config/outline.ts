@@ -1,6 +1,6 @@
-/** The output of `pcs config` as a tree, by its indentation. */
+/** Parses the output of `pcs config` into a tree by indentation, and reads its values and rules. */
 
-import type { Place } from '../../../source.ts';
+import type { Span } from '../../../source.ts';
 import type { Expression, Pair } from '../../model.ts';
 import { MAX_DEPTH, OBJECT_STEPS } from '../limits.ts';
 import { ruleWords, wholeRule } from '../pcs/command.ts';
@@ -17,15 +17,15 @@ export interface Entry {
   readonly text: string;
   readonly children: Entry[];
   /** Its own line. */
-  readonly line: Place;
-  /** With its children. */
+  readonly line: Span;
+  /** Includes the children. */
   readonly at: { readonly file: string; readonly line: number; lastLine: number };
 }
 
 const HEADING =
   /^(?:Cluster (?:Name|UUID|Properties)|(?:Corosync|Pacemaker)(?: Remote)? Nodes|Stonith Devices|Fencing Levels|(?:Location|Ordering|Order|Colocation|Ticket)(?: Set)? Constraints|(?:Resources|Operations) Defaults|Node (?:Attributes|Utilization)|Alerts|Tags|Quorum)$/;
 
-/** The headings with the lines below each. Lines before the first heading, and after a prompt, stand under an empty one. */
+/** The headings with their lines. Lines before the first heading, or after a prompt, get an empty heading. */
 export function outline(statements: Statements, file: string, content: string): Entry[] {
   const headings: Entry[] = [];
   let open: { entry: Entry; indent: number }[] = [];
@@ -61,9 +61,9 @@ export function outline(statements: Statements, file: string, content: string): 
   return headings;
 }
 
-/** @throws Unreadable if lines stand below it. */
+/** @throws Unreadable if the entry has children. */
 export function leaf(entry: Entry): Entry {
-  if (entry.children.length > 0) throw new Unreadable(`nothing belongs below line ${entry.line.line}`);
+  if (entry.children.length > 0) throw new Unreadable(`unexpected indentation below line ${entry.line.line}`);
   return entry;
 }
 
@@ -74,7 +74,7 @@ export function* descendants({ children }: Entry): Generator<Entry> {
   }
 }
 
-/** Takes the notes in brackets off the end of a line: `(score:50) (id: x) (non-symmetrical) (Options: a=b)`. */
+/** Splits off trailing annotations: `(score:50) (id: x) (non-symmetrical) (Options: a=b)`. */
 export function annotated(whole: string): { text: string; notes: Options } {
   const notes: Options = new Map();
   let text = whole;
@@ -92,11 +92,11 @@ export function annotated(whole: string): { text: string; notes: Options } {
 }
 
 /**
- * `a=1 b="x y"`. Old versions put no quotes around a value with spaces, so a word without `=` continues the value before it.
+ * `a=1 b="x y"`. Old versions did not quote values with spaces, so a word without `=` continues the previous value.
  * @throws Unreadable
  */
-export function pairsIn(text: string, at: Place): Pair[] {
-  const pairs: { name: string; value: string; at: Place }[] = [];
+export function pairsIn(text: string, at: Span): Pair[] {
+  const pairs: { name: string; value: string; at: Span }[] = [];
   const unclosed = new Set<string>();
   for (let index = 0; index < text.length; ) {
     const space = text.indexOf(' ', index);
@@ -120,14 +120,14 @@ export function pairsIn(text: string, at: Place): Pair[] {
   return pairs;
 }
 
-/** The quote that a space or the end of the line follows. */
+/** The next quote that is followed by a space or the end of the line. */
 function closingQuote(text: string, quote: string, from: number): number {
   for (let index = text.indexOf(quote, from); index >= 0; index = text.indexOf(quote, index + 1))
     if (index + 1 === text.length || (text[index + 1] === ' ' && text[index - 1] !== '\\')) return index;
   return -1;
 }
 
-export function optionsOf(text: string, at: Place): Options {
+export function optionsOf(text: string, at: Span): Options {
   return new Map(pairsIn(text, at).map(({ name, value }) => [name, value]));
 }
 
@@ -137,7 +137,7 @@ export function isRule({ label }: Entry): boolean {
 
 function expressionOf(entry: Entry): Expression[] {
   if (isRule(entry)) return [readRule(entry).rule];
-  if (entry.label !== 'Expression') throw new Unreadable(`line ${entry.line.line} is no part of a rule`);
+  if (entry.label !== 'Expression') throw new Unreadable(`line ${entry.line.line} is not valid in a rule`);
   if (/^(?:Date Spec|Duration)$/.test(entry.children[0]?.label ?? '')) return [{ kind: 'date' }];
   return [...wholeRule(ruleWords(annotated(leaf(entry).text).text)).expressions];
 }
@@ -163,7 +163,7 @@ export function readSet(entry: Entry): PairSet {
   for (const child of entry.children)
     if (!isRule(child)) {
       const { label, text, line } = leaf(child);
-      if (label !== '') throw new Unreadable(`line ${line.line} is no NAME=VALUE`);
+      if (label !== '') throw new Unreadable(`line ${line.line} is not NAME=VALUE`);
       for (const pair of pairsIn(text.replace(/ \(id: ?[^()\s]{1,200}\)$/, ''), line)) set.pairs.push(pair);
     }
   return set;

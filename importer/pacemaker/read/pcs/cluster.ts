@@ -1,9 +1,8 @@
 /** The commands of `pcs` for the whole cluster: nodes, properties, defaults, tags and alerts. */
 
 import type { Other } from '../../model.ts';
-import { scoreOf } from '../spellings.ts';
 import {
-  carriedOut,
+  applied,
   type Handler,
   isPair,
   noEffect,
@@ -14,7 +13,8 @@ import {
   setNodeAttribute,
   texts,
   wordAt,
-} from '../words.ts';
+} from '../command.ts';
+import { scoreOf } from '../spellings.ts';
 import { type PairSet, shown, Unreadable } from '../written.ts';
 import { type PcsCommand, readRule } from './command.ts';
 
@@ -37,7 +37,7 @@ export function addNode({ statements, words, at }: PcsCommand, type: 'member' | 
 
 export function removeNodes(command: PcsCommand): void {
   for (const name of texts(command.words)) command.statements.removeNode(name, command.at);
-  carriedOut(command);
+  applied(command);
 }
 
 export function nodeState(name: string, value: string): Handler<PcsCommand> {
@@ -54,7 +54,7 @@ export function nodeValues(part: 'attributes' | 'utilization'): Handler<PcsComma
     if (words.length < 2) return noEffect(command);
     const pairs = words.slice(1).map(pairOf);
     statements.assign(statements.node(wordAt(words, 0, 'a node'), at)[part], pairs);
-    carriedOut(command);
+    applied(command);
   };
 }
 
@@ -66,7 +66,7 @@ export function setOptions(list: Lists, unset = false): Handler<PcsCommand> {
     const pairs = words.map((word) => (unset ? { name: word.text, value: '', at } : pairOf(word)));
     const node = flags.get('node');
     statements.assign(node === undefined ? statements[list] : statements.node(node, at).attributes, pairs);
-    carriedOut(command);
+    applied(command);
   };
 }
 
@@ -84,7 +84,7 @@ export function createSet(list: Lists): Handler<PcsCommand> {
         set.score = scoreOf(options.get('score') ?? '0');
       }
     statements[list].push(set);
-    carriedOut(command);
+    applied(command);
   };
 }
 
@@ -94,13 +94,13 @@ export function changeSet(list: Lists, verb: 'update' | 'delete'): Handler<PcsCo
     for (const id of verb === 'update' ? [wordAt(words, 0, 'the id of a set')] : texts(words)) {
       statements.spend(statements[list].length, at);
       const set = statements[list].find((one) => one.id === id);
-      if (set === undefined) throw new Unreadable(`no line before it declares the set \`${shown(id)}\``);
+      if (set === undefined) throw new Unreadable(`no earlier line declares the set \`${shown(id)}\``);
       const pairs =
         verb === 'update' ? words.slice(2).map(pairOf) : set.pairs.map(({ name }) => ({ name, value: '', at }));
-      // Without its rule, because `assign` leaves sets with a rule alone.
+      // Pass the set without its rule, because `assign` skips sets that have one.
       statements.assign([{ pairs: set.pairs, at }], pairs);
     }
-    carriedOut(command);
+    applied(command);
   };
 }
 
@@ -138,5 +138,5 @@ export function updateTag(command: PcsCommand): void {
 
 export function removeTags(command: PcsCommand): void {
   for (const id of texts(command.words)) command.statements.tags.delete(id);
-  carriedOut(command);
+  applied(command);
 }

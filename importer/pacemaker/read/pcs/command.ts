@@ -1,9 +1,9 @@
-/** What the commands of `pcs` share: flags, and rules. */
-import type { Place, Word } from '../../../source.ts';
+/** Flags and rules, shared by all `pcs` commands. */
+import type { Span, Word } from '../../../source.ts';
 import type { Rule } from '../../model.ts';
+import { type Command, isPair, optionsIn } from '../command.ts';
 import { parseRule } from '../rules.ts';
 import { isScore } from '../spellings.ts';
-import { type Command, isPair, optionsIn } from '../words.ts';
 import { type Options, shown, Unreadable, type WrittenRule } from '../written.ts';
 
 export interface PcsCommand extends Command {
@@ -14,7 +14,7 @@ export interface PcsCommand extends Command {
 const WITH_VALUE =
   /^(?:-[fpu]|--(?:name|group|node|from|to|after|before|request-timeout|corosync_conf|output-format|token|token_coefficient|transport|rrpmode|(?:addr|mcast|mcastport|ttl)[01]|join|consensus|miss_count_const|fail_recv_const|encryption|watchdog|device|cloneopt))$/;
 
-/** In `resource create` of pcs 0.9 these two begin the options of the clone, so they keep their place among the words. */
+/** In pcs 0.9 these flags start the clone options of `resource create`, so their position matters. */
 const POSITIONAL = ['--clone', '--master'];
 
 export function splitFlags<Given extends Word>(all: readonly Given[]): { words: Given[]; flags: Options } {
@@ -34,7 +34,7 @@ export function splitFlags<Given extends Word>(all: readonly Given[]): { words: 
   return { words, flags };
 }
 
-/** A rule as one text. Brackets need no spaces, and quotes keep a value together. */
+/** Tokenises a rule given as one string. Brackets need no spaces, and quotes group a value. */
 export function ruleWords(text: string): string[] {
   return Array.from(text.matchAll(/"([^"]*)"|[()]|[^\s()]+/g), ([whole, quoted]) => quoted ?? whole);
 }
@@ -42,16 +42,16 @@ export function ruleWords(text: string): string[] {
 /** @throws Unreadable unless the words are one whole rule. */
 export function wholeRule(words: readonly string[]): Rule {
   const { rule, end } = parseRule(words, 0);
-  if (end < words.length) throw new Unreadable(`\`${shown(words[end] ?? '')}\` is no part of the rule`);
+  if (end < words.length) throw new Unreadable(`unexpected \`${shown(words[end] ?? '')}\` in the rule`);
   return rule;
 }
 
 /** `[name=value …] EXPRESSION`. Since pcs 0.12 the expression is one word. */
-export function readRule(words: readonly Word[], at: Place): WrittenRule {
+export function readRule(words: readonly Word[], at: Span): WrittenRule {
   const isOption = (word: Word) =>
     isPair(word) && /^(?:id|role|score|score-attribute|constraint-id|resource-discovery)=/.test(word.text);
   const options = optionsIn(words.filter(isOption));
-  // Old versions took a score that is no number for the name of an attribute.
+  // Old versions treated a non-numeric score as an attribute name.
   const score = options.get('score');
   if (score !== undefined && !isScore(score)) options.set('score-attribute', score).delete('score');
   else if (!options.has('score-attribute')) options.set('score', score ?? 'INFINITY');

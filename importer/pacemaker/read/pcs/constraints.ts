@@ -1,8 +1,8 @@
 /** `pcs constraint …` */
 
 import type { Word } from '../../../source.ts';
+import { applied, isPair, optionsIn, removeConstraints, sections, texts, wordAt } from '../command.ts';
 import { actionOf, isScore, roleOf, scoreOf } from '../spellings.ts';
-import { carriedOut, isPair, optionsIn, removeConstraints, sections, texts, wordAt } from '../words.ts';
 import {
   type ConstraintKind,
   type Options,
@@ -55,7 +55,7 @@ function readSide(words: readonly string[], options: Options, side: string, qual
   if (first === undefined || words.length > 2)
     throw new Unreadable(`it needs one resource on each side, with at most one ${qualifier}`);
   if (second !== undefined && (qualifier === 'role' ? roleOf(first) : actionOf(first)) === undefined)
-    throw new Unreadable(`\`${shown(first)}\` is no ${qualifier}`);
+    throw new Unreadable(`\`${shown(first)}\` is not a valid ${qualifier}`);
   if (second !== undefined) options.set(`${side}-${qualifier}`, first);
   options.set(side, second ?? first);
   return second ?? first;
@@ -162,17 +162,17 @@ export function locate(command: PcsCommand): void {
     place(command, `location-${name}-${node}-${score}`, new Map([option, ['node', node], ['score', score]]));
 }
 
-/** `rule add CONSTRAINT …`: the rule takes the place of the constraint's node. */
+/** `rule add CONSTRAINT …`: the rule replaces the constraint's node. */
 export function addRule(command: PcsCommand): void {
   const { statements, words, at } = command;
   const id = wordAt(words, 0, 'a constraint');
   const constraint = statements.constraints.get(id);
-  if (constraint?.kind !== 'location') throw new Unreadable(`no line before it declares the location \`${shown(id)}\``);
+  if (constraint?.kind !== 'location') throw new Unreadable(`no earlier line declares the location \`${shown(id)}\``);
   constraint.rules.push(readRule(words.slice(1), at));
   if (constraint.options.delete('node')) statements.undone(constraint.at, `location ${id}`, at);
 }
 
-/** By the ids of constraints or of their rules. */
+/** Removes constraints or rules by id. */
 export function removeById(command: PcsCommand): void {
   const { statements, words, at } = command;
   for (const id of texts(words)) {
@@ -183,14 +183,14 @@ export function removeById(command: PcsCommand): void {
       constraint.rules.some(isMeant(constraint)),
     );
     if (owner === undefined) {
-      // An id that `move` made, or one that pcs chose in another way.
-      if (!id.startsWith('cli-')) throw new Unreadable(`no line before it declares \`${shown(id)}\``);
+      // A `cli-` constraint may come from a `move` that the import did not record.
+      if (!id.startsWith('cli-')) throw new Unreadable(`no earlier line declares \`${shown(id)}\``);
     } else if (owner.rules.length === 1) statements.removeConstraint(owner.id, at);
     else
       for (const rule of owner.rules.splice(owner.rules.findIndex(isMeant(owner)), 1))
         statements.undone(rule.at, `rule ${id}`, at);
   }
-  carriedOut(command);
+  applied(command);
 }
 
 export function removeColocation(command: PcsCommand): void {

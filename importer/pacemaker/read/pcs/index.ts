@@ -1,9 +1,9 @@
 /** The commands of `pcs`, from 0.9 to 0.12. A command with `-f FILE` counts as if the file were pushed. */
 
 import { keywordMap, wordSet } from '../../../collections.ts';
-import type { Place, Word } from '../../../source.ts';
+import type { Span, Word } from '../../../source.ts';
+import { changed, type Handler, noEffect, notNeeded, texts, wordAt } from '../command.ts';
 import { type Statements, USE_THE_CIB } from '../statements.ts';
-import { changed, type Handler, noEffect, notNeeded, texts, wordAt } from '../words.ts';
 import { type ConstraintKind, shown } from '../written.ts';
 import * as cluster from './cluster.ts';
 import { type PcsCommand, splitFlags } from './command.ts';
@@ -92,7 +92,7 @@ const PCS: Tree = {
     destroy(command) {
       const { statements, at, old } = command;
       if (statements.resources.size === 0) ofTheStack(command);
-      else statements.note(at, old, 'differently', 'the import keeps what the lines before it declare');
+      else statements.note(at, old, 'differently', 'the import keeps the earlier declarations');
     },
     node: {
       add: (command) => cluster.addNode(command, 'member'),
@@ -117,25 +117,25 @@ function commandsIn(tree: Run | Tree, path = ''): [string, Run][] {
 const COMMANDS = new Map(commandsIn(PCS));
 
 const LONGEST_NAME = 5;
-const SHOWING = new Set(['show', 'config', 'list', 'status', 'describe', 'help']);
+const READ_ONLY = new Set(['show', 'config', 'list', 'status', 'describe', 'help']);
 const FAMILIES =
   wordSet(`resource stonith constraint location order colocation ticket property defaults op set group tag
   alert acl quorum level sbd cluster node`);
 
-/** The name of a family alone shows its state, and so does `show` or `config` after it. */
-function onlyShows(names: readonly string[], count: number): boolean {
+/** True for a read-only command: a command family alone, or followed by a verb such as `show` or `config`. */
+function isReadOnly(names: readonly string[], count: number): boolean {
   const index = names.findIndex((name) => !FAMILIES.has(name));
   if (index < 0) return count <= LONGEST_NAME;
   return (
-    SHOWING.has(names[index] ?? '') && !names.includes('restore') && !(names[1] === 'order' && names.includes('then'))
+    READ_ONLY.has(names[index] ?? '') && !names.includes('restore') && !(names[1] === 'order' && names.includes('then'))
   );
 }
 
 /** @returns the words whose values went into the configuration. */
-export function runPcs<Given extends Word>(statements: Statements, all: readonly Given[], at: Place): Given[] {
+export function runPcs<Given extends Word>(statements: Statements, all: readonly Given[], at: Span): Given[] {
   const { words, flags } = splitFlags(all);
   const names = texts(words.slice(0, LONGEST_NAME));
-  if (flags.has('help') || flags.has('h') || onlyShows(names, words.length)) {
+  if (flags.has('help') || flags.has('h') || isReadOnly(names, words.length)) {
     noEffect({ statements, old: `pcs ${shown(names[0] ?? '')}`.trim(), words, at });
     return [];
   }
@@ -144,7 +144,7 @@ export function runPcs<Given extends Word>(statements: Statements, all: readonly
   const run = COMMANDS.get(prefixes[last] ?? '');
   if (run === undefined) {
     const old = `pcs ${names.slice(0, 2).map(shown).join(' ')}`;
-    statements.note(at, old, 'not possible', `the import does not carry out this command: ${USE_THE_CIB}`);
+    statements.note(at, old, 'not possible', `the import does not support this command: ${USE_THE_CIB}`);
     return [];
   }
   const command: PcsCommand = { statements, old: `pcs ${prefixes[last]}`, words: words.slice(last + 1), flags, at };

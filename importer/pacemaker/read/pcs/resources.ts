@@ -2,10 +2,8 @@
 
 import type { Word } from '../../../source.ts';
 import type { Pair } from '../../model.ts';
-import { agentOf, roleOf } from '../spellings.ts';
-import { RESOURCE_OPTIONS } from '../statements.ts';
 import {
-  carriedOut,
+  applied,
   changed,
   clearLocations,
   type Handler,
@@ -19,7 +17,9 @@ import {
   setMeta,
   texts,
   wordAt,
-} from '../words.ts';
+} from '../command.ts';
+import { agentOf, roleOf } from '../spellings.ts';
+import { RESOURCE_OPTIONS } from '../statements.ts';
 import {
   newResource,
   type PairSet,
@@ -68,7 +68,7 @@ function setOf(pairs: readonly Pair[], { at }: PcsCommand): PairSet[] {
 function isFree(command: PcsCommand, id: string): boolean {
   const earlier = command.statements.resources.get(id);
   if (earlier === undefined) return true;
-  const what = `line ${earlier.at.line} declares \`${shown(id)}\` already, so pcs refuses this command and the import keeps that one`;
+  const what = `line ${earlier.at.line} already declares \`${shown(id)}\`, so pcs rejects this command and the first declaration applies`;
   notNeeded(command, what);
   return false;
 }
@@ -100,8 +100,8 @@ function wrap(command: PcsCommand, kind: 'clone' | 'master', id: string, child: 
 const CLONING = ['clone', 'promotable', 'master', '--clone', '--master'];
 const CREATE_KEYWORDS = ['op', 'meta', 'bundle', 'group', 'before', 'after', ...CLONING];
 
-/** A member that cannot be read stays in its group, without an agent: the group must not start without it. */
-function createOrHoldPlace(command: PcsCommand): void {
+/** An unreadable member stays in its group as a placeholder, so that the group cannot start without it. */
+function createOrPlaceholder(command: PcsCommand): void {
   try {
     create(command);
   } catch (error) {
@@ -169,7 +169,7 @@ function cloneExisting(command: PcsCommand, verb: 'clone' | 'promotable' | 'mast
   statements.resource(child);
   if (!isFree(command, id)) return;
   wrap(command, verb === 'clone' ? 'clone' : 'master', id, child, meta);
-  // pcs lets the constraints of the resource name the clone.
+  // pcs redirects the resource's constraints to the clone.
   for (const { options } of statements.searchConstraints(at))
     for (const option of RESOURCE_OPTIONS) if (options.get(option) === child) options.set(option, id);
 }
@@ -201,7 +201,7 @@ function update(command: PcsCommand): void {
     removeOperations(command, resource, (one) => one === replaced);
     resource.operations.push(operation);
   }
-  carriedOut(command);
+  applied(command);
 }
 
 /** `op delete RESOURCE NAME [name=value …]`, or `op delete ID` */
@@ -217,7 +217,7 @@ export function deleteOperation(command: PcsCommand): void {
         ? (one.id ?? `${resource.id}-${one.name}-interval-${valueIn(one, 'interval') ?? '0s'}`) === id
         : one.name === name && pairs.every((pair) => valueIn(one, pair.name) === pair.value),
     );
-  carriedOut(command);
+  applied(command);
 }
 
 export function addOperation(command: PcsCommand): void {
@@ -225,7 +225,7 @@ export function addOperation(command: PcsCommand): void {
   const [, name, ...values] = command.words;
   if (name === undefined || isPair(name)) throw new Unreadable('it lacks the name of an operation');
   resource.operations.push(operationOf(name, values));
-  carriedOut(command);
+  applied(command);
 }
 
 function remove(command: PcsCommand): void {
@@ -233,7 +233,7 @@ function remove(command: PcsCommand): void {
   const doomed = new Set(texts(command.words));
   for (const id of doomed) for (const member of statements.resources.get(id)?.members ?? []) doomed.add(member);
   for (const id of doomed) statements.removeResource(id, at);
-  carriedOut(command);
+  applied(command);
 }
 
 function unclone(command: PcsCommand): void {
@@ -245,7 +245,7 @@ function unclone(command: PcsCommand): void {
   );
   if (clone === undefined) throw new Unreadable(`\`${shown(named.id)}\` is not cloned`);
   statements.removeResource(clone.id, at);
-  carriedOut(command);
+  applied(command);
 }
 
 export function ungroup(command: PcsCommand): void {
@@ -253,7 +253,7 @@ export function ungroup(command: PcsCommand): void {
   const group = statements.resource(wordAt(words, 0, 'a group'));
   for (const id of words.length > 1 ? texts(words.slice(1)) : group.members)
     if (statements.parentOf(id) === group) statements.release(id, at);
-  carriedOut(command);
+  applied(command);
 }
 
 export function group(command: PcsCommand): void {
@@ -271,7 +271,7 @@ function assign(command: PcsCommand, part: 'meta' | 'utilization'): void {
   if (words.length < 2) noEffect(command);
   else {
     statements.assign(statements.resource(wordAt(words, 0, 'a resource'))[part], words.slice(1).map(pairOf));
-    carriedOut(command);
+    applied(command);
   }
 }
 
@@ -282,7 +282,7 @@ function relocate(command: PcsCommand, verb: 'move' | 'ban'): void {
   leaveLocation(command, verb, wordAt(words, 0, 'a resource'), node, role);
 }
 
-/** `enable` and `manage` also free the clone around a resource. */
+/** `enable` and `manage` also apply to the enclosing clone. */
 function unset(command: PcsCommand, name: string): void {
   const { statements, words, at } = command;
   const clones = words.flatMap(({ text }) => {
@@ -293,7 +293,7 @@ function unset(command: PcsCommand, name: string): void {
 }
 
 export const RESOURCE_COMMANDS: Record<string, Handler<PcsCommand>> = {
-  create: createOrHoldPlace,
+  create: createOrPlaceholder,
   update,
   meta: (command) => assign(command, 'meta'),
   utilization: (command) => assign(command, 'utilization'),

@@ -1,4 +1,4 @@
-/** Each constraint becomes statements about single resources: sets, tags, templates and patterns are written out. */
+/** Expands resource sets, tags, templates and patterns into constraints on single resources. */
 import { isFalse, isTrue } from '../../../resources/index.ts';
 import type { Action, Colocation, Constraint, Location, Order, Role, Rule, Ticket } from '../../model.ts';
 import { MAX_CONSTRAINTS, OBJECT_STEPS } from '../limits.ts';
@@ -22,7 +22,7 @@ function required(options: Options, name: string): string {
   return value;
 }
 
-/** `Started` says the same as no role. */
+/** `Started` is equivalent to no role. */
 function roleIn(options: Options, name = 'role'): Role | undefined {
   const word = options.get(name);
   if (word === undefined || word === '') return undefined;
@@ -46,7 +46,7 @@ function expand({ statements, aliases }: Scope, { at }: WrittenConstraint, ids: 
   });
 }
 
-/** One side of a constraint without sets, as the set that Pacemaker makes of a tag. */
+/** One side of a plain constraint as a set, which is how Pacemaker expands a tag. */
 function side(scope: Scope, written: WrittenConstraint, name: string, key: string, value?: string): ResourceSet {
   const options: Options = new Map(value === undefined ? [] : [[key, value]]);
   return { options, members: expand(scope, written, [required(written.options, name)]) };
@@ -92,7 +92,7 @@ function* locations(scope: Scope, written: WrittenConstraint): Generator<Locatio
       const role = roleIn(stated.options) ?? subject.role ?? roleIn(options);
       const attribute = stated.options.get('score-attribute');
       const score = stated.options.get('score');
-      // The constraint's end date stays with it, so that it does not look permanent.
+      // Keep the lifetime as a date expression, so that the constraint is not treated as permanent.
       const rule: Rule = options.has('lifetime')
         ? { kind: 'rule', join: 'and', expressions: [stated.rule, { kind: 'date' }] }
         : stated.rule;
@@ -177,7 +177,7 @@ function* orders(scope: Scope, written: WrittenConstraint): Generator<Order> {
     const any = isFalse(options.get('require-all'));
     for (const link of between(first, 'all', next, 'all')) yield order(link, strength, any);
   }
-  // Without `sequential` Pacemaker orders all members of two sets. Where the order is mandatory, the two ends say the same.
+  // Without `sequential` Pacemaker orders all members of two sets. If mandatory, ordering the ends is equivalent.
   const isChain = (set: ResourceSet) =>
     isTrue(set.options.get('sequential')) ||
     (isSequential(set) && strength === 'mandatory' && !set.options.has('kind'));
@@ -224,13 +224,13 @@ export function resolveConstraints(statements: Statements, top: readonly string[
     const { kind, at, options } = written;
     const old = `${kind} ${written.id}`;
     const counted = (constraint: Constraint) => {
-      if (++made > MAX_CONSTRAINTS) throw tooMany(`${MAX_CONSTRAINTS} constraints once its sets are written out`, at);
+      if (++made > MAX_CONSTRAINTS) throw tooMany(`${MAX_CONSTRAINTS} constraints after its sets are expanded`, at);
       return constraint;
     };
     const resolved = statements.attempt(at, old, () => Array.from(RESOLVERS[kind](scope, written), counted));
     if (resolved?.length === 0) statements.note(at, old, 'not needed', 'it has no effect on any resource');
     if (kind !== 'location' && options.has('lifetime'))
-      statements.note(at, old, 'not possible', 'it has a lifetime, but is imported for good: remove the rule in time');
+      statements.note(at, old, 'not possible', 'its lifetime is ignored: remove the rule when it expires');
     if (INSTANCE_OPTIONS.some((name) => options.has(name)))
       statements.note(at, old, 'not possible', 'it names one instance of a clone, but is imported for all: check it');
     for (const constraint of resolved ?? []) constraints.push(constraint);

@@ -1,4 +1,4 @@
-/** Sets of name-value pairs become one list, in which the first of a name counts. */
+/** Flattens sets of name-value pairs into one list, in which the first pair of each name wins. */
 import { keywordMap } from '../../../collections.ts';
 import type { Pair } from '../../model.ts';
 import { OBJECT_STEPS } from '../limits.ts';
@@ -9,7 +9,7 @@ import { type PairSet, shown, spanning, Unreadable, type WrittenPair, type Writt
 /** Among the sets of cluster properties this one comes first, whatever the scores are. */
 const BOOTSTRAP_SET = 'cib-bootstrap-options';
 
-const PRESENT_NAMES = keywordMap({ 'master-max': 'promoted-max', 'master-node-max': 'promoted-node-max' });
+const CURRENT_NAMES = keywordMap({ 'master-max': 'promoted-max', 'master-node-max': 'promoted-node-max' });
 
 function referenced<Target>(named: ReadonlyMap<string, Target>, id: string): Target {
   const target = named.get(id);
@@ -46,7 +46,7 @@ function rank(set: PairSet): number {
 
 /**
  * The set with the highest score comes first, and of equal sets the last one, as in Pacemaker 2.1.
- * The place of a pair includes its rule, so that the rule's lines get the pair's verdict.
+ * The span of a pair includes its rule, so that the rule's lines get the pair's verdict.
  */
 export function flatten(statements: Statements, written: readonly PairSet[]): Pair[] {
   const pairs: Pair[] = [];
@@ -68,9 +68,9 @@ export function flatten(statements: Statements, written: readonly PairSet[]): Pa
   return pairs;
 }
 
-/** A meta attribute, or a value of an operation, in today's words. */
-export function present(pair: Pair): Pair {
-  const name = PRESENT_NAMES.get(pair.name) ?? pair.name;
+/** Converts legacy names and roles to their current spelling. */
+export function modernised(pair: Pair): Pair {
+  const name = CURRENT_NAMES.get(pair.name) ?? pair.name;
   const value = (name === 'role' || name === 'target-role' ? roleOf(pair.value) : undefined) ?? pair.value;
   return name === pair.name && value === pair.value ? pair : { ...pair, name, value };
 }

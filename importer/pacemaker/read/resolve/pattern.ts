@@ -1,5 +1,5 @@
-/** `rsc-pattern`: a POSIX regular expression that the file's author wrote, so its cost is bounded before it runs. */
-import type { Place } from '../../../source.ts';
+/** `rsc-pattern` is an untrusted POSIX regular expression, so its cost is bounded before it runs. */
+import type { Span } from '../../../source.ts';
 import { MAX_PATTERN_LENGTH } from '../limits.ts';
 import type { Statements } from '../statements.ts';
 import { Unreadable } from '../written.ts';
@@ -13,7 +13,7 @@ const CLASSES = new Map([
   ['[:xdigit:]', '0-9A-Fa-f'],
 ]);
 
-/** The most ways in which a pattern may try to match one name, and how many of those tries make a step. */
+/** The backtracking limit for one name, and the number of tries that cost one step. */
 const MAX_TRIES = 1e9;
 const TRIES_PER_STEP = 10;
 
@@ -42,7 +42,7 @@ function compile(source: string): RegExp {
  * The ids that match; with `!` in front, those that do not.
  * @throws Unreadable
  */
-export function matching(statements: Statements, pattern: string, ids: readonly string[], at: Place): Match[] {
+export function matching(statements: Statements, pattern: string, ids: readonly string[], at: Span): Match[] {
   const inverted = pattern.startsWith('!');
   const source = inverted ? pattern.slice(1) : pattern;
   const expression = compile(source);

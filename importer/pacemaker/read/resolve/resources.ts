@@ -1,17 +1,17 @@
-/** Builds the tree of resources, with templates written out. */
+/** Builds the resource tree and expands templates. */
 import { isTrue } from '../../../resources/index.ts';
-import type { Place } from '../../../source.ts';
+import type { Span } from '../../../source.ts';
 import type { Group, Operation, Primitive, Resource } from '../../model.ts';
 import { OBJECT_STEPS } from '../limits.ts';
 import type { Statements } from '../statements.ts';
 import { type Agent, encloses, newResource, type PairSet, type WrittenResource } from '../written.ts';
-import { flatten, present } from './pairs.ts';
+import { flatten, modernised } from './pairs.ts';
 
-/** Stands for a resource that the files name but do not describe. Without it, a group would start without that member. */
+/** A placeholder for a resource that is referenced but not declared, so that its group cannot start without it. */
 const UNKNOWN_AGENT: Agent = { standard: 'unknown', type: 'undeclared' };
 
-function lacks(statements: Statements, owner: WrittenResource, id: string): void {
-  const what = `the files do not declare \`${id}\` in a way that fits here: add the file that does`;
+function reportMissing(statements: Statements, owner: WrittenResource, id: string): void {
+  const what = `\`${id}\` is not declared, or cannot be used here: add the file that declares it`;
   statements.unsupported(owner.at, `${owner.kind} ${owner.id}`, what);
 }
 
@@ -19,13 +19,13 @@ function size(sets: readonly PairSet[]): number {
   return sets.reduce((sum, set) => sum + 1 + set.pairs.length, 0);
 }
 
-function operationsOf(statements: Statements, written: WrittenResource, at: Place): Operation[] {
+function operationsOf(statements: Statements, written: WrittenResource, at: Span): Operation[] {
   const { operationsRef: ref } = written;
   const shared = ref === undefined ? undefined : statements.named.operations.get(ref);
-  if (ref !== undefined && shared === undefined) lacks(statements, written, ref);
+  if (ref !== undefined && shared === undefined) reportMissing(statements, written, ref);
   return [...written.operations, ...(shared?.operations ?? [])].map((operation) => {
     if (at !== written.at || shared !== undefined) statements.spend(OBJECT_STEPS * (1 + size(operation.values)), at);
-    return { name: operation.name, values: flatten(statements, operation.values).map(present), at: operation.at };
+    return { name: operation.name, values: flatten(statements, operation.values).map(modernised), at: operation.at };
   });
 }
 
@@ -37,7 +37,7 @@ function operationKey({ name, values }: Operation): string {
 function primitiveOf(statements: Statements, written: WrittenResource): Primitive {
   const found = written.template === undefined ? undefined : statements.resources.get(written.template);
   const template = found?.kind === 'template' ? found : undefined;
-  if (written.template !== undefined && template === undefined) lacks(statements, written, written.template);
+  if (written.template !== undefined && template === undefined) reportMissing(statements, written, written.template);
   const inherited = (part: 'params' | 'meta' | 'utilization') => {
     if (template === undefined) return flatten(statements, written[part]);
     statements.spend(OBJECT_STEPS * size(template[part]), written.at);
@@ -54,7 +54,7 @@ function primitiveOf(statements: Statements, written: WrittenResource): Primitiv
     id: written.id,
     ...(template?.agent ?? written.agent ?? UNKNOWN_AGENT),
     params: inherited('params'),
-    meta: inherited('meta').map(present),
+    meta: inherited('meta').map(modernised),
     utilization: inherited('utilization'),
     operations,
     ...(written.advisedOperations === true && { advisedOperations: true }),
@@ -81,12 +81,12 @@ export function resolveResources(statements: Statements): Resource[] {
       const member = owners.get(id) === parent ? statements.resources.get(id) : undefined;
       if (member !== undefined) return member;
       statements.spend(10 * OBJECT_STEPS, parent.at);
-      lacks(statements, parent, id);
+      reportMissing(statements, parent, id);
       return newResource('primitive', statements.resources.has(id) ? `${parent.id}:${id}` : id, parent.at);
     });
   const declared = ({ id, at, meta, params }: WrittenResource) => ({
     id,
-    meta: flatten(statements, meta).map(present),
+    meta: flatten(statements, meta).map(modernised),
     params: flatten(statements, params),
     at,
   });
@@ -120,7 +120,7 @@ export function resolveResources(statements: Statements): Resource[] {
           kind: 'clone',
           ...common,
           meta: common.meta.filter((pair) => pair !== flag),
-          params: common.params.filter((pair) => pair !== flag).map(present),
+          params: common.params.filter((pair) => pair !== flag).map(modernised),
           promotable: written.kind === 'master' || isTrue(flag?.value),
           child: childOf(child),
         });

@@ -1,20 +1,20 @@
 /**
- * Runs a script against the statements: `pcs` and `crm` commands, and what crmsh lists. Of the shell it knows variables and `for` loops over words.
- * It evaluates no condition and calls no function: it reads each command once, where it stands.
+ * Interprets a script of `pcs` and `crm` commands, or a crmsh listing. Supports shell variables and `for` loops over
+ * words. Conditions are not evaluated and functions are not called: each command is read once, where it is written.
  */
 
 import { wordSet } from '../../../collections.ts';
 import type { Judgement } from '../../../draft.ts';
-import { ImportError, type Place, type Word } from '../../../source.ts';
+import { ImportError, type Span, type Word } from '../../../source.ts';
 import { readCib } from '../cib/index.ts';
+import { texts } from '../command.ts';
 import { Crmsh } from '../crmsh/commands.ts';
 import { cibStart } from '../kind.ts';
 import { MAX_DEPTH, OBJECT_STEPS } from '../limits.ts';
 import { runPcs } from '../pcs/index.ts';
 import { type Statements, USE_THE_CIB } from '../statements.ts';
-import { texts } from '../words.ts';
 import { shown } from '../written.ts';
-import { type Lines, placeOf } from './lexer.ts';
+import { type Lines, spanOf } from './lexer.ts';
 import { crmshSteps, type Step, stepsOf } from './steps.ts';
 import { type Expanded, Variables } from './variables.ts';
 
@@ -37,7 +37,7 @@ function sudoLength(words: readonly Word[]): number {
   return length;
 }
 
-/** Without the keywords of the shell before the command. */
+/** Strips the shell keywords before a command. */
 function bare(words: readonly Word[]): readonly Word[] {
   const index = words.findIndex(({ text }) => !LEADING.has(text));
   return index === 0 ? words : index < 0 ? [] : words.slice(index);
@@ -55,7 +55,7 @@ class Script {
   readonly #statements: Statements;
   readonly #variables: Variables;
   readonly #crmsh: Crmsh;
-  /** The names of files whose content the import has. */
+  /** The names of the files that are part of this import. */
   readonly #files: Set<string>;
   readonly #functions = new Set<string | undefined>();
 
@@ -89,7 +89,7 @@ class Script {
     const [, name, keyword, ...list] = this.#variables.expand(bare(head.words));
     const known = keyword?.text === 'in' && list.length > 0 && list.every(({ unknown }) => unknown === undefined);
     this.#statements.note(at, 'for', 'not needed', 'the import reads the commands in the loop');
-    // Without its values the loop is read once, and each command that uses the variable says so.
+    // If the values are unknown, read the body once. Each command that uses the variable gets a finding.
     for (const value of known ? this.#values(list) : [undefined]) {
       for (const step of body)
         this.#statements.spend(OBJECT_STEPS * (5 + (step.kind === 'xml' ? step.text.length : step.words.length)), at);
@@ -107,7 +107,7 @@ class Script {
     }
   }
 
-  #assign(words: readonly Word[], at: Place): void {
+  #assign(words: readonly Word[], at: Span): void {
     for (const word of words) {
       const [{ text, unknown } = { text: '' }] = this.#variables.expand([word], false);
       const equals = text.indexOf('=');
@@ -147,7 +147,7 @@ class Script {
       if (here !== undefined) this.run(crmshSteps(here));
       this.#crmsh.finish();
     } else if (this.#functions.has(name)) {
-      statements.note(at, shown(name), 'not needed', 'the import reads the commands of the function where they stand');
+      statements.note(at, shown(name), 'not needed', 'the function’s commands are imported where they are defined');
     } else if (!this.#readWritten(step, name, words, here)) statements.note(at, shown(name), ...verdictOn(name));
   }
 
@@ -156,7 +156,7 @@ class Script {
     if (here === undefined) return false;
     const text = here.lines.join('\n');
     const adds = name === 'cibadmin' && texts(words).some((word) => /^(?:-C|--create)$/.test(word));
-    if (adds && cibStart(text) !== undefined) readCib(this.#statements, text, placeOf(here, 0));
+    if (adds && cibStart(text) !== undefined) readCib(this.#statements, text, spanOf(here, 0));
     else if (
       (name === 'cat' || name === 'tee') &&
       here.lines.some((line) => /^\s*(?:primitive|colocation|rsc_defaults) /.test(line))
@@ -171,7 +171,7 @@ class Script {
 
   #hereDocument(here: NonNullable<ShellStep['here']>, forCluster: boolean): Lines {
     const lines = here.lines.map((line, index) => {
-      const at = placeOf(here, index);
+      const at = spanOf(here, index);
       this.#statements.spend(OBJECT_STEPS + line.length, at);
       if (!here.expands) return line;
       const expanded = this.#variables.expandLine(line, at);
@@ -182,10 +182,10 @@ class Script {
     return { ...here, lines };
   }
 
-  #checkKnown(words: readonly Expanded[], at: Place): void {
+  #checkKnown(words: readonly Expanded[], at: Span): void {
     const unknown = words.find((word) => word.unknown !== undefined)?.unknown;
     if (unknown !== undefined)
-      this.#statements.unsupported(at, unknown, 'the script does not give its value: write it in');
+      this.#statements.unsupported(at, unknown, 'the script does not set its value: fill it in');
   }
 }
 
@@ -196,14 +196,14 @@ export function readScript(statements: Statements, file: string, text: string, f
   new Script(statements, files).run(stepsOf({ statements, file, lines, first: 1 }));
 }
 
-const OF_THE_SCRIPT = wordSet(
+const SHELL_COMMANDS = wordSet(
   `echo printf sleep set unset cd pushd popd exit return true false : test [ [[ read wait trap shift break continue clear date
   grep egrep awk cut head tail wc sort tr less more ls pwd which logger fi done esac }`,
 );
-const SHOWING = wordSet(
+const READ_ONLY = wordSet(
   'crm_mon crm_verify crm_simulate corosync-cfgtool corosync-cmapctl corosync-quorumtool journalctl ps ping df lsblk watch',
 );
-const OF_THE_MACHINE = wordSet(
+const SETUP_COMMANDS = wordSet(
   `yum dnf apt apt-get zypper rpm dpkg pip subscription-manager systemctl service chkconfig update-rc.d firewall-cmd ufw iptables
   setenforce semanage setsebool restorecon chcon passwd chpasswd useradd usermod groupadd mkdir mktemp rm rmdir cp mv ln touch chmod chown
   chgrp cat tee sed vi vim nano scp rsync wget curl tar mount umount mkfs fdisk parted dd pvcreate vgcreate lvcreate vgchange lvchange
@@ -213,12 +213,12 @@ const CHANGING = /^(?:cibadmin|crm_\w+|attrd_updater|stonith_admin)$/;
 
 /** The verdict on a command that is neither `pcs` nor `crm`. */
 function verdictOn(program: string): Judgement {
-  if (OF_THE_SCRIPT.has(program)) return ['not needed', 'it only serves the script'];
-  if (SHOWING.has(program)) return ['not needed', 'it only shows something'];
-  if (OF_THE_MACHINE.has(program.startsWith('mkfs.') ? 'mkfs' : program))
-    return ['not needed', 'it prepares the machine, and is no part of the configuration of the cluster'];
+  if (SHELL_COMMANDS.has(program)) return ['not needed', 'it affects only the script'];
+  if (READ_ONLY.has(program)) return ['not needed', 'it only displays information'];
+  if (SETUP_COMMANDS.has(program.startsWith('mkfs.') ? 'mkfs' : program))
+    return ['not needed', 'it prepares the machine and does not configure the cluster'];
   const what = CHANGING.test(program)
-    ? `it may change the configuration, and the import does not carry it out: ${USE_THE_CIB}`
-    : `the import does not know this line: if it changes the configuration, ${USE_THE_CIB}`;
+    ? `it may change the configuration, and the import does not interpret it: ${USE_THE_CIB}`
+    : `the import does not recognise this line: if it changes the configuration, ${USE_THE_CIB}`;
   return ['not possible', what];
 }

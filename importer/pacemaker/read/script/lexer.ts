@@ -1,13 +1,13 @@
 /** Splits lines into words: as a shell does, or as crmsh does, which knows only quotes and backslashes. */
-import type { Place, Word } from '../../../source.ts';
+import type { Span, Word } from '../../../source.ts';
 import { OBJECT_STEPS } from '../limits.ts';
 import type { Statements } from '../statements.ts';
 
-/** In a word of the shell, a variable's name stands between two of these, until the command runs. */
+/** Markers that enclose a variable's name in a shell word until the word is expanded. */
 export const QUOTED = '\u0001';
 export const UNQUOTED = '\u0002';
 
-/** A quote that is still open after this many lines is taken for a mistake. */
+/** A quote that is still open after this many lines is an error. */
 const MAX_QUOTED_LINES = 20;
 
 /** Some lines of a file. */
@@ -19,7 +19,7 @@ export interface Lines {
   readonly first: number;
 }
 
-export function placeOf({ file, first }: Lines, index: number, last = index): Place {
+export function spanOf({ file, first }: Lines, index: number, last = index): Span {
   return { file, line: first + index, lastLine: first + last };
 }
 
@@ -44,7 +44,7 @@ const VARIABLE =
   /\$(?:([A-Za-z_]\w*|[\d@*#?$!])|\{([^{}]{1,200})\}|(\((?:[^()]|\([^()]{0,200}\)){0,200}\)))|(`[^`]{0,400}`)/y;
 const REDIRECTION = /<<<|<<-?|&?>>?&?|<&?/y;
 
-/** Of the commands in a listing, a shell takes these for comments too. Their authors meant the node's attribute. */
+/** A shell would treat these as comments, but the author meant a node attribute. */
 const NODE_ATTRIBUTE = /#(?:uname|kind|id|site-name|cluster-name)\s/y;
 
 function matchAt(pattern: RegExp, line: string, column: number): RegExpExecArray | null {
@@ -61,7 +61,7 @@ export function lex(source: Lines, index: number, from: number, dialect: 'shell'
   let row = index;
   let line = lines[row] ?? '';
   let column = from;
-  let at = placeOf(source, row);
+  let at = spanOf(source, row);
   let command: Simple = { words: [] };
   const commands = [command];
   let text: string | undefined;
@@ -88,7 +88,7 @@ export function lex(source: Lines, index: number, from: number, dialect: 'shell'
   };
   const nextLine = () => {
     line = lines[++row] ?? '';
-    at = placeOf(source, row);
+    at = spanOf(source, row);
     column = prompted ? (/^\s{0,40}[>#] /.exec(line)?.[0].length ?? 0) : 0;
     statements.spend(line.length >> 2, at);
   };

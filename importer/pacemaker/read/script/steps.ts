@@ -1,17 +1,17 @@
-/** Divides a script, a listing of crmsh or a transcript of a terminal into steps. */
-import type { Place, Word } from '../../../source.ts';
+/** Splits a script, a crmsh listing or a terminal transcript into steps. */
+import type { Span, Word } from '../../../source.ts';
 import { continuesStatement, isCrmshWord } from '../crmsh/commands.ts';
 import { OBJECT_STEPS } from '../limits.ts';
-import { type Lines, lex, placeOf } from './lexer.ts';
+import { type Lines, lex, spanOf } from './lexer.ts';
 
-export type Step = { readonly at: Place } & (
+export type Step = { readonly at: Span } & (
   | {
       readonly kind: 'shell';
       readonly words: readonly Word[];
       readonly here?: Lines & { readonly expands: boolean };
       readonly output?: string | undefined;
     }
-  /** `level` is that of the prompt before it. */
+  /** `level` is the level that the line's prompt shows. */
   | { readonly kind: 'crmsh'; readonly words: readonly Word[]; readonly level?: string | undefined }
   | { readonly kind: 'xml'; readonly text: string }
 );
@@ -22,8 +22,8 @@ const CRM_PROMPT = /^\s{0,40}crm\([^)]{0,80}\) ?([a-z]{0,20})[^#]{0,40}# ?/;
 const ROOT_PROMPT = /^\s{0,40}# (?=(?:sudo )?(?:pcs|crm) )/;
 const CLUSTER_COMMAND = /^\s*(?:sudo\s+)?(?:pcs|crm)\s/;
 
-/** What belongs to the command before it, and lost the backslash. */
-const LOOSE_END =
+/** A continuation line whose backslash was lost. */
+const CONTINUATION =
   /^(?:(?:op|meta|params|clone|promotable|master)\s+\S*(?:\s+\S*)?=|--?[a-z]|[\w-]+=\S*\s+(?:op|meta)\s)/;
 
 export function promptLength(line: string): number | undefined {
@@ -35,7 +35,7 @@ function firstWord(line: string, from = 0): string {
 }
 
 function unclosed(source: Lines, index: number): void {
-  source.statements.note(placeOf(source, index), 'line', 'not possible', 'a quote is not closed: correct the line');
+  source.statements.note(spanOf(source, index), 'line', 'not possible', 'a quote is not closed: correct the line');
 }
 
 /** `xml <…>`: the quotes are those of XML. */
@@ -47,7 +47,7 @@ function xmlStep(source: Lines, index: number, from: number): Step {
     parts.push(line.endsWith('\\') ? line.slice(0, -1) : line);
     if (!line.endsWith('\\') && !/^\s*</.test(source.lines[row + 1] ?? '')) break;
   }
-  return { kind: 'xml', text: parts.join('\n').trimEnd(), at: placeOf(source, index, index + parts.length - 1) };
+  return { kind: 'xml', text: parts.join('\n').trimEnd(), at: spanOf(source, index, index + parts.length - 1) };
 }
 
 function crmshStep(source: Lines, index: number, from: number, level?: string): Step | undefined {
@@ -60,7 +60,7 @@ function crmshStep(source: Lines, index: number, from: number, level?: string): 
     for (const word of lexed.commands[0]?.words ?? []) words.push(word);
     last = lexed.last;
   } while (continuesStatement(source.lines[last + 1] ?? ''));
-  if (last >= index) return { kind: 'crmsh', words, level, at: placeOf(source, index, last) };
+  if (last >= index) return { kind: 'crmsh', words, level, at: spanOf(source, index, last) };
   unclosed(source, index);
   return undefined;
 }
@@ -77,12 +77,12 @@ export function* crmshSteps(source: Lines): Generator<Step> {
   }
 }
 
-/** @returns the index of the last line that they take. */
+/** @returns the index of the last line consumed. */
 function* shellSteps(source: Lines, index: number, from: number): Generator<Step, number> {
   const lexed = lex(source, index, from, 'shell', from > 0);
   let { last } = lexed;
   if (lexed.commands === undefined) unclosed(source, index);
-  const whole = placeOf(source, index, last);
+  const whole = spanOf(source, index, last);
   if (lexed.commands?.length === 0) source.statements.frame(whole, 'line');
   for (const { words, here, output } of lexed.commands ?? []) {
     if (here === undefined) {
@@ -97,7 +97,7 @@ function* shellSteps(source: Lines, index: number, from: number): Generator<Step
       if (line.trim() === here.end) break;
       lines.push(line);
     }
-    const at = placeOf(source, index, last);
+    const at = spanOf(source, index, last);
     yield { kind: 'shell', words, output, here: { ...source, lines, first, expands: here.expands }, at };
   }
   return last;
@@ -105,7 +105,7 @@ function* shellSteps(source: Lines, index: number, from: number): Generator<Step
 
 export function* stepsOf(source: Lines): Generator<Step> {
   const { lines, statements } = source;
-  // `# pcs …` is a comment, unless all commands are written so.
+  // `# pcs …` is a comment, unless all commands have that prompt.
   const rootPrompts = !lines.some((line) => {
     const start = line.slice(0, 400);
     return !/^\s*#/.test(start) && /(?:^|\s|\/)(?:pcs|crm) +[a-z<-]|^\s*primitive /.test(start);
@@ -115,7 +115,7 @@ export function* stepsOf(source: Lines): Generator<Step> {
     const line = lines[index] ?? '';
     const content = line.trimStart();
     if (content === '') continue;
-    const at = placeOf(source, index);
+    const at = spanOf(source, index);
     statements.spend(OBJECT_STEPS, at);
     const crm = CRM_PROMPT.exec(line);
     const prompt = content.startsWith('#') && !rootPrompts ? undefined : (crm?.[0].length ?? promptLength(line));
@@ -129,16 +129,16 @@ export function* stepsOf(source: Lines): Generator<Step> {
       yield step;
     } else if (prompt === undefined && /^(?:WARNING|INFO):$/.test(word)) {
       statements.note(at, word, 'not needed', 'it is a message of crmsh');
-    } else if (prompt === undefined && LOOSE_END.test(content.slice(0, 200))) {
-      statements.note(at, 'line', 'not possible', 'it seems to continue the line before it: end that with a backslash');
+    } else if (prompt === undefined && CONTINUATION.test(content.slice(0, 200))) {
+      statements.note(
+        at,
+        'line',
+        'not possible',
+        'it seems to be a continuation: end the previous line with a backslash',
+      );
     } else if (prompt === undefined && transcript && !CLUSTER_COMMAND.test(content) && !/^[\w-]+=/.test(word)) {
       if (/^error\b/i.test(word))
-        statements.note(
-          at,
-          'Error',
-          'differently',
-          'the command failed then, but the import takes it as done: check it',
-        );
+        statements.note(at, 'Error', 'differently', 'the command failed, but is imported anyway: check it');
       else statements.note(at, 'output', 'not needed', 'it is the output of a command, or text between commands');
     } else index = yield* shellSteps(source, index, prompt ?? 0);
   }

@@ -1,16 +1,16 @@
-/** The variables of a shell script, as far as the script itself gives them a value. */
-import type { Place, Word } from '../../../source.ts';
+/** Shell variables. Only values that the script itself assigns are known. */
+import type { Span, Word } from '../../../source.ts';
 import { OBJECT_STEPS } from '../limits.ts';
 import type { Statements } from '../statements.ts';
 import { QUOTED, UNQUOTED } from './lexer.ts';
 
 const MARKED = new RegExp(`([${QUOTED}${UNQUOTED}])([^${QUOTED}${UNQUOTED}]*)\\1`, 'g');
 
-/** Where the value of a variable without quotes divides a word. */
+/** Marks where an unquoted variable's value splits a word. */
 const DIVIDER = '\u0003';
 
 export interface Expanded extends Word {
-  /** A variable or a `$(…)` in it has no known value, and stays as it was written. */
+  /** A variable or `$(…)` in the word whose value is unknown. It stays unexpanded. */
   readonly unknown?: string;
 }
 
@@ -27,7 +27,7 @@ export class Variables {
     else this.#values.set(name, value);
   }
 
-  /** @param divide false: as on the right side of an assignment, each word stays one word. */
+  /** @param divide false disables word splitting, as on the right side of an assignment. */
   expand(words: readonly Word[], divide = true): Expanded[] {
     const expanded: Expanded[] = [];
     for (const word of words) {
@@ -51,7 +51,7 @@ export class Variables {
   }
 
   /** A line of a here-document. */
-  expandLine(text: string, at: Place): Expanded {
+  expandLine(text: string, at: Span): Expanded {
     const marked = text.replace(
       /\\([$`\\])|\$([A-Za-z_]\w*|\d)|\$\{([^{}]{1,200})\}|\$\(|`/g,
       (_, escaped?: string, bare?: string, braced?: string) => escaped ?? QUOTED + (bare ?? braced ?? '(') + QUOTED,
@@ -59,8 +59,8 @@ export class Variables {
     return this.expand([{ text: marked, at }], false)[0] ?? { text: '', at };
   }
 
-  /** Of `NAME`, or of `NAME:-DEFAULT`. */
-  #valueOf(name: string, at: Place): string | undefined {
+  /** Resolves `NAME` or `NAME:-DEFAULT`. */
+  #valueOf(name: string, at: Span): string | undefined {
     const [, plain = name, fallback] = /^([A-Za-z_]\w*):?[-=]"?([^$`"]*)"?$/.exec(name) ?? [];
     const value = this.#values.get(plain) ?? fallback;
     this.#statements.spend(OBJECT_STEPS + 2 * (value?.length ?? 0), at);

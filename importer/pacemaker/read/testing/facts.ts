@@ -1,4 +1,4 @@
-/** What a reader made of a text, in lines that a test can compare. */
+/** Renders a reader's result as lines that a test can compare. */
 import type { Configuration, Constraint, Expression, Pairs, Resource } from '../../model.ts';
 import { readPacemaker } from '../index.ts';
 
@@ -56,7 +56,7 @@ export function refused(text: string): number[] {
   return read(text).findings.flatMap(({ verdict, at }) => (verdict === 'not possible' ? (at?.line ?? 0) : []));
 }
 
-/** The lines that are neither blank nor a comment, and lie in no place of the model. */
+/** The lines, other than blanks and comments, that no span of the model covers. */
 export function uncovered(text: string): string[] {
   const covered = new Set<number>();
   JSON.stringify(read(text), (key, value) => {

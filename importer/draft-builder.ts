@@ -3,7 +3,7 @@
 import { MAX_GROUPS, MAX_NODES } from '../schemas/limits.ts';
 import type { Draft, DraftFile, DraftGroup, DraftNode, DraftScript, Finding, Step, Verdict } from './draft.ts';
 import { Names } from './names.ts';
-import { ImportError, type Place } from './source.ts';
+import { ImportError, type Span } from './source.ts';
 
 /** A text for each node, by the node's name. */
 export type ByNode = ReadonlyMap<string, string>;
@@ -11,21 +11,21 @@ export type ByNode = ReadonlyMap<string, string>;
 /** The longest `old` of a finding. */
 const MAX_OLD_LENGTH = 120;
 
-export class Sheet {
+export class DraftBuilder {
   readonly nodes: readonly DraftNode[];
   readonly groupNames = new Names();
   readonly unitNames = new Names();
   readonly #groups: DraftGroup[] = [];
   readonly #scripts: DraftScript[] = [];
   readonly #scriptNames = new Names();
-  /** Names of scripts by what they run, so that groups share them. */
+  /** Script names by content, so that groups share identical scripts. */
   readonly #scriptsByContent = new Map<string, string>();
   readonly #files: DraftFile[] = [];
   readonly #steps = new Map<string, Step>();
   /** Keyed by content, because a file that several nodes share is read once per node. */
   readonly #findings = new Map<string, Finding>();
 
-  /** @param nodes their old names. @throws {ImportError} when there are too many. */
+  /** @param nodes the old node names. @throws {ImportError} if there are too many nodes. */
   constructor(nodes: readonly string[]) {
     if (nodes.length > MAX_NODES)
       throw new ImportError(
@@ -36,7 +36,7 @@ export class Sheet {
     this.nodes = nodes.map((old) => ({ name: names.take(old), old }));
   }
 
-  say(at: Place | undefined, old: string, verdict: Verdict, what: string, group?: string): void {
+  note(at: Span | undefined, old: string, verdict: Verdict, what: string, group?: string): void {
     const short = old.length > MAX_OLD_LENGTH ? `${old.slice(0, MAX_OLD_LENGTH - 1)}…` : old;
     const key = [at?.file, at?.line, at?.lastLine, short, what, group].join('\n');
     if (!this.#findings.has(key)) this.#findings.set(key, { at, old: short, verdict, what, group });
@@ -44,19 +44,19 @@ export class Sheet {
 
   /** Records a difference in behaviour that belongs to no line. */
   differs(old: string, what: string): void {
-    this.say(undefined, old, 'differently', what);
+    this.note(undefined, old, 'differently', what);
   }
 
   add(findings: readonly Finding[], group?: string): void {
-    for (const { at, old, verdict, what } of findings) this.say(at, old, verdict, what, group);
+    for (const { at, old, verdict, what } of findings) this.note(at, old, verdict, what, group);
   }
 
-  /** @throws {ImportError} when there are too many. */
+  /** @throws {ImportError} if there are too many groups. */
   group(group: DraftGroup): void {
     if (this.#groups.length === MAX_GROUPS)
       throw new ImportError(
         `this would be group ${MAX_GROUPS + 1}, and a cluster has at most ${MAX_GROUPS}`,
-        'put what moves together into one group, or split the configuration into several clusters',
+        'merge groups that move together, or split the configuration into several clusters',
         group.at,
       );
     this.#groups.push(group);
@@ -66,7 +66,7 @@ export class Sheet {
     this.#steps.set(`${why}\n${command}`, { why, command });
   }
 
-  /** Adds a script to the policy of the nodes. @returns the name by which the document calls it. */
+  /** Adds a script to the nodes' policies. @returns the script's name in the document. */
   script(wanted: string, commands: ByNode): string {
     const content = JSON.stringify([wanted, ...[...commands].sort()]);
     const known = this.#scriptsByContent.get(content);
@@ -85,14 +85,14 @@ export class Sheet {
     return new Map(this.nodes.map(({ name }) => [name, text]));
   }
 
-  /** One entry for all nodes if they agree, else one for each. */
+  /** One entry if all nodes have the same text, otherwise one entry per node. */
   #spread(texts: ByNode): { text: string; node?: string }[] {
     const [text, other] = new Set(texts.values());
     if (text !== undefined && other === undefined && texts.size === this.nodes.length) return [{ text }];
     return [...texts].map(([node, text]) => ({ text, node }));
   }
 
-  draft(cluster?: string): Draft {
+  build(cluster?: string): Draft {
     return {
       cluster,
       nodes: this.nodes,

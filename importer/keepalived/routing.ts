@@ -1,4 +1,4 @@
-/** `virtual_routes` and `virtual_rules`: `route:` and `rule:` of an address where those can say it, else a unit that calls `ip`. */
+/** Translates `virtual_routes` and `virtual_rules` into `route:` and `rule:`, or else into a unit that calls `ip`. */
 import ipaddr from 'ipaddr.js';
 import { MAX_WAYS } from '../../schemas/limits.ts';
 import { readRoute, readRule, routeText, ruleText } from '../../schemas/resources/ways.ts';
@@ -10,14 +10,14 @@ import { after, type Statement } from './syntax.ts';
 
 type Kind = 'route' | 'rule';
 
-interface Way {
+interface IpEntry {
   readonly kind: Kind;
   readonly entry: Statement;
-  /** As `ip` takes them. */
+  /** Arguments for `ip`. */
   readonly words: readonly string[];
 }
 
-export interface Ways {
+export interface Routing {
   readonly ofAddress: ReadonlyMap<Address, Readonly<Record<Kind, string[]>>>;
   readonly unit: DraftResource | undefined;
 }
@@ -25,7 +25,7 @@ export interface Ways {
 const ROUTE_TYPES = /^(unicast|blackhole|unreachable|prohibit|throw|local|broadcast|multicast|nat|anycast)$/;
 const isAddress = (text: string) => ipaddr.isValid(text.split('/')[0] ?? '');
 
-/** @returns the words for `ip route` or `ip rule`; undefined: an address in it is malformed, and keepalived skips the entry. */
+/** @returns arguments for `ip route` or `ip rule`, or undefined for a malformed address, which keepalived skips. */
 export function ipWords(kind: Kind, entry: Statement): string[] | undefined {
   const all = [entry.word, ...entry.values];
   const own = /^(no_track|track_group|add|prepend|append|inet6?)$/;
@@ -49,7 +49,7 @@ export function ipWords(kind: Kind, entry: Statement): string[] | undefined {
 
 export const MALFORMED = 'an address in it is malformed, so keepalived skipped it as well';
 
-/** A line of a unit. As with keepalived, a route that cannot be added is logged and stops nothing. */
+/** A command for a unit. As in keepalived, a failure to add a route is only logged. */
 export function ipLine(kind: Kind | 'address', verb: string, words: readonly string[]): string {
   const isSix = words.some((word) => word.includes(':') && isAddress(word));
   return `-${unitLine(['ip', ...(isSix ? ['-6'] : []), kind, verb, ...words])}`;
@@ -61,26 +61,28 @@ export function addLine(kind: Kind, entry: Statement, words: readonly string[]):
   return ipLine(kind, kind === 'rule' ? 'add' : verb, words);
 }
 
-/** @param used how many groups so far have each route. Two of them may meet on one node, where their routes must differ. */
-export function readWays(context: Context, addresses: readonly Address[], used: Map<string, number>): Ways {
-  const { bundle, group, sheet, say } = context;
-  const ofPart = new Map(bundle.parts.map((part) => [part, waysOf(part, context)]));
+/** @param used how many groups have each route so far. Groups may share a node, where their routes must differ. */
+export function readRouting(context: Context, addresses: readonly Address[], used: Map<string, number>): Routing {
+  const { bundle, group, draft, note } = context;
+  const ofPart = new Map(bundle.parts.map((part) => [part, ipEntriesOf(part, context)]));
   const ofAddress = new Map<Address, Record<Kind, string[]>>();
-  /** What became of each way that all nodes have. */
+  /** The report text for each route or rule that is attached to an address. */
   const carried = new Map<string, string | undefined>();
-  const [first = new Map<string, Way>(), ...others] = ofPart.values();
-  for (const [key, way] of first)
-    if (others.every((ways) => ways.has(key))) carried.set(key, attach(way, addresses, ofAddress, used, context));
+  const [first = new Map<string, IpEntry>(), ...others] = ofPart.values();
+  for (const [key, ipEntry] of first)
+    if (others.every((routing) => routing.has(key)))
+      carried.set(key, attach(ipEntry, addresses, ofAddress, used, context));
   const unit = `keepalived-${group}-routes`;
-  const rest = (part: Part) => [...(ofPart.get(part) ?? [])].flatMap(([key, way]) => (carried.get(key) ? [] : [way]));
-  for (const [key, { entry, kind }] of [...ofPart.values()].flatMap((ways) => [...ways])) {
+  const rest = (part: Part) =>
+    [...(ofPart.get(part) ?? [])].flatMap(([key, ipEntry]) => (carried.get(key) ? [] : [ipEntry]));
+  for (const [key, { entry, kind }] of [...ofPart.values()].flatMap((routing) => [...routing])) {
     const what = carried.get(key);
-    if (what !== undefined) say(entry, kind === 'rule' ? 'over' : 'differently', what);
+    if (what !== undefined) note(entry, kind === 'rule' ? 'over' : 'differently', what);
     else
-      say(
+      note(
         entry,
         'differently',
-        `\`${kind}:\` of an address cannot say it, so the generated unit ${unit} adds and deletes it with \`ip\`; a failure is only logged, nothing puts it back when it is lost, and a node whose agent is gone keeps it`,
+        `\`${kind}:\` cannot express it, so the generated unit ${unit} adds and deletes it with \`ip\`; a failure is only logged, a lost entry is not restored, and the entry remains if the agent dies`,
       );
   }
   const [one] = bundle.parts.flatMap(rest);
@@ -93,7 +95,7 @@ export function readWays(context: Context, addresses: readonly Address[], used: 
         .toReversed()
         .map(({ kind, words }) => ipLine(kind, 'del', words)),
     });
-  sheet.file(unitPath(unit), byNode(context, text));
+  draft.file(unitPath(unit), byNode(context, text));
   return {
     ofAddress,
     unit: {
@@ -105,8 +107,8 @@ export function readWays(context: Context, addresses: readonly Address[], used: 
   };
 }
 
-function waysOf(part: Part, { say }: Context): Map<string, Way> {
-  const ways = new Map<string, Way>();
+function ipEntriesOf(part: Part, { note }: Context): Map<string, IpEntry> {
+  const routing = new Map<string, IpEntry>();
   for (const instance of part.instances)
     for (const kind of ['route', 'rule'] as const)
       for (const entry of listed(instance, `virtual_${kind}s`)) {
@@ -114,20 +116,20 @@ function waysOf(part: Part, { say }: Context): Map<string, Way> {
           all[index - 1] === 'dev' ? (realInterface(word, instance) ?? word) : word,
         );
         const key = `${kind} ${words?.join(' ')}`;
-        if (words === undefined) say(entry, 'not needed', MALFORMED);
-        else if (ways.has(key)) say(entry, 'not needed', 'it stands in the group already');
-        else ways.set(key, { kind, entry, words });
+        if (words === undefined) note(entry, 'not needed', MALFORMED);
+        else if (routing.has(key)) note(entry, 'not needed', 'it is already in the group');
+        else routing.set(key, { kind, entry, words });
       }
-  return ways;
+  return routing;
 }
 
-/** Puts the way to an address. @returns as what; undefined: no address can have it. */
+/** Attaches a route or rule to an address. @returns the report text, or undefined if no address fits. */
 function attach(
-  { kind, words }: Way,
+  { kind, words }: IpEntry,
   addresses: readonly Address[],
   ofAddress: Map<Address, Record<Kind, string[]>>,
   used: Map<string, number>,
-  { sheet }: Context,
+  { draft }: Context,
 ): string | undefined {
   const text = words.join(' ');
   const add = (address: Address, written: string) => {
@@ -137,7 +139,7 @@ function attach(
   };
   const withRoom = addresses.filter((address) => (ofAddress.get(address)?.[kind].length ?? 0) < MAX_WAYS);
   if (kind === 'rule') {
-    // without a condition `rule:` is for the address alone, and keepalived's for everything
+    // Without a selector, `rule:` matches only the address, whereas keepalived's rule matches all packets.
     const whole = words.some((word) => /^(from|to|iif|oif|fwmark)$/.test(word)) ? text : `from all ${text}`;
     const ips = withRoom.map(({ ip }) => ip);
     const read = readRule(whole, ips);
@@ -157,10 +159,10 @@ function attach(
   const written = routeText(before === 0 ? read.fields : { ...read.fields, metric: metric + before });
   add(address, written);
   if (to === 'default' && table === 'main')
-    sheet.step(
-      `keepalived put its default route before that of the host. Holdfast does not start ${address.ip} beside a default route with the same metric: give that of the host a higher one, such as 2000`,
+    draft.step(
+      `keepalived put its default route before the host’s. Holdfast does not start ${address.ip} if a default route with the same metric exists: give the host’s route a higher metric, such as 2000`,
     );
-  const second = before === 0 ? '' : '; it has a metric of its own, because another route leads to the same place';
+  const second = before === 0 ? '' : '; it has its own metric, because another route has the same destination';
   return `route: ${written}; its source is now ${address.ip}, and the host must not have the same route${second}`;
 }
 
@@ -175,7 +177,7 @@ function carrierOf(words: readonly string[], addresses: readonly Address[]): Add
   const gateway = ipaddr.parse(via);
   const isNear = ({ ip, prefix }: Address) => {
     const own = ipaddr.parse(ip);
-    // an address without a prefix length says nothing of its subnet, so the usual size is assumed
+    // A host prefix does not reveal the subnet, so assume the usual size.
     const length = prefix < (isSix ? 128 : 32) ? prefix : isSix ? 64 : 24;
     return own.kind() === gateway.kind() && gateway.match(own, length);
   };

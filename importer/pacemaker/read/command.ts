@@ -1,16 +1,16 @@
-/** A command as words that know their lines, and the changes that crmsh and `pcs` both make. */
-import type { Place, Word } from '../../source.ts';
+/** Command parsing, and the changes that both crmsh and `pcs` can make. */
+import type { Span, Word } from '../../source.ts';
 import type { Pair } from '../model.ts';
 import type { Statements } from './statements.ts';
 import { type Options, shown, Unreadable, type WrittenConstraint, type WrittenResource } from './written.ts';
 
 export interface Command {
   readonly statements: Statements;
-  /** What it is, for findings: `pcs resource create`. */
+  /** The command's name, for findings: `pcs resource create`. */
   readonly old: string;
-  /** The words after those of `old`. */
+  /** The arguments. */
   readonly words: readonly Word[];
-  readonly at: Place;
+  readonly at: Span;
 }
 
 export type Handler<Given = Command> = (command: Given) => void;
@@ -23,7 +23,7 @@ export function isPair({ text }: Word): boolean {
   return text.indexOf('=') > 0;
 }
 
-/** @throws Unreadable unless the word is `name=value`. The message does not show the word, which may be the rest of a password. */
+/** @throws Unreadable unless the word is `name=value`. The message omits the word: it may be part of a password. */
 export function pairOf({ text, at }: Word): Pair {
   const equals = text.indexOf('=');
   if (equals < 1) throw new Unreadable(`a word in line ${at.line} is not NAME=VALUE`);
@@ -46,7 +46,7 @@ export interface Section {
   /** Empty for the words before the first keyword. */
   readonly keyword: string;
   readonly words: Word[];
-  readonly at: Place | undefined;
+  readonly at: Span | undefined;
 }
 
 /** Divides the words at each keyword. */
@@ -62,7 +62,7 @@ export function sections(words: readonly Word[], keywords: readonly string[]): S
 }
 
 /** The lines from `start` to the last of the words. */
-export function reach(start: Place, words: readonly Word[]): Place {
+export function reach(start: Span, words: readonly Word[]): Span {
   const lastLine = words.at(-1)?.at.lastLine ?? start.lastLine;
   return lastLine === start.lastLine ? start : { ...start, lastLine };
 }
@@ -72,8 +72,8 @@ export function notNeeded({ statements, at, old }: Command, why: string): void {
 }
 
 /** For a command whose effect has verdicts of its own, on this line or on others. */
-export function carriedOut(command: Command): void {
-  notNeeded(command, 'the import has the result of the command');
+export function applied(command: Command): void {
+  notNeeded(command, 'the result of the command is imported');
 }
 
 export function noEffect(command: Command): void {
@@ -103,7 +103,7 @@ export function setNodeAttribute({ statements, at }: Command, nodes: readonly st
 /** The location that `move` or `ban` leaves, under the id that Pacemaker gives it. */
 export function leaveLocation(command: Command, verb: 'move' | 'ban', resource: string, node?: string, role?: string) {
   if (node === undefined) {
-    notNeeded(command, 'it moves the resource once, away from where it then runs');
+    notNeeded(command, 'it is a one-time move away from the current node');
     return;
   }
   const options: Options = new Map(
@@ -118,7 +118,7 @@ export function removeConstraints(command: Command, matches: (constraint: Writte
   const { statements, at } = command;
   for (const constraint of statements.searchConstraints(at))
     if (matches(constraint)) statements.removeConstraint(constraint.id, at);
-  carriedOut(command);
+  applied(command);
 }
 
 /** Undoes `move` and `ban`. */

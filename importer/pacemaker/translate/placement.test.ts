@@ -25,7 +25,7 @@ for (const [statements, on, failback] of [
     deepEqual([written.g.on, written.g.failback, whole], [on, failback, true]);
   });
 
-test('a rule on a node attribute becomes names', () => {
+test('a rule on a node attribute becomes node names', () => {
   const nodes = ['alice attributes room=a', 'bob attributes room=b', 'carol'];
   deepEqual(imported(`${GROUP}\nlocation l g rule -inf: not_defined room or room eq a`, nodes).written.g.on, ['bob']);
 });
@@ -44,7 +44,7 @@ test('a group that may run nowhere stays stopped', () => {
 
 const PING = (hosts: string) => `primitive p ocf:pacemaker:ping params host_list="${hosts}" multiplier=100\nclone ps p`;
 
-test('a rule on what ping measures becomes a need', () => {
+test('a rule on the ping attribute becomes a need', () => {
   const needs = (hosts: string, rule: string) => imported(`${GROUP}\n${PING(hosts)}\nlocation l g rule ${rule}`);
   deepEqual(needs('192.0.2.1', '-inf: not_defined pingd or pingd lte 0').written.g.needs, [{ ping: '192.0.2.1' }]);
   deepEqual(needs('192.0.2.1 192.0.2.2', '-inf: pingd lt 200').written.g.needs, [
@@ -64,13 +64,13 @@ test('a host list never brings shell syntax into a policy', () => {
 
 test('rules on a date or on an unknown attribute are not possible, and ban no node', () => {
   for (const rule of ['date gt 2030-01-01', 'not_defined runs_ers']) {
-    const { written, said } = imported(`${GROUP}\nlocation l g rule -inf: ${rule}`);
+    const { written, verdictOn } = imported(`${GROUP}\nlocation l g rule -inf: ${rule}`);
     equal(written.g.on, undefined);
-    match(said('location l'), /^not possible/);
+    match(verdictOn('location l'), /^not possible/);
   }
 });
 
-test('nodes come from the text, from its constraints, or from the person', () => {
+test('nodes come from declarations, constraints or --nodes', () => {
   deepEqual(imported(GROUP, ['Web-10', 'Web-2 attributes standby=on']).nodes, [
     { name: 'web-2', old: 'Web-2', state: 'standby' },
     { name: 'web-10', old: 'Web-10' },
@@ -78,7 +78,7 @@ test('nodes come from the text, from its constraints, or from the person', () =>
   deepEqual(imported(`${GROUP}\nlocation l g 1: x\nlocation m g 2: y`, null).config.nodes, ['x', 'y']);
   const fenced = `${GROUP}\nprimitive s stonith:fence_apc params pcmk_host_map="x:1;y:2,3"`;
   deepEqual(imported(fenced, null).config.nodes, ['x', 'y']);
-  match(imported(GROUP, null).said('nodes'), /--nodes/);
+  match(imported(GROUP, null).verdictOn('nodes'), /--nodes/);
   const given = (text: string) => importPacemaker([{ name: 'c', text }], { nodes: ['x', 'y'], find: () => [] });
   deepEqual(
     given(`${GROUP}\n`).nodes.map(({ name }) => name),
@@ -87,13 +87,13 @@ test('nodes come from the text, from its constraints, or from the person', () =>
   throws(() => given(`node z\n${GROUP}\n`), /has the node z, and --nodes does not/);
 });
 
-test('the address of a clone has the needs that the clone had', () => {
+test('a clone’s needs go to its colocated address', () => {
   const { written, whole } = imported(`${units('proxy', 'entry')}\nclone proxies proxy\ncolocation c inf: entry proxies
     ${PING('192.0.2.1')}\nlocation l proxies rule -inf: pingd lte 0`);
   deepEqual([written.entry.needs, whole], [[{ ping: '192.0.2.1' }], true]);
 });
 
-test('a preference of a promotable clone counts for its primary, whatever the stickiness of its instances', () => {
+test('a promotable clone’s location applies to its primary, regardless of stickiness', () => {
   const { written } = imported(
     'primitive db redis\nms dbs db\nlocation l dbs 50: bob\nrsc_defaults resource-stickiness=100',
   );
@@ -109,11 +109,11 @@ test('in an opt-in cluster a group has the nodes that all its resources may use;
   deepEqual([written.fs.on, groups.map(({ state }) => state)], [['bob'], [undefined, 'stopped']]);
 });
 
-test('a colocation that the locations outweigh is no rule', () => {
+test('a colocation that the locations outweigh is dropped', () => {
   equal(imported(`${units('a', 'b')}\ncolocation c 1: b a\nlocation l b 1000: bob`).written.b.near, undefined);
 });
 
-test('SAP’s central services go to their replication server, and that one leaves', () => {
+test('SAP’s ASCS fails over to the ERS node, and ERS moves away', () => {
   const { written, whole } = imported(`primitive ascs SAPInstance params InstanceName=X1_ASCS00_a
     primitive ers SAPInstance params InstanceName=X1_ERS10_b IS_ERS=true
     colocation c -5000: ers ascs\nlocation l ascs rule 2000: runs_ers_X1 eq 1`);
@@ -123,7 +123,7 @@ test('SAP’s central services go to their replication server, and that one leav
   );
 });
 
-test('a ban with an end is residue also as pcs shows it', () => {
+test('a ban with an expiry is dropped in pcs notation too', () => {
   const { written, whole } = imported(
     `pcs resource create a systemd:a
     pcs constraint location a rule constraint-id=cli-ban-a-on-x score=-INFINITY date lt 2030-01-01 10:00:00Z`,

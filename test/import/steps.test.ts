@@ -1,4 +1,4 @@
-/** The commands that the report prints, given to the coordinator's decisions with time between any two of them. */
+/** Runs the report's commands against the coordinator's decisions, letting time pass after each. */
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Draft } from '../../importer/draft.ts';
