@@ -1,0 +1,15 @@
+cluster: tracker
+nodes: [alice, bob]
+groups:
+  database:
+    on: [bob, alice] # database-on-bob
+    resources:
+      - { drbd: tracker, id: disk-clone }
+      - { mount: /dev/drbd3 /srv/mariadb xfs, id: db-fs }
+      - { vip: 192.0.2.30/24, id: db-ip }
+      - { service: mariadb, timeouts: { start: 5m }, interval: 15s }
+  redmine:
+    after: database
+    near: { not: database }
+    resources:
+      - { service: redmine, onFail: move }
