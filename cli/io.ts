@@ -100,3 +100,15 @@ function abortOnInterrupt(): AbortSignal {
   process.once('SIGTERM', abort);
   return controller.signal;
 }
+
+/** @returns undefined if there are more than `limit` bytes. */
+export async function readAtMost(source: AsyncIterable<Uint8Array>, limit: number): Promise<Buffer | undefined> {
+  const parts: Uint8Array[] = [];
+  let length = 0;
+  for await (const part of source) {
+    length += part.byteLength;
+    if (length > limit) return undefined;
+    parts.push(part);
+  }
+  return Buffer.concat(parts);
+}

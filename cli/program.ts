@@ -19,7 +19,6 @@ import { registerIncident } from './commands/incident.ts';
 import { registerJoin } from './commands/join.ts';
 import { registerLeave } from './commands/leave.ts';
 import { registerConfirmDead, registerNode } from './commands/node.ts';
-import { registerPlanned } from './commands/planned.ts';
 import { registerPolicy } from './commands/policy.ts';
 import { registerRekey } from './commands/rekey.ts';
 import { registerAgent, registerServe } from './commands/serve-and-agent.ts';
@@ -43,8 +42,15 @@ const FAMILIES: readonly (readonly [heading: string, registers: readonly Registe
   [
     'Look:',
     [
-      ...[registerStatus, registerWatch, registerWhy, registerSimulate, registerDrill, registerEvents],
-      ...[registerIncident, registerDoctor, registerUpgrade],
+      registerStatus,
+      registerWatch,
+      registerWhy,
+      registerSimulate,
+      registerDrill,
+      registerEvents,
+      registerIncident,
+      registerDoctor,
+      registerUpgrade,
     ],
   ],
   ['Act:', [registerMove, registerGroup, registerConfirmDead, registerOperation]],
@@ -98,7 +104,17 @@ export function buildProgram(io: Io): Command {
     .command('version')
     .description('Print the version')
     .action(() => io.data(VERSION));
-  registerPlanned(program);
+  // reserved for a later version
+  program
+    .command('local', { hidden: true })
+    .allowUnknownOption()
+    .allowExcessArguments()
+    .helpOption(false)
+    .action(() => {
+      throw new CliError(EXIT.usage, '`holdfast local` is not in this version', {
+        next: 'holdfast --help lists what is',
+      });
+    });
   withoutHelpCommand(program);
   return program;
 }

@@ -14,6 +14,8 @@ export interface Setting {
   readonly stateDir: string;
   /** @throws {CliError} `notSetUp` if no coordinator is named. */
   readonly connect: () => Promise<Client>;
+  /** Connects if necessary, and calls a route. */
+  readonly call: Client['call'];
   /** For a command that only looks: on a node it needs no token. @throws {CliError} as `connect`. */
   readonly connectToRead: () => Promise<Client>;
 }
@@ -33,9 +35,12 @@ export function actionsWith(io: Io) {
       const command = words.pop() as Command;
       const options = command.optsWithGlobals<ConnectionOptions & { readonly json?: boolean }>();
       const { json = false, stateDir = DEFAULT_STATE_DIR } = options;
-      const connect = async () => new Client(await connectionFrom(options, io));
+      // connects once: a token on standard input cannot be read twice
+      let client: Client | undefined;
+      const connect = async () => (client ??= new Client(await connectionFrom(options, io)));
+      const call: Client['call'] = async (id, ...input) => (await connect()).call(id, ...input);
       const connectToRead = async () => new Client(await readingConnectionFrom(options, io));
-      await act({ io, json, options, stateDir, connect, connectToRead }, ...(words as Given));
+      await act({ io, json, options, stateDir, connect, call, connectToRead }, ...(words as Given));
     };
 }
 
@@ -49,6 +54,10 @@ export function printJson(io: Io, value: unknown): void {
 /** Prints a result: with `--json` the object, else the text. */
 export function print({ io, json }: Setting, value: unknown, text: string): void {
   io.data(json ? jsonText(value) : text);
+}
+
+export function printDone(setting: Setting, detail: string): void {
+  print(setting, { schema: 'holdfast/done/v1', detail }, detail);
 }
 
 /** Prints a list: with `--json` the object, else a table, or what to say of an empty one. */

@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import { Validator } from '@seriousme/openapi-schema-validator';
-import { DESCRIBED } from '../worker/routes/descriptions.ts';
+import { documentedRoutes } from '../schemas/api/routes.ts';
 import { openapi, openapiText } from './write-openapi.ts';
 
 test('it is a valid OpenAPI 3.1 document', async () => {
@@ -10,7 +10,7 @@ test('it is a valid OpenAPI 3.1 document', async () => {
 });
 
 test('every operation has a name of its own and a summary', () => {
-  const described = Object.values(DESCRIBED);
+  const described = documentedRoutes().map(([id, { summary }]) => ({ id, summary }));
   equal(new Set(described.map(({ id }) => id)).size, described.length);
   deepEqual(
     described.filter(({ summary }) => summary === ''),

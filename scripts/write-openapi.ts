@@ -11,10 +11,10 @@ import * as z from 'zod';
 import packageJson from '../package.json' with { type: 'json' };
 import { idempotencyKeyPattern } from '../schemas/api/access.ts';
 import { doneSchema, operationSchema, PROBLEMS, type ProblemCode, problemSchema } from '../schemas/api/api.ts';
-import { COPIED_PARTS } from '../schemas/api/copy.ts';
 import { candidateSchema, decisionSchema, reasonSchema } from '../schemas/api/decisions.ts';
 import { incidentSchema } from '../schemas/api/incident.ts';
-import { UNABLE_RISK } from '../schemas/api/warnings.ts';
+import { type QueryParameter, type Route, takesIdempotencyKey } from '../schemas/api/route.ts';
+import { documentedRoutes } from '../schemas/api/routes.ts';
 import { deliverySchema, webhookSchema } from '../schemas/api/webhook.ts';
 import { documentSchema } from '../schemas/document/config.ts';
 import { eventSchema } from '../schemas/events.ts';
@@ -22,23 +22,10 @@ import { MAX_BODY_BYTES } from '../schemas/limits.ts';
 import { namePattern } from '../schemas/names.ts';
 import { copySchema } from '../schemas/wire/copies.ts';
 import { resourceReportSchema } from '../schemas/wire/report.ts';
-import { accessOf, type RouteKey, splitKey, takesKey } from '../worker/routes/access.ts';
-import { DESCRIBED, type Described } from '../worker/routes/descriptions.ts';
 
 const openapiPath = resolve(import.meta.dirname, '../worker/openapi.json');
 
 const NAMES: readonly string[] = ['cluster', 'group', 'node'];
-const FLAGS: readonly string[] = ['dryRun', 'force'];
-/** The problem for an unknown name in a path, by its parameter. */
-const UNKNOWN: Readonly<Record<string, ProblemCode>> = {
-  cluster: 'cluster-unknown',
-  group: 'group-unknown',
-  node: 'node-unknown',
-  operation: 'operation-unknown',
-  webhook: 'webhook-unknown',
-  incident: 'incident-unknown',
-  token: 'token-unknown',
-};
 
 const bodySchema = (schema: z.ZodType) => {
   const { $schema: _, ...rest } = z.toJSONSchema(schema, {
@@ -74,9 +61,9 @@ const reference = (name: string) => `#/components/schemas/${name}`;
 function answerSchemas() {
   const registry = z.registry<{ id: string }>();
   for (const [id, schema] of Object.entries(SHARED)) registry.add(schema, { id });
-  for (const { id, answer } of Object.values<Described>(DESCRIBED))
-    if (answer !== 'metrics' && !registry.has(answer))
-      registry.add(answer, { id: `${id[0]?.toUpperCase()}${id.slice(1)}Answer` });
+  for (const [id, { response }] of documentedRoutes())
+    if (response !== undefined && !registry.has(response))
+      registry.add(response, { id: `${id[0]?.toUpperCase()}${id.slice(1)}Answer` });
   const { schemas } = z.toJSONSchema(registry, {
     io: 'output',
     unrepresentable: 'any',
@@ -93,43 +80,40 @@ function answerSchemas() {
 const answers = answerSchemas();
 
 /** @returns the problems of a route: its own, and those that every route of its kind may answer with. */
-export function problemsOf(key: keyof typeof DESCRIBED): readonly ProblemCode[] {
-  const { who } = accessOf(key);
-  const { body, problems = [] }: Described = DESCRIBED[key];
-  const parts = partsOf(key);
+function problemsOf(route: Route): readonly ProblemCode[] {
+  const { access, body, problems = [] } = route;
+  const parts = partsOf(route);
   return [
     ...problems,
-    ...parts.flatMap((part) => UNKNOWN[part] ?? []),
+    ...parts.flatMap((part) => problemSchema.shape.code.options.filter((code) => code === `${part}-unknown`)),
     ...(parts.length > 0 ? (['not-found'] as const) : []),
-    ...(who === 'public' ? [] : (['unauthorized'] as const)),
-    ...(who === 'public' || who === 'node' ? [] : (['forbidden', 'too-many-requests'] as const)),
-    ...(who === 'public' ? [] : (['invalid-value'] as const)),
+    ...(access === 'public' ? [] : (['unauthorized'] as const)),
+    ...(access === 'public' || access === 'node' ? [] : (['forbidden', 'too-many-requests'] as const)),
+    ...(access === 'public' ? [] : (['invalid-value'] as const)),
     ...(body === undefined ? [] : (['malformed-body', 'body-too-large', 'unsupported-media-type'] as const)),
     'internal',
   ];
 }
 
-function partsOf(key: RouteKey): string[] {
-  return [...splitKey(key).path.matchAll(/:(\w+)/g)].map(([, part = '']) => part);
+function partsOf(route: Route): string[] {
+  return [...route.path.matchAll(/:(\w+)/g)].map(([, part = '']) => part);
 }
 
-function schemaOfQuery(name: string) {
-  if (name === 'acceptRisk') return { enum: [UNABLE_RISK] };
-  if (name === 'part') return { enum: COPIED_PARTS };
-  if (name === 'confirm' || name === 'cursor') return { type: 'string' };
-  return FLAGS.includes(name) ? { enum: ['0', '1', 'true', 'false'] } : { type: 'integer', minimum: 0 };
+function schemaOfQuery(query: QueryParameter) {
+  if (query.type === 'choice') return { enum: query.values };
+  if (query.type === 'text') return { type: 'string' };
+  return query.type === 'flag' ? { enum: ['0', '1', 'true', 'false'] } : { type: 'integer', minimum: 0 };
 }
 
 function parameter(place: 'path' | 'query' | 'header', name: string, schema: object, description?: string) {
   return { name, in: place, required: place === 'path', ...(description === undefined ? {} : { description }), schema };
 }
 
-function parametersOf(key: keyof typeof DESCRIBED) {
-  const { query = [] } = accessOf(key);
-  const { conditional, streams }: Described = DESCRIBED[key];
+function parametersOf(route: Route) {
+  const { query = {}, conditional, streams } = route;
   const text = { type: 'string' };
   const [condition, meaning] =
-    splitKey(key).method === 'GET'
+    route.method === 'GET'
       ? ['If-None-Match', 'The revision that is known, as `ETag` said it: it is not sent again.']
       : [
           'If-Match',
@@ -138,12 +122,12 @@ function parametersOf(key: keyof typeof DESCRIBED) {
   const again = 'Asked for again with the same key, the action is not done again, and answered as the first time.';
   const newest = 'Of a stream: the newest event that is known.';
   return [
-    ...partsOf(key).map((name) =>
+    ...partsOf(route).map((name) =>
       parameter('path', name, NAMES.includes(name) ? { ...text, pattern: namePattern.source } : text),
     ),
-    ...query.map((name) => parameter('query', name, schemaOfQuery(name))),
+    ...Object.entries(query).map(([name, one]) => parameter('query', name, schemaOfQuery(one))),
     ...(conditional ? [parameter('header', condition, text, meaning)] : []),
-    ...(takesKey(key)
+    ...(takesIdempotencyKey(route)
       ? [parameter('header', 'Idempotency-Key', { ...text, pattern: idempotencyKeyPattern.source }, again)]
       : []),
     ...(streams === undefined
@@ -152,7 +136,7 @@ function parametersOf(key: keyof typeof DESCRIBED) {
   ];
 }
 
-function bodyOf({ body }: Described) {
+function bodyOf({ body }: Route) {
   if (body === undefined) return {};
   const required = body === 'document' || !body.safeParse({}).success;
   const text = { type: 'string', maxLength: MAX_BODY_BYTES };
@@ -167,31 +151,28 @@ function bodyOf({ body }: Described) {
   return { requestBody: { required, content } };
 }
 
-function contentOf({ answer, streams }: Described) {
-  if (answer === 'metrics') return { 'text/plain': { schema: { type: 'string' } } };
+function contentOf({ response, streams }: Route) {
+  if (response === undefined) return { 'text/plain': { schema: { type: 'string' } } };
   const referTo = (schema: z.ZodType) => ({ schema: { $ref: reference(answers.registry.get(schema)?.id ?? '') } });
   return {
-    'application/json': referTo(answer),
+    'application/json': referTo(response),
     ...(streams === undefined ? {} : { 'text/event-stream': referTo(streams) }),
   };
 }
 
-function answersOf(key: keyof typeof DESCRIBED) {
-  const { status = 200, sends = [], conditional }: Described = DESCRIBED[key];
-  const byStatus = new Map<number, ProblemCode[]>();
-  for (const code of problemsOf(key)) byStatus.set(PROBLEMS[code], [...(byStatus.get(PROBLEMS[code]) ?? []), code]);
+function answersOf(route: Route) {
+  const { status = 200, responseHeaders: headers = [], conditional } = route;
+  const byStatus = Map.groupBy(problemsOf(route), (code) => PROBLEMS[code].status);
   const problems = [...byStatus].sort(([a], [b]) => a - b);
   return {
     [status]: {
       description: 'Done, or as asked for.',
-      ...(sends.length === 0
+      ...(headers.length === 0
         ? {}
-        : { headers: Object.fromEntries(sends.map((name) => [name, { schema: { type: 'string' } }])) }),
-      content: contentOf(DESCRIBED[key]),
+        : { headers: Object.fromEntries(headers.map((name) => [name, { schema: { type: 'string' } }])) }),
+      content: contentOf(route),
     },
-    ...(splitKey(key).method === 'GET' && conditional
-      ? { 304: { description: 'It is still the one that is known.' } }
-      : {}),
+    ...(route.method === 'GET' && conditional ? { 304: { description: 'It is still the one that is known.' } } : {}),
     ...Object.fromEntries(
       problems.map(([code, names]) => [
         code,
@@ -206,20 +187,18 @@ function answersOf(key: keyof typeof DESCRIBED) {
 
 export function openapi() {
   const paths: Record<string, Record<string, unknown>> = {};
-  for (const key of Object.keys(DESCRIBED) as (keyof typeof DESCRIBED)[]) {
-    const { method, path } = splitKey(key);
-    const { who } = accessOf(key);
+  for (const [id, route] of documentedRoutes()) {
+    const { method, path, access, summary } = route;
     const template = path.replaceAll(/:(\w+)/g, '{$1}');
-    const described: Described = DESCRIBED[key];
     paths[template] = {
       ...paths[template],
       [method.toLowerCase()]: {
-        operationId: described.id,
-        summary: described.summary,
-        ...(who === 'public' ? { security: [] } : { description: `For the role \`${who}\`.` }),
-        parameters: parametersOf(key),
-        ...bodyOf(described),
-        responses: answersOf(key),
+        operationId: id,
+        summary,
+        ...(access === 'public' ? { security: [] } : { description: `For the role \`${access}\`.` }),
+        parameters: parametersOf(route),
+        ...bodyOf(route),
+        responses: answersOf(route),
       },
     };
   }

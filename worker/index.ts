@@ -3,16 +3,9 @@ import { Hono } from 'hono';
 import { secureHeaders } from 'hono/secure-headers';
 import { getPathNoStrict } from 'hono/utils/url';
 import { usedUpText } from '../messages/usage.ts';
+import { methodsFor } from '../schemas/api/routes.ts';
 import { refusePlainHttp } from './plain-http.ts';
-import {
-  addRoutes,
-  type Bindings,
-  dropBody,
-  methodsFor,
-  ProblemException,
-  problem,
-  problemResponse,
-} from './routes/index.ts';
+import { addRoutes, type Bindings, dropBody, ProblemException, problem, problemResponse } from './routes/index.ts';
 
 export { Cluster, UsageLedger } from './cluster/index.ts';
 export { Registry } from './registry/index.ts';
@@ -45,12 +38,11 @@ app.notFound((c) => {
   const methods = methodsFor(c.req.path);
   if (methods.length === 0) {
     const hint = c.req.path.includes('//') ? 'a name in it is empty' : '/reference has every path that there is';
-    return problemResponse(problem('not-found', `there is nothing at ${c.req.path}: ${hint}`));
+    const detail = `there is nothing at ${c.req.path}: ${hint}`;
+    return problemResponse(new ProblemException({ code: 'not-found', detail, unknownPath: c.req.path }));
   }
   const allow = methods.join(', ');
-  return problemResponse(
-    problem('method-not-allowed', `${c.req.path} knows ${allow}, not ${c.req.method}`, undefined, { allow }),
-  );
+  return problemResponse(problem('method-not-allowed', `${c.req.path} knows ${allow}, not ${c.req.method}`, { allow }));
 });
 
 app.onError((error) => {

@@ -4,7 +4,7 @@ import { open, readlink, realpath, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { errnoOf, FileWriteError, writeFileDurably } from '../../node-agent/system/index.ts';
 import { CliError, EXIT, whyUnreadable } from '../exit.ts';
-import type { Io } from '../io.ts';
+import { type Io, readAtMost } from '../io.ts';
 import { type Fault, MAGIC, MAX_UNPACKED_BYTES, type Unpacked, unpack } from './format.ts';
 
 const KEY_BYTES = { least: 16, most: 4_096 };
@@ -25,20 +25,8 @@ const FAULTS: Readonly<Record<Fault, readonly [what: string, next: string]>> = {
   'not-encrypted': ['is not encrypted, so the key cannot prove who wrote it', 'if you trust it, leave --key-file out'],
 };
 
-/** @returns undefined if there are more than `limit` bytes. */
-async function bytesOf(source: AsyncIterable<Uint8Array>, limit: number): Promise<Buffer | undefined> {
-  const parts: Uint8Array[] = [];
-  let length = 0;
-  for await (const part of source) {
-    length += part.byteLength;
-    if (length > limit) return undefined;
-    parts.push(part);
-  }
-  return Buffer.concat(parts);
-}
-
 async function read(io: Io, file: string, what: string, limit: number): Promise<Buffer> {
-  const bytes = await bytesOf(file === '-' ? io.stdinBytes() : createReadStream(file), limit).catch((error) => {
+  const bytes = await readAtMost(file === '-' ? io.stdinBytes() : createReadStream(file), limit).catch((error) => {
     throw new CliError(EXIT.refused, `cannot read ${what} ${file}: ${whyUnreadable(error)}`, { cause: error });
   });
   if (bytes === undefined) throw new CliError(EXIT.refused, `${what} ${file} has more than ${limit} bytes`);

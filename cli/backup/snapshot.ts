@@ -1,8 +1,7 @@
 /** Reads a cluster as it is at one moment. It reads page by page, as a standby does, so the coordinator goes on renewing leases in between. */
 import type { Backup } from '../../schemas/api/backup.ts';
-import { type CopiedPart, type CopyPage, copyPageSchema, rowsIn } from '../../schemas/api/copy.ts';
+import { type CopiedPart, type CopyPage, rowsIn } from '../../schemas/api/copy.ts';
 import { type Client, Refused } from '../client/client.ts';
-import { routes } from '../client/routes.ts';
 import { CliError, EXIT } from '../exit.ts';
 
 /** How often the reading may begin anew, because the coordinator has restarted or a webhook has changed. */
@@ -43,7 +42,7 @@ async function wholeAfter(client: Client, part: CopiedPart, known: readonly Copy
 
 async function pageAfter(client: Client, part: CopiedPart, cursor: string | undefined): Promise<CopyPage> {
   try {
-    return (await client.get(copyPageSchema, routes.backup(client.cluster), { part, cursor })).value;
+    return (await client.call('readBackup', { query: { part, cursor } })).value;
   } catch (error) {
     if (!(error instanceof Refused) || error.problem.code !== 'not-found') throw error;
     throw new CliError(EXIT.refused, 'the coordinator is older than this command, and makes no backups', {

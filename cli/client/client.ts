@@ -5,6 +5,7 @@
 import { request as httpRequest, type IncomingHttpHeaders, type RequestOptions } from 'node:http';
 import { setTimeout as pause } from 'node:timers/promises';
 import type * as z from 'zod';
+import { hasUnknownName, unknownPathOf } from '../../messages/legacy/problems.ts';
 import {
   agentFor,
   errnoOf,
@@ -16,6 +17,8 @@ import {
   withSystemAuthorities,
 } from '../../node-agent/system/index.ts';
 import { type Problem, type ProblemCode, problemSchema } from '../../schemas/api/api.ts';
+import type { PathParameter, QueryOf, ResponseOf, Route } from '../../schemas/api/route.ts';
+import { ROUTES, type RouteId, type Routes } from '../../schemas/api/routes.ts';
 import { nameSchema } from '../../schemas/names.ts';
 import { CliError, EXIT, type ExitCode } from '../exit.ts';
 import { oneLine } from '../text/format.ts';
@@ -36,13 +39,7 @@ const UNKNOWN_ADVICE = '`holdfast status` and `holdfast events` show whether it 
 const MEANWHILE =
   'meanwhile a group goes on by the promises of the nodes, or stops when its lease ends: `holdfast status` on its node says which';
 
-export interface Request {
-  readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
-  /** Below the base, without a leading slash: `v1/clusters`. */
-  readonly path: string;
-  readonly query?: Readonly<Record<string, string | number | undefined>> | undefined;
-  /** An object goes as JSON, a text as YAML. */
-  readonly body?: object | string;
+interface RequestSettings {
   readonly headers?: Readonly<Record<string, string>>;
   /** What to do if the request does not arrive, or its answer does not; left out: the usual advice. */
   readonly advice?: { readonly unreachable: string; readonly unknown: string };
@@ -51,12 +48,43 @@ export interface Request {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The body of a successful answer: as it was sent (for --json), and as the schema reads it. */
-export interface Answer<T> {
-  readonly sent: unknown;
-  readonly value: T;
-  readonly status: number;
+interface Request extends RequestSettings {
+  readonly method: Route['method'];
+  /** Relative to the base URL: `v1/clusters`. */
+  readonly path: string;
+  readonly query?: Readonly<Record<string, string | number | boolean | undefined>>;
+  /** An object is sent as JSON, a string as YAML. */
+  readonly body?: object | string | undefined;
 }
+
+/** A property that may be omitted if all properties of its value may. */
+type Field<Name extends string, Value> =
+  Record<never, never> extends Value ? { [N in Name]?: Value } : { [N in Name]: Value };
+
+/** `params.cluster` defaults to the cluster of the connection. */
+type Input<R extends Route> = RequestSettings &
+  Field<'params', Record<Exclude<PathParameter<R['path']>, 'cluster'>, string> & { cluster?: string }> & {
+    query?: Partial<QueryOf<R>>;
+  } & (R extends { body: infer Body }
+    ? Body extends z.ZodType
+      ? Field<'body', z.input<Body>>
+      : { body: string }
+    : unknown);
+
+/** The arguments of a call after the route's id. */
+type CallArguments<Id extends RouteId> =
+  object extends Input<Routes[Id]> ? [input?: Input<Routes[Id]>] : [input: Input<Routes[Id]>];
+
+/** The body of a successful response. */
+export interface Answer<T> {
+  /** As received, with the fields of newer coordinators: for `--json`. */
+  readonly sent: object;
+  readonly value: T;
+}
+
+export type ValueOf<Id extends RouteId> = Routes[Id] extends { clientResponse: infer Schema }
+  ? z.output<Schema>
+  : ResponseOf<Routes[Id]>;
 
 /** The coordinator refused the request. Has the problem document, for callers that can explain more. */
 export class Refused extends CliError {
@@ -96,45 +124,37 @@ export class Client {
     return cluster;
   }
 
-  get<T>(schema: z.ZodType<T>, path: string, query?: Request['query']): Promise<Answer<T>> {
-    return this.call(schema, { method: 'GET', path, query });
-  }
-
-  post<T>(schema: z.ZodType<T>, path: string, body: object = {}): Promise<Answer<T>> {
-    return this.call(schema, { method: 'POST', path, body });
-  }
-
-  /** @throws {CliError} with the exit code and what to do; {@link Refused} if the coordinator refused. */
-  async call<T>(schema: z.ZodType<T>, request: Request): Promise<Answer<T>> {
+  /**
+   * @example await client.call('moveGroup', { params: { group: 'db' }, body: { to: 'bob' } })
+   * @throws {CliError} with an exit code and advice; {@link Refused} if the coordinator rejected the request.
+   */
+  call<Id extends RouteId>(id: Id, ...input: CallArguments<Id>): Promise<Answer<ValueOf<Id>>>;
+  async call(id: RouteId, input: Partial<Request> & { params?: Record<string, string> } = {}): Promise<unknown> {
+    const { method, path: pattern, body, response, clientResponse = response }: Route = ROUTES[id];
+    const fill = (_: string, name: string) => encodeURIComponent(input.params?.[name] ?? this.cluster);
+    const request = { body: body && {}, ...input, method, path: pattern.slice(1).replaceAll(/:(\w+)/g, fill) };
     const answer = await this.#exchange(request);
     const sent = parseJson(answer.text);
     if (answer.status >= 200 && answer.status < 300) {
-      const parsed = schema.safeParse(sent);
-      if (parsed.success) return { sent, value: parsed.data, status: answer.status };
-      throw this.#stranger(answer, parsed.error.issues[0]);
+      const parsed = clientResponse?.safeParse(sent);
+      if (parsed?.success) return { sent, value: parsed.data };
+      throw this.#stranger(answer, parsed?.error.issues[0]);
     }
     const problem = problemSchema.safeParse(sent);
-    if (problem.success) {
-      const { code, detail } = problem.data;
-      // a coordinator behind a proxy, which has a path of its own, names the path without that
-      const isAstray = code === 'not-found' && detail.includes(`${this.base.pathname}${request.path}`);
-      const { token, member } = this.#connection;
-      const by = member !== undefined ? 'node' : token === undefined ? 'nothing' : 'token';
-      const isRemoved = by === 'node' && code === 'unauthorized';
-      throw new Refused(
-        problem.data,
-        by,
-        isAstray
-          ? (clusterApart(this.base) ?? OLDER)
-          : isRemoved
-            ? 'until then, give a token: --token-file FILE'
-            : code === 'invalid-value' && UNKNOWN_TO_IT.test(detail)
-              ? OLDER
-              : undefined,
-      );
-    }
-    if (isOfProxy(answer)) throw this.#unanswered(answer, request);
-    throw this.#stranger(answer);
+    if (problem.success) throw this.#refused(problem.data, request);
+    throw isOfProxy(answer) ? this.#unanswered(answer, request) : this.#stranger(answer);
+  }
+
+  #refused(problem: Problem, { path }: Request): Refused {
+    const { token, member } = this.#connection;
+    const by = member !== undefined ? 'node' : token === undefined ? 'nothing' : 'token';
+    // a proxy strips its own prefix, so a prefix that reaches the coordinator is a mistake in the URL
+    if (unknownPathOf(problem)?.endsWith(`${this.base.pathname}${path}`))
+      return new Refused(problem, by, clusterApart(this.base) ?? OLDER);
+    if (by === 'node' && problem.code === 'unauthorized')
+      return new Refused(problem, by, 'until then, give a token: --token-file FILE');
+    // the user cannot mistype a key or parameter, so an unknown one is newer than the coordinator
+    return new Refused(problem, by, hasUnknownName(problem) ? OLDER : undefined);
   }
 
   #unanswered({ status }: RawAnswer, { method, advice }: Request): CliError {
@@ -194,7 +214,7 @@ export class Client {
       }
     }
     for (const [key, value] of Object.entries(request.query ?? {}))
-      if (value !== undefined) url.searchParams.set(key, String(value));
+      if (value !== undefined && value !== false) url.searchParams.set(key, value === true ? '1' : String(value));
     const body = typeof request.body === 'object' ? JSON.stringify(request.body) : request.body;
     const headers: Record<string, string> = {
       accept: 'application/json, application/problem+json',
@@ -317,9 +337,6 @@ function exitOf(problem: Problem): ExitCode {
 
 /** A path or method that the coordinator does not know. */
 const OLDER = 'the coordinator is older than this command and does not know that yet: upgrade it';
-
-/** This command composes its requests, so a key or parameter that the coordinator does not know is newer than the coordinator. */
-const UNKNOWN_TO_IT = /^(unknown (key|query parameter)|Unrecognized key)/;
 
 /** What to do about a refusal. */
 const NEXT: Partial<Record<ProblemCode, string>> = {

@@ -10,7 +10,7 @@ import { dirname, join, resolve } from 'node:path';
 import * as z from 'zod';
 import { type Reader, readNodeFile } from '../../node-agent/link/index.ts';
 import { DEFAULT_STATE_DIR } from '../../node-agent/state/index.ts';
-import { errnoOf, handshakeWith, parseJson, textOf } from '../../node-agent/system/index.ts';
+import { errnoOf, handshakeWith, parseJson } from '../../node-agent/system/index.ts';
 import { plainValue, readText } from '../../schemas/text.ts';
 import { pinIn, withPin } from '../../schemas/wire/pin.ts';
 import { CliError, EXIT, whyUnreadable } from '../exit.ts';
@@ -70,7 +70,7 @@ export async function readContext(env: Io['env']): Promise<SavedContext> {
   try {
     text = await readFile(path, 'utf8');
   } catch (error) {
-    if (codeOf(error) === 'ENOENT' || codeOf(error) === 'ENOTDIR') return {};
+    if (errnoOf(error) === 'ENOENT' || errnoOf(error) === 'ENOTDIR') return {};
     throw new CliError(EXIT.notSetUp, `cannot read ${path}: ${whyUnreadable(error)}`);
   }
   const parsed = savedSchema.safeParse(parseJson(text));
@@ -300,8 +300,4 @@ function checkedToken(text: string, where: string): string {
   if (token === '') throw new CliError(EXIT.notSetUp, `${where} holds no token`);
   if (!/^[\x21-\x7e]+$/.test(token)) throw new CliError(EXIT.notSetUp, `${where} holds more than one token`);
   return token;
-}
-
-function codeOf(error: unknown): string {
-  return errnoOf(error) ?? textOf(error);
 }

@@ -5,7 +5,7 @@
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import * as z from 'zod';
-import { readNodeFile, removedText } from '../../node-agent/link/index.ts';
+import { findElsewhere, readNodeFile, removedText, updateNodeFile } from '../../node-agent/link/index.ts';
 import { lasting } from '../../schemas/duration.ts';
 import { someOf } from '../../schemas/phrases.ts';
 import { CliError, EXIT } from '../exit.ts';
@@ -64,32 +64,42 @@ const localStatusSchema = z.looseObject({
 });
 export type LocalStatus = z.infer<typeof localStatusSchema>;
 
-/** @returns undefined when no agent answers on this machine. */
-export async function askLocalAgent(stateDir: string): Promise<LocalStatus | undefined> {
+/** @returns undefined if no agent responds on this machine. */
+export const askLocalAgent = (stateDir: string) =>
+  queryAgent(stateDir, { query: 'status' }, localStatusSchema, ANSWER_WITHIN_MS);
+
+type Switch = { query: 'set-url'; url: string } | { query: 'follow'; url: string; clusterKey: string };
+
+/**
+ * Points this node at another URL or coordinator. A running agent switches without a restart; without one, the node's
+ * file is updated.
+ * @param next the advice if that fails.
+ */
+export async function switchLocalNode(stateDir: string, request: Switch, next: string): Promise<void> {
+  const { query: _, ...target } = request;
+  const response = await queryAgent(stateDir, request, z.object({ error: z.string().optional() }), DONE_WITHIN_MS);
+  let problem = response?.error;
+  if (response === undefined) {
+    const found = await findElsewhere(stateDir, target);
+    if ('problem' in found) problem = found.problem;
+    else await updateNodeFile(stateDir, { clusterKey: found.identity.clusterKey, ...target });
+  }
+  if (problem !== undefined)
+    throw new CliError(EXIT.refused, `this node does not go over to ${target.url}: ${problem}`, { next });
+}
+
+async function queryAgent<T>(stateDir: string, request: object, schema: z.ZodType<T>, withinMs: number) {
   try {
-    const line = await oneLineFrom(join(stateDir, 'agent.sock'), '{"query":"status"}\n');
-    return localStatusSchema.parse(JSON.parse(line));
+    const line = await oneLineFrom(join(stateDir, 'agent.sock'), `${JSON.stringify(request)}\n`, withinMs);
+    return schema.parse(JSON.parse(line));
   } catch (error) {
-    // no socket, no permission, no answer or an invalid one
+    // no socket, no permission, no response or an invalid one
     if (error instanceof Error) return undefined;
     throw error;
   }
 }
 
-const toldSchema = z.looseObject({ error: z.string().optional() });
-
-/** Asks the agent to do something. @returns its answer; undefined when none answers on this machine. */
-export async function tellLocalAgent(stateDir: string, what: object): Promise<z.infer<typeof toldSchema> | undefined> {
-  try {
-    const line = await oneLineFrom(join(stateDir, 'agent.sock'), `${JSON.stringify(what)}\n`, DONE_WITHIN_MS);
-    return toldSchema.parse(JSON.parse(line));
-  } catch (error) {
-    if (error instanceof Error) return undefined;
-    throw error;
-  }
-}
-
-function oneLineFrom(path: string, question: string, withinMs = ANSWER_WITHIN_MS): Promise<string> {
+function oneLineFrom(path: string, question: string, withinMs: number): Promise<string> {
   return new Promise((resolve, reject) => {
     let answer = '';
     const socket = connect(path, () => socket.write(question));

@@ -37,7 +37,7 @@ export async function readerHere(stateDir: string): Promise<Reader | 'not-joined
 /** As the client has it of a command. */
 interface Question {
   readonly path: string;
-  readonly query?: Readonly<Record<string, string | number | undefined>> | undefined;
+  readonly query?: object;
   readonly extraTimeMs?: number;
   readonly signal?: AbortSignal | undefined;
 }

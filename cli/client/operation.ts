@@ -1,84 +1,49 @@
 /** Follows operations until they end, and shows their progress. An unknown result is never reported as a failure. */
 import { setTimeout as pause } from 'node:timers/promises';
-import * as z from 'zod';
 import { wouldStop } from '../../messages/drill.ts';
+import { scheduleWarningOf } from '../../messages/legacy/problems.ts';
 import { isAtWork, isUpcoming, title } from '../../messages/operations.ts';
-import {
-  type Drilled,
-  doneSchema,
-  type Operation,
-  operationListSchema,
-  operationSchema,
-} from '../../schemas/api/api.ts';
-import { durationMeant, lasting, parseDuration } from '../../schemas/duration.ts';
+import type { Drilled, Operation } from '../../schemas/api/api.ts';
+import { lasting } from '../../schemas/duration.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { momentText } from '../moment.ts';
+import { DEFAULT_WAIT, durationOption } from '../options.ts';
 import { print, printTable, type Register, type Setting } from '../setting.ts';
 import { drillText, roundTripText } from '../text/drill.ts';
 import { oneLine } from '../text/format.ts';
-import type { Answer, Client } from './client.ts';
+import type { Answer } from './client.ts';
 import { persistently } from './retry.ts';
-import { routes } from './routes.ts';
 
-export const DEFAULT_WAIT = '60s';
 /** Longest wait of one request: the coordinator answers when the operation ends, or after this time with its progress. */
 const LOOK_SECONDS = 2;
 /** Of an operation that may last for days. */
 const LOOK_LONG_SECONDS = 15;
 
-/** @throws {CliError} `usage` */
-export function durationOption(text: string, option: string): number {
-  const ms = parseDuration(text);
-  if (ms !== undefined) return ms;
-  const meant = durationMeant(text);
-  throw new CliError(EXIT.usage, `${option}: “${text}” is not a duration`, {
-    next: meant === undefined ? 'write it with its unit: 500ms, 30s, 5m' : `did you mean ${meant}?`,
-  });
-}
-
 /** A longer timer would fire at once. */
 const LONGEST_TIMER_MS = 2 ** 31 - 1;
 
-const maybeOperation = z.union([operationSchema, doneSchema]);
-
-/**
- * Asks for an action, and follows its operation if there is one.
- * @param done what to print if the action was completed at once.
- */
-export async function act(
-  setting: Setting,
-  client: Client,
-  path: string,
-  done: string,
-  { body = {}, waitMs = 0 }: { readonly body?: object; readonly waitMs?: number } = {},
-): Promise<void> {
-  const answer = await client.post(maybeOperation, path, body);
-  const { value } = answer;
-  if (!('id' in value)) printDone(setting, done);
-  else if (isUpcoming(value) && waitMs > 0) printScheduled(setting, value, answer.sent);
-  else await follow(setting, client, { ...answer, value }, waitMs);
+/** Follows an operation that has just been started, or prints when it is scheduled. */
+export async function followStarted(setting: Setting, started: Answer<Operation>, waitMs: number): Promise<void> {
+  if (isUpcoming(started.value) && waitMs > 0) printScheduled(setting, started.value, started.sent);
+  else await follow(setting, started, waitMs);
 }
 
 /** Names the moment in the operator's zone, and how far ahead it is by the coordinator's clock: a mistake shows in one of them. */
-function printScheduled(setting: Setting, operation: Operation, sent: unknown): void {
+function printScheduled(setting: Setting, operation: Operation, sent: object): void {
   const { io } = setting;
   const at = Date.parse(operation.scheduled?.at ?? '');
   const when = `${momentText(at, io)}, in ${lasting(at - Date.parse(operation.startedAt))}`;
   printOperation(setting, sent, `${title(operation)}: scheduled for ${when} (${operation.id})`);
-  const [, ...warning] = operation.progress.split('; ');
-  if (warning.length > 0) io.note(`warning: ${warning.join('; ')}`);
+  const warning = scheduleWarningOf(operation);
+  if (warning !== undefined) io.note(`warning: ${warning}`);
   io.note(`to take it back: holdfast op cancel ${operation.id}`);
 }
 
-export function printDone(setting: Setting, detail: string): void {
-  print(setting, { schema: 'holdfast/done/v1', detail }, detail);
+export function printOperation(setting: Setting, sent: object, text: string): void {
+  print(setting, { schema: 'holdfast/operation/v1', ...sent }, text);
 }
 
-function printOperation(setting: Setting, sent: unknown, text: string): void {
-  print(setting, { schema: 'holdfast/operation/v1', ...(sent as object) }, text);
-}
-
-async function follow(setting: Setting, client: Client, first: Answer<Operation>, waitMs: number): Promise<void> {
+async function follow(setting: Setting, first: Answer<Operation>, waitMs: number): Promise<void> {
   const { io } = setting;
   if (waitMs === 0) return printOperation(setting, first.sent, first.value.id);
   const until = io.now() + waitMs;
@@ -90,7 +55,7 @@ async function follow(setting: Setting, client: Client, first: Answer<Operation>
     shown = line;
     const left = until - io.now();
     if (left <= 0) throw stillRunning(operation, waitMs);
-    ({ value: operation, sent } = await look(client, operation, left));
+    ({ value: operation, sent } = await look(setting, operation, left));
   }
   if (operation.drill !== undefined) return drilled(setting, operation, operation.drill, sent);
   if (operation.roundTrip?.home != null && operation.state !== 'cancelled') {
@@ -108,7 +73,7 @@ async function follow(setting: Setting, client: Client, first: Answer<Operation>
 }
 
 /** Its findings are the exit code. */
-function drilled(setting: Setting, operation: Operation, drill: Drilled, sent: unknown): void {
+function drilled(setting: Setting, operation: Operation, drill: Drilled, sent: object): void {
   const { io } = setting;
   const isBrokenOff = operation.state === 'cancelled';
   printOperation(setting, sent, isBrokenOff ? `drill: ${operation.progress}` : drillText(drill, io));
@@ -116,11 +81,11 @@ function drilled(setting: Setting, operation: Operation, drill: Drilled, sent: u
   else if (operation.state !== 'succeeded') io.exit.code = EXIT.refused;
 }
 
-async function look(client: Client, operation: Operation, leftMs: number): Promise<Answer<Operation>> {
+async function look({ call }: Setting, operation: Operation, leftMs: number): Promise<Answer<Operation>> {
   const lasts = !isAtWork(operation);
   const wait = Math.min(lasts ? LOOK_LONG_SECONDS : LOOK_SECONDS, Math.floor(leftMs / 1_000));
   if (wait === 0) await pause(leftMs);
-  const ask = () => client.get(operationSchema, routes.operation(client.cluster, operation.id), { wait });
+  const ask = () => call('getOperation', { params: { operation: operation.id }, query: { wait } });
   try {
     // a coordinator that restarts goes on with it
     return await (lasts ? persistently(ask, AbortSignal.timeout(Math.min(leftMs, LONGEST_TIMER_MS)), () => {}) : ask());
@@ -143,8 +108,7 @@ function stillRunning(operation: Operation, waitMs: number): CliError {
 }
 
 async function listOperations(setting: Setting): Promise<void> {
-  const client = await setting.connect();
-  const { value, sent } = await client.get(operationListSchema, routes.operations(client.cluster));
+  const { value, sent } = await setting.call('listOperations');
   const header = ['ID', 'WHAT', 'STATE', 'STARTED', 'PROGRESS'];
   const rows = value.operations.map((one) => [
     one.id,
@@ -159,8 +123,7 @@ async function listOperations(setting: Setting): Promise<void> {
 const stateText = (operation: Operation): string => (isUpcoming(operation) ? 'scheduled' : operation.state);
 
 async function showOperation(setting: Setting, id: string): Promise<void> {
-  const client = await setting.connect();
-  const { value, sent } = await client.get(operationSchema, routes.operation(client.cluster, id));
+  const { value, sent } = await setting.call('getOperation', { params: { operation: id } });
   printOperation(setting, sent, operationText(value, setting.io));
 }
 
@@ -174,15 +137,12 @@ function operationText(operation: Operation, io: Setting['io']): string {
 
 async function waitFor(setting: Setting, id: string, { wait }: { readonly wait: string }): Promise<void> {
   const waitMs = durationOption(wait, '--wait');
-  const client = await setting.connect();
-  const first = await client.get(operationSchema, routes.operation(client.cluster, id));
-  await follow(setting, client, first, waitMs);
+  const first = await setting.call('getOperation', { params: { operation: id } });
+  await follow(setting, first, waitMs);
 }
 
 async function cancelOperation(setting: Setting, id: string): Promise<void> {
-  const client = await setting.connect();
-  const request = { method: 'POST', path: routes.cancelOperation(client.cluster, id) } as const;
-  const { value, sent } = await client.call(operationSchema, request);
+  const { value, sent } = await setting.call('cancelOperation', { params: { operation: id } });
   printOperation(setting, sent, `${title(value)}: cancelled: ${value.progress}`);
 }
 

@@ -1,4 +1,6 @@
 /** Repeats what failed because the coordinator could not be reached, so that streams survive its restart. */
+
+import { setTimeout as pause } from 'node:timers/promises';
 import { CliError, EXIT } from '../exit.ts';
 
 /** After a failure the next attempt waits this long, doubling up to the last. */
@@ -22,17 +24,8 @@ export async function persistently<T>(
       const passing = error instanceof CliError && (error.exit === EXIT.unreachable || error.exit === EXIT.tryAgain);
       if (signal.aborted || !passing) throw error;
       lost(error.message);
-      await pause(waitMs, signal);
+      // an abort ends the wait early, and the next failure is thrown
+      await pause(waitMs, undefined, { signal }).catch(() => {});
     }
   }
-}
-
-function pause(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const timer = setTimeout(resolve, ms);
-    signal.addEventListener('abort', () => {
-      clearTimeout(timer);
-      resolve();
-    });
-  });
 }

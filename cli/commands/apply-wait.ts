@@ -2,9 +2,8 @@
 
 import { refusalText } from '../../messages/refusals.ts';
 import { isServed } from '../../messages/takeover.ts';
-import { type Plan, statusSchema } from '../../schemas/api/api.ts';
+import type { Plan } from '../../schemas/api/api.ts';
 import type { Client } from '../client/client.ts';
-import { routes } from '../client/routes.ts';
 import { CliError, EXIT } from '../exit.ts';
 import type { Io } from '../io.ts';
 import { oneLine } from '../text/format.ts';
@@ -26,7 +25,7 @@ export async function followApplied(io: Io, client: Client, { effects }: Plan, w
     told.add(line);
   };
   for (let calm = 0; ; ) {
-    const { value: status } = await client.call(statusSchema, { method: 'GET', path: routes.status(client.cluster) });
+    const { value: status } = await client.call('getStatus');
     const mayRun = (group: string, name: string) =>
       status.groups[group]?.candidates.some(({ node }) => node === name) === true;
     for (const [node, { refusals }] of Object.entries(status.nodes))

@@ -1,16 +1,15 @@
 /** Applies a document: shows the plan, and asks before it interrupts a service. */
 import { Option } from 'commander';
 import { trialText } from '../../messages/operations.ts';
-import { appliedSchema, type Plan, planSchema, type Trial } from '../../schemas/api/api.ts';
+import type { Plan, Trial } from '../../schemas/api/api.ts';
 import { UNABLE_RISK } from '../../schemas/api/warnings.ts';
-import { type Answer, type Client, Refused } from '../client/client.ts';
-import { revisionTag, routes } from '../client/routes.ts';
+import { type Client, Refused } from '../client/client.ts';
 import { CliError, EXIT } from '../exit.ts';
 import type { Io } from '../io.ts';
 import { momentText } from '../moment.ts';
 import { print, printJson, type Setting } from '../setting.ts';
 import { planText, problemLines } from '../text/plan.ts';
-import type { Written } from './document-file.ts';
+import { unusableDocument, type Written } from './document-file.ts';
 
 export function badDocument(document: Written, errors: NonNullable<Refused['problem']['errors']>): CliError {
   const [risk] = errors.map(({ acceptRisk }) => acceptRisk);
@@ -36,25 +35,17 @@ export async function explainingRefusal<T>(document: Written, attempt: () => Pro
   try {
     return await attempt();
   } catch (error) {
-    if (
-      error instanceof Refused &&
-      error.problem.code === 'invalid-configuration' &&
-      error.problem.errors !== undefined
-    )
-      throw badDocument(document, error.problem.errors);
-    if (error instanceof Refused && error.problem.code === 'body-too-large')
-      throw new CliError(
-        EXIT.badConfiguration,
-        `${document.name} is too large (${error.problem.detail}); the configuration in force stays as it is`,
-        { cause: error },
-      );
+    if (!(error instanceof Refused)) throw error;
+    const { code, detail, errors } = error.problem;
+    if (code === 'invalid-configuration' && errors !== undefined) throw badDocument(document, errors);
+    if (code === 'body-too-large') throw unusableDocument(document.name, `too large (${detail})`);
     throw error;
   }
 }
 
-export function planOf(client: Client, document: Written, { acceptRisk }: Accepting): Promise<Answer<Plan>> {
-  const request = { path: routes.plan(client.cluster), query: { acceptRisk }, body: document.text };
-  return explainingRefusal(document, () => client.call(planSchema, { method: 'POST', ...request }));
+export function planOf(client: Client, document: Written, { acceptRisk }: Accepting) {
+  const request = { query: { acceptRisk }, body: document.text };
+  return explainingRefusal(document, () => client.call('planConfiguration', request));
 }
 
 /** Effects that interrupt a service. */
@@ -85,12 +76,10 @@ export async function putInForce(
   }
   if (!yes) await agreed(io, planned, acceptRisk === undefined ? command : `${command} --accept-risk=${acceptRisk}`);
   const answer = await explainingRefusal(document, () =>
-    client.call(appliedSchema, {
-      method: 'PUT',
-      path: routes.config(client.cluster),
+    client.call('applyConfiguration', {
       query: { acceptRisk, confirmMs },
       body: document.text,
-      headers: { 'if-match': revisionTag(planned.revision) },
+      headers: { 'if-match': `"rev-${planned.revision}"` },
     }),
   );
   print(setting, answer.sent, `applied: ${client.cluster} is at revision ${answer.value.newRevision}`);

@@ -1,17 +1,15 @@
 /** `audit`: shows the changes made by the API, and verifies that no line was altered. */
 import { readFile } from 'node:fs/promises';
 import { parseJson } from '../../node-agent/system/index.ts';
-import { type AuditEntry, auditPageSchema, MAX_AUDIT_PER_PAGE } from '../../schemas/api/access.ts';
+import { type AuditEntry, MAX_AUDIT_PER_PAGE } from '../../schemas/api/access.ts';
 import {
   type AuditFault,
   type AuditLine,
-  anyAuditChainPageSchema,
   anyAuditLineSchema,
   auditFault,
   copyFault,
 } from '../../schemas/api/audit-chain.ts';
 import type { Client } from '../client/client.ts';
-import { routes } from '../client/routes.ts';
 import { CliError, EXIT, whyUnreadable } from '../exit.ts';
 import { decoded } from '../io.ts';
 import { printJson, type Register, type Setting } from '../setting.ts';
@@ -29,7 +27,7 @@ async function list(setting: Setting, { since }: { readonly since?: string }): P
 }
 
 async function auditPage(client: Client, query: { after?: number; limit?: number }) {
-  return (await client.get(auditPageSchema, routes.audit(client.cluster), query)).value;
+  return (await client.call('listAudit', { query })).value;
 }
 
 async function entriesSince(client: Client, from: number): Promise<AuditEntry[]> {
@@ -66,7 +64,7 @@ async function chain(client: Client): Promise<AuditLine[]> {
   const lines: AuditLine[] = [];
   for (let after = 0; ; ) {
     const query = { after, limit: MAX_AUDIT_PER_PAGE };
-    const { value } = await client.get(anyAuditChainPageSchema, routes.auditChain(client.cluster), query);
+    const { value } = await client.call('listAuditChain', { query });
     lines.push(...value.lines);
     if (value.lines.length < MAX_AUDIT_PER_PAGE) return lines;
     after = value.next;

@@ -3,17 +3,14 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { restoredWaitsFor } from '../../messages/restored.ts';
 import { VERSION } from '../../node-agent/version.ts';
 import type { Status } from '../../schemas/api/api.ts';
-import { type Backup, MAX_BACKUP_BYTES, restoredSchema } from '../../schemas/api/backup.ts';
+import { type Backup, MAX_BACKUP_BYTES } from '../../schemas/api/backup.ts';
 import { consequencesOf, contentsOf, contentsText } from '../backup/contents.ts';
 import { takeSnapshot } from '../backup/snapshot.ts';
 import { Client } from '../client/client.ts';
 import { connectionFrom } from '../client/context.ts';
-import { durationOption } from '../client/operation.ts';
-import { routes } from '../client/routes.ts';
 import { CliError, EXIT } from '../exit.ts';
+import { askForName, CONFIRM, checkConfirmation, durationOption } from '../options.ts';
 import { print, type Register, type Setting } from '../setting.ts';
-import { askForName, CONFIRM, checkConfirmation } from './confirm-name.ts';
-import { fetchStatus } from './status.ts';
 
 const LOOK_EVERY_MS = 500;
 /** For a large backup on a slow link. */
@@ -99,7 +96,7 @@ async function restore(setting: Setting, file: string, options: RestoreOptions):
 
   checkConfirmation(head.cluster, options.confirm);
   const client = await clientFor(setting, head.cluster, options);
-  const { value: plan } = await send(client, snapshot, { dryRun: 1 });
+  const { value: plan } = await send(client, snapshot, { dryRun: true });
   const lines = consequencesOf(plan);
   if (options.dryRun === true)
     return print(setting, { ...plan, backup: about }, [whole, 'a restore would do this:', ...lines].join('\n'));
@@ -128,11 +125,9 @@ async function clientFor({ options, io }: Setting, cluster: string, { dryRun }: 
   return new Client({ ...connection, cluster });
 }
 
-function send(client: Client, body: Backup, query: { readonly dryRun: 1 } | { readonly confirm: string | undefined }) {
+function send(client: Client, body: Backup, query: { dryRun: true } | { confirm: string | undefined }) {
   const again = 'dryRun' in query ? 'nothing was changed' : '`holdfast events` shows a restore as coordinator.restored';
-  return client.call(restoredSchema, {
-    method: 'PUT',
-    path: routes.backup(client.cluster),
+  return client.call('restoreBackup', {
     query,
     body,
     extraTimeMs: UPLOAD_MS,
@@ -148,10 +143,10 @@ async function reportOutcome(setting: Setting, client: Client, result: object, w
   const { io } = setting;
   io.note(`${client.cluster} is restored`);
   const untilMs = io.now() + waitMs;
-  let { restored } = (await fetchStatus(client)).value;
+  let { restored } = (await client.call('getStatus')).value;
   while (restored !== undefined && !needsPerson(restored) && io.now() < untilMs) {
     await pause(LOOK_EVERY_MS);
-    ({ restored } = (await fetchStatus(client)).value);
+    ({ restored } = (await client.call('getStatus')).value);
   }
   const answer = { ...result, waiting: restored ?? null };
   if (restored === undefined) return print(setting, answer, 'every node has reported: groups fail over again');

@@ -1,15 +1,14 @@
 /** `cluster delete`. */
 import { Option } from 'commander';
 import { textOf } from '../../node-agent/system/index.ts';
-import { clusterDeletedSchema, type Deletable, deletionAnswerSchema } from '../../schemas/api/backup.ts';
+import type { Deletable } from '../../schemas/api/backup.ts';
 import { nameSchema } from '../../schemas/names.ts';
 import { someOf } from '../../schemas/phrases.ts';
 import { contextPath, coordinatorUrl, readContext, saveContext } from '../client/context.ts';
-import { routes } from '../client/routes.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { isSamePort } from '../machine/endpoint.ts';
+import { askForName, CONFIRM, checkConfirmation } from '../options.ts';
 import { print, type Register, type Setting } from '../setting.ts';
-import { askForName, CONFIRM, checkConfirmation } from './confirm-name.ts';
 
 interface DeleteOptions {
   readonly confirm?: string;
@@ -35,16 +34,16 @@ async function deleteCluster(setting: Setting, name: string, options: DeleteOpti
   const client = await setting.connect();
   const again = 'run the same command again: it completes a deletion that broke off';
   const advice = { unreachable: `check the URL and the coordinator, and ${again}`, unknown: again };
-  const request = { method: 'DELETE', path: routes.cluster(name), advice } as const;
-  const force = options.acceptRisk === undefined ? undefined : 1;
-  const { value: found } = await client.call(deletionAnswerSchema, { ...request, query: { dryRun: 1, force } });
+  const request = { params: { cluster: name }, advice };
+  const force = options.acceptRisk !== undefined;
+  const { value: found } = await client.call('deleteCluster', { ...request, query: { dryRun: true, force } });
   if (found.schema === 'holdfast/cluster-deleted/v1') {
     print(setting, { ...found, nodes: [], standbys: [] }, `cluster ${name} was deleted already, at ${found.deletedAt}`);
     return await leaveContext(setting, client.base, name);
   }
   if (options.confirm === undefined)
     await askForName(io, name, `This deletes the cluster ${name} at ${client.base}`, [`- ${DELETES[found.has]}`]);
-  const { value } = await client.call(clusterDeletedSchema, { ...request, query: { confirm: name, force } });
+  const { value } = await client.call('deleteCluster', { ...request, query: { confirm: name, force } });
   const { has, nodes, standbys } = found;
   print(
     setting,

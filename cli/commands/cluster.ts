@@ -1,9 +1,8 @@
 /** `cluster`: creates and lists clusters, and confirms the history after a restore. */
 import { isDeepStrictEqual } from 'node:util';
 import { Option } from 'commander';
-import * as z from 'zod';
 import { handshakeWith, textOf } from '../../node-agent/system/index.ts';
-import { type ClusterKeys, clusterKeysSchema, clusterListSchema, LOCATIONS } from '../../schemas/api/api.ts';
+import { type ClusterKeys, LOCATIONS } from '../../schemas/api/api.ts';
 import { nameSchema } from '../../schemas/names.ts';
 import { pinIn, withPin } from '../../schemas/wire/pin.ts';
 import { type Answer, Client } from '../client/client.ts';
@@ -19,19 +18,17 @@ import {
   warnIfPlain,
   withKnownTls,
 } from '../client/context.ts';
-import { act } from '../client/operation.ts';
-import { routes } from '../client/routes.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { byTls, type CoordinatorHere, DEFAULT_DATA_DIR, leadsTo, urlsOf } from '../machine/endpoint.ts';
 import { variable } from '../machine/environment.ts';
-import { handOver, print, printJson, printTable, type Register, type Setting } from '../setting.ts';
+import { handOver, print, printDone, printJson, printTable, type Register, type Setting } from '../setting.ts';
 import { table } from '../text/format.ts';
 import { registerBackup } from './cluster-backup.ts';
 import { registerDelete } from './cluster-delete.ts';
 import { makeJoinToken, urlForNodes } from './join-token.ts';
 
 interface CreateOptions {
-  readonly location?: string;
+  readonly location?: (typeof LOCATIONS)[number];
   readonly nodes?: string;
 }
 
@@ -41,7 +38,7 @@ async function create(given: Setting, name: string, { location, nodes }: CreateO
   const setting = { ...given, options: { ...(await foundOut(given)), cluster: name } };
   const client = new Client(await connectionFrom(setting.options, io));
   warnIfPlain(client.base, io);
-  await client.post(z.unknown(), routes.clusters, { name, location });
+  await client.call('createCluster', { body: { name, location } });
   if (!setting.json) io.data(`cluster ${name} is made`);
   const named = (await savedFor(setting, client)) ? '' : ` --cluster ${name}`;
   const answer = { schema: 'holdfast/cluster/v1', name, url: client.base.href };
@@ -140,26 +137,23 @@ async function savedFor({ io, options }: Setting, { base, cluster }: Client): Pr
 }
 
 async function list(setting: Setting): Promise<void> {
-  const client = await setting.connect();
-  const { value, sent } = await client.get(clusterListSchema, routes.clusters);
+  const { value, sent } = await setting.call('listClusters');
   const rows = value.clusters.map(({ name, createdAt }) => [name, createdAt]);
-  const answer = { schema: 'holdfast/clusters/v1', ...(sent as object) };
+  const answer = { schema: 'holdfast/clusters/v1', ...sent };
   printTable(setting, answer, ['CLUSTER', 'MADE'], rows, 'no cluster yet; holdfast cluster create NAME makes one');
 }
 
 async function confirmHistory(setting: Setting): Promise<void> {
-  const client = await setting.connect();
-  await act(setting, client, routes.confirmHistory(client.cluster), 'confirmed: groups may be granted again');
+  await setting.call('confirmHistory');
+  printDone(setting, 'confirmed: groups may be granted again');
 }
 
 async function keys(setting: Setting): Promise<void> {
-  const client = await setting.connect();
-  printKeys(setting, await client.get(clusterKeysSchema, routes.keys(client.cluster)));
+  printKeys(setting, await setting.call('listKeys'));
 }
 
 async function rotateKey(setting: Setting): Promise<void> {
-  const client = await setting.connect();
-  printKeys(setting, await client.post(clusterKeysSchema, routes.rotateKey(client.cluster)));
+  printKeys(setting, await setting.call('rotateKey'));
   setting.io.note('nodes follow as they report; join tokens made before are not good any more: make them anew');
 }
 
@@ -169,7 +163,7 @@ function printKeys(setting: Setting, { value, sent }: Answer<ClusterKeys>): void
     madeAt,
     index === 0 ? 'in use' : 'before',
   ]);
-  const answer = { schema: 'holdfast/cluster-keys/v1', ...(sent as object) };
+  const answer = { schema: 'holdfast/cluster-keys/v1', ...sent };
   print(setting, answer, table(['KEY', 'MADE', ''], rows));
 }
 

@@ -1,12 +1,9 @@
-/** `plan`, `apply` and `config get`. */
-import { configurationSchema } from '../../schemas/api/api.ts';
 import { formatDuration } from '../../schemas/duration.ts';
 import { CONFIRM_MAX_MS, CONFIRM_MIN_MS } from '../../schemas/limits.ts';
 import { Client } from '../client/client.ts';
 import { connectionFrom } from '../client/context.ts';
-import { durationOption } from '../client/operation.ts';
-import { routes } from '../client/routes.ts';
 import { CliError, EXIT } from '../exit.ts';
+import { durationOption } from '../options.ts';
 import { print, printJson, type Register, type Setting } from '../setting.ts';
 import { planText } from '../text/plan.ts';
 import { type Accepting, badDocument, planOf, putInForce, riskOption } from './apply.ts';
@@ -65,9 +62,8 @@ async function apply(setting: Setting, file: string, options: ApplyOptions): Pro
 }
 
 async function get(setting: Setting): Promise<void> {
-  const client = await setting.connect();
-  const { value, sent } = await client.get(configurationSchema, routes.config(client.cluster));
-  if (setting.json) printJson(setting.io, { schema: 'holdfast/config/v1', ...(sent as object) });
+  const { value, sent } = await setting.call('getConfiguration');
+  if (setting.json) printJson(setting.io, { schema: 'holdfast/config/v1', ...sent });
   else if (value.revision === 0) setting.io.note('nothing is configured yet; holdfast apply FILE does');
   else if (setting.io.outIsTerminal) setting.io.data(value.document.replace(/\n$/, ''));
   // into a file as it is, so that it can be applied again

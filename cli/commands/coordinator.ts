@@ -1,20 +1,20 @@
 /** `coordinator`: replaces a coordinator that is lost, while everything runs. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { findElsewhere, membership, type NodeFile, readNodeFile, updateNodeFile } from '../../node-agent/link/index.ts';
+import { membership, type NodeFile, readNodeFile } from '../../node-agent/link/index.ts';
 import { DEFAULT_STATE_DIR, StateFile } from '../../node-agent/state/index.ts';
 import { errnoOf } from '../../node-agent/system/index.ts';
-import { adoptedSchema, doneSchema, type Status, statusSchema } from '../../schemas/api/api.ts';
+import type { Status } from '../../schemas/api/api.ts';
+import { count } from '../../schemas/phrases.ts';
 import { pinIn } from '../../schemas/wire/pin.ts';
 import type { Adoption } from '../../schemas/wire/spare.ts';
 import { Client } from '../client/client.ts';
 import { connectionFrom, coordinatorHere, coordinatorUrl, withKnownPin, withoutCluster } from '../client/context.ts';
-import { askLocalAgent, tellLocalAgent } from '../client/local.ts';
-import { durationOption, printDone } from '../client/operation.ts';
-import { routes } from '../client/routes.ts';
+import { askLocalAgent, switchLocalNode } from '../client/local.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { DEFAULT_DATA_DIR, urlsOf } from '../machine/endpoint.ts';
 import { isLoopback } from '../machine/own-addresses.ts';
-import { print, type Register, type Setting } from '../setting.ts';
+import { durationOption } from '../options.ts';
+import { print, printDone, type Register, type Setting } from '../setting.ts';
 
 const LOOK_EVERY_MS = 1_000;
 /** So soon does an agent notice that its coordinator has been stopped. */
@@ -42,9 +42,7 @@ async function adopt(setting: Setting, urlText: string, options: AdoptOptions): 
   const connection = await connectionFrom({ ...setting.options, url: url.href, cluster: node.cluster }, io);
   if (node.url !== url.href) await refuseWhileHeard(setting, node);
   const client = new Client(connection);
-  const { value } = await client.call(adoptedSchema, {
-    method: 'POST',
-    path: routes.adopt(node.cluster),
+  const { value } = await client.call('adoptCluster', {
     body: adoption,
     advice: {
       unreachable: 'start it (`holdfast serve`, or its package), let TCP through to it, and run the same command again',
@@ -54,15 +52,15 @@ async function adopt(setting: Setting, urlText: string, options: AdoptOptions): 
   io.note(
     `${url.href} has cluster ${node.cluster} now: revision ${value.revision}, ${count(value.groups, 'group')}, ${count(value.nodes.length, 'node')}, ${count(value.tokens, 'token')}`,
   );
-  await goOver(stateDir, { url: url.href, clusterKey: value.clusterKey });
+  const request = { query: 'follow', url: url.href, clusterKey: value.clusterKey } as const;
+  await switchLocalNode(stateDir, request, 'holdfast doctor --node-only');
   const missing = await othersFollow(setting, client, waitMs);
   if (value.lostWebhooks)
     io.note('WEBHOOKS ARE GONE: their URLs were known to the lost coordinator alone; holdfast webhook create URL');
   for (const { what } of adoption.spare.timed ?? [])
     io.note(`warning: ${what} will not happen: the lost coordinator was to do it`);
-  const { cluster, revision } = value;
+  const { cluster, revision, lostWebhooks } = value;
   const answer = { schema: 'holdfast/adopted/v1', cluster, url: url.href, revision, nodes: value.nodes, missing };
-  const lostWebhooks = value.lostWebhooks;
   if (setting.json || missing.length === 0)
     print(setting, { ...answer, lostWebhooks }, 'every node follows it, and it renews what runs');
   io.note(`for commands to come: holdfast context set --url ${url.href} --cluster ${cluster} --token-file FILE`);
@@ -119,27 +117,12 @@ async function refuseWhileHeard({ io, stateDir }: Setting, { url }: NodeFile): P
   });
 }
 
-/** By the agent, which goes on meanwhile; where none runs, the next one finds it written down. @throws {CliError} */
-async function goOver(stateDir: string, place: { readonly url: string; readonly clusterKey: string }): Promise<void> {
-  const told = await tellLocalAgent(stateDir, { query: 'follow', ...place });
-  let problem = told?.error;
-  if (told === undefined) {
-    const found = await findElsewhere(stateDir, place);
-    if ('problem' in found) problem = found.problem;
-    else await updateNodeFile(stateDir, place);
-  }
-  if (problem === undefined) return;
-  throw new CliError(EXIT.refused, `this node does not go over to ${place.url}: ${problem}`, {
-    next: 'holdfast doctor --node-only',
-  });
-}
-
 /** @returns who has not come within this time. */
 async function othersFollow({ io }: Setting, client: Client, waitMs: number): Promise<readonly string[]> {
   const untilMs = io.now() + waitMs;
   let missing: readonly string[] | undefined;
   for (;;) {
-    const { value } = await client.get(statusSchema, routes.status(client.cluster));
+    const { value } = await client.call('getStatus');
     const now = missingIn(value);
     for (const name of (missing ?? Object.keys(value.nodes)).filter((one) => !now.includes(one)))
       io.note(`${name} follows it`);
@@ -150,8 +133,7 @@ async function othersFollow({ io }: Setting, client: Client, waitMs: number): Pr
 }
 
 async function forgetStandby(setting: Setting, host: string): Promise<void> {
-  const client = await setting.connect();
-  await client.call(doneSchema, { method: 'DELETE', path: routes.standby(client.cluster, host) });
+  await setting.call('forgetStandby', { params: { standby: host } });
   printDone(setting, `the standby at ${host} is missed no more`);
 }
 
@@ -172,8 +154,6 @@ async function printUrl(setting: Setting): Promise<void> {
 }
 
 const missingIn = ({ restored }: Status) => (restored?.gathers === undefined ? [] : restored.waitingFor);
-
-const count = (number: number, noun: string) => `${number} ${noun}${number === 1 ? '' : 's'}`;
 
 export const registerCoordinator: Register = (program, action) => {
   const coordinator = program

@@ -5,7 +5,7 @@ import { IdentityError, type NodeFile, readNodeFile } from '../../node-agent/lin
 import { DEFAULT_STATE_DIR } from '../../node-agent/state/index.ts';
 import { errnoOf } from '../../node-agent/system/index.ts';
 import type { Status } from '../../schemas/api/api.ts';
-import { type Webhook, webhookListSchema } from '../../schemas/api/webhook.ts';
+import type { Webhook } from '../../schemas/api/webhook.ts';
 import type { Config } from '../../schemas/document/config.ts';
 import { parseDocument } from '../../schemas/document/document.ts';
 import { riskOf } from '../../schemas/document/risk.ts';
@@ -14,7 +14,6 @@ import { documentRevision } from '../../schemas/wire/revisions.ts';
 import { Client } from '../client/client.ts';
 import { type Connection, connectionFrom } from '../client/context.ts';
 import { askLocalAgent, type LocalStatus } from '../client/local.ts';
-import { routes } from '../client/routes.ts';
 import type { Declared, Finding, Owner, UpgradePlan } from '../doctor/index.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { besideExecutable } from '../installed.ts';
@@ -23,7 +22,6 @@ import { doctorText } from '../text/doctor.ts';
 import { problemLines } from '../text/plan.ts';
 import { readDocument } from './document-file.ts';
 import { fetchEvents, type ShownEvent } from './events.ts';
-import { fetchStatus } from './status.ts';
 import { fetchConfig, fetchUpgradePlan } from './upgrade.ts';
 
 interface DoctorOptions {
@@ -174,7 +172,7 @@ async function askCoordinator(connection: Connection): Promise<Asked | { readonl
   const client = new Client(connection);
   const { sayer } = await import('../doctor/index.ts');
   try {
-    const { value: status } = await fetchStatus(client);
+    const { value: status } = await client.call('getStatus');
     const config = await fetchConfig(client);
     const { events } = await fetchEvents(client, {});
     return {
@@ -194,7 +192,7 @@ async function askCoordinator(connection: Connection): Promise<Asked | { readonl
 /** @returns undefined if this token may not read them. */
 async function webhooksOf(client: Client): Promise<readonly Webhook[] | undefined> {
   try {
-    return (await client.get(webhookListSchema, routes.webhooks(client.cluster))).value.webhooks;
+    return (await client.call('listWebhooks')).value.webhooks;
   } catch (error) {
     if (error instanceof CliError && error.exit === EXIT.notAllowed) return undefined;
     throw error;

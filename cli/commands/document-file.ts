@@ -4,6 +4,7 @@ import { unwrappedDocument } from '../../schemas/document/wrapped.ts';
 import { MAX_BODY_BYTES, MAX_DOCUMENT_FILE_BYTES } from '../../schemas/limits.ts';
 import { readText, withPlainLines } from '../../schemas/text.ts';
 import { CliError, EXIT, whyUnreadable } from '../exit.ts';
+import { readAtMost } from '../io.ts';
 import type { Setting } from '../setting.ts';
 
 /** A document as it was read, with the name to call it by in messages. */
@@ -17,7 +18,7 @@ export async function readDocument({ io }: Pick<Setting, 'io'>, file: string): P
   const name = file === '-' ? 'standard input' : file;
   const bytes = file === '-' ? await joined(io.stdinBytes(), name) : await readBytes(file);
   const read = readText(bytes);
-  if (!read.ok) throw refused(name, read.detail);
+  if (!read.ok) throw unusableDocument(name, read.detail);
   // otherwise the plan would show CRLF as a change of every line
   const text = withPlainLines(unwrappedDocument(read.text));
   if (Buffer.byteLength(text) > MAX_BODY_BYTES) throw tooLarge(name);
@@ -38,21 +39,16 @@ async function readBytes(file: string): Promise<Uint8Array> {
 
 /** Stops reading when it is too large: the length of a pipe is unknown. */
 async function joined(chunks: AsyncIterable<Uint8Array>, name: string): Promise<Uint8Array> {
-  const parts: Uint8Array[] = [];
-  let length = 0;
-  for await (const chunk of chunks) {
-    length += chunk.byteLength;
-    if (length > MAX_DOCUMENT_FILE_BYTES) throw tooLarge(name);
-    parts.push(chunk);
-  }
-  return Buffer.concat(parts);
+  const bytes = await readAtMost(chunks, MAX_DOCUMENT_FILE_BYTES);
+  if (bytes === undefined) throw tooLarge(name);
+  return bytes;
 }
 
 function tooLarge(name: string, bytes?: number): CliError {
   const size = bytes === undefined ? '' : `, not ${bytes}`;
-  return refused(name, `too large (at most ${MAX_BODY_BYTES} bytes${size})`);
+  return unusableDocument(name, `too large (at most ${MAX_BODY_BYTES} bytes${size})`);
 }
 
-function refused(name: string, why: string): CliError {
+export function unusableDocument(name: string, why: string): CliError {
   return new CliError(EXIT.badConfiguration, `${name} is ${why}; the configuration in force stays as it is`);
 }

@@ -1,12 +1,10 @@
-/** `drill`: moves a group away and back on purpose, or finds out whether everything would go on without the coordinator. */
-import { operationListSchema } from '../../schemas/api/api.ts';
 import { formatDuration } from '../../schemas/duration.ts';
 import { DRILL_MAX_MS, DRILL_PATIENCE_MS, DRILL_STAY_DEFAULT_MS, DRILL_STAY_MAX_MS } from '../../schemas/limits.ts';
-import { act, durationOption } from '../client/operation.ts';
-import { routes } from '../client/routes.ts';
+import { followStarted } from '../client/operation.ts';
 import { addDefaultChild } from '../completion/index.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { AT_OPTION, atOption } from '../moment.ts';
+import { durationOption } from '../options.ts';
 import { printTable, type Register, type Setting } from '../setting.ts';
 import { oneLine } from '../text/format.ts';
 
@@ -25,8 +23,7 @@ async function drillCoordinator(setting: Setting, { for: text, wait }: DrillOpti
       next: 'minutes will do: --for 2m',
     });
   const waitMs = wait === undefined ? forMs + SLACK_MS : durationOption(wait, '--wait');
-  const client = await setting.connect();
-  await act(setting, client, routes.drill(client.cluster), 'the drill is over', { waitMs, body: { forMs } });
+  await followStarted(setting, await setting.call('drill', { body: { forMs } }), waitMs);
 }
 
 interface GroupDrillOptions {
@@ -48,13 +45,11 @@ async function drillGroup(setting: Setting, group: string, options: GroupDrillOp
     );
   const waitMs = options.wait === undefined ? stayMs + 2 * DRILL_PATIENCE_MS : durationOption(options.wait, '--wait');
   const body = { to: options.to, stayMs, at: atOption(options.at, setting.io) };
-  const client = await setting.connect();
-  await act(setting, client, routes.group(client.cluster, group, 'drill'), 'the drill is over', { waitMs, body });
+  await followStarted(setting, await setting.call('drillGroup', { params: { group }, body }), waitMs);
 }
 
 async function listReports(setting: Setting): Promise<void> {
-  const client = await setting.connect();
-  const { value, sent } = await client.get(operationListSchema, routes.drills(client.cluster));
+  const { value, sent } = await setting.call('listDrills');
   const rows = value.operations.map(({ id, group, state, finishedAt, progress }) => [
     group ?? '(coordinator)',
     state === 'succeeded' ? 'OK' : 'FAILED',

@@ -1,25 +1,18 @@
-/** `events`: prints events, oldest first; with --follow also new ones. */
-import * as z from 'zod';
-import { eventPageSchema } from '../../schemas/api/api.ts';
 import { durationMeant, parseDuration } from '../../schemas/duration.ts';
-import { eventSchema } from '../../schemas/events.ts';
 import { MAX_EVENTS_PER_PAGE } from '../../schemas/limits.ts';
 import { plainValue } from '../../schemas/text.ts';
-import type { Client } from '../client/client.ts';
+import type { Client, ValueOf } from '../client/client.ts';
 import { orLocally } from '../client/local.ts';
 import { persistently } from '../client/retry.ts';
-import { routes } from '../client/routes.ts';
 import { CliError, EXIT } from '../exit.ts';
 import type { Io } from '../io.ts';
 import { NODE_HERE, printJson, type Register, type Setting } from '../setting.ts';
 import { oneLine } from '../text/format.ts';
 
-/** As the API's, but with any kind: a newer coordinator may have more. */
-const pageSchema = eventPageSchema.extend({ events: z.array(eventSchema.extend({ kind: z.string() })) });
-export type ShownEvent = z.infer<typeof pageSchema>['events'][number];
+export type ShownEvent = ValueOf<'listEvents'>['events'][number];
 
 interface EventPage {
-  readonly events: readonly { readonly event: ShownEvent; readonly sent: unknown }[];
+  readonly events: readonly { readonly event: ShownEvent; readonly sent: object | undefined }[];
   readonly next: number;
 }
 
@@ -34,14 +27,8 @@ export async function fetchEvents(
   query: { after?: number; limit?: number; wait?: number },
   signal?: AbortSignal,
 ): Promise<EventPage> {
-  const { value, sent } = await client.call(pageSchema, {
-    method: 'GET',
-    path: routes.events(client.cluster),
-    query,
-    extraTimeMs: (query.wait ?? 0) * 1_000,
-    signal,
-  });
-  const bodies = (sent as { events: readonly unknown[] }).events;
+  const { value, sent } = await client.call('listEvents', { query, extraTimeMs: (query.wait ?? 0) * 1_000, signal });
+  const bodies = (sent as { events: readonly object[] }).events;
   return { events: value.events.map((event, index) => ({ event, sent: bodies[index] })), next: value.next };
 }
 
@@ -51,7 +38,7 @@ async function events(setting: Setting, options: { follow: boolean; since?: stri
   const show = (page: EventPage) => {
     for (const { event, sent } of page.events) {
       if (since !== undefined && Date.parse(event.at) < since) continue;
-      if (json) printJson(io, { schema: 'holdfast/event/v1', ...(sent as object) });
+      if (json) printJson(io, { schema: 'holdfast/event/v1', ...sent });
       else io.data(eventLine(event, io));
     }
   };

@@ -1,16 +1,13 @@
-/** `move` and `group`: moves, stops, starts and pauses groups, and forgives their failures. */
-import { doneSchema } from '../../schemas/api/api.ts';
 import { formatDuration } from '../../schemas/duration.ts';
 import { namesText } from '../../schemas/phrases.ts';
 import { NEWER_WRITES_RISK } from '../../schemas/wire/copies.ts';
-import type { Client } from '../client/client.ts';
-import { act, DEFAULT_WAIT, durationOption, printDone } from '../client/operation.ts';
-import { routes } from '../client/routes.ts';
+import { followStarted } from '../client/operation.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { AT_OPTION, atOption } from '../moment.ts';
+import { DEFAULT_WAIT, durationOption } from '../options.ts';
 import type { Register, Setting } from '../setting.ts';
-import { DEFAULT_FOR, type PauseOptions, pauseBody } from './pause.ts';
-import { groupsChangedBy, untilHeard, untilLeftAlone } from './pause-confirmation.ts';
+import { printDone } from '../setting.ts';
+import { DEFAULT_FOR, groupsChangedBy, type PauseOptions, pauseBody, untilHeard, untilLeftAlone } from './pause.ts';
 
 interface MoveOptions {
   readonly to?: string;
@@ -31,9 +28,8 @@ async function move(setting: Setting, group: string, options: MoveOptions): Prom
     );
   const waitMs = durationOption(wait, '--wait');
   const at = atOption(options.at, setting.io);
-  const client = await setting.connect();
-  const path = routes.group(client.cluster, group, 'move');
-  await act(setting, client, path, `${group} is moved`, { waitMs, body: { to, acceptRisk, at } });
+  const started = await setting.call('moveGroup', { params: { group }, body: { to, acceptRisk, at } });
+  await followStarted(setting, started, waitMs);
 }
 
 type GroupAction = 'stop' | 'start' | 'cleanup';
@@ -45,21 +41,15 @@ interface RestartOptions {
 
 async function restart(setting: Setting, group: string, { resource, wait }: RestartOptions): Promise<void> {
   const waitMs = durationOption(wait, '--wait');
-  const client = await setting.connect();
-  const path = routes.group(client.cluster, group, 'restart');
-  await act(setting, client, path, `${group} is restarted`, { waitMs, body: { resource } });
+  await followStarted(setting, await setting.call('restartGroup', { params: { group }, body: { resource } }), waitMs);
 }
 
 const change = (what: GroupAction) => async (setting: Setting, group: string, options: { readonly wait: string }) => {
   const waitMs = durationOption(options.wait, '--wait');
-  const client = await setting.connect();
-  await act(setting, client, routes.group(client.cluster, group, what), DONE[what](group), { waitMs });
-};
-
-const DONE: Readonly<Record<GroupAction, (group: string) => string>> = {
-  stop: (group) => `${group} is stopped`,
-  start: (group) => `${group} is started`,
-  cleanup: (group) => `the failures of ${group} are forgiven`,
+  if (what !== 'cleanup')
+    return await followStarted(setting, await setting.call(`${what}Group`, { params: { group } }), waitMs);
+  await setting.call('cleanUpGroup', { params: { group } });
+  printDone(setting, `the failures of ${group} are forgiven`);
 };
 
 const EXPLAINED: Readonly<Record<GroupAction, string>> = {
@@ -80,38 +70,26 @@ function meant(group: string | undefined, { all }: Meant, action: 'pause' | 'res
   });
 }
 
-/** @returns the groups that the action covered; undefined: all. */
-async function request(
-  client: Client,
-  group: string | undefined,
-  action: 'pause' | 'resume',
-  body: object = {},
-): Promise<string[] | undefined> {
-  const post = (path: string) => client.post(doneSchema, path, body);
-  if (group !== undefined)
-    return await groupsChangedBy(client, group, () => post(routes.group(client.cluster, group, action)));
-  await post(routes.allGroups(client.cluster, action));
-  return undefined;
-}
-
 const groupsAre = (groups: readonly string[]) => `${namesText(groups)} ${groups.length === 1 ? 'is' : 'are'}`;
 
 async function pause(setting: Setting, group: string | undefined, options: PauseOptions & Meant): Promise<void> {
   const words = meant(group, options, 'pause');
   const body = pauseBody(options, `holdfast group pause ${words}`);
-  const client = await setting.connect();
-  const groups = await request(client, group, 'pause', body);
+  let groups: string[] | undefined;
+  if (group === undefined) await setting.call('pauseCluster', { body });
+  else groups = await groupsChangedBy(setting, group, () => setting.call('pauseGroup', { params: { group }, body }));
   const done = `${groupsAre(groups ?? ['every group'])} paused for ${formatDuration(body.forMs)}: nothing is started, stopped or taken over meanwhile; \`holdfast group resume ${words}\` ends it`;
   printDone(setting, done);
-  await untilLeftAlone(setting, client, (name) => groups?.includes(name) ?? true);
+  await untilLeftAlone(setting, (name) => groups?.includes(name) ?? true);
 }
 
 async function resume(setting: Setting, group: string | undefined, options: Meant): Promise<void> {
   meant(group, options, 'resume');
-  const client = await setting.connect();
-  const groups = await request(client, group, 'resume');
+  let groups: string[] | undefined;
+  if (group === undefined) await setting.call('resumeCluster');
+  else groups = await groupsChangedBy(setting, group, () => setting.call('resumeGroup', { params: { group } }));
   printDone(setting, groups === undefined ? 'no group is paused any more' : `${groupsAre(groups)} no longer paused`);
-  await untilHeard(setting, client, (name) => groups?.includes(name) ?? true);
+  await untilHeard(setting, (name) => groups?.includes(name) ?? true);
 }
 
 export const registerMove: Register = (program, action) => {

@@ -1,21 +1,16 @@
-/** `incident`: lists and shows incidents. */
-import { incidentListSchema, incidentStorySchema } from '../../schemas/api/incident.ts';
 import { orLocally } from '../client/local.ts';
-import { routes } from '../client/routes.ts';
 import { NODE_HERE, print, type Register, type Setting } from '../setting.ts';
 import { incidentTable, incidentText } from '../text/incident.ts';
 
 async function list(setting: Setting): Promise<void> {
-  const { value, sent } = await orLocally(setting, (client) =>
-    client.get(incidentListSchema, routes.incidents(client.cluster)),
-  );
+  const { value, sent } = await orLocally(setting, (client) => client.call('listIncidents'));
   if (setting.json || value.incidents.length > 0) print(setting, sent, incidentTable(value.incidents));
   else setting.io.note('no incident: no group failed, or lost its node, as far back as events are kept');
 }
 
 async function show(setting: Setting, id: string): Promise<void> {
   const { value, sent } = await orLocally(setting, (client) =>
-    client.get(incidentStorySchema, routes.incident(client.cluster, id)),
+    client.call('getIncident', { params: { incident: id } }),
   );
   print(setting, sent, incidentText(value));
 }

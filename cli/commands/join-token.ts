@@ -1,12 +1,9 @@
-/** Makes join tokens, for `node token create` and `cluster create --nodes`. */
-import { tokenCreatedSchema } from '../../schemas/api/api.ts';
 import { longJoinToken } from '../../schemas/wire/join-token.ts';
 import type { Client } from '../client/client.ts';
 import { coordinatorHere, coordinatorUrl, withKnownPin, withoutCluster } from '../client/context.ts';
-import { durationOption } from '../client/operation.ts';
-import { routes } from '../client/routes.ts';
 import { leadsTo, urlsOf } from '../machine/endpoint.ts';
 import { isLoopback, isWildcard } from '../machine/own-addresses.ts';
+import { durationOption } from '../options.ts';
 import { handOver, type Setting } from '../setting.ts';
 
 export interface TokenOptions {
@@ -34,7 +31,7 @@ export async function urlForNodes({ options, io }: Setting, client: Client, give
 /** @returns the coordinator's answer, with the long form as `joinToken`. */
 export async function makeJoinToken(client: Client, url: URL, node: string, ttlMs?: number) {
   const { cluster } = client;
-  const { value } = await client.post(tokenCreatedSchema.loose(), routes.nodeAction(cluster, node, 'token'), { ttlMs });
+  const { value } = await client.call('createJoinToken', { params: { node }, body: { ttlMs } });
   return { ...value, joinToken: longJoinToken(value.token, { url: url.href, cluster, node: value.node }) };
 }
 

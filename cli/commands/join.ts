@@ -12,11 +12,9 @@ import {
   PIN_MISMATCH,
   textOf,
 } from '../../node-agent/system/index.ts';
-import { enrolledSchema, healthSchema } from '../../schemas/api/api.ts';
 import { PEER_PORT } from '../../schemas/limits.ts';
 import { Client } from '../client/client.ts';
 import { warnIfPlain } from '../client/context.ts';
-import { routes } from '../client/routes.ts';
 import { CliError, EXIT } from '../exit.ts';
 import type { Io } from '../io.ts';
 import { type LanAddress, lanAddress, sameAddress } from '../machine/lan-address.ts';
@@ -71,10 +69,7 @@ async function join(setting: Setting, words: readonly string[], options: JoinOpt
       lan,
       reset: { text: resetFileText(reset), chosen: options.reset !== undefined },
       membership: () => membership(stateDir),
-      enrol: async (body) => {
-        const request = { method: 'POST', path: routes.enrol(cluster), body, advice: ADVICE } as const;
-        return (await client.call(enrolledSchema, request)).value;
-      },
+      enrol: async (body) => (await client.call('agentEnrol', { body, advice: ADVICE })).value,
     }),
   );
   const { outcome } = result;
@@ -123,7 +118,7 @@ function notAllowed(allow: readonly string[], stateDir: string): string {
 /** Whether the coordinator runs on this machine; false if it does not answer or is older. */
 async function runsHere(client: Client): Promise<boolean> {
   const machine = machineIdentity();
-  const health = await client.get(healthSchema, 'healthz').catch((error: unknown) => {
+  const health = await client.call('health').catch((error: unknown) => {
     if (error instanceof CliError) return undefined;
     throw error;
   });

@@ -1,11 +1,9 @@
 /** `node set-url`: moves the nodes to another URL of the same coordinator, while everything runs. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { findElsewhere, updateNodeFile } from '../../node-agent/link/index.ts';
 import { textOf } from '../../node-agent/system/index.ts';
-import { healthSchema } from '../../schemas/api/api.ts';
 import { MAX_COORDINATOR_URL } from '../../schemas/wire/peer.ts';
 import { pinIn } from '../../schemas/wire/pin.ts';
-import { type NodeMove, type UrlProgress, urlProgressSchema } from '../../schemas/wire/url-order.ts';
+import type { NodeMove, UrlProgress } from '../../schemas/wire/url-order.ts';
 import { Client } from '../client/client.ts';
 import {
   connectionFrom,
@@ -18,13 +16,12 @@ import {
   withKnownPin,
   withoutCluster,
 } from '../client/context.ts';
-import { tellLocalAgent } from '../client/local.ts';
-import { durationOption } from '../client/operation.ts';
-import { routes } from '../client/routes.ts';
+import { switchLocalNode } from '../client/local.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { isSamePort, leadsTo } from '../machine/endpoint.ts';
 import { variable } from '../machine/environment.ts';
 import { isLoopback, isWildcard } from '../machine/own-addresses.ts';
+import { durationOption } from '../options.ts';
 import { print, printJson, type Setting } from '../setting.ts';
 import { nodeHere } from './coordinator.ts';
 
@@ -46,12 +43,11 @@ export async function setUrl(setting: Setting, urlText: string, options: SetUrlO
   if (options.check) await requireAnswer(url);
   const isSame = await isSameServer(setting, url, connection.url);
   const client = new Client(isSame ? { ...connection, url } : connection);
-  const path = routes.nodeUrl(cluster);
-  let { value: progress } = await client.post(urlProgressSchema, path, { url: url.href });
+  let { value: progress } = await client.call('setNodeUrl', { body: { url: url.href } });
   const untilMs = io.now() + waitMs;
   while (namesOf(progress, 'waiting').length > 0 && io.now() < untilMs) {
     await pause(LOOK_EVERY_MS);
-    progress = (await client.get(urlProgressSchema, path)).value;
+    progress = (await client.call('getNodeUrl')).value;
   }
   if (progress.url !== url.href)
     throw new CliError(EXIT.tryAgain, `somebody has sent the nodes to ${progress.url} meanwhile`);
@@ -89,7 +85,7 @@ async function newUrl({ options, io }: Setting, text: string, cluster: string, b
 /** Finds a mistyped URL before the nodes hear of it. Sends no token. */
 async function requireAnswer(url: URL): Promise<void> {
   try {
-    await new Client({ url, cluster: undefined, token: undefined }).get(healthSchema, 'healthz');
+    await new Client({ url, cluster: undefined, token: undefined }).call('health');
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
     throw new CliError(error.exit, error.message, {
@@ -142,26 +138,12 @@ function adviceFor({ state, problem }: NodeMove): string {
   return 'has not answered yet: it follows with its next report';
 }
 
-/** By the agent, which goes on meanwhile; where none runs, the next one finds it written down. */
 async function moveThisNode(setting: Setting, urlText: string): Promise<void> {
   const { stateDir } = setting;
-  const {
-    cluster,
-    node,
-    url: before,
-  } = await nodeHere(stateDir, 'run it on the node that is to move, or without --here');
-  const { href: url } = await newUrl(setting, urlText, cluster, new URL(before));
-  const told = await tellLocalAgent(stateDir, { query: 'set-url', url });
-  let problem = told?.error;
-  if (told === undefined) {
-    const found = await findElsewhere(stateDir, { url });
-    if ('problem' in found) problem = found.problem;
-    else await updateNodeFile(stateDir, { url, clusterKey: found.identity.clusterKey });
-  }
-  if (problem !== undefined)
-    throw new CliError(EXIT.refused, `this node does not go over to ${url}: ${problem}`, {
-      next: 'check the URL; for another coordinator, or one that was restored: holdfast coordinator adopt URL',
-    });
-  const answer: UrlProgress = { schema: 'holdfast/node-url/v1', url, nodes: { [node]: { state: 'moved' } } };
-  print(setting, answer, `${node} reaches the coordinator at ${url}`);
+  const here = await nodeHere(stateDir, 'run it on the node that is to move, or without --here');
+  const { href: url } = await newUrl(setting, urlText, here.cluster, new URL(here.url));
+  const next = 'check the URL; for another coordinator, or one that was restored: holdfast coordinator adopt URL';
+  await switchLocalNode(stateDir, { query: 'set-url', url }, next);
+  const answer: UrlProgress = { schema: 'holdfast/node-url/v1', url, nodes: { [here.node]: { state: 'moved' } } };
+  print(setting, answer, `${here.node} reaches the coordinator at ${url}`);
 }

@@ -1,23 +1,19 @@
 /** `node` and `confirm-dead`: join tokens, draining, maintenance, removal, and the confirmation that a node is off. */
 
 import { DEFAULT_STATE_DIR } from '../../node-agent/state/index.ts';
-import { doneSchema } from '../../schemas/api/api.ts';
 import { formatDuration } from '../../schemas/duration.ts';
-import { act, DEFAULT_WAIT, durationOption, printDone } from '../client/operation.ts';
-import { routes } from '../client/routes.ts';
+import { followStarted } from '../client/operation.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { AT_OPTION, atOption } from '../moment.ts';
-import { print, type Register, type Setting } from '../setting.ts';
+import { DEFAULT_WAIT, durationOption } from '../options.ts';
+import { print, printDone, type Register, type Setting } from '../setting.ts';
 import { nodeTable } from '../text/status.ts';
 import { createToken } from './join-token.ts';
 import { setUrl } from './node-set-url.ts';
-import { DEFAULT_FOR, type PauseOptions, pauseBody } from './pause.ts';
-import { untilHeard, untilLeftAlone } from './pause-confirmation.ts';
-import { fetchStatus } from './status.ts';
+import { DEFAULT_FOR, type PauseOptions, pauseBody, untilHeard, untilLeftAlone } from './pause.ts';
 
 async function list(setting: Setting): Promise<void> {
-  const client = await setting.connect();
-  const { value } = await fetchStatus(client);
+  const { value } = await setting.call('getStatus');
   print(setting, { schema: 'holdfast/nodes/v1', nodes: value.nodes }, nodeTable(value, setting.io));
 }
 
@@ -28,30 +24,25 @@ async function standby(
 ): Promise<void> {
   const waitMs = durationOption(options.wait, '--wait');
   const at = atOption(options.at, setting.io);
-  const client = await setting.connect();
-  const path = routes.nodeAction(client.cluster, node, 'standby');
-  await act(setting, client, path, `${node} is drained`, { waitMs, body: { at } });
+  await followStarted(setting, await setting.call('drainNode', { params: { node }, body: { at } }), waitMs);
 }
 
 async function ready(setting: Setting, node: string): Promise<void> {
-  const client = await setting.connect();
-  const path = routes.nodeAction(client.cluster, node, 'ready');
-  await act(setting, client, path, `${node} may run groups again`);
-  await untilHeard(setting, client, (_, { owner }) => owner === node);
+  await setting.call('readyNode', { params: { node } });
+  printDone(setting, `${node} may run groups again`);
+  await untilHeard(setting, (_, { owner }) => owner === node);
 }
 
 async function maintenance(setting: Setting, node: string, options: PauseOptions): Promise<void> {
   const body = pauseBody(options, `holdfast node maintenance ${node}`);
-  const client = await setting.connect();
-  const path = routes.nodeAction(client.cluster, node, 'maintenance');
   const done = `${node} is in maintenance for ${formatDuration(body.forMs)}: what it runs stays as it is and nobody takes it over; \`holdfast node ready ${node}\` ends it`;
-  await act(setting, client, path, done, { body });
-  await untilLeftAlone(setting, client, (_, { owner }) => owner === node);
+  await setting.call('maintainNode', { params: { node }, body });
+  printDone(setting, done);
+  await untilLeftAlone(setting, (_, { owner }) => owner === node);
 }
 
 async function remove(setting: Setting, node: string, { force }: { readonly force: boolean }): Promise<void> {
-  const client = await setting.connect();
-  await client.call(doneSchema, { method: 'DELETE', path: routes.node(client.cluster, node), body: { force } });
+  await setting.call('removeNode', { params: { node }, body: { force } });
   printDone(setting, `${node} is removed; its key is no longer accepted`);
 }
 
@@ -74,9 +65,8 @@ async function confirmDead(setting: Setting, node: string, options: { readonly a
         next: `make sure that it has no power (not only no network), then: holdfast confirm-dead ${node} --accept-risk=${RISK}`,
       },
     );
-  const client = await setting.connect();
-  const path = routes.nodeAction(client.cluster, node, 'confirm-dead');
-  await act(setting, client, path, `${node} is declared dead`, { body: { acceptRisk } });
+  await setting.call('confirmNodeDead', { params: { node }, body: { acceptRisk } });
+  printDone(setting, `${node} is declared dead`);
 }
 
 export const registerNode: Register = (program, action) => {

@@ -1,8 +1,13 @@
 /** What `group pause` and `node maintenance` have in common: a reason, and an end. */
+
+import { setTimeout } from 'node:timers/promises';
+import type { Status } from '../../schemas/api/api.ts';
 import { formatDuration } from '../../schemas/duration.ts';
 import { MAX_PAUSE_REASON, PAUSE_DEFAULT_MS, PAUSE_MAX_MS } from '../../schemas/limits.ts';
-import { durationOption } from '../client/operation.ts';
 import { CliError, EXIT } from '../exit.ts';
+import { durationOption } from '../options.ts';
+import type { Setting } from '../setting.ts';
+import { oneLine } from '../text/format.ts';
 
 export const DEFAULT_FOR = formatDuration(PAUSE_DEFAULT_MS);
 const LONGEST = `${formatDuration(PAUSE_MAX_MS)} (30 days)`;
@@ -38,4 +43,93 @@ export function pauseBody(options: PauseOptions, command: string): { forMs: numb
 
 function withOptions(command: string, { reason }: PauseOptions, lasts: string): string {
   return `${command} --reason "${reason === undefined || reason.trim() === '' ? 'disk swap' : reason}" --for ${lasts}`;
+}
+
+type Group = Status['groups'][string];
+type Meant = (name: string, group: Group) => boolean;
+
+/** Owners report at once when the coordinator nudges them. */
+const WITHIN_MS = 5_000;
+const LOOK_MS = 50;
+
+/**
+ * Sends a pause or resume, which the coordinator extends to all groups of a database.
+ * @returns `group`, then the other groups whose pause has changed in the same way; `group` alone if the status is unavailable.
+ */
+export async function groupsChangedBy(
+  { call }: Setting,
+  group: string,
+  send: () => Promise<unknown>,
+): Promise<string[]> {
+  const before = await groupsIfAvailable(call);
+  await send();
+  const after = await groupsIfAvailable(call);
+  if (before === undefined || after === undefined) return [group];
+  const others = Object.keys(after).filter((name) => {
+    const expiry = after[name]?.paused?.until;
+    return name !== group && expiry !== before[name]?.paused?.until && expiry === after[group]?.paused?.until;
+  });
+  return [group, ...others];
+}
+
+async function groupsIfAvailable(call: Setting['call']): Promise<Status['groups'] | undefined> {
+  try {
+    return (await call('getStatus')).value.groups;
+  } catch (error) {
+    // the action must not depend on the status; `untilOwners` reports a lasting failure
+    if (error instanceof CliError) return undefined;
+    throw error;
+  }
+}
+
+/** After a pause or maintenance began: waits until each owner would keep its groups running when it is cut off. */
+export async function untilLeftAlone(setting: Setting, isMeant: Meant): Promise<void> {
+  await untilOwners(setting, isMeant, ({ owner, cutOff }, name, { nodes }) => {
+    if (cutOff !== 'unconfirmed' || owner === null) return undefined;
+    if (nodes[owner]?.state === 'lost')
+      return `${owner} is lost and has not heard of it: if it runs ${name}, it stops it at the end that it was told before`;
+    return `${owner} has not confirmed it yet: if it loses the coordinator now, ${name} may be stopped there`;
+  });
+}
+
+/** After it ended: until its owner knows, a group is granted to no other node. */
+export async function untilHeard(setting: Setting, isMeant: Meant): Promise<void> {
+  await untilOwners(setting, isMeant, ({ owner, cutOff, paused, reason }, name, { nodes }) => {
+    const isLeftAlone = paused !== undefined || (owner !== null && nodes[owner]?.maintenance !== undefined);
+    if (cutOff !== 'runs-on' || isLeftAlone) return undefined;
+    return `${owner} has not heard of it yet${reason === undefined ? '' : `; ${name}: ${oneLine(reason)}`}`;
+  });
+}
+
+/** @param missing what an owner does not know yet; undefined: nothing. */
+async function untilOwners(
+  { io, call }: Setting,
+  isMeant: Meant,
+  missing: (group: Group, name: string, status: Status) => string | undefined,
+): Promise<void> {
+  const until = io.now() + WITHIN_MS;
+  for (;;) {
+    let status: Status;
+    try {
+      status = (await call('getStatus')).value;
+    } catch (error) {
+      if (!(error instanceof CliError)) throw error;
+      io.note(`whether the nodes have heard of it is not known: ${error.message}`);
+      return;
+    }
+    const meant = Object.entries(status.groups).filter(([name, group]) => isMeant(name, group));
+    const told = meant.flatMap(([name, group]) => missing(group, name, status) ?? []);
+    if (told.length > 0 && io.now() < until) {
+      await setTimeout(LOOK_MS);
+      continue;
+    }
+    for (const line of told) io.note(line);
+    for (const [name, { owner, cutOff, state, paused }] of meant) {
+      if (cutOff === 'stopped')
+        io.note(`if ${owner} loses the coordinator meanwhile, ${name} is stopped there: its agent or guard is older`);
+      if (paused !== undefined && (state === 'waiting' || state === 'failed'))
+        io.note(`${name} is ${state}, and nobody starts it before the pause ends`);
+    }
+    return;
+  }
 }

@@ -1,16 +1,14 @@
 /** `config history`, `diff`, `rollback` and `confirm`: the documents that were in force before, and the way back to them. */
 import { InvalidArgumentError } from 'commander';
-import { configurationSchema, operationSchema, revisionListSchema } from '../../schemas/api/api.ts';
 import type { Client } from '../client/client.ts';
-import { routes } from '../client/routes.ts';
+import { printOperation } from '../client/operation.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { print, printTable, type Register, type Setting } from '../setting.ts';
 import { oneLine, printable } from '../text/format.ts';
 import { type Accepting, putInForce, riskOption } from './apply.ts';
 
 async function history(setting: Setting): Promise<void> {
-  const client = await setting.connect();
-  const { value, sent } = await client.get(revisionListSchema, routes.history(client.cluster));
+  const { value, sent } = await setting.call('listRevisions');
   const rows = value.revisions.map(({ revision, at, lines, by }) => [
     String(revision),
     at,
@@ -23,7 +21,7 @@ async function history(setting: Setting): Promise<void> {
 
 /** @param revision left out: the one in force. */
 async function documentOf(client: Client, revision?: number): Promise<{ revision: number; document: string }> {
-  return (await client.get(configurationSchema, routes.config(client.cluster), { revision })).value;
+  return (await client.call('getConfiguration', { query: { revision } })).value;
 }
 
 async function diff(setting: Setting, from: number, to: number | undefined): Promise<void> {
@@ -48,9 +46,8 @@ async function rollback(setting: Setting, to: number, options: { yes: boolean } 
 }
 
 async function confirm(setting: Setting, revision: number | undefined): Promise<void> {
-  const client = await setting.connect();
-  const { value, sent } = await client.post(operationSchema, routes.confirm(client.cluster), { revision });
-  print(setting, { schema: 'holdfast/operation/v1', ...(sent as object) }, value.progress);
+  const { value, sent } = await setting.call('confirmConfiguration', { body: { revision } });
+  printOperation(setting, sent, value.progress);
 }
 
 function revisionNumber(text: string): number {

@@ -1,6 +1,3 @@
-/** `simulate`: what each single failure would do, or what would happen if nodes died, groups were moved, a document were applied, and more. */
-import { failuresSchema, simulationSchema } from '../../schemas/api/api.ts';
-import { routes } from '../client/routes.ts';
 import { EXIT } from '../exit.ts';
 import { print, type Register, type Setting } from '../setting.ts';
 import { failuresText } from '../text/failures.ts';
@@ -10,10 +7,10 @@ import { connectFor } from './config.ts';
 import { readDocument } from './document-file.ts';
 
 interface SimulateOptions extends Accepting {
-  readonly down: readonly string[];
-  readonly standby: readonly string[];
-  readonly move: readonly Moved[];
-  readonly stop: readonly string[];
+  readonly down: string[];
+  readonly standby: string[];
+  readonly move: Moved[];
+  readonly stop: string[];
   readonly coordinatorDown: boolean;
   readonly document?: string;
 }
@@ -25,8 +22,7 @@ interface Moved {
 
 /** Without assumptions. */
 async function eachFailure(setting: Setting): Promise<void> {
-  const client = await setting.connect();
-  const { value, sent } = await client.get(failuresSchema, routes.simulate(client.cluster));
+  const { value, sent } = await setting.call('listFailures');
   print(setting, sent, failuresText(value, setting.io));
   const isDown = value.failures.some(({ groups }) => Object.values(groups).some(({ how }) => how === 'down'));
   if (isDown) setting.io.exit.code = EXIT.wouldBeDown;
@@ -39,9 +35,7 @@ async function simulate(setting: Setting, options: SimulateOptions): Promise<voi
   const document = options.document === undefined ? undefined : await readDocument(setting, options.document);
   const client = document === undefined ? await setting.connect() : await connectFor(setting, document);
   const ask = () =>
-    client.call(simulationSchema, {
-      method: 'POST',
-      path: routes.simulate(client.cluster),
+    client.call('simulate', {
       body: {
         down,
         standby,

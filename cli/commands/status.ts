@@ -1,16 +1,10 @@
 /** `status`: is everything served, by whom, and would it survive the next failure? */
-import { type Status, statusSchema } from '../../schemas/api/api.ts';
+import type { Status } from '../../schemas/api/api.ts';
 import { namesOffered } from '../../schemas/spelling.ts';
-import type { Answer, Client } from '../client/client.ts';
 import { askLocalAgent, knowsDown, orLocally, outlook } from '../client/local.ts';
-import { routes } from '../client/routes.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { NODE_HERE, print, type Register, type Setting } from '../setting.ts';
 import { checkText, groupText, statusText } from '../text/status.ts';
-
-export function fetchStatus(client: Client, signal?: AbortSignal): Promise<Answer<Status>> {
-  return client.call(statusSchema, { method: 'GET', path: routes.status(client.cluster), signal });
-}
 
 async function status(
   setting: Setting,
@@ -23,7 +17,7 @@ async function status(
       next: 'give one of them',
     });
   if (options.check) return check(setting, group);
-  const { value, sent } = await orLocally(setting, (client) => fetchStatus(client), group);
+  const { value, sent } = await orLocally(setting, (client) => client.call('getStatus'), group);
   if (group === undefined) return print(setting, sent, statusText(value, io));
   const found = value.groups[group] ?? unknownGroup(group, value);
   print(setting, onlyGroup(sent, group), groupText(group, found, value.at, io));
@@ -34,7 +28,7 @@ function onlyGroup(sent: unknown, group: string): unknown {
   return { ...rest, groups: { [group]: groups[group] } };
 }
 
-export function unknownGroup(group: string, status: Status): never {
+function unknownGroup(group: string, status: Status): never {
   const names = Object.keys(status.groups);
   throw new CliError(EXIT.refused, `no group ${group} in the configuration${namesOffered(group, names)}`, {
     next: names.length === 0 ? 'holdfast apply FILE' : 'holdfast status',
@@ -45,7 +39,7 @@ export function unknownGroup(group: string, status: Status): never {
 async function check({ io, stateDir, connectToRead }: Setting, group: string | undefined): Promise<void> {
   let status: Status;
   try {
-    status = (await fetchStatus(await connectToRead())).value;
+    status = (await (await connectToRead()).call('getStatus')).value;
     if (group !== undefined)
       status = { ...status, groups: { [group]: status.groups[group] ?? unknownGroup(group, status) } };
   } catch (error) {

@@ -1,7 +1,7 @@
 /** Times as people type them after `--wait`, `--for` and `--since`. */
 import { equal, throws } from 'node:assert/strict';
 import { test } from 'node:test';
-import { durationOption } from '../client/operation.ts';
+import { durationOption } from '../options.ts';
 import { sinceMs } from './events.ts';
 
 const MINUTE = 60_000;

@@ -1,15 +1,13 @@
 /** Tokens of people and machines for the API of a cluster. */
 import { Option } from 'commander';
 
-import { accessTokenCreatedSchema, accessTokenListSchema, type Me, meSchema } from '../../schemas/api/access.ts';
-import { doneSchema } from '../../schemas/api/api.ts';
+import type { Me } from '../../schemas/api/access.ts';
 import { roles } from '../../schemas/api/roles.ts';
-import { durationOption, printDone } from '../client/operation.ts';
-import { routes } from '../client/routes.ts';
-import { handOver, print, printTable, type Register, type Setting } from '../setting.ts';
+import { durationOption } from '../options.ts';
+import { handOver, print, printDone, printTable, type Register, type Setting } from '../setting.ts';
 
 interface CreateOptions {
-  readonly role: string;
+  readonly role: Me['role'];
   readonly groups?: string;
   readonly ttl: string;
 }
@@ -19,9 +17,8 @@ const DEFAULT_TTL = '90d';
 async function create(setting: Setting, name: string, options: CreateOptions): Promise<void> {
   const ttlMs = durationOption(options.ttl, '--ttl');
   const groups = options.groups?.split(',').map((group) => group.trim());
-  const client = await setting.connect();
   const body = { name, role: options.role, groups, ttlMs };
-  const { value, sent } = await client.post(accessTokenCreatedSchema, routes.tokens(client.cluster), body);
+  const { value, sent } = await setting.call('createToken', { body });
   const ifLost = `the token is lost: holdfast token revoke ${value.token.id}, and make another`;
   if (!(await handOver(setting, value.secret, sent, ifLost))) return;
   setting.io.note(`the token of ${name} (${value.token.role}), shown this once, good until ${value.token.expiresAt}`);
@@ -29,16 +26,14 @@ async function create(setting: Setting, name: string, options: CreateOptions): P
 }
 
 async function list(setting: Setting): Promise<void> {
-  const client = await setting.connect();
-  const { value, sent } = await client.get(accessTokenListSchema, routes.tokens(client.cluster));
+  const { value, sent } = await setting.call('listTokens');
   const header = ['TOKEN', 'NAME', 'ROLE', 'GROUPS', 'UNTIL'];
   const rows = value.tokens.map((one) => [one.id, one.name, one.role, one.groups?.join(',') ?? 'all', one.expiresAt]);
   printTable(setting, sent, header, rows, 'no token but the administrator’s; holdfast token create NAME makes one');
 }
 
 async function revoke(setting: Setting, which: string): Promise<void> {
-  const client = await setting.connect();
-  await client.call(doneSchema, { method: 'DELETE', path: routes.token(client.cluster, which) });
+  await setting.call('revokeToken', { params: { token: which } });
   printDone(setting, `${which} is revoked; it is refused from now on`);
 }
 
@@ -56,8 +51,7 @@ function meText({ name, role, cluster, groups, expiresAt }: Me): string {
 }
 
 async function whoami(setting: Setting): Promise<void> {
-  const client = await setting.connect();
-  const { value, sent } = await client.get(meSchema, routes.me(client.cluster));
+  const { value, sent } = await setting.call('me');
   print(setting, sent, meText(value));
 }
 

@@ -1,20 +1,18 @@
 /** `upgrade`: gathers the facts for the plan in cli/doctor/upgrade/. */
 
 import { VERSION } from '../../node-agent/version.ts';
-import { configurationSchema, healthSchema, operationListSchema, type Status } from '../../schemas/api/api.ts';
-import { DATA_VERSION, type Versions, versionsSchema } from '../../schemas/api/versions.ts';
+import type { Status } from '../../schemas/api/api.ts';
+import { DATA_VERSION, type Versions } from '../../schemas/api/versions.ts';
 import type { Config } from '../../schemas/document/config.ts';
 import { parseDocument } from '../../schemas/document/document.ts';
 import { type Client, Refused } from '../client/client.ts';
-import { routes } from '../client/routes.ts';
 import type { UpgradePlan } from '../doctor/index.ts';
 import { print, type Register, type Setting } from '../setting.ts';
 import { upgradeText } from '../text/upgrade.ts';
-import { fetchStatus } from './status.ts';
 
 /** @returns undefined before the first document. */
 export async function fetchConfig(client: Client): Promise<Config | undefined> {
-  const { document } = (await client.get(configurationSchema, routes.config(client.cluster))).value;
+  const { document } = (await client.call('getConfiguration')).value;
   const parsed = document === '' ? undefined : parseDocument(document);
   return parsed?.ok === true ? parsed.config : undefined;
 }
@@ -26,7 +24,7 @@ export async function fetchUpgradePlan(
 ): Promise<UpgradePlan> {
   const { upgradePlan } = await import('../doctor/index.ts');
   const versions = await fetchVersions(client);
-  const { operations } = (await client.get(operationListSchema, routes.operations(client.cluster))).value;
+  const { operations } = (await client.call('listOperations')).value;
   const platform = versions?.coordinator.platform ?? (await platformByHealth(client));
   const command = { version: VERSION, dataVersion: DATA_VERSION };
   return upgradePlan({ command, status, versions, platform, timing: config?.timing }, operations);
@@ -35,7 +33,7 @@ export async function fetchUpgradePlan(
 /** @returns undefined if the coordinator is too old for the route. */
 async function fetchVersions(client: Client): Promise<Versions | undefined> {
   try {
-    return (await client.get(versionsSchema, routes.versions(client.cluster))).value;
+    return (await client.call('getVersions')).value;
   } catch (error) {
     if (error instanceof Refused && error.problem.code === 'not-found') return undefined;
     throw error;
@@ -44,12 +42,12 @@ async function fetchVersions(client: Client): Promise<Versions | undefined> {
 
 /** The first release names no machine, wherever it runs. */
 async function platformByHealth(client: Client): Promise<'own' | undefined> {
-  return (await client.get(healthSchema, 'healthz')).value.machine === undefined ? undefined : 'own';
+  return (await client.call('health')).value.machine === undefined ? undefined : 'own';
 }
 
 async function upgrade(setting: Setting): Promise<void> {
   const client = await setting.connect();
-  const { value: status } = await fetchStatus(client);
+  const { value: status } = await client.call('getStatus');
   const plan = await fetchUpgradePlan(client, status, await fetchConfig(client));
   const { cluster } = status;
   print(setting, { schema: 'holdfast/upgrade/v1', cluster, ...plan }, upgradeText(cluster, plan, setting.io));

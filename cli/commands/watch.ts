@@ -11,17 +11,12 @@ import { NODE_HERE, printJson, type Register, type Setting } from '../setting.ts
 import { oneLine, printableInColour } from '../text/format.ts';
 import { statusText } from '../text/status.ts';
 import { connectionLost, fetchEvents } from './events.ts';
-import { fetchStatus } from './status.ts';
 
 /** A node that falls silent causes no event, so the status is also requested at this interval. */
 const LOOK_SECONDS = 2;
 const HEADER_LINES = 2;
 
-async function watch(setting: Setting): Promise<void> {
-  await orLocally(setting, (client) => watching(setting, client));
-}
-
-async function watching(setting: Setting, client: Client): Promise<void> {
+async function watch(setting: Setting, client: Client): Promise<void> {
   const view = viewOf(setting);
   try {
     await follow(setting.io, client, view);
@@ -93,7 +88,7 @@ async function follow(io: Io, client: Client, view: View): Promise<void> {
   let next = (await fetchEvents(client, { limit: 1 }, signal)).next;
   for (;;) {
     const look = async () => {
-      const { value, sent } = await fetchStatus(client, signal);
+      const { value, sent } = await client.call('getStatus', { signal });
       view.show(value, sent);
       return (await fetchEvents(client, { after: next, wait: LOOK_SECONDS }, signal)).next;
     };
@@ -154,5 +149,5 @@ export const registerWatch: Register = (program, action) => {
     .option(...NODE_HERE)
     .description('Show the status as it changes: redrawn on a terminal, else one line per change')
     .addHelpText('after', '\nExample: holdfast watch --json | jq .groups')
-    .action(action(watch));
+    .action(action((setting) => orLocally(setting, (client) => watch(setting, client))));
 };

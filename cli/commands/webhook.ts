@@ -2,31 +2,22 @@
 import { readFile } from 'node:fs/promises';
 import { Option } from 'commander';
 import { textOf } from '../../node-agent/system/index.ts';
-import { doneSchema } from '../../schemas/api/api.ts';
 import {
   DEFAULT_WEBHOOK_EVENTS,
   type Delivery,
-  deliveriesSchema,
-  deliverySchema,
   MAX_WEBHOOK_DELIVERED,
   OWN_HOST,
-  webhookCreatedSchema,
   webhookFormats,
-  webhookListSchema,
-  webhookSchema,
-  webhookSecretSchema,
 } from '../../schemas/api/webhook.ts';
 import { plainValue } from '../../schemas/text.ts';
-import { printDone } from '../client/operation.ts';
-import { routes } from '../client/routes.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { decoded } from '../io.ts';
-import { handOver, print, printTable, type Register, type Setting } from '../setting.ts';
+import { handOver, print, printDone, printTable, type Register, type Setting } from '../setting.ts';
 import { oneLine } from '../text/format.ts';
 
 interface CreateOptions {
   readonly events?: string;
-  readonly format: string;
+  readonly format: (typeof webhookFormats)[number];
   readonly allowPrivate?: boolean;
   readonly keyFile?: string;
 }
@@ -36,7 +27,7 @@ async function create(setting: Setting, url: string, options: CreateOptions): Pr
   const events = options.events?.split(',').map((event) => event.trim());
   const client = await setting.connect();
   const body = { url, format: options.format, events, allowPrivate: options.allowPrivate, key };
-  const { value, sent } = await client.post(webhookCreatedSchema, routes.webhooks(client.cluster), body);
+  const { value, sent } = await client.call('createWebhook', { body });
   const { webhook, secret } = value;
   const text = secret === null ? webhook.id : `${webhook.id}  ${secret}`;
   const ifLost = `the webhook is there, and its secret is lost; for another: holdfast webhook rotate-secret ${webhook.id}`;
@@ -61,8 +52,7 @@ async function keyFrom({ io }: Setting, file: string): Promise<string> {
 }
 
 async function list(setting: Setting): Promise<void> {
-  const client = await setting.connect();
-  const { value, sent } = await client.get(webhookListSchema, routes.webhooks(client.cluster));
+  const { value, sent } = await setting.call('listWebhooks');
   const header = ['WEBHOOK', 'STATE', 'FORMAT', 'WAITING', 'DROPPED', 'LAST ATTEMPT', 'URL'];
   const rows = value.webhooks.map(({ id, state, format, sendsAs = format, pending, dropped, last, url }) => {
     const attempt = last === null ? '-' : oneLine(last.detail).slice(0, 60);
@@ -77,15 +67,13 @@ async function list(setting: Setting): Promise<void> {
 }
 
 async function remove(setting: Setting, id: string): Promise<void> {
-  const client = await setting.connect();
-  await client.call(doneSchema, { method: 'DELETE', path: routes.webhook(client.cluster, id) });
+  await setting.call('deleteWebhook', { params: { webhook: id } });
   printDone(setting, `${id} is removed, with everything that waited for it`);
 }
 
 async function test(setting: Setting, id: string): Promise<void> {
-  const client = await setting.connect();
-  const { value, sent } = await client.post(deliverySchema, routes.webhookAction(client.cluster, id, 'test'));
-  const result = { schema: 'holdfast/webhook-delivery/v1', ...(sent as object) };
+  const { value, sent } = await setting.call('testWebhook', { params: { webhook: id } });
+  const result = { schema: 'holdfast/webhook-delivery/v1', ...sent };
   if (setting.json || value.ok) print(setting, result, `${oneLine(value.detail)} after ${value.latencyMs} ms`);
   if (value.ok) return;
   const answer = `${oneLine(answered(value))} (${value.latencyMs} ms)`;
@@ -95,8 +83,7 @@ async function test(setting: Setting, id: string): Promise<void> {
 }
 
 async function deliveries(setting: Setting, id: string): Promise<void> {
-  const client = await setting.connect();
-  const { value, sent } = await client.get(deliveriesSchema, routes.webhookAction(client.cluster, id, 'deliveries'));
+  const { value, sent } = await setting.call('listDeliveries', { params: { webhook: id } });
   const header = ['AT', 'NOTICE', 'EVENT', 'TOOK', 'ANSWER'];
   const rows = value.deliveries.map((one) => [one.at, one.id, one.kind, `${one.latencyMs} ms`, oneLine(answered(one))]);
   printTable(setting, sent, header, rows, 'nothing was sent yet');
@@ -107,22 +94,18 @@ function answered({ detail, said }: Delivery): string {
 }
 
 async function enable(setting: Setting, id: string): Promise<void> {
-  const client = await setting.connect();
-  const { value, sent } = await client.post(webhookSchema, routes.webhookAction(client.cluster, id, 'enable'));
-  const result = { schema: 'holdfast/webhook/v1', ...(sent as object) };
+  const { value, sent } = await setting.call('enableWebhook', { params: { webhook: id } });
+  const result = { schema: 'holdfast/webhook/v1', ...sent };
   print(setting, result, `${id} is active; ${value.pending} that waited are delivered now`);
 }
 
 async function replay(setting: Setting, id: string, notice: string): Promise<void> {
-  const client = await setting.connect();
-  await client.post(doneSchema, routes.webhookAction(client.cluster, id, 'replay'), { id: notice });
+  await setting.call('replayWebhook', { params: { webhook: id }, body: { id: notice } });
   printDone(setting, `${notice} is sent again`);
 }
 
 async function rotate(setting: Setting, id: string): Promise<void> {
-  const client = await setting.connect();
-  const path = routes.webhookAction(client.cluster, id, 'rotate-secret');
-  const { value, sent } = await client.post(webhookSecretSchema, path);
+  const { value, sent } = await setting.call('rotateWebhookSecret', { params: { webhook: id } });
   const ifLost = `the new secret is lost, and the one before it signs until ${value.previousUntil}: run the same command again`;
   if (!(await handOver(setting, value.secret, sent, ifLost))) return;
   setting.io.note(`shown this once; until ${value.previousUntil} the secret before it signs every call as well`);

@@ -1,15 +1,12 @@
-/** `why`: where a group runs, and why there. */
-import { whySchema } from '../../schemas/api/api.ts';
 import { nearest } from '../../schemas/spelling.ts';
 import type { Client } from '../client/client.ts';
 import { orLocally } from '../client/local.ts';
-import { routes } from '../client/routes.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { NODE_HERE, print, type Register, type Setting } from '../setting.ts';
 import { whyText } from '../text/why.ts';
 
 async function why(setting: Setting, group: string, options: { readonly on?: string }): Promise<void> {
-  const ask = (client: Client) => client.get(whySchema, routes.why(client.cluster, group));
+  const ask = (client: Client) => client.call('why', { params: { group } });
   const answer = await orLocally(setting, ask, group);
   const names = answer.value.candidates.map((candidate) => candidate.node);
   if (options.on !== undefined && !names.includes(options.on)) {

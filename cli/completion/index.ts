@@ -1,21 +1,18 @@
 /** `completion` prints a script for a shell; the script calls the hidden command `complete`. */
 import { Argument } from 'commander';
 import type { Register } from '../setting.ts';
-import { bashScript } from './bash.ts';
 import { complete, completionText } from './complete.ts';
-import { fishScript } from './fish.ts';
 import { namesOf } from './names.ts';
-import { zshScript } from './zsh.ts';
+import { COMPLETIONS } from './scripts.ts';
 
 export { addDefaultChild, childCalled, defaultChild, lineage, readLine, visibleCommands } from './line.ts';
 
-const SCRIPTS = { bash: bashScript, zsh: zshScript, fish: fishScript } as const;
-type Shell = keyof typeof SCRIPTS;
+type Shell = keyof typeof COMPLETIONS;
 
 export const registerCompletion: Register = (program, action) => {
   program
     .command('completion')
-    .addArgument(new Argument('<shell>', 'whose script').choices(Object.keys(SCRIPTS)))
+    .addArgument(new Argument('<shell>', 'whose script').choices(Object.keys(COMPLETIONS)))
     .description('Print a script that completes commands, options and the names of the cluster')
     .addHelpText(
       'after',
@@ -25,7 +22,7 @@ Examples:
   source <(holdfast completion zsh)         in ~/.zshrc, after compinit
   holdfast completion fish | source         in ~/.config/fish/config.fish`,
     )
-    .action(action(({ io }, shell: Shell) => io.data(SCRIPTS[shell])));
+    .action(action(({ io }, shell: Shell) => io.data(COMPLETIONS[shell])));
   program
     .command('complete', { hidden: true })
     .argument('[words...]')

@@ -2,14 +2,9 @@
 
 import { title } from '../../messages/operations.ts';
 import { onText } from '../../messages/place.ts';
-import { accessTokenListSchema } from '../../schemas/api/access.ts';
 import type { Status } from '../../schemas/api/api.ts';
-import { clusterListSchema, operationListSchema, revisionListSchema, statusSchema } from '../../schemas/api/api.ts';
-import { incidentListSchema } from '../../schemas/api/incident.ts';
-import { webhookListSchema } from '../../schemas/api/webhook.ts';
 import { Client } from '../client/client.ts';
 import { type ConnectionOptions, readingConnectionFrom } from '../client/context.ts';
-import { routes } from '../client/routes.ts';
 import type { Io } from '../io.ts';
 import type { NameKind, Suggestion } from './values.ts';
 
@@ -31,27 +26,25 @@ export async function namesOf(kind: NameKind, options: ConnectionOptions, io: Io
 async function ask(kind: NameKind, options: ConnectionOptions, io: Io, signal: AbortSignal): Promise<Suggestion[]> {
   const silent = { env: io.env, note() {}, readStdin: async () => '' };
   const client = new Client(await readingConnectionFrom(options, silent));
-  const get = { method: 'GET', signal } as const;
   switch (kind) {
     case 'clusters': {
-      const { value } = await client.call(clusterListSchema, { ...get, path: routes.clusters });
+      const { value } = await client.call('listClusters', { signal });
       return value.clusters.map(({ name, createdAt }) => ({ value: name, description: `made ${createdAt}` }));
     }
     case 'operations': {
-      const path = routes.operations(client.cluster);
-      const { value } = await client.call(operationListSchema, { ...get, path });
+      const { value } = await client.call('listOperations', { signal });
       return value.operations.map((one) => ({ value: one.id, description: `${title(one)}: ${one.state}` }));
     }
     case 'revisions': {
-      const { value } = await client.call(revisionListSchema, { ...get, path: routes.history(client.cluster) });
+      const { value } = await client.call('listRevisions', { signal });
       return value.revisions.map(({ revision, at }) => ({ value: String(revision), description: `since ${at}` }));
     }
     case 'tokens': {
-      const { value } = await client.call(accessTokenListSchema, { ...get, path: routes.tokens(client.cluster) });
+      const { value } = await client.call('listTokens', { signal });
       return value.tokens.map(({ name, role }) => ({ value: name, description: role }));
     }
     case 'incidents': {
-      const { value } = await client.call(incidentListSchema, { ...get, path: routes.incidents(client.cluster) });
+      const { value } = await client.call('listIncidents', { signal });
       const each = value.incidents.map(({ id, group, openedAt }) => ({
         value: id,
         description: `${group} ${openedAt}`,
@@ -59,12 +52,12 @@ async function ask(kind: NameKind, options: ConnectionOptions, io: Io, signal: A
       return [{ value: 'last', description: 'the newest' }, ...each];
     }
     case 'webhooks': {
-      const { value } = await client.call(webhookListSchema, { ...get, path: routes.webhooks(client.cluster) });
+      const { value } = await client.call('listWebhooks', { signal });
       return value.webhooks.map((one) => ({ value: one.id, description: `${one.state}: ${one.url}` }));
     }
     case 'groups':
     case 'nodes': {
-      const { value } = await client.call(statusSchema, { ...get, path: routes.status(client.cluster) });
+      const { value } = await client.call('getStatus', { signal });
       return kind === 'groups' ? groupsIn(value) : nodesIn(value);
     }
     default:

@@ -3,17 +3,15 @@ import type { Argument, Command, Option } from 'commander';
 import { flagOf, lineage } from './line.ts';
 
 /** Names that only the coordinator knows. */
-const NAME_KINDS = [
-  'groups',
-  'nodes',
-  'operations',
-  'clusters',
-  'webhooks',
-  'incidents',
-  'tokens',
-  'revisions',
-] as const;
-export type NameKind = (typeof NAME_KINDS)[number];
+export type NameKind =
+  | 'groups'
+  | 'nodes'
+  | 'operations'
+  | 'clusters'
+  | 'webhooks'
+  | 'incidents'
+  | 'tokens'
+  | 'revisions';
 
 export interface Suggestion {
   readonly value: string;

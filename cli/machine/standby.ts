@@ -4,8 +4,7 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { VERSION } from '../../node-agent/version.ts';
-import { clusterListSchema, doneSchema, statusSchema } from '../../schemas/api/api.ts';
-import { COPIED_PARTS, type CopiedPart, type CopyPage, copyPageSchema } from '../../schemas/api/copy.ts';
+import { COPIED_PARTS, type CopiedPart, type CopyPage } from '../../schemas/api/copy.ts';
 import { RELEASE_HEADER, releaseHeader } from '../../schemas/api/versions.ts';
 import { Client, Refused } from '../client/client.ts';
 
@@ -110,7 +109,7 @@ class Standby {
   }
 
   async #clusters(of: Client): Promise<string[]> {
-    const { value } = await of.call(clusterListSchema, { method: 'GET', path: 'v1/clusters', ...this.#ends() });
+    const { value } = await of.call('listClusters', this.#ends());
     return value.clusters.map(({ name }) => name);
   }
 
@@ -156,7 +155,7 @@ class Standby {
   /** Has somebody made this the coordinator of the cluster? */
   async #isOwn(cluster: string): Promise<boolean> {
     try {
-      await this.#to.call(statusSchema, { method: 'GET', path: `v1/clusters/${cluster}/status`, ...this.#ends() });
+      await this.#to.call('getStatus', { params: { cluster }, ...this.#ends() });
       return true;
     } catch (error) {
       if (error instanceof Refused && ['standby', 'cluster-unknown'].includes(error.problem.code)) return false;
@@ -189,9 +188,8 @@ class Standby {
     const pages: CopyPage[] = [];
     let after = from;
     do {
-      const { value } = await this.#from.call(copyPageSchema, {
-        method: 'GET',
-        path: `v1/copies/${cluster}`,
+      const { value } = await this.#from.call('readCopy', {
+        params: { cluster },
         query: { part, after: after ?? undefined, wait: pages.length === 0 ? waitS : 0, standby: this.#options.host },
         headers: { [RELEASE_HEADER]: releaseHeader(VERSION) },
         extraTimeMs: waitS * 1_000,
@@ -206,13 +204,7 @@ class Standby {
   async #write(cluster: string, read: Readonly<Record<CopiedPart, CopyPage[]>>): Promise<true> {
     for (const part of COPIED_PARTS) {
       if (read[part].length === 0) continue;
-      await this.#to.call(doneSchema, {
-        method: 'PUT',
-        path: `v1/copies/${cluster}`,
-        query: { part },
-        body: read[part],
-        ...this.#ends(),
-      });
+      await this.#to.call('writeCopy', { params: { cluster }, query: { part }, body: read[part], ...this.#ends() });
     }
     return true;
   }

@@ -1,6 +1,6 @@
 /**
  * Bodies and answers of the HTTP API: clusters and joining, documents, actions and their operations; subjects of their own have files beside this
- * one. worker/routes/access.ts has the routes, docs/api.md lists them.
+ * one. routes.ts has the routes, docs/api.md lists them.
  */
 import * as z from 'zod';
 import { eventSchema } from '../events.ts';

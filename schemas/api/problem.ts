@@ -1,45 +1,45 @@
 /** Errors of the API, as every route answers them. */
 import * as z from 'zod';
 
-/** Their codes, each with its HTTP status. */
+/** HTTP status and title, by problem code. */
 export const PROBLEMS = {
-  'malformed-body': 400,
-  'invalid-configuration': 422,
-  'invalid-value': 422,
-  unauthorized: 401,
-  'not-found': 404,
-  'method-not-allowed': 405,
-  'body-too-large': 413,
-  'unsupported-media-type': 415,
-  'cluster-exists': 409,
-  'cluster-unknown': 404,
-  'node-unknown': 404,
-  'group-unknown': 404,
-  'operation-unknown': 404,
-  'webhook-unknown': 404,
-  'incident-unknown': 404,
-  'revision-mismatch': 412,
-  'if-match-required': 428,
-  forbidden: 403,
-  'token-exists': 409,
-  'token-unknown': 404,
-  'token-invalid': 401,
-  'token-used': 409,
-  'token-expired': 401,
-  'token-wrong-node': 403,
-  'node-exists': 409,
-  'too-many-nodes': 409,
-  'node-owns-groups': 409,
-  'node-alive': 409,
-  'not-possible': 409,
-  'too-many-requests': 429,
-  'key-unknown': 409,
-  'nonce-stale': 401,
-  'signature-invalid': 401,
-  'version-unsupported': 426,
-  internal: 500,
-  standby: 503,
-} as const satisfies Record<string, number>;
+  'malformed-body': { status: 400, title: 'The body could not be read' },
+  'invalid-configuration': { status: 422, title: 'The configuration was refused' },
+  'invalid-value': { status: 422, title: 'A value was refused' },
+  unauthorized: { status: 401, title: 'Not authenticated' },
+  'not-found': { status: 404, title: 'There is nothing here' },
+  'method-not-allowed': { status: 405, title: 'Not with this method' },
+  'body-too-large': { status: 413, title: 'The body is too large' },
+  'unsupported-media-type': { status: 415, title: 'The content type is not supported' },
+  'cluster-exists': { status: 409, title: 'The cluster exists' },
+  'cluster-unknown': { status: 404, title: 'Unknown cluster' },
+  'node-unknown': { status: 404, title: 'Unknown node' },
+  'group-unknown': { status: 404, title: 'Unknown group' },
+  'operation-unknown': { status: 404, title: 'Unknown operation' },
+  'webhook-unknown': { status: 404, title: 'Unknown webhook' },
+  'incident-unknown': { status: 404, title: 'Unknown incident' },
+  'revision-mismatch': { status: 412, title: 'The configuration has changed meanwhile' },
+  'if-match-required': { status: 428, title: 'If-Match is required' },
+  forbidden: { status: 403, title: 'Not allowed' },
+  'token-exists': { status: 409, title: 'The token exists' },
+  'token-unknown': { status: 404, title: 'Unknown token' },
+  'token-invalid': { status: 401, title: 'The join token is not valid' },
+  'token-used': { status: 409, title: 'The join token was used' },
+  'token-expired': { status: 401, title: 'The join token has expired' },
+  'token-wrong-node': { status: 403, title: 'The join token is for another node' },
+  'node-exists': { status: 409, title: 'The node exists' },
+  'too-many-nodes': { status: 409, title: 'Too many nodes' },
+  'node-owns-groups': { status: 409, title: 'The node runs groups' },
+  'node-alive': { status: 409, title: 'The node is alive' },
+  'not-possible': { status: 409, title: 'Not possible now' },
+  'too-many-requests': { status: 429, title: 'Too many requests' },
+  'key-unknown': { status: 409, title: 'The node knows the cluster by another key' },
+  'nonce-stale': { status: 401, title: 'The nonce is not good (any more)' },
+  'signature-invalid': { status: 401, title: 'The signature does not fit' },
+  'version-unsupported': { status: 426, title: 'The protocol version is not served' },
+  internal: { status: 500, title: 'The coordinator failed' },
+  standby: { status: 503, title: 'This coordinator is a standby' },
+} as const;
 export type ProblemCode = keyof typeof PROBLEMS;
 
 /** RFC 9457 problem document. `errors` points at each bad field; for YAML with line and column (counted from 1). */
@@ -62,6 +62,10 @@ export const problemSchema = z.object({
       }),
     )
     .optional(),
+  /** With `not-found`: no route has this path. */
+  unknownPath: z.string().optional(),
+  /** With `invalid-value`: the route has no query parameter or body key of this name. */
+  unknownName: z.string().optional(),
 });
 export type Problem = z.infer<typeof problemSchema>;
 export type ProblemError = NonNullable<Problem['errors']>[number];

@@ -3,9 +3,7 @@ import { globSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { bashScript } from '../../cli/completion/bash.ts';
-import { fishScript } from '../../cli/completion/fish.ts';
-import { zshScript } from '../../cli/completion/zsh.ts';
+import { COMPLETIONS } from '../../cli/completion/scripts.ts';
 import type { PackageSpec, Script } from './deb.ts';
 import { libraryDepends } from './elf.ts';
 import { manualPage } from './man-page.ts';
@@ -65,9 +63,9 @@ export async function nodePackage(dist: string, release: Release): Promise<Packa
       { path: `${UNITS}/holdfast-guard.service`, content: await source('holdfast-guard.service') },
       { path: '/etc/default/holdfast', content: await source('default') },
       { path: '/etc/needrestart/conf.d/holdfast.conf', content: await source('needrestart.conf') },
-      { path: '/usr/share/bash-completion/completions/holdfast', content: `${bashScript}\n` },
-      { path: '/usr/share/zsh/vendor-completions/_holdfast', content: `${zshScript}\n` },
-      { path: '/usr/share/fish/vendor_completions.d/holdfast.fish', content: `${fishScript}\n` },
+      { path: '/usr/share/bash-completion/completions/holdfast', content: `${COMPLETIONS.bash}\n` },
+      { path: '/usr/share/zsh/vendor-completions/_holdfast', content: `${COMPLETIONS.zsh}\n` },
+      { path: '/usr/share/fish/vendor_completions.d/holdfast.fish', content: `${COMPLETIONS.fish}\n` },
       manual('holdfast.8', await source('holdfast.8'), release),
       manual('holdfast-guard.8', await source('holdfast-guard.8'), release),
       { path: '/usr/share/doc/holdfast/examples/strict.conf', content: await source('strict.conf') },

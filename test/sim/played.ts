@@ -3,9 +3,9 @@
  * storm.test.ts fails for one that no seed has played, unless it is listed here.
  */
 import * as z from 'zod';
+import { documentedRoutes } from '../../schemas/api/routes.ts';
 import { documentSchema } from '../../schemas/document/config.ts';
 import type { CoordinatorEvent } from '../../worker/decide/index.ts';
-import { DESCRIBED } from '../../worker/routes/descriptions.ts';
 
 /** By a pattern of the route, or of the key's path: why no seed plays it. */
 const EXEMPT: Readonly<Record<string, string>> = {
@@ -82,7 +82,7 @@ function keysIn(schema: JsonSchema | boolean | undefined, path: string): string[
 function everything(): Map<string, string> {
   const keys = keysIn(JSON.parse(JSON.stringify(z.toJSONSchema(documentSchema, { io: 'input' }))), '');
   return new Map([
-    ...Object.entries(DESCRIBED).map(([route, { id }]) => [`operation: ${id}`, route] as const),
+    ...documentedRoutes().map(([id, { method, path }]) => [`operation: ${id}`, `${method} ${path}`] as const),
     ...keys.map((key) => [`key: ${key}`, key] as const),
   ]);
 }

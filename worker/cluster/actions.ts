@@ -1,4 +1,13 @@
+/** Operators' actions and their operations. The routes call it through the cluster's object (`cluster.actions`). */
+import { RpcTarget } from 'cloudflare:workers';
+import type { Operation } from '../../schemas/api/api.ts';
 import type { CoordinatorEvent, Schedulable } from '../decide/index.ts';
+import type { Agents } from './agents.ts';
+import { operationId } from './encoding.ts';
+import type { Engine } from './engine.ts';
+import type { Records } from './records.ts';
+import { done, type Result, refuse, type With } from './result.ts';
+import type { Waiters } from './waiters.ts';
 
 /** What people may ask for, as events without the ids that the object makes. */
 export type Action =
@@ -21,3 +30,70 @@ export type InstantAction = Extract<
       | 'confirm-history';
   }
 >;
+
+export class Actions extends RpcTarget {
+  readonly #withEngine: With<Engine>;
+  readonly #records: Records;
+  readonly #agents: Agents;
+  readonly #polls: Waiters;
+
+  constructor(withEngine: With<Engine>, records: Records, agents: Agents, polls: Waiters) {
+    super();
+    this.#withEngine = withEngine;
+    this.#records = records;
+    this.#agents = agents;
+    this.#polls = polls;
+  }
+
+  start(action: Action): Promise<Result<Operation>> {
+    return this.#withEngine((engine) => {
+      const operation = operationId();
+      const { refused } = engine.perform({ ...action, operation });
+      return refused === undefined ? this.operation(operation, 0) : { ok: false, problem: refused };
+    });
+  }
+
+  /** Performs an action that completes at once. */
+  perform(action: InstantAction): Promise<Result<null>> {
+    return this.#withEngine((engine) => {
+      const { refused } = engine.perform(action);
+      if (refused !== undefined) return { ok: false, problem: refused };
+      if (action.type === 'node-remove') this.#agents.removed(action.node);
+      return done(null);
+    });
+  }
+
+  /** Waits up to `waitMs` for the operation to end. */
+  operation(id: string, waitMs: number): Promise<Result<Operation>> {
+    return this.#withEngine(async (engine) => {
+      const read = () => running(engine, id) ?? this.#records.operation(id);
+      const operation = await this.#polls.poll('stored', waitMs, read, (found) => found?.state !== 'running');
+      if (operation !== null) return done(operation);
+      return refuse(
+        'operation-unknown',
+        `no operation ${id} (only the newest are kept); \`holdfast op list\` shows them`,
+      );
+    });
+  }
+
+  /** Cancels the remaining steps of an operation. Idempotent. */
+  cancel(id: string): Promise<Result<Operation>> {
+    return this.#withEngine((engine) => {
+      const ended = running(engine, id) === undefined ? this.#records.operation(id) : null;
+      if (ended?.state === 'cancelled') return done(ended);
+      if (ended !== null)
+        return refuse('not-possible', `${id} has ended: ${ended.kind} ${ended.state}: ${ended.progress}`);
+      const { refused } = engine.perform({ type: 'cancel', operation: id });
+      return refused === undefined ? this.operation(id, 0) : { ok: false, problem: refused };
+    });
+  }
+
+  /** The last drill of the coordinator and of each group. */
+  drillReports(): Promise<Result<Operation[]>> {
+    return this.#withEngine(() => done(this.#records.drillReports()));
+  }
+}
+
+function running({ state }: Engine, id: string) {
+  return Object.hasOwn(state.durable.operations, id) ? state.durable.operations[id] : undefined;
+}

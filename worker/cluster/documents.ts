@@ -1,5 +1,8 @@
 /** Plans and applies documents. The nodes are asked first whether they could run them. */
-import type { Operation } from '../../schemas/api/api.ts';
+
+import { RpcTarget } from 'cloudflare:workers';
+import type { Operation, ProblemError, Revision } from '../../schemas/api/api.ts';
+import type { Config } from '../../schemas/document/config.ts';
 import {
   type ClusterState,
   coordinatorPlace,
@@ -12,12 +15,17 @@ import {
 } from '../decide/index.ts';
 import { now } from './clock.ts';
 import type { CommitTimes } from './commit-times.ts';
-import { type ReadDocument, wrongCluster } from './document.ts';
 import { operationId } from './encoding.ts';
 import type { Engine } from './engine.ts';
 import type { AcceptedRisk, Examinations, Examined } from './examinations.ts';
-import type { Records } from './records.ts';
-import { done, type Result, refuse } from './result.ts';
+import type { Records, StoredRevision } from './records.ts';
+import { done, type Result, refuse, type With } from './result.ts';
+
+/** A document that has been read and found good. */
+export interface ReadDocument {
+  readonly text: string;
+  readonly config: Config;
+}
 
 /** A plan, and the document that was in force when it was made ('' if there was none). */
 export interface Planned {
@@ -29,8 +37,8 @@ export interface Applied extends Planned {
   readonly newRevision: number;
 }
 
-interface Around {
-  readonly engine: () => Result<Engine>;
+interface Dependencies {
+  readonly withEngine: With<Engine>;
   readonly records: Records;
   readonly examinations: Examinations;
   readonly commits: CommitTimes;
@@ -38,20 +46,35 @@ interface Around {
   readonly machine: string | undefined;
 }
 
-export class Documents {
-  readonly #around: Around;
+export class Documents extends RpcTarget {
+  readonly #deps: Dependencies;
 
-  constructor(around: Around) {
-    this.#around = around;
+  constructor(deps: Dependencies) {
+    super();
+    this.#deps = deps;
   }
 
-  async plan(document: ReadDocument, accepted: AcceptedRisk): Promise<Result<Planned>> {
-    const opened = this.#around.engine();
-    if (!opened.ok) return opened;
-    const examined = await this.examine(opened.value, document, accepted);
-    if (!examined.ok) return examined;
-    const { plan, before } = this.#plan(opened.value, document, examined.value.foretold);
-    return done({ plan: { ...plan, ...examined.value.found, ...trialOf(opened.value) }, before });
+  /** @param revision null: the current one. @returns null before the first document. */
+  revision(revision: number | null): Promise<Result<StoredRevision | null>> {
+    return this.#deps.withEngine(() => {
+      const stored = this.#deps.records.revision(revision);
+      if (stored !== null || revision === null) return done(stored);
+      return refuse('not-found', `revision ${revision} is not stored (any more)`);
+    });
+  }
+
+  /** The stored revisions, newest first. */
+  revisions(): Promise<Result<Revision[]>> {
+    return this.#deps.withEngine(() => done(this.#deps.records.revisions()));
+  }
+
+  plan(document: ReadDocument, accepted: AcceptedRisk): Promise<Result<Planned>> {
+    return this.#deps.withEngine(async (engine) => {
+      const examined = await this.examine(engine, document, accepted);
+      if (!examined.ok) return examined;
+      const { plan, before } = this.#plan(engine, document, examined.value.foretold);
+      return done({ plan: { ...plan, ...examined.value.found, ...trialOf(engine) }, before });
+    });
   }
 
   /** Asks the nodes whether they could run the document. */
@@ -61,11 +84,11 @@ export class Documents {
     if (wrong !== null) return wrong;
     const obstacle = obstacleToPromotion(state, document.config, now());
     if (obstacle !== undefined) return refuse('not-possible', obstacle);
-    return await this.#around.examinations.examine(state, document.config, accepted);
+    return await this.#deps.examinations.examine(state, document.config, accepted);
   }
 
   #leaseProblem(state: ClusterState, { config }: ReadDocument): Result<never> | null {
-    const errors = shortLeaseErrors(state, config, this.#around.commits.usualMs);
+    const errors = shortLeaseErrors(state, config, this.#deps.commits.usualMs);
     const [first] = errors;
     if (first === undefined) return null;
     return { ok: false, problem: { code: 'invalid-configuration', detail: `lease: ${first.detail}`, errors } };
@@ -82,54 +105,54 @@ export class Documents {
     accepted: AcceptedRisk,
     confirmMs?: number,
   ): Promise<Result<Applied>> {
-    const first = this.#atRevision(expected);
-    if (!first.ok) return first;
-    const examined = await this.examine(first.value, document, accepted);
+    const atRevision = this.#atRevision(expected);
+    const examined = await atRevision((engine) => this.examine(engine, document, accepted));
     if (!examined.ok) return examined;
     // somebody else may have applied a document while the nodes were asked
-    const opened = this.#atRevision(expected);
-    if (!opened.ok) return opened;
-    const engine = opened.value;
-    const { plan, before } = this.#plan(engine, document, examined.value.foretold);
-    const { revision } = engine.state.durable;
-    if (before === document.text)
-      return done({ plan: { ...plan, ...trialOf(engine), changed: false }, before, newRevision: revision });
-    const trial = confirmMs === undefined ? {} : { trial: { forMs: confirmMs, operation: operationId() } };
-    const outcome = engine.perform({ type: 'apply', config: document.config, ...trial }, { document: document.text });
-    if (outcome.refused !== undefined) return { ok: false, problem: outcome.refused };
-    const newRevision = engine.state.durable.revision;
-    return done({ plan: { ...plan, ...examined.value.found, ...trialOf(engine), changed: true }, before, newRevision });
+    return await atRevision<Applied>((engine) => {
+      const { plan, before } = this.#plan(engine, document, examined.value.foretold);
+      const { revision } = engine.state.durable;
+      if (before === document.text)
+        return done({ plan: { ...plan, ...trialOf(engine), changed: false }, before, newRevision: revision });
+      const trial = confirmMs === undefined ? {} : { trial: { forMs: confirmMs, operation: operationId() } };
+      const outcome = engine.perform({ type: 'apply', config: document.config, ...trial }, { document: document.text });
+      if (outcome.refused !== undefined) return { ok: false, problem: outcome.refused };
+      const newRevision = engine.state.durable.revision;
+      return done({
+        plan: { ...plan, ...examined.value.found, ...trialOf(engine), changed: true },
+        before,
+        newRevision,
+      });
+    });
   }
 
   /** Confirms the document on trial. A second confirmation gets the same answer; one that comes too late is told what happened. */
-  confirm(revision: number | null): Result<Operation> {
-    const opened = this.#around.engine();
-    if (!opened.ok) return opened;
-    const { refused } = opened.value.perform({ type: 'confirm', revision });
-    const last = this.#around.records.lastTrial();
-    const { revision: current } = opened.value.state.durable;
-    if (last?.state === 'succeeded' && last.trial?.revision === current && (revision ?? current) === current)
-      return done(last);
-    const outcome = last?.state === 'failed' ? `. The last trial: ${last.progress}` : '';
-    return refuse('not-possible', `${refused?.detail ?? 'the trial is not on record'}${outcome}`);
+  confirm(revision: number | null): Promise<Result<Operation>> {
+    return this.#deps.withEngine((engine) => {
+      const { refused } = engine.perform({ type: 'confirm', revision });
+      const last = this.#deps.records.lastTrial();
+      const { revision: current } = engine.state.durable;
+      if (last?.state === 'succeeded' && last.trial?.revision === current && (revision ?? current) === current)
+        return done(last);
+      const outcome = last?.state === 'failed' ? `. The last trial: ${last.progress}` : '';
+      return refuse('not-possible', `${refused?.detail ?? 'the trial is not on record'}${outcome}`);
+    });
   }
 
-  #atRevision(expected: readonly number[] | 'any'): Result<Engine> {
-    const opened = this.#around.engine();
-    if (!opened.ok) return opened;
-    const { revision } = opened.value.state.durable;
-    if (expected !== 'any' && !expected.includes(revision)) {
-      return refuse(
-        'revision-mismatch',
-        `the configuration is at revision ${revision}, not ${expected.join(' or ')}: read it again and repeat`,
-      );
-    }
-    return opened;
+  /** Like `withEngine`, but only if the configuration is at an expected revision. */
+  #atRevision(expected: readonly number[] | 'any'): With<Engine> {
+    return (use) =>
+      this.#deps.withEngine((engine) => {
+        const { revision } = engine.state.durable;
+        if (expected === 'any' || expected.includes(revision)) return use(engine);
+        const detail = `the configuration is at revision ${revision}, not ${expected.join(' or ')}: read it again and repeat`;
+        return refuse('revision-mismatch', detail);
+      });
   }
 
   #plan(engine: Engine, { text, config }: ReadDocument, foretold: Foretold): Planned {
-    const before = this.#around.records.revision(null)?.document ?? '';
-    const coordinator = coordinatorPlace(engine.state, this.#around.machine, config);
+    const before = this.#deps.records.revision(null)?.document ?? '';
+    const coordinator = coordinatorPlace(engine.state, this.#deps.machine, config);
     const plan = planChange(engine.state, before, text, config, foretold);
     return { plan: { ...plan, ...(coordinator === undefined ? {} : { coordinator }) }, before };
   }
@@ -138,4 +161,17 @@ export class Documents {
 function trialOf({ state }: Engine): Pick<PlannedChange, 'unconfirmed'> {
   const unconfirmed = onTrial(state.durable)?.trial;
   return unconfirmed === undefined ? {} : { unconfirmed };
+}
+
+/** @returns the refusal of a document that names another cluster; null: it names this one. */
+function wrongCluster(cluster: string, { text, config }: ReadDocument): Result<never> | null {
+  if (config.cluster === cluster) return null;
+  const line = text.split('\n').findIndex((content) => /^\s*["']?cluster["']?\s*:/.test(content)) + 1;
+  const error: ProblemError = {
+    path: 'cluster',
+    ...(line > 0 ? { line } : {}),
+    detail: `the document is for cluster ${config.cluster}, this is cluster ${cluster}`,
+    suggestion: cluster,
+  };
+  return { ok: false, problem: { code: 'invalid-configuration', detail: error.detail, errors: [error] } };
 }

@@ -6,7 +6,7 @@ export { Copies } from './copy/copies.ts';
 export { CopySource } from './copy/source.ts';
 export { readRows, takePages, writeChanges } from './copy/target.ts';
 export type { WebhooksToRestore } from './copy/webhooks-to-restore.ts';
-export type { ReadDocument } from './document.ts';
+export type { ReadDocument } from './documents.ts';
 export { fromHex, hex, randomHex, sameBytes, sha256, utf8 } from './encoding.ts';
 export type { AcceptedRisk } from './examinations.ts';
 export type { PastOutage } from './incident-records.ts';

@@ -1,6 +1,6 @@
 /**
  * Tells the versions of a cluster's parts, restores it and deletes it. The last two end this instance of the object, so that no timer, socket or cache of the old data survives; the next request starts
- * another. The call that does it therefore throws, and the route asks the next instance for the outcome (worker/routes/next-instance.ts).
+ * another. The call that does it therefore throws, and the route asks the next instance for the outcome (worker/routes/clusters.ts).
  */
 import { RpcTarget } from 'cloudflare:workers';
 import {
@@ -166,10 +166,7 @@ export class Lifecycle extends RpcTarget {
     const [row] = select<{ record: string }>(sql, 'SELECT record FROM unfinished_restore');
     const rest = JSON.parse(row?.record ?? 'null') as Unfinished;
     await this.#webhooks(rest.result.cluster).restore(rest.webhooks);
-    const { people } = this.#parts;
-    const begun = await people.auditBegin(rest.line);
-    const ended = { status: 200, problem: null, reason: null, after: `rev-${rest.result.revision}`, answer: null };
-    if (begun.ok && 'seq' in begun.value) await people.auditEnd(begun.value.seq, ended);
+    await this.#parts.people.auditCompleted(rest.line, 200, { after: `rev-${rest.result.revision}` });
     sql.exec('DROP TABLE unfinished_restore');
     return rest;
   }

@@ -3,7 +3,7 @@
  * answers with the outcome. What follows from an event is decided in worker/decide/.
  */
 import { DurableObject } from 'cloudflare:workers';
-import type { Failures, Operation, Revision, Simulation, Status, Why } from '../../schemas/api/api.ts';
+import type { Failures, Operation, Simulation, Status, Why } from '../../schemas/api/api.ts';
 import type { CopyPage } from '../../schemas/api/copy.ts';
 import type { Incident, IncidentStory } from '../../schemas/api/incident.ts';
 import type { Config } from '../../schemas/document/config.ts';
@@ -12,7 +12,7 @@ import { BACKSTOP_ALARM_MS } from '../../schemas/limits.ts';
 import { namesOffered } from '../../schemas/spelling.ts';
 import type { Adoption } from '../../schemas/wire/spare.ts';
 import { coordinatorPlace, emptyState, type NewEvent, statusOf, whyOf, withPlace } from '../decide/index.ts';
-import type { Action, InstantAction } from './actions.ts';
+import { Actions } from './actions.ts';
 import { Agents } from './agents.ts';
 import { now, realTime } from './clock.ts';
 import { CommitTimes } from './commit-times.ts';
@@ -20,9 +20,9 @@ import { Copies } from './copy/copies.ts';
 import { standbyText, writeCopy } from './copy/copy-on-disk.ts';
 import type { KnownStandbys } from './copy/known-standbys.ts';
 import { CopySource } from './copy/source.ts';
-import type { ReadDocument } from './document.ts';
-import { type Applied, Documents, type Planned } from './documents.ts';
-import { operationId, randomHex } from './encoding.ts';
+import type { ReadDocument } from './documents.ts';
+import { Documents } from './documents.ts';
+import { randomHex } from './encoding.ts';
 import { Engine, type Surroundings } from './engine.ts';
 import { type EventsToTell, eventsToTell, type Taken } from './events-to-tell.ts';
 import type { AcceptedRisk } from './examinations.ts';
@@ -31,8 +31,8 @@ import { Incidents, type Outcome, type PastOutage } from './incident-records.ts'
 import { Lifecycle } from './lifecycle.ts';
 import { People } from './people.ts';
 import { answerRead } from './reads.ts';
-import { Records, type StoredRevision, timestamp } from './records.ts';
-import { done, type Result, refuse } from './result.ts';
+import { Records, timestamp } from './records.ts';
+import { done, type Result, refuse, type With } from './result.ts';
 import { type Assumed, Simulations } from './simulations.ts';
 import { type Adopted, adopt } from './spares.ts';
 import type { Database } from './sql.ts';
@@ -69,6 +69,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
   readonly #standbys: KnownStandbys;
   readonly #lifecycle: Lifecycle;
   readonly #documents: Documents;
+  readonly #actions: Actions;
   readonly #simulations: Simulations;
   readonly #commits: CommitTimes;
   readonly #polls = new Waiters(MAX_POLLS);
@@ -83,42 +84,34 @@ export class Cluster extends DurableObject<ClusterEnv> {
 
   constructor(ctx: DurableObjectState, env: ClusterEnv) {
     super(ctx, env);
+    const engine = () => this.#engine();
     this.#machine = env.MACHINE ?? undefined;
-    this.#usage = reporterOf(ctx, env, () => this.#engine());
+    this.#usage = reporterOf(ctx, env, engine);
     const counted = metered(ctx.storage, this.#usage?.meter);
     const database = new CopySource(counted);
     this.#storage = new ClusterStorage(database);
     this.#commits = new CommitTimes(ctx.storage);
     this.#records = new Records(database.sql);
     this.#incidents = new Incidents(database.sql, this.#records);
-    this.#people = new People(
-      database.sql,
-      () => this.#engine(),
-      () => this.#agents.spares.forget(),
-    );
-    this.#agents = new Agents(
-      ctx,
-      database.sql,
-      () => this.#engine(),
-      (question) => answerRead(this, question),
-      this.#usage?.time,
-    );
+    this.#people = new People(database.sql, engine, () => this.#agents.spares.forget());
+    this.#agents = new Agents(ctx, database.sql, engine, (question) => answerRead(this, question), this.#usage?.time);
     this.#documents = new Documents({
-      engine: () => this.#engine(),
+      withEngine: this.#withEngine,
       records: this.#records,
       examinations: this.#agents.examinations,
       commits: this.#commits,
       machine: this.#machine,
     });
-    this.#simulations = new Simulations(() => this.#engine(), this.#machine);
+    this.#actions = new Actions(this.#withEngine, this.#records, this.#agents, this.#polls);
+    this.#simulations = new Simulations(engine, this.#machine);
     this.#follower = new Follower(ctx, env, this.#usage?.meter);
     this.#standbys = new MeteredStandbys(counted.sql, this.#usage?.meter);
     this.#copies = new Copies(database, {
-      readable: () => this.#engine(),
+      readable: engine,
       write: (pages) => this.#takeCopy(database, pages),
       standbys: this.#standbys,
     });
-    const parts = { engine: () => this.#engine(), people: this.#people, standbys: this.#standbys };
+    const parts = { engine, people: this.#people, standbys: this.#standbys };
     this.#lifecycle = new Lifecycle(ctx, env, { ...parts, database: counted, usage: this.#usage });
     ctx.waitUntil(ctx.blockConcurrencyWhile(() => this.#load()).then(() => this.#lifecycle.resume()));
   }
@@ -159,6 +152,14 @@ export class Cluster extends DurableObject<ClusterEnv> {
         return opened satisfies never;
     }
   }
+
+  /** Also meters the duration of the call: `meterCalls` sees only the getter of `actions` or `documents`. */
+  readonly #withEngine: With<Engine> = async (use) => {
+    const engine = this.#engine();
+    if (!engine.ok) return engine;
+    const result = Promise.resolve(use(engine.value));
+    return await (this.#usage?.meter.during(result) ?? result);
+  };
 
   /** What the engine needs of the object around it. */
   #surroundings(): Surroundings {
@@ -266,39 +267,8 @@ export class Cluster extends DurableObject<ClusterEnv> {
     return refuse('group-unknown', `no group ${group} in this cluster${namesOffered(group, names)}`);
   }
 
-  /** A revision of the configuration; without a number the one in force, which is empty before the first. */
-  async configuration(revision: number | null): Promise<Result<StoredRevision | null>> {
-    const opened = this.#engine();
-    if (!opened.ok) return opened;
-    const stored = this.#records.revision(revision);
-    if (stored === null && revision !== null) {
-      return refuse('not-found', `revision ${revision} is not stored (any more)`);
-    }
-    return done(stored);
-  }
-
-  /** The revisions that are kept, newest first. */
-  async revisions(): Promise<Result<Revision[]>> {
-    const opened = this.#engine();
-    return opened.ok ? done(this.#records.revisions()) : opened;
-  }
-
-  async plan(document: ReadDocument, accepted: AcceptedRisk): Promise<Result<Planned>> {
-    return await this.#documents.plan(document, accepted);
-  }
-
-  /** Applies a document if the configuration is still at an expected revision. */
-  async apply(
-    document: ReadDocument,
-    expected: readonly number[] | 'any',
-    accepted: AcceptedRisk,
-    confirmMs?: number,
-  ): Promise<Result<Applied>> {
-    return await this.#documents.apply(document, expected, accepted, confirmMs);
-  }
-
-  async confirm(revision: number | null): Promise<Result<Operation>> {
-    return this.#documents.confirm(revision);
+  get documents(): Documents {
+    return this.#documents;
   }
 
   /** Forecasts what would happen under these assumptions. Changes nothing. */
@@ -315,91 +285,21 @@ export class Cluster extends DurableObject<ClusterEnv> {
     return await this.#simulations.failures();
   }
 
-  /** Starts an operation. */
-  async act(action: Action): Promise<Result<Operation>> {
-    const opened = this.#engine();
-    if (!opened.ok) return opened;
-    const engine = opened.value;
-    const operation = operationId();
-    const outcome = engine.perform({ ...action, operation });
-    if (outcome.refused !== undefined) return { ok: false, problem: outcome.refused };
-    return await this.operation(operation, 0);
-  }
-
-  /** Does an action that needs no operation. */
-  async actNow(action: InstantAction): Promise<Result<null>> {
-    const opened = this.#engine();
-    if (!opened.ok) return opened;
-    const outcome = opened.value.perform(action);
-    if (outcome.refused !== undefined) return { ok: false, problem: outcome.refused };
-    if (action.type === 'node-remove') {
-      this.#agents.removed(action.node);
-    }
-    return done(null);
-  }
-
-  /** An operation. With `waitMs` it answers when the operation has ended or the time is up. */
-  async operation(id: string, waitMs: number): Promise<Result<Operation>> {
-    const opened = this.#engine();
-    if (!opened.ok) return opened;
-    const until = Date.now() + waitMs;
-    // too many requests wait: the oldest is answered with the present state
-    let evicted = false;
-    for (;;) {
-      const { operations } = opened.value.state.durable;
-      const running = Object.hasOwn(operations, id) ? operations[id] : undefined;
-      const operation = running ?? this.#records.operation(id);
-      if (operation === null)
-        return refuse(
-          'operation-unknown',
-          `no operation ${id} (only the newest are kept); \`holdfast op list\` shows them`,
-        );
-      const left = until - Date.now();
-      if (operation.state !== 'running' || left <= 0 || evicted) return done(operation);
-      evicted = !(await this.#polls.wait('stored', left));
-    }
-  }
-
-  /** Cancels the rest of an operation. */
-  async cancel(id: string): Promise<Result<Operation>> {
-    const opened = this.#engine();
-    if (!opened.ok) return opened;
-    const engine = opened.value;
-    const ended = Object.hasOwn(engine.state.durable.operations, id) ? null : this.#records.operation(id);
-    if (ended !== null && ended.state !== 'cancelled')
-      return refuse('not-possible', `${id} has ended: ${ended.kind} ${ended.state}: ${ended.progress}`);
-    if (ended === null) {
-      const outcome = engine.perform({ type: 'cancel', operation: id });
-      if (outcome.refused !== undefined) return { ok: false, problem: outcome.refused };
-    }
-    return await this.operation(id, 0);
+  get actions(): Actions {
+    return this.#actions;
   }
 
   /** The newest operations, newest first, whether they have ended or not. */
-  async operations(): Promise<Result<Operation[]>> {
-    const opened = this.#engine();
-    return opened.ok ? done(this.#records.operations(opened.value.state.durable.operations)) : opened;
-  }
-
-  /** The last drill of the coordinator and of each group. */
-  async drillReports(): Promise<Result<Operation[]>> {
-    const opened = this.#engine();
-    return opened.ok ? done(this.#records.drillReports()) : opened;
+  operations(): Promise<Result<Operation[]>> {
+    return this.#withEngine(({ state }) => done(this.#records.operations(state.durable.operations)));
   }
 
   /** Events after a sequence number, or the newest. With `waitMs` it waits until there is one. */
-  async events(after: number | null, limit: number, waitMs: number): Promise<Result<ClusterEvent[]>> {
-    const opened = this.#engine();
-    if (!opened.ok) return opened;
-    const until = Date.now() + waitMs;
-    // a newer question may take the place of this one: then it is answered with what there is
-    let evicted = false;
-    for (;;) {
-      const events = this.#records.events(after, limit);
-      const left = until - Date.now();
-      if (events.length > 0 || left <= 0 || evicted) return done(events);
-      evicted = !(await this.#polls.wait('stored', left));
-    }
+  events(after: number | null, limit: number, waitMs: number): Promise<Result<ClusterEvent[]>> {
+    const read = () => this.#records.events(after, limit);
+    return this.#withEngine(async () =>
+      done(await this.#polls.poll('stored', waitMs, read, ({ length }) => length > 0)),
+    );
   }
 
   /** Access tokens and the audit. */
@@ -429,9 +329,8 @@ export class Cluster extends DurableObject<ClusterEnv> {
   }
 
   /** What became of the incident with this outage, which the event with this number opened. */
-  async outcome(opening: number): Promise<Result<Outcome>> {
-    const opened = this.#engine();
-    return opened.ok ? done(this.#incidents.outcome(opening, now())) : opened;
+  outcome(opening: number): Promise<Result<Outcome>> {
+    return this.#withEngine(() => done(this.#incidents.outcome(opening, now())));
   }
 
   /** Stores an event that needs no decision. */
@@ -443,15 +342,13 @@ export class Cluster extends DurableObject<ClusterEnv> {
   }
 
   /** The newest incidents, newest first. */
-  async incidents(): Promise<Result<Incident[]>> {
-    const opened = this.#engine();
-    return opened.ok ? done(this.#incidents.newest(now())) : opened;
+  incidents(): Promise<Result<Incident[]>> {
+    return this.#withEngine(() => done(this.#incidents.newest(now())));
   }
 
   /** The newest outage of each group that is over. */
-  async pastOutages(): Promise<Result<PastOutage[]>> {
-    const opened = this.#engine();
-    return opened.ok ? done(this.#incidents.newestOfGroups(now())) : opened;
+  pastOutages(): Promise<Result<PastOutage[]>> {
+    return this.#withEngine(() => done(this.#incidents.newestOfGroups(now())));
   }
 
   /** One incident in detail; `last`: the newest. */

@@ -88,11 +88,16 @@ export class People extends RpcTarget {
     const last = this.#refusedAt.get(begun.whoId);
     if (last !== undefined && Math.abs(now() - last) < REFUSALS_EVERY_MS) return;
     this.#refusedAt.set(begun.whoId, now());
-    await this.#audit.inTurn(async () => {
-      const seq = await this.#audit.begin(begun, now());
-      const ended = { status: PROBLEMS.forbidden, problem, reason: null, after: null, answer: null };
-      await this.#audit.end(seq, ended, now());
-    });
+    await this.auditCompleted(begun, PROBLEMS.forbidden.status, { problem });
+  }
+
+  /** Records a request together with its result. */
+  async auditCompleted(begun: Begun, status: number, result: Partial<Ended>): Promise<Result<null>> {
+    const open = this.#open();
+    if (!open.ok) return open;
+    const ended = { status, problem: null, reason: null, after: null, answer: null, ...result };
+    await this.#audit.inTurn(async () => this.#audit.end(await this.#audit.begin(begun, now()), ended, now()));
+    return done(null);
   }
 
   async auditEnd(seq: number, ended: Ended): Promise<void> {

@@ -1,9 +1,7 @@
-import type { ProblemCode, ProblemError } from '../../schemas/api/api.ts';
+import type { Problem, ProblemCode, ProblemError } from '../../schemas/api/api.ts';
 
 /** Why a request was not done; the routes render it as a problem document. */
-export interface Refused {
-  readonly code: ProblemCode;
-  readonly detail: string;
+export interface Refused extends Readonly<Pick<Problem, 'code' | 'detail' | 'unknownPath' | 'unknownName'>> {
   readonly errors?: readonly ProblemError[];
 }
 
@@ -17,3 +15,6 @@ export function done<T>(value: T): { readonly ok: true; readonly value: T } {
 export function refuse(code: ProblemCode, detail: string): { readonly ok: false; readonly problem: Refused } {
   return { ok: false, problem: { code, detail } };
 }
+
+/** Runs `use` with a value that may be unavailable, such as the engine of a cluster; otherwise returns why it is. */
+export type With<Value> = <T>(use: (value: Value) => Result<T> | Promise<Result<T>>) => Promise<Result<T>>;

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { problemSchema } from '../../schemas/api/api.ts';
+import { methodsFor, ROUTES } from '../../schemas/api/routes.ts';
 import { type Answer, readAnswer, startCoordinator } from '../../test/coordinator/harness.ts';
-import { accessOf, methodsFor, ROUTE_KEYS, splitKey } from './access.ts';
 
 const coordinator = await startCoordinator();
 after(() => coordinator.close());
@@ -16,11 +16,10 @@ async function ask(method: string, path: string, headers: Record<string, string>
   return await readAnswer(await fetch(coordinator.origin + path, { method, headers }));
 }
 
-for (const key of ROUTE_KEYS) {
-  const { method, path } = splitKey(key);
+for (const { method, path, access: who } of Object.values(ROUTES)) {
+  const key = `${method} ${path}`;
   // pages for people: dashboard.test.ts
   if (/^\/(assets|status|$)/.test(path)) continue;
-  const { who } = accessOf(key);
   test(`${key} is for ${who}`, async () => {
     const anonymous = await ask(method, pathOf(path));
     const wrongToken = await ask(method, pathOf(path), { authorization: 'Bearer not-the-token' });

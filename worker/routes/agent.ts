@@ -1,46 +1,22 @@
-/** Routes of agents. The cluster's object verifies their signatures, because it has the keys and nonces. */
-import * as z from 'zod';
-import { enrolSchema, nonceRequestSchema, PROBLEMS } from '../../schemas/api/api.ts';
+import { problemSchema } from '../../schemas/api/api.ts';
 import { MAX_AGENT_MESSAGE_BYTES } from '../../schemas/limits.ts';
 import { SIGNATURE_HEADERS, successorHeader } from '../../schemas/wire/session.ts';
-import { type AgentAnswer, type AgentRequest, agentRequest, type SignedRequest } from '../cluster/index.ts';
-import { readBytes, readJson } from './body.ts';
-import { clusterOf, type Handlers, type RequestContext } from './context.ts';
+import { type AgentAnswer, type AgentRequest, agentRequest } from '../cluster/index.ts';
+import { readBytes } from './body.ts';
+import { callCluster, clusterOf, type Handlers, type RequestContext } from './context.ts';
 import { ProblemException, problem, unwrap } from './problem.ts';
 
-const refusedSchema = z.object({
-  code: z.enum(Object.keys(PROBLEMS) as [keyof typeof PROBLEMS, ...(keyof typeof PROBLEMS)[]]),
-  detail: z.string(),
-});
+const refusedSchema = problemSchema.pick({ code: true, detail: true });
 
 export const agent = {
-  'POST /v1/clusters/:cluster/agent/enrol': async (c) => {
-    const request = await readJson(c, enrolSchema);
-    return c.json(unwrap(await (await clusterOf(c)).agents.enrol(request)));
-  },
+  agentEnrol: (c, { body }) => callCluster(c, ({ agents }) => agents.enrol(body)),
+  agentNonce: async (c, { body }) => answer(c, await (await clusterOf(c)).agents.nonce({ ...asked(c), ...body })),
+  agentReport: (c) => forwardSigned(c, 'report'),
+  agentWait: (c) => forwardSigned(c, 'wait'),
+  agentRekey: (c) => forwardSigned(c, 'rekey'),
+  agentRead: (c) => forwardSigned(c, 'read'),
 
-  'POST /v1/clusters/:cluster/agent/nonce': async (c) => {
-    const { node } = await readJson(c, nonceRequestSchema);
-    return answer(c, await (await clusterOf(c)).agents.nonce({ ...asked(c), node }));
-  },
-
-  'POST /v1/clusters/:cluster/agent/report': async (c) => {
-    return answer(c, await (await clusterOf(c)).agents.report(await signed(c)));
-  },
-
-  'POST /v1/clusters/:cluster/agent/wait': async (c) => {
-    return answer(c, await (await clusterOf(c)).agents.wait(await signed(c)));
-  },
-
-  'POST /v1/clusters/:cluster/agent/rekey': async (c) => {
-    return answer(c, await (await clusterOf(c)).agents.rekey(await signed(c)));
-  },
-
-  'POST /v1/clusters/:cluster/agent/read': async (c) => {
-    return answer(c, await (await clusterOf(c)).agents.read(await signed(c)));
-  },
-
-  'GET /v1/clusters/:cluster/agent/socket': async (c) => {
+  async agentSocket(c) {
     if (c.req.header('upgrade')?.toLowerCase() !== 'websocket') {
       throw problem('invalid-value', 'this route is for WebSocket upgrades: send upgrade: websocket');
     }
@@ -60,8 +36,10 @@ function asked(c: RequestContext): AgentRequest {
   return agentRequest({ method: c.req.method, path: pathname, header: (name) => c.req.header(name) });
 }
 
-async function signed(c: RequestContext): Promise<SignedRequest> {
-  return { ...asked(c), body: await readBytes(c.req.raw, MAX_AGENT_MESSAGE_BYTES) };
+async function forwardSigned(c: RequestContext, method: 'report' | 'wait' | 'rekey' | 'read'): Promise<Response> {
+  const cluster = await clusterOf(c);
+  const body = await readBytes(c.req.raw, MAX_AGENT_MESSAGE_BYTES);
+  return answer(c, await cluster.agents[method]({ ...asked(c), body }));
 }
 
 /** Answers a refusal with a problem document, whose code is signed. */

@@ -4,49 +4,48 @@
  */
 import { idempotencyKeyPattern } from '../../schemas/api/access.ts';
 import { PROBLEMS } from '../../schemas/api/api.ts';
+import { type Route, takesIdempotencyKey } from '../../schemas/api/route.ts';
 import { MAX_BODY_BYTES } from '../../schemas/limits.ts';
 import { hex, sha256 } from '../cluster/index.ts';
-import { type RouteKey, takesKey } from './access.ts';
-import { permit } from './authorise.ts';
+import { ADMINISTRATOR } from './authorise.ts';
 import { readBytes } from './body.ts';
-import { type Caller, clusterOf, type RequestContext } from './context.ts';
+import { clusterOf, clusterStub, type RequestContext } from './context.ts';
 import { revisionsIn } from './entity-tags.ts';
-import { ProblemException, problem, unwrap } from './problem.ts';
+import { invalidValue, ProblemException, unwrap } from './problem.ts';
 
 const KEY = 'idempotency-key';
 
-export async function audited(
-  c: RequestContext,
-  route: RouteKey,
-  caller: Caller,
-  act: () => Promise<Response>,
-): Promise<Response> {
-  const recorded = record(c, route, caller, act);
-  // the change and its record are completed even if the client disconnects
-  c.executionCtx.waitUntil(recorded.catch(() => undefined));
-  return await recorded;
+/** Completes a change and its audit entry even if the client disconnects. */
+export function runToCompletion<T>(c: RequestContext, change: Promise<T>): Promise<T> {
+  c.executionCtx.waitUntil(change.catch(() => undefined));
+  return change;
 }
 
-async function record(
-  c: RequestContext,
-  route: RouteKey,
-  caller: Caller,
-  act: () => Promise<Response>,
-): Promise<Response> {
-  const cluster = await clusterOf(c);
+export function auditLineOf(c: RequestContext) {
+  const { id: whoId, name: who, role } = c.get('caller') ?? ADMINISTRATOR;
   const { pathname, search } = new URL(c.req.url);
-  const line = {
-    who: caller.name,
-    whoId: caller.id,
-    role: caller.role,
-    what: `${c.req.method} ${pathname}${search}`,
-    before: revisionIn(c.req.header('if-match')),
-  };
+  return { who, whoId, role, what: `${c.req.method} ${pathname}${search}`, before: null, repeatable: null };
+}
+
+/** For restores and deletions, which replace the audit log itself: records only a rejection, which leaves it in place. */
+export function auditIfRejected<T>(c: RequestContext, name: string, change: Promise<T>): Promise<T> {
+  const recorded = change.catch(async (error: unknown) => {
+    if (error instanceof ProblemException) {
+      const { code, detail } = error.refused;
+      await clusterStub(c, name).people.auditCompleted(auditLineOf(c), PROBLEMS[code].status, { problem: detail });
+    }
+    throw error;
+  });
+  return runToCompletion(c, recorded);
+}
+
+export async function audited(c: RequestContext, route: Route, authorise: () => void, act: () => Promise<Response>) {
+  const cluster = await clusterOf(c);
+  const line = { ...auditLineOf(c), before: revisionIn(c.req.header('if-match')) };
   try {
-    permit(c, route, caller);
+    authorise();
   } catch (error) {
-    if (error instanceof ProblemException)
-      await cluster.people.auditRefused({ ...line, repeatable: null }, error.refused.detail);
+    if (error instanceof ProblemException) await cluster.people.auditRefused(line, error.refused.detail);
     throw error;
   }
   const begun = unwrap(await cluster.people.auditBegin({ ...line, repeatable: await repeatableBy(c, route) }));
@@ -73,19 +72,18 @@ async function record(
   } catch (error) {
     // after an internal error it is unknown whether the change was made: the line stays without a result
     if (error instanceof ProblemException && error.refused.code !== 'internal')
-      await end(PROBLEMS[error.refused.code], error.refused.detail, null);
+      await end(PROBLEMS[error.refused.code].status, error.refused.detail, null);
     throw error;
   }
 }
 
-async function repeatableBy(c: RequestContext, route: RouteKey) {
+async function repeatableBy(c: RequestContext, route: Route) {
   const key = c.req.header(KEY);
   if (key === undefined) return null;
-  const detail = takesKey(route)
+  const detail = takesIdempotencyKey(route)
     ? 'Idempotency-Key: 1 to 64 visible ASCII characters'
     : 'Idempotency-Key: this request takes none; actions on groups and nodes do';
-  if (!takesKey(route) || !idempotencyKeyPattern.test(key))
-    throw problem('invalid-value', detail, [{ path: 'Idempotency-Key', detail }]);
+  if (!takesIdempotencyKey(route) || !idempotencyKeyPattern.test(key)) throw invalidValue('Idempotency-Key', detail);
   // read once and put back: a clone would buffer all that the other branch has not read
   const body = await readBytes(c.req.raw, MAX_BODY_BYTES);
   c.req.raw = new Request(c.req.raw, { body: body.byteLength === 0 ? null : body });

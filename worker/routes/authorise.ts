@@ -1,11 +1,10 @@
 /** Checks the bearer token, its role and groups, and the names of the query parameters. */
 import { ADMINISTRATOR_NAME } from '../../schemas/api/access.ts';
 import { type Role, roleReaches } from '../../schemas/api/roles.ts';
+import { isClusterScoped, type Route } from '../../schemas/api/route.ts';
 import { fromHex, readSecret, sameBytes, sha256, utf8 } from '../cluster/index.ts';
-import { accessOf, type RouteKey, splitKey } from './access.ts';
-import { type Caller, clusterOf, groupOf, type RequestContext } from './context.ts';
+import { type Caller, clusterOf, nameIn, type RequestContext } from './context.ts';
 import { problem, unwrap } from './problem.ts';
-import { unknownName } from './unknown-name.ts';
 
 const SHA256_BYTES = 32;
 
@@ -18,28 +17,14 @@ export const ADMINISTRATOR: Caller = {
   expiresAt: null,
 };
 
-/** @returns the token of the request; null where the route needs none. @throws {ProblemException} */
-export async function authenticate(c: RequestContext, key: RouteKey): Promise<Caller | null> {
-  const { who, query = [] } = accessOf(key);
-  if (who === 'public') return null;
-  const caller = who === 'node' ? null : await callerOf(c, key);
-  for (const name of Object.keys(c.req.query())) {
-    if (query.includes(name)) continue;
-    const error = unknownName(name, query, 'query parameter', 'this route takes none');
-    throw problem('invalid-value', error.detail, [error]);
-  }
-  return caller;
-}
-
 /** @throws {ProblemException} `forbidden`, unless the token has the role for the route and may change its group. */
-export function permit(c: RequestContext, key: RouteKey, caller: Caller): void {
+export function permit(c: RequestContext, { path }: Route, required: Role, caller: Caller): void {
   const { name, role, groups } = caller;
-  const wanted = accessOf(key).who as Role;
-  if (!roleReaches(role, wanted))
-    throw problem('forbidden', `the token ${name} is of role ${role}; this needs ${wanted}`);
-  // the handler knows the group of an operation
-  if (groups === null || wanted === 'viewer' || splitKey(key).path.includes('/:operation/')) return;
-  permitGroup(caller, splitKey(key).path.includes('/:group/') ? groupOf(c) : null);
+  if (!roleReaches(role, required))
+    throw problem('forbidden', `the token ${name} is of role ${role}; this needs ${required}`);
+  // only the handler can find the group of an operation, so it checks that itself
+  if (groups === null || required === 'viewer' || path.includes('/:operation/')) return;
+  permitGroup(caller, path.includes('/:group/') ? nameIn(c, 'group') : null);
 }
 
 /** @param group null: the request is not about one group. @throws {ProblemException} `forbidden`, unless the token may change it. */
@@ -48,11 +33,11 @@ export function permitGroup({ name, groups }: Caller, group: string | null): voi
   throw problem('forbidden', `the token ${name} may act on ${groups.join(', ')} only`);
 }
 
-/** @throws {ProblemException} */
-async function callerOf(c: RequestContext, key: RouteKey): Promise<Caller> {
+/** @throws {ProblemException} `unauthorized` without a valid bearer token. */
+export async function authenticate(c: RequestContext, route: Route): Promise<Caller> {
   const token = /^Bearer +(\S+)$/i.exec(c.req.header('authorization') ?? '')?.[1];
   if (token === undefined) throw unauthorized('send a token: authorization: Bearer TOKEN');
-  return await holderOf(c, token, splitKey(key).path.includes('/:cluster/'));
+  return await holderOf(c, token, isClusterScoped(route));
 }
 
 /** @param ofCluster the path names the cluster. @throws {ProblemException} if it is nobody's. */
@@ -78,5 +63,5 @@ export async function holderOf(c: RequestContext, token: string, ofCluster: bool
 }
 
 function unauthorized(detail: string) {
-  return problem('unauthorized', detail, undefined, { 'www-authenticate': 'Bearer' });
+  return problem('unauthorized', detail, { 'www-authenticate': 'Bearer' });
 }

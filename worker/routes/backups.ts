@@ -1,32 +1,30 @@
 /** Backups of clusters. They hold the cluster's key and secrets, so they are for the administrator alone, as the copies of standbys are (copy.ts). */
 import { MAX_BACKUP_BYTES } from '../../schemas/api/backup.ts';
 import { randomHex } from '../cluster/index.ts';
-import { registryOf, rememberListed } from '../registry/index.ts';
-import { lineOf, recordOutcome, withRefusalRecorded } from './administrator-audit.ts';
-import { confirmedBy, nameInPath } from './clusters.ts';
-import { clusterOf, type Handlers } from './context.ts';
-import { isStandby, ofWebhooks } from './copy.ts';
-import { acrossInstances, objectOf } from './next-instance.ts';
+import { register } from '../registry/index.ts';
+import { auditIfRejected, auditLineOf } from './audit.ts';
+import { acrossInstances, confirmedBy } from './clusters.ts';
+import { parsedDocument } from './config.ts';
+import { clusterOf, clusterStub, type Handlers, nameIn, originOf, webhooksOf, webhooksStub } from './context.ts';
+import { forgetCopied, isStandby } from './copy.ts';
 import { problem, unwrap } from './problem.ts';
-import { flagFrom } from './query.ts';
-import { originOf, webhooksOf } from './webhooks.ts';
 
 export const backups = {
-  'GET /v1/backups/:cluster': async (c) => {
-    const cursor = c.req.query('cursor') ?? null;
+  async readBackup(c, { query }) {
+    const cursor = query.cursor ?? null;
     const cluster = await clusterOf(c);
-    const isOfWebhooks = ofWebhooks(c);
+    const isOfWebhooks = query.part === 'webhooks';
     // before the first page, so that the backup has its own line
-    if (!isOfWebhooks && cursor === null) await recordOutcome(c, cluster, 200, null);
+    if (!isOfWebhooks && cursor === null) await cluster.people.auditCompleted(auditLineOf(c), 200, {});
     const page = unwrap(await (isOfWebhooks ? await webhooksOf(c) : cluster).copies.pageNow(cursor));
     return c.body(page, 200, { 'content-type': 'application/json' });
   },
 
-  'PUT /v1/backups/:cluster': async (c) => {
-    const cluster = nameInPath(c);
-    const dryRun = flagFrom(c, 'dryRun');
-    const confirmed = confirmedBy(c, cluster);
-    if (isStandby(c.env) && !(await objectOf(c, cluster).status()).ok)
+  async restoreBackup(c, { query }) {
+    const cluster = nameIn(c, 'cluster');
+    const { dryRun, confirm } = query;
+    const confirmed = confirmedBy(confirm, cluster);
+    if (isStandby(c.env) && !(await clusterStub(c, cluster).status()).ok)
       throw problem(
         'not-possible',
         `this coordinator is a standby: restore at ${c.env.STANDBY_OF}. If that one is lost for good: \`holdfast coordinator adopt\`, or serve without --standby-of`,
@@ -36,17 +34,31 @@ export const backups = {
     if (Number(headers.get('content-length')) > MAX_BACKUP_BYTES)
       throw problem('body-too-large', `at most ${MAX_BACKUP_BYTES} bytes`);
     const id = randomHex(8);
-    const request = { id, cluster, dryRun, confirmed, origin: originOf(c), line: lineOf(c) };
+    const request = { id, cluster, dryRun, confirmed, origin: originOf(c), line: auditLineOf(c) };
     const restore = async () => {
-      const result = await acrossInstances(objectOf(c, cluster).lifecycle.restore(body, request), async () => {
-        const value = await objectOf(c, cluster).lifecycle.restored(id);
+      const result = await acrossInstances(clusterStub(c, cluster).lifecycle.restore(body, request), async () => {
+        const value = await clusterStub(c, cluster).lifecycle.restored(id);
         return value === null ? null : { value };
       });
-      if (dryRun) return result;
-      await registryOf(c.env).add(cluster, Date.now());
-      rememberListed(cluster);
+      if (!dryRun) await register(c.env, cluster);
       return result;
     };
-    return c.json(await (dryRun ? restore() : withRefusalRecorded(c, cluster, restore)));
+    return await (dryRun ? restore() : auditIfRejected(c, cluster, restore()));
+  },
+
+  /** A node uploads its recovery snapshot of a cluster whose coordinator is lost. */
+  async adoptCluster(c, { params, body }) {
+    const { cluster: name, revision, document } = body.spare;
+    if (params.cluster !== name) throw problem('invalid-value', `this is kept of the cluster ${name}`);
+    // no preflight check: the nodes already run this document
+    const config = revision === 0 ? null : (await parsedDocument(document)).config;
+    const cluster = clusterStub(c, name);
+    const adopted = unwrap(await cluster.adopt(body, config));
+    await register(c.env, name);
+    await webhooksStub(c, name).moved(originOf(c));
+    forgetCopied(name);
+    const line = { ...auditLineOf(c), what: `POST ${c.req.path}` };
+    unwrap(await cluster.people.auditCompleted(line, 200, { after: `rev-${adopted.revision}` }));
+    return { schema: 'holdfast/adopted/v1', cluster: name, ...adopted };
   },
 } satisfies Handlers;

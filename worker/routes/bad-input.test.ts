@@ -5,9 +5,10 @@ import { request as httpRequest } from 'node:http';
 import { connect } from 'node:net';
 import { after, afterEach, describe, test } from 'node:test';
 import { problemSchema } from '../../schemas/api/api.ts';
+import { isAudited } from '../../schemas/api/route.ts';
+import { ROUTES } from '../../schemas/api/routes.ts';
 import { MAX_BODY_BYTES } from '../../schemas/limits.ts';
 import { type Answer, documentOf, readAnswer, startCoordinator } from '../../test/coordinator/harness.ts';
-import { accessOf, isRecorded, ROUTE_KEYS, splitKey } from './access.ts';
 
 const MIB = 1 << 20;
 const HUGE_BYTES = 100 * MIB;
@@ -304,10 +305,9 @@ test('a token of another cluster and one of a viewer cannot write', async () => 
   const theirs = (await coordinator.admin('POST', '/v1/clusters/other/tokens', { name: 'stranger', role: 'admin' }))
     .body.secret;
   const viewer = (await coordinator.admin('POST', `${shop}/tokens`, { name: 'looker', role: 'viewer' })).body.secret;
-  const writes = ROUTE_KEYS.filter((key) => isRecorded(key) && accessOf(key).who !== 'viewer');
-  ok(writes.length > 20, writes.join(', '));
-  for (const key of writes) {
-    const { method, path } = splitKey(key);
+  const writes = Object.values(ROUTES).filter(isAudited);
+  ok(writes.length > 20, `${writes.length} routes`);
+  for (const { method, path } of writes) {
     const real = path
       .replace(':cluster', 'shop')
       .replace(':group', 'web')

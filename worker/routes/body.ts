@@ -4,9 +4,8 @@ import type { ProblemError } from '../../schemas/api/api.ts';
 import { MAX_BODY_BYTES } from '../../schemas/limits.ts';
 import { readText } from '../../schemas/text.ts';
 import type { RequestContext } from './context.ts';
-import { problem } from './problem.ts';
+import { ProblemException, problem, unknownNameError } from './problem.ts';
 import { readAsMeant, valueAt } from './text-values.ts';
-import { unknownName } from './unknown-name.ts';
 
 /** Of a refused body, bytes. */
 const MOST_DROPPED = 4 * MAX_BODY_BYTES;
@@ -121,14 +120,16 @@ function parseWith<T>(schema: z.ZodType<T>, value: unknown): T {
   const errors = issues.flatMap((issue) => errorsOf(issue, schema, value));
   const [first] = errors;
   const where = first === undefined || first.path === '' ? '' : `${first.path}: `;
-  throw problem('invalid-value', `${where}${first?.detail ?? 'not what is expected here'}`, errors);
+  const detail = `${where}${first?.detail ?? 'not what is expected here'}`;
+  const unknownName = issues[0]?.code === 'unrecognized_keys' ? issues[0].keys[0] : undefined;
+  throw new ProblemException({ code: 'invalid-value', detail, errors, unknownName });
 }
 
 function errorsOf(issue: z.core.$ZodIssue, schema: z.ZodType, body: unknown): ProblemError[] {
   const path = issue.path.join('.');
   if (issue.code !== 'unrecognized_keys' || path !== '' || !(schema instanceof ZodObject))
     return [{ path, detail: detailOf(issue, body) }];
-  return issue.keys.map((key) => unknownName(key, Object.keys(schema.shape), 'key', 'this body has none'));
+  return issue.keys.map((key) => unknownNameError(key, Object.keys(schema.shape), 'key', 'this body has none'));
 }
 
 function detailOf(issue: z.core.$ZodIssue, body: unknown): string {

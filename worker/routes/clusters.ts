@@ -1,55 +1,55 @@
-import { createClusterSchema } from '../../schemas/api/api.ts';
-import type { Deletable, Deletion } from '../../schemas/api/backup.ts';
-import { nameSchema } from '../../schemas/names.ts';
-import { timestamp } from '../cluster/index.ts';
-import { forgetListed, registryOf, rememberListed } from '../registry/index.ts';
-import { lineOf, withRefusalRecorded } from './administrator-audit.ts';
-import { readJson } from './body.ts';
-import { clusterOf, type Handlers, pathPart, type RequestContext } from './context.ts';
+import type { Deletion } from '../../schemas/api/backup.ts';
+import { type Result, timestamp } from '../cluster/index.ts';
+import { register, registryOf, unregister } from '../registry/index.ts';
+import { auditIfRejected, auditLineOf } from './audit.ts';
+import { callCluster, clusterStub, type Handlers, nameIn, type RequestContext } from './context.ts';
 import { forgetCopied, isStandby } from './copy.ts';
-import { nothing } from './empty-body.ts';
-import { acrossInstances, objectOf } from './next-instance.ts';
 import { problem, unwrap } from './problem.ts';
-import { flagFrom } from './query.ts';
 
-/** The name of a cluster that may not exist. */
-export function nameInPath(c: RequestContext): string {
-  const name = pathPart(c, 'cluster');
-  if (!nameSchema.safeParse(name).success) throw problem('cluster-unknown', `${name} cannot be the name of a cluster`);
-  return name;
+/**
+ * @param call returns a refusal or an early answer, or throws because the instance has ended.
+ * @param outcome asks the next instance; null: the call was not carried out, so its error was a real one.
+ */
+export async function acrossInstances<T>(call: Promise<Result<T>>, outcome: () => Promise<{ value: T } | null>) {
+  let answer: Result<T>;
+  try {
+    answer = await call;
+  } catch (error) {
+    const found = await outcome();
+    if (found === null) throw error;
+    return found.value;
+  }
+  return unwrap(answer);
 }
 
 /** @returns whether the request repeats the name of the cluster. @throws {ProblemException} if it has another. */
-export function confirmedBy(c: RequestContext, name: string): boolean {
-  const given = c.req.query('confirm');
+export function confirmedBy(given: string | undefined, name: string): boolean {
   if (given === undefined || given === name) return given === name;
   throw problem('invalid-value', `confirm: “${given}” is not the name of the cluster, ${name}`);
 }
 
 /** Each step may be repeated, and the name leaves the registry last: so the next attempt completes one that broke off. */
 async function deleteCluster(c: RequestContext, name: string, nodesAreOff: boolean): Promise<Deletion> {
-  await acrossInstances(objectOf(c, name).lifecycle.delete(name, nodesAreOff), async () => {
-    const left = await objectOf(c, name).lifecycle.deletable(nodesAreOff);
+  await acrossInstances(clusterStub(c, name).lifecycle.delete(name, nodesAreOff), async () => {
+    const left = await clusterStub(c, name).lifecycle.deletable(nodesAreOff);
     return left.ok && left.value.has === 'nothing' ? { value: null } : null;
   });
-  const deletion = await registryOf(c.env).remove(name, Date.now(), lineOf(c).who);
-  forgetListed(name);
+  const deletion = await unregister(c.env, name, auditLineOf(c).who);
   forgetCopied(name);
   return deletion;
 }
 
 export const clusters = {
-  'GET /v1/clusters': async (c) => {
+  async listClusters(c) {
     const listed = await registryOf(c.env).list();
     const deleted = await registryOf(c.env).deletions();
-    return c.json({
+    return {
       clusters: listed.map(({ name, createdAt }) => ({ name, createdAt: timestamp(createdAt) })),
       ...(deleted.length === 0 ? {} : { deleted }),
-    });
+    };
   },
 
-  'POST /v1/clusters': async (c) => {
-    const { name, location } = await readJson(c, createClusterSchema);
+  async createCluster(c, { body: { name, location } }) {
     if (isStandby(c.env))
       throw problem(
         'standby',
@@ -59,16 +59,16 @@ export const clusters = {
     const cluster = c.env.CLUSTER.get(c.env.CLUSTER.idFromName(name), hint);
     const created = unwrap(await cluster.create(name));
     // Listed last: after a failure in between, the next attempt lists the cluster. A listed cluster always exists.
-    await registryOf(c.env).add(name, created.createdAt);
-    rememberListed(name);
+    await register(c.env, name, created.createdAt);
     if (created.existed) throw problem('cluster-exists', `there is a cluster ${name} already`);
-    return c.json({ name, createdAt: timestamp(created.createdAt) }, 201, { location: `/v1/clusters/${name}` });
+    c.header('location', `/v1/clusters/${name}`);
+    return { name, createdAt: timestamp(created.createdAt) };
   },
 
-  'DELETE /v1/clusters/:cluster': async (c) => {
-    const name = nameInPath(c);
-    const [dryRun, nodesAreOff] = [flagFrom(c, 'dryRun'), flagFrom(c, 'force')];
-    if (!confirmedBy(c, name) && !dryRun)
+  async deleteCluster(c, { query }) {
+    const name = nameIn(c, 'cluster');
+    const { dryRun, force: nodesAreOff, confirm } = query;
+    if (!confirmedBy(confirm, name) && !dryRun)
       throw problem('invalid-value', `confirm: repeat the name of the cluster to delete it: ?confirm=${name}`);
     const registry = registryOf(c.env);
     const schema = 'holdfast/cluster-deleted/v1';
@@ -76,20 +76,13 @@ export const clusters = {
       // the answer to an earlier attempt may have been lost
       const earlier = (await registry.deletions()).find((one) => one.name === name);
       if (earlier === undefined) throw problem('cluster-unknown', `there is no cluster ${name}`);
-      return c.json({ schema, ...earlier });
+      return { schema, ...earlier };
     }
-    if (!dryRun)
-      return c.json({ schema, ...(await withRefusalRecorded(c, name, () => deleteCluster(c, name, nodesAreOff))) });
-    const deletable = unwrap(await objectOf(c, name).lifecycle.deletable(nodesAreOff));
-    return c.json({ schema: 'holdfast/cluster-deletable/v1', name, ...deletable } satisfies Deletable);
+    if (!dryRun) return { schema, ...(await auditIfRejected(c, name, deleteCluster(c, name, nodesAreOff))) };
+    const deletable = unwrap(await clusterStub(c, name).lifecycle.deletable(nodesAreOff));
+    return { schema: 'holdfast/cluster-deletable/v1', name, ...deletable };
   },
 
-  'GET /v1/clusters/:cluster/keys': async (c) => {
-    return c.json({ keys: unwrap(await (await clusterOf(c)).agents.keys()) });
-  },
-
-  'POST /v1/clusters/:cluster/keys/rotate': async (c) => {
-    await readJson(c, nothing);
-    return c.json({ keys: unwrap(await (await clusterOf(c)).agents.rotateKey()) });
-  },
+  listKeys: async (c) => ({ keys: await callCluster(c, ({ agents }) => agents.keys()) }),
+  rotateKey: async (c) => ({ keys: await callCluster(c, ({ agents }) => agents.rotateKey()) }),
 } satisfies Handlers;

@@ -1,23 +1,21 @@
 import { accepts } from 'hono/accepts';
-import { confirmSchema, type Plan } from '../../schemas/api/api.ts';
-import { UNABLE_RISK } from '../../schemas/api/warnings.ts';
+import type { Plan } from '../../schemas/api/api.ts';
 import { parseInParts } from '../../schemas/document/document.ts';
 import { unwrappedDocument } from '../../schemas/document/wrapped.ts';
-import { CONFIRM_MAX_MS, CONFIRM_MIN_MS, MAX_DOCUMENTS_AT_ONCE } from '../../schemas/limits.ts';
+import { MAX_DOCUMENTS_AT_ONCE } from '../../schemas/limits.ts';
 import { type AcceptedRisk, type ReadDocument, type Result, timestamp } from '../cluster/index.ts';
 import { Queue } from '../turns.ts';
-import { readDocumentText, readJson, YAML } from './body.ts';
-import { clusterOf, type Handlers, type RequestContext } from './context.ts';
+import { readDocumentText, YAML } from './body.ts';
+import { callCluster, clusterOf, type Handlers, type RequestContext } from './context.ts';
 import { difference } from './difference.ts';
 import { revisionsIn, tagOf } from './entity-tags.ts';
 import { placed } from './error-places.ts';
-import { problem, unwrap } from './problem.ts';
-import { flagFrom, numberFrom } from './query.ts';
+import { ProblemException, problem, unwrap } from './problem.ts';
 
 export const config = {
-  'GET /v1/clusters/:cluster/config': async (c) => {
-    const wanted = numberFrom(c, 'revision', { min: 1, max: Number.MAX_SAFE_INTEGER });
-    const stored = unwrap(await (await clusterOf(c)).configuration(wanted));
+  async getConfiguration(c, { query }) {
+    const wanted = query.revision ?? null;
+    const stored = await callCluster(c, ({ documents }) => documents.revision(wanted));
     const revision = stored?.revision ?? 0;
     const document = stored?.document ?? '';
     const headers = { etag: tagOf(revision), vary: 'accept' };
@@ -28,35 +26,35 @@ export const config = {
     return c.json({ revision, at: stored === null ? null : timestamp(stored.at), document }, 200, headers);
   },
 
-  'GET /v1/clusters/:cluster/config/history': async (c) => {
-    const revisions = unwrap(await (await clusterOf(c)).revisions());
-    return c.json({ schema: 'holdfast/revisions/v1', revisions });
+  async listRevisions(c) {
+    return {
+      schema: 'holdfast/revisions/v1',
+      revisions: await callCluster(c, ({ documents }) => documents.revisions()),
+    };
   },
 
-  'PUT /v1/clusters/:cluster/config': async (c) => {
+  async applyConfiguration(c, { query }) {
     const cluster = await clusterOf(c);
-    const dryRun = flagFrom(c, 'dryRun');
-    const expected = dryRun ? 'any' : expectedRevisions(c);
-    const accepted = acceptedRisk(c);
-    const confirmMs = numberFrom(c, 'confirmMs', { min: CONFIRM_MIN_MS, max: CONFIRM_MAX_MS }) ?? undefined;
-    const document = await readDocument(c);
-    if (dryRun) return c.json(await planned(cluster, document, accepted));
-    const { plan, before, newRevision } = await unwrapWithPlaces(
-      document,
-      await cluster.apply(document, expected, accepted, confirmMs),
-    );
+    const expected = query.dryRun ? 'any' : expectedRevisions(c);
+    const { acceptRisk, confirmMs } = query;
+    if (query.dryRun) return await planDocument(c, acceptRisk);
+    const document = await parsedDocument(await readDocumentText(c));
+    const applied = await cluster.documents.apply(document, expected, acceptRisk, confirmMs);
+    const { plan, before, newRevision } = await unwrapWithPlaces(document, applied);
     const diff = await difference(plan.revision, before, document.text);
-    return c.json({ ...plan, diff, schema: 'holdfast/applied/v1', newRevision }, 200, { etag: tagOf(newRevision) });
+    c.header('etag', tagOf(newRevision));
+    return { ...plan, diff, schema: 'holdfast/applied/v1', newRevision };
   },
 
-  'POST /v1/clusters/:cluster/config/confirm': async (c) => {
-    const { revision = null } = await readJson(c, confirmSchema);
-    return c.json(unwrap(await (await clusterOf(c)).confirm(revision)));
-  },
+  confirmConfiguration: (c, { body }) => callCluster(c, ({ documents }) => documents.confirm(body.revision ?? null)),
+  planConfiguration: (c, { query }) => planDocument(c, query.acceptRisk),
+  listFailures: (c) => callCluster(c, (cluster) => cluster.failures()),
 
-  'POST /v1/clusters/:cluster/config/plan': async (c) => {
-    const accepted = acceptedRisk(c);
-    return c.json(await planned(await clusterOf(c), await readDocument(c), accepted));
+  async simulate(c, { body: { document, acceptRisk, ...assumed } }) {
+    const cluster = await clusterOf(c);
+    if (document === undefined) return unwrap(await cluster.simulate(assumed, null, acceptRisk));
+    const next = await parsedDocument(document);
+    return await unwrapWithPlaces(next, await cluster.simulate(assumed, next, acceptRisk));
   },
 } satisfies Handlers;
 
@@ -68,28 +66,18 @@ function documentType(c: RequestContext): string {
   return accepts(c, { header: 'Accept', supports: [JSON_TYPE, ...YAML], default: JSON_TYPE });
 }
 
-async function planned(
-  cluster: Awaited<ReturnType<typeof clusterOf>>,
-  document: ReadDocument,
-  accepted: AcceptedRisk,
-): Promise<Plan> {
-  const { plan, before } = await unwrapWithPlaces(document, await cluster.plan(document, accepted));
+async function planDocument(c: RequestContext, accepted: AcceptedRisk): Promise<Plan> {
+  const cluster = await clusterOf(c);
+  const document = await parsedDocument(await readDocumentText(c));
+  const { plan, before } = await unwrapWithPlaces(document, await cluster.documents.plan(document, accepted));
   return { ...plan, diff: await difference(plan.revision, before, document.text) };
 }
 
 /** @returns the value of a result. @throws {ProblemException} its errors, each with line and column in the document. */
-export async function unwrapWithPlaces<T>(document: ReadDocument, result: Result<T>): Promise<T> {
+async function unwrapWithPlaces<T>(document: ReadDocument, result: Result<T>): Promise<T> {
   if (result.ok || result.problem.errors === undefined) return unwrap(result);
-  const read = await documents.do(placed(result.problem.errors, document));
+  const read = await parsing.do(placed(result.problem.errors, document));
   return unwrap({ ok: false, problem: { ...result.problem, errors: read?.result ?? result.problem.errors } });
-}
-
-/** `?acceptRisk=NAME` */
-function acceptedRisk(c: RequestContext): AcceptedRisk {
-  const name = c.req.query('acceptRisk');
-  if (name === undefined || name === UNABLE_RISK) return name;
-  const detail = `the only risk here is ${UNABLE_RISK}`;
-  throw problem('invalid-value', detail, [{ path: 'acceptRisk', detail }]);
 }
 
 /** `If-Match`: the revisions that may be replaced. So two people who edit at once do not undo each other's changes. */
@@ -109,18 +97,13 @@ function expectedRevisions(c: RequestContext): readonly number[] | 'any' {
   return revisions;
 }
 
-/** Parsed in the Worker, because the cluster's object has renewals to answer. */
-async function readDocument(c: RequestContext): Promise<ReadDocument> {
-  return await parsedDocument(await readDocumentText(c));
-}
-
 /** One queue for all clusters: parsing a large document takes as long as a short lease lasts. */
-const documents = new Queue(MAX_DOCUMENTS_AT_ONCE);
+const parsing = new Queue(MAX_DOCUMENTS_AT_ONCE);
 
 /** @throws {ProblemException} `invalid-configuration` with every mistake and its place; `too-many-requests`. */
 export async function parsedDocument(written: string): Promise<ReadDocument> {
   const text = unwrappedDocument(written);
-  const read = await documents.do(parseInParts(text));
+  const read = await parsing.do(parseInParts(text));
   if (read === undefined) {
     const detail = `${MAX_DOCUMENTS_AT_ONCE} other documents are waiting to be read; ask again in a moment`;
     throw problem('too-many-requests', detail);
@@ -130,9 +113,6 @@ export async function parsedDocument(written: string): Promise<ReadDocument> {
   const [first] = parsed.errors;
   const more = parsed.errors.length > 1 ? ` (and ${parsed.errors.length - 1} more)` : '';
   const where = first?.line === undefined ? '' : `line ${first.line}: `;
-  throw problem(
-    'invalid-configuration',
-    `${where}${first?.detail ?? 'the document is not valid'}${more}; the old configuration stays`,
-    parsed.errors,
-  );
+  const detail = `${where}${first?.detail ?? 'the document is not valid'}${more}; the old configuration stays`;
+  throw new ProblemException({ code: 'invalid-configuration', detail, errors: parsed.errors });
 }

@@ -1,12 +1,13 @@
 import type { Context, Hono } from 'hono';
+import type * as z from 'zod';
 import type { AccessToken } from '../../schemas/api/access.ts';
-import type { ProblemCode } from '../../schemas/api/api.ts';
+import type { PathParameter, QueryOf, ResponseOf, Route } from '../../schemas/api/route.ts';
+import type { RouteId, Routes } from '../../schemas/api/routes.ts';
 import { nameSchema } from '../../schemas/names.ts';
-import type { Cluster } from '../cluster/index.ts';
+import type { Cluster, Result } from '../cluster/index.ts';
 import type { Env } from '../env.ts';
-import { isListed } from '../registry/index.ts';
-import type { RouteKey } from './access.ts';
-import { problem } from './problem.ts';
+import { isRegistered } from '../registry/index.ts';
+import { problem, unwrap } from './problem.ts';
 
 /** The token of a request. */
 export interface Caller extends Pick<AccessToken, 'id' | 'name' | 'role' | 'groups'> {
@@ -20,54 +21,53 @@ export type Bindings = {
 };
 export type App = Hono<Bindings>;
 export type RequestContext = Context<Bindings>;
-export type Handler = (c: RequestContext) => Promise<Response>;
-/** The handlers of one file of this folder. Together they are those of all routes (index.ts). */
-export type Handlers = Readonly<Partial<Record<RouteKey, Handler>>>;
 
-/** A parameter of the path, on a route that has it. */
-export function pathPart(
+/** A request, parsed as its route declares. */
+interface Input<R extends Route> {
+  readonly params: Readonly<Record<PathParameter<R['path']>, string>>;
+  readonly query: QueryOf<R>;
+  readonly body: R extends { streamsBody: true } ? never : R['body'] extends z.ZodType<infer Body> ? Body : never;
+}
+
+/** Returns the route's JSON response as a value, or a Response for anything else. */
+type Handler<R extends Route> = (c: RequestContext, input: Input<R>) => Promise<ResponseOf<R> | Response>;
+export type Handlers = { readonly [Id in RouteId]?: Handler<Routes[Id]> };
+
+export const DONE = { done: true } as const;
+
+/** A stub stays broken once its instance has ended, so a call after a restore or deletion needs a new one. */
+export const clusterStub = ({ env }: RequestContext, name: string) => env.CLUSTER.get(env.CLUSTER.idFromName(name));
+export const webhooksStub = ({ env }: RequestContext, name: string) => env.WEBHOOKS.get(env.WEBHOOKS.idFromName(name));
+
+export const clusterOf = async (c: RequestContext) => clusterStub(c, await registeredName(c));
+export const webhooksOf = async (c: RequestContext) => webhooksStub(c, await registeredName(c));
+
+/** Calls the object of the cluster in the path. @throws {ProblemException} if the object rejects the call. */
+export async function callCluster<T>(
   c: RequestContext,
-  part: 'cluster' | 'group' | 'node' | 'operation' | 'webhook' | 'incident' | 'token',
-): string {
-  const value = c.req.param(part);
-  if (value === undefined) throw new Error(`this route has no :${part}`);
-  return value;
+  call: (cluster: DurableObjectStub<Cluster>) => Promise<Result<T>>,
+): Promise<T> {
+  return unwrap(await call(await clusterOf(c)));
 }
 
-/**
- * The object of the cluster in the path. The name is looked up first: to address an object creates it, and a caller may send any name.
- */
-export async function clusterOf(c: RequestContext): Promise<DurableObjectStub<Cluster>> {
-  return c.env.CLUSTER.get(c.env.CLUSTER.idFromName(await clusterNameOf(c)));
-}
-
-/** The name of the cluster in the path. @throws {ProblemException} `cluster-unknown`. */
-export async function clusterNameOf(c: RequestContext): Promise<string> {
-  const name = pathPart(c, 'cluster');
-  if (!nameSchema.safeParse(name).success) throw problem('cluster-unknown', `${name} cannot be the name of a cluster`);
-  if (!(await isListed(c.env, name))) throw problem('cluster-unknown', `there is no cluster ${name}`);
+/** Addressing an object creates it, and a caller can send any name: so the registry is checked first. */
+export async function registeredName(c: RequestContext): Promise<string> {
+  const name = nameIn(c, 'cluster');
+  if (!(await isRegistered(c.env, name))) throw problem('cluster-unknown', `there is no cluster ${name}`);
   return name;
 }
 
-export function groupOf(c: RequestContext): string {
-  return known(c, 'group', 'group-unknown');
-}
-
-export function nodeOf(c: RequestContext): string {
-  return known(c, 'node', 'node-unknown');
-}
-
-/** @throws {ProblemException} for a text that cannot be a name. */
-function known(c: RequestContext, part: 'group' | 'node', code: ProblemCode): string {
-  const text = pathPart(c, part);
+/** @throws {ProblemException} if the path parameter is not a valid name. */
+export function nameIn(c: RequestContext, parameter: 'cluster' | 'group' | 'node'): string {
+  const text = c.req.param(parameter);
   const name = nameSchema.safeParse(text);
   if (name.success) return name.data;
-  throw problem(code, `${text} cannot be the name of a ${part}`);
+  throw problem(`${parameter}-unknown`, `${text} cannot be the name of a ${parameter}`);
 }
 
-/** The name of a node that may not exist yet. */
-export function newNodeOf(c: RequestContext): string {
-  const parsed = nameSchema.safeParse(pathPart(c, 'node'));
-  if (parsed.success) return parsed.data;
-  throw problem('invalid-value', `not the name of a node: ${parsed.error.issues[0]?.message}`);
+/** The URL by which the client reached the coordinator: a proxy that ends TLS tells the scheme. */
+export function originOf(c: RequestContext): string {
+  const url = new URL(c.req.url);
+  if (c.req.header('x-forwarded-proto') === 'https') url.protocol = 'https:';
+  return url.origin;
 }

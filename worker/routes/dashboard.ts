@@ -1,7 +1,9 @@
 /** The page to look at (worker/dashboard/): a few files that the runtime has beside the Worker, served the same on Cloudflare and by workerd. */
 import { hex, sha256 } from '../cluster/index.ts';
+import openapi from '../openapi.json';
 import type { Handlers, RequestContext } from './context.ts';
 import { problem } from './problem.ts';
+import { REFERENCE_POLICY, referencePage } from './reference.ts';
 
 const TYPES: Readonly<Record<string, string>> = {
   html: 'text/html; charset=utf-8',
@@ -27,8 +29,10 @@ export const PAGE_POLICY = [
 ].join('; ');
 
 export const dashboard = {
-  'GET /': async (c) => await pageFile(c, 'index.html'),
-  'GET /assets/:file': async (c) => await pageFile(c, `assets/${c.req.param('file')}`),
+  'GET /': (c) => pageFile(c, 'index.html'),
+  'GET /assets/:file': (c, { params }) => pageFile(c, `assets/${params.file}`),
+  'GET /openapi.json': async (c) => c.json(openapi),
+  'GET /reference': async (c) => await c.html(referencePage(), 200, { 'content-security-policy': REFERENCE_POLICY }),
 } satisfies Handlers;
 
 async function pageFile(c: RequestContext, path: string): Promise<Response> {

@@ -3,7 +3,7 @@ import { streamSSE } from 'hono/streaming';
 import { LONG_POLL_MS, MAX_EVENTS_PER_PAGE } from '../../schemas/limits.ts';
 import type { Cluster } from '../cluster/index.ts';
 import type { RequestContext } from './context.ts';
-import { problem, unwrap } from './problem.ts';
+import { ProblemException, unwrap } from './problem.ts';
 
 /** A stream ends after this time and the client reconnects, so that none outlives its token for long. */
 const LONGEST_MS = 15 * 60_000;
@@ -26,13 +26,15 @@ export async function eventStream(
 ): Promise<Response> {
   const last = c.req.header('last-event-id');
   if (last !== undefined && !/^\d{1,15}$/.test(last))
-    throw problem('invalid-value', 'Last-Event-ID: the id of an event', [
-      { path: 'Last-Event-ID', detail: 'not the id of an event' },
-    ]);
+    throw new ProblemException({
+      code: 'invalid-value',
+      detail: 'Last-Event-ID: the id of an event',
+      errors: [{ path: 'Last-Event-ID', detail: 'not the id of an event' }],
+    });
   let known = last === undefined ? after : Number(last);
   known ??= unwrap(await cluster.events(null, 1, 0)).at(-1)?.seq ?? 0;
   const endsAt = Date.now() + LONGEST_MS;
-  const answer = streamSSE(c, async (stream) => {
+  return streamSSE(c, async (stream) => {
     // a first line at once tells the client that the stream is open
     await stream.write(': events follow\n\n');
     while (!stream.closed && !stream.aborted && Date.now() < endsAt) {
@@ -47,5 +49,4 @@ export async function eventStream(
       await stream.write(': nothing new\n\n');
     }
   });
-  return answer;
 }

@@ -1,5 +1,3 @@
-import type * as z from 'zod';
-import type { healthSchema } from '../../schemas/api/api.ts';
 import type { Env } from '../env.ts';
 import type { Handlers } from './context.ts';
 import { copied, isStandby } from './copy.ts';
@@ -14,13 +12,13 @@ const HOLDS_MS = 1_000;
 let lastLook = { at: Number.NEGATIVE_INFINITY, writes: true };
 
 export const health = {
-  'GET /healthz': async (c) => {
+  async health(c) {
     if (await writes(c.env))
-      return c.json({
+      return {
         status: 'ok',
         ...(c.env.MACHINE == null ? {} : { machine: c.env.MACHINE }),
         ...(isStandby(c.env) ? { standby: copied() } : {}),
-      } satisfies z.infer<typeof healthSchema>);
+      };
     const place = c.env.DATA_DIRECTORY ?? 'its data directory';
     throw problem(
       'internal',

@@ -1,70 +1,92 @@
-import { isRecorded, ROUTE_KEYS, type RouteKey, splitKey } from './access.ts';
-import { adopt } from './adopt.ts';
+import { isAudited, type Route } from '../../schemas/api/route.ts';
+import { ROUTES, type RouteId } from '../../schemas/api/routes.ts';
+import { shiftClock } from '../cluster/index.ts';
 import { agent } from './agent.ts';
-import { audited } from './audit.ts';
+import { audited, runToCompletion } from './audit.ts';
 import { authenticate, permit } from './authorise.ts';
 import { backups } from './backups.ts';
+import { readJson } from './body.ts';
 import { clusters } from './clusters.ts';
 import { config } from './config.ts';
-import type { App, Handler } from './context.ts';
+import { type App, type Handlers, nameIn, type RequestContext } from './context.ts';
 import { copy } from './copy.ts';
 import { dashboard } from './dashboard.ts';
 import { groups } from './groups.ts';
 import { health } from './health.ts';
-import { incidents } from './incidents.ts';
-import { metrics } from './metrics.ts';
 import { nodes } from './nodes.ts';
 import { operations } from './operations.ts';
+import { problem } from './problem.ts';
+import { queryOf, rejectUnknownParameters } from './query.ts';
 import { count } from './rate.ts';
-import { simulate } from './simulate.ts';
 import { status } from './status.ts';
 import { statusPage } from './status-page.ts';
-import { testHooks } from './test-hooks.ts';
 import { tokens } from './tokens.ts';
-import { versions } from './versions.ts';
 import { webhooks } from './webhooks.ts';
 
-export { methodsFor } from './access.ts';
 export { dropBody } from './body.ts';
 export type { App, Bindings, RequestContext } from './context.ts';
 export { ProblemException, problem, problemResponse } from './problem.ts';
 
-/** The handler of each route of the access table; the type demands exactly these. */
-const handlers: Readonly<Record<RouteKey, Handler>> = {
+/** A route without a handler does not compile. */
+const handlers: Required<Handlers> = {
   ...dashboard,
   ...statusPage,
   ...health,
   ...clusters,
   ...copy,
   ...backups,
-  ...versions,
-  ...adopt,
   ...config,
   ...status,
-  ...metrics,
-  ...simulate,
   ...groups,
   ...nodes,
   ...operations,
-  ...incidents,
   ...tokens,
   ...webhooks,
   ...agent,
-  ...testHooks,
+  async shiftClock(c, { body }) {
+    shiftClock(body.offsetMs);
+    return c.json(body);
+  },
 };
 
-/** Registers every route behind its check. */
+/** Checks whose errors take precedence over an invalid body. */
+const beforeBody: Partial<Record<RouteId, (c: RequestContext) => void>> = {
+  pauseGroup: (c) => nameIn(c, 'group'),
+  resumeGroup: (c) => nameIn(c, 'group'),
+  shiftClock(c) {
+    if (c.env.TEST_HOOKS !== '1') throw problem('not-found', 'nothing here');
+  },
+};
+
 export function addRoutes(app: App): void {
-  for (const key of ROUTE_KEYS) {
-    const { method, path } = splitKey(key);
-    app.on(method, path, async (c) => {
-      const caller = await authenticate(c, key);
-      if (caller === null) return await handlers[key](c);
-      count(c, caller.id);
-      c.set('caller', caller);
-      if (isRecorded(key)) return await audited(c, key, caller, () => handlers[key](c));
-      permit(c, key, caller);
-      return await handlers[key](c);
-    });
+  for (const id of Object.keys(ROUTES) as RouteId[]) {
+    const route = ROUTES[id];
+    app.on(route.method, route.path, (c) => admit(c, route, () => handle(c, id)));
   }
+}
+
+/** Checks the token, the names in the query, the rate limit and the role, in this order. */
+async function admit(c: RequestContext, route: Route, next: () => Promise<Response>): Promise<Response> {
+  const { access } = route;
+  if (access === 'node') rejectUnknownParameters(c, route);
+  if (access === 'node' || access === 'public') return await next();
+  const caller = await authenticate(c, route);
+  rejectUnknownParameters(c, route);
+  count(c, caller.id);
+  c.set('caller', caller);
+  const authorise = () => permit(c, route, access, caller);
+  if (isAudited(route)) return await runToCompletion(c, audited(c, route, authorise, next));
+  authorise();
+  return await next();
+}
+
+async function handle(c: RequestContext, id: RouteId): Promise<Response> {
+  const route: Route = ROUTES[id];
+  beforeBody[id]?.(c);
+  const isJson = typeof route.body === 'object' && !route.streamsBody;
+  const body = isJson ? await readJson(c, route.body, route.maxBodyBytes) : undefined;
+  // the compiler cannot see that the handler and its input derive from the same record
+  const handler = handlers[id] as (c: RequestContext, input: object) => Promise<object>;
+  const result = await handler(c, { params: c.req.param(), query: queryOf(c, route), body });
+  return result instanceof Response ? result : c.json(result, route.status ?? 200);
 }

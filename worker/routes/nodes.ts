@@ -1,71 +1,42 @@
-import {
-  confirmDeadSchema,
-  createTokenSchema,
-  drainSchema,
-  pauseSchema,
-  removeNodeSchema,
-} from '../../schemas/api/api.ts';
 import { JOIN_TOKEN_DEFAULT_TTL_MS, JOIN_TOKEN_MAX_TTL_MS, PAUSE_DEFAULT_MS } from '../../schemas/limits.ts';
-import { setUrlSchema, type UrlProgress } from '../../schemas/wire/url-order.ts';
+import { nameSchema } from '../../schemas/names.ts';
+import type { UrlProgress } from '../../schemas/wire/url-order.ts';
 import { timestamp } from '../cluster/index.ts';
-import { readJson } from './body.ts';
-import { clusterNameOf, clusterOf, type Handlers, newNodeOf, nodeOf, type RequestContext } from './context.ts';
-import { nothing } from './empty-body.ts';
-import { actAt, actNow } from './operations.ts';
-import { problem, unwrap } from './problem.ts';
-import { flagFrom } from './query.ts';
-import { originOf } from './webhooks.ts';
+import { callCluster, clusterOf, type Handlers, nameIn, originOf, type RequestContext, webhooksOf } from './context.ts';
+import { perform, startAt } from './operations.ts';
+import { invalidValue, problem, unwrap } from './problem.ts';
+
+const nodeOf = (c: RequestContext) => nameIn(c, 'node');
 
 export const nodes = {
-  'GET /v1/clusters/:cluster/nodes': async (c) => {
-    const status = unwrap(await (await clusterOf(c)).status());
-    return c.json({ schema: 'holdfast/nodes/v1', nodes: status.nodes });
+  drainNode: (c, { body }) => startAt(c, { type: 'node-standby', node: nodeOf(c) }, body.at),
+  readyNode: (c) => perform(c, { type: 'node-ready', node: nodeOf(c) }),
+  maintainNode: (c, { body: { forMs = PAUSE_DEFAULT_MS, reason } }) =>
+    perform(c, { type: 'node-maintenance', node: nodeOf(c), forMs, reason }),
+  confirmNodeDead: (c) => perform(c, { type: 'confirm-dead', node: nodeOf(c) }),
+  removeNode: (c, { query, body }) =>
+    perform(c, { type: 'node-remove', node: nodeOf(c), force: query.force || body.force === true }),
+  getNodeUrl: urlProgress,
+
+  async listNodes(c) {
+    const status = await callCluster(c, (cluster) => cluster.status());
+    return { schema: 'holdfast/nodes/v1', nodes: status.nodes };
   },
 
-  'DELETE /v1/clusters/:cluster/nodes/:node': async (c) => {
-    const { force } = await readJson(c, removeNodeSchema);
-    return await actNow(c, { type: 'node-remove', node: nodeOf(c), force: flagFrom(c, 'force') || force === true });
+  async createJoinToken(c, { params, body: { ttlMs = JOIN_TOKEN_DEFAULT_TTL_MS } }) {
+    if (ttlMs > JOIN_TOKEN_MAX_TTL_MS)
+      throw invalidValue('ttlMs', `a join token lives at most ${JOIN_TOKEN_MAX_TTL_MS / 3_600_000} hours`);
+    const { data: node, error } = nameSchema.safeParse(params.node);
+    if (error !== undefined) throw problem('invalid-value', `not the name of a node: ${error.issues[0]?.message}`);
+    const { token, expiresAt } = await callCluster(c, ({ agents }) => agents.createToken(node, ttlMs));
+    return { token, node, expiresAt: timestamp(expiresAt), takesLongForm: true };
   },
 
-  'POST /v1/clusters/:cluster/nodes/:node/token': async (c) => {
-    const { ttlMs = JOIN_TOKEN_DEFAULT_TTL_MS } = await readJson(c, createTokenSchema);
-    if (ttlMs > JOIN_TOKEN_MAX_TTL_MS) {
-      const detail = `a join token lives at most ${JOIN_TOKEN_MAX_TTL_MS / 3_600_000} hours`;
-      throw problem('invalid-value', detail, [{ path: 'ttlMs', detail }]);
-    }
-    const node = newNodeOf(c);
-    const { token, expiresAt } = unwrap(await (await clusterOf(c)).agents.createToken(node, ttlMs));
-    return c.json({ token, node, expiresAt: timestamp(expiresAt), takesLongForm: true }, 201);
-  },
-
-  'GET /v1/clusters/:cluster/node-url': async (c) => c.json(await urlProgress(c)),
-
-  'POST /v1/clusters/:cluster/node-url': async (c) => {
-    const url = new URL((await readJson(c, setUrlSchema)).url);
-    unwrap(await (await clusterOf(c)).agents.setUrl(url.href));
-    // links in webhooks lead where the administrator reaches the coordinator
-    await c.env.WEBHOOKS.get(c.env.WEBHOOKS.idFromName(await clusterNameOf(c))).moved(originOf(c));
-    return c.json(await urlProgress(c));
-  },
-
-  'POST /v1/clusters/:cluster/nodes/:node/standby': async (c) => {
-    const { at } = await readJson(c, drainSchema);
-    return await actAt(c, { type: 'node-standby', node: nodeOf(c) }, at);
-  },
-
-  'POST /v1/clusters/:cluster/nodes/:node/ready': async (c) => {
-    await readJson(c, nothing);
-    return await actNow(c, { type: 'node-ready', node: nodeOf(c) });
-  },
-
-  'POST /v1/clusters/:cluster/nodes/:node/maintenance': async (c) => {
-    const { forMs = PAUSE_DEFAULT_MS, reason } = await readJson(c, pauseSchema);
-    return await actNow(c, { type: 'node-maintenance', node: nodeOf(c), forMs, reason });
-  },
-
-  'POST /v1/clusters/:cluster/nodes/:node/confirm-dead': async (c) => {
-    await readJson(c, confirmDeadSchema);
-    return await actNow(c, { type: 'confirm-dead', node: nodeOf(c) });
+  async setNodeUrl(c, { body }) {
+    await callCluster(c, ({ agents }) => agents.setUrl(new URL(body.url).href));
+    // links in webhooks use the origin at which the administrator reaches the coordinator
+    await (await webhooksOf(c)).moved(originOf(c));
+    return await urlProgress(c);
   },
 } satisfies Handlers;
 

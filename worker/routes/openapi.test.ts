@@ -6,10 +6,10 @@ import { after, test } from 'node:test';
 import fc from 'fast-check';
 import { problemSchema } from '../../schemas/api/api.ts';
 import { auditFault } from '../../schemas/api/audit-chain.ts';
+import type { Route } from '../../schemas/api/route.ts';
+import { ROUTES } from '../../schemas/api/routes.ts';
 import { documentOf, PATIENT_MS, startCoordinator } from '../../test/coordinator/harness.ts';
 import { clientOf, type Found, type OpenApi, operationsOf } from '../../test/coordinator/openapi-client.ts';
-import type { RouteKey } from './access.ts';
-import { DESCRIBED, type Described } from './descriptions.ts';
 
 // as many requests as the run is long
 const coordinator = await startCoordinator({ REQUESTS_PER_MINUTE: '0' });
@@ -198,8 +198,9 @@ test(`${REQUESTS} requests over every operation: every answer is one that the de
   const each = Math.ceil(REQUESTS / operations.length);
   const seen = new Map<string, number>();
   for (const [index, found] of operations.entries()) {
-    const key = `${found.method} ${found.path.replaceAll(/\{(\w+)\}/g, ':$1')}` as RouteKey & keyof typeof DESCRIBED;
-    const described: Described = DESCRIBED[key];
+    const pattern = found.path.replaceAll(/\{(\w+)\}/g, ':$1');
+    const route = Object.values<Route>(ROUTES).find(({ method, path }) => method === found.method && path === pattern);
+    ok(route, pattern);
     for (const { url, init } of fc.sample(requests(found), { numRuns: each, seed: SEED + index })) {
       // a name `..` leads to the cluster itself, which is another operation
       if (/^\/v1\/clusters\/[^/]+\/$/.test(new URL(url).pathname)) continue;
@@ -208,9 +209,9 @@ test(`${REQUESTS} requests over every operation: every answer is one that the de
       const what = `${init.method} ${url} ${JSON.stringify(init.headers)} ${String(init.body).slice(0, 300)} -> ${response.status} ${text.slice(0, 300)}`;
       ok(response.status < 500, what);
       ok(String(response.status) in found.operation.responses, `not described: ${what}`);
-      const { answer } = described;
-      if (!response.ok || answer !== 'metrics') {
-        const read = (response.ok && answer !== 'metrics' ? answer : problemSchema).safeParse(JSON.parse(text));
+      const answer = route.response;
+      if (!response.ok || answer !== undefined) {
+        const read = (response.ok && answer !== undefined ? answer : problemSchema).safeParse(JSON.parse(text));
         ok(read.success, `${read.error?.message}: ${what}`);
       }
       const count = `${found.operation.operationId} ${response.status}`;

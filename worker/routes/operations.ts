@@ -1,58 +1,46 @@
-import { drillSchema } from '../../schemas/api/api.ts';
+import type { Operation } from '../../schemas/api/api.ts';
 import { DRILL_DEFAULT_MS } from '../../schemas/limits.ts';
 import type { Action, InstantAction, Schedulable } from '../cluster/index.ts';
 import { permitGroup } from './authorise.ts';
-import { readJson } from './body.ts';
-import { clusterOf, type Handlers, pathPart, type RequestContext } from './context.ts';
-import { nothing } from './empty-body.ts';
-import { waitFrom } from './long-poll.ts';
+import { callCluster, clusterOf, DONE, type Handlers, nameIn, type RequestContext } from './context.ts';
 import { unwrap } from './problem.ts';
+import { longPollMs } from './query.ts';
 
 export const operations = {
-  'POST /v1/clusters/:cluster/drill': async (c) => {
-    const { forMs = DRILL_DEFAULT_MS } = await readJson(c, drillSchema);
-    return await act(c, { type: 'drill', forMs });
-  },
+  drill: (c, { body: { forMs = DRILL_DEFAULT_MS } }) => start(c, { type: 'drill', forMs }),
+  confirmHistory: (c) => perform(c, { type: 'confirm-history' }),
+  listDrills: async (c) => operationList(await callCluster(c, ({ actions }) => actions.drillReports())),
+  listOperations: async (c) => operationList(await callCluster(c, (cluster) => cluster.operations())),
+  getOperation: (c, { params, query }) =>
+    callCluster(c, ({ actions }) => actions.operation(params.operation, longPollMs(query.wait))),
 
-  'GET /v1/clusters/:cluster/drills': async (c) => {
-    const operations = unwrap(await (await clusterOf(c)).drillReports());
-    return c.json({ schema: 'holdfast/operations/v1', operations });
-  },
-
-  'GET /v1/clusters/:cluster/operations': async (c) => {
-    const operations = unwrap(await (await clusterOf(c)).operations());
-    return c.json({ schema: 'holdfast/operations/v1', operations });
-  },
-
-  'GET /v1/clusters/:cluster/operations/:operation': async (c) => {
-    return c.json(unwrap(await (await clusterOf(c)).operation(pathPart(c, 'operation'), waitFrom(c))));
-  },
-
-  'POST /v1/clusters/:cluster/operations/:operation/cancel': async (c) => {
-    await readJson(c, nothing);
-    const [cluster, id] = [await clusterOf(c), pathPart(c, 'operation')];
+  async cancelOperation(c, { params }) {
+    const cluster = await clusterOf(c);
     const caller = c.get('caller');
     if (caller?.groups != null) {
-      const found = await cluster.operation(id, 0);
+      const found = await cluster.actions.operation(params.operation, 0);
       permitGroup(caller, found.ok ? found.value.group : null);
     }
-    return c.json(unwrap(await cluster.cancel(id)));
+    return unwrap(await cluster.actions.cancel(params.operation));
   },
 } satisfies Handlers;
 
-/** Begins an operation. Answers 202 with it and its address. */
-export async function act(c: RequestContext, action: Action): Promise<Response> {
-  const operation = unwrap(await (await clusterOf(c)).act(action));
-  return c.json(operation, 202, { location: `/v1/clusters/${pathPart(c, 'cluster')}/operations/${operation.id}` });
+const operationList = (operations: Operation[]) => ({ schema: 'holdfast/operations/v1', operations }) as const;
+
+/** Starts an operation, and sets `Location` to its address. */
+export async function start(c: RequestContext, action: Action): Promise<Operation> {
+  const operation = await callCluster(c, ({ actions }) => actions.start(action));
+  c.header('location', `/v1/clusters/${nameIn(c, 'cluster')}/operations/${operation.id}`);
+  return operation;
 }
 
-/** Begins an operation at a time. @param at left out: now. */
-export async function actAt(c: RequestContext, action: Schedulable, at: string | undefined): Promise<Response> {
-  return await act(c, at === undefined ? action : { type: 'schedule', action, at: Date.parse(at) });
+/** Schedules an operation, or starts it now if `at` is undefined. */
+export function startAt(c: RequestContext, action: Schedulable, at: string | undefined): Promise<Operation> {
+  return start(c, at === undefined ? action : { type: 'schedule', action, at: Date.parse(at) });
 }
 
-/** Does an action that needs no operation. */
-export async function actNow(c: RequestContext, action: InstantAction): Promise<Response> {
-  unwrap(await (await clusterOf(c)).actNow(action));
-  return c.json({ done: true });
+/** Performs an action that completes at once. */
+export async function perform(c: RequestContext, action: InstantAction) {
+  await callCluster(c, ({ actions }) => actions.perform(action));
+  return DONE;
 }

@@ -60,7 +60,7 @@ for (const [what, code, ...asked] of cases) {
     const { status, headers, body } = await coordinator.admin(...asked);
     const problem = problemSchema.parse(body);
     assert.equal(problem.code, code, problem.detail);
-    assert.equal(status, PROBLEMS[code]);
+    assert.equal(status, PROBLEMS[code].status);
     assert.equal(problem.status, status);
     assert.equal(headers.get('content-type'), 'application/problem+json');
     assert.equal(headers.get('cache-control'), 'no-store');

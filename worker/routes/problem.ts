@@ -1,45 +1,7 @@
 /** Every error of the API is a problem document (RFC 9457). */
-import { PROBLEMS, type Problem, type ProblemCode, type ProblemError } from '../../schemas/api/api.ts';
+import { PROBLEMS, type ProblemCode, type ProblemError } from '../../schemas/api/api.ts';
+import { nearest } from '../../schemas/spelling.ts';
 import type { Refused, Result } from '../cluster/index.ts';
-
-const titles: Readonly<Record<ProblemCode, string>> = {
-  'malformed-body': 'The body could not be read',
-  'invalid-configuration': 'The configuration was refused',
-  'invalid-value': 'A value was refused',
-  unauthorized: 'Not authenticated',
-  'not-found': 'There is nothing here',
-  'method-not-allowed': 'Not with this method',
-  'body-too-large': 'The body is too large',
-  'unsupported-media-type': 'The content type is not supported',
-  'cluster-exists': 'The cluster exists',
-  'cluster-unknown': 'Unknown cluster',
-  'node-unknown': 'Unknown node',
-  'group-unknown': 'Unknown group',
-  'operation-unknown': 'Unknown operation',
-  'webhook-unknown': 'Unknown webhook',
-  'incident-unknown': 'Unknown incident',
-  'revision-mismatch': 'The configuration has changed meanwhile',
-  'if-match-required': 'If-Match is required',
-  forbidden: 'Not allowed',
-  'token-exists': 'The token exists',
-  'token-unknown': 'Unknown token',
-  'token-invalid': 'The join token is not valid',
-  'token-used': 'The join token was used',
-  'token-expired': 'The join token has expired',
-  'token-wrong-node': 'The join token is for another node',
-  'node-exists': 'The node exists',
-  'too-many-nodes': 'Too many nodes',
-  'node-owns-groups': 'The node runs groups',
-  'node-alive': 'The node is alive',
-  'not-possible': 'Not possible now',
-  'too-many-requests': 'Too many requests',
-  'key-unknown': 'The node knows the cluster by another key',
-  'nonce-stale': 'The nonce is not good (any more)',
-  'signature-invalid': 'The signature does not fit',
-  'version-unsupported': 'The protocol version is not served',
-  internal: 'The coordinator failed',
-  standby: 'This coordinator is a standby',
-};
 
 /** Ends a request with a problem document; thrown by handlers, rendered in worker/index.ts. */
 export class ProblemException extends Error {
@@ -54,13 +16,24 @@ export class ProblemException extends Error {
   }
 }
 
-export function problem(
-  code: ProblemCode,
-  detail: string,
-  errors?: readonly ProblemError[],
-  headers?: Readonly<Record<string, string>>,
-): ProblemException {
-  return new ProblemException({ code, detail, ...(errors === undefined ? {} : { errors }) }, headers);
+export function problem(code: ProblemCode, detail: string, headers?: Readonly<Record<string, string>>) {
+  return new ProblemException({ code, detail }, headers);
+}
+
+/** @param path the parameter, header or body key that has the value. */
+export function invalidValue(path: string, detail: string): ProblemException {
+  return new ProblemException({ code: 'invalid-value', detail, errors: [{ path, detail }] });
+}
+
+/**
+ * Refuses an unknown name in a request.
+ * @param known the names that the route takes. @param none the text where it takes none.
+ */
+export function unknownNameError(name: string, known: readonly string[], what: string, none: string): ProblemError {
+  const suggestion = nearest(name, known);
+  const meant = suggestion === undefined ? '' : `; did you mean ${suggestion}?`;
+  const detail = `unknown ${what} ${name}${meant}${known.length === 0 ? `; ${none}` : ` (known: ${known.join(', ')})`}`;
+  return { path: name, detail, ...(suggestion === undefined ? {} : { suggestion }) };
 }
 
 /** @returns the value of a result. @throws {ProblemException} its refusal. */
@@ -70,16 +43,9 @@ export function unwrap<T>(result: Result<T>, headers?: Readonly<Record<string, s
 }
 
 export function problemResponse({ refused, headers }: ProblemException): Response {
-  const { code, detail, errors } = refused;
-  const status = PROBLEMS[code];
-  const body: Problem = {
-    type: `urn:holdfast:problem:${code}`,
-    title: titles[code],
-    status,
-    code,
-    detail,
-    ...(errors === undefined ? {} : { errors: [...errors] }),
-  };
+  const { code, detail, errors, unknownPath, unknownName } = refused;
+  const { status, title } = PROBLEMS[code];
+  const body = { type: `urn:holdfast:problem:${code}`, title, status, code, detail, errors, unknownPath, unknownName };
   return new Response(`${JSON.stringify(body)}\n`, {
     status,
     headers: {

@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { documentOf, startCoordinator } from '../../test/coordinator/harness.ts';
-import { filled, secondsUntil } from './token-bucket.ts';
+import { filled, secondsUntil } from './rate.ts';
 
 const PER_MINUTE = 30;
 

@@ -8,7 +8,26 @@
 import { MAX_COUNTED_TOKENS, REQUESTS_PER_MINUTE } from '../../schemas/limits.ts';
 import type { RequestContext } from './context.ts';
 import { problem } from './problem.ts';
-import { type Bucket, filled, secondsUntil, WINDOW_S } from './token-bucket.ts';
+
+const WINDOW_S = 60;
+
+/** How many were left at a moment (ms). */
+interface Bucket {
+  readonly left: number;
+  readonly at: number;
+}
+
+/** @returns how many a bucket holds now. A new bucket is full. */
+export function filled(bucket: Bucket | undefined, perMinute: number, now: number): number {
+  if (bucket === undefined) return perMinute;
+  const gained = (Math.max(0, now - bucket.at) * perMinute) / (WINDOW_S * 1_000);
+  return Math.min(perMinute, bucket.left + gained);
+}
+
+/** @returns the seconds until a bucket that holds `left` holds `wanted`. */
+export function secondsUntil(wanted: number, left: number, perMinute: number): number {
+  return Math.max(0, Math.ceil(((wanted - left) * WINDOW_S) / perMinute));
+}
 
 const buckets = new Map<string, Bucket>();
 
@@ -27,7 +46,6 @@ export function count(c: RequestContext, caller: string): void {
     throw problem(
       'too-many-requests',
       `more than ${perMinute} requests a minute with this token; ask again in ${retry} s`,
-      undefined,
       { ...headers, 'retry-after': String(retry) },
     );
   }

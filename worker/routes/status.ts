@@ -1,34 +1,48 @@
+/** Read-only views of a cluster: status, events, incidents, metrics and versions. */
+
+import { DATA_VERSION } from '../../schemas/api/versions.ts';
 import { MAX_EVENTS_PER_PAGE } from '../../schemas/limits.ts';
-import { eventPage } from '../cluster/index.ts';
+import { eventPage, incidentList } from '../cluster/index.ts';
 import openapi from '../openapi.json';
-import { readJson } from './body.ts';
-import { clusterOf, type Handlers } from './context.ts';
-import { nothing } from './empty-body.ts';
+import { callCluster, clusterOf, type Handlers, nameIn, webhooksOf } from './context.ts';
 import { eventStream, wantsStream } from './event-stream.ts';
-import { waitFrom } from './long-poll.ts';
-import { actNow } from './operations.ts';
+import { metricsText } from './metrics-text.ts';
 import { unwrap } from './problem.ts';
-import { numberFrom } from './query.ts';
-import { REFERENCE_POLICY, referencePage } from './reference.ts';
+import { longPollMs } from './query.ts';
 
 export const status = {
-  'GET /openapi.json': async (c) => c.json(openapi),
+  getStatus: (c) => callCluster(c, (cluster) => cluster.status()),
+  why: (c) => callCluster(c, (cluster) => cluster.why(nameIn(c, 'group'))),
+  listIncidents: async (c) => incidentList(await callCluster(c, (cluster) => cluster.incidents())),
+  getIncident: (c, { params }) => callCluster(c, (cluster) => cluster.incident(params.incident)),
 
-  'GET /reference': async (c) => await c.html(referencePage(), 200, { 'content-security-policy': REFERENCE_POLICY }),
-
-  'GET /v1/clusters/:cluster/status': async (c) => c.json(unwrap(await (await clusterOf(c)).status())),
-
-  'GET /v1/clusters/:cluster/events': async (c) => {
-    const after = numberFrom(c, 'after', { min: 0, max: Number.MAX_SAFE_INTEGER });
-    const limit = numberFrom(c, 'limit', { min: 1, max: MAX_EVENTS_PER_PAGE }) ?? MAX_EVENTS_PER_PAGE;
+  async listEvents(c, { query }) {
+    const { after = null, limit = MAX_EVENTS_PER_PAGE } = query;
     const cluster = await clusterOf(c);
     if (wantsStream(c)) return await eventStream(c, cluster, after);
-    const events = unwrap(await cluster.events(after, limit, waitFrom(c)));
-    return c.json(eventPage(events, after));
+    return eventPage(unwrap(await cluster.events(after, limit, longPollMs(query.wait))), after);
   },
 
-  'POST /v1/clusters/:cluster/confirm-history': async (c) => {
-    await readJson(c, nothing);
-    return await actNow(c, { type: 'confirm-history' });
+  async getMetrics(c) {
+    const cluster = await clusterOf(c);
+    const [status, newest, past, webhooks] = await Promise.all([
+      cluster.status(),
+      cluster.events(null, 1, 0),
+      cluster.pastOutages(),
+      (await webhooksOf(c)).list(),
+    ]);
+    const newestEvent = unwrap(newest).at(-1)?.seq ?? 0;
+    const { caller } = c.var;
+    const text = metricsText({ status: unwrap(status), newestEvent, past: unwrap(past), webhooks, caller });
+    return c.body(text, 200, { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' });
+  },
+
+  async getVersions(c) {
+    const platform = c.env.DATA === undefined ? 'cloudflare' : 'own';
+    return {
+      schema: 'holdfast/versions/v1',
+      coordinator: { version: openapi.info.version, dataVersion: DATA_VERSION, platform },
+      ...(await callCluster(c, ({ lifecycle }) => lifecycle.versions())),
+    };
   },
 } satisfies Handlers;

@@ -1,11 +1,10 @@
 /** Answers other than JSON: the stream of events, metrics, the reference. */
 import { deepEqual, doesNotMatch, equal, match, ok } from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
+import { documentedRoutes } from '../../schemas/api/routes.ts';
 import type { ClusterEvent } from '../../schemas/events.ts';
 import { documentOf, PATIENT_MS, startCoordinator } from '../../test/coordinator/harness.ts';
 import { Receiver } from '../../test/coordinator/receiver.ts';
-import { ROUTE_KEYS, splitKey } from './access.ts';
-import { DESCRIBED } from './descriptions.ts';
 
 const shop = '/v1/clusters/shop';
 const [coordinator, receiver] = await Promise.all([startCoordinator({ PRIVATE_RECEIVERS: '1' }), Receiver.start()]);
@@ -126,9 +125,7 @@ describe('the reference', () => {
     const page = await response.text();
     match(response.headers.get('content-type') ?? '', /^text\/html/);
     match(response.headers.get('content-security-policy') ?? '', /^default-src 'none'/);
-    for (const key of ROUTE_KEYS) {
-      if (!(key in DESCRIBED)) continue;
-      const { method, path } = splitKey(key);
+    for (const [key, { method, path }] of documentedRoutes()) {
       ok(page.includes(`${method} ${path.replaceAll(/:(\w+)/g, '{$1}')}`), key);
     }
     doesNotMatch(page, /<script|javascript:|(?:src|href)="(?!#|\/openapi\.json")/i);

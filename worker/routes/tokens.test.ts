@@ -3,8 +3,8 @@ import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';
 import { type Role, roleReaches, roles } from '../../schemas/api/roles.ts';
+import { ROUTES } from '../../schemas/api/routes.ts';
 import { type Answer, documentOf, startCoordinator } from '../../test/coordinator/harness.ts';
-import { accessOf, ROUTE_KEYS, splitKey } from './access.ts';
 
 const coordinator = await startCoordinator();
 after(() => coordinator.close());
@@ -34,9 +34,8 @@ describe('every route is closed to a role below its own, and open from it on:', 
   before(async () => {
     for (const role of roles) tokens.set(role, await tokenOf(`every-${role}`, role));
   });
-  for (const key of ROUTE_KEYS) {
-    const { who } = accessOf(key);
-    const { method, path } = splitKey(key);
+  for (const { method, path, access: who } of Object.values(ROUTES)) {
+    const key = `${method} ${path}`;
     if (who === 'node' || who === 'public') continue;
     test(key, async () => {
       for (const role of roles) {

@@ -1,86 +1,48 @@
-/** Webhooks. They are kept by an object of their own (worker/webhooks/). */
-import type * as z from 'zod';
-import {
-  createWebhookSchema,
-  type deliveriesSchema,
-  replaySchema,
-  type webhookCreatedSchema,
-  type webhookListSchema,
-  type webhookSecretSchema,
-} from '../../schemas/api/webhook.ts';
+import type { Result } from '../cluster/index.ts';
 import type { Webhooks } from '../webhooks/index.ts';
 import { ADMINISTRATOR } from './authorise.ts';
-import { readJson } from './body.ts';
-import { clusterNameOf, type Handlers, pathPart, type RequestContext } from './context.ts';
-import { nothing } from './empty-body.ts';
+import { DONE, type Handlers, originOf, type RequestContext, webhooksOf } from './context.ts';
 import { problem, unwrap } from './problem.ts';
 
-/** The webhooks' object of the cluster in the path. */
-export async function webhooksOf(c: RequestContext): Promise<DurableObjectStub<Webhooks>> {
-  return c.env.WEBHOOKS.get(c.env.WEBHOOKS.idFromName(await clusterNameOf(c)));
+async function callWebhooks<T>(c: RequestContext, call: (object: DurableObjectStub<Webhooks>) => Promise<Result<T>>) {
+  return unwrap(await call(await webhooksOf(c)));
 }
-
-/** The URL by which the client reached the coordinator: a proxy that ends TLS tells the scheme. */
-export function originOf(c: RequestContext): string {
-  const url = new URL(c.req.url);
-  if (c.req.header('x-forwarded-proto') === 'https') url.protocol = 'https:';
-  return url.origin;
-}
-
-const idOf = (c: RequestContext) => pathPart(c, 'webhook');
 
 export const webhooks = {
-  'GET /v1/clusters/:cluster/webhooks': async (c) => {
-    const list = await (await webhooksOf(c)).list();
-    return c.json({ schema: 'holdfast/webhooks/v1', webhooks: list } satisfies z.infer<typeof webhookListSchema>);
-  },
+  listWebhooks: async (c) => ({ schema: 'holdfast/webhooks/v1', webhooks: await (await webhooksOf(c)).list() }),
+  getWebhook: (c, { params }) => callWebhooks(c, (object) => object.get(params.webhook)),
+  testWebhook: (c, { params }) => callWebhooks(c, (object) => object.test(params.webhook)),
+  enableWebhook: (c, { params }) => callWebhooks(c, (object) => object.enable(params.webhook)),
 
-  'POST /v1/clusters/:cluster/webhooks': async (c) => {
-    const cluster = await clusterNameOf(c);
-    const wanted = await readJson(c, createWebhookSchema);
+  async createWebhook(c, { params, body }) {
     // only the coordinator's own administrator may name a receiver in its private network
-    if (wanted.allowPrivate && c.get('caller')?.id !== ADMINISTRATOR.id)
+    if (body.allowPrivate && c.get('caller')?.id !== ADMINISTRATOR.id)
       throw problem(
         'forbidden',
         'allowPrivate is for the administrator’s token: it lets the coordinator speak to its own network',
       );
-    const origin = originOf(c);
-    const created = unwrap(await (await webhooksOf(c)).create(cluster, wanted, origin));
-    const answer: z.infer<typeof webhookCreatedSchema> = { schema: 'holdfast/webhook-created/v1', ...created };
-    return c.json(answer, 201, { location: `/v1/clusters/${cluster}/webhooks/${created.webhook.id}` });
+    const created = await callWebhooks(c, (object) => object.create(params.cluster, body, originOf(c)));
+    c.header('location', `/v1/clusters/${params.cluster}/webhooks/${created.webhook.id}`);
+    return { schema: 'holdfast/webhook-created/v1', ...created };
   },
 
-  'GET /v1/clusters/:cluster/webhooks/:webhook': async (c) => c.json(unwrap(await (await webhooksOf(c)).get(idOf(c)))),
-
-  'DELETE /v1/clusters/:cluster/webhooks/:webhook': async (c) => {
-    unwrap(await (await webhooksOf(c)).remove(idOf(c)));
-    return c.json({ done: true });
+  async deleteWebhook(c, { params }) {
+    await callWebhooks(c, (object) => object.remove(params.webhook));
+    return DONE;
   },
 
-  'GET /v1/clusters/:cluster/webhooks/:webhook/deliveries': async (c) => {
-    const deliveries = unwrap(await (await webhooksOf(c)).deliveries(idOf(c)));
-    return c.json({ schema: 'holdfast/webhook-deliveries/v1', deliveries } satisfies z.infer<typeof deliveriesSchema>);
+  async listDeliveries(c, { params }) {
+    const deliveries = await callWebhooks(c, (object) => object.deliveries(params.webhook));
+    return { schema: 'holdfast/webhook-deliveries/v1', deliveries };
   },
 
-  'POST /v1/clusters/:cluster/webhooks/:webhook/test': async (c) => {
-    await readJson(c, nothing);
-    return c.json(unwrap(await (await webhooksOf(c)).test(idOf(c))));
+  async replayWebhook(c, { params, body }) {
+    await callWebhooks(c, (object) => object.replay(params.webhook, body.id));
+    return DONE;
   },
 
-  'POST /v1/clusters/:cluster/webhooks/:webhook/enable': async (c) => {
-    await readJson(c, nothing);
-    return c.json(unwrap(await (await webhooksOf(c)).enable(idOf(c))));
-  },
-
-  'POST /v1/clusters/:cluster/webhooks/:webhook/replay': async (c) => {
-    const { id } = await readJson(c, replaySchema);
-    unwrap(await (await webhooksOf(c)).replay(idOf(c), id));
-    return c.json({ done: true });
-  },
-
-  'POST /v1/clusters/:cluster/webhooks/:webhook/rotate-secret': async (c) => {
-    await readJson(c, nothing);
-    const rotated = unwrap(await (await webhooksOf(c)).rotate(idOf(c)));
-    return c.json({ schema: 'holdfast/webhook-secret/v1', ...rotated } satisfies z.infer<typeof webhookSecretSchema>);
+  async rotateWebhookSecret(c, { params }) {
+    const rotated = await callWebhooks(c, (object) => object.rotate(params.webhook));
+    return { schema: 'holdfast/webhook-secret/v1', ...rotated };
   },
 } satisfies Handlers;

@@ -1,6 +1,6 @@
 /**
  * `holdfast upgrade` leads from the first release to this one.
- * Covers: cli/doctor/upgrade cli/commands/upgrade cli/text/upgrade worker/routes/versions
+ * Covers: cli/doctor/upgrade cli/commands/upgrade cli/text/upgrade worker/routes/status
  */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { join } from 'node:path';

@@ -1,6 +1,19 @@
-/** Commands that destroy a cluster's data have the operator repeat its name. */
-import { CliError, EXIT } from '../exit.ts';
-import type { Io } from '../io.ts';
+/** Options that several commands share. */
+import { durationMeant, parseDuration } from '../schemas/duration.ts';
+import { CliError, EXIT } from './exit.ts';
+import type { Io } from './io.ts';
+
+export const DEFAULT_WAIT = '60s';
+
+/** @throws {CliError} `usage` */
+export function durationOption(text: string, option: string): number {
+  const ms = parseDuration(text);
+  if (ms !== undefined) return ms;
+  const meant = durationMeant(text);
+  throw new CliError(EXIT.usage, `${option}: “${text}” is not a duration`, {
+    next: meant === undefined ? 'write it with its unit: 500ms, 30s, 5m' : `did you mean ${meant}?`,
+  });
+}
 
 export const CONFIRM = ['--confirm <cluster>', 'the name of the cluster again, in place of the question'] as const;
 

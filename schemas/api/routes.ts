@@ -1,0 +1,402 @@
+/**
+ * Every route of the HTTP API, by its OpenAPI operation id. The router, access control, the OpenAPI document and the
+ * command line's client are derived from this table. The agent must not import it: it loads every schema of the API.
+ */
+import * as z from 'zod';
+import { eventSchema } from '../events.ts';
+import { CONFIRM_MAX_MS, CONFIRM_MIN_MS, MAX_EVENTS_PER_PAGE } from '../limits.ts';
+import { adoptionSchema } from '../wire/spare.ts';
+import { setUrlSchema, urlProgressSchema } from '../wire/url-order.ts';
+import * as access from './access.ts';
+import * as api from './api.ts';
+import { anyAuditChainPageSchema, auditChainPageSchema } from './audit-chain.ts';
+import { backupSchema, deletionAnswerSchema, restoredSchema } from './backup.ts';
+import { COPIED_PARTS, copyPageSchema, takenPagesSchema } from './copy.ts';
+import { incidentListSchema, incidentStorySchema } from './incident.ts';
+import { type Route, route } from './route.ts';
+import { versionsSchema } from './versions.ts';
+import { UNABLE_RISK } from './warnings.ts';
+import * as webhook from './webhook.ts';
+
+const CLUSTER = '/v1/clusters/:cluster';
+const GROUP = `${CLUSTER}/groups/:group`;
+const NODE = `${CLUSTER}/nodes/:node`;
+const WEBHOOK = `${CLUSTER}/webhooks/:webhook`;
+
+const flag = { type: 'flag' } as const;
+const text = { type: 'text' } as const;
+const integer = (min: number, max = Number.MAX_SAFE_INTEGER) => ({ type: 'integer', min, max }) as const;
+/** Seconds of a long poll. The coordinator responds after LONG_POLL_MS at the latest. */
+const wait = integer(0, 86_400);
+const part = { type: 'choice', values: COPIED_PARTS, error: `part: one of ${COPIED_PARTS.join(', ')}` } as const;
+const acceptRisk = { type: 'choice', values: [UNABLE_RISK], error: `the only risk here is ${UNABLE_RISK}` } as const;
+
+/** No body, or an empty JSON object. */
+const empty = z.strictObject({});
+/** An action that completes at once. */
+const done = { body: empty, response: api.doneSchema, problems: ['not-possible'] } as const;
+/** An action that starts an operation. */
+const operation = { ...done, status: 202, response: api.operationSchema, responseHeaders: ['location'] } as const;
+
+export const ROUTES = {
+  health: route('GET', '/healthz', 'public', {
+    summary: 'Is the coordinator there, and can it write?',
+    response: api.healthSchema,
+  }),
+  listClusters: route('GET', '/v1/clusters', 'admin', {
+    summary: 'List the clusters',
+    response: api.clusterListSchema,
+  }),
+  createCluster: route('POST', '/v1/clusters', 'admin', {
+    summary: 'Make a cluster',
+    body: api.createClusterSchema,
+    status: 201,
+    response: api.clusterCreatedSchema,
+    clientResponse: z.unknown(),
+    responseHeaders: ['location'],
+    problems: ['cluster-exists'],
+  }),
+  deleteCluster: route('DELETE', CLUSTER, 'admin', {
+    summary: 'Delete a cluster in which nothing runs; `confirm` repeats its name, `force` says that every node is off',
+    query: { confirm: text, dryRun: flag, force: flag },
+    response: deletionAnswerSchema,
+    problems: ['not-possible'],
+  }),
+  // Backups and copies contain keys and secrets, which would outlive a revoked token. Their paths are therefore not
+  // below the cluster, and only the administrator's token is valid for them.
+  readBackup: route('GET', '/v1/backups/:cluster', 'admin', {
+    summary: 'Read a page of a backup; pass its `next` as `cursor` until a page is `whole`, for each `part`',
+    query: { part, cursor: text },
+    response: copyPageSchema,
+  }),
+  restoreBackup: route('PUT', '/v1/backups/:cluster', 'admin', {
+    summary: 'Restore a backup; `confirm` repeats the name of a cluster that it replaces',
+    query: { confirm: text, dryRun: flag },
+    streamsBody: true,
+    body: backupSchema,
+    response: restoredSchema,
+    problems: ['cluster-exists', 'not-possible'],
+  }),
+  getVersions: route('GET', `${CLUSTER}/versions`, 'viewer', {
+    summary: 'Show the versions of the coordinator, its standbys and the agents',
+    response: versionsSchema,
+  }),
+  getConfiguration: route('GET', `${CLUSTER}/config`, 'viewer', {
+    summary: 'The configuration in force, or an older revision; with `Accept: application/yaml` the document alone',
+    query: { revision: integer(1) },
+    response: api.configurationSchema,
+    responseHeaders: ['etag'],
+    conditional: true,
+  }),
+  listRevisions: route('GET', `${CLUSTER}/config/history`, 'viewer', {
+    summary: 'The revisions of the configuration that are kept, newest first',
+    response: api.revisionListSchema,
+  }),
+  applyConfiguration: route('PUT', `${CLUSTER}/config`, 'admin', {
+    summary: 'Put a configuration in force, or only plan it (dryRun)',
+    query: { dryRun: flag, acceptRisk, confirmMs: integer(CONFIRM_MIN_MS, CONFIRM_MAX_MS) },
+    body: 'document',
+    response: api.appliedSchema.or(api.planSchema),
+    clientResponse: api.appliedSchema,
+    responseHeaders: ['etag'],
+    conditional: true,
+    problems: ['invalid-configuration', 'revision-mismatch', 'if-match-required', 'not-possible'],
+  }),
+  confirmConfiguration: route('POST', `${CLUSTER}/config/confirm`, 'admin', {
+    summary: 'Keep a configuration that was applied with confirmMs',
+    body: api.confirmSchema,
+    response: api.operationSchema,
+    problems: ['not-possible'],
+  }),
+  planConfiguration: route('POST', `${CLUSTER}/config/plan`, 'viewer', {
+    summary: 'What a configuration would change; changes nothing',
+    query: { acceptRisk },
+    body: 'document',
+    response: api.planSchema,
+    problems: ['invalid-configuration'],
+  }),
+  getStatus: route('GET', `${CLUSTER}/status`, 'viewer', {
+    summary: 'Groups and nodes as they are now',
+    response: api.statusSchema,
+  }),
+  listEvents: route('GET', `${CLUSTER}/events`, 'viewer', {
+    summary: 'Events after a sequence number, or the newest; with wait, as soon as there is one',
+    query: { after: integer(0), limit: integer(1, MAX_EVENTS_PER_PAGE), wait },
+    response: api.eventPageSchema,
+    clientResponse: api.eventPageSchema.extend({ events: z.array(eventSchema.extend({ kind: z.string() })) }),
+    streams: eventSchema,
+  }),
+  getMetrics: route('GET', `${CLUSTER}/metrics`, 'viewer', { summary: 'The cluster as Prometheus reads it' }),
+  listFailures: route('GET', `${CLUSTER}/simulate`, 'viewer', {
+    summary: 'What each single failure would do now',
+    response: api.failuresSchema,
+  }),
+  simulate: route('POST', `${CLUSTER}/simulate`, 'viewer', {
+    summary: 'What would become of each group; changes nothing',
+    body: api.simulateSchema,
+    response: api.simulationSchema,
+    problems: ['invalid-configuration', 'node-unknown', 'not-possible'],
+  }),
+  why: route('GET', `${GROUP}/why`, 'viewer', {
+    summary: 'Every node with its reasons, and the last grant of the group',
+    response: api.whySchema,
+  }),
+  moveGroup: route('POST', `${GROUP}/move`, 'operator', {
+    ...operation,
+    summary: 'Move a group to another node, in order, now or at a time',
+    body: api.moveSchema,
+  }),
+  drillGroup: route('POST', `${GROUP}/drill`, 'operator', {
+    ...operation,
+    summary: 'Move a group to another node and back, and measure both moves; interrupts it twice',
+    body: api.groupDrillSchema,
+  }),
+  stopGroup: route('POST', `${GROUP}/stop`, 'operator', { ...operation, summary: 'Stop a group until it is started' }),
+  startGroup: route('POST', `${GROUP}/start`, 'operator', {
+    ...operation,
+    summary: 'Start a group that was stopped, or try one again that failed',
+  }),
+  restartGroup: route('POST', `${GROUP}/restart`, 'operator', {
+    ...operation,
+    summary: 'Restart a group in place, or one resource of it with what depends on it',
+    body: api.restartSchema,
+  }),
+  cleanUpGroup: route('POST', `${GROUP}/cleanup`, 'operator', { ...done, summary: 'Forgive the failures of a group' }),
+  pauseGroup: route('POST', `${GROUP}/pause`, 'operator', {
+    ...done,
+    summary: 'Start and stop nothing of a group until the pause ends',
+    body: api.pauseSchema,
+  }),
+  resumeGroup: route('POST', `${GROUP}/resume`, 'operator', { ...done, summary: 'End the pause of a group' }),
+  pauseCluster: route('POST', `${CLUSTER}/pause`, 'operator', {
+    ...done,
+    summary: 'Pause every group',
+    body: api.pauseSchema,
+  }),
+  resumeCluster: route('POST', `${CLUSTER}/resume`, 'operator', { ...done, summary: 'End every pause' }),
+  listNodes: route('GET', `${CLUSTER}/nodes`, 'viewer', { summary: 'The nodes', response: api.nodesSchema }),
+  removeNode: route('DELETE', NODE, 'admin', {
+    ...done,
+    summary: 'Remove a node; its key is refused at once',
+    query: { force: flag },
+    body: api.removeNodeSchema,
+    problems: ['node-owns-groups', 'not-possible'],
+  }),
+  createJoinToken: route('POST', `${NODE}/token`, 'admin', {
+    summary: 'Make a token by which one machine joins, once, as this node',
+    body: api.createTokenSchema,
+    status: 201,
+    response: api.tokenCreatedSchema,
+    clientResponse: api.tokenCreatedSchema.loose(),
+    problems: ['too-many-nodes'],
+  }),
+  drainNode: route('POST', `${NODE}/standby`, 'operator', {
+    ...operation,
+    summary: 'Drain a node, now or at a time',
+    body: api.drainSchema,
+  }),
+  readyNode: route('POST', `${NODE}/ready`, 'operator', { ...done, summary: 'End standby and maintenance of a node' }),
+  maintainNode: route('POST', `${NODE}/maintenance`, 'operator', {
+    ...done,
+    summary: 'Leave what a node runs as it is until the maintenance ends',
+    body: api.pauseSchema,
+  }),
+  confirmNodeDead: route('POST', `${NODE}/confirm-dead`, 'operator', {
+    ...done,
+    summary: 'An operator’s word that a machine is powered off',
+    body: api.confirmDeadSchema,
+    problems: ['node-alive', 'not-possible'],
+  }),
+  drill: route('POST', `${CLUSTER}/drill`, 'operator', {
+    ...operation,
+    summary: 'Find out whether each group would go on if the coordinator were away; changes nothing',
+    body: api.drillSchema,
+  }),
+  listDrills: route('GET', `${CLUSTER}/drills`, 'viewer', {
+    summary: 'The reports of the last drill of the coordinator and of each group',
+    response: api.operationListSchema,
+  }),
+  listOperations: route('GET', `${CLUSTER}/operations`, 'viewer', {
+    summary: 'The newest operations',
+    response: api.operationListSchema,
+  }),
+  getOperation: route('GET', `${CLUSTER}/operations/:operation`, 'viewer', {
+    summary: 'An operation; with wait, when it has ended or the time is up',
+    query: { wait },
+    response: api.operationSchema,
+  }),
+  cancelOperation: route('POST', `${CLUSTER}/operations/:operation/cancel`, 'operator', {
+    summary: 'Take back what an operation has not done yet',
+    body: empty,
+    response: api.operationSchema,
+    problems: ['not-possible'],
+  }),
+  confirmHistory: route('POST', `${CLUSTER}/confirm-history`, 'admin', {
+    ...done,
+    summary: 'After a restore of the coordinator’s data: grant again without waiting for every node',
+  }),
+  getNodeUrl: route('GET', `${CLUSTER}/node-url`, 'viewer', {
+    summary: 'The URL to which the nodes were sent last, and which of them have moved',
+    response: urlProgressSchema,
+  }),
+  setNodeUrl: route('POST', `${CLUSTER}/node-url`, 'admin', {
+    summary: 'Send every node to another URL of this coordinator; each checks it before it moves',
+    body: setUrlSchema,
+    response: urlProgressSchema,
+  }),
+  listKeys: route('GET', `${CLUSTER}/keys`, 'viewer', {
+    summary: 'The keys by which nodes know the cluster, newest first',
+    response: api.clusterKeysSchema,
+  }),
+  rotateKey: route('POST', `${CLUSTER}/keys/rotate`, 'admin', {
+    summary: 'Make the next key; the one before it is deleted when every node trusts the new one',
+    body: empty,
+    response: api.clusterKeysSchema,
+    problems: ['not-possible'],
+  }),
+  listIncidents: route('GET', `${CLUSTER}/incidents`, 'viewer', {
+    summary: 'Each time a group was not served, newest first',
+    response: incidentListSchema,
+  }),
+  getIncident: route('GET', `${CLUSTER}/incidents/:incident`, 'viewer', {
+    summary: 'One incident as a story; `last`: the newest',
+    response: incidentStorySchema,
+  }),
+  forgetStandby: route('DELETE', `${CLUSTER}/standbys/:standby`, 'admin', {
+    summary: 'A standby coordinator, by its host, is gone for good: warn of its silence no more',
+    response: api.doneSchema,
+    problems: ['not-found'],
+  }),
+  me: route('GET', `${CLUSTER}/me`, 'viewer', {
+    summary: 'Whose token the request has, and what it may do',
+    response: access.meSchema,
+  }),
+  listTokens: route('GET', `${CLUSTER}/tokens`, 'admin', {
+    summary: 'The tokens of people and machines',
+    response: access.accessTokenListSchema,
+  }),
+  createToken: route('POST', `${CLUSTER}/tokens`, 'admin', {
+    summary: 'Make a token with a role; the answer has it, once',
+    body: access.createAccessTokenSchema,
+    status: 201,
+    response: access.accessTokenCreatedSchema,
+    responseHeaders: ['location'],
+    problems: ['token-exists', 'not-possible'],
+  }),
+  revokeToken: route('DELETE', `${CLUSTER}/tokens/:token`, 'admin', {
+    summary: 'Revoke a token, by name or id',
+    response: api.doneSchema,
+  }),
+  listAudit: route('GET', `${CLUSTER}/audit`, 'admin', {
+    summary: 'Who changed what: after a sequence number, or the newest',
+    query: { after: integer(0), limit: integer(1, access.MAX_AUDIT_PER_PAGE) },
+    response: access.auditPageSchema,
+  }),
+  listAuditChain: route('GET', `${CLUSTER}/audit/chain`, 'admin', {
+    summary:
+      'The lines of the audit as they are kept, each with the hash of the one before: after a sequence number, or from the oldest',
+    query: { after: integer(0), limit: integer(1, access.MAX_AUDIT_PER_PAGE) },
+    response: auditChainPageSchema,
+    clientResponse: anyAuditChainPageSchema,
+  }),
+  listWebhooks: route('GET', `${CLUSTER}/webhooks`, 'admin', {
+    summary: 'The webhooks, and whether they arrive',
+    response: webhook.webhookListSchema,
+  }),
+  createWebhook: route('POST', `${CLUSTER}/webhooks`, 'admin', {
+    summary: 'Tell a receiver of events; the answer has the secret, once',
+    body: webhook.createWebhookSchema,
+    status: 201,
+    response: webhook.webhookCreatedSchema,
+    responseHeaders: ['location'],
+    problems: ['not-possible'],
+  }),
+  getWebhook: route('GET', WEBHOOK, 'admin', { summary: 'A webhook', response: webhook.webhookSchema }),
+  deleteWebhook: route('DELETE', WEBHOOK, 'admin', {
+    summary: 'Tell this receiver nothing any more',
+    response: api.doneSchema,
+  }),
+  listDeliveries: route('GET', `${WEBHOOK}/deliveries`, 'admin', {
+    summary: 'The newest attempts',
+    response: webhook.deliveriesSchema,
+  }),
+  testWebhook: route('POST', `${WEBHOOK}/test`, 'admin', {
+    summary: 'Send a test now',
+    body: empty,
+    response: webhook.deliverySchema,
+  }),
+  enableWebhook: route('POST', `${WEBHOOK}/enable`, 'admin', {
+    summary: 'Let a disabled webhook deliver again',
+    body: empty,
+    response: webhook.webhookSchema,
+  }),
+  replayWebhook: route('POST', `${WEBHOOK}/replay`, 'admin', {
+    ...done,
+    summary: 'Send a notice that was delivered once more',
+    body: webhook.replaySchema,
+  }),
+  rotateWebhookSecret: route('POST', `${WEBHOOK}/rotate-secret`, 'admin', {
+    summary: 'Make a new secret; for a day the old one signs as well',
+    body: empty,
+    response: webhook.webhookSecretSchema,
+    problems: ['not-possible'],
+  }),
+
+  // A standby reads copies from its coordinator, and writes them into its own objects.
+  readCopy: route('GET', '/v1/copies/:cluster', 'admin', {
+    query: { part, after: text, wait, standby: text },
+    response: copyPageSchema,
+  }),
+  writeCopy: route('PUT', '/v1/copies/:cluster', 'admin', {
+    query: { part },
+    body: takenPagesSchema,
+    streamsBody: true,
+    response: api.doneSchema,
+  }),
+  adoptCluster: route('POST', `${CLUSTER}/adopt`, 'admin', {
+    body: adoptionSchema,
+    // room for the largest document as a JSON string, and for the rest of the snapshot
+    maxBodyBytes: 1024 * 1024,
+    response: api.adoptedSchema,
+    auditedByHandler: true,
+  }),
+
+  // The agents' protocol (schemas/wire/). Two routes are public: `enrol` carries a join token, `nonce` reveals nothing.
+  agentEnrol: route('POST', `${CLUSTER}/agent/enrol`, 'public', {
+    body: api.enrolSchema,
+    response: api.enrolledSchema,
+  }),
+  agentNonce: route('POST', `${CLUSTER}/agent/nonce`, 'public', { body: api.nonceRequestSchema }),
+  agentSocket: route('GET', `${CLUSTER}/agent/socket`, 'node', {}),
+  agentReport: route('POST', `${CLUSTER}/agent/report`, 'node', {}),
+  agentWait: route('POST', `${CLUSTER}/agent/wait`, 'node', {}),
+  agentRekey: route('POST', `${CLUSTER}/agent/rekey`, 'node', {}),
+  agentRead: route('POST', `${CLUSTER}/agent/read`, 'node', {}),
+
+  // Pages and files have no operation id, and go by their address.
+  'GET /': route('GET', '/', 'public', {}),
+  'GET /assets/:file': route('GET', '/assets/:file', 'public', {}),
+  'GET /status': route('GET', '/status', 'public', {}),
+  'POST /status': route('POST', '/status', 'public', {}),
+  'GET /status/:cluster': route('GET', '/status/:cluster', 'public', {}),
+  'GET /openapi.json': route('GET', '/openapi.json', 'public', {}),
+  'GET /reference': route('GET', '/reference', 'public', {}),
+
+  // Only with TEST_HOOKS=1 (worker/cluster/clock.ts).
+  shiftClock: route('POST', '/v1/test/clock', 'admin', { body: z.strictObject({ offsetMs: z.int() }) }),
+} as const satisfies Record<string, Route>;
+
+export type Routes = typeof ROUTES;
+export type RouteId = keyof Routes;
+
+/** The routes that the OpenAPI document describes. */
+export const documentedRoutes = () => Object.entries<Route>(ROUTES).filter(([, { summary }]) => summary !== undefined);
+
+/** @returns the methods that a path allows; none if no route has the path. */
+export function methodsFor(path: string): string[] {
+  const parts = path.split('/');
+  const matches = (pattern: string[]) =>
+    pattern.length === parts.length &&
+    pattern.every((part, i) => (part.startsWith(':') ? parts[i] !== '' : part === parts[i]));
+  return Object.values(ROUTES).flatMap((one) => (matches(one.path.split('/')) ? [one.method] : []));
+}
