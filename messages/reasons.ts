@@ -1,6 +1,7 @@
 /** Texts for the reasons of placement, which are data in schemas/api/decisions.ts. */
-import type { Reason } from '../schemas/api/decisions.ts';
+import type { Reason, RefusalReason } from '../schemas/api/decisions.ts';
 import { stateText } from '../schemas/phrases.ts';
+import { refusalCode } from './legacy/reasons.ts';
 import { restoredText } from './restored.ts';
 
 /** The group and node of a reason, for the commands in its text. */
@@ -9,16 +10,35 @@ interface About {
   readonly node?: string;
 }
 
-/** For a stray: what to do on the node that has it, or why another node has to wait. */
-function leftoverText(
-  holder: string,
-  { resource, detail }: { resource: string; detail: string },
-  about: About,
-): string {
-  const { group = 'the group', node } = about;
-  const still = `still has ${resource} of ${group} without a lease`;
-  if (node !== holder) return `has to wait for ${holder}, which ${still}`;
-  return `${still} (${detail}); stop it there; or switch ${holder} off, and \`holdfast confirm-dead ${holder}\``;
+function refusalReasonText(reason: RefusalReason, { group = 'the group', node }: About, command: string): string {
+  const { resource, detail, holder, since } = reason;
+  switch (refusalCode(reason)) {
+    case 'orphan': {
+      const still = `still has ${resource} of ${group} without a lease`;
+      if (node !== holder) return `has to wait for ${holder}, which ${still}`;
+      return `${still} (${detail}); stop it there; or switch ${holder} off, and \`holdfast confirm-dead ${holder}\``;
+    }
+    case 'abstains-rejoined':
+      return `keeps out, as ${detail}, and has joined again: if the machine that ran the group is off or has rebooted, ${command}`;
+    case 'abstains':
+      return `keeps out, as ${detail}: boot ${reason.abstains}, or, if it is off, ${command}`;
+    case 'not-promotable':
+      return `cannot be promoted: ${detail}`;
+    case 'needs-unknown':
+      return detail;
+    case 'need-unmet':
+    case 'not-leader':
+    case 'companion-down':
+      return `does not meet \`${resource}\`${since === undefined ? '' : ` since ${since}`}: ${detail}`;
+    case 'node-unavailable':
+      return `could start nothing: ${detail}`;
+    case 'resource-unavailable':
+    case 'disk-in-use':
+    case 'reset-unsupported':
+    case 'agent-too-old':
+    case 'no-lease-needed':
+      return `refuses ${resource}: ${detail}`;
+  }
 }
 
 /** C6: what keeps a group whose dead owner had not confirmed its lease. */
@@ -92,16 +112,7 @@ export function reasonText(reason: Reason, about: About = {}): string {
     case 'agent-ended':
       return `has no agent: it ended ${reason.since} (its guard was lost) and has not started again`;
     case 'refuses':
-      if (reason.holder !== undefined) return leftoverText(reason.holder, reason, about);
-      if (reason.rejoined === true)
-        return `keeps out, as ${reason.detail}, and has joined again: if the machine that ran the group is off or has rebooted, ${command}`;
-      if (reason.abstains !== undefined)
-        return `keeps out, as ${reason.detail}: boot ${reason.abstains}, or, if it is off, ${command}`;
-      if (reason.promotion === true) return `cannot be promoted: ${reason.detail}`;
-      if (reason.needs === 'unknown') return reason.detail;
-      if (reason.needs === 'unmet')
-        return `does not meet \`${reason.resource}\`${reason.since === undefined ? '' : ` since ${reason.since}`}: ${reason.detail}`;
-      return `${reason.ofNode === true ? 'could start nothing' : `refuses ${reason.resource}`}: ${reason.detail}`;
+      return refusalReasonText(reason, about, command);
     case 'failed-here':
       return `failed to run ${reason.resource} at ${reason.since}: ${reason.detail}; it tries again ${reason.until === undefined ? '' : `at ${reason.until}, or at once `}after ${command}`;
     case 'quarantine':

@@ -1,5 +1,7 @@
-/** Texts for what a node refuses to run. */
+/** Refusals of a node to run a group: their codes and texts. */
 import type { Status } from '../schemas/api/api.ts';
+import type { Reason, RefusalCode, RefusalReason } from '../schemas/api/decisions.ts';
+import { LEGACY_FLAGS, refusalCode } from './legacy/reasons.ts';
 import { noteOf, type Wording } from './note.ts';
 
 /** Stands for the group in a refusal that reports a mistake in the node's policy. */
@@ -9,6 +11,18 @@ export const POLICY_FILE = 'policy.yaml';
 export const ANY_START = { group: 'any', resource: 'start' } as const;
 /** Stands for the resource in a refusal of a node that cannot do `fence: always`. */
 export const FENCE = 'fence';
+
+export function refuses(code: RefusalCode, resource: string, detail: string): RefusalReason {
+  return { rule: 'refuses', code, resource, detail, ...LEGACY_FLAGS[code] };
+}
+
+/** True if the reason is a refusal with one of these codes. */
+export function hasCode(reason: Reason, ...codes: readonly RefusalCode[]): boolean {
+  return reason.rule === 'refuses' && codes.includes(refusalCode(reason));
+}
+
+/** The codes of a need that is known to be unmet. */
+export const UNMET = ['need-unmet', 'not-leader', 'companion-down'] as const;
 
 type Refusal = Status['nodes'][string]['refusals'][number];
 

@@ -1,6 +1,7 @@
 /** `why GROUP --on NODE`: what would have to change for this node to be chosen. Pure. */
 import type { Why } from '../schemas/api/api.ts';
-import type { Candidate, Reason } from '../schemas/api/decisions.ts';
+import type { Candidate, Reason, RefusalReason } from '../schemas/api/decisions.ts';
+import { refusalCode } from './legacy/reasons.ts';
 import { commandAgainst, unconfirmedText } from './reasons.ts';
 
 /** @returns a line for each unmet condition; none if the node runs the group or is its successor. */
@@ -56,16 +57,7 @@ function remedy(reason: Reason, group: string, node: string): string | undefined
     case 'leaving':
       return 'it has to come back from its shutdown';
     case 'refuses':
-      if (reason.holder !== undefined)
-        return `${reason.resource} has to be gone from ${reason.holder}: stop it there; or switch that node off, and \`holdfast confirm-dead ${reason.holder}\``;
-      if (reason.rejoined === true) return `the machine that ran the group has to be off or rebooted; then ${command}`;
-      if (reason.abstains !== undefined) return `${reason.abstains} has to report again; or, if it is off, ${command}`;
-      if (reason.promotion === true) return 'its instance has to run, and to catch up with the promoted one';
-      if (reason.needs === 'unknown')
-        return 'it has to say whether it meets the needs: it does in a moment, or lacks a newer agent';
-      if (reason.needs === 'unmet') return `\`${reason.resource}\` has to be well there: ${reason.detail}`;
-      if (reason.ofNode === true) return 'that has to be mended there; the node sees it within seconds';
-      return `its administrator has to allow or mend ${reason.resource} there, \`holdfast doctor\` says how; it is looked at again every ten seconds`;
+      return refusalRemedy(reason, command);
     case 'failed-here':
       return `when ${reason.resource} is mended: ${command}${reason.until === undefined ? '' : `, or by itself ${reason.until}`}`;
     case 'no-watchdog':
@@ -114,5 +106,32 @@ function remedy(reason: Reason, group: string, node: string): string | undefined
       return undefined;
     default:
       return reason satisfies never;
+  }
+}
+
+function refusalRemedy(reason: RefusalReason, command: string): string {
+  switch (refusalCode(reason)) {
+    case 'orphan':
+      return `${reason.resource} has to be gone from ${reason.holder}: stop it there; or switch that node off, and \`holdfast confirm-dead ${reason.holder}\``;
+    case 'abstains-rejoined':
+      return `the machine that ran the group has to be off or rebooted; then ${command}`;
+    case 'abstains':
+      return `${reason.abstains} has to report again; or, if it is off, ${command}`;
+    case 'not-promotable':
+      return 'its instance has to run, and to catch up with the promoted one';
+    case 'needs-unknown':
+      return 'it has to say whether it meets the needs: it does in a moment, or lacks a newer agent';
+    case 'need-unmet':
+    case 'not-leader':
+    case 'companion-down':
+      return `\`${reason.resource}\` has to be well there: ${reason.detail}`;
+    case 'node-unavailable':
+      return 'that has to be mended there; the node sees it within seconds';
+    case 'resource-unavailable':
+    case 'disk-in-use':
+    case 'reset-unsupported':
+    case 'agent-too-old':
+    case 'no-lease-needed':
+      return `its administrator has to allow or mend ${reason.resource} there, \`holdfast doctor\` says how; it is looked at again every ten seconds`;
   }
 }

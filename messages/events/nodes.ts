@@ -1,6 +1,6 @@
 /** Events of a node: membership, liveness, and the conditions that keep it from running a group. */
 import { reasonText } from '../reasons.ts';
-import { ANY_START, refusalText } from '../refusals.ts';
+import { ANY_START, refusalText, refuses } from '../refusals.ts';
 import { type Catalogue, error, info, type Names, warning } from './entry.ts';
 
 /** @param earlier the proof is about earlier incarnations only. @param blocked why each other group is not free. */
@@ -12,7 +12,7 @@ function declaredDeadText({ earlier, freed, blocked }: { earlier: boolean; freed
 type Orphan = { node: string; group: string; resource: string; reason: string };
 
 function orphanText(p: Orphan & { owner: string | undefined; ownerServes: boolean }): string {
-  const text = reasonText({ rule: 'refuses', resource: p.resource, detail: p.reason, holder: p.node }, p);
+  const text = reasonText({ ...refuses('orphan', p.resource, p.reason), holder: p.node }, p);
   return p.owner === undefined
     ? text
     : `${text}; ${p.owner} ${p.ownerServes ? 'RUNS IT AS WELL' : 'may run it as well'}`;

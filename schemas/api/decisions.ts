@@ -9,6 +9,54 @@ const at = z.iso.datetime();
 /** A new coordinator has taken the place of a lost one, and waits for nodes to go over to it. `later`: this one has kept something later than it began with. */
 export const gathersSchema = z.object({ later: nameSchema.optional() });
 
+const refusalCodeSchema = z.enum([
+  /** The node's policy forbids `resource`, it is not installed, or one of its preconditions fails. */
+  'resource-unavailable',
+  /** The node could start no resource at all. */
+  'node-unavailable',
+  /** The node does not meet the entry of `needs` that `resource` names. */
+  'need-unmet',
+  /** The same for an entry that only one node at a time meets. */
+  'not-leader',
+  /** The group is `with` an everywhere group that is down on the node, or about to be. */
+  'companion-down',
+  'needs-unknown',
+  'not-promotable',
+  /** `holder` has `resource` without a lease, so the group is granted to no node. */
+  'orphan',
+  /** The owner named in `abstains` may still run the group alone. */
+  'abstains',
+  /** The same, and that owner has rejoined, so its reports may be those of another machine. */
+  'abstains-rejoined',
+  /** Another node has the disk of `resource` for another group. */
+  'disk-in-use',
+  /** The agent or the guard does not support `fence: always`. */
+  'reset-unsupported',
+  'agent-too-old',
+  /** The node has claimed an everywhere group. */
+  'no-lease-needed',
+]);
+export type RefusalCode = z.infer<typeof refusalCodeSchema>;
+
+const refusalReasonSchema = z.object({
+  rule: z.literal('refuses'),
+  /** Absent from 0.1.0, so read it by `hasCode` or `refusalCode`. A code of a later version counts as absent. */
+  code: refusalCodeSchema.optional().catch(undefined),
+  resource: z.string(),
+  detail: z.string(),
+  holder: nameSchema.optional(),
+  abstains: nameSchema.optional(),
+  /** When the need became unmet. */
+  since: at.optional(),
+  // these repeat `code` for clients of 0.1.0
+  rejoined: z.boolean().optional(),
+  ofNode: z.boolean().optional(),
+  needs: z.enum(['unmet', 'unknown']).optional(),
+  promotion: z.boolean().optional(),
+  leader: z.boolean().optional(),
+});
+export type RefusalReason = z.infer<typeof refusalReasonSchema>;
+
 export const reasonSchema = z.discriminatedUnion('rule', [
   // against a node
   z.object({ rule: z.literal('not-listed') }),
@@ -19,28 +67,7 @@ export const reasonSchema = z.discriminatedUnion('rule', [
   z.object({ rule: z.literal('not-started') }),
   z.object({ rule: z.literal('unheard') }),
   z.object({ rule: z.literal('agent-ended'), since: at }),
-  /**
-   * `holder`: this node has the resource without a lease, so the group is granted to nobody.
-   * `abstains`: the node keeps out of the group before it is known that this owner, which may run it alone, does so no longer.
-   * `ofNode`: the node could start nothing at all.
-   * `needs`: the node does not meet one of the group's `needs`, which `resource` names, `since` then; or that is unknown.
-   */
-  z.object({
-    rule: z.literal('refuses'),
-    resource: z.string(),
-    detail: z.string(),
-    holder: nameSchema.optional(),
-    abstains: nameSchema.optional(),
-    /** With `abstains`: that node has joined again since, so its reports may be those of another machine. */
-    rejoined: z.boolean().optional(),
-    ofNode: z.boolean().optional(),
-    needs: z.enum(['unmet', 'unknown']).optional(),
-    /** Its instance may not be promoted, as by its promotion score. */
-    promotion: z.boolean().optional(),
-    /** With `unmet`: only one node at a time meets it. */
-    leader: z.boolean().optional(),
-    since: at.optional(),
-  }),
+  refusalReasonSchema,
   z.object({
     rule: z.literal('failed-here'),
     resource: z.string(),

@@ -1,6 +1,7 @@
 /** `plan`: what a new document would do to each group. */
 
 import { reasonText } from '../../../messages/reasons.ts';
+import { hasCode, refuses, UNMET } from '../../../messages/refusals.ts';
 import type { Plan } from '../../../schemas/api/api.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
@@ -295,10 +296,8 @@ function placesOf(
     const told = foretold.get(candidate.node)?.get(record.name);
     const isAnswered = (reason: Reason) =>
       reason.rule === 'refuses' &&
-      (reason.needs === 'unknown' || told?.unmet.some(({ need }) => need === reason.resource) === true);
-    const unmet = (told?.unmet ?? []).map(
-      ({ need, reason }): Reason => ({ rule: 'refuses', needs: 'unmet', resource: need, detail: reason }),
-    );
+      (hasCode(reason, 'needs-unknown') || told?.unmet.some(({ need }) => need === reason.resource) === true);
+    const unmet = (told?.unmet ?? []).map(({ need, reason }) => refuses('need-unmet', need, reason));
     const others = candidate.reasons.filter(
       (reason) => !PASSING.has(reason.rule) && (told === undefined || !isAnswered(reason)),
     );
@@ -308,9 +307,7 @@ function placesOf(
   const [best] = able.toSorted((a, b) => (b.score ?? 0) - (a.score ?? 0));
   if (best !== undefined) return { best: best.node };
   // the warnings of the plan have the reasons
-  const isUnmet = candidates.every(({ reasons }) =>
-    reasons.some((reason) => reason.rule === 'refuses' && reason.needs === 'unmet'),
-  );
+  const isUnmet = candidates.every(({ reasons }) => reasons.some((reason) => hasCode(reason, ...UNMET)));
   return { against: isUnmet ? 'no node meets its needs' : objectionText(candidates, record.name) };
 }
 

@@ -1,4 +1,6 @@
 /** The rules of placement for a group that promotes. That the instance runs on the node is the group's implied `with`. */
+
+import { refuses } from '../../../messages/refusals.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { GroupConfig } from '../../../schemas/document/config.ts';
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
@@ -40,7 +42,7 @@ export function objectionsByScore(
   return promotions.flatMap(({ id, group: instances }): Reason[] => {
     const database = state.durable.groups[instances];
     if (!isDatabase(database)) return [];
-    const against = (detail: string): Reason[] => [{ rule: 'refuses', resource: id, detail, promotion: true }];
+    const against = (detail: string): Reason[] => [refuses('not-promotable', id, detail)];
     const other = promotedAlready(state, promoter, database, node);
     if (other !== undefined) return against(`the instance on ${other} is promoted already`);
     const objection = objectionToPromotion({ state, promoter, database, node, now });

@@ -3,6 +3,7 @@
  * other voter since. The node may take the group when that incarnation of the owner is known to be over.
  */
 
+import { refuses } from '../../../messages/refusals.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import { MAX_GROUPS } from '../../../schemas/limits.ts';
 import { RELEASES_ON_REQUEST } from '../../../schemas/wire/abilities.ts';
@@ -170,7 +171,7 @@ export function objectionByAbstention(
   const isRejoined =
     (isReplaced(state, group.name, told, now) && liveNode(state, owner)?.epochs !== undefined) ||
     (group.lease?.incarnation === told.incarnation && group.lease.barred[owner] !== undefined);
-  return { rule: 'refuses', resource: group.name, detail, abstains: owner, ...(isRejoined ? { rejoined: true } : {}) };
+  return { ...refuses(isRejoined ? 'abstains-rejoined' : 'abstains', group.name, detail), abstains: owner };
 }
 
 /**

@@ -2,6 +2,8 @@
  * Two groups may name one shared disk differently: one by its device, one by its UUID. The document does not show that; the UUIDs and WWNs that the nodes
  * report do. Only one node mounts such a disk.
  */
+
+import { refuses } from '../../../messages/refusals.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import { memoized } from '../model/memo.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
@@ -60,7 +62,7 @@ export function objectionByDisk(
     const other = others.find((one) => (one.shared || mine.shared) && isSame(one.ids, mine.ids));
     if (other === undefined) continue;
     const detail = `${mine.device} is the disk that ${other.node} has for ${other.group} (${other.device} there); a disk belongs to one group`;
-    return { rule: 'refuses', resource: mine.resource, detail };
+    return refuses('disk-in-use', mine.resource, detail);
   }
   return undefined;
 }

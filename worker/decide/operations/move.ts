@@ -2,6 +2,7 @@
 
 import { interruptionText } from '../../../messages/events/groups.ts';
 import { reasonText } from '../../../messages/reasons.ts';
+import { hasCode, UNMET } from '../../../messages/refusals.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import { inTurn } from '../../../schemas/in-turn.ts';
 import { namesOffered } from '../../../schemas/spelling.ts';
@@ -143,7 +144,7 @@ export function dropAcceptedLosses(before: ClusterState, now: number): Outcome {
 /** True if the node's instance only waits for standbys to detach, which the accepted loss ends, and the reason is that it does not run. */
 function endsWithStart(state: ClusterState, { name }: GroupRecord, node: string, reason: Reason, now: number): boolean {
   const isHeld = databasesOf(state, name).some((database) => startHeldFor(state, database, node, now).length > 0);
-  return isHeld && reason.rule === 'refuses' && (reason.promotion === true || reason.needs === 'unmet');
+  return isHeld && hasCode(reason, 'not-promotable', ...UNMET);
 }
 
 /** The same, but refused if a group that runs `with` this one could not follow it. */

@@ -1,3 +1,4 @@
+import { refuses } from '../../../messages/refusals.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import { canRunEverywhere, instanceOn } from '../instances/instances.ts';
 import { currentOwner } from '../leases/lease.ts';
@@ -16,11 +17,7 @@ export function against(state: ClusterState, group: GroupRecord, node: string, n
   const found = objectionsOfNode(state, group, node, now).filter(({ rule }) => AGAINST.has(rule));
   const isHere = found.length === 0 || found.every(({ rule }) => ASIDE.has(rule));
   if (isHere && !canRunEverywhere(state, node) && currentOwner(state, group, now) !== node)
-    found.push({
-      rule: 'refuses',
-      resource: 'everywhere',
-      detail: 'its agent is too old to run it without a lease; upgrade it',
-    });
+    found.push(refuses('agent-too-old', 'everywhere', 'its agent is too old to run it without a lease; upgrade it'));
   return found;
 }
 

@@ -2,6 +2,8 @@
  * Whether a node meets what a group needs to start there. It keeps a group from starting, never from running on: an owner that does not meet the needs has
  * the group until another node can take it (giving-way.ts).
  */
+
+import { hasCode, refuses, UNMET } from '../../../messages/refusals.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
 import { TELLS_NEEDS } from '../../../schemas/wire/abilities.ts';
@@ -22,6 +24,8 @@ import { haveSameEntries, iso } from '../model/records.ts';
 import type { ClusterState, GroupRecord, NodeLive, Volatile } from '../model/state.ts';
 import { alreadyRunning } from './already-running.ts';
 
+type Unmet = Standing['unmet'][number] & { readonly code: (typeof UNMET)[number] };
+
 export type Fitness =
   /** `wavers`: it may be over in a moment. */
   | { readonly is: 'fit'; readonly since: number; readonly wavers?: true }
@@ -29,7 +33,7 @@ export type Fitness =
   | {
       readonly is: 'unfit';
       readonly since: number;
-      readonly unmet: Standing['unmet'];
+      readonly unmet: Unmet[];
       readonly foreseen?: true;
       readonly wavers?: true;
     }
@@ -93,7 +97,12 @@ function byStanding(state: ClusterState, group: string, node: string): Fitness |
     const wavers = told.wavers === true ? ({ wavers: true } as const) : {};
     return told.unmet.length === 0
       ? { is: 'fit', since: told.at, ...wavers }
-      : { is: 'unfit', since: told.at, unmet: told.unmet, ...wavers };
+      : {
+          is: 'unfit',
+          since: told.at,
+          unmet: told.unmet.map((one) => ({ ...one, code: one.leader === true ? 'not-leader' : 'need-unmet' })),
+          ...wavers,
+        };
   }
   const why = tellsNeeds(state, node)
     ? 'has not said yet whether it meets them'
@@ -114,7 +123,7 @@ function byCompanions(state: ClusterState, name: string, node: string): Fitness 
   const companions = companionsOf(state, name);
   if (companions.length === 0) return undefined;
   const now = state.volatile.lastEventAt;
-  const unmet: Standing['unmet'] = [];
+  const unmet: Unmet[] = [];
   let since = 0;
   let foreseen = true;
   for (const companion of companions) {
@@ -124,7 +133,12 @@ function byCompanions(state: ClusterState, name: string, node: string): Fitness 
     if (group !== undefined && isServedOn(state, group, node, now)) {
       const isNext =
         group.everywhere?.turn?.node === node && told?.waits === true && !awaitsSuccessor(state, group, node, now);
-      if (isNext) unmet.push({ need: `with: ${companion}`, reason: 'a change is about to take it down there' });
+      if (isNext)
+        unmet.push({
+          code: 'companion-down',
+          need: `with: ${companion}`,
+          reason: 'a change is about to take it down there',
+        });
       continue;
     }
     foreseen = false;
@@ -133,7 +147,7 @@ function byCompanions(state: ClusterState, name: string, node: string): Fitness 
     const outside = group && outsideOfQuorum(group, node);
     const running = outside && (outside === 'partitioned' ? 'has no quorum there' : 'is catching up there');
     const reason = told === undefined ? 'does not run there' : (running ?? instanceStateText(told, ' there'));
-    unmet.push({ need: `with: ${companion}`, reason: `${companion} ${reason}` });
+    unmet.push({ code: 'companion-down', need: `with: ${companion}`, reason: `${companion} ${reason}` });
   }
   if (unmet.length === 0) return { is: 'fit', since };
   return { is: 'unfit', since, unmet, ...(foreseen ? { foreseen } : {}) };
@@ -146,16 +160,10 @@ export function objectionsByNeeds(state: ClusterState, group: GroupRecord, node:
   // mutant: needs/start
   if (found.is === 'unfit') {
     const since = iso(found.since);
-    return found.unmet.map(({ need, reason, leader }) => ({
-      ...({ rule: 'refuses', needs: 'unmet' } as const),
-      resource: need,
-      detail: reason,
-      since,
-      ...(leader === true ? { leader } : {}),
-    }));
+    return found.unmet.map(({ code, need, reason }) => ({ ...refuses(code, need, reason), since }));
   }
   if (currentOwner(state, group, now) === node) return [];
-  return [{ rule: 'refuses', needs: 'unknown', resource: 'needs', detail: found.why }];
+  return [refuses('needs-unknown', 'needs', found.why)];
 }
 
 /** Does the node lack only what one node at a time has? Then another one has it, or will, and that is no trouble. */
@@ -164,11 +172,11 @@ export function isNotLeader(found: Fitness): boolean {
 }
 
 export function isByNeeds(reason: Reason): boolean {
-  return reason.rule === 'refuses' && reason.needs !== undefined;
+  return hasCode(reason, 'needs-unknown', ...UNMET);
 }
 
 /** What a node does not meet, in words: `service haproxy: it is inactive`. */
-export function unmetText(unmet: Standing['unmet']): string {
+export function unmetText(unmet: Unmet[]): string {
   return unmet.map(({ need, reason }) => `\`${need}\`: ${reason}`).join('; ');
 }
 

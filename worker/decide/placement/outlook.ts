@@ -6,6 +6,7 @@
  */
 
 import { isObjection } from '../../../messages/reasons.ts';
+import { hasCode } from '../../../messages/refusals.ts';
 import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
 import { FIRST_LOOK_MS } from '../../../schemas/limits.ts';
 import { hasBegun, isServedOn, runsEverywhere } from '../instances/instances.ts';
@@ -146,7 +147,7 @@ function passes(state: ClusterState, group: GroupRecord, reason: Reason, now: nu
     case 'copy-unknown':
       return isEarly;
     case 'refuses':
-      return reason.needs === 'unknown' ? isEarly : reason.needs === 'unmet' && reason.resource.startsWith('with: ');
+      return hasCode(reason, 'needs-unknown') ? isEarly : hasCode(reason, 'companion-down');
     default:
       return false;
   }

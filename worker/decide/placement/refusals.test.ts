@@ -180,6 +180,7 @@ test('a node whose agent knows no routes gets no address with routes, and says w
   const refusal = candidates.find(({ node }) => node === 'alice')?.reasons.find(({ rule }) => rule === 'refuses');
   deepEqual(refusal, {
     rule: 'refuses',
+    code: 'agent-too-old',
     resource: 'vip-192.0.2.10',
     detail: 'its agent knows no routes and rules of an address; upgrade it',
   });

@@ -3,7 +3,7 @@
  * wait for on whatever node is in `relations.ts`, when it leaves its node in `../leases/release.ts`.
  */
 
-import { FENCE } from '../../../messages/refusals.ts';
+import { refuses } from '../../../messages/refusals.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { GroupConfig } from '../../../schemas/document/config.ts';
 import { MAX_NODES } from '../../../schemas/limits.ts';
@@ -73,12 +73,13 @@ export function objectionsOfNode(state: ClusterState, group: GroupRecord, node: 
   if (resting !== null) against.push({ rule: 'maintenance', until: iso(resting.until), detail: resting.reason });
   for (const refusal of [...record.refusals, ...(live?.hindered ?? [])])
     if (refusal.group === group.name)
-      against.push({
-        rule: 'refuses',
-        resource: refusal.resource,
-        detail: refusal.reason,
-        ...(refusal.ofNode === true ? { ofNode: true } : {}),
-      });
+      against.push(
+        refuses(
+          refusal.ofNode === true ? 'node-unavailable' : 'resource-unavailable',
+          refusal.resource,
+          refusal.reason,
+        ),
+      );
   const stray = objectionByStray(state, group, now, node);
   if (stray !== undefined) against.push(stray); // mutant: gone/granted
   const word = objectionByAbstention(state, group, node, now);
@@ -123,7 +124,7 @@ function objectionByFencing(demand: GroupConfig | undefined, { fuse, abilities }
     abilities === undefined
       ? 'its agent does not know `fence: always`; upgrade it'
       : 'its guard is older than its agent and does not know `fence: always`; replace it while the node is empty (docs/operations.md, Upgrade)';
-  return { rule: 'refuses', resource: FENCE, detail };
+  return refuses('reset-unsupported', 'fence', detail);
 }
 
 /** What the group would lack there, because the agent does not know it and is not told of it (`asKnownBy`, `knowsType`). */
@@ -138,7 +139,7 @@ function objectionByAgent(
   if (one === undefined) return undefined;
   const unknown = one.type === 'script' ? 'neither `onStart` nor `onStop` of a group' : 'no promotable agents';
   const what = isRouted(one) ? 'no routes and rules of an address' : unknown;
-  return { rule: 'refuses', resource: one.id, detail: `its agent knows ${what}; upgrade it` };
+  return refuses('agent-too-old', one.id, `its agent knows ${what}; upgrade it`);
 }
 
 /** Can `objectionsByGroups` object at all? Most groups have no such rules, and every node is judged for every group. */

@@ -3,8 +3,9 @@
  * node keeps nothing from others.
  */
 
+import { refuses } from '../../../messages/refusals.ts';
 import { isServed } from '../../../messages/takeover.ts';
-import type { Reason } from '../../../schemas/api/decisions.ts';
+import type { RefusalReason } from '../../../schemas/api/decisions.ts';
 import type { Leftover, Report } from '../../../schemas/wire/report.ts';
 import { nodesWith, runsEverywhere } from '../instances/instances.ts';
 import { ownerNamed } from '../leases/lease.ts';
@@ -15,7 +16,7 @@ import { event } from '../model/outcome.ts';
 import { withLive } from '../model/records.ts';
 import type { ClusterState, GroupRecord, NodeLive } from '../model/state.ts';
 
-type Waits = Extract<Reason, { rule: 'refuses' }> & { readonly holder: string };
+type Waits = RefusalReason & { readonly holder: string };
 
 const NONE: NodeLive['leftovers'] = [];
 
@@ -43,7 +44,7 @@ export function objectionByStray(
     const other = against !== undefined && against !== node;
     // agents and tools of older versions show it as a refusal of the node that is judged
     const detail = other ? `${node} still has it without a lease: ${left.reason}` : left.reason;
-    return { rule: 'refuses', resource: left.resource, detail, holder: node };
+    return { ...refuses('orphan', left.resource, detail), holder: node };
   }
   return undefined;
 }
@@ -57,7 +58,7 @@ function objectionByInstance(state: ClusterState, name: string, now: number): Wa
   const detail = isGone(state, holder, now)
     ? 'it ran everywhere until now, and this node is lost: it may run it on'
     : 'it ran everywhere until now, and is being stopped';
-  return { rule: 'refuses', resource: resource?.id ?? name, detail, holder };
+  return { ...refuses('orphan', resource?.id ?? name, detail), holder };
 }
 
 /** Takes the strays from a report. Those that it no longer names are gone. */

@@ -1,4 +1,6 @@
 /** What a planned change of the primary waits for. Read by the rules that let a group leave its node; handover.ts moves it on. */
+
+import { hasCode } from '../../../messages/refusals.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import { positionIn } from '../instances/copies.ts';
 import { probedOn } from '../instances/standbys.ts';
@@ -28,7 +30,7 @@ const TRANSIENT: readonly Reason['rule'][] = ['not-with', 'outdated-config', 'ep
 
 /** True if the objection may be gone by the time the primary has released its lease. */
 function endsWithHandover(reason: Reason): boolean {
-  return TRANSIENT.includes(reason.rule) || (reason.rule === 'refuses' && reason.promotion === true);
+  return TRANSIENT.includes(reason.rule) || hasCode(reason, 'not-promotable');
 }
 
 /** True if the owner's node has failed a need of the group, as opposed to a change that is about to take something down there. */

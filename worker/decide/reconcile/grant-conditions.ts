@@ -3,6 +3,7 @@
  * its claim is refused (`claimRefusal`).
  */
 
+import { refuses } from '../../../messages/refusals.ts';
 import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
 import type { Observation } from '../../../schemas/wire/reply.ts';
 import type { Claim, Report } from '../../../schemas/wire/report.ts';
@@ -133,9 +134,7 @@ export function isRepeated(
 }
 
 function needsNoLease({ state, group }: Claimant): Reason[] {
-  return runsEverywhere(state, group.name)
-    ? [{ rule: 'refuses', resource: 'everywhere', detail: 'it needs no lease' }]
-    : [];
+  return runsEverywhere(state, group.name) ? [refuses('no-lease-needed', 'everywhere', 'it needs no lease')] : [];
 }
 
 function isStopped({ group }: Claimant): Reason[] {

@@ -2,6 +2,7 @@
 
 import { unwellText } from '../../../messages/checks.ts';
 import { reasonText } from '../../../messages/reasons.ts';
+import { hasCode } from '../../../messages/refusals.ts';
 import { isServed } from '../../../messages/takeover.ts';
 import type { GroupState } from '../../../schemas/api/api.ts';
 import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
@@ -106,7 +107,7 @@ export function groupState(
 
 /** The reason with the command that a person needs. */
 function withPromotionFirst(candidate: Candidate): Candidate {
-  const isOfPromotion = (reason: Reason) => reason.rule === 'refuses' && reason.promotion === true;
+  const isOfPromotion = (reason: Reason) => hasCode(reason, 'not-promotable');
   const isAway = candidate.reasons.some(({ rule }) => rule === 'lost' || rule === 'standby');
   const reasons = candidate.reasons.toSorted((a, b) => Number(isOfPromotion(b)) - Number(isOfPromotion(a)));
   return isAway ? candidate : { ...candidate, reasons };
