@@ -16,14 +16,16 @@ char incarnation[NAME_BYTES];
 void state_allocate(void)
 {
   /* The tables are large and mostly unused: their pages are locked as they are used, which is before they are needed. */
-  const size_t per_group = MAX_HOLDINGS * sizeof(struct holding) + VOTERS_BYTES;
-  char *table = mmap(NULL, MAX_GROUPS * per_group, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  struct {
+    struct holding holdings[MAX_HOLDINGS];
+    char voters[VOTERS_BYTES];
+  } *table = mmap(NULL, MAX_GROUPS * sizeof *table, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (table == MAP_FAILED)
     die(1, "cannot allocate the tables: %s", strerror(errno));
-  syscall(SYS_mlock2, table, MAX_GROUPS * per_group, 1 /* MLOCK_ONFAULT */);
+  syscall(SYS_mlock2, table, MAX_GROUPS * sizeof *table, 1 /* MLOCK_ONFAULT */);
   for (int i = 0; i < MAX_GROUPS; i++) {
-    groups[i].holdings = (struct holding *)(table + (size_t)i * per_group);
-    groups[i].voters = (char *)(groups[i].holdings + MAX_HOLDINGS);
+    groups[i].holdings = table[i].holdings;
+    groups[i].voters = table[i].voters;
   }
 }
 
