@@ -1,6 +1,5 @@
-/** Rules of the house that a machine can keep: lint and types are clean, and the arrows between the rooms point inward. */
-import { deepEqual, equal } from 'node:assert/strict';
-import { execFile } from 'node:child_process';
+/** Structural rules for the sources, above all the direction of imports. Part of `npm run check`. */
+import { deepEqual } from 'node:assert/strict';
 import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { test } from 'node:test';
@@ -8,27 +7,18 @@ import { fileURLToPath } from 'node:url';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
-function output(command: string, args: readonly string[]): Promise<{ code: number; text: string }> {
-  return new Promise((done) => {
-    execFile(
-      join(root, 'node_modules', '.bin', command),
-      args,
-      { cwd: root, maxBuffer: 8 << 20 },
-      (error, stdout, stderr) => done({ code: error === null ? 0 : 1, text: stdout + stderr }),
-    );
-  });
-}
-
-test('lint and format are clean', async () => {
-  const { code, text } = await output('biome', ['ci', '.']);
-  equal(code, 0, text);
-});
-
-for (const project of ['tsconfig.worker.json', 'tsconfig.node.json', 'tsconfig.page.json'])
-  test(`types are sound (${project})`, async () => {
-    const { code, text } = await output('tsc', ['-p', project]);
-    equal(code, 0, text);
-  });
+const TOP_FOLDERS = [
+  'node-agent',
+  'cli',
+  'importer',
+  'messages',
+  'schemas',
+  'scripts',
+  'worker',
+  'playground',
+  'test',
+  'bench',
+];
 
 function sources(folder: string): string[] {
   return readdirSync(join(root, folder), { recursive: true, withFileTypes: true })
@@ -38,8 +28,9 @@ function sources(folder: string): string[] {
 
 /** The helpers of tests are no part of the product. */
 const helpsTests = (file: string) => file.includes('/testing/');
+const productSources = (folder: string) => sources(folder).filter((file) => !helpsTests(file));
 
-/** @param how left out: also what is loaded when it is needed. */
+/** @param how by default, static and dynamic imports. */
 function imports(file: string, how = /(?:from|import\()\s*'(\.[^']+)'/g): string[] {
   const text = readFileSync(join(root, file), 'utf8');
   return [...text.matchAll(how)].map((match) => relative(root, resolve(root, dirname(file), match[1] ?? '')));
@@ -66,12 +57,12 @@ const ALLOWED: Record<string, readonly string[]> = {
 
 for (const [folder, allowed] of Object.entries(ALLOWED))
   test(`${folder}/ imports nothing of the project but itself${allowed.length === 0 ? '' : ` and ${allowed.join(', ')}`}`, () => {
-    const strays = sources(folder).flatMap((file) =>
+    const violations = sources(folder).flatMap((file) =>
       imports(file)
         .filter((target) => ![folder, ...allowed].some((place) => target === place || target.startsWith(`${place}/`)))
         .map((target) => `${file} -> ${target}`),
     );
-    deepEqual(strays, []);
+    deepEqual(violations, []);
   });
 
 test('what a browser shows a cluster with loads no package: no zod, nothing of Node', () => {
@@ -90,10 +81,10 @@ test('what a browser shows a cluster with loads no package: no zod, nothing of N
 test('a migration calls nothing that changes after its release', () => {
   const folder = 'worker/cluster/migrations';
   // sql.ts has types alone
-  const strays = sources(folder).flatMap((file) =>
+  const violations = sources(folder).flatMap((file) =>
     imports(file).filter((target) => !target.startsWith(`${folder}/`) && target !== 'worker/cluster/sql.ts'),
   );
-  deepEqual(strays, []);
+  deepEqual(violations, []);
 });
 
 /** The rooms of a node, each with those it stands on. */
@@ -111,24 +102,78 @@ const ROOMS: Record<string, readonly string[]> = {
   agent: ['groups', 'guard', 'leases', 'link', 'peers', 'policy', 'resources', 'state', 'system', 'version.ts'],
 };
 
-test('in node-agent/ a room knows only those it stands on, and enters them by their index', () => {
-  const strays = Object.entries(ROOMS).flatMap(([room, below]) =>
-    sources(`node-agent/${room}`)
-      .filter((file) => !helpsTests(file))
-      .flatMap((file) =>
-        // what is loaded only when it is needed is named itself, so that it loads nothing else
-        imports(file, /from\s*'(\.[^']+)'/g)
-          .map((target) => target.split('/'))
-          .filter(([top, place]) => top === 'node-agent' && place !== room)
-          .filter(([, place = '', ...inside]) => !below.includes(place) || !['', 'index.ts'].includes(inside.join('/')))
-          .map((target) => `${file} -> ${target.join('/')}`),
-      ),
+/** The rooms that the folders outside node-agent/ may import. */
+const ROOM_USERS: Record<string, readonly string[]> = {
+  cli: ['agent', 'groups', 'guard', 'leases', 'link', 'policy', 'state', 'system', 'version.ts'],
+  'cli/doctor': ['groups', 'guard', 'leases', 'link', 'policy', 'resources', 'state', 'system'],
+  importer: ['policy', 'system'],
+};
+
+/** The imports of a file that reach a room that is not allowed, or bypass a room's index. */
+function roomViolations(file: string, allowed: readonly string[]): string[] {
+  // a dynamic import names the module itself, so that it loads nothing else
+  return imports(file, /from\s*'(\.[^']+)'/g)
+    .map((target) => target.split('/'))
+    .filter(([top, room]) => top === 'node-agent' && !file.startsWith(`node-agent/${room}/`))
+    .filter(([, room = '', ...inside]) => !allowed.includes(room) || !['', 'index.ts'].includes(inside.join('/')))
+    .map((target) => `${file} -> ${target.join('/')}`);
+}
+
+test('a room of node-agent/ imports only the rooms below it, by their index', () => {
+  const violations = Object.entries(ROOMS).flatMap(([room, below]) =>
+    productSources(`node-agent/${room}`).flatMap((file) => roomViolations(file, below)),
   );
-  deepEqual(strays, []);
+  deepEqual(violations, []);
+});
+
+test('cli/ and importer/ import only their listed rooms of node-agent/, by their index', () => {
+  const violations = ['cli', 'importer'].flatMap(productSources).flatMap((file) => {
+    const [, allowed = []] = Object.entries(ROOM_USERS).findLast(([folder]) => file.startsWith(`${folder}/`)) ?? [];
+    return roomViolations(file, allowed);
+  });
+  deepEqual(violations, []);
+});
+
+/** The folders of worker/decide/, lowest first. Its top-level files are in the last layer. */
+const LAYERS = [
+  'model',
+  'leases',
+  'instances',
+  'placement',
+  'reconcile',
+  'status',
+  'documents',
+  'operations',
+  'forecast',
+];
+
+function layerOf(file: string): number {
+  const [, , folder = '', ...inside] = file.split('/');
+  const layer = inside.length === 0 ? LAYERS.length - 1 : LAYERS.indexOf(folder);
+  if (layer < 0) throw new Error(`${file} is in no layer: add its folder to LAYERS`);
+  return layer;
+}
+
+test('the layers of worker/decide/ import downward only', () => {
+  const upward = productSources('worker/decide').flatMap((file) =>
+    imports(file)
+      .filter((target) => target.startsWith('worker/decide/') && layerOf(target) > layerOf(file))
+      .map((target) => `${file} -> ${target}`),
+  );
+  deepEqual(upward, []);
+});
+
+test('no object literal is spread: its properties are written in place', () => {
+  const spreads = globSync(`{${TOP_FOLDERS}}/**/*.{ts,tsx}`, { cwd: root }).flatMap((file) =>
+    readFileSync(join(root, file), 'utf8')
+      .split('\n')
+      .flatMap((line, index) => (/\.{3}\{/.test(line) ? [`${file}:${index + 1}`] : [])),
+  );
+  deepEqual(spreads, []);
 });
 
 /** The files that can be reached from each other, in groups (Tarjan). */
-function circles(files: readonly string[], targets: (file: string) => string[] = imports): string[][] {
+function cycles(files: readonly string[], targets: (file: string) => string[] = imports): string[][] {
   const found: string[][] = [];
   const order = new Map<string, number>();
   const path: string[] = [];
@@ -146,18 +191,11 @@ function circles(files: readonly string[], targets: (file: string) => string[] =
     return first;
   };
   for (const file of files) if (!order.has(file)) visit(file);
-  return found.filter((circle) => circle.length > 1);
+  return found.filter((cycle) => cycle.length > 1);
 }
 
 test('no source imports itself by way of others', () => {
-  deepEqual(
-    circles(
-      ['node-agent', 'cli', 'importer', 'messages', 'schemas', 'scripts', 'worker', 'playground', 'test', 'bench']
-        .flatMap(sources)
-        .filter((file) => !file.startsWith('test/sim/')),
-    ),
-    [],
-  );
+  deepEqual(cycles(TOP_FOLDERS.flatMap(sources).filter((file) => !file.startsWith('test/sim/'))), []);
 });
 
 /** What the C source or its header includes, without the endings: a source uses what stands behind the headers. */
@@ -172,7 +210,7 @@ function includes(name: string): string[] {
 
 test('no C source uses itself by way of others', () => {
   const names = globSync('node-agent/*/*.{c,h}', { cwd: root }).map((file) => file.slice(0, -2));
-  deepEqual(circles([...new Set(names)], includes), []);
+  deepEqual(cycles([...new Set(names)], includes), []);
 });
 
 test('only node-agent/system and the guard’s client start processes', () => {

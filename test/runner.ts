@@ -1,6 +1,5 @@
-/** What the commands that run tests share: the build, and test files by Node's runner, tallied for the closing lines. */
+/** Shared by the test commands: the build, a pool of test processes, and the closing lines. */
 import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { join, relative, resolve } from 'node:path';
 import { run } from 'node:test';
 import { spec } from 'node:test/reporters';
@@ -60,63 +59,107 @@ export async function command<Flag extends string>(
   }
 }
 
-const LIMITED = ['--import', join(import.meta.dirname, 'file-limit.ts')];
-
 export interface Tally {
   readonly passed: number;
-  /** Each with the file that ran and the beginning of what was thrown. */
+  /** Each with its file and the beginning of the error. */
   readonly failures: readonly string[];
   /** Each with its reason. */
   readonly skipped: readonly string[];
+  /** Wall time by file. */
+  readonly durations: readonly { readonly file: string; readonly ms: number }[];
 }
 
 export interface RunOptions {
-  /** How many files run side by side; 1 when left out. */
+  /** How many processes run side by side; 1 by default. */
   readonly atOnce?: number;
-  /** All files in this process, so that they can share what takes long to set up. */
+  /** Runs all files in this process, so that they can share an expensive set-up. */
   readonly inOneProcess?: boolean;
+  readonly lowPriority?: boolean;
 }
 
-export async function runFiles(files: readonly string[], options: RunOptions = {}): Promise<Tally> {
-  // the runner would look for test files by itself
-  if (files.length === 0) return { passed: 0, failures: [], skipped: [] };
+/** @param jobs started in this order, each in its own process: a file, or a batch of files. */
+export async function runFiles(
+  jobs: readonly (string | readonly string[])[],
+  options: RunOptions = {},
+): Promise<Tally> {
   Object.assign(process.env, ENVIRONMENT);
+  if (options.inOneProcess === true && jobs.length > 0) return await runJob(jobs.flat(), options);
+  const queue = jobs.values();
+  const tallies: Tally[] = [];
+  const work = async () => {
+    for (const job of queue) tallies.push(await runJob([job].flat(), options));
+  };
+  await Promise.all(Array.from({ length: options.atOnce ?? 1 }, work));
+  return sumOf(tallies);
+}
+
+function start(files: readonly string[], { inOneProcess, lowPriority }: RunOptions) {
+  const paths = files.map((file) => resolve(root, file));
+  if (inOneProcess === true) return run({ cwd: root, files: paths, isolation: 'none' });
+  const preloads = lowPriority === true ? ['file-limit.ts', 'low-priority.ts'] : ['file-limit.ts'];
+  const execArgv = preloads.flatMap((name) => ['--import', join(import.meta.dirname, name)]);
+  // the simulator and the fuzz tests allocate so much that a larger young generation pays off
+  execArgv.push('--max-semi-space-size=64');
+  if (files.length === 1) return run({ cwd: root, execArgv, files: paths });
+  return run({ cwd: root, execArgv, files: [join(import.meta.dirname, 'batch.ts')], argv: files });
+}
+
+/** The totals that Node prints for each process; the closing line replaces them. */
+const NODE_TOTALS = /^(tests|suites|pass|fail|cancelled|skipped|todo|duration_ms) [\d.]+$/;
+
+async function runJob(files: readonly string[], options: RunOptions): Promise<Tally> {
+  const startedAt = performance.now();
   let passed = 0;
   const failures: string[] = [];
   const skipped: string[] = [];
-  const stream = run({
-    files: files.map((file) => resolve(root, file)),
-    cwd: root,
-    ...(options.inOneProcess === true
-      ? { isolation: 'none' }
-      : { concurrency: options.atOnce ?? 1, execArgv: LIMITED }),
+  const durations: { file: string; ms: number }[] = [];
+  // A helper may define the test, but the file that is running is the one to run again.
+  let running = files[0] ?? '';
+  const stream = start(files, options);
+  stream.on('test:dequeue', ({ name }) => {
+    if (files.includes(name)) running = name;
   });
   stream.on('test:pass', ({ name, details, skip, todo }) => {
     const reason = skip ?? todo;
     if (reason !== undefined && reason !== false)
       skipped.push(`${name}: ${reason === true || reason === '' ? 'no reason given' : reason}`);
     else if (details.type !== 'suite') passed += 1;
+    else if (files.includes(name)) durations.push({ file: name, ms: details.duration_ms });
   });
-  stream.on('test:fail', ({ name, details, file, ...event }) => {
-    // a failing suite repeats the failure of its tests, unless it is its own set-up that failed
+  stream.on('test:fail', ({ name, details, file = '' }) => {
+    // a failing suite repeats the failure of its tests, unless its own set-up failed
     if (details.type === 'suite' && failureType(details.error) === 'subtestsFailed') return;
-    // a helper may have the test: the file that ran is what can be run again. One that ended badly by itself is its own test.
-    const { entryFile = file } = event as { entryFile?: string };
-    const where = relative(root, entryFile ?? '');
-    failures.push(`${entryFile === name ? where : `${where}: ${name}`}\n  because ${reasonOf(details.error)}`);
+    const where = relative(root, resolve(root, options.inOneProcess === true ? file : running));
+    const isWholeFile = name === file || name === running;
+    failures.push(`${isWholeFile ? where : `${where}: ${name}`}\n  because ${reasonOf(details.error)}`);
   });
-  const report = stream.compose(spec);
-  report.pipe(process.stdout, { end: false });
-  await once(report, 'end');
-  return { passed, failures, skipped };
+  const report = stream
+    .filter(({ type, data }) => type !== 'test:diagnostic' || !NODE_TOTALS.test(data.message))
+    .compose(spec);
+  // the reports of parallel jobs are printed whole, so that they do not interleave
+  if (options.atOnce === undefined) for await (const chunk of report) process.stdout.write(chunk);
+  else process.stdout.write((await report.toArray()).join(''));
+  if (files.length === 1) durations.push({ file: running, ms: performance.now() - startedAt });
+  return { passed, failures, skipped, durations };
 }
 
-/** Prints the names of all that did not pass in these runs, then a plain line with the sums. @returns the exit code. */
+function sumOf(tallies: readonly Tally[]): Tally {
+  return {
+    passed: tallies.reduce((sum, tally) => sum + tally.passed, 0),
+    failures: tallies.flatMap((tally) => tally.failures),
+    skipped: tallies.flatMap((tally) => tally.skipped),
+    durations: tallies.flatMap((tally) => tally.durations),
+  };
+}
+
+const SLOWEST_SHOWN = 10;
+
+/** Prints the slowest files, every test that did not pass, and one line with the totals. @returns the exit code. */
 export function concluded(tallies: readonly Tally[]): number {
-  const failures = tallies.flatMap((tally) => tally.failures);
-  const skipped = tallies.flatMap((tally) => tally.skipped);
-  const passed = tallies.reduce((sum, tally) => sum + tally.passed, 0);
+  const { passed, failures, skipped, durations } = sumOf(tallies);
+  const slowest = durations.length > SLOWEST_SHOWN ? durations.toSorted((a, b) => b.ms - a.ms) : [];
   const lines = [
+    ...slowest.slice(0, SLOWEST_SHOWN).map(({ file, ms }) => `slowest: ${(ms / 1_000).toFixed(1)} s ${file}\n`),
     ...skipped.map((line) => `skipped: ${line}\n`),
     ...failures.map((line) => `failed: ${line}\n`),
     `${passed} passed, ${failures.length} failed${skipped.length === 0 ? '' : `, ${skipped.length} skipped`}\n`,
@@ -127,13 +170,13 @@ export function concluded(tallies: readonly Tally[]): number {
 
 const failureType = (error: unknown) => (error as { failureType?: string }).failureType;
 
-/** The beginning of what was thrown, on one line: the whole of it, logs and all, is in the report where the test ended. */
+/** The beginning of the error, on one line. The report above has all of it. */
 function reasonOf(error: Error): string {
   const thrown = error.cause instanceof Error ? error.cause : error;
   const lines = thrown.message
     .split('\n')
     .map((line) => line.trim())
     .filter((line) => line !== '');
-  const said = lines.slice(0, 12).join(' | ');
-  return said.length > 500 ? `${said.slice(0, 500)} …` : said;
+  const text = lines.slice(0, 12).join(' | ');
+  return text.length > 500 ? `${text.slice(0, 500)} …` : text;
 }

@@ -7,10 +7,10 @@ import { join, relative } from 'node:path';
 import { test } from 'node:test';
 import { concerned, coveredBy } from './lab/changed.ts';
 import { repoRoot } from './lab/tools/paths.ts';
-import { ACCEPTANCE, filesOf, LAB, PURE, SLOW } from './tiers.ts';
+import { ACCEPTANCE, batchesOf, filesOf, INTEGRATION, LAB, LINT, SIMULATION, SLOW, UNIT } from './tiers.ts';
 
 test('every test file is run by one command', () => {
-  const run = [PURE, SLOW, ACCEPTANCE, LAB].flatMap(filesOf);
+  const run = [LINT, UNIT, SIMULATION, INTEGRATION, SLOW, ACCEPTANCE, LAB].flatMap(batchesOf).flat();
   const there = globSync(
     '{schemas,messages,scripts,worker,node-agent,cli,importer,playground,test,bench}/**/*.test.ts',
     { cwd: repoRoot },
@@ -86,18 +86,22 @@ test('closing lines: counts, what was skipped and why, and failures by the file 
     'b.mjs',
     `import { shared } from './helper.mjs';\nshared('ill', () => { throw new Error('first\\n\\nsecond'); });\ndescribe('in', () => { test('well', () => {}); });`,
   );
+  write('unloadable.mjs', "throw new Error('no module');");
   write('c.mjs', 'process.exit(3);');
   write('endless.mjs', `test('well', () => {});\nsetInterval(() => {}, 1_000);`);
   write(
     'run.mjs',
     `const { concluded, runFiles } = await import(${JSON.stringify(join(repoRoot, 'test/runner.ts'))});
      const of = (...names) => names.map((name) => ${JSON.stringify(dir)} + '/' + name + '.mjs');
-     const tallies = [await runFiles(of('a', 'b'), { atOnce: 2 }), await runFiles(of('c', 'endless')), await runFiles([])];
+     const tallies = [await runFiles(of('a', 'b'), { atOnce: 2 }), await runFiles(of('c')), await runFiles([])];
+     tallies.push(await runFiles([of('b', 'unloadable', 'a')]));
+     process.env.HOLDFAST_TEST_LIMIT_MS = '2000';
+     tallies.push(await runFiles(of('endless')));
      process.stdout.write('\\n---\\n');
      process.exitCode = concluded(tallies);`,
   );
   // without the mark of the run that this test is part of, which would have the files report to that
-  const { NODE_TEST_CONTEXT: _, ...env } = { ...process.env, HOLDFAST_TEST_LIMIT_MS: '2000' };
+  const { NODE_TEST_CONTEXT: _, ...env } = process.env;
   const { status, stdout, stderr } = spawnSync(process.execPath, [join(dir, 'run.mjs')], { env, encoding: 'utf8' });
   match(stdout, /endless\.mjs does not end within 2 s; still open: .*1 Timeout/);
   const pathOf = (name: string) => relative(repoRoot, join(dir, name));
@@ -105,13 +109,18 @@ test('closing lines: counts, what was skipped and why, and failures by the file 
     stdout.split('\n---\n').at(-1),
     [
       'skipped: later: no root',
+      'skipped: later: no root',
       `failed: ${pathOf('b.mjs')}: ill`,
       '  because first | second',
       `failed: ${pathOf('c.mjs')}`,
       '  because test failed',
+      `failed: ${pathOf('b.mjs')}: ill`,
+      '  because first | second',
+      `failed: ${pathOf('unloadable.mjs')}`,
+      '  because no module',
       `failed: ${pathOf('endless.mjs')}`,
       '  because test failed',
-      '3 passed, 3 failed, 1 skipped',
+      '5 passed, 5 failed, 2 skipped',
       '',
     ].join('\n'),
     stderr,

@@ -1,41 +1,80 @@
-/** Which command runs which test files. Everything else that tests has a program of its own: docs/development.md has them all. */
+/** Assigns test files to commands. docs/development.md lists all test commands. */
 import { globSync } from 'node:fs';
-import { relative, resolve } from 'node:path';
+import { matchesGlob, relative, resolve } from 'node:path';
 import { repoRoot } from './lab/tools/paths.ts';
 
-/** What was typed cannot be meant: its message says all. */
+/** A mistake on the command line; only its message is printed. */
 export class UsageError extends Error {}
 
 interface Tier {
+  /** Files start in the order of these patterns, so the longest come first. */
   readonly files: readonly string[];
   readonly except?: readonly string[];
+  /**
+   * The files of each pattern share one process (batch.ts). They must restore any global state that they change, and
+   * their helpers must not register hooks when imported.
+   */
+  readonly batches?: readonly string[];
 }
 
-/** As those of `npm test`, but too long for it: `npm run test:slow`. */
+const below = (...folders: string[]) => folders.map((folder) => `${folder}/**/*.test.ts`);
+
+/** Static rules for sources and documents: `npm run check`. */
+export const LINT: Tier = { files: ['test/{dependencies,docs,house,mutants,shown-commands}.test.ts'] };
+
+/** Too long for `npm test`: `npm run test:slow`. */
 export const SLOW: Tier = {
   files: [
+    'test/sim/{seeds,storm}.test.ts',
     'test/browser/*.test.ts',
+    'test/sim/{forecast,model}.test.ts',
     'test/import/corpus.test.ts',
     'test/monitoring.test.ts',
-    'test/sim/{forecast,model}.test.ts',
   ],
 };
 
-/** Right on a busy machine too: nothing in them depends on how fast they run. `npm test` runs them side by side. */
-export const PURE: Tier = {
+/** The guard on its own: `npm run test:guard`. The laboratory runs them too, with those that assert a latency. */
+export const GUARD: Tier = { files: below('node-agent/guard') };
+
+const PURE_FOLDERS = below(
+  'worker/decide',
+  'schemas',
+  '{importer,test/import}',
+  '{messages,cli/text,worker/dashboard,test/situations}',
+  'node-agent/{leases/keeper,groups/runner}',
+);
+
+/** Pure tests that need no build: `npm run test:unit`, and part of `npm test`. */
+export const UNIT: Tier = { files: PURE_FOLDERS, except: SLOW.files, batches: PURE_FOLDERS };
+
+/** Whole clusters in simulated time: part of `npm test`. */
+export const SIMULATION: Tier = { files: below('test/sim'), except: SLOW.files };
+
+/** Tests with real processes, sockets and files that also pass on a busy machine: part of `npm test`. */
+export const INTEGRATION: Tier = {
   files: [
-    '{schemas,messages,scripts,worker,node-agent,cli,importer,playground}/**/*.test.ts',
+    ...below('node-agent/resources', 'worker', 'scripts', 'playground', 'test/compatibility'),
     'test/*.test.ts',
-    'test/{compatibility,import,sim,situations}/*.test.ts',
+    ...below('cli', 'node-agent'),
   ],
-  except: ['node-agent/guard/*.test.ts', ...SLOW.files],
+  except: [LINT, SLOW, GUARD, UNIT].flatMap(({ files }) => files),
+  batches: below(
+    'worker/routes',
+    'worker/cluster',
+    'worker/webhooks',
+    'cli/commands',
+    'cli/{backup,client,doctor}',
+    'node-agent/agent',
+    'node-agent/groups',
+    'node-agent/{leases,link,policy,state}',
+  ),
 };
 
-/** On real hosts, one scenario for each promise to users. `npm test` runs them after the others, one at a time. */
+/** On real hosts, one scenario for each promise to users: part of `npm test`, one at a time. */
 export const ACCEPTANCE: Tier = { files: ['test/lab/acceptance/*.test.ts'] };
 
-/** What measures real time, one file at a time on a machine that does nothing else: `npm run test:lab`. */
-export const LAB: Tier = { files: ['test/lab/{*,{observers,scenarios}/**/*}.test.ts', 'node-agent/guard/*.test.ts'] };
+/** Tests that measure real time, one file at a time on a quiet machine: `npm run test:lab`. */
+export const LAB: Tier = { files: [...GUARD.files, 'test/lab/{*,{observers,scenarios}/**/*}.test.ts'] };
 
 /** Scenarios on virtual machines: `npm run test:vm`. */
 export const VM: Tier = { files: ['test/vm/*.vm.ts'] };
@@ -59,5 +98,13 @@ export function filesNamed(words: readonly string[]): readonly string[] {
 
 /** @returns paths from the root of the repository, in order. */
 export function filesOf({ files, except = [] }: Tier): readonly string[] {
-  return globSync(files, { cwd: repoRoot, exclude: except }).toSorted();
+  const matching = (pattern: string) => globSync(pattern, { cwd: repoRoot }).toSorted();
+  const excluded = new Set(except.flatMap(matching));
+  return [...new Set(files.flatMap(matching))].filter((file) => !excluded.has(file));
+}
+
+/** The files of a tier, grouped by the process that runs them. */
+export function batchesOf(tier: Tier): readonly (readonly string[])[] {
+  const batchOf = (file: string) => tier.batches?.find((pattern) => matchesGlob(file, pattern)) ?? file;
+  return [...Map.groupBy(filesOf(tier), batchOf).values()];
 }

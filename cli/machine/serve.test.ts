@@ -44,7 +44,7 @@ class Serve {
     const [program = '', ...words] = [...wrapper, process.execPath, ...serve];
     this.process = spawn(program, words, {
       stdio: ['ignore', 'pipe', 'pipe'],
-      env: { PATH: process.env.PATH, ...env },
+      env: { PATH: process.env.PATH, NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE, ...env },
     });
     running.add(this.process);
     this.process.stdout?.setEncoding('utf8').on('data', (text: string) => {

@@ -1,11 +1,12 @@
 /** The handlers that DRBD calls, as programs: against a socket that answers like the agent's. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
-import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
+import { compile } from '../system/testing/compile.ts';
 import { until } from '../system/testing/system.ts';
 
 const here = import.meta.dirname;
@@ -53,7 +54,7 @@ const fence = (dir: string) => called(['--state-dir', dir, 'fence-peer']);
 describe('the handlers of DRBD', { skip: missing, timeout: 180_000 }, () => {
   before(() => {
     const patience = `-DUNHEARD_PATIENCE_MS=${UNHEARD_MS} -DPROMOTION_PATIENCE_MS=${PROMOTION_MS} -DBLOCK_DEVICES='"${blocks}"'`;
-    execFileSync('sh', ['-c', `cc -O2 -std=gnu11 -Wall -Wextra -Werror ${patience} -o ${program} ${here}/*.c`]);
+    compile(program, `${patience} ${here}/*.c`);
   });
   after(() => rmSync(root, { recursive: true, force: true }));
 

@@ -7,7 +7,7 @@ import { describe, it } from 'node:test';
 import { bootMs } from '../system/index.ts';
 import { until } from '../system/testing/system.ts';
 import { GuardClient } from './index.ts';
-import { Agent, missing } from './testing/guard.ts';
+import { Agent, missing, SHORT_LEASE_MS, TIMED } from './testing/guard.ts';
 import {
   add,
   addressOf,
@@ -29,7 +29,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     const { dir, reader } = await guard(t);
     const agent = new Agent(t, dir);
     await agent.must('hello');
-    await agent.must('arm', lease('db', 1, 200));
+    await agent.must('arm', lease('db', 1, SHORT_LEASE_MS));
     await agent.must('hold', 'db', V4);
     await firedAndClean(reader, 'db');
     add({ ...V4, address: '192.0.2.10/24' }); // another prefix length is no way round it
@@ -71,7 +71,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     t.diagnostic(`gone ${bootMs() - last.deadlineMs} ms after the last deadline`);
   });
 
-  it('never lets an address lapse under a lease of less than two seconds', async (t) => {
+  it('never lets an address lapse under a lease of less than two seconds', TIMED, async (t) => {
     const { dir } = await guard(t);
     const agent = new Agent(t, dir);
     await agent.must('hello');
@@ -90,27 +90,31 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     });
   });
 
-  it('nor where answers take so long that every renewal leaves less than a second, and some are missing', async (t) => {
-    const { dir } = await guard(t);
-    const agent = new Agent(t, dir);
-    const left = () => ({ ...lease('db', 1, 1_500), fireAtMs: bootMs() + 990 });
-    await agent.must('hello');
-    await agent.must('arm', left());
-    await agent.must('hold', 'db', V4);
-    add(V4);
-    const end = bootMs() + 4_000;
-    let next = 0;
-    let pets = 0;
-    await until('the time to pass', async () => {
-      if (bootMs() >= next) {
-        await agent.must('pet', left());
-        pets += 1;
-        next = bootMs() + (pets % 3 === 0 ? 650 : 440);
-      }
-      assert(addressOf(V4), 'the address is there all the time');
-      return bootMs() > end;
-    });
-  });
+  it(
+    'nor where answers take so long that every renewal leaves less than a second, and some are missing',
+    TIMED,
+    async (t) => {
+      const { dir } = await guard(t);
+      const agent = new Agent(t, dir);
+      const left = () => ({ ...lease('db', 1, 1_500), fireAtMs: bootMs() + 990 });
+      await agent.must('hello');
+      await agent.must('arm', left());
+      await agent.must('hold', 'db', V4);
+      add(V4);
+      const end = bootMs() + 4_000;
+      let next = 0;
+      let pets = 0;
+      await until('the time to pass', async () => {
+        if (bootMs() >= next) {
+          await agent.must('pet', left());
+          pets += 1;
+          next = bootMs() + (pets % 3 === 0 ? 650 : 440);
+        }
+        assert(addressOf(V4), 'the address is there all the time');
+        return bootMs() > end;
+      });
+    },
+  );
 
   it('does not add an absent address with a renewal', async (t) => {
     const { dir } = await guard(t);

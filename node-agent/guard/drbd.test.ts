@@ -10,9 +10,20 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { bootMs } from '../system/index.ts';
+import { compileGuard } from '../system/testing/compile.ts';
 import { until } from '../system/testing/system.ts';
 import type { GuardClient } from './index.ts';
-import { Agent, cgroupMount, compile, fired, here, missing, ShownCgroup, startGuard } from './testing/guard.ts';
+import {
+  Agent,
+  cgroupMount,
+  fired,
+  here,
+  missing,
+  SHORT_LEASE_MS,
+  ShownCgroup,
+  startGuard,
+  TIMED,
+} from './testing/guard.ts';
 import type { Verb } from './testing/test-agent.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'hfgd-'));
@@ -60,9 +71,9 @@ const whileFor = async (ms: number, what: string) => {
 
 describe('the guard and DRBD', { skip: missing(['cc', 'unshare', 'nsenter']), timeout: 60_000 }, () => {
   before(() => {
-    compile(binaries.real);
+    compileGuard(binaries.real);
     const wrapped = '-Wl,--wrap=netlink_exchange -Wl,--wrap=access';
-    compile(binaries.fake, `${wrapped} ${here}/*.c ${here}/testing/drbd-module.c`);
+    compileGuard(binaries.fake, `${wrapped} ${here}/testing/drbd-module.c`);
     mkdirSync(cgroup);
   });
   after(() => {
@@ -74,7 +85,7 @@ describe('the guard and DRBD', { skip: missing(['cc', 'unshare', 'nsenter']), ti
     const at = await place(t);
     at.says('r0', 'Primary 0 7');
     at.says('other', 'Primary 1');
-    assert.equal(await at.call('arm', lease(1_000, 500)), undefined);
+    assert.equal(await at.call('arm', lease(2 * SHORT_LEASE_MS, SHORT_LEASE_MS)), undefined);
     assert.equal(await at.call('hold', 'db', holding), undefined);
     assert.deepEqual((await fired(at.reader)).holdings, [holding]);
     await clean(at);
@@ -88,7 +99,7 @@ describe('the guard and DRBD', { skip: missing(['cc', 'unshare', 'nsenter']), ti
     ['demotes DRBD 8.4 when nobody uses the device any more, and not before', '1', 'secondary r0 0'],
     ['demotes DRBD 9 when nobody uses the device any more, and by force when the lease is over', '2', 'secondary r0'],
   ] as const)
-    it(what, async (t) => {
+    it(what, TIMED, async (t) => {
       const at = await place(t);
       at.says('version', version);
       at.says('r0', 'Primary 0');
@@ -122,7 +133,7 @@ describe('the guard and DRBD', { skip: missing(['cc', 'unshare', 'nsenter']), ti
     const at = await place(t);
     at.says('version', '2');
     at.says('r0', 'Primary 0 7');
-    assert.equal(await at.call('arm', lease(1_000, 500)), undefined);
+    assert.equal(await at.call('arm', lease(2 * SHORT_LEASE_MS, SHORT_LEASE_MS)), undefined);
     assert.equal(await at.call('hold', 'db', holding), undefined);
     await clean(at);
     assert.deepEqual([at.read('log'), at.read('r0')], ['secondary r0', 'Secondary 0 7']);
@@ -150,7 +161,7 @@ describe('the guard and DRBD', { skip: missing(['cc', 'unshare', 'nsenter']), ti
     assert.equal(at.read('log'), '', 'nothing was demoted: the lease is good');
   });
 
-  it('does not wait for a module that hangs: another group fires in time', async (t) => {
+  it('does not wait for a module that hangs: another group fires in time', TIMED, async (t) => {
     const at = await place(t);
     assert.equal(await at.call('arm', lease(60_000)), undefined);
     assert.equal(await at.call('hold', 'db', holding), undefined);
@@ -166,7 +177,7 @@ describe('the guard and DRBD', { skip: missing(['cc', 'unshare', 'nsenter']), ti
     at.says('hangs', undefined);
   });
 
-  it('waits once for a module that hangs, not for each resource', async (t) => {
+  it('waits once for a module that hangs, not for each resource', TIMED, async (t) => {
     const at = await place(t);
     assert.equal(await at.call('arm', lease(60_000)), undefined);
     const resources = Array.from({ length: 8 }, (_, index) => ({ kind: 'drbd', resource: `r${index}` }));
@@ -181,7 +192,7 @@ describe('the guard and DRBD', { skip: missing(['cc', 'unshare', 'nsenter']), ti
   it('believes no look from before it fired', async (t) => {
     const at = await place(t);
     at.says('r0', 'Secondary 0');
-    assert.equal(await at.call('arm', lease(1_000)), undefined);
+    assert.equal(await at.call('arm', lease(SHORT_LEASE_MS)), undefined);
     assert.equal(await at.call('hold', 'db', holding), undefined);
     assert.equal(await at.call('unhold', 'db', holding), undefined, 'it has looked');
     assert.equal(await at.call('hold', 'db', holding), undefined);
@@ -198,7 +209,7 @@ describe('the guard and DRBD', { skip: missing(['cc', 'unshare', 'nsenter']), ti
   it('finds nothing held where the module is not loaded, which the kernel itself says', async (t) => {
     if (existsSync('/proc/drbd')) return t.skip('it is loaded here');
     const at = await place(t, 'real');
-    assert.equal(await at.call('arm', lease(1_000)), undefined);
+    assert.equal(await at.call('arm', lease(SHORT_LEASE_MS)), undefined);
     assert.equal(await at.call('hold', 'db', holding), undefined);
     assert.equal(await at.call('unhold', 'db', holding), undefined);
     assert.equal(await at.call('hold', 'db', holding), undefined);

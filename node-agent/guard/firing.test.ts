@@ -9,9 +9,19 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { bootMs } from '../system/index.ts';
+import { compileGuard } from '../system/testing/compile.ts';
 import { isAlive, until } from '../system/testing/system.ts';
 import type { GuardClient } from './index.ts';
-import { Agent, cgroupMount, compile, fired, missing, ShownCgroup, startGuard, writeApart } from './testing/guard.ts';
+import {
+  Agent,
+  cgroupMount,
+  fired,
+  missing,
+  SHORT_LEASE_MS,
+  ShownCgroup,
+  startGuard,
+  writeApart,
+} from './testing/guard.ts';
 import type { Verb } from './testing/test-agent.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'hfgf-'));
@@ -53,7 +63,7 @@ const lease = (ms: number, epoch = 1) => {
 
 describe('a guard that fires', { skip: missing(['cc', 'unshare', 'nsenter']), timeout: 60_000 }, () => {
   before(() => {
-    compile(binary);
+    compileGuard(binary);
     writeApart(apart, binary);
     mkdirSync(cgroup);
   });
@@ -64,7 +74,7 @@ describe('a guard that fires', { skip: missing(['cc', 'unshare', 'nsenter']), ti
 
   it('kills the agent that has not renewed the lease, also a stopped one', async (t) => {
     const at = await place(t);
-    assert.equal(await at.call('arm', lease(250)), undefined);
+    assert.equal(await at.call('arm', lease(SHORT_LEASE_MS)), undefined);
     process.kill(at.agentPid, 'SIGSTOP');
     await fired(at.reader);
     await until('the agent is dead', () => !isAlive(at.agentPid));
@@ -72,7 +82,7 @@ describe('a guard that fires', { skip: missing(['cc', 'unshare', 'nsenter']), ti
 
   it('is done only when a look shows that nothing is held any more', async (t) => {
     const at = await place(t);
-    assert.equal(await at.call('arm', lease(1_000)), undefined);
+    assert.equal(await at.call('arm', lease(SHORT_LEASE_MS)), undefined);
     await at.holds();
     at.shows('populated 1\n');
     await fired(at.reader);
@@ -85,7 +95,7 @@ describe('a guard that fires', { skip: missing(['cc', 'unshare', 'nsenter']), ti
 
   it('looks on when it is done: what comes back is taken away again', async (t) => {
     const at = await place(t);
-    assert.equal(await at.call('arm', lease(1_000)), undefined);
+    assert.equal(await at.call('arm', lease(SHORT_LEASE_MS)), undefined);
     await at.holds();
     await until('it is clean', async () => (await fired(at.reader)).clean);
     at.shows('populated 1\n');
@@ -108,9 +118,9 @@ describe('a guard that fires', { skip: missing(['cc', 'unshare', 'nsenter']), ti
 
   it('is moved by nothing once its instant has passed, even when the guard was stopped over it', async (t) => {
     const at = await place(t);
-    assert.equal(await at.call('arm', lease(250)), undefined);
+    assert.equal(await at.call('arm', lease(SHORT_LEASE_MS)), undefined);
     process.kill(at.guardPid, 'SIGSTOP');
-    const later = bootMs() + 300;
+    const later = bootMs() + SHORT_LEASE_MS + 50;
     await until('its instant passes', () => bootMs() > later);
     const petted = at.call('pet', lease(60_000));
     const armed = at.call('arm', lease(60_000, 2));

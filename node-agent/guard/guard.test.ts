@@ -12,7 +12,7 @@ import type { Holding } from '../resources/resource.ts';
 import { bootMs } from '../system/index.ts';
 import { isAlive, until } from '../system/testing/system.ts';
 import { GuardClient } from './index.ts';
-import { Agent, cgroupMount, kill, missing } from './testing/guard.ts';
+import { Agent, cgroupMount, kill, missing, SHORT_LEASE_MS, TIMED } from './testing/guard.ts';
 import {
   add,
   addressOf,
@@ -83,7 +83,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     const agent = new Agent(t, dir);
     const daemon = await processIn(t, 'stopped');
     await agent.must('hello');
-    const given = lease('db', 3, 700);
+    const given = lease('db', 3, SHORT_LEASE_MS);
     await agent.must('arm', given, VOTERS);
     for (const holding of [V4, V6, daemon.holding]) await agent.must('hold', 'db', holding);
     add(V4);
@@ -101,7 +101,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     assert(group.latenessUs < 1_000_000);
   });
 
-  it('does nothing as long as the lease is renewed', async (t) => {
+  it('does nothing as long as the lease is renewed', TIMED, async (t) => {
     const { dir, reader } = await guard(t);
     const agent = new Agent(t, dir);
     await agent.must('hello');
@@ -209,7 +209,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     const first = new Agent(t, dir);
     await first.must('hello');
     await first.must('arm', lease('web', 1, 30_000));
-    await first.must('arm', lease('db', 1, 200));
+    await first.must('arm', lease('db', 1, SHORT_LEASE_MS));
     await firedAndClean(reader, 'db');
     assert.equal(await first.exited, 'SIGKILL');
     assert.equal((await reader.state()).groups.get('web')?.state, 'armed');
@@ -369,7 +369,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     const { dir, reader } = await guard(t);
     const agent = new Agent(t, dir);
     await agent.must('hello');
-    await agent.must('arm', lease('db', 1, 700));
+    await agent.must('arm', lease('db', 1, SHORT_LEASE_MS));
     await agent.must('arm', lease('web', 1, 30_000));
     await agent.must('hold', 'db', V4);
     add(V4);

@@ -11,9 +11,10 @@ import { join } from 'node:path';
 import { before, describe, it, type TestContext } from 'node:test';
 import { RELEASES, releaseUnavailable } from '../../test/lab/product/released.ts';
 import { bootMs } from '../system/index.ts';
+import { compile, compileGuard } from '../system/testing/compile.ts';
 import { isAlive, until } from '../system/testing/system.ts';
 import { GuardClient } from './index.ts';
-import { Agent, compile, here, kill, missing, startGuard } from './testing/guard.ts';
+import { Agent, here, kill, missing, SHORT_LEASE_MS, startGuard, TIMED } from './testing/guard.ts';
 import {
   add,
   addressOf,
@@ -100,7 +101,7 @@ describe('a guard that takes over', { skip: missing([...TOOLS, 'git', 'tar']), t
   onLan();
   before(() => {
     const other = join(root, 'other');
-    compile(other, `'-DGUARD_BUILD="other"' ${here}/*.c`);
+    compileGuard(other, `'-DGUARD_BUILD="other"'`);
     writeInLan(otherBuild.program, other);
     compile(dieAt, `-shared -fPIC ${here}/testing/die-at.c -ldl`);
     for (const { commit, program, skip } of releases) {
@@ -136,7 +137,9 @@ describe('a guard that takes over', { skip: missing([...TOOLS, 'git', 'tar']), t
       assert.equal(addressOf(V4), undefined);
     });
 
-    it(`leaves ${what} alone, with a reason, where a group has fired or is about to`, { skip }, async (t) => {
+    it(`leaves ${what} alone, with a reason, where a group has fired or is about to`, {
+      skip: skip || TIMED.skip,
+    }, async (t) => {
       const { dir, pid } = await guarding(t, program);
       const agent = await Agent.ready(t, dir);
       await agent.must('arm', lease('mail', 1, 250));
@@ -154,7 +157,7 @@ describe('a guard that takes over', { skip: missing([...TOOLS, 'git', 'tar']), t
     const agent = await Agent.ready(t, dir);
     await agent.must('end', 'db', 7, 'reset');
     await agent.must('setReset', 4, 300);
-    const short = lease('mail', 2, 400);
+    const short = lease('mail', 2, SHORT_LEASE_MS);
     await agent.must('arm', short, VOTERS);
     await agent.must('rest', lease('mail', 2, 7 * 86_400_000));
     await agent.must('hold', 'mail', { kind: 'drbd', resource: 'r0' });

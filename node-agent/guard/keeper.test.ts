@@ -9,9 +9,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { bootMs, Cgroups, run } from '../system/index.ts';
+import { compileGuard } from '../system/testing/compile.ts';
 import { isAlive, until } from '../system/testing/system.ts';
 import type { GuardClient } from './index.ts';
-import { Agent, cgroupMount, compile, fired, here, kill, missing, startGuard } from './testing/guard.ts';
+import { Agent, cgroupMount, fired, kill, missing, SHORT_LEASE_MS, startGuard } from './testing/guard.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'hfgk-'));
 const binary = join(root, 'holdfast-guard');
@@ -88,8 +89,8 @@ const clean = (at: Place) =>
 
 describe('what leaves the cgroup of a group', { skip: missing(['cc', 'setsid']), timeout: 120_000 }, () => {
   before(() => {
-    compile(binary);
-    compile(withoutList, `-DCHILDREN_FILE='"no-such-list"' ${here}/*.c`);
+    compileGuard(binary);
+    compileGuard(withoutList, `-DCHILDREN_FILE='"no-such-list"'`);
     mkdirSync(elsewhere, { recursive: true });
   });
   after(async () => {
@@ -102,7 +103,7 @@ describe('what leaves the cgroup of a group', { skip: missing(['cc', 'setsid']),
 
   it('is taken away when the lease ends, and nothing else', async (t) => {
     const at = await place(t);
-    await at.armed(300);
+    await at.armed(SHORT_LEASE_MS);
     process.kill(at.agent.pid, 'SIGSTOP');
     await clean(at);
     assert(at.isGone(), 'when the guard says so, it is so');
@@ -111,7 +112,7 @@ describe('what leaves the cgroup of a group', { skip: missing(['cc', 'setsid']),
 
   it('is taken away by the guard alone when the keeper does not run', async (t) => {
     const at = await place(t);
-    await at.armed(300);
+    await at.armed(SHORT_LEASE_MS);
     process.kill(at.outer, 'SIGSTOP');
     await clean(at);
     assert(at.isGone());
@@ -120,7 +121,7 @@ describe('what leaves the cgroup of a group', { skip: missing(['cc', 'setsid']),
 
   it('is taken away also where the kernel has no list of children', async (t) => {
     const at = await place(t, withoutList);
-    await at.armed(300);
+    await at.armed(SHORT_LEASE_MS);
     process.kill(at.outer, 'SIGSTOP');
     await clean(at);
     assert(at.isGone());

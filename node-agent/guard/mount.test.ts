@@ -10,9 +10,10 @@ import { join } from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import type { Holding } from '../resources/resource.ts';
 import { bootMs, deviceClaim } from '../system/index.ts';
+import { compileGuard } from '../system/testing/compile.ts';
 import { isAlive, until } from '../system/testing/system.ts';
 import { GuardClient } from './index.ts';
-import { Agent, compile, kill, missing, writeApart } from './testing/guard.ts';
+import { Agent, kill, missing, SHORT_LEASE_MS, writeApart } from './testing/guard.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'hfgm-'));
 const binary = join(root, 'holdfast-guard');
@@ -125,7 +126,7 @@ async function cleanAfterFire({ reader }: Place) {
 
 describe('the guard and file systems', { skip, timeout: 90_000 }, () => {
   before(() => {
-    compile(binary);
+    compileGuard(binary);
     writeApart(apart, binary);
   });
   after(() => rmSync(root, { recursive: true, force: true }));
@@ -160,7 +161,7 @@ describe('the guard and file systems', { skip, timeout: 90_000 }, () => {
   });
 
   it('takes away what a mount that was under way brings back', async (t) => {
-    const at = await place(t, 300);
+    const at = await place(t, SHORT_LEASE_MS);
     await at.agent.call('hold', 'db', at.holding);
     await cleanAfterFire(at);
     at.inside(`mount ${at.loop} ${at.holding.path}`);

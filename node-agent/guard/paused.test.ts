@@ -8,13 +8,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { bootMs } from '../system/index.ts';
+import { compileGuard } from '../system/testing/compile.ts';
 import { until } from '../system/testing/system.ts';
-import { Agent, compile, fired, missing, startGuard } from './testing/guard.ts';
+import { Agent, fired, missing, SHORT_LEASE_MS, startGuard } from './testing/guard.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'hfgr-'));
 const binary = join(root, 'holdfast-guard');
 const over = { group: 'db', epoch: 1, deadlineMs: 0, fireAtMs: 0 };
-const LEASE_MS = 600;
 
 const lease = (ms: number, epoch = 1) => {
   const deadlineMs = Math.ceil(bootMs()) + ms;
@@ -26,7 +26,7 @@ async function paused(t: TestContext, forMs: number) {
   const dir = mkdtempSync(join(root, 'state-'));
   const { reader } = await startGuard(t, dir, binary);
   const agent = await Agent.ready(t, dir);
-  const renewed = lease(LEASE_MS);
+  const renewed = lease(SHORT_LEASE_MS);
   const rest = lease(forMs);
   await agent.must('arm', renewed);
   await agent.must('rest', rest);
@@ -36,7 +36,7 @@ async function paused(t: TestContext, forMs: number) {
 }
 
 describe('the guard and a paused group', { skip: missing(['cc'], false), timeout: 60_000 }, () => {
-  before(() => compile(binary));
+  before(() => compileGuard(binary));
   after(() => rmSync(root, { recursive: true, force: true }));
 
   it('leaves it alone when its lease is over, and tells both ends', async (t) => {
@@ -48,11 +48,11 @@ describe('the guard and a paused group', { skip: missing(['cc'], false), timeout
       ['armed', rest.deadlineMs, renewed.deadlineMs],
       'longer than any lease may last',
     );
-    await agent.must('pet', lease(LEASE_MS));
+    await agent.must('pet', lease(SHORT_LEASE_MS));
   });
 
   it('fires when the pause ends, if the lease is not renewed by then', async (t) => {
-    const { reader, rest } = await paused(t, LEASE_MS + 400);
+    const { reader, rest } = await paused(t, SHORT_LEASE_MS + 400);
     const { firedAtMs } = await fired(reader);
     assert.ok(firedAtMs >= rest.fireAtMs);
   });
@@ -61,7 +61,7 @@ describe('the guard and a paused group', { skip: missing(['cc'], false), timeout
     const { agent, reader, group, leaseIsOver } = await paused(t, 60_000);
     await leaseIsOver();
     assert.equal(await agent.code('rest', over), 'late');
-    const next = lease(LEASE_MS);
+    const next = lease(SHORT_LEASE_MS);
     await agent.must('pet', next);
     await agent.must('rest', over);
     const found = await group();

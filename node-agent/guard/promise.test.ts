@@ -10,9 +10,10 @@ import { join } from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { CLOCK_GRANULARITY_MS } from '../../schemas/limits.ts';
 import { bootMs } from '../system/index.ts';
+import { compileGuard } from '../system/testing/compile.ts';
 import { isAlive, until } from '../system/testing/system.ts';
 import { GuardClient } from './index.ts';
-import { Agent, compile, missing, startGuard } from './testing/guard.ts';
+import { Agent, missing, SHORT_LEASE_MS, startGuard } from './testing/guard.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'hfgp-'));
 const binary = join(root, 'holdfast-guard');
@@ -54,7 +55,7 @@ const lease = (group: string, epoch: number, ms: number) => {
 
 describe('the guard and promises', { skip: missing(['cc'], false), timeout: 60_000 }, () => {
   before(() => {
-    compile(binary);
+    compileGuard(binary);
   });
   after(() => rmSync(root, { recursive: true, force: true }));
 
@@ -107,7 +108,7 @@ describe('the guard and promises', { skip: missing(['cc'], false), timeout: 60_0
   it('refuses a lower epoch as long as the promise runs, and forgets it when its time has come', async (t) => {
     const { dir } = await guard(t);
     const agent = await connected(t, dir);
-    const untilMs = inMs(400);
+    const untilMs = inMs(SHORT_LEASE_MS);
     await agent.promise({ group: 'db', epoch: 5, untilMs, owner: 'alice' });
     const lower = { group: 'db', epoch: 4, untilMs: untilMs + 10_000, owner: 'bob' };
     await assert.rejects(agent.promise(lower), { code: 'epoch', message: /epoch 5 / });
@@ -122,7 +123,7 @@ describe('the guard and promises', { skip: missing(['cc'], false), timeout: 60_0
     const { dir, reader } = await guard(t);
     const asked = { group: 'db', epoch: 9, untilMs: inMs(30_000), owner: 'bob' };
     const first = await Agent.ready(t, dir);
-    await first.code('arm', lease('db', 1, 1_500));
+    await first.code('arm', lease('db', 1, SHORT_LEASE_MS));
     assert.equal(await first.code('promise', asked), 'armed');
     assert.equal(await first.code('promise', { ...asked, group: 'web' }), undefined, 'another group');
     await first.exited;
@@ -184,7 +185,7 @@ describe('the guard and promises', { skip: missing(['cc'], false), timeout: 60_0
     await agent.arm(lease(nameOf(8), 1, 60_000), VOTERS);
     await promise(200, 1, 60_000);
     await assert.rejects(promise(201, 1, 60_000), { code: 'full' });
-    await promise(7, 2 ** 40 + 1, 100);
+    await promise(7, 2 ** 40 + 1, SHORT_LEASE_MS);
     await until('it is over', async () => !(await agent.state()).promises.has(nameOf(7)));
     await promise(201, 1, 60_000);
     const names = [...(await agent.state()).promises.keys()];

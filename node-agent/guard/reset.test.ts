@@ -12,9 +12,10 @@ import { join } from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { guardArguments } from '../leases/reset-choice.ts';
 import { bootMs } from '../system/index.ts';
+import { compile, compileGuard } from '../system/testing/compile.ts';
 import { isAlive, until } from '../system/testing/system.ts';
 import { GuardClient, GuardError } from './index.ts';
-import { Agent, cgroupMount, compile, fired, here, missing, ShownCgroup, startGuard } from './testing/guard.ts';
+import { Agent, cgroupMount, fired, here, missing, ShownCgroup, startGuard, TIMED } from './testing/guard.ts';
 import type { Verb } from './testing/test-agent.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'hfgr-'));
@@ -120,7 +121,7 @@ function refusal(program: string, ...args: string[]): string {
 
 describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter']), timeout: 120_000 }, () => {
   before(() => {
-    compile(binary);
+    compileGuard(binary);
     compile(fake, `-shared -fPIC ${here}/testing/fake-watchdog.c -ldl`);
     mkdirSync(cgroup);
   });
@@ -161,7 +162,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
     assert.match(refusal(program, '--state-dir', dir, '--foreground'), /^1 .*not a device/);
   });
 
-  it('arms the watchdog before the first lease counts, pets it, and stops it with the last', async (t) => {
+  it('arms the watchdog before the first lease counts, pets it, and stops it with the last', TIMED, async (t) => {
     const at = await place(t, machine('watchdog', { min_timeout: '1', max_timeout: '600', nowayout: '0' }));
     assert.deepEqual((await at.reader.resetReport()).reset, {
       kind: 'watchdog',
@@ -194,7 +195,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
     assert.equal(at.log().filter(({ what }) => what === 'open').length, 1);
   });
 
-  it('pets no longer than the reset would be over by the deadline of every lease', async (t) => {
+  it('pets no longer than the reset would be over by the deadline of every lease', TIMED, async (t) => {
     const at = await place(t, machine('watchdog'));
     assert.equal(await at.call('arm', lease(60_000, { group: 'web' })), undefined);
     const short = lease(3_000, { fuseMs: 100 });
@@ -358,13 +359,13 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
     assert.equal((await at.reader.resetReport()).timeoutS, 1);
   });
 
-  it('passes to a guard that takes over, petted and never closed', async (t) => {
+  it('passes to a guard that takes over, petted and never closed', TIMED, async (t) => {
     const at = await place(t, machine('watchdog'));
     assert.equal(await at.call('arm', lease(60_000)), undefined);
     await until('it is petted', () => pets(at).length >= 3);
     const newer = join(root, 'newer');
     const program = `${at.program}-newer`;
-    compile(newer, `'-DGUARD_BUILD="newer"' ${here}/*.c`);
+    compileGuard(newer, `'-DGUARD_BUILD="newer"'`);
     // it goes on as the one before was started: what has become of the options since is for a guard that guards nothing
     const script = readFileSync(at.program, 'utf8')
       .replace(/ --reset=watchdog --watchdog \S+/, '')
@@ -427,7 +428,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
     await until('it has come back, and cannot', () => at.sysrq().startsWith('b'));
   });
 
-  it('resets by sysrq before the deadline, not before it has tried', async (t) => {
+  it('resets by sysrq before the deadline, not before it has tried', TIMED, async (t) => {
     const at = await place(t, machine('sysrq'));
     const short = lease(3_000);
     assert.equal(await at.call('arm', short), undefined);

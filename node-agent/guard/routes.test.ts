@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { until } from '../system/testing/system.ts';
-import { Agent, missing } from './testing/guard.ts';
+import { Agent, missing, SHORT_LEASE_MS } from './testing/guard.ts';
 import { addressOf, clear, firedAndClean, guard, lanIp, lease, onLan, TOOLS, V4, V6 } from './testing/lan.ts';
 
 const OWN = ['192.0.2.0/24 dev lan0 proto kernel scope link src 192.0.2.1', 'default via 192.0.2.2 dev lan0'];
@@ -68,7 +68,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     run('route delete 10.78.0.0/16');
 
     run('route change default via 192.0.2.2 dev lan0 src 192.0.2.10');
-    await agent.must('arm', lease('db', 2, 300));
+    await agent.must('arm', lease('db', 2, SHORT_LEASE_MS));
     await firedAndClean(reader, 'db');
     await are('the host has its own after the guard alone', OWN);
   });
@@ -82,7 +82,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     run(`route add ${SERVICE}`);
     const { dir, reader } = await guard(t);
     const agent = await Agent.ready(t, dir);
-    await agent.must('arm', lease('db', 1, 300));
+    await agent.must('arm', lease('db', 1, SHORT_LEASE_MS));
     await agent.must('hold', 'db', V4);
     await firedAndClean(reader, 'db');
     await are('the host has its own', [
@@ -187,7 +187,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     assert.equal(addressOf({ ...V4 })?.prefixlen, 24);
     assert(Number(addressOf(V4)?.valid_life_time) > 3_000, 'it has the lifetime that it had');
     add();
-    await agent.must('arm', lease('db', 2, 300));
+    await agent.must('arm', lease('db', 2, SHORT_LEASE_MS));
     await firedAndClean(reader, 'db');
     assert.deepEqual(lanIp('-o', 'address', 'show', 'to', '192.0.2.10').match(/192\.0\.2\.10\/\d+/g), [
       '192.0.2.10/24',

@@ -5,6 +5,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
+import { compile } from '../system/testing/compile.ts';
 
 const here = import.meta.dirname;
 const root = mkdtempSync(join(tmpdir(), 'holdfast-journal-'));
@@ -68,7 +69,7 @@ ${body}`,
 }
 
 describe('the journal', { skip: unavailable(), timeout: 180_000 }, () => {
-  before(() => execFileSync('sh', ['-c', `cc -O2 -std=gnu11 -Wall -Wextra -Werror -o ${program} ${here}/*.c`]));
+  before(() => compile(program, `${here}/*.c`));
   after(() => rmSync(root, { recursive: true, force: true }));
 
   it('finds the lines of the agent by group, resource, event and priority', () => {

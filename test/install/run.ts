@@ -20,7 +20,7 @@ async function obstacle(): Promise<string | undefined> {
 
 await command(USAGE, ['again'], async (words, flags) => {
   const files = words.length > 0 ? filesNamed(words) : filesOf(INSTALL);
-  const failed = (why: string) => concluded([{ passed: 0, failures: [why], skipped: [] }]);
+  const failed = (why: string) => concluded([{ passed: 0, failures: [why], skipped: [], durations: [] }]);
   const missing = await obstacle();
   if (missing !== undefined) return failed(missing);
   if (!flags.has('again') || !existsSync(releaseDir)) {

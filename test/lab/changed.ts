@@ -22,7 +22,7 @@ const OTHER_TESTS = [
 const NOT_BUILT = [
   /^(docs|bench|packaging|scripts\/packaging)\//,
   /\.md$/,
-  /^(LICENSE|biome\.json|\.gitignore|\.ci\/.*)$/,
+  /^(LICENSE|biome\.json|\.(gitignore|editorconfig|clang-format)|\.(ci|github)\/.*)$/,
 ];
 
 export function coveredBy(file: string): readonly string[] {

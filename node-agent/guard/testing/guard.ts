@@ -24,10 +24,11 @@ export function missing(tools: readonly string[], cgroups = true): string | fals
   return cgroups && cgroupMount === undefined && 'needs cgroup v2';
 }
 
-/** @param sources as a shell finds them; left out: those of the guard. */
-export function compile(binary: string, sources = `${here}/*.c`): void {
-  execFileSync('sh', ['-c', `cc -O2 -std=gnu11 -Wall -Wextra -Werror -o ${binary} ${sources}`]);
-}
+/** For a lease that has to expire in a test: long enough for a busy machine to finish the set-up first. */
+export const SHORT_LEASE_MS = 2_500;
+
+/** Options of a test that asserts a latency. `npm run test:guard` skips it; `npm run test:lab` runs it. */
+export const TIMED = { skip: process.env.HOLDFAST_TEST_BUSY === '1' && 'needs a quiet machine: npm run test:lab' };
 
 /** Writes a program that starts the guard in a mount namespace of its own. */
 export function writeApart(program: string, binary: string): void {

@@ -6,9 +6,10 @@ import { join } from 'node:path';
 import { after, before, type TestContext } from 'node:test';
 import type { Holding } from '../../resources/resource.ts';
 import { bootMs } from '../../system/index.ts';
+import { compileGuard } from '../../system/testing/compile.ts';
 import { until } from '../../system/testing/system.ts';
 import type { GuardClient } from '../index.ts';
-import { cgroupMount, compile, type FiredGroup, fired, startGuard } from './guard.ts';
+import { cgroupMount, type FiredGroup, fired, startGuard } from './guard.ts';
 
 const lan = `hfg-${process.pid}`;
 const neighbour = `${lan}-n`;
@@ -58,7 +59,7 @@ export function writeInLan(program: string, guard: string): void {
 /** Makes it before the tests of the suite that calls this, and takes it away after them. */
 export function onLan(): void {
   before(() => {
-    compile(binary);
+    compileGuard(binary);
     writeInLan(inLan, binary);
     ip('netns', 'add', lan);
     ip('netns', 'add', neighbour);

@@ -7,10 +7,11 @@ import { promisify } from 'node:util';
 import { declare } from '../../../schemas/resources/index.ts';
 import { Addresses, silent } from '../../system/index.ts';
 import { notRoot } from '../../system/testing/system.ts';
+import { bundled } from '../testing/bundle.ts';
 import { scenarios } from './vip.scenarios.ts';
 import { VipResource } from './vip.ts';
 
-const file = join(import.meta.dirname, 'vip.scenarios.ts');
+const file = bundled(join(import.meta.dirname, 'vip.scenarios.ts'));
 
 function ip(...args: string[]): void {
   execFileSync('ip', args, { stdio: ['ignore', 'ignore', 'inherit'] });

@@ -1,12 +1,12 @@
 /** What the tests of this and the neighbouring rooms share. Nothing of it is in the agent. */
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { after } from 'node:test';
 import { Cgroups } from '../cgroup.ts';
 import type { UnitOrigin, UnitState } from '../unit-state.ts';
+import { compileGuard } from './compile.ts';
 
 /** Far above what a busy machine needs. `npm run mutants` has many tests that wait in vain, on a quiet one, and sets less. */
 export const WAIT_MS: number = Number(process.env.HOLDFAST_TEST_WAIT_MS ?? 60_000);
@@ -65,7 +65,7 @@ export function keeperProgram(): string {
   const directory = mkdtempSync(join(tmpdir(), 'holdfast-keeper-'));
   after(() => rmSync(directory, { recursive: true, force: true }));
   const program = join(directory, 'holdfast-guard');
-  execFileSync('sh', ['-c', 'cc -std=gnu11 -o "$0" "$1"/*.c', program, resolve(import.meta.dirname, '../../guard')]);
+  compileGuard(program);
   return program;
 }
 

@@ -11,7 +11,7 @@ const withUnit = (unit: string) => documentOf(hosts, [resources.vip, `      - se
 
 clusterTest(
   'a mistyped unit is refused with the name that was meant, and the service goes on',
-  { hosts, init: 'systemd', document: withUnit('nginx'), allow: ['service=nginx.service'] },
+  { hosts, init: 'systemd', document: withUnit('nginx'), allow: ['service=nginx.service'], pollMs: 500 },
   async (cluster, t) => {
     const { product, lab } = cluster;
     equal(await cluster.settled('running'), 'alice');

@@ -5,7 +5,7 @@ import { clusterTest, lasting, runningOnAlice } from '../scenarios/steps.ts';
 
 clusterTest(
   'the coordinator is killed, away for three leases, and back: no question of a client unanswered, the same owner in the same epoch',
-  served(),
+  { ...served(), pollMs: 500 },
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);
     await safe(cluster);

@@ -11,6 +11,7 @@ test('power loss: address, MariaDB and nginx come up in order on another host an
 }, async (t) => {
   await using cluster = await Cluster.start({
     services: ['nginx', 'mariadb'],
+    pollMs: 500,
     document: documentOf(names, [resources.vip, resources.mariadb, resources.nginx]),
   });
   equal(await cluster.settled('running'), 'alice', 'the first of the `on` list');

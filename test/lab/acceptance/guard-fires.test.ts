@@ -5,7 +5,7 @@ import { monotonicMs } from '../tools/until.ts';
 
 clusterTest(
   'the agent is killed for good: its guard takes everything away before the next node takes over, and the agent reports that when it is back',
-  {},
+  { pollMs: 500 },
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);
     const killedMs = monotonicMs();

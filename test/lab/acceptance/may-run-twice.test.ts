@@ -17,7 +17,7 @@ const document = (more: string) =>
 
 clusterTest(
   'a group that could run on two nodes is reported until the document accepts that',
-  { hosts, services: [], document: null, allow: ['ocf=lab:outside'] },
+  { hosts, services: [], document: null, allow: ['ocf=lab:outside'], pollMs: 500 },
   async (cluster) => {
     for (const name of hosts) await cluster.host(name).writeFile('/usr/lib/ocf/resource.d/lab/outside', agent, 0o755);
     await cluster.product.apply(document(''));

@@ -112,6 +112,9 @@ export function mountPlan(files: HostFiles, devices: readonly Device[]): string 
   for (const dir of files.image === undefined ? seenByHosts() : []) {
     plan.push(['dir', join(root, dir)], ['bind', dir, join(root, dir), 'ro']);
   }
+  // a sanitizer report from a host must reach .ci/run
+  const reports = join(repoRoot, '.cache/sanitizer-reports');
+  if (files.image === undefined && existsSync(reports)) plan.push(['bind', reports, join(root, reports), 'rw']);
   plan.push(...devicePlan(root, devices));
   if (existsSync('/proc/sysrq-trigger')) plan.push(['bind', '/dev/null', join(root, 'proc/sysrq-trigger'), 'rw']);
   if (files.init === 'systemd') plan.push(...systemdPlan(root));

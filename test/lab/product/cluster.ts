@@ -38,6 +38,8 @@ export interface ClusterOptions {
   front?: (lab: Lab) => Promise<Front>;
   /** Whether the disks of all machines take long to sync; false when left out. */
   slowDisks?: boolean;
+  /** Pause between two runs of the command line during a wait. The default, 10 ms, keeps one core busy. */
+  pollMs?: number;
 }
 
 const parameters = (params: Readonly<Record<string, string>>) => JSON.stringify(params);
@@ -67,12 +69,14 @@ export class Cluster {
   readonly product: Product;
   readonly observer: Observer;
   readonly names: readonly string[];
+  readonly #pollMs: number;
 
-  private constructor(lab: Lab, product: Product, observer: Observer, names: readonly string[]) {
+  private constructor(lab: Lab, product: Product, observer: Observer, names: readonly string[], pollMs: number) {
     this.lab = lab;
     this.product = product;
     this.observer = observer;
     this.names = names;
+    this.#pollMs = pollMs;
   }
 
   static async start(options: ClusterOptions = {}): Promise<Cluster> {
@@ -95,7 +99,7 @@ export class Cluster {
       });
       await product.startCoordinator();
       await product.createCluster();
-      const cluster = new Cluster(lab, product, observer, names);
+      const cluster = new Cluster(lab, product, observer, names, options.pollMs ?? 10);
       for (const name of names) await cluster.#equip(lab.host(name), services, options.allow ?? []);
       const document =
         options.document === undefined ? documentOf(names, [resources.vip, resources.nginx]) : options.document;
@@ -166,6 +170,7 @@ export class Cluster {
         },
         {
           deadlineMs: options.deadlineMs ?? 20_000,
+ everyMs: this.#pollMs,
           what: `group ${group} to be ${state}${options.on === undefined ? '' : ` on ${options.on}`}`,
         },
       );
@@ -191,7 +196,7 @@ export class Cluster {
       return (await this.status()).groups[group]?.outage?.settling !== true;
     };
     try {
-      await until(able, { deadlineMs, what: `every node to be able to take ${group}` });
+      await until(able, { deadlineMs, everyMs: this.#pollMs, what: `every node to be able to take ${group}` });
     } catch (error) {
       const unable = last?.candidates.filter(({ eligible }) => !eligible) ?? [];
       throw new Error(
@@ -208,7 +213,7 @@ export class Cluster {
       const { nodes } = await this.status();
       return askedMs - (nodes[node]?.lastSeenMs ?? Number.POSITIVE_INFINITY) > sinceMs;
     };
-    await until(heard, { deadlineMs, what: `${node} to have reported` });
+    await until(heard, { deadlineMs, everyMs: this.#pollMs, what: `${node} to have reported` });
   }
 
   /** Waits for an event of this kind; @returns it. */
@@ -233,7 +238,7 @@ export class Cluster {
         );
         return found !== undefined;
       },
-      { deadlineMs, what: `an event ${kind} ${JSON.stringify(match)}` },
+      { deadlineMs, everyMs: this.#pollMs, what: `an event ${kind} ${JSON.stringify(match)}` },
     );
     if (found === undefined) throw new Error('unreachable');
     return found;
