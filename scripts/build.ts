@@ -214,7 +214,7 @@ async function hashOf(paths: readonly string[]): Promise<Hash> {
 
 async function fingerprint(paths: readonly string[]): Promise<string> {
   const hash = (await hashOf(paths)).update(await readFile(import.meta.filename));
-  return hash.update(options.arch ?? '').digest('hex');
+  return hash.update(`${options.arch} ${process.env.CC}`).digest('hex');
 }
 
 async function sizeOf(path: string): Promise<number> {
