@@ -8,23 +8,23 @@ import {
   type Resource,
   timesWith,
 } from '../node-agent/resources/resource.ts';
-import { OPERATION_TIMES } from '../schemas/limits.ts';
 import type { ResourceDeclaration, ResourceKind } from '../schemas/resources/index.ts';
+import { kindOf } from '../schemas/resources/index.ts';
 import type { Agent } from '../test/sim/agent.ts';
 import { holdingOf } from '../test/sim/guard.ts';
 import { comesUp } from '../test/sim/resource.ts';
 import type { Services } from './services.ts';
 
 /** Start and stop, ms. */
-const TAKES: Readonly<Record<ResourceKind, readonly [number, number]>> = {
+const TAKES: Partial<Record<ResourceKind, readonly [number, number]>> = {
   vip: [30, 20],
   drbd: [150, 100],
   mount: [100, 80],
   service: [400, 250],
   ocf: [600, 300],
   promote: [300, 300],
-  script: [50, 50],
 };
+const OTHERS_TAKE_MS = 50;
 
 export class MadeUpResource implements Resource {
   readonly id: string;
@@ -44,7 +44,7 @@ export class MadeUpResource implements Resource {
   ) {
     this.id = id;
     this.type = type;
-    this.times = timesWith(OPERATION_TIMES[type], times);
+    this.times = timesWith(kindOf(type).times, times);
     this.#agent = agent;
     this.#services = services;
     this.#group = group;
@@ -73,7 +73,7 @@ export class MadeUpResource implements Resource {
     if (this.#isUp) return { ok: true };
     if (this.#everywhere) this.#services.everywhere.add(this.id);
     else comesUp(this.#agent, this.#group, this.id);
-    const ended = await this.#operate(TAKES[this.type][0], signal);
+    const ended = await this.#operate(TAKES[this.type]?.[0] ?? OTHERS_TAKE_MS, signal);
     if (!ended) return { ok: false, severity: 'soft', reason: 'the start was broken off' };
     if (!this.#services.broken.has(this.id)) return { ok: true };
     this.#ends();
@@ -81,7 +81,7 @@ export class MadeUpResource implements Resource {
   }
 
   async stop(signal: AbortSignal): Promise<Outcome> {
-    if (this.#isUp && !(await this.#operate(TAKES[this.type][1], signal)))
+    if (this.#isUp && !(await this.#operate(TAKES[this.type]?.[1] ?? OTHERS_TAKE_MS, signal)))
       return { ok: false, severity: 'soft', reason: 'the stop was broken off' };
     this.#ends();
     return { ok: true };

@@ -1,16 +1,8 @@
 /** Checks one machine: reads the facts of each subject and has them judged. Where they cannot be read, that is the finding, and the other checks go on. */
 import { membership, type NodeFile } from '../../node-agent/link/index.ts';
-import { notifyPath, Policy, PolicyError, readNotify } from '../../node-agent/policy/index.ts';
-import { drbdResources } from '../../node-agent/resources/index.ts';
+import { LIST_TYPES, listsUsedBy, notifyPath, Policy, PolicyError, readNotify } from '../../node-agent/policy/index.ts';
 import { DEFAULT_STATE_DIR, identityFiles } from '../../node-agent/state/index.ts';
-import {
-  Addresses,
-  type SeenProcess,
-  Systemd,
-  seenProcesses,
-  subnetsOf,
-  textOf,
-} from '../../node-agent/system/index.ts';
+import { type SeenProcess, Systemd, seenProcesses, textOf } from '../../node-agent/system/index.ts';
 import { addressFindings, type Owner } from './addresses.ts';
 import { agentFindings, guardFindings, stateDirFindings } from './agent.ts';
 import { coordinatorFindings, membershipFindings } from './coordinator.ts';
@@ -164,9 +156,10 @@ async function readPolicy({ stateDir, joined: file, declared }: NodeOptions): Pr
   const { policy: path } = identityFiles(stateDir);
   const joined = file !== undefined;
   try {
-    const vip = subnetsOf(await new Addresses().read());
-    const drbd = declared === undefined || wanted(declared, 'drbd').length === 0 ? [] : await drbdResources();
-    return { path, joined, policy: await Policy.load(path, { vip, drbd }) };
+    const defaults: Record<string, readonly string[]> = {};
+    for (const list of listsUsedBy(declared?.groups ?? []))
+      defaults[list] = (await LIST_TYPES[list].defaults?.read()) ?? [];
+    return { path, joined, policy: await Policy.load(path, defaults) };
   } catch (error) {
     if (error instanceof PolicyError)
       return { path, joined, problem: `${error.line === undefined ? '' : `line ${error.line}: `}${error.problem}` };

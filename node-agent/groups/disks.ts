@@ -1,5 +1,6 @@
 /** By what the disks of this node's mounts are known on every machine that reaches them. */
 import { MAX_DISK_IDS, MAX_DISKS } from '../../schemas/limits.ts';
+import { thingsOf } from '../../schemas/resources/index.ts';
 import type { NodeConfig } from '../../schemas/wire/reply.ts';
 import type { Disk } from '../../schemas/wire/report.ts';
 import { type Clock, diskIds, type Timer } from '../system/index.ts';
@@ -27,7 +28,7 @@ export class Disks {
   /** Settles when all that the configuration names have been looked at. */
   async follow(config: NodeConfig): Promise<void> {
     const resources = config.groups.flatMap((group) => group.resources);
-    const devices = resources.flatMap((one) => (one.type === 'mount' ? [one.device] : []));
+    const devices = resources.flatMap(thingsOf).flatMap(({ what, name }) => (what === 'device' ? [name] : []));
     this.#devices = [...new Set(devices)].slice(0, MAX_DISKS);
     await this.#look();
   }

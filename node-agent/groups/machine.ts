@@ -9,7 +9,6 @@ import {
   type Created,
   createResource,
   type PromotionContext,
-  type ResourceContext,
   releaseUnits,
 } from '../resources/index.ts';
 import type { StateFile } from '../state/index.ts';
@@ -73,16 +72,12 @@ export interface GroupMachineOptions {
 /** The machine that this process runs on. */
 export function groupMachine(options: GroupMachineOptions): GroupMachine {
   const { stateDir, clock, files, guard, addresses, cgroups, keeper, log } = options;
-  const announcer: ResourceContext['announcer'] = {
-    announce: (name, address) => guard.announce(name, address),
-    probe: (name, address, timeoutMs) => guard.probe(name, address, timeoutMs),
-  };
   const looks = cgroups?.group(LOOKS);
   // scripts of an agent that was killed, which nobody waits for
   looks?.killNow();
   const contextOf = (group: GroupContext) => ({
     ...group,
-    announcer,
+    announcer: guard,
     addresses,
     cgroups,
     keeper,

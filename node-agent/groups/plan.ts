@@ -10,7 +10,7 @@ import {
 import type { NodeGroup } from '../../schemas/wire/reply.ts';
 import type { Refusal } from '../../schemas/wire/report.ts';
 import type { Policy } from '../policy/index.ts';
-import { AbsentResource, type Created, type Resource, secondHarms } from '../resources/index.ts';
+import { AbsentResource, type Created, type Resource, resourceType } from '../resources/index.ts';
 import type { PlannedCheck } from './check-up.ts';
 import type { GroupMachine } from './machine.ts';
 import type { Planned } from './slot.ts';
@@ -114,7 +114,7 @@ export async function planGroup(
         ? created.resource
         : created;
     if (resource === undefined) continue;
-    const harm = secondHarms(declared);
+    const harm = resourceType(declared.type).secondHarms(declared);
     const dependence = dependenceOf(declared);
     planned.push({
       resource,

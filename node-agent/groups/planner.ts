@@ -44,7 +44,7 @@ export class Planner {
     const { policy: keeper, log } = this.#options;
     const around = { ...looks, clock, log, script: async (name: string) => keeper.script(name) };
     const follow: PlannedCheck['follow'] = (check, tell, looked) => followCondition(check, around, tell, looked);
-    const { policy, problem } = await this.#loadPolicy(this.#groups());
+    const { policy, problem } = await keeper.load(this.#groups());
     const config = this.#options.config();
     if (config !== undefined)
       this.#options.needs.follow(config, policy ?? problem ?? 'the policy of this node cannot be read');
@@ -72,17 +72,12 @@ export class Planner {
     const around = { ...machine.looks, clock: machine.clock, log: this.#options.log };
     const look: Examiner['look'] = (need, policy, limit) =>
       lookOnce(need, { ...around, script: async (name) => policy.script(name) }, limit);
-    const policy = (groups: readonly NodeGroup[]) => this.#loadPolicy(groups);
+    const policy = (groups: readonly NodeGroup[]) => this.#options.policy.load(groups);
     return examine(question, { inForce, policy, create, alternatives, look }, signal);
   }
 
   #groups(): readonly NodeGroup[] {
     return this.#options.config()?.groups ?? [];
-  }
-
-  #loadPolicy(groups: readonly NodeGroup[]) {
-    const isReplicated = groups.some(({ resources }) => resources.some(({ type }) => type === 'drbd'));
-    return this.#options.policy.load(isReplicated);
   }
 
   #contextOf(group: string, everywhere = false): GroupContext {

@@ -1,15 +1,9 @@
 /** Entries of the list `check`: which addresses, ports and paths of this machine a check or a need may ask. */
 import ipaddr from 'ipaddr.js';
 import { type BareDeclaration, type Condition, dependenceOf, thingsOf } from '../../schemas/resources/index.ts';
+import { type AllowList, fixedDefaults, listPermission, type Permission } from '../resources/index.ts';
 
 export type Target = Extract<Condition, { kind: 'http' | 'tcp' }>;
-
-/** A condition as the list sees it. `own`: the addresses of its group. */
-export interface Asked {
-  readonly type: 'check';
-  readonly target: Target;
-  readonly own: readonly string[];
-}
 
 /** Whole entries, which stand for every port and path. As the host of another entry they mean the same addresses. */
 const LOOPBACK = 'localhost';
@@ -45,19 +39,34 @@ function readEntry(entry: string): Place | undefined {
   return { scheme, host, port: port ?? PORTS[scheme] ?? '', path: scheme === 'tcp' ? '' : path };
 }
 
-/** @returns why the policy cannot have such an entry. */
-export function askedEntryProblem(entry: string): string | undefined {
-  if (ASKED_BY_DEFAULT.includes(entry) || readEntry(entry) !== undefined) return undefined;
-  return `${JSON.stringify(entry)} is nothing that can be asked; write http://127.0.0.1:8080/healthz, tcp://127.0.0.1:3306, ${ASKED_BY_DEFAULT.join(' or ')}`;
+export const CHECK_LIST: AllowList = {
+  option: { value: 'URL' },
+  meaning:
+    'What a `check` or `needs` may ask on this machine: localhost, vip (the addresses of the group), or URLs; * stands for a port, or one segment of a path, or all that follows.',
+  example: 'check: [localhost, vip, "http://192.0.2.11:8080/status/*", "tcp://192.0.2.11:3306"]',
+  defaults: fixedDefaults('every port and path of localhost and of the addresses of the group', ASKED_BY_DEFAULT),
+  entryProblem(entry) {
+    if (ASKED_BY_DEFAULT.includes(entry) || readEntry(entry) !== undefined) return undefined;
+    return `${JSON.stringify(entry)} is nothing that can be asked; write http://127.0.0.1:8080/healthz, tcp://127.0.0.1:3306, ${ASKED_BY_DEFAULT.join(' or ')}`;
+  },
+};
+
+/** Units, links and pings need no permission: they reveal nothing that other machines cannot see. */
+export function conditionPermissions(condition: Condition, group: readonly BareDeclaration[]): Permission[] {
+  if (condition.kind === 'script') return [{ script: condition.name }];
+  if (condition.kind !== 'http' && condition.kind !== 'tcp') return [];
+  const entry = askedEntryFor(condition);
+  const own = addressesOf(group);
+  return [listPermission('check', entry, `the check of ${entry}`, (one) => mayAsk(one, condition, own))];
 }
 
-export function askedEntryFor(target: Target): string {
+function askedEntryFor(target: Target): string {
   const { scheme, host, port, path } = placeOf(target);
   const isUsual = port === PORTS[scheme];
   return `${scheme}://${host.includes(':') ? `[${host}]` : host}${isUsual ? '' : `:${port}`}${path}`;
 }
 
-export function mayAsk(entry: string, { target, own }: Asked): boolean {
+export function mayAsk(entry: string, target: Target, own: readonly string[]): boolean {
   const asked = placeOf(target);
   if (ASKED_BY_DEFAULT.includes(entry)) return hostFits(entry, asked.host, own);
   const allowed = readEntry(entry);

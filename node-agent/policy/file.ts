@@ -17,10 +17,9 @@ import { withPlainStructure } from '../../schemas/document/lenient-yaml.ts';
 import { nameSchema } from '../../schemas/names.ts';
 import { nearest } from '../../schemas/spelling.ts';
 import { plainValue, readText, withPlainLines } from '../../schemas/text.ts';
-import { isParameterName, parseAgentName } from '../resources/index.ts';
+import { isParameterName, type ListName, parseAgentName, patternProblem } from '../resources/index.ts';
 import { errnoOf } from '../system/index.ts';
-import { patternProblem } from './rules.ts';
-import { LIST_TYPES, LISTS, type ListName } from './types.ts';
+import { LIST_TYPES, LISTS } from './types.ts';
 
 /** One entry of a list, and its line in the file. */
 export interface Entry {

@@ -49,7 +49,7 @@ const newKeeper = (read = async () => [LAN]) =>
     log: { ...silent, warn: (text) => said.push(text) },
     onStateNotWritable: (error) => unwritable.push(error),
   });
-const allows = async (keeper: PolicyKeeper) => (await keeper.load(false)).policy?.check(MARIADB).allowed === true;
+const allows = async (keeper: PolicyKeeper) => (await keeper.load([])).policy?.check(MARIADB).allowed === true;
 
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'holdfast-policy-'));
@@ -116,7 +116,7 @@ test('what is taken out of a list is taken away, also after a mistake that follo
   equal(await allows(newKeeper()), false);
   write('allow: {}\n');
   equal(await allows(keeper), false);
-  equal((await keeper.load(false)).policy?.check(OWN).allowed, true, 'the defaults');
+  equal((await keeper.load([])).policy?.check(OWN).allowed, true, 'the defaults');
 });
 
 test('what others could have written counts for nothing, and takes nothing away; a copy that they can write is none', async () => {
@@ -131,18 +131,18 @@ test('what others could have written counts for nothing, and takes nothing away;
   }
   write('alow:\n');
   chmodSync(join(dir, 'policy.last.yaml'), 0o666);
-  match((await newKeeper().load(false)).problem ?? '', /unknown key alow/);
+  match((await newKeeper().load([])).problem ?? '', /unknown key alow/);
 });
 
 test('a first policy that is wrong allows nothing; without any, the defaults hold', async () => {
-  deepEqual((await newKeeper().load(false)).policy?.check(OWN), { allowed: true });
+  deepEqual((await newKeeper().load([])).policy?.check(OWN), { allowed: true });
   write('alow:\n');
-  match((await newKeeper().load(false)).problem ?? '', /policy\.yaml:1: unknown key alow/);
+  match((await newKeeper().load([])).problem ?? '', /policy\.yaml:1: unknown key alow/);
 });
 
 test('an agent that starts on a full disk leaves a copy that says the same', async () => {
   write(GOOD);
-  await newKeeper().load(false);
+  await newKeeper().load([]);
   mkdirSync(join(dir, '.policy.last.yaml.new'));
   ok(await allows(newKeeper()));
   deepEqual(unwritable, []);
@@ -152,7 +152,7 @@ test('an agent that starts on a full disk leaves a copy that says the same', asy
 test('where the copy cannot be written, no older one is left, and it is written with the next look', async () => {
   write(GOOD);
   const keeper = newKeeper();
-  await keeper.load(false);
+  await keeper.load([]);
   const copy = join(dir, 'policy.last.yaml');
   // nothing can be written where a directory is in the way
   mkdirSync(join(dir, '.policy.last.yaml.new'));
@@ -162,7 +162,7 @@ test('where the copy cannot be written, no older one is left, and it is written 
   equal(unwritable.length, 1);
   equal(existsSync(copy), false);
   rmSync(join(dir, '.policy.last.yaml.new'), { recursive: true });
-  await keeper.load(false);
+  await keeper.load([]);
   equal(readFileSync(copy, 'utf8'), narrower);
 });
 
@@ -173,9 +173,9 @@ test('what the machine allows by itself holds on when it cannot be asked', async
     if (fails) throw new Error('ip: too many open files');
     return [LAN];
   });
-  deepEqual((await keeper.load(false)).policy?.check(OWN), { allowed: true });
+  deepEqual((await keeper.load([])).policy?.check(OWN), { allowed: true });
   fails = true;
-  deepEqual((await keeper.load(false)).policy?.check(OWN), { allowed: true });
+  deepEqual((await keeper.load([])).policy?.check(OWN), { allowed: true });
   match(said.join(), /too many open files/);
 });
 
@@ -183,7 +183,7 @@ test('a subnet that an interface has lost with its link stays allowed', async ()
   write('allow: {}\n');
   let links = [LAN];
   const keeper = newKeeper(async () => links);
-  const allowsOwn = async () => (await keeper.load(false)).policy?.check(OWN).allowed;
+  const allowsOwn = async () => (await keeper.load([])).policy?.check(OWN).allowed;
   equal(await allowsOwn(), true);
   links = [{ ...LAN, up: false, addresses: [] }];
   equal(await allowsOwn(), true);

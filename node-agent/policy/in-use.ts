@@ -1,13 +1,14 @@
 /** The policy of a running agent: read again whenever it may have changed, copied to disk, and reported if its file has a mistake. */
 
 import { POLICY_FILE } from '../../messages/refusals.ts';
+import type { NodeGroup } from '../../schemas/wire/reply.ts';
 import type { Refusal } from '../../schemas/wire/report.ts';
-import { drbdResources } from '../resources/index.ts';
+import type { NodeDefaults } from '../resources/index.ts';
 import { identityFiles } from '../state/index.ts';
 import { type Addresses, type Log, type NetworkInterface, subnetsOf, textOf } from '../system/index.ts';
 import { keepCopy } from './in-force.ts';
 import { Policy, PolicyError, type Script } from './policy.ts';
-import type { NodeDefaults } from './types.ts';
+import { LIST_TYPES, listsUsedBy } from './types.ts';
 
 interface PolicyKeeperOptions {
   readonly stateDir: string;
@@ -35,10 +36,10 @@ export class PolicyKeeper {
     this.#path = identityFiles(options.stateDir).policy;
   }
 
-  /** @param replicated also ask DRBD for the resources of this node. @returns `problem`: why nothing may run. */
-  async load(replicated: boolean): Promise<{ readonly policy?: Policy; readonly problem?: string }> {
+  /** @param groups decide which defaults are read. @returns `problem`: why nothing may run. */
+  async load(groups: readonly NodeGroup[]): Promise<{ readonly policy?: Policy; readonly problem?: string }> {
     try {
-      const policy = await Policy.load(this.#path, await this.#defaults(replicated), this.#text);
+      const policy = await Policy.load(this.#path, await this.#defaults(groups), this.#text);
       this.#newest = policy;
       this.#mistake = policy.mistake;
       if (policy.mistake !== undefined) this.#say(`${policy.mistake.message}; ${HOLDS}`);
@@ -80,22 +81,16 @@ export class PolicyKeeper {
   }
 
   /** Reads the defaults from the machine; what cannot be read stays as it was. */
-  async #defaults(replicated: boolean): Promise<NodeDefaults> {
+  async #defaults(groups: readonly NodeGroup[]): Promise<NodeDefaults> {
     const { addresses, log } = this.#options;
-    const or = <T>(before: T) => {
-      return (error: unknown): T => {
+    for (const list of listsUsedBy(groups))
+      try {
+        const entries =
+          list === 'vip' ? this.#subnetsOf(await addresses.read()) : await LIST_TYPES[list].defaults?.read();
+        this.#known = { ...this.#known, [list]: entries };
+      } catch (error) {
         log.warn(`what is allowed without being listed could not be read anew: ${textOf(error)}`);
-        return before;
-      };
-    };
-    const { vip = [], drbd = [] } = this.#known;
-    this.#known = {
-      vip: await addresses
-        .read()
-        .then((links) => this.#subnetsOf(links))
-        .catch(or(vip)),
-      drbd: replicated ? await drbdResources().catch(or(drbd)) : drbd,
-    };
+      }
     return this.#known;
   }
 

@@ -1,11 +1,10 @@
 /** Reads one entry of the policy from an option of the command line: `vip=192.0.2.0/24`, `ocf=heartbeat:nginx:port=80`. */
 import { nearest } from '../../schemas/spelling.ts';
-import { isParameterName, parseAgentName } from '../resources/index.ts';
+import { isParameterName, type ListName, parseAgentName, patternProblem } from '../resources/index.ts';
 import { DEFAULT_STATE_DIR } from '../state/index.ts';
 import { shellWord } from '../system/index.ts';
 import { scriptProblem } from './file.ts';
-import { patternProblem } from './rules.ts';
-import { LIST_TYPES, LISTS, type ListName } from './types.ts';
+import { LIST_TYPES, LISTS } from './types.ts';
 
 export type Allowed =
   | { readonly list: ListName; readonly value: string }

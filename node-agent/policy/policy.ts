@@ -1,18 +1,25 @@
 import {
+  ALL_KINDS,
   type BareDeclaration,
   type Check,
   type Condition,
   conditionDanger,
-  scriptNames,
 } from '../../schemas/resources/index.ts';
-import { isParameterName, parseAgentName } from '../resources/index.ts';
-import { ASKED_BY_DEFAULT, addressesOf } from './asked.ts';
+import {
+  isParameterName,
+  type ListPermission,
+  matches,
+  type NodeDefaults,
+  type Permission,
+  parseAgentName,
+  resourceType,
+  valueDanger,
+} from '../resources/index.ts';
+import { conditionPermissions } from './asked.ts';
 import type { AgentEntry, PolicyError, PolicyRules } from './file.ts';
 import { policyInForce } from './in-force.ts';
-import { matches, valueDanger } from './rules.ts';
 import { PolicyText } from './text.ts';
-import { LIST_TYPES, LISTS, type Listed, type ListType, type NodeDefaults } from './types.ts';
-import { WAYS_BY_DEFAULT, waysOf } from './ways.ts';
+import { LIST_TYPES } from './types.ts';
 
 export { PolicyError } from './file.ts';
 export { renderPolicy } from './text.ts';
@@ -45,7 +52,7 @@ export class Policy {
     { text, mistake }: { readonly text?: string | undefined; readonly mistake?: PolicyError | undefined } = {},
   ) {
     this.#rules = rules;
-    this.#defaults = { check: ASKED_BY_DEFAULT, route: WAYS_BY_DEFAULT, ...defaults };
+    this.#defaults = defaults;
     this.path = path;
     this.text = text;
     this.mistake = mistake;
@@ -63,17 +70,9 @@ export class Policy {
 
   /** Whether this node may run the resource, with the line of the policy that decided. */
   check(declaration: BareDeclaration): Verdict {
-    if (declaration.type === 'ocf') {
-      const { agent, params, replicationScript } = declaration;
-      const verdict = this.#checkOcf(agent, params);
-      const script = replicationScript === undefined ? verdict : this.#checkScripts([replicationScript]);
-      return verdict.allowed && !script.allowed ? script : verdict;
-    }
-    if (declaration.type === 'script') return this.#checkScripts(scriptNames(declaration));
-    // it runs nothing but the agent of the instance, which is checked with its own group
-    if (declaration.type === 'promote') return { allowed: true };
-    const refused = waysOf(declaration).map((way) => this.#checkListed(way));
-    return [this.#checkListed(declaration), ...refused].reduce((first, next) => (first.allowed ? next : first));
+    const { type } = declaration;
+    if (!ALL_KINDS.includes(type)) return refuse(`unknown type of resource ${JSON.stringify(type)}`);
+    return this.#checkAll(resourceType(type).permissions(declaration));
   }
 
   /** The same, and whether it may look at the resource's `check`. @param group all resources of its group, whose addresses a check may ask. */
@@ -84,19 +83,11 @@ export class Policy {
     return looked.allowed ? verdict : looked;
   }
 
-  /** Whether this node may look at it. Units, links and echoes tell nothing that others do not see, so they are always allowed. */
+  /** Whether this node may probe the condition. */
   checkCondition(condition: Condition, group: readonly BareDeclaration[]): Verdict {
     const danger = conditionDanger(condition);
     if (danger !== undefined) return refuse(`check: ${danger}`); // mutant: policy/conditions
-    switch (condition.kind) {
-      case 'http':
-      case 'tcp':
-        return this.#checkListed({ type: 'check', target: condition, own: addressesOf(group) });
-      case 'script':
-        return this.#checkScripts([condition.name]);
-      default:
-        return { allowed: true };
-    }
+    return this.#checkAll(conditionPermissions(condition, group));
   }
 
   /** What a document means by the name of a script. */
@@ -109,27 +100,30 @@ export class Policy {
     };
   }
 
-  #checkScripts(names: readonly string[]): Verdict {
-    const { scripts } = this.#rules;
-    for (const name of names) {
-      const script = this.script(name);
-      if ('problem' in script) return refuse(script.problem, [...scripts.values()][0]?.line);
-    }
-    return allow(scripts.get(names[0] ?? '')?.line);
+  /** @returns the first refusal, or else the grant of the last list, or else the first grant. */
+  #checkAll(permissions: readonly Permission[]): Verdict {
+    const verdicts = permissions.map((permission) => this.#checkOne(permission));
+    const granted = verdicts[permissions.findLastIndex((one) => 'list' in one)] ?? verdicts[0];
+    return verdicts.find(({ allowed }) => !allowed) ?? granted ?? { allowed: true };
   }
 
-  #checkListed(declaration: Listed): Verdict {
-    const { type: list } = declaration;
-    if (!LISTS.includes(list)) return refuse(`unknown type of resource ${JSON.stringify(list)}`);
-    const type: ListType<Listed> = LIST_TYPES[list];
-    const danger = type.danger?.(declaration);
+  #checkOne(permission: Permission): Verdict {
+    if ('list' in permission) return this.#checkListed(permission);
+    if ('agent' in permission) return this.#checkOcf(permission.agent, permission.params);
+    const { scripts } = this.#rules;
+    const script = this.script(permission.script);
+    if ('problem' in script) return refuse(script.problem, [...scripts.values()][0]?.line);
+    return allow(scripts.get(permission.script)?.line);
+  }
+
+  #checkListed({ list, danger, find }: ListPermission): Verdict {
+    const { defaults } = LIST_TYPES[list];
     if (danger !== undefined) return refuse(`${list}: ${danger}`);
     const listed = this.#rules.lists[list];
-    const entries = listed?.map(({ value }) => value) ?? this.#defaults[list] ?? [];
-    const found = type.find(declaration, entries, this.#defaults);
+    const entries = listed?.map(({ value }) => value) ?? this.#defaults[list] ?? defaults?.fixed ?? [];
+    const found = find(entries, this.#defaults);
     if ('by' in found) return allow(listed?.find(({ value }) => value === found.by)?.line);
-    const source =
-      listed === undefined && type.defaults !== undefined ? ` (no ${list} in the policy: ${type.defaults.are})` : '';
+    const source = listed === undefined && defaults !== undefined ? ` (no ${list} in the policy: ${defaults.are})` : '';
     return refuse(`${found.problem}${source}`, listed?.[0]?.line);
   }
 
@@ -139,11 +133,7 @@ export class Policy {
     for (const declaration of declarations)
       if (this.isAllowable(declaration, group)) {
         const { check } = declaration;
-        if (declaration.type !== 'vip') {
-          if (!this.check(declaration).allowed) text.addDeclaration(this.#refusedOf(declaration));
-        } else
-          for (const part of [declaration, ...waysOf(declaration)])
-            if (!this.#checkListed(part).allowed) text.addListed(part);
+        if (!this.check(declaration).allowed) text.addPermissions(this.#missingPermissions(declaration));
         if (check !== undefined && !this.checkCondition(check, group).allowed) text.addCondition(check);
       }
     return text.options();
@@ -168,19 +158,15 @@ export class Policy {
     );
   }
 
-  /** For an OCF agent: with only the parameters that are refused; for scripts, with those that there are not. */
-  #refusedOf(declaration: BareDeclaration): BareDeclaration {
-    if (declaration.type === 'script') {
-      const { onStart, onStop } = declaration;
-      const unknown = (name: string | undefined) => name !== undefined && !this.#rules.scripts.has(name);
-      return { type: 'script', ...(unknown(onStart) ? { onStart } : {}), ...(unknown(onStop) ? { onStop } : {}) };
-    }
-    if (declaration.type !== 'ocf') return declaration;
-    const { replicationScript, ...bare } = declaration;
-    const { agent, params } = bare;
-    const isScriptMissing = replicationScript !== undefined && !this.#rules.scripts.has(replicationScript);
-    const refused = Object.entries(params).filter(([name, value]) => !this.#checkOcf(agent, { [name]: value }).allowed);
-    return { ...bare, params: Object.fromEntries(refused), ...(isScriptMissing ? { replicationScript } : {}) };
+  /** An OCF agent is listed with its refused parameters only. */
+  #missingPermissions(declaration: BareDeclaration): Permission[] {
+    const permissions = resourceType(declaration.type).permissions(declaration);
+    return permissions.flatMap((permission): Permission[] => {
+      if (!('agent' in permission)) return this.#checkOne(permission).allowed ? [] : [permission];
+      const { agent, params } = permission;
+      const refused = Object.entries(params).filter(([key, value]) => !this.#checkOcf(agent, { [key]: value }).allowed);
+      return [{ agent, params: Object.fromEntries(refused) }];
+    });
   }
 
   #checkOcf(agent: string, params: Readonly<Record<string, string>>): Verdict {

@@ -1,11 +1,19 @@
-import { type BareDeclaration, type Condition, scriptNames } from '../../schemas/resources/index.ts';
-import { isParameterName, parseAgentName } from '../resources/index.ts';
-import { ASKED_BY_DEFAULT } from './asked.ts';
+import type { BareDeclaration, Condition } from '../../schemas/resources/index.ts';
+import {
+  type AgentPermission,
+  type AllowList,
+  isParameterName,
+  type ListName,
+  literalEntry,
+  type Permission,
+  parseAgentName,
+  patternProblem,
+  resourceType,
+} from '../resources/index.ts';
+import { conditionPermissions } from './asked.ts';
 import { PolicyError, type PolicyRules, parsePolicy } from './file.ts';
 import { parameterWord, readAllowed } from './option.ts';
-import { literalEntry, patternProblem } from './rules.ts';
-import { LIST_TYPES, LISTS, type Listed, type ListName, type ListType } from './types.ts';
-import { WAYS_BY_DEFAULT, waysOf } from './ways.ts';
+import { LIST_TYPES, LISTS } from './types.ts';
 
 /** Collects entries for a policy file, in order and without duplicates. */
 export class PolicyText {
@@ -33,38 +41,29 @@ export class PolicyText {
 
   /** Adds the narrowest entries that allow the declaration, without its check. @returns why none can. */
   addDeclaration(declaration: BareDeclaration): string | undefined {
-    if (declaration.type === 'script') {
-      for (const name of scriptNames(declaration)) this.addScript(name, COMMAND);
-      return undefined;
-    }
-    if (declaration.type === 'ocf') {
-      if (declaration.replicationScript !== undefined) this.addScript(declaration.replicationScript, COMMAND);
-      return this.#addAgentOf(declaration);
-    }
-    if (declaration.type === 'promote') return undefined;
-    for (const way of waysOf(declaration)) this.addListed(way);
-    return this.addListed(declaration);
+    return this.addPermissions(resourceType(declaration.type).permissions(declaration));
   }
 
-  /** The same for what is looked at. */
+  /** The same for a check or a need. */
   addCondition(condition: Condition): string | undefined {
-    if (condition.kind === 'http' || condition.kind === 'tcp')
-      return this.addListed({ type: 'check', target: condition, own: [] });
-    if (condition.kind === 'script') this.addScript(condition.name, COMMAND);
-    return undefined;
+    return this.addPermissions(conditionPermissions(condition, []));
   }
 
-  /** The same for what a list decides about. */
-  addListed(declaration: Listed): string | undefined {
-    const { type: list } = declaration;
-    const type: ListType<Listed> = LIST_TYPES[list];
-    const entry = type.entryFor(declaration);
+  addPermissions(permissions: readonly Permission[]): string | undefined {
+    return permissions.map((permission) => this.#add(permission)).find((problem) => problem !== undefined);
+  }
+
+  #add(permission: Permission): string | undefined {
+    if ('agent' in permission) return this.#addAgentOf(permission);
+    if ('script' in permission) return void this.addScript(permission.script, COMMAND);
+    const { list, entry } = permission;
+    const type = LIST_TYPES[list];
     const problem = entry.includes('*') ? `${JSON.stringify(entry)} has a * in it` : type.entryProblem(entry);
     if (problem === undefined) this.addEntry(list, entry);
     return problem === undefined ? undefined : `${list}: ${problem}`;
   }
 
-  #addAgentOf({ agent: written, params }: Extract<BareDeclaration, { type: 'ocf' }>): string | undefined {
+  #addAgentOf({ agent: written, params }: AgentPermission): string | undefined {
     const name = parseAgentName(written);
     if (name === undefined) return `ocf: ${JSON.stringify(written)} is not an agent name`;
     const agent = `${name.provider}:${name.type}`;
@@ -134,7 +133,7 @@ export function scalar(value: string): string {
   return word ? value : JSON.stringify(value);
 }
 
-type Described = Pick<ListType<never>, 'meaning' | 'example' | 'defaults'>;
+type Described = Pick<AllowList, 'meaning' | 'example' | 'defaults'>;
 
 const OCF: Described = {
   meaning:
@@ -176,9 +175,8 @@ function addOption(text: PolicyText, option: string): string | undefined {
   if ('problem' in allowed) return allowed.problem;
   if ('script' in allowed) text.addScript(allowed.script, allowed.command);
   else if ('list' in allowed) {
-    // what is asked at another address is asked besides
-    if (allowed.list === 'check') for (const usual of ASKED_BY_DEFAULT) text.addEntry('check', usual);
-    if (allowed.list === 'route') for (const usual of WAYS_BY_DEFAULT) text.addEntry('route', usual);
+    // an entry adds to the fixed defaults
+    for (const usual of LIST_TYPES[allowed.list].defaults?.fixed ?? []) text.addEntry(allowed.list, usual);
     text.addEntry(allowed.list, allowed.value);
   } else if (allowed.parameter === undefined) text.addAgent(allowed.agent);
   else text.addParameter(allowed.agent, allowed.parameter.name, [allowed.parameter.value]);

@@ -2,8 +2,8 @@
  * Replaces a resource that is not installed on this node and that its group does not need: the group runs, degraded. As soon as the unit or the agent is installed, it
  * passes every call on to the real resource.
  */
-import { OPERATION_TIMES } from '../../schemas/limits.ts';
 import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
+import { kindOf } from '../../schemas/resources/index.ts';
 import type { Cgroup } from '../system/index.ts';
 import type { Created, Holding, LetGo, Obstacle, OperationTimes, Outcome, Probe, Resource } from './resource.ts';
 import { couldNotLook, fail, failedProbe, timesWith } from './resource.ts';
@@ -29,7 +29,7 @@ export class AbsentResource implements Resource {
   constructor(declaration: ResourceDeclaration, options: AbsentOptions) {
     this.id = declaration.id;
     this.type = declaration.type;
-    this.times = timesWith(OPERATION_TIMES[declaration.type], declaration.times);
+    this.times = timesWith(kindOf(declaration.type).times, declaration.times);
     this.#options = options;
     this.#problem = options.problem;
   }

@@ -18,19 +18,24 @@
  */
 
 import type { OperationTimes } from '../../schemas/limits.ts';
-import type { DeclaredTimes, ResourceDeclaration } from '../../schemas/resources/index.ts';
+import type { common, DeclaredTimes, ResourceDeclaration } from '../../schemas/resources/index.ts';
 import type { Copy } from '../../schemas/wire/copies.ts';
 import { type Addresses, type Cgroups, type Log, textOf } from '../system/index.ts';
+import type { AllowList, Permission } from './permission.ts';
 
 export type { OperationTimes };
 
 /** What this agent has for one type of resource. */
-export interface ResourceType<Declaration> {
+export interface ResourceType<Declaration, Context = ResourceContext> {
   /**
    * Makes the resource. The node's policy has allowed the declaration before. Starts and stops nothing.
    * @returns the resource, or why this node cannot run it (a wrong parameter, software that is not installed).
    */
-  create(declaration: Declaration, context: ResourceContext): Promise<Created>;
+  create(declaration: Declaration, context: Context): Promise<Created>;
+  /** Its list in policy.yaml, under the name of the type. */
+  readonly allowList?: AllowList;
+  /** What the policy must grant, all of it, before the resource is created. The declaration is untrusted input. */
+  permissions(declaration: Omit<Declaration, keyof typeof common>): readonly Permission[];
   /** What a second copy on another node damages at once: data on a shared disk, or traffic to an address. Undefined: neither, so it may stop gracefully. */
   secondHarms(declaration: Declaration): 'data' | 'traffic' | undefined;
   /** The names on this node that the declaration may have mistyped. Absent: it names nothing that could be looked up. */

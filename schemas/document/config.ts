@@ -29,22 +29,32 @@ import {
   MIN_INTERVAL_MS,
   MIN_LEASE_MS,
   MIN_RENEW_MS,
-  OPERATION_TIMES,
+  type OperationTimes,
 } from '../limits.ts';
 import { nameSchema } from '../names.ts';
+import { namesText } from '../phrases.ts';
 import { checkSchema, needSchema } from '../resources/conditions.ts';
-import { type Need, ON_FAIL, type ResourceDeclaration, writtenKinds } from '../resources/index.ts';
+import {
+  kindOf,
+  type Need,
+  ON_FAIL,
+  RESOURCE_KINDS,
+  type ResourceDeclaration,
+  writtenKinds,
+} from '../resources/index.ts';
 import { durationSchema } from '../resources/kind.ts';
 import { onStartSchema, onStopSchema } from '../resources/script.ts';
 import { type Fence, WRITTEN_FENCES } from '../wire/fencing.ts';
 
 /** What holds when a time is left out, for each kind of resource. */
-function otherwise(time: keyof (typeof OPERATION_TIMES)['vip'], ofTheUnit?: string): string {
-  const { vip, drbd, mount, service, ocf } = OPERATION_TIMES;
-  const [forVip, forDrbd, forMount, forService, forOcf] = [vip, drbd, mount, service, ocf].map((times) =>
-    formatDuration(times[time]),
-  );
-  return `Left out: vip ${forVip}, drbd ${forDrbd}, mount ${forMount}, service ${ofTheUnit ?? forService}, ocf that of the agent’s meta-data, else ${forOcf}.`;
+function otherwise(time: keyof OperationTimes, ofTheUnit?: string): string {
+  // `promote` has the times of its instance
+  const defaults = RESOURCE_KINDS.filter((type) => type !== 'promote').map((type) => {
+    const own = formatDuration(kindOf(type).times[time]);
+    if (type === 'ocf') return `ocf that of the agent’s meta-data, else ${own}`;
+    return `${type} ${type === 'service' ? (ofTheUnit ?? own) : own}`;
+  });
+  return `Left out: ${defaults.join(', ')}.`;
 }
 
 const timeouts = z
@@ -166,6 +176,8 @@ const notNearSchema = z.strictObject({
   not: nameSchema.describe('The group whose node this one avoids, as long as it has another.'),
 });
 
+const KIND_KEYS = RESOURCE_KINDS.map((type) => `\`${type}\``);
+
 const groupKeys = z.strictObject({
   on: z
     .array(nameSchema)
@@ -175,7 +187,7 @@ const groupKeys = z.strictObject({
   resources: z
     .array(resourceSchema)
     .describe(
-      'What it consists of, started in this order and stopped in reverse; each item is exactly one of `vip`, `drbd`, `mount`, `service`, `ocf` and `promote`. Left out: `onStart` alone, which the group then needs.',
+      `What it consists of, started in this order and stopped in reverse; each item is exactly one of ${namesText(KIND_KEYS)}. Left out: \`onStart\` alone, which the group then needs.`,
     )
     .min(1, 'a group needs at least one resource, or `onStart` in place of `resources`')
     .max(MAX_RESOURCES_PER_GROUP, `at most ${MAX_RESOURCES_PER_GROUP} resources`)

@@ -1,6 +1,7 @@
 /** `everywhere: true`: the group runs on each node of `on`, so it can have nothing that belongs to one node at a time, nor rules that choose one. */
-import { belongsToOne, type ResourceDeclaration } from '../resources/index.ts';
+import { belongsToOne, type ResourceDeclaration, TWICE_RISK } from '../resources/index.ts';
 import type { GroupConfig } from './config.ts';
+import { acceptedRisks } from './fence.ts';
 import type { PartsOfGroup, Report } from './parts.ts';
 
 /** Rules that choose a node, or say what has to end the group there. */
@@ -28,10 +29,8 @@ export function everywhereOf(
   const used: string[] = OF_ONE_NODE.filter((word) => rules[word] !== undefined);
   if (needs.length > 0) used.push('needs');
   resources.forEach((resource, index) => {
-    const { ocf, service } = resource ?? {};
-    const accepted = { ocf: ocf?.acceptRisk, service: typeof service === 'object' ? service.acceptRisk : undefined };
-    for (const [kind, risk] of Object.entries(accepted))
-      if (risk !== undefined)
+    for (const { kind, risk } of acceptedRisks(resource))
+      if (risk === TWICE_RISK)
         report.atKey(
           ['groups', name, 'resources', index, kind, 'acceptRisk'],
           'the group runs on several nodes on purpose (`everywhere`), so there is no risk to accept: leave it out',

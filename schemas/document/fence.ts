@@ -2,7 +2,7 @@
 import { RESOURCE_KINDS, type ResourceDeclaration, SHARED_DISK_RISK, TWICE_RISK } from '../resources/index.ts';
 import type { GroupConfig } from './config.ts';
 import type { PartsOfGroup, Report, WrittenResource } from './parts.ts';
-import { type Path, pathText } from './source.ts';
+import { type Path, pathText, property } from './source.ts';
 
 /**
  * @param declared the group's resources; where one could not be read, what is returned counts for nothing.
@@ -15,7 +15,7 @@ export function fenceOf(
 ): Pick<GroupConfig, 'fence' | 'resetAlways' | 'mayRunTwice'> {
   const path = ['groups', name, 'fence'];
   const pathOf = (index: number): Path => ['groups', name, 'resources', index];
-  const shared = resources.findIndex((resource) => demandsWatchdog(resource));
+  const shared = resources.findIndex((resource) => hasSharedDisk(resource) && !acceptsSharedDisk(resource));
   const { fence = shared === -1 ? 'guard' : 'watchdog' } = rules; // mutant: fence/shared-disk
   const sharedAt = pathText([...pathOf(shared), 'mount']);
   if (shared !== -1 && fence === 'guard')
@@ -39,8 +39,9 @@ export function fenceOf(
     else if (risk === TWICE_RISK && id !== undefined) mayRunTwice.push(id);
   };
   resources.forEach((resource, index) => {
-    const accepted = acceptedBy(resource);
-    if (accepted !== undefined)
+    const [accepted] = acceptedRisks(resource);
+    // that a disk which is not shared has no risk is reported by mount.ts
+    if (accepted !== undefined && (accepted.risk !== SHARED_DISK_RISK || hasSharedDisk(resource)))
       accept(accepted.risk, [...pathOf(index), accepted.kind, 'acceptRisk'], declared[index]?.id);
   });
   if (typeof scripts.onStop === 'object' && scripts.onStop.acceptRisk !== undefined)
@@ -52,22 +53,13 @@ export function fenceOf(
   };
 }
 
-function demandsWatchdog(resource: WrittenResource | undefined): boolean {
-  const mount = resource?.mount;
-  return typeof mount === 'object' && mount.disk === 'shared' && mount.acceptRisk === undefined;
-}
+const hasSharedDisk = (resource?: WrittenResource) => property(resource?.mount, 'disk') === 'shared';
+const acceptsSharedDisk = (resource?: WrittenResource) => property(resource?.mount, 'acceptRisk') !== undefined;
 
-/** The risk that a resource accepts by its name, and the key of the resource that says so. */
-function acceptedBy(
-  resource: WrittenResource | undefined,
-): { readonly risk: string; readonly kind: string } | undefined {
-  for (const kind of RESOURCE_KINDS) {
-    const written = resource?.[kind];
-    if (typeof written !== 'object' || !('acceptRisk' in written) || written.acceptRisk === undefined) continue;
-    // that a disk which is not shared has no risk is said by mount.ts
-    return kind === 'mount' && !('disk' in written && written.disk === 'shared')
-      ? undefined
-      : { risk: written.acceptRisk, kind };
-  }
-  return undefined;
+/** The `acceptRisk` of a resource, with the key of its type. */
+export function acceptedRisks(resource: WrittenResource | undefined) {
+  return RESOURCE_KINDS.flatMap((kind) => {
+    const risk = property(resource?.[kind], 'acceptRisk');
+    return typeof risk === 'string' ? [{ risk, kind }] : [];
+  });
 }

@@ -10,11 +10,11 @@ import {
   declare,
   defaultId,
   isBelow,
+  kindOf,
   type Problem,
   type ProblemAt,
   RESOURCE_KINDS,
   type ResourceDeclaration,
-  readResource,
   type Thing,
   thingsOf,
 } from '../resources/index.ts';
@@ -116,7 +116,7 @@ function declarationsOf(
     const inside = typeof written === 'string' ? [] : Array.isArray(written) ? [part].flat().slice(1) : [part].flat();
     report.atValue([...path, kind, ...inside], detail, suggestion);
   };
-  const read = readResource(kind, written, problem, on);
+  const read = [kindOf(kind).read(written, problem, on)].flat();
   return read.flatMap((declared, index) => {
     if (declared === undefined) return [];
     const at: Problem = (part, ...said) => problem(isListed(written, part) ? [part, index] : part, ...said);

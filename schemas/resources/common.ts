@@ -50,6 +50,3 @@ export const common = {
   policy: policySchema.default(DEFAULT_POLICY),
   check: checkDeclaration.optional(),
 };
-
-/** What a type of resource declares beside these. */
-export type Bare<Declaration extends z.ZodType> = Omit<z.infer<Declaration>, keyof typeof common>;

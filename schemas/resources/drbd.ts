@@ -1,5 +1,6 @@
 import * as z from 'zod';
-import { type Bare, common } from './common.ts';
+import { OPERATION_TIMES } from '../limits.ts';
+import { common } from './common.ts';
 import { type Kind, line, nameFrom } from './kind.ts';
 
 const drbdName = line('the name')
@@ -20,11 +21,15 @@ export const drbdSchema = z
 
 export const drbdDeclaration = z.strictObject({ type: z.literal('drbd'), ...common, resource: z.string() });
 
-export const drbd: Kind<z.output<typeof drbdSchema>, Bare<typeof drbdDeclaration>> = {
+export const drbd: Kind<typeof drbdSchema, typeof drbdDeclaration> = {
+  schema: drbdSchema,
+  declaration: drbdDeclaration,
+  times: OPERATION_TIMES.drbd,
+  capabilities: [],
   read: (written) => ({ type: 'drbd', resource: typeof written === 'string' ? written : written.resource }),
   defaultId: ({ resource }) => nameFrom(`drbd-${resource.replaceAll(/[^A-Za-z0-9._-]/g, '-')}`, 'drbd'),
   things: ({ resource }) => [{ what: 'DRBD resource', name: resource, part: 'resource' }],
-  dependence: () => undefined,
+  exclusive: () => 'a DRBD resource',
   endings: [
     {
       proof: 'DRBD says that it is not Primary',

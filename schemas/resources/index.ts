@@ -1,15 +1,14 @@
 /** The types of resources, as documents and the coordinator know them. For a new one see node-agent/resources/resource.ts. */
 import * as z from 'zod';
 import { type common, DEFAULT_POLICY } from './common.ts';
-import { drbd, drbdDeclaration, drbdSchema } from './drbd.ts';
-import type { Dependence, Ending, Kind, ProblemAt, Remainder, Thing } from './kind.ts';
-import { mount, mountDeclaration, mountSchema } from './mount.ts';
-import { ocf, ocfDeclaration, ocfSchema } from './ocf.ts';
-import { ofOneNode } from './ocf-remainders.ts';
-import { promote, promoteDeclaration, promoteSchema } from './promote.ts';
-import { scriptDeclaration, scripts, type WrittenScripts } from './script.ts';
-import { service, serviceDeclaration, serviceSchema } from './service.ts';
-import { vip, vipDeclaration, vipSchema } from './vip.ts';
+import { drbd } from './drbd.ts';
+import type { Capability, Dependence, Ending, Kind, Remainder, Thing } from './kind.ts';
+import { mount } from './mount.ts';
+import { ocf } from './ocf.ts';
+import { promote } from './promote.ts';
+import { scripts, type WrittenScripts } from './script.ts';
+import { service } from './service.ts';
+import { vip } from './vip.ts';
 
 export * from './common.ts';
 export { type Check, type Condition, conditionDanger, conditionText, type Need } from './conditions.ts';
@@ -28,65 +27,34 @@ export { OCF_REMAINDERS } from './ocf-remainders.ts';
 export { readScripts, scriptNames } from './script.ts';
 export { type Route, type Rule, routeDanger, routeText, ruleDanger, ruleText } from './ways.ts';
 
-/** As people write them: the keys of a resource in the document, of which it has exactly one. */
-export const writtenKinds = {
-  vip: vipSchema.optional(),
-  drbd: drbdSchema.optional(),
-  mount: mountSchema.optional(),
-  service: serviceSchema.optional(),
-  ocf: ocfSchema.optional(),
-  promote: promoteSchema.optional(),
+/** The types that are keys of a resource in the document. A new type is added here. */
+const WRITTEN = { vip, drbd, mount, service, ocf, promote };
+/** `script` stands for two keys of the group (`onStart`, `onStop`), and not among its resources. */
+const KINDS = { ...WRITTEN, script: scripts };
+
+export type WrittenKind = keyof typeof WRITTEN;
+export type ResourceKind = keyof typeof KINDS;
+export const RESOURCE_KINDS = Object.keys(WRITTEN) as readonly WrittenKind[];
+export const ALL_KINDS = Object.keys(KINDS) as readonly ResourceKind[];
+
+/** The keys of a resource in the document, of which it has exactly one. */
+export const writtenKinds = Object.fromEntries(RESOURCE_KINDS.map((type) => [type, KINDS[type].schema.optional()])) as {
+  [Type in WrittenKind]: z.ZodOptional<(typeof KINDS)[Type]['schema']>;
 };
 
+type DeclarationSchema = (typeof KINDS)[ResourceKind]['declaration'];
+const declarations = ALL_KINDS.map((type) => KINDS[type].declaration) as [DeclarationSchema, ...DeclarationSchema[]];
 /** A resource as coordinator and agent know it. */
-export const declarationSchema = z.discriminatedUnion('type', [
-  vipDeclaration,
-  drbdDeclaration,
-  mountDeclaration,
-  serviceDeclaration,
-  ocfDeclaration,
-  promoteDeclaration,
-  scriptDeclaration,
-]);
+export const declarationSchema = z.discriminatedUnion('type', declarations);
 
 export type ResourceDeclaration = z.infer<typeof declarationSchema>;
-export type ResourceKind = ResourceDeclaration['type'];
 export type DeclarationOf<Type extends ResourceKind> = Extract<ResourceDeclaration, { type: Type }>;
 type Common = Pick<ResourceDeclaration, keyof typeof common>;
-type BareOf<Type extends ResourceKind> = Omit<DeclarationOf<Type>, keyof Common>;
+export type BareOf<Type extends ResourceKind> = Omit<DeclarationOf<Type>, keyof Common>;
 /** What is to run, without its name in the group, its times and its failure policy. */
 export type BareDeclaration = { readonly [Type in ResourceKind]: BareOf<Type> }[ResourceKind];
 
-/** `script` stands for two keys of the group (`onStart`, `onStop`), and not among its resources. */
-export type WrittenKind = keyof typeof writtenKinds;
-type Written<Type extends ResourceKind> = Type extends WrittenKind
-  ? NonNullable<z.output<(typeof writtenKinds)[Type]>>
-  : WrittenScripts;
-
-const KINDS: { readonly [Type in ResourceKind]: Kind<Written<Type>, BareOf<Type>> } = {
-  vip,
-  drbd,
-  mount,
-  service,
-  ocf,
-  promote,
-  script: scripts,
-};
-/** Those of which a document has resources. */
-export const RESOURCE_KINDS = Object.keys(writtenKinds) as readonly WrittenKind[];
-export const ALL_KINDS = Object.keys(KINDS) as readonly ResourceKind[];
-const kindOf = ({ type }: BareDeclaration): Kind<never, BareDeclaration> => KINDS[type];
-
-/** @returns what the value of the document's key `type` declares; undefined in place of what something is wrong with, which is reported. */
-export function readResource(
-  type: WrittenKind,
-  written: unknown,
-  problem: ProblemAt,
-  on: readonly string[] | undefined,
-): readonly (BareDeclaration | undefined)[] {
-  const kind: Kind<unknown, BareDeclaration> = KINDS[type];
-  return [kind.read(written, problem, on)].flat();
-}
+export const kindOf = (type: ResourceKind): Kind<z.ZodType, z.ZodType, BareDeclaration> => KINDS[type];
 
 /** The declaration as this node is told it. */
 export function onNode(declared: ResourceDeclaration, node: string): ResourceDeclaration {
@@ -98,12 +66,12 @@ export function onNode(declared: ResourceDeclaration, node: string): ResourceDec
 
 /** A name made from what it is: `vip-192.0.2.10`, `drbd-r0`, `mount-srv-mysql`, `nginx`, `app-1`. */
 export function defaultId(declaration: BareDeclaration): string {
-  return kindOf(declaration).defaultId(declaration);
+  return kindOf(declaration.type).defaultId(declaration);
 }
 
 /** What identifies it, in whatever group and under whatever name it stands. */
 export function thingsOf(declaration: BareDeclaration): readonly Thing[] {
-  return kindOf(declaration).things(declaration);
+  return kindOf(declaration.type).things(declaration);
 }
 
 /** The same as words: a lease covers them, and agents tell them. */
@@ -111,14 +79,14 @@ export function thingNames(declaration: BareDeclaration): string[] {
   return thingsOf(declaration).map(({ what, name }) => `${what} ${name}`);
 }
 
-/** True if it can pass to another group of its node while it runs. A promoted server and a script stay in the cgroup of the group that started them. */
+/** True if it can pass to another group of its node while it runs. */
 export function canBePassed({ type }: BareDeclaration): boolean {
-  return type !== 'promote' && type !== 'script';
+  return kindOf(type).isBoundToGroup !== true;
 }
 
 /** Where clients find it, without prefix lengths. */
 export function addressesOf(declaration: BareDeclaration): readonly string[] {
-  return kindOf(declaration).addresses?.(declaration) ?? [];
+  return kindOf(declaration.type).addresses?.(declaration) ?? [];
 }
 
 /** The key by which the document declares it; of the scripts of a group, which are one resource, the first of two. */
@@ -140,36 +108,32 @@ export function endingsOf(type: ResourceKind): readonly Ending[] {
 
 /** What a changed document has to restart with it. */
 export function dependenceOf(declaration: BareDeclaration): Dependence | undefined {
-  return kindOf(declaration).dependence(declaration);
+  return kindOf(declaration.type).dependence?.(declaration);
 }
 
 /** What of it no two nodes may have, so that it needs a lease; undefined: it may run on several. */
 export function belongsToOne(resource: ResourceDeclaration): string | undefined {
-  switch (resource.type) {
-    case 'vip':
-      return 'an address';
-    case 'drbd':
-      return 'a DRBD resource';
-    case 'mount':
-      return resource.disk === 'shared' ? 'a shared disk' : undefined;
-    case 'ocf':
-      return ofOneNode(resource.agent, resource.params);
-    case 'promote':
-      return 'the promoted role';
-    case 'service':
-    case 'script':
-      return undefined;
-    default:
-      return resource satisfies never;
-  }
+  return kindOf(resource.type).exclusive(resource);
 }
 
 /** What the guard would leave behind of it. `unknown`: the node finds out when it sees it run. */
 export function remainderOf(declaration: BareDeclaration): Remainder | 'nothing' | 'unknown' {
-  return kindOf(declaration).remainder(declaration);
+  return kindOf(declaration.type).remainder(declaration);
 }
 
 /** A whole declaration, with the defaults for what is left out. */
 export function declare<Declared extends BareDeclaration & Partial<Common>>(declared: Declared): Declared & Common {
   return { id: defaultId(declared), times: {}, policy: DEFAULT_POLICY, ...declared };
+}
+
+/** The abilities that an agent of this version reports for its types of resources. */
+export const RESOURCE_ABILITIES = [
+  ...new Set(ALL_KINDS.flatMap((type) => KINDS[type].capabilities).map(({ name }) => name)),
+];
+
+/** The capabilities that the declaration uses and the agent lacks. One with a `refusal` keeps the group off its node. */
+export function missingCapabilities(abilities: readonly string[], declared: BareDeclaration): Capability[] {
+  return kindOf(declared.type).capabilities.filter(
+    ({ name, keys }) => (keys?.some((key) => key in declared) ?? true) && !abilities.includes(name),
+  );
 }

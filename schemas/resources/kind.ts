@@ -4,7 +4,7 @@
  */
 import * as z from 'zod';
 import { DURATION_HINT, durationPattern, parseDuration } from '../duration.ts';
-import { MAX_NAME_LENGTH, MAX_VALUE_LENGTH } from '../limits.ts';
+import { MAX_NAME_LENGTH, MAX_VALUE_LENGTH, type OperationTimes } from '../limits.ts';
 import { nameSchema } from '../names.ts';
 
 /** One line of text, as people write it in a document. */
@@ -27,7 +27,8 @@ export const durationSchema = z
  * together identify it.
  */
 export interface Thing {
-  readonly what: 'address' | 'DRBD resource' | 'device' | 'directory' | 'unit' | 'agent' | 'promotion of';
+  /** `address`, `directory`, `unit` … Stored in leases, so it never changes. */
+  readonly what: string;
   readonly name: string;
   /** Key of the document's value that names it. */
   readonly part: string;
@@ -75,17 +76,35 @@ export type Problem = (part: string, detail: string, suggestion?: string) => voi
 /** The same, also for something inside of that value. */
 export type ProblemAt = (part: string | readonly (string | number)[], detail: string, suggestion?: string) => void;
 
-/**
- * One type of resource. `Written`: as people write it in a document. `Declared`: as coordinator and agents know it; it names what is to run,
- * never how to run it.
- */
-export interface Kind<Written, Declared> {
+/** What an agent must report among its `abilities` before it is sent a type or key that the first release lacks. */
+export type Capability = {
+  readonly name: string;
+  /** The keys of the declaration that it covers. Absent: the whole type. */
+  readonly keys?: readonly string[];
+  /** What is not sent to an agent without it: an agent rejects the whole configuration over one unknown key. */
+  readonly omit: 'keys' | 'resource';
+  /** Completes "its agent knows …". Absent: such an agent may run the resource without the keys. */
+  readonly refusal?: string;
+} & ({ readonly omit: 'keys' } | { readonly refusal: string });
+
+/** What a type declares, without the keys that all types share (common.ts). */
+export type Bare<Declaration extends z.ZodType> = Omit<z.infer<Declaration>, 'id' | 'times' | 'policy' | 'check'>;
+
+/** One type of resource. */
+export interface Kind<Schema extends z.ZodType, Declaration extends z.ZodType, Declared = Bare<Declaration>> {
+  /** The value of its key in a document. */
+  readonly schema: Schema;
+  /** The resource as coordinator and agents know it: what is to run, never how to run it. */
+  readonly declaration: Declaration;
+  /** Default timeouts and monitor interval. */
+  readonly times: OperationTimes;
+  readonly capabilities: readonly Capability[];
   /**
    * @param on the nodes that may run it; undefined: that is not known.
    * @returns undefined when something is wrong, which is reported; a list where one resource of the document stands for several.
    */
   read(
-    written: Written,
+    written: z.output<Schema>,
     problem: ProblemAt,
     on: readonly string[] | undefined,
   ): Declared | undefined | readonly (Declared | undefined)[];
@@ -96,7 +115,11 @@ export interface Kind<Written, Declared> {
   /** Where clients find it, without prefix lengths. Left out: no resource of this type has an address. */
   addresses?(declared: Declared): readonly string[];
   readonly endings: readonly Ending[];
-  dependence(declared: Declared): Dependence | undefined;
+  /** What only one node may have, so that it needs a lease: `an address`. Undefined: it may run everywhere. */
+  exclusive(declared: Declared): string | undefined;
+  /** Its processes stay in the cgroup of the group that started them, so it cannot change groups while it runs. */
+  readonly isBoundToGroup?: true;
+  dependence?(declared: Declared): Dependence | undefined;
   /** What the guard would leave behind. `unknown`: the node finds out when it sees it run (`outside` in its report). */
   remainder(declared: Declared): Remainder | 'nothing' | 'unknown';
 }

@@ -74,8 +74,8 @@ const MAX_PATH_LENGTH = 255;
 /** Without doubled slashes and one at the end. */
 export const plainPath = (path: string) => path.replaceAll(/\/{2,}/g, '/').replace(/(?<=.)\/$/, '');
 
-/** Below /dev, but no block devices. */
-const NO_DEVICES = /^\/dev\/(?:shm|fd|mqueue|pts|std(?:in|out|err)|core|char|hugepages|net)(?:\/|$)/;
+/** No block devices: anybody may put a file there, or the path leads elsewhere. The node's policy relies on this. */
+export const NO_DEVICES = /^\/dev\/(?:shm|fd|mqueue|pts|std(?:in|out|err)|core|char|hugepages|net)(?:\/|$)/;
 
 function deviceProblem(device: string): MountProblem | undefined {
   const problem = (detail: string): MountProblem => ({ part: 'device', detail });
@@ -134,7 +134,8 @@ const REFUSED_OPTIONS = new Set(
   ),
 );
 
-function optionsProblem(options: string): MountProblem | undefined {
+/** The node's policy relies on this too. */
+export function optionsProblem(options: string): MountProblem | undefined {
   for (const option of options.split(',')) {
     const name = option.split('=', 1)[0] ?? '';
     if (!/^[A-Za-z0-9_][A-Za-z0-9_.-]*(?:=[A-Za-z0-9_.:/-]*)?$/.test(option))

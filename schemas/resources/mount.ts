@@ -1,6 +1,6 @@
 import * as z from 'zod';
-import { MAX_NAME_LENGTH } from '../limits.ts';
-import { type Bare, common } from './common.ts';
+import { MAX_NAME_LENGTH, OPERATION_TIMES } from '../limits.ts';
+import { common } from './common.ts';
 import { type Kind, line } from './kind.ts';
 import { devicePath, MOUNT_FILE_SYSTEMS, mountLine, mountProblems, plainPath, readMountLine } from './mount-fields.ts';
 
@@ -52,7 +52,11 @@ export const mountDeclaration = z.strictObject({
   disk: z.enum(['local', 'shared']),
 });
 
-export const mount: Kind<z.output<typeof mountSchema>, Bare<typeof mountDeclaration>> = {
+export const mount: Kind<typeof mountSchema, typeof mountDeclaration> = {
+  schema: mountSchema,
+  declaration: mountDeclaration,
+  times: OPERATION_TIMES.mount,
+  capabilities: [],
   read(written, problem) {
     const more: Partial<Exclude<typeof written, string>> = typeof written === 'string' ? {} : written;
     const fields = typeof written === 'string' ? readMountLine(written) : written;
@@ -93,7 +97,7 @@ export const mount: Kind<z.output<typeof mountSchema>, Bare<typeof mountDeclarat
     { what: 'device', name: device, part: 'device' },
     { what: 'directory', name: directory, part: 'directory' },
   ],
-  dependence: () => undefined,
+  exclusive: ({ disk }) => (disk === 'shared' ? 'a shared disk' : undefined),
   endings: [
     {
       proof: 'no process sees it mounted',

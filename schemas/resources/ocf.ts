@@ -1,9 +1,10 @@
 import * as z from 'zod';
-import { MAX_PARAMETERS } from '../limits.ts';
+import { MAX_PARAMETERS, OPERATION_TIMES } from '../limits.ts';
 import { nameSchema, scriptNameSchema } from '../names.ts';
-import { type Bare, common } from './common.ts';
+import { common } from './common.ts';
 import { BY_RESET, type Kind, line, nameFrom, TWICE_RISK } from './kind.ts';
-import { remainderOf } from './ocf-remainders.ts';
+import { ofOneNode, remainderOf } from './ocf-remainders.ts';
+import { PROMOTION } from './promote.ts';
 
 /** Value of an OCF parameter: YAML numbers and booleans are taken as they are written. */
 const parameterValue = z.union([line('the value'), z.number().transform(String), z.boolean().transform(String)]);
@@ -75,7 +76,17 @@ const CLIENT_ADDRESSES: Readonly<Record<string, string>> = {
   'heartbeat:openstack-virtual-ip': 'ip',
 };
 
-export const ocf: Kind<z.output<typeof ocfSchema>, Bare<typeof ocfDeclaration>> = {
+/** The agent probes the replication state of promotable instances, and reports how their promotions end (replication.ts). */
+export const PROBES_REPLICATION = 'probes-replication';
+
+export const ocf: Kind<typeof ocfSchema, typeof ocfDeclaration> = {
+  schema: ocfSchema,
+  declaration: ocfDeclaration,
+  times: OPERATION_TIMES.ocf,
+  capabilities: [
+    { ...PROMOTION, keys: ['promotable'] },
+    { name: PROBES_REPLICATION, keys: ['replicationScript'], omit: 'keys' },
+  ],
   read({ agent: written, params = {}, promotable = false, replicationScript, acceptRisk }, problem) {
     // Pacemaker writes the standard before it: ocf:heartbeat:nginx
     const agent = written.replace(/^ocf::?(?=[^:]+:)/, '');
@@ -107,6 +118,7 @@ export const ocf: Kind<z.output<typeof ocfSchema>, Bare<typeof ocfDeclaration>> 
     return address === undefined || address === '' ? [] : [address];
   },
   dependence: ({ agent }) => (ADDRESSES.test(agent) ? 'independent' : undefined),
+  exclusive: ({ agent, params }) => ofOneNode(agent, params),
   endings: [
     {
       of: 'with processes',

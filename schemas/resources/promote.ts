@@ -1,8 +1,9 @@
 /** `promote: GROUP`: the instance of a promotable OCF agent is promoted on the node that has the lease, and demoted when the group stops. */
 import * as z from 'zod';
+import { OPERATION_TIMES } from '../limits.ts';
 import { nameSchema } from '../names.ts';
-import { type Bare, common } from './common.ts';
-import { type Kind, nameFrom } from './kind.ts';
+import { common } from './common.ts';
+import { type Capability, type Kind, nameFrom } from './kind.ts';
 
 export const promoteSchema = nameSchema.describe(
   'A group that runs everywhere and has an `ocf` with `promotable: true`. Its instance is promoted on the node that runs this group, and demoted when this group stops. See replicated.md.',
@@ -11,11 +12,22 @@ export const promoteSchema = nameSchema.describe(
 /** `group`: the one that runs the instances, by its name in the document. */
 export const promoteDeclaration = z.strictObject({ type: z.literal('promote'), ...common, group: nameSchema });
 
-export const promote: Kind<z.output<typeof promoteSchema>, Bare<typeof promoteDeclaration>> = {
+/** The agent runs promotable OCF agents, and `promote`. */
+export const PROMOTES = 'promotes';
+export const PROMOTION: Capability = { name: PROMOTES, omit: 'resource', refusal: 'no promotable agents' };
+
+export const promote: Kind<typeof promoteSchema, typeof promoteDeclaration> = {
+  schema: promoteSchema,
+  declaration: promoteDeclaration,
+  times: OPERATION_TIMES.promote,
+  capabilities: [
+    PROMOTION, // mutant: promotion/ability
+  ],
   read: (group) => ({ type: 'promote', group }),
   defaultId: ({ group }) => nameFrom(`promote-${group}`, 'promote'),
   things: ({ group }) => [{ what: 'promotion of', name: group, part: 'promote' }],
-  dependence: () => undefined,
+  exclusive: () => 'the promoted role',
+  isBoundToGroup: true,
   endings: [
     {
       proof: 'its `demote` succeeded and its monitor no longer says "promoted"; or its processes were killed',

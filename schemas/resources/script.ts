@@ -6,8 +6,8 @@ import * as z from 'zod';
 import { formatDuration } from '../duration.ts';
 import { OPERATION_TIMES } from '../limits.ts';
 import { nameSchema, scriptNameSchema } from '../names.ts';
-import { type Bare, common } from './common.ts';
-import { BY_RESET, durationSchema, type Kind, TWICE_RISK } from './kind.ts';
+import { common } from './common.ts';
+import { type Bare, BY_RESET, durationSchema, type Kind, TWICE_RISK } from './kind.ts';
 
 const script = scriptNameSchema.describe('Its name in the `scripts` of the node’s policy.');
 const timeout = (limitMs: number) =>
@@ -40,11 +40,8 @@ export const onStopSchema = z
     'The same, run before the first resource is stopped. If it fails, that is told, and the group stops all the same. Left out: none.',
   );
 
-type Written<Schema extends z.ZodType> = Exclude<z.output<Schema>, string> | string | undefined;
-export interface WrittenScripts {
-  readonly onStart?: Written<typeof onStartSchema>;
-  readonly onStop?: Written<typeof onStopSchema>;
-}
+const scriptSchema = z.object({ onStart: onStartSchema.optional(), onStop: onStopSchema.optional() });
+export type WrittenScripts = z.output<typeof scriptSchema>;
 
 /** `onStart`, `onStop`: names of scripts. */
 export const scriptDeclaration = z.strictObject({
@@ -66,11 +63,20 @@ export function readScripts(written: WrittenScripts): Bare<typeof scriptDeclarat
   };
 }
 
-export const scripts: Kind<WrittenScripts, Bare<typeof scriptDeclaration>> = {
+/** The agent runs `onStart` and `onStop` of a group. */
+export const RUNS_SCRIPTS = 'runs-scripts';
+
+export const scripts: Kind<typeof scriptSchema, typeof scriptDeclaration> = {
+  schema: scriptSchema,
+  declaration: scriptDeclaration,
+  times: OPERATION_TIMES.script,
+  capabilities: [{ name: RUNS_SCRIPTS, omit: 'resource', refusal: 'neither `onStart` nor `onStop` of a group' }],
   read: readScripts,
   defaultId: () => 'scripts',
   things: () => [],
   dependence: () => 'leaf',
+  exclusive: () => undefined,
+  isBoundToGroup: true,
   endings: [
     {
       proof: 'the script has ended, whether well or not',

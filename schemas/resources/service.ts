@@ -1,5 +1,6 @@
 import * as z from 'zod';
-import { type Bare, common } from './common.ts';
+import { OPERATION_TIMES } from '../limits.ts';
+import { common } from './common.ts';
 import { BY_RESET, type Kind, line, nameFrom, TWICE_RISK } from './kind.ts';
 import { readUnitName } from './unit-name.ts';
 
@@ -21,7 +22,11 @@ export const serviceSchema = z
 /** `unit`: its full name. */
 export const serviceDeclaration = z.strictObject({ type: z.literal('service'), ...common, unit: z.string() });
 
-export const service: Kind<z.output<typeof serviceSchema>, Bare<typeof serviceDeclaration>> = {
+export const service: Kind<typeof serviceSchema, typeof serviceDeclaration> = {
+  schema: serviceSchema,
+  declaration: serviceDeclaration,
+  times: OPERATION_TIMES.service,
+  capabilities: [],
   read(written, problem) {
     const verdict = readUnitName(typeof written === 'string' ? written : written.unit);
     if (verdict.ok) return { type: 'service', unit: verdict.unit };
@@ -32,6 +37,7 @@ export const service: Kind<z.output<typeof serviceSchema>, Bare<typeof serviceDe
   defaultId: ({ unit }) => nameFrom(unit.slice(0, -'.service'.length).replaceAll(/[^A-Za-z0-9._-]/g, '-'), 'service'),
   things: ({ unit }) => [{ what: 'unit', name: unit, part: 'unit' }],
   dependence: () => 'leaf',
+  exclusive: () => undefined,
   endings: [
     {
       of: 'with processes',

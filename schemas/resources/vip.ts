@@ -1,11 +1,11 @@
 import * as z from 'zod';
 import { formatDuration } from '../duration.ts';
-import { LINK_PATIENCE_MS, MAX_OPERATION_MS, MAX_RESOURCES_PER_GROUP, MAX_WAYS } from '../limits.ts';
+import { LINK_PATIENCE_MS, MAX_OPERATION_MS, MAX_RESOURCES_PER_GROUP, MAX_WAYS, OPERATION_TIMES } from '../limits.ts';
 import { nameSchema } from '../names.ts';
 import { readVirtualAddress } from './address.ts';
-import { type Bare, common } from './common.ts';
+import { common } from './common.ts';
 import { checkInterface, checkInterfaces, interfaceSchema } from './interfaces.ts';
-import { durationSchema, type Kind, line, type ProblemAt } from './kind.ts';
+import { type Bare, durationSchema, type Kind, line, type ProblemAt } from './kind.ts';
 import { type Read, readRoute, readRule, routeDeclaration, ruleDeclaration } from './ways.ts';
 
 const addressLine = line('the address').describe('`address/prefix`');
@@ -109,7 +109,19 @@ const ipOf = ({ address }: Vip) => address.slice(0, address.indexOf('/'));
 type Written = z.output<typeof vipSchema>;
 type Long = Exclude<Written, string | readonly string[]>;
 
-export const vip: Kind<Written, Vip> = {
+/** The agent knows how long the link of an address may be away. */
+export const KNOWS_PATIENCE = 'knows-patience';
+/** The agent puts routes and rules beside addresses. */
+export const ROUTES = 'routes';
+
+export const vip: Kind<typeof vipSchema, typeof vipDeclaration> = {
+  schema: vipSchema,
+  declaration: vipDeclaration,
+  times: OPERATION_TIMES.vip,
+  capabilities: [
+    { name: KNOWS_PATIENCE, keys: ['patienceMs'], omit: 'keys' },
+    { name: ROUTES, keys: ['routes', 'rules'], omit: 'keys', refusal: 'no routes and rules of an address' },
+  ],
   read(written, problem, on) {
     const long: Long = typeof written === 'string' || Array.isArray(written) ? { address: written } : written;
     const { patience, interface: where } = long;
@@ -146,6 +158,7 @@ export const vip: Kind<Written, Vip> = {
   things: (declared) => [{ what: 'address', name: ipOf(declared), part: 'address' }],
   addresses: (declared) => [ipOf(declared)],
   dependence: () => 'independent',
+  exclusive: () => 'an address',
   endings: [
     {
       proof: 'no interface has the address, but for one that the host has by itself',

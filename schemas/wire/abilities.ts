@@ -3,6 +3,12 @@
  * know, and sends an agent only what it can read and do.
  */
 import type { ResourceDeclaration } from '../resources/index.ts';
+import { missingCapabilities } from '../resources/index.ts';
+
+export { PROBES_REPLICATION } from '../resources/ocf.ts';
+export { PROMOTES } from '../resources/promote.ts';
+export { RUNS_SCRIPTS } from '../resources/script.ts';
+export { KNOWS_PATIENCE, ROUTES } from '../resources/vip.ts';
 
 /** The guard resets the node whenever a lease of the group ends without an orderly stop. */
 export const RESETS_ALWAYS = 'resets-always';
@@ -18,8 +24,6 @@ export const DEFERS_STARTS = 'defers-starts';
 export const EXAMINES = 'examines';
 /** It keeps what a new coordinator needs when this one is lost (spare.ts), and knows the problem `gathering`. */
 export const KEEPS_SPARE = 'keeps-spare';
-/** It knows how long the link of an address may be away. */
-export const KNOWS_PATIENCE = 'knows-patience';
 /** It carries out the `check` of a resource. */
 export const CHECKS = 'checks';
 /** It looks at the `needs` of groups and reports them. */
@@ -28,10 +32,6 @@ export const TELLS_NEEDS = 'tells-needs';
 export const RUNS_EVERYWHERE = 'runs-everywhere';
 /** It restarts a group, or one resource of it, by order. */
 export const RESTARTS = 'restarts';
-/** It puts routes and rules beside addresses. */
-export const ROUTES = 'routes';
-/** It runs `onStart` and `onStop` of a group. */
-export const RUNS_SCRIPTS = 'runs-scripts';
 /** It keeps leases shorter than 1.5 s, as in the profile `lan`; others refuse such a timing, and the whole answer with it. */
 export const SHORT_LEASES = 'short-leases';
 /** It judges its leases in a drill (drill.ts). */
@@ -42,38 +42,19 @@ export const ABSTAINS = 'abstains';
 export const DELAYS_ABSTENTION = 'delays-abstention';
 /** It releases a lease that the coordinator asks about and of which it has nothing (O5). */
 export const RELEASES_ON_REQUEST = 'releases-on-request';
-/** It runs promotable OCF agents, and `promote`. */
-export const PROMOTES = 'promotes';
-/** It probes the replication state of promotable instances, and reports how their promotions end (replication.ts). */
-export const PROBES_REPLICATION = 'probes-replication';
 /** Not an ability, but sent with them, because every coordinator accepts these: the running guard is of another version than the agent. */
 export const OLD_GUARD = 'old-guard';
 
-/** Keys of a declaration that not every agent knows, and the ability that comes with them. */
-const NEW_KEYS = {
-  patienceMs: KNOWS_PATIENCE,
-  check: CHECKS,
-  routes: ROUTES,
-  rules: ROUTES,
-  replicationScript: PROBES_REPLICATION,
-} as const;
-
-/** The same for types of resources. */
-const NEW_TYPES: Readonly<Partial<Record<ResourceDeclaration['type'], string>>> = {
-  script: RUNS_SCRIPTS,
-  promote: PROMOTES, // mutant: promotion/ability
-};
-
-/** Can the agent run resources of this type? Over one that it does not know it would drop the whole configuration. */
+/** True if the agent may be sent the resource. */
 export function knowsType(abilities: readonly string[], declared: ResourceDeclaration): boolean {
-  const ability = 'promotable' in declared ? PROMOTES : NEW_TYPES[declared.type];
-  return ability === undefined || abilities.includes(ability);
+  return missingCapabilities(abilities, declared).every(({ omit }) => omit === 'keys');
 }
 
-/** The declaration without what the agent does not know: over one such key it would drop the whole configuration. */
+/** The declaration without the keys that the agent would reject. */
 export function asKnownBy(abilities: readonly string[], declared: ResourceDeclaration): ResourceDeclaration {
-  const known: ResourceDeclaration & { -readonly [Key in keyof typeof NEW_KEYS]?: unknown } = { ...declared };
-  for (const [key, ability] of Object.entries(NEW_KEYS))
-    if (!abilities.includes(ability)) delete known[key as keyof typeof NEW_KEYS];
+  const known = { ...declared };
+  if (!abilities.includes(CHECKS)) delete known.check;
+  for (const { omit, keys = [] } of missingCapabilities(abilities, declared))
+    if (omit === 'keys') for (const key of keys) Reflect.deleteProperty(known, key);
   return known;
 }

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { formatDuration } from '../../../schemas/duration.ts';
 import { OPERATION_TIMES } from '../../../schemas/limits.ts';
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
+import { scriptNames } from '../../../schemas/resources/index.ts';
 import { type Cgroup, run, SCRIPT_ENVIRONMENT } from '../../system/index.ts';
 import type {
   Created,
@@ -20,7 +21,7 @@ import type {
   Scripts,
   StopReason,
 } from '../resource.ts';
-import { couldNotLook, fail, failedProbe, failure, timesWith } from '../resource.ts';
+import { couldNotLook, fail, failedProbe, failure, type ResourceType, timesWith } from '../resource.ts';
 
 /** Empty after each boot. */
 const MARKS = '/run/holdfast/scripts';
@@ -155,3 +156,9 @@ export class ScriptResource implements Resource {
     return `${what} ended with ${ended.signal ?? ended.code ?? 'nothing'}${said}`;
   }
 }
+
+export const script: ResourceType<DeclarationOf<'script'>> = {
+  create: ScriptResource.create,
+  secondHarms: () => undefined,
+  permissions: (declared) => scriptNames(declared).map((name) => ({ script: name })),
+};

@@ -18,6 +18,7 @@ import {
   type Probe,
   type Refused,
   type Resource,
+  type ResourceType,
   type StopReason,
   timesWith,
 } from '../../resource.ts';
@@ -110,3 +111,10 @@ export class PromoteResource implements Resource {
     return this.#instances.watch(this.#group, () => changed('its instance has changed'));
   }
 }
+
+export const promote: ResourceType<DeclarationOf<'promote'>, PromotionContext> = {
+  create: PromoteResource.create,
+  secondHarms: () => 'data',
+  // it runs only the agent of the instance, which is checked with its own group
+  permissions: () => [],
+};

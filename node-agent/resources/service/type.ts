@@ -1,0 +1,52 @@
+/** The type `service`, and which units the policy allows. */
+
+import type { DeclarationOf } from '../../../schemas/resources/index.ts';
+import { listPermission } from '../permission.ts';
+import type { ResourceType } from '../resource.ts';
+import { ServiceResource, unitFiles } from './service.ts';
+
+export const service: ResourceType<DeclarationOf<'service'>> = {
+  create: ServiceResource.create,
+  secondHarms: () => undefined,
+  allowList: {
+    option: { value: 'UNIT', hint: 'a systemd unit: service=mariadb.service' },
+    meaning: 'systemd units by exact name, or all instances of a template: "app@*.service".',
+    example: 'service: [mariadb.service]',
+    entryProblem: unitEntryProblem,
+  },
+  permissions: ({ unit }) => [
+    listPermission('service', unitName(unit), `unit ${JSON.stringify(unit)}`, (entry) => unitMatches(entry, unit)),
+  ],
+  async alternatives(declared) {
+    const bare = (unit: string) => unit.slice(0, -'.service'.length);
+    const instance = /@(.+)\.service$/.exec(declared.unit)?.[1];
+    const units = (await unitFiles())
+      .filter((file) => file.endsWith('.service') && (instance !== undefined || !file.endsWith('@.service')))
+      .map((file) => file.replace(/@\.service$/, `@${instance}.service`));
+    const names = units.map((unit) => ({ name: bare(unit), word: bare(unit), declared: { ...declared, unit } }));
+    return { word: bare(declared.unit), names };
+  },
+};
+
+/** A unit's full name: `mariadb` is `mariadb.service`. */
+function unitName(unit: string): string {
+  return /\.[a-z]+$/.test(unit) ? unit : `${unit}.service`;
+}
+
+/** @returns why a unit cannot be an entry of the policy, which names one service, or all instances of a template. */
+function unitEntryProblem(unit: string): string | undefined {
+  const name = unitName(unit);
+  if (/^[A-Za-z0-9_][A-Za-z0-9:_.\\-]*(?:@(?:\*|[A-Za-z0-9:_.\\-]+))?\.service$/.test(name)) return undefined;
+  if (name.includes('*'))
+    return `${JSON.stringify(unit)}: * may only stand for the instance of a template, as in app@*.service`;
+  return `${JSON.stringify(unit)} is not the name of a service unit`;
+}
+
+/** @param name the full name, as systemd gets it; only an entry may leave `.service` out. */
+function unitMatches(entry: string, name: string): boolean {
+  if (!/^[A-Za-z0-9_][A-Za-z0-9:_.\\-]*(?:@[A-Za-z0-9:_.\\-]+)?\.service$/.test(name)) return false;
+  const listed = unitName(entry);
+  if (!listed.endsWith('@*.service')) return listed === name;
+  const template = listed.slice(0, -'*.service'.length);
+  return name.startsWith(template) && name.length > template.length + '.service'.length;
+}
