@@ -1,7 +1,7 @@
 /** Operations in words, for events, the command line and the dashboard. */
 import type { Operation, Trial } from '../schemas/api/api.ts';
 
-/** What is done to what: `move of db to bob`. */
+/** The action and its target: `move of db to bob`. */
 export function title(operation: Operation): string {
   if (operation.drill !== undefined) return 'drill';
   if (operation.trial !== undefined) return `trial of revision ${operation.trial.revision}`;
@@ -23,11 +23,11 @@ export function title(operation: Operation): string {
   }
 }
 
-/** Whether it waits for its time. */
+/** True if the operation is scheduled and has not begun. */
 export const isUpcoming = ({ state, scheduled }: Operation): boolean =>
   state === 'running' && scheduled?.waits === true;
 
-/** Whether it changes groups or nodes now: a drill of the coordinator and a trial only let time pass. */
+/** True if the operation is changing groups or nodes. A coordinator drill and a trial only wait. */
 export function isAtWork(operation: Operation): boolean {
   const { state, drill, trial } = operation;
   return state === 'running' && drill === undefined && trial === undefined && !isUpcoming(operation);
@@ -36,13 +36,3 @@ export function isAtWork(operation: Operation): boolean {
 export function trialText({ revision, backTo, until }: Trial): string {
   return `revision ${revision} is not confirmed: the document of revision ${backTo} returns at ${until}`;
 }
-
-/** The heading of such a text: `scheduled move failed: db`. @param of the group or node. */
-export function finishedTitle(finished: string, of: string | undefined): string {
-  const [outcome = ''] = finished.split(':');
-  if (outcome === 'trial failed') return 'a document was not confirmed';
-  return of === undefined ? outcome : `${outcome}: ${of}`;
-}
-
-/** Whether such a text tells of an operation that ends while nobody watches it. */
-export const isUnattended = (finished: string): boolean => /^(scheduled|trial) /.test(finished);

@@ -53,7 +53,7 @@ bob    ready  0.1s ago  0.1.0  -`,
     assert.ok(first > 0 && first < lines.findIndex((line) => line.startsWith('GROUP')), lines.join('\n'));
   });
 
-  it('tells once what is the same of several groups', () => {
+  it('merges identical findings of several groups', () => {
     const { db, web, ...others } = troubled.groups;
     const text = statusText({ ...troubled, groups: { ...others, db, mail: db, web } as Status['groups'] }, plain);
     assert.deepEqual(text.match(/^! no other node .*$/gm), [
@@ -140,7 +140,7 @@ bob    yes       number 2 of the \`on\` list`,
     assert.equal(takesOver({ rule: 'not-apart', group: 'web' }), 'nobody');
   });
 
-  it('tells why a node does not report, and what to do there', () => {
+  it('shows why a node does not report, and what to do there', () => {
     const lost = { state: 'lost', joined: true, refusals: [] } as const;
     const nodes: Status['nodes'] = {
       alice: { ...lost, refusals: [], lastSeenMs: 61_000, agentVersion: '0.1.0', note: 'declared dead' },

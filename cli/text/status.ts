@@ -2,7 +2,7 @@
 
 import { unwellIn } from '../../messages/checks.ts';
 import { CATALOGUE, isAwaited, neverStarted, together } from '../../messages/findings/index.ts';
-import { withoutDetails } from '../../messages/legacy/status.ts';
+import { withoutDetails } from '../../messages/free-text.ts';
 import { adviceOf, type Note } from '../../messages/note.ts';
 import { trialText } from '../../messages/operations.ts';
 import { outageWindowsText } from '../../messages/outage.ts';

@@ -58,7 +58,7 @@ const failedOver: Why = {
   ],
 };
 
-it('why tells how long each resource took to stop on the node before, and to start on this one', () => {
+it('why shows how long each resource took to stop on the node before, and to start on this one', () => {
   const [lastGrant, ms] = [failedOver.lastGrant, { ip: 20, nginx: 1_200 }];
   assert.ok(lastGrant);
   const moved = {
@@ -84,7 +84,7 @@ it('why tells how long each resource took to stop on the node before, and to sta
   );
 });
 
-it('why tells where and why, the story of the last failover with the measured outage, and what was refused', () => {
+it('why shows where and why, the story of the last failover with the measured outage, and what was refused', () => {
   assert.equal(
     whyText(failedOver, undefined, plain),
     `db is running on bob, epoch 41
@@ -107,7 +107,7 @@ Refused since then:
   );
 });
 
-it('why --on tells only of that node', () => {
+it('why --on shows only that node', () => {
   assert.equal(
     whyText(failedOver, 'alice', plain),
     `db is running on bob, epoch 41
@@ -164,7 +164,7 @@ it('why shows the score of each node and what it is the sum of', () => {
   );
 });
 
-it('why --on tells what would have to change for the node to be chosen', () => {
+it('why --on shows what would have to change for the node to be chosen', () => {
   assert.match(
     whyText(scored, 'carol', plain),
     /For carol to be chosen:\n {2}bob ranks higher, 1016 to 215; `holdfast move db --to carol` moves it here\n/,

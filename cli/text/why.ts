@@ -1,7 +1,7 @@
 /** `why` as text: every candidate with its reasons, and the last grant. Pure. */
 
+import { withoutDetails } from '../../messages/free-text.ts';
 import { causeText } from '../../messages/incident.ts';
-import { withoutDetails } from '../../messages/legacy/status.ts';
 import { onText } from '../../messages/place.ts';
 import { reasonLines, reasonText } from '../../messages/reasons.ts';
 import { whatWouldChange } from '../../messages/remedies.ts';

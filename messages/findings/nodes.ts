@@ -2,7 +2,7 @@
 import type { NodeStatus, Status } from '../../schemas/api/status.ts';
 import { lasting } from '../../schemas/duration.ts';
 import { someOf } from '../../schemas/phrases.ts';
-import { quotesRefusal } from '../legacy/status.ts';
+import { quotesRefusal } from '../free-text.ts';
 import { run } from '../note.ts';
 import { POLICY_FILE, refusalWording, runsOn } from '../refusals.ts';
 import { serviceOf, successor } from '../takeover.ts';

@@ -22,6 +22,8 @@ export const incidentSchema = z.object({
   closedAt: at.nullable(),
   /** The text of the event that opened it. */
   trigger: z.string(),
+  /** `trigger` without the event's kind and node. Older coordinators omit it. */
+  triggerDetail: z.string().optional(),
   /** Of the grant that ended it; null where none did. */
   cause: z.enum(causes).nullable(),
   /** The node that served the group last. */

@@ -1,6 +1,6 @@
 /** Webhooks and the notices that they deliver; for receivers: docs/webhooks.md. */
 import * as z from 'zod';
-import { type EventKind, eventKinds, eventSeverities } from '../events.ts';
+import { type EventKind, eventKinds, eventSchema, eventSeverities } from '../events.ts';
 import { nameSchema } from '../names.ts';
 import { nearest } from '../spelling.ts';
 import { causes } from './decisions.ts';
@@ -187,6 +187,9 @@ export const noticeSchema = z.object({
   severity: z.enum(eventSeverities),
   /** One line for a person. */
   summary: z.string(),
+  /** The code and parameters of the event. Absent in a notice without an event, such as `failover`. */
+  code: eventSchema.shape.code,
+  params: eventSchema.shape.params,
   detail: z.string(),
   at,
   group: nameSchema.optional(),

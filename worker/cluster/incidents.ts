@@ -38,6 +38,7 @@ export function incidentOf(span: Span, grants: readonly Decision[]): Incident {
     openedAt: opening.at,
     closedAt: closing?.at ?? null,
     trigger: `${by}${opening.kind}${opening.node === undefined ? '' : ` on ${opening.node}`}: ${opening.detail}`,
+    triggerDetail: `${by}${opening.detail}`,
     cause: ended?.cause ?? null,
     from: servedBy ?? first?.from ?? opening.node ?? null,
     to: ended?.node ?? null,
@@ -53,7 +54,7 @@ export function together(
   longest: Incident,
   outages: readonly { readonly service_group: string; readonly closing: number | null }[],
 ): Incident {
-  const { id, openedAt, trigger, applied } = first;
+  const { id, openedAt, trigger, triggerDetail, applied } = first;
   const { applied: _, ...told } = longest;
   const groups = outages.map((outage) => outage.service_group);
   const unserved = outages.filter(({ closing }) => closing === null).map((outage) => outage.service_group);
@@ -62,6 +63,7 @@ export function together(
     id,
     openedAt,
     trigger,
+    triggerDetail,
     ...(applied === undefined ? {} : { applied }),
     groups,
     ...(unserved.length === 0 || unserved.length === groups.length ? {} : { unserved }),

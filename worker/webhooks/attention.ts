@@ -3,14 +3,15 @@
  * group unserved for seconds. So only problems that need an operator alert at once, and the others if they last. Pure.
  */
 
+import type { EventCode } from '../../messages/events/index.ts';
 import { CATALOGUE } from '../../messages/findings/index.ts';
-import { isUnattended } from '../../messages/operations.ts';
+import { withCode } from '../../messages/legacy/events.ts';
 import { drainedFor, livesOnPromises, serviceOf, successor, unheard } from '../../messages/takeover.ts';
 import type { Status } from '../../schemas/api/api.ts';
 import type { Notice } from '../../schemas/api/webhook.ts';
 import type { EventKind } from '../../schemas/events.ts';
 import { namesText, someOf } from '../../schemas/phrases.ts';
-import { outageText, readable, textOf, titleOf } from './formats/index.ts';
+import { isUnattended, outageText, readable, textOf, titleOf } from './formats/index.ts';
 
 const SECOND_MS = 1_000;
 const MINUTE_MS = 60 * SECOND_MS;
@@ -40,13 +41,10 @@ const RECHECK_MIN_MS = 5 * SECOND_MS;
 const RECHECK_MAX_MS = 5 * MINUTE_MS;
 
 /** @returns the alert delay, or null if the event never alerts. */
-export function attentionAfterMs({
-  kind,
-  severity,
-  detail,
-}: Pick<Notice, 'kind' | 'severity' | 'detail'>): number | null {
+export function attentionAfterMs(notice: Notice): number | null {
+  const { kind, severity } = notice;
   if (kind === ('operation.finished' satisfies EventKind))
-    return severity === 'error' && isUnattended(detail) ? 0 : null;
+    return severity === 'error' && isUnattended(notice) ? 0 : null;
   const afterMs = AFTER_MS.get(kind);
   if (afterMs === undefined || severity === 'info') return null;
   return afterMs === 0 && severity !== 'error' ? null : afterMs;
@@ -144,8 +142,9 @@ export function messageKey({ kind, seq, node, detail }: Notice): string {
 }
 
 /** A full disk causes two events: a node-wide refusal, and a failed write of the node's state. */
-export const isOfFullDisk = ({ kind, detail }: Pick<Notice, 'kind' | 'detail'>): boolean =>
-  kind === ('agent.state-not-writable' satisfies EventKind) || detail.startsWith('could start nothing: ');
+export const isOfFullDisk = (notice: Notice): boolean =>
+  notice.kind === ('agent.state-not-writable' satisfies EventKind) ||
+  withCode(notice).code === ('node.refuses/all' satisfies EventCode);
 
 /** Merges the alerts of several groups into one notice that lists each reason once. */
 export function joined(notices: readonly [Notice, ...Notice[]]): Notice {

@@ -5,10 +5,11 @@ import { ANY_START } from '../../messages/refusals.ts';
 import { ATTENTION, FAILOVER, noticeSchema } from '../../schemas/api/webhook.ts';
 import { Cluster } from '../../test/situations/cluster.ts';
 import { newDatabase } from '../cluster/testing/storage.ts';
+import { attentionAfterMs, isOfFullDisk } from './attention.ts';
 import { type Addressed, sendDeferred, trackEvent } from './deferred.ts';
 import { DEFERRED_TABLES, DeferredStore } from './deferred-store.ts';
-import { endsAlarm, subjectOf } from './formats/index.ts';
-import { noticeOf } from './notice.ts';
+import { endsAlarm, subjectOf, titleOf } from './formats/index.ts';
+import { noticeOf, testNotice } from './notice.ts';
 
 const ON = { on: ['alice', 'bob'] };
 const MINUTE_MS = 60_000;
@@ -102,7 +103,7 @@ test('a node loses power: one notice for all its groups, and later that it does 
   deepEqual([...cluster.alarms], ['incident/inc_9']);
 });
 
-test('a machine that restarts is told of by its failover alone', async () => {
+test('a reboot causes only a failover notice', async () => {
   const cluster = new Followed();
   cluster.kill('alice');
   await cluster.advance(2 * MINUTE_MS);
@@ -111,7 +112,7 @@ test('a machine that restarts is told of by its failover alone', async () => {
   equal(cluster.sent.length, 1, cluster.sent.join('\n'));
 });
 
-test('nothing is told of a planned move, nor of a drained machine that is switched off', async () => {
+test('neither a planned move nor the shutdown of a drained node alerts', async () => {
   const cluster = new Followed();
   cluster.standby('alice');
   await cluster.advance(MINUTE_MS);
@@ -135,7 +136,7 @@ test('no node is left for ten groups: people get one message at once, and one wh
   deepEqual([...cluster.alarms], []);
 });
 
-test('a node in maintenance may be cut off; not served is told also then, and that the node stays away afterwards', async () => {
+test('a node in maintenance may be cut off; an unserved group still alerts, and so does the node if it stays lost', async () => {
   const cutOff = new Followed({ db: ON });
   cutOff.handle({ type: 'node-maintenance', node: 'alice', forMs: 10 * MINUTE_MS, reason: 'a new disk' });
   await cutOff.advance(5_000);
@@ -161,7 +162,7 @@ test('a machine that is switched off in maintenance is looked at less and less o
   deepEqual(cluster.sent, []);
 });
 
-test('nothing is told of a group on which a person works', async () => {
+test('a paused group does not alert', async () => {
   const cluster = new Followed({ db: ON });
   cluster.handle({ type: 'pause', group: 'db', forMs: 60 * MINUTE_MS, reason: 'a new disk' });
   await cluster.advance(5_000);
@@ -204,7 +205,7 @@ test('a group that a person stops in an outage is no failover, and its alarm end
   deepEqual([...cluster.alarms], []);
 });
 
-test('an owner that only the coordinator does not hear is told of once, after five minutes, and that its groups run on', async () => {
+test('an owner cut off from the coordinator alerts once, after five minutes, naming the groups that it still runs', async () => {
   const cluster = new Followed();
   cluster.kill('alice');
   cluster.runFor(4_100);
@@ -218,7 +219,7 @@ test('an owner that only the coordinator does not hear is told of once, after fi
   );
 });
 
-test('a node is drained while the other one dies: people are told which command helps', async () => {
+test('a node is drained while the other one dies: the alert names the command that helps', async () => {
   const cluster = new Followed({ db: ON, mail: { on: ['bob', 'carol'] } });
   cluster.standby('bob');
   await cluster.advance(10_000);
@@ -244,7 +245,7 @@ test('a node that refuses ten groups for one reason is one message', async () =>
   deepEqual([...cluster.alarms], []);
 });
 
-test('a full disk is told once, and its alarm ends when there is room', async () => {
+test('a full disk alerts once, and its alarm ends when there is room', async () => {
   const cluster = new Followed({ db: ON });
   const reason = 'nothing can be written in /var/lib/holdfast: no space left on the device';
   const event = { kind: 'agent.state-not-writable', severity: 'error', detail: reason } as const;
@@ -278,7 +279,7 @@ test('a node that dies again and again: the third failover within an hour says s
   );
 });
 
-test('a scheduled move that fails is told, although the group runs again at once; one by hand is not', async () => {
+test('a scheduled move that fails alerts, although the group runs again at once; a manual one does not', async () => {
   const cluster = new Followed({ db: ON });
   cluster.failingStarts.add('db/bob');
   const move = { type: 'move', group: 'db', to: 'bob' } as const;
@@ -290,4 +291,17 @@ test('a scheduled move that fails is told, although the group runs again at once
   cluster.handle({ type: 'schedule', action: move, at: cluster.now + 2_000, operation: 'at-night' });
   await cluster.advance(10_000);
   match(ofOperations().join('\n'), /^[^\n]*scheduled move failed: db[^\n]*at-night[^\n]*$/);
+});
+
+test('a notice is judged by its code, and by its text only if an older release stored it', () => {
+  const base = { ...testNotice('shop', origin, '2026-11-22T11:00:00.000Z'), severity: 'error' } as const;
+  const stored = { ...base, kind: 'operation.finished', detail: 'scheduled move failed: no node (op_1)' };
+  equal(attentionAfterMs(stored), 0);
+  equal(titleOf(stored), 'shop: scheduled move failed');
+  const params = { type: 'move', state: 'failed', scheduled: false };
+  equal(attentionAfterMs({ ...stored, code: 'operation.finished', params }), null);
+  equal(attentionAfterMs({ ...stored, code: 'operation.finished/lost', detail: '' }), 0);
+  const refusal = { ...base, kind: 'node.refuses', detail: 'could start nothing: the disk is full' };
+  equal(isOfFullDisk(refusal), true);
+  equal(isOfFullDisk({ ...refusal, code: 'node.refuses' }), false);
 });

@@ -1,6 +1,5 @@
 /** Builds the notice for an event, adding cause and outage from the event's grant. */
 
-import { triggerDetail } from '../../messages/legacy/status.ts';
 import type { Decision } from '../../schemas/api/decisions.ts';
 import type { Incident } from '../../schemas/api/incident.ts';
 import { type Delivery, FAILOVER, type Notice } from '../../schemas/api/webhook.ts';
@@ -16,7 +15,7 @@ const OF_A_GRANT: readonly string[] = ['group.granted', 'group.running', 'group.
 /** @param origin where people reach the coordinator. */
 export function noticeOf(cluster: string, { event, grant, lease }: RecordedEvent, origin: string): Notice {
   const base = `${origin}/v1/clusters/${cluster}`;
-  const { seq, kind, severity, detail, at, group, node, resource, epoch } = event;
+  const { seq, kind, severity, detail, at, group, node, resource, epoch, code, params } = event;
   const change = grant !== null && OF_A_GRANT.includes(kind) ? changeOf(grant) : {};
   return {
     schema: 'holdfast/notice/v1',
@@ -32,6 +31,8 @@ export function noticeOf(cluster: string, { event, grant, lease }: RecordedEvent
     ...(node === undefined ? {} : { node }),
     ...(resource === undefined ? {} : { resource }),
     ...(epoch === undefined ? {} : { epoch }),
+    ...(code === undefined ? {} : { code }),
+    ...(params === undefined ? {} : { params }),
     ...change,
     links: {
       events: `${base}/events?after=${seq - 1}`,
@@ -128,10 +129,10 @@ function moveText({ from, to }: Incident, groups = 1): string {
 }
 
 /** The cause of an incident, without event kinds. */
-function reasonOf({ cause, from, trigger, openedAt }: Incident): string {
+function reasonOf({ cause, from, trigger, triggerDetail = trigger, openedAt }: Incident): string {
   if (cause === 'lease-expired') return `${from ?? 'its node'} stopped answering`;
   if (cause === 'declared-dead') return `${from ?? 'its node'} was declared dead`;
-  return readable(triggerDetail(trigger), openedAt);
+  return readable(triggerDetail, openedAt);
 }
 
 /** What `webhook test` sends. */

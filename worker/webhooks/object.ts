@@ -6,6 +6,7 @@
  * failed deliveries. Each webhook gets every event at least once, in order.
  */
 import { DurableObject } from 'cloudflare:workers';
+import { type EventCode, type EventFacts, newEvent } from '../../messages/events/index.ts';
 import type { CopyPage } from '../../schemas/api/copy.ts';
 import type { DisabledWebhook } from '../../schemas/api/warnings.ts';
 import {
@@ -19,7 +20,6 @@ import {
   type Webhook,
 } from '../../schemas/api/webhook.ts';
 import { newSecret } from '../../schemas/api/webhook-signature.ts';
-import type { EventKind } from '../../schemas/events.ts';
 import {
   type Cluster,
   Copies,
@@ -173,7 +173,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
     if (!room) return tooMany;
     // A concurrent removal of the last webhook may have unsubscribed this object.
     await this.#cluster(cluster).follow(true);
-    await this.#note(cluster, 'webhook.created', `webhook ${id} to ${new URL(url).host} (${format})`);
+    await this.#note(cluster, 'webhook.created', { id, host: new URL(url).host, format });
     return done({ webhook: this.#store.shown(added), secret });
   }
 
@@ -208,7 +208,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
     this.#store.remove(id);
     if (this.#store.webhooks().length === 0) await this.#cluster(source.cluster).follow(false);
     if (this.#store.webhooks().length > 0) await this.#cluster(source.cluster).follow(true);
-    await this.#note(source.cluster, 'webhook.removed', `webhook ${id} to ${new URL(known.value.url).host}`);
+    await this.#note(source.cluster, 'webhook.removed', { id, host: new URL(known.value.url).host });
     return done(null);
   }
 
@@ -447,7 +447,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
     const source = this.#store.source();
     if (source === null) return false;
     try {
-      await this.#note(source.cluster, 'webhook.disabled', `webhook ${id} to ${new URL(url).host}: ${reason}`);
+      await this.#note(source.cluster, 'webhook.disabled', { id, host: new URL(url).host, reason });
       return true;
     } catch (error) {
       console.warn(`webhook ${id} is not disabled yet:`, error);
@@ -456,9 +456,8 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
   }
 
   /** Adds an event about a webhook to the cluster's log. */
-  async #note(cluster: string, kind: EventKind, detail: string): Promise<void> {
-    const severity = kind === 'webhook.disabled' ? 'error' : 'info';
-    await this.#cluster(cluster).note({ kind, severity, detail });
+  async #note<Code extends EventCode>(cluster: string, code: Code, facts: EventFacts<Code>): Promise<void> {
+    await this.#cluster(cluster).note(newEvent(Date.now(), code, facts));
   }
 
   #cluster(name: string): DurableObjectStub<Cluster> {

@@ -27,7 +27,7 @@ test('Retry-After is seconds or a date; anything else is ignored', () => {
     equal(retryAfterMs(nonsense, now) ?? 0, 0, String(nonsense));
 });
 
-test('what a receiver refuses for good is told from what may pass', () => {
+test('permanent errors are distinguished from transient ones', () => {
   for (const status of [400, 401, 403, 404, 410, 422, 301]) equal(isPermanentError(status), true, String(status));
   for (const status of [408, 425, 429, 500, 502, 503, 302, null])
     equal(isPermanentError(status), false, String(status));

@@ -1,6 +1,6 @@
 /** Formats names, addresses, durations and times. Times are in the reader's time zone. */
 
-import { withTimestamps } from '../../../messages/legacy/status.ts';
+import { withTimestamps } from '../../../messages/free-text.ts';
 import { namesText } from '../../../schemas/phrases.ts';
 import type { Group } from '../view.ts';
 

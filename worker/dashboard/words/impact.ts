@@ -1,16 +1,15 @@
 /** Texts for the predicted impact of a failure or an action on a group. */
 
-import { leastInterruption } from '../../../messages/legacy/status.ts';
 import type { Failures, Simulation } from '../../../schemas/api/api.ts';
 import { seconds, span } from './format.ts';
 
-type Impact = Pick<Failures['failures'][number]['groups'][string], 'how' | 'to' | 'interruptedMs' | 'interruption'>;
+type Impact = Pick<Failures['failures'][number]['groups'][string], 'how' | 'to' | 'interruptedMs' | 'minInterruptedMs'>;
 
 export const isDownThen = ({ how }: Pick<Impact, 'how'>): boolean => how === 'down';
 
 /** The impact on one group of a simulation. */
-export function impactOf({ how, after, interruptedMs, interruption }: Simulation['groups'][string]): Impact {
-  return { how, to: after?.owner ?? null, interruptedMs, interruption };
+export function impactOf({ how, after, interruptedMs, minInterruptedMs }: Simulation['groups'][string]): Impact {
+  return { how, to: after?.owner ?? null, interruptedMs, minInterruptedMs };
 }
 
 /** @returns the predicate of the group, and for how long it is not served. */
@@ -34,9 +33,8 @@ export function impactText({ how, to, ...gap }: Impact): readonly [text: string,
   }
 }
 
-function outText({ interruptedMs, interruption }: Pick<Impact, 'interruptedMs' | 'interruption'>): string {
+function outText({ interruptedMs, minInterruptedMs }: Pick<Impact, 'interruptedMs' | 'minInterruptedMs'>): string {
   if (interruptedMs !== null)
     return interruptedMs < 60_000 ? `out for about ${seconds(interruptedMs)}` : `out for about ${span(interruptedMs)}`;
-  const least = leastInterruption(interruption);
-  return least === undefined ? 'for how long is not known' : `out for ${least}`;
+  return minInterruptedMs === undefined ? 'for how long is not known' : `out for at least ${seconds(minInterruptedMs)}`;
 }

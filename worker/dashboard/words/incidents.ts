@@ -1,6 +1,5 @@
 /** Texts for an incident: a summary and its steps. */
 
-import { withoutFailureCount } from '../../../messages/legacy/status.ts';
 import type { Incident } from '../../../schemas/api/incident.ts';
 import type { ClusterEvent } from '../../../schemas/events.ts';
 import { are, localTimes, names } from './format.ts';
@@ -89,7 +88,7 @@ function stepText(event: MergedEvent): string {
     case 'group.retried':
       return `${node} may try ${what} again`;
     case 'resource.failed':
-      return `${resource} fails on ${node}${times > 1 ? `, ${times} times` : ''}: ${localTimes(withoutFailureCount(detail))}`;
+      return `${resource} fails on ${node}${times > 1 ? `, ${times} times` : ''}: ${localTimes(detail)}`;
     default:
       return [...groups, ...(resource === undefined ? [] : [resource]), localTimes(detail)].join(': ');
   }

@@ -1,6 +1,5 @@
 /** Why a node cannot run a group, in full and for a map cell. Commands are omitted where the page has a button. */
 
-import { withFailureCount } from '../../../messages/legacy/status.ts';
 import { isObjection, reasonText } from '../../../messages/reasons.ts';
 import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
 import { clock, localTimes } from './format.ts';
@@ -11,7 +10,7 @@ export function objections({ node, reasons }: Candidate, group: string, now: str
     switch (reason.rule) {
       case 'failed-here': {
         const again = reason.until === undefined ? '' : `. It tries again at ${clock(reason.until, now)}`;
-        return `tried it, and ${reason.resource} failed: ${localTimes(withFailureCount(reason.detail), now)}${again}`;
+        return `tried it, and ${reason.resource} failed: ${localTimes(reason.detail, now)}${again}`;
       }
       case 'maintenance': {
         const owner = reason.node === undefined ? '' : `${reason.node}, which has it, `;

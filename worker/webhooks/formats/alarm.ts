@@ -1,6 +1,7 @@
 /** What an alarm is about, and which events end it: for receivers that keep alarms open. */
 
-import { isUnattended } from '../../../messages/operations.ts';
+import { paramsOf } from '../../../messages/events/index.ts';
+import { withCode } from '../../../messages/legacy/events.ts';
 import type { Notice } from '../../../schemas/api/webhook.ts';
 
 /** Events that end the alarm about the same group, node or copy. */
@@ -16,16 +17,29 @@ const ENDING: readonly string[] = [
 
 export const endsAlarm = (kind: string): boolean => ENDING.includes(kind);
 
-type About = Pick<Notice, 'kind' | 'group' | 'lease' | 'node' | 'resource' | 'incident'> &
-  Partial<Pick<Notice, 'seq' | 'detail'>>;
+/** The result in a notice of the kind `operation.finished`. An older release may have queued it without a code. */
+export function operationResult(notice: Notice) {
+  const event = withCode(notice);
+  const isLost = paramsOf(event, 'operation.finished/lost') !== undefined;
+  return isLost
+    ? { type: 'operation', state: 'failed', scheduled: true }
+    : (paramsOf(event, 'operation.finished') ?? {});
+}
+
+/** True if the notice is about an operation that ends while no operator is watching. */
+export function isUnattended(notice: Notice): boolean {
+  const { type, scheduled } = operationResult(notice);
+  return scheduled === true || type === 'trial';
+}
 
 /**
  * The deduplication key of an alarm. Only an event with the same key resolves it, so a running group does not resolve
  * an alarm about its replica, and nothing resolves a split brain. A renamed group keeps its key.
  */
-export function subjectOf({ kind, group, lease = group, node, resource, incident, seq, detail = '' }: About): string {
+export function subjectOf(notice: Notice): string {
+  const { kind, group, lease = group, node, resource, incident, seq } = notice;
   // A running group must not resolve the alarm of a failed operation.
-  if (kind === 'operation.finished' && isUnattended(detail)) return `operation-${seq}`;
+  if (kind === 'operation.finished' && isUnattended(notice)) return `operation-${seq}`;
   if (incident !== undefined) return `incident/${incident}`;
   if (kind === 'copy.split-brain') return `split-brain/${lease}/${resource}`;
   // All refusals of a node share one alarm, which is resolved when none is left.

@@ -7,7 +7,7 @@ import { slack } from './slack.ts';
 import { standard } from './standard.ts';
 import { teams } from './teams.ts';
 
-export { endsAlarm, subjectOf } from './alarm.ts';
+export { endsAlarm, isUnattended, subjectOf } from './alarm.ts';
 export { authorization } from './format.ts';
 export { outageText, readable, textOf, titleOf } from './title.ts';
 

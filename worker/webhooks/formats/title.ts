@@ -1,10 +1,10 @@
 /** A few words about a notice, as the title of a message on a phone. */
 
-import { withTimestamps } from '../../../messages/legacy/status.ts';
-import { finishedTitle } from '../../../messages/operations.ts';
+import { withTimestamps } from '../../../messages/free-text.ts';
 import type { Notice } from '../../../schemas/api/webhook.ts';
 import { lasting } from '../../../schemas/duration.ts';
 import { someOf } from '../../../schemas/phrases.ts';
+import { operationResult } from './alarm.ts';
 
 type Phrase = (notice: Notice & { readonly what: string; readonly is: string; readonly where: string }) => string;
 
@@ -36,7 +36,12 @@ const PHRASES: Readonly<Record<string, Phrase>> = {
   'copy.current': ({ what, where }) => `the copy of ${what} on ${where} is complete again`,
   'agent.watchdog-free': ({ where }) => `${where} has its watchdog again`,
   'copy.split-brain': ({ what }) => `${what}: split brain`,
-  'operation.finished': ({ detail, what, node }) => finishedTitle(detail, what || node),
+  'operation.finished': (notice) => {
+    const { type, state, scheduled } = operationResult(notice);
+    if (type === 'trial' && state === 'failed' && !scheduled) return 'a document was not confirmed';
+    const target = notice.what || notice.node;
+    return `${scheduled ? 'scheduled ' : ''}${type} ${state}${target === undefined ? '' : `: ${target}`}`;
+  },
   'webhook.disabled': () => 'a webhook is disabled',
   // A ping with a sequence number replaces a notice that the receiver rejected.
   'test.ping': ({ seq }) => (seq === 0 ? 'a test, nothing has happened' : 'a notice was refused'),

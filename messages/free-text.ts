@@ -1,32 +1,20 @@
-/** Facts that a coordinator's answers carry only inside a sentence. */
-import type { GroupStatus, NodeStatus } from '../../schemas/api/status.ts';
-import { reasonText } from '../reasons.ts';
+/**
+ * Display helpers for free text, such as a group's `reason`. They assume no wording: they find timestamps by their
+ * format, and repetitions by rendering the repeated data again. If nothing matches, the reader only sees more text.
+ */
+import type { GroupStatus, NodeStatus } from '../schemas/api/status.ts';
+import { reasonText } from './reasons.ts';
 
 /** True if the group's `reason` quotes this refusal of the node. */
 export function quotesRefusal(group: GroupStatus, node: string, refusal: NodeStatus['refusals'][number]): boolean {
-  return group.reason?.includes(`${node} refuses ${refusal.resource}: ${refusal.reason}`) === true;
+  const text = reasonText({ rule: 'refuses', resource: refusal.resource, detail: refusal.reason });
+  return group.reason?.includes(`${node} ${text}`) === true;
 }
 
 /** Reformats the ISO 8601 timestamps inside a text. */
 export function withTimestamps(text: string, format: (at: string) => string): string {
   return text.replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, format);
 }
-
-/** The lower bound in the `interruption` of a simulated group: `at least 4.2 s`. */
-export const leastInterruption = (interruption: string): string | undefined =>
-  /at least [\d.]+ m?s/.exec(interruption)?.[0];
-
-/** The detail of a failure, with its clause about the restart policy shortened to `, 3 times`. */
-export function withFailureCount(detail: string): string {
-  return detail.replace(/ \(failed (\d+) times within [^)]*\)/, ', $1 times');
-}
-
-/** The detail of a failure without its count. */
-export const withoutFailureCount = (detail: string): string => withFailureCount(detail).replace(/, \d+ times/, '');
-
-/** The `trigger` of an incident without the kind and node of its event. */
-export const triggerDetail = (trigger: string): string =>
-  trigger.replace(/(^|; )[a-z]+\.[a-z-]+(?: on [^ :]+)?: /, '$1');
 
 /**
  * Removes from a group's `reason` the details that the table of candidates repeats: the output of failed resources,
