@@ -5,7 +5,10 @@
 
 static const char *skip_blanks(const char *at) { return at + strspn(at, " \t\r"); }
 
-/* The string that begins at `at`, cut to its room; returns what follows, or NULL. Escapes are read as far as messages have them. */
+/*
+ * Parses the JSON string at `at`, truncated to `room` bytes. Returns the position after it, or NULL. Escapes other than
+ * quote, backslash and slash become placeholders.
+ */
 static const char *read_string(const char *at, char *into, size_t room)
 {
   size_t used = 0;
@@ -33,18 +36,19 @@ static const char *read_string(const char *at, char *into, size_t room)
   return at + 1;
 }
 
-static bool note_verdict(const char *text, struct answer *a)
+static bool parse_verdict(const char *text, struct answer *a)
 {
-  static const char *const words[] = {[PENDING] = "pending", [OUTDATED] = "outdated", [OWNED] = "owned", [NONE] = "none"};
+  static const char *const names[] = {
+      [PENDING] = "pending", [OUTDATED] = "outdated", [OWNED] = "owned", [NONE] = "none"};
   for (int i = PENDING; i <= NONE; i++)
-    if (strcmp(text, words[i]) == 0) {
+    if (strcmp(text, names[i]) == 0) {
       a->verdict = i;
       return true;
     }
   return false;
 }
 
-/* Reads one value. Those of unknown members are skipped, unless they are lists or objects. */
+/* Parses one value. Unknown members are skipped if they are scalars, and rejected otherwise. */
 static const char *read_value(const char *at, const char *key, struct answer *a, bool *has_verdict)
 {
   static char text[sizeof a->why];
@@ -55,7 +59,7 @@ static const char *read_value(const char *at, const char *key, struct answer *a,
     if (strcmp(key, "why") == 0 || strcmp(key, "error") == 0)
       strcpy(a->why, text);
     if (strcmp(key, "verdict") == 0) {
-      *has_verdict = note_verdict(text, a);
+      *has_verdict = parse_verdict(text, a);
       if (!*has_verdict)
         return NULL;
     }

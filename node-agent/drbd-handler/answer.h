@@ -6,9 +6,9 @@
 
 struct answer {
   enum { PENDING, OUTDATED, OWNED, NONE } verdict;
-  enum { UNSAID, YES, NO } frozen;
+  enum { UNKNOWN, YES, NO } frozen;
   char why[400];
 };
 
-/* False if any character does not belong to such an answer. `why` may tell more. */
+/* False if `json` is not a valid answer; `why` may then hold the agent's error message. */
 bool answer_read(const char *json, struct answer *answer);

@@ -1,10 +1,9 @@
 /*
- * holdfast-drbd: what DRBD calls when a Primary has lost a peer (fence-peer), and when a peer has caught up (unfence-peer).
+ * holdfast-drbd: DRBD calls it when a Primary loses a peer (fence-peer) and when a peer has caught up (unfence-peer).
  *
- * With `fencing resource-and-stonith` every write waits until this program has ended, so it is small and starts in a
- * millisecond. It decides nothing: it asks the agent of this machine, over its socket in the state directory, and turns
- * the answer into the exit code that the kernel expects (docs/decisions/0016-drbd.md). An answer that it does not
- * understand lets no write go on.
+ * With `fencing resource-and-stonith` every write blocks until this program exits, so it is small and starts in a
+ * millisecond. It decides nothing: it queries the local agent through the socket in the state directory, and maps the
+ * answer to the kernel's exit code (docs/decisions/0016-drbd.md). An invalid answer never resumes I/O.
  */
 #define _GNU_SOURCE
 
@@ -21,25 +20,25 @@
 #include <time.h>
 #include <unistd.h>
 
-/* The exit codes that the kernel knows (drbd_nl.c, conn_try_outdate_peer). With any other one the writes go on waiting. */
-enum { PEER_IS_OUTDATED = 4, PEER_IS_PRIMARY = 6, NOBODY_COULD_SAY = 1 };
+/* The exit codes that the kernel knows (drbd_nl.c, conn_try_outdate_peer). Any other code leaves I/O frozen. */
+enum { PEER_IS_OUTDATED = 4, PEER_IS_PRIMARY = 6, UNDECIDED = 1 };
 
-enum { EXIT_USAGE = 64 }; /* as of `holdfast` */
+enum { EXIT_USAGE = 64 }; /* same as `holdfast` */
 
-/* The agent looks at DRBD and then waits for the coordinator, for FENCE_ANSWER_MS (schemas/limits.ts) at most. */
-#define ANSWER_WITHIN_MS 8000
-#define AGAIN_MS 250
+/* The agent probes DRBD and then waits for the coordinator, for at most FENCE_ANSWER_MS (schemas/limits.ts). */
+#define ANSWER_TIMEOUT_MS 8000
+#define RETRY_MS 250
 /*
- * While writes are frozen the handler waits for an answer, or until the resource is taken down: neither the kernel nor drbdadm has a limit, and
- * the kernel does not call it again. If it is killed, the agent decides in its place (node-agent/groups/drbd-thaw.ts). The kernel ignores an answer
- * that comes when the peer is back.
+ * While I/O is frozen the handler waits until it has a verdict or the resource is taken down: neither the kernel nor
+ * drbdadm has a timeout, and the kernel does not call it again. If it is killed, the agent decides instead
+ * (node-agent/groups/drbd-thaw.ts). The kernel ignores a verdict that arrives after the peer has reconnected.
  */
-/* Tests set shorter times. */
-#ifndef UNHEARD_PATIENCE_MS
-#define UNHEARD_PATIENCE_MS 600000 /* no agent has said yet whether writes are frozen */
+/* Tests shorten these timeouts. */
+#ifndef NO_CONTACT_TIMEOUT_MS
+#define NO_CONTACT_TIMEOUT_MS 600000 /* applies until an agent reports whether I/O is frozen */
 #endif
-#ifndef PROMOTION_PATIENCE_MS
-#define PROMOTION_PATIENCE_MS 2000 /* a promotion is better tried again by whoever promotes; drbdadm itself asks four times */
+#ifndef PROMOTION_TIMEOUT_MS
+#define PROMOTION_TIMEOUT_MS 2000 /* the caller should retry a promotion; drbdadm itself tries four times */
 #endif
 
 #ifndef BLOCK_DEVICES
@@ -69,8 +68,8 @@ static int64_t now_ms(void)
   return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
-/* One line of `text`, which has room for LINE_BYTES. Returns NULL, or why there is none. */
-static const char *line_from(int fd, char *text, int64_t until_ms)
+/* Reads one line into `text`, which has LINE_BYTES. Returns NULL, or an error message. */
+static const char *read_line(int fd, char *text, int64_t until_ms)
 {
   size_t used = 0;
   while (used < LINE_BYTES - 1) {
@@ -94,26 +93,26 @@ static const char *line_from(int fd, char *text, int64_t until_ms)
   return "its answer is too long";
 }
 
-/* Asks the agent. Returns NULL, or why there is no answer. */
-static const char *ask(const struct sockaddr_un *agent, const char *question, char *text)
+/* Sends the query and reads the answer into `text`. Returns NULL, or an error message. */
+static const char *query_agent(const struct sockaddr_un *agent, const char *query, char *text)
 {
-  const int64_t until_ms = now_ms() + ANSWER_WITHIN_MS;
-  const struct timeval patience = {.tv_sec = ANSWER_WITHIN_MS / 1000};
+  const int64_t until_ms = now_ms() + ANSWER_TIMEOUT_MS;
+  const struct timeval timeout = {.tv_sec = ANSWER_TIMEOUT_MS / 1000};
   int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (fd < 0)
     return strerror(errno);
   const char *problem = NULL;
-  setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience); /* connect() waits so long, too */
+  setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout); /* also limits connect() */
   if (connect(fd, (const struct sockaddr *)agent, sizeof *agent) < 0 ||
-      send(fd, question, strlen(question), MSG_NOSIGNAL) != (ssize_t)strlen(question))
+      send(fd, query, strlen(query), MSG_NOSIGNAL) != (ssize_t)strlen(query))
     problem = strerror(errno);
   else
-    problem = line_from(fd, text, until_ms);
+    problem = read_line(fd, text, until_ms);
   close(fd);
   return problem;
 }
 
-/* Whether the kernel has a device of the resource; also true where DRBD_MINOR does not say which they are. */
+/* True if the kernel has a device of the resource, or if DRBD_MINOR names no device. */
 static bool is_up(void)
 {
   const char *minors = getenv("DRBD_MINOR");
@@ -132,18 +131,18 @@ static bool is_up(void)
   return !named;
 }
 
-static int fence(const struct sockaddr_un *agent, const char *resource, const char *question)
+static int fence(const struct sockaddr_un *agent, const char *resource, const char *query)
 {
   static char text[LINE_BYTES];
   static struct answer answer;
   const int64_t started_at_ms = now_ms();
-  int frozen = UNSAID;
+  int frozen = UNKNOWN;
   for (;;) {
-    const char *problem = ask(agent, question, text);
+    const char *problem = query_agent(agent, query, text);
     bool understood = problem == NULL && answer_read(text, &answer);
     if (problem == NULL)
       problem = answer.why[0] != '\0' ? answer.why : "its answer is not understood";
-    if (understood && answer.frozen != UNSAID)
+    if (understood && answer.frozen != UNKNOWN)
       frozen = answer.frozen;
     switch (understood ? answer.verdict : PENDING) {
     case OUTDATED:
@@ -154,33 +153,33 @@ static int fence(const struct sockaddr_un *agent, const char *resource, const ch
       return PEER_IS_PRIMARY;
     case NONE:
       fprintf(stderr, "%s\n", answer.why[0] != '\0' ? answer.why : "this node has no lease");
-      return NOBODY_COULD_SAY;
+      return UNDECIDED;
     case PENDING:
       break;
     }
     if (!understood && !is_up()) {
       fprintf(stderr, "%s has been taken down\n", resource);
-      return NOBODY_COULD_SAY;
+      return UNDECIDED;
     }
-    if (frozen != YES && now_ms() - started_at_ms >= (frozen == NO ? PROMOTION_PATIENCE_MS : UNHEARD_PATIENCE_MS)) {
+    if (frozen != YES && now_ms() - started_at_ms >= (frozen == NO ? PROMOTION_TIMEOUT_MS : NO_CONTACT_TIMEOUT_MS)) {
       fprintf(stderr, "%s%s\n", understood ? "" : "the agent on this machine gives no answer: ", problem);
-      return NOBODY_COULD_SAY; // mutant: fence-peer/patience
+      return UNDECIDED; // mutant: fence-peer/patience
     }
-    nanosleep(&(struct timespec){.tv_nsec = AGAIN_MS * 1000000L}, NULL);
+    nanosleep(&(struct timespec){.tv_nsec = RETRY_MS * 1000000L}, NULL);
   }
 }
 
-/* The agent notices by itself that a peer has caught up; this only has it look at once. */
-static int unfence(const struct sockaddr_un *agent, const char *resource, const char *question)
+/* The agent detects by itself that a peer has caught up; this only triggers an immediate probe. */
+static int unfence(const struct sockaddr_un *agent, const char *resource, const char *query)
 {
   static char text[LINE_BYTES];
-  const char *problem = ask(agent, question, text);
+  const char *problem = query_agent(agent, query, text);
   if (problem != NULL)
     fprintf(stderr, "the agent gives no answer (%s); it tells of %s when it runs again\n", problem, resource);
   return 0;
 }
 
-/* Names that a document may have. None of these characters has to be escaped in a question. */
+/* True for resource names that a document allows. None of these characters needs escaping in JSON. */
 static bool is_resource(const char *name)
 {
   size_t length = strlen(name);
@@ -190,7 +189,8 @@ static bool is_resource(const char *name)
 
 int main(int argc, char **argv)
 {
-  static const struct option options[] = {{"state-dir", required_argument, NULL, 's'}, {"help", no_argument, NULL, 'h'}, {0}};
+  static const struct option options[] = {
+      {"state-dir", required_argument, NULL, 's'}, {"help", no_argument, NULL, 'h'}, {0}};
   const char *state_dir = "/var/lib/holdfast";
   for (int option; (option = getopt_long(argc, argv, "", options, NULL)) != -1;) {
     if (option == 's')
@@ -199,7 +199,7 @@ int main(int argc, char **argv)
       fputs(help, stdout);
       return 0;
     } else
-      return EXIT_USAGE; /* getopt has said why */
+      return EXIT_USAGE; /* getopt has printed the error */
   }
   const char *handler = optind + 1 == argc ? argv[optind] : "";
   const bool fences = strcmp(handler, "fence-peer") == 0;
@@ -209,16 +209,17 @@ int main(int argc, char **argv)
   }
   const char *resource = getenv("DRBD_RESOURCE");
   if (resource == NULL || !is_resource(resource)) {
-    fprintf(stderr, "holdfast-drbd: DRBD_RESOURCE %s: this is a handler that DRBD calls, --help shows its configuration\n",
+    fprintf(stderr,
+            "holdfast-drbd: DRBD_RESOURCE %s: this is a handler that DRBD calls, --help shows its configuration\n",
             resource == NULL ? "is not set" : "is not the name of a resource");
     return EXIT_USAGE;
   }
   struct sockaddr_un agent = {.sun_family = AF_UNIX};
-  char question[128];
+  char query[128];
   if (snprintf(agent.sun_path, sizeof agent.sun_path, "%s/agent.sock", state_dir) >= (int)sizeof agent.sun_path) {
     fprintf(stderr, "holdfast-drbd: --state-dir %s is too long for a socket\n", state_dir);
     return EXIT_USAGE;
   }
-  snprintf(question, sizeof question, "{\"query\":\"%s\",\"resource\":\"%s\"}\n", handler, resource);
-  return fences ? fence(&agent, resource, question) : unfence(&agent, resource, question);
+  snprintf(query, sizeof query, "{\"query\":\"%s\",\"resource\":\"%s\"}\n", handler, resource);
+  return fences ? fence(&agent, resource, query) : unfence(&agent, resource, query);
 }

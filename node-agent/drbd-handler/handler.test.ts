@@ -13,7 +13,7 @@ const here = import.meta.dirname;
 const root = mkdtempSync(join(tmpdir(), 'hfh-'));
 const program = join(root, 'holdfast-drbd');
 const blocks = join(root, 'block');
-const UNHEARD_MS = 1_500;
+const NO_CONTACT_MS = 1_500;
 const PROMOTION_MS = 300;
 
 const missing = spawnSync('cc', ['--version']).error !== undefined && 'needs cc';
@@ -53,8 +53,8 @@ const fence = (dir: string) => called(['--state-dir', dir, 'fence-peer']);
 
 describe('the handlers of DRBD', { skip: missing, timeout: 180_000 }, () => {
   before(() => {
-    const patience = `-DUNHEARD_PATIENCE_MS=${UNHEARD_MS} -DPROMOTION_PATIENCE_MS=${PROMOTION_MS} -DBLOCK_DEVICES='"${blocks}"'`;
-    compile(program, `${patience} ${here}/*.c`);
+    const defines = `-DNO_CONTACT_TIMEOUT_MS=${NO_CONTACT_MS} -DPROMOTION_TIMEOUT_MS=${PROMOTION_MS} -DBLOCK_DEVICES='"${blocks}"'`;
+    compile(program, `${defines} ${here}/*.c`);
   });
   after(() => rmSync(root, { recursive: true, force: true }));
 
@@ -118,7 +118,7 @@ describe('the handlers of DRBD', { skip: missing, timeout: 180_000 }, () => {
     deepEqual([promotion.code, promotion.said], [1, 'no coordinator\n']);
     equal(none.code, 1);
     match(none.said, /gives no answer: No such file or directory/);
-    ok(promotion.ms < none.ms && none.ms >= UNHEARD_MS, `${promotion.ms} and ${none.ms} ms`);
+    ok(promotion.ms < none.ms && none.ms >= NO_CONTACT_MS, `${promotion.ms} and ${none.ms} ms`);
   });
 
   it('asks for frozen writes until there is an answer, whatever becomes of the agent meanwhile', async (t) => {
@@ -128,7 +128,7 @@ describe('the handlers of DRBD', { skip: missing, timeout: 180_000 }, () => {
     const ended = await fence(dir);
     equal(ended.code, 4);
     equal(questions.length, outage.length + 1);
-    ok(ended.ms > UNHEARD_MS, 'longer than it waits for an agent');
+    ok(ended.ms > NO_CONTACT_MS, 'longer than it waits for an agent');
   });
 
   it('ends with the resource, and when the peer is back by itself', async (t) => {

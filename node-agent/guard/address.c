@@ -1,6 +1,6 @@
 /*
- * Both changes made here (delete, set the lifetime) send the kernel's own description of the address back to it with one
- * thing changed, so that label, metric, prefix length and flags stay as they are.
+ * To delete an address or set its lifetime, the guard edits the kernel's own description of the address and sends it
+ * back. That preserves label, metric, prefix length and flags.
  */
 #include "address.h"
 
@@ -18,7 +18,7 @@ enum { FOREVER = 0xffffffff };
 struct search {
   const struct vip *vip;
   int ifindex;
-  bool registered; /* only in the shape that it was registered in, or with the mark of a lease */
+  bool registered; /* match only the registered prefix length, or LEASE_METRIC */
   struct address *found;
   bool present;
 };
@@ -37,7 +37,7 @@ static void compare(struct nlmsghdr *m, void *context)
   memcpy(NLMSG_DATA(copy), ifa, sizeof *ifa);
   s->found->flags = ifa->ifa_flags;
   const void *local = NULL;
-  /* An address that was asked for without a length may have any. */
+  /* A search without a prefix length matches any length. */
   bool ours = s->vip->prefix == 0 || ifa->ifa_prefixlen == s->vip->prefix, forever = true;
   int left = (int)IFA_PAYLOAD(m);
   for (struct rtattr *a = IFA_RTA(ifa); RTA_OK(a, left); a = RTA_NEXT(a, left)) {
@@ -47,7 +47,7 @@ static void compare(struct nlmsghdr *m, void *context)
     }
     if (a->rta_type == IFA_RT_PRIORITY && *(uint32_t *)RTA_DATA(a) == LEASE_METRIC)
       ours = true;
-    /* Where both are there (IPv4, point-to-point) LOCAL is ours and ADDRESS the peer's. */
+    /* If both attributes are present (IPv4, point-to-point), LOCAL is ours and ADDRESS the peer's. */
     if (a->rta_type == IFA_LOCAL || (a->rta_type == IFA_ADDRESS && local == NULL))
       local = RTA_DATA(a);
     if (a->rta_type == IFA_FLAGS)
@@ -58,9 +58,10 @@ static void compare(struct nlmsghdr *m, void *context)
     end += RTA_ALIGN(a->rta_len);
   }
   copy->nlmsg_len = (uint32_t)(end - s->found->message);
-  /* The address counts with another prefix length, too. But one that expires and is not ours came from DHCP or a router: the host keeps it. */
+  /* Another prefix length matches too, unless the address expires: then the host has it from DHCP or SLAAC. */
   // mutant: own/guard
-  s->present = (ours || (forever && !s->registered)) && local != NULL && memcmp(local, s->vip->bytes, s->vip->family == AF_INET ? 4 : 16) == 0;
+  s->present = (ours || (forever && !s->registered)) && local != NULL &&
+               memcmp(local, s->vip->bytes, s->vip->family == AF_INET ? 4 : 16) == 0;
 }
 
 static int look_up(const struct vip *v, struct address *a, bool registered)
@@ -105,7 +106,7 @@ static int address_delete(struct address *a)
 void address_force(const struct vip *v)
 {
   struct address a;
-  /* More than once: the same address may be there with several prefix lengths. */
+  /* The same address may be configured with several prefix lengths. */
   for (int n = 0; n < 8 && address_read(v, &a) == 1; n++)
     address_delete(&a); // mutant: fuse/addresses
 }
@@ -117,7 +118,7 @@ static int address_set_lifetime(struct address *a, uint32_t seconds)
     return -EMSGSIZE;
   struct rtattr *attribute = (struct rtattr *)(a->message + m->nlmsg_len);
   const bool six = ((struct ifaddrmsg *)NLMSG_DATA(m))->ifa_family == AF_INET6;
-  /* One of IPv6 stays deprecated: the host would speak from it by itself. */
+  /* An IPv6 address stays deprecated, so that the host does not select it as a source address. */
   struct ifa_cacheinfo lifetime = {.ifa_valid = seconds, .ifa_prefered = six ? 0 : seconds};
   attribute->rta_type = IFA_CACHEINFO;
   attribute->rta_len = RTA_LENGTH(sizeof lifetime);
@@ -129,26 +130,26 @@ static int address_set_lifetime(struct address *a, uint32_t seconds)
 }
 
 /*
- * Lifetimes. The kernel removes an address whose lifetime is over, even if agent and guard are both gone. It counts
- * whole seconds, so a lifetime set at any moment ends up to a second early; only one that is set a whole number of
- * seconds ahead ends at the instant that is meant. Therefore: set one with each renewal, once more at such an instant, and in
- * between early enough that the address never runs out while the lease is good (leases may be as short as 1.5 s).
+ * The kernel removes an address when its lifetime expires, even if agent and guard are both dead. Lifetimes are whole
+ * seconds, so an address expires up to a second early unless its lifetime is set a whole number of seconds before the
+ * target. The guard therefore sets it at each renewal, again at such an instant, and in between early enough that the
+ * address never expires under a valid lease (leases may be as short as 1.5 s).
  *
- * The instant meant is the one to fire, not the deadline: the kernel rounds its timers up (10 to 320 ms late measured,
- * net/ipv4/devinet.c check_lifetime allows about a second), and the address is not needed for longer anyway.
+ * The target is the firing time, not the deadline: the kernel rounds its timers up (measured: 10 to 320 ms late;
+ * check_lifetime in net/ipv4/devinet.c allows about a second), and the address is not needed after firing.
  */
 enum {
-  MIN_PAUSE_MS = 900,
+  MIN_INTERVAL_MS = 900,
   REFRESH_BEFORE_MS = 400,
-  WAKE_BEFORE_MS = 5, /* a wake-up this late still finds the whole number of seconds */
-  CLOSE_ENOUGH_MS = 10,
+  WAKE_BEFORE_MS = 5, /* margin, so that a late wake-up does not lose a whole second */
+  TOLERANCE_MS = 10,
 };
 
 static void plan_refresh(struct vip *v, const struct group *g, int64_t now)
 {
   int64_t left = g->fire_at_ms - now;
   v->refresh_at_ms = NEVER;
-  if (v->expires_at_ms < g->fire_at_ms - CLOSE_ENOUGH_MS && left >= 1000)
+  if (v->expires_at_ms < g->fire_at_ms - TOLERANCE_MS && left >= 1000)
     v->refresh_at_ms =
         earlier(g->fire_at_ms - left / 1000 * 1000 - WAKE_BEFORE_MS, v->expires_at_ms - REFRESH_BEFORE_MS);
 }
@@ -158,9 +159,9 @@ static void set_lifetime(struct vip *v, const struct group *g, int64_t now)
   struct address a;
   int64_t seconds = (g->fire_at_ms - now) / 1000;
   if (seconds < 1)
-    seconds = 1; /* 0 is refused */
-  /* RTM_NEWADDR creates what is absent, whatever its flags say, hence the look. Should the address go in between, it
-   * is back for a lifetime at most, and unhold and disarm read back. */
+    seconds = 1; /* the kernel rejects 0 */
+  /* RTM_NEWADDR creates a missing address regardless of its flags, hence the lookup. An address that is deleted in
+   * between returns for one lifetime at most, and `unhold` and `disarm` verify that it is gone. */
   if (look_up(v, &a, true) != 1 || address_set_lifetime(&a, (uint32_t)seconds) != 0) {
     v->refresh_at_ms = NEVER; /* the next renewal tries again */
     return;
@@ -176,9 +177,9 @@ void lifetimes_extend(struct group *g, int64_t now)
     struct vip *v = &g->holdings[i].vip;
     if (g->holdings[i].kind != HOLDING_VIP)
       continue;
-    /* With less than a second left no instant comes that is a whole number of seconds ahead: only a renewal can set it then. */
+    /* With less than a second left no refresh can be scheduled, so this renewal has to set the lifetime. */
     const bool last_chance = g->fire_at_ms - now < 1000 && v->expires_at_ms < g->fire_at_ms;
-    if (now - v->set_at_ms >= MIN_PAUSE_MS || last_chance)
+    if (now - v->set_at_ms >= MIN_INTERVAL_MS || last_chance)
       set_lifetime(v, g, now);
     else
       plan_refresh(v, g, now);
@@ -197,7 +198,7 @@ int64_t lifetimes_refresh(int64_t now)
         if (now + (g->fire_at_ms - now) / 1000 * 1000 > v->expires_at_ms)
           set_lifetime(v, g, now);
         else
-          plan_refresh(v, g, now); /* woken so late that it would only get shorter */
+          plan_refresh(v, g, now); /* woken too late: a refresh now would shorten the lifetime */
       }
       next = earlier(next, v->refresh_at_ms);
     }

@@ -10,11 +10,11 @@ struct address {
 
 /* 1 present, 0 absent, -1 unknown. */
 int address_read(const struct vip *v, struct address *a);
-/* Also true when it cannot be told. */
+/* True if the address is present, or if the lookup fails. */
 bool address_is_held(const struct vip *v);
 void address_force(const struct vip *v);
 
-/* The lease of the group was extended: its addresses live as long, and no longer. */
+/* Extends the lifetimes of the group's addresses to match its extended lease. */
 void lifetimes_extend(struct group *g, int64_t now);
-/* Renews the lifetimes that are due; returns when the next one is. */
+/* Refreshes the lifetimes that are due. Returns the time of the next refresh. */
 int64_t lifetimes_refresh(int64_t now);

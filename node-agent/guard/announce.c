@@ -1,5 +1,6 @@
 /*
- * The frames are built here because bare Debian has no tool for them. Sockets of type SOCK_DGRAM: the kernel writes the Ethernet header.
+ * The guard builds the frames itself because minimal Debian has no tool for them. The sockets are SOCK_DGRAM, so the
+ * kernel adds the Ethernet header.
  */
 #include "announce.h"
 
@@ -31,25 +32,25 @@ struct link {
   uint8_t mac[ETH_ALEN];
 };
 
-/* One socket for all probes of a family on an interface: the kernel takes 10 ms and more to close one, and the guard has deadlines. */
+/* Probes share one socket per family and interface: closing a socket blocks the guard for 10 ms or more. */
 static struct listener {
   int fd, ifindex, family, users; /* no users: free */
 } listeners[MAX_PROBES];
 
 static struct probe {
-  struct listener *heard_by; /* NULL: free */
+  struct listener *listener; /* NULL: free */
   struct vip vip;
   struct link link;
-  char text[INET6_ADDRSTRLEN]; /* the address as it was asked for */
+  char text[INET6_ADDRSTRLEN]; /* the address as the client wrote it */
   uint64_t client_serial;
-  int64_t again_at_ms, ends_at_ms;
+  int64_t resend_at_ms, ends_at_ms;
 } probes[MAX_PROBES];
 
 static int send_fd;
 
 void announce_open(void)
 {
-  /* Protocol 0: this socket sends only. One that listens would wake the guard at every ARP frame of the network. */
+  /* Protocol 0 makes the socket send-only. Otherwise every ARP frame on the network would wake the guard. */
   send_fd = socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   if (send_fd < 0)
     die(1, "cannot open a packet socket: %s (is this root, with CAP_NET_RAW?)", strerror(errno));
@@ -114,7 +115,7 @@ static bool send_icmp6(const struct link *l, const struct in6_addr *from, const 
   frame.ip.ip6_flow = htonl(6u << 28);
   frame.ip.ip6_plen = htons((uint16_t)length);
   frame.ip.ip6_nxt = IPPROTO_ICMPV6;
-  frame.ip.ip6_hlim = 255; /* receivers drop anything else: it cannot have come from another network */
+  frame.ip.ip6_hlim = 255; /* proves that the packet was not routed; receivers drop any other value */
   frame.ip.ip6_src = *from;
   frame.ip.ip6_dst = *to;
   body->icmp6_cksum = 0;
@@ -157,7 +158,7 @@ const char *announce_send(const struct vip *v)
   if (address_read(v, &a) != 1)
     return "absent";
   if (a.flags & (IFA_F_TENTATIVE | IFA_F_DADFAILED))
-    return "tentative"; /* not ours yet: announcing it would claim what duplicate detection is still asking about */
+    return "tentative"; /* duplicate address detection has not confirmed the address */
   /* Request and reply: some equipment learns from one of them only. */
   bool sent = v->family == AF_INET
                   ? send_arp(&l, ARPOP_REQUEST, v->bytes, v->bytes) && send_arp(&l, ARPOP_REPLY, v->bytes, v->bytes)
@@ -167,9 +168,9 @@ const char *announce_send(const struct vip *v)
 
 static bool send_probe(const struct probe *p)
 {
-  static const uint8_t nobody[4];
+  static const uint8_t unspecified[4];
   if (p->vip.family == AF_INET)
-    return send_arp(&p->link, ARPOP_REQUEST, nobody, p->vip.bytes);
+    return send_arp(&p->link, ARPOP_REQUEST, unspecified, p->vip.bytes);
   /* As in duplicate address detection: from the unspecified address to the target's solicited-node group. */
   struct nd_neighbor_solicit ns = {.nd_ns_type = ND_NEIGHBOR_SOLICIT};
   struct in6_addr group = {.s6_addr = {0xff, 0x02, [11] = 1, [12] = 0xff}};
@@ -236,7 +237,7 @@ const char *probe_start(const struct vip *v, const char *text, int64_t timeout_m
 {
   struct probe *free_slot = NULL;
   for (struct probe *p = probes; p < probes + MAX_PROBES; p++) {
-    if (p->heard_by == NULL)
+    if (p->listener == NULL)
       free_slot = p;
     else if (strcmp(p->text, text) == 0 && strcmp(p->vip.ifname, v->ifname) == 0)
       return "already";
@@ -246,22 +247,22 @@ const char *probe_start(const struct vip *v, const char *text, int64_t timeout_m
   struct probe probe = {.vip = *v, .client_serial = client_serial};
   if (!link_find(v->ifname, &probe.link))
     return "link";
-  probe.heard_by = listener_for(&probe.link, v->family);
-  if (probe.heard_by == NULL)
+  probe.listener = listener_for(&probe.link, v->family);
+  if (probe.listener == NULL)
     return "link";
   if (!send_probe(&probe)) {
-    stop_listening(probe.heard_by);
+    stop_listening(probe.listener);
     return "send";
   }
   int64_t now = boot_ms();
   strcpy(probe.text, text);
-  probe.again_at_ms = now + timeout_ms / 2;
+  probe.resend_at_ms = now + timeout_ms / 2;
   probe.ends_at_ms = now + timeout_ms;
   *free_slot = probe;
   return NULL;
 }
 
-/* Ends the probe; `mac` is that of the stranger, NULL if none answered. */
+/* Ends the probe and reports the result. `mac` is the host that answered, or NULL if none did. */
 static void probe_end(struct probe *p, const uint8_t *mac)
 {
   char line[LINE_BYTES], owner[18] = "-";
@@ -272,24 +273,24 @@ static void probe_end(struct probe *p, const uint8_t *mac)
   struct client *c = client_by_serial(p->client_serial);
   if (c != NULL)
     client_send(c, line, (size_t)length);
-  stop_listening(p->heard_by);
-  p->heard_by = NULL;
+  stop_listening(p->listener);
+  p->listener = NULL;
 }
 
 int64_t probes_step(int64_t now)
 {
   int64_t next = NEVER;
   for (struct probe *p = probes; p < probes + MAX_PROBES; p++) {
-    if (p->heard_by == NULL)
+    if (p->listener == NULL)
       continue;
-    if (p->again_at_ms <= now) {
+    if (p->resend_at_ms <= now) {
       send_probe(p);
-      p->again_at_ms = NEVER;
+      p->resend_at_ms = NEVER;
     }
     if (p->ends_at_ms <= now)
       probe_end(p, NULL);
     else
-      next = earlier(next, earlier(p->again_at_ms, p->ends_at_ms));
+      next = earlier(next, earlier(p->resend_at_ms, p->ends_at_ms));
   }
   return next;
 }
@@ -303,8 +304,9 @@ int probes_poll(struct pollfd *into)
   return count;
 }
 
-/* The MAC of a stranger who claims the probed address in this frame, or NULL. */
-static const uint8_t *claimed_by(const struct probe *p, const uint8_t *frame, size_t length, const struct sockaddr_ll *from)
+/* The MAC of another host that claims the probed address in this frame, or NULL. */
+static const uint8_t *claimed_by(const struct probe *p, const uint8_t *frame, size_t length,
+                                 const struct sockaddr_ll *from)
 {
   const uint8_t *mac = NULL;
   if (from->sll_pkttype == PACKET_OUTGOING || from->sll_halen != ETH_ALEN)
@@ -321,10 +323,10 @@ static const uint8_t *claimed_by(const struct probe *p, const uint8_t *frame, si
   return mac != NULL && memcmp(mac, p->link.mac, ETH_ALEN) != 0 ? mac : NULL;
 }
 
-static void hear(const struct listener *l, const uint8_t *frame, size_t length, const struct sockaddr_ll *from)
+static void handle_frame(const struct listener *l, const uint8_t *frame, size_t length, const struct sockaddr_ll *from)
 {
   for (struct probe *p = probes; p < probes + MAX_PROBES; p++) {
-    const uint8_t *mac = p->heard_by == l ? claimed_by(p, frame, length, from) : NULL;
+    const uint8_t *mac = p->listener == l ? claimed_by(p, frame, length, from) : NULL;
     if (mac != NULL)
       probe_end(p, mac);
   }
@@ -346,7 +348,7 @@ void probes_receive(const struct pollfd *from, int count)
       ssize_t got = recvfrom(l->fd, frame, sizeof frame, 0, (struct sockaddr *)&sender, &sender_length);
       if (got < 0)
         break;
-      hear(l, frame, (size_t)got, &sender);
+      handle_frame(l, frame, (size_t)got, &sender);
     }
   }
 }

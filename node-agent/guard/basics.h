@@ -1,4 +1,4 @@
-/* For every file of the guard, and first in each: sizes that several files share, and the clock. */
+/* Shared sizes and the clock. Every file of the guard includes this header first. */
 #pragma once
 
 #define _GNU_SOURCE
@@ -20,7 +20,7 @@ enum {
   PATH_BYTES = 400,
 };
 
-/* All times are CLOCK_BOOTTIME, which goes on while the machine is suspended. */
+/* All times are CLOCK_BOOTTIME, which keeps counting while the machine is suspended. */
 #define NEVER INT64_MAX
 
 static inline int64_t boot_us(void)

@@ -15,8 +15,8 @@
 
 enum {
   TREE_DEPTH = 12,
-  KEEPER_MS = 20,          /* the keepers have so long to end what has left a cgroup; then the guard does it … */
-  KEEPER_STOPPED_MS = 100, /* … and then it ends a keeper that has nothing below it any more, and should have ended */
+  KEEPER_GRACE_MS = 20,    /* time for the keepers to kill escaped processes before the guard does */
+  KEEPER_STOPPED_MS = 100, /* after this, the guard also kills a keeper that has no descendants left */
 };
 
 struct below {
@@ -37,7 +37,8 @@ static bool each_process(int directory, int depth, bool (*visit)(pid_t, void *),
     if (!more)
       return false;
   }
-  return depth >= TREE_DEPTH || each_entry(directory, each_process_below, &(struct below){directory, depth, visit, data});
+  return depth >= TREE_DEPTH ||
+         each_entry(directory, each_process_below, &(struct below){directory, depth, visit, data});
 }
 
 static bool each_process_below(const struct entry *e, void *data)
@@ -74,7 +75,7 @@ static void cgroup_kill(const char *path)
   snprintf(file, sizeof file, "%s/cgroup.kill", path);
   if (file_write(file, "1"))
     return;
-  /* No such file before Linux 5.14, refused in a threaded cgroup: then one by one, again at every sweep until empty. */
+  /* cgroup.kill needs Linux 5.14 and fails in a threaded cgroup. Fall back to killing each process at every sweep. */
   int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (directory < 0)
     return;
@@ -87,8 +88,8 @@ static bool cgroup_populated(const char *path)
   char name[PATH_BYTES + 16], text[128];
   snprintf(name, sizeof name, "%s/cgroup.events", path);
   if (file_read(name, text, sizeof text) < 0)
-    return errno != ENOENT && errno != ENODEV; /* else it has been removed */
-  return strstr(text, "populated 0") == NULL; // mutant: fuse/unknown-is-held
+    return errno != ENOENT && errno != ENODEV; /* a removed cgroup is empty */
+  return strstr(text, "populated 0") == NULL;  // mutant: fuse/unknown-is-held
 }
 
 bool keepers_of(const char *cgroup, char keepers[KEEPERS_BYTES])
@@ -107,24 +108,25 @@ static bool is_keeper(pid_t pid)
   return file_read(path, text, sizeof text) > 0 && strstr(text, "/holdfast-keepers/") != NULL;
 }
 
-/* Kills what is below a keeper. The keeper itself stays as long as it may: the rest is found through it. */
+/* Kills a keeper's descendants. The keeper dies last, because they can be found only through it. */
 static bool kill_below_keeper(pid_t pid, void *data)
 {
   const int64_t *fired_at_ms = data;
   int keeper = pid > 0 ? process_open(pid) : -1;
   if (keeper < 0)
     return true;
-  if (is_keeper(pid) && process_signal(keeper, 0) && !descendants_kill(pid, keeper) && boot_ms() - *fired_at_ms > KEEPER_STOPPED_MS)
+  if (is_keeper(pid) && process_signal(keeper, 0) && !descendants_kill(pid, keeper) &&
+      boot_ms() - *fired_at_ms > KEEPER_STOPPED_MS)
     process_signal(keeper, SIGKILL);
   close(keeper);
   return true;
 }
 
-/* Kills what was started in the cgroup and has left it. */
-static void kill_left(const char *cgroup, int64_t fired_at_ms)
+/* Kills the processes that were started in the cgroup and have escaped from it. */
+static void kill_escaped(const char *cgroup, int64_t fired_at_ms)
 {
   char keepers[KEEPERS_BYTES];
-  if (boot_ms() - fired_at_ms < KEEPER_MS)
+  if (boot_ms() - fired_at_ms < KEEPER_GRACE_MS)
     return;
   int directory = keepers_of(cgroup, keepers) ? open(keepers, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
   if (directory < 0)
@@ -144,15 +146,15 @@ void cgroup_force(const char *cgroup, int64_t fired_at_ms)
 {
   if (!cgroup_is_held(cgroup))
     return;
-  cgroup_kill(cgroup); // mutant: fuse/processes
-  kill_left(cgroup, fired_at_ms); // mutant: fuse/left
+  cgroup_kill(cgroup);               // mutant: fuse/processes
+  kill_escaped(cgroup, fired_at_ms); // mutant: fuse/left
 }
 
 const char *cgroup_problem(const char *path)
 {
   if (path[0] != '/' || strstr(path, "/../") != NULL)
     return "the path is not absolute and plain";
-  /* It may not exist yet: it is registered before anything is started. Then its nearest ancestor decides. */
+  /* A cgroup is registered before it is created, so check its nearest existing ancestor. */
   char ancestor[PATH_BYTES];
   struct statfs fs;
   strcpy(ancestor, path);

@@ -21,8 +21,8 @@ static uint64_t last_serial;
 static int listen_fd;
 
 /*
- * Held by a pidfd, so that another process that got its id is never killed. It is known longer than its connection: an agent that has lost
- * that but lives could still put back what is taken away, or give back a lease that its successor has taken up.
+ * The agent's process, tracked by pidfd so that a reused PID is never killed. It stays tracked after it disconnects: a
+ * live agent could still restore removed resources, or release a lease that its successor has adopted.
  */
 static struct {
   pid_t pid;
@@ -62,7 +62,7 @@ void agent_kill(void)
   agent_process.pidfd = -1;
 }
 
-static bool has_ended(int pidfd)
+static bool has_exited(int pidfd)
 {
   struct pollfd p = {.fd = pidfd, .events = POLLIN};
   return poll(&p, 1, 0) == 1;
@@ -70,11 +70,11 @@ static bool has_ended(int pidfd)
 
 const char *agent_adopt(struct client *c)
 {
-  if (agent_process.pidfd < 0 || agent_process.pid != c->pid || has_ended(agent_process.pidfd)) {
+  if (agent_process.pidfd < 0 || agent_process.pid != c->pid || has_exited(agent_process.pidfd)) {
     int pidfd = process_open(c->pid);
     if (pidfd < 0)
       return "your process cannot be held by a pidfd, so it could not be stopped";
-    /* The number can only have been used again if the peer had died; then its end of the socket would be closed. */
+    /* The PID can have been reused only if the peer has died, which would have closed its end of the socket. */
     struct pollfd p = {.fd = c->fd};
     if (poll(&p, 1, 0) == 1 && (p.revents & POLLHUP)) {
       close(pidfd);
@@ -102,14 +102,14 @@ static void client_accept(void)
     close(fd);
     return;
   }
-  /* When all are taken the oldest reader goes: forgotten readers must not lock the agent out. */
+  /* If all slots are taken, evict the oldest reader: idle readers must not lock the agent out. */
   struct client *slot = NULL;
   for (struct client *c = clients; c < clients + MAX_CLIENTS; c++)
     if (c != agent && (slot == NULL || c->fd < 0 || (slot->fd >= 0 && c->serial < slot->serial)))
       slot = c;
   if (slot->fd >= 0)
     client_close(slot);
-  /* Room for the longest state: an answer is sent whole or the connection ends, the loop never waits for a reader. */
+  /* The buffer fits the longest `state` answer, because the event loop never waits for a reader. */
   if (setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &(int){SEND_BUFFER_BYTES}, sizeof(int)) < 0)
     setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &(int){SEND_BUFFER_BYTES}, sizeof(int));
   *slot = (struct client){.fd = fd, .pid = peer.pid, .serial = ++last_serial};
@@ -148,7 +148,7 @@ void clients_listen(void)
   unlink(address.sun_path);
   umask(0177);
   listen_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  /* Renamed once it listens: whoever finds guard.sock can connect, and a stale one is replaced in the same step. */
+  /* Rename after listen(), so that guard.sock always accepts connections and a stale socket is replaced atomically. */
   if (listen_fd < 0 || bind(listen_fd, (const struct sockaddr *)&address, sizeof address) < 0 ||
       listen(listen_fd, MAX_CLIENTS) < 0 || rename(address.sun_path, "guard.sock") < 0)
     die(1, "cannot listen on guard.sock: %s", strerror(errno));

@@ -73,8 +73,8 @@ static void weakness(const char *name)
   snprintf(weaknesses + used, sizeof weaknesses - used, "%s%s", used > 0 ? "," : "", name);
 }
 
-/* Firing must not wait for memory: the deepest walk (TREE_DEPTH in process.c) needs 7 KiB of stack for each generation. */
-__attribute__((noinline)) static void use_stack(void)
+/* Firing must not wait for page faults. The deepest walk (TREE_DEPTH in process.c) needs 7 KiB of stack per level. */
+__attribute__((noinline)) static void prefault_stack(void)
 {
   volatile char deepest[144 << 10];
   for (size_t i = 0; i < sizeof deepest; i += 1024)
@@ -84,10 +84,10 @@ __attribute__((noinline)) static void use_stack(void)
 void harden(void)
 {
   const struct sched_param priority = {.sched_priority = 10};
-  use_stack();
+  prefault_stack();
   if (mlockall(MCL_CURRENT) < 0)
     weakness("no-memory-lock");
-  /* The system call, because some C libraries have only a stub for it. */
+  /* A raw system call, because some C libraries only have a stub. */
   if (syscall(SYS_sched_setscheduler, 0, SCHED_RR, &priority) < 0)
     weakness("no-realtime");
   if (!file_write("/proc/self/oom_score_adj", "-1000"))

@@ -3,10 +3,10 @@
 
 #include "basics.h"
 
-/* True while the resource is Primary here, and when it cannot be told. */
+/* True if the resource is Primary on this node, or if its role is unknown. */
 bool drbd_is_held(const char *resource);
 /*
- * Has a child demote it, by force whoever has it open (DRBD 9), and does not wait for that. False when a child that began after
- * `since_ms` has found that it is not Primary.
+ * Starts a child that demotes the resource, without waiting. `by_force` demotes even an open device (DRBD 9). Returns
+ * false once a child started at or after `since_ms` has confirmed that the resource is not Primary.
  */
 bool drbd_force(const char *resource, bool by_force, int64_t since_ms);

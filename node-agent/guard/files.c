@@ -11,10 +11,10 @@ ssize_t file_read(const char *path, char *text, size_t size)
 {
   int file = open(path, O_RDONLY | O_CLOEXEC);
   ssize_t got = file < 0 ? -1 : read(file, text, size - 1);
-  const int why = errno;
+  const int saved_errno = errno;
   if (file >= 0)
     close(file);
-  errno = why;
+  errno = saved_errno;
   text[got > 0 ? got : 0] = '\0';
   return got;
 }

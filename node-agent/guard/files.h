@@ -1,11 +1,11 @@
-/* Directories and small files, as of /proc and /sys. */
+/* Directories and small files, such as those in /proc and /sys. */
 #pragma once
 
 #include "basics.h"
 
-/* Reads the beginning of a file, up to `size` with its end. Returns the length, or -1 with errno. */
+/* Reads at most `size` - 1 bytes and appends a NUL. Returns the length, or -1 with errno. */
 ssize_t file_read(const char *path, char *text, size_t size);
-/* False unless all of it was written. */
+/* True if the whole text was written. */
 bool file_write(const char *path, const char *text);
 
 /* As getdents64 writes it. */
@@ -17,7 +17,7 @@ struct entry {
   char name[];
 };
 
-/* Calls `visit` for what is in a directory until it returns false. Returns false then, too. */
+/* Calls `visit` for each directory entry. Stops and returns false as soon as `visit` returns false. */
 bool each_entry(int directory, bool (*visit)(const struct entry *, void *), void *data);
-/* The same for the numbers in a file, whatever separates them. */
+/* Like each_entry, for the decimal numbers in a file, with any separators. */
 bool each_number(int file, bool (*visit)(pid_t, void *), void *data);

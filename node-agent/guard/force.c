@@ -1,9 +1,8 @@
 /*
- * The order matters: first the agent, because an agent that is only stopped would, once resumed, see that its
- * address is gone and put it back; then the processes; then the addresses; then the file systems, which nobody uses any
- * more; then the role of DRBD resources, whose file systems have written everything; then read back until nothing is left,
- * because a return code is no proof. Afterwards the group stays watched until it is disarmed: a child of the dead agent (an
- * `ip address add` that was already started) must not bring an address back.
+ * The order matters. The agent dies first, because a stopped agent would restore its addresses when resumed. Then come
+ * the processes, the addresses, the file systems (now unused) and the DRBD roles (now flushed). The guard reads the
+ * state back until nothing is left, because a return code is no proof. It keeps monitoring the group until it is
+ * disarmed, because a child of the dead agent, such as a running `ip address add`, could restore an address.
  */
 #include "force.h"
 
@@ -15,32 +14,32 @@
 #include "mount.h"
 
 enum {
-  RETRY_MS = 3,         /* between two sweeps while something is still held … */
-  RETRY_SHARE = 2,      /* … or so many times what a sweep takes: what it waits for needs the processor, which may be slow */
-  RETRY_SLOW_MS = 50,   /* … when that has gone on for RETRY_FAST_FOR_MS (a process in an uninterruptible sleep) */
+  RETRY_MS = 3,       /* minimum interval between sweeps while a holding remains */
+  RETRY_FACTOR = 2,   /* wait at least this multiple of a sweep's duration, to leave CPU time to others */
+  RETRY_SLOW_MS = 50, /* the minimum after RETRY_FAST_FOR_MS, e.g. for a process in uninterruptible sleep */
   RETRY_FAST_FOR_MS = 2000,
-  RECHECK_MS = 20,      /* nothing is held, for less than RECHECK_FOR_MS */
+  RECHECK_MS = 20, /* interval during the first RECHECK_FOR_MS after the group became clean */
   RECHECK_FOR_MS = 300,
-  WATCH_MS = 1000,      /* later: addresses report themselves, cgroups are looked at */
+  WATCH_MS = 1000, /* polling interval after that; an address change triggers a sweep at once */
 };
 
 /*
- * In order while there is time: a file system that is being unmounted still writes. When the lease is over somebody else may
- * have the group: then at once and by force, which also lets go who waits for a disk that is frozen (DRBD 9). Returns whether
- * something is still Primary.
+ * Before the deadline, demotion waits for the other holdings, because a file system writes while it unmounts. After the
+ * deadline another node may own the group, so demotion is immediate and forced, which also unblocks processes that wait
+ * for a frozen disk (DRBD 9). Returns true if a resource may still be Primary.
  */
 static bool demote(struct group *g, bool has_users)
 {
-  const bool over = boot_ms() >= g->deadline_ms; // mutant: fuse/demotes-by-force
+  const bool expired = boot_ms() >= g->deadline_ms; // mutant: fuse/demotes-by-force
   bool held = false;
   // mutant: fuse/demotes-last
   for (int i = 0; i < g->holding_count; i++)
     if (g->holdings[i].kind == HOLDING_DRBD)
-      held |= (!over && has_users) || drbd_force(g->holdings[i].resource, over, g->fired_at_ms);
+      held |= (!expired && has_users) || drbd_force(g->holdings[i].resource, expired, g->fired_at_ms);
   return held;
 }
 
-/* One pass over everything the group has: kill, delete, read back. */
+/* One pass over the group's holdings: kill, delete, read back. */
 static void sweep(struct group *g)
 {
   const int64_t began = boot_ms();
@@ -52,7 +51,7 @@ static void sweep(struct group *g)
       address_force(&g->holdings[i].vip);
   /* Retries do not back off before the deadline: an unmount until then spares the node a reset. */
   const int64_t stuck_since_ms = later(g->deadline_ms, g->clean ? began : g->held_since_ms);
-  /* This and the demotion take time: children do them. */
+  /* Unmounting and demotion can block, so they run in child processes. */
   // mutant: fuse/mounts
   for (int i = 0; i < g->holding_count; i++)
     if (g->holdings[i].kind == HOLDING_MOUNT)
@@ -70,7 +69,7 @@ static void sweep(struct group *g)
       g->held_since_ms = now;
     g->clean = false;
     const int64_t least = now - g->fired_at_ms < RETRY_FAST_FOR_MS ? RETRY_MS : RETRY_SLOW_MS;
-    const int64_t share = RETRY_SHARE * (now - began);
+    const int64_t share = RETRY_FACTOR * (now - began);
     g->sweep_at_ms = now + (share > least ? share : least);
     return;
   }

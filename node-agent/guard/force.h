@@ -1,11 +1,11 @@
-/* Fires groups whose lease ends: kills the agent, and takes away what the group holds until nothing is left. */
+/* Fires groups whose lease expires: kills the agent, and removes the group's holdings until none is left. */
 #pragma once
 
 #include "basics.h"
 
-/* Fires every group whose instant has come. */
+/* Fires every group whose firing time has come. */
 void fire_due(int64_t now);
-/* Does what is due for fired groups; returns when there is more to do. */
+/* Sweeps the fired groups that are due. Returns the time of the next sweep or firing. */
 int64_t fired_sweep(int64_t now);
-/* An address has changed somewhere: looks at the fired groups at once. */
+/* Schedules an immediate sweep of all fired groups. Called when an address changes. */
 void fired_recheck(void);

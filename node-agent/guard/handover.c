@@ -1,18 +1,18 @@
 /*
- * Taking over from the guard that runs (--replace), of any other build, also the first release: so an upgrade reaches a node that runs
- * something. Leases, holdings, promises, notes, the incarnation and the watchdog pass over; services and addresses are not touched.
+ * Handover (--replace) from a running guard of any other build, including the first release, so that an active node can
+ * be upgraded. Leases, holdings, promises, notes, the incarnation and the watchdog are transferred. Services and
+ * addresses are not touched. If the new guard dies in steps 1 to 5, the old guard continues.
  *
- * The steps. Up to the fifth this process may end at any point, and the old guard goes on:
- *   1. It does whatever may fail or take time: memory, priority, sockets (main.c).
- *   2. `hello 1` makes it the agent's connection. The old guard ends the agent, which finds a guard again when it starts, and takes changes from
- *      nobody else. Should a group fire from now on, the old guard kills this process as well.
- *   3. It reads what the old guard knows, and does it here as if an agent had requested it. It gives up on a line that it does not understand,
- *      and where a group has fired or is about to.
- *   4. It shares the watchdog's descriptor, so that the device never closes; the old guard goes on petting.
- *   5. It tells the service manager of the new main process.
- *   6. It kills the old guard. Both know the same instants, and nobody could have changed one since step 2. Should this process end now, that is
- *      as when any guard is lost: addresses end with their lifetime, a watchdog resets, the agent stops the rest.
- *   7. It takes the lock, listens, and goes on.
+ *   1. The new guard does everything that may fail or block: memory, priority, sockets (main.c).
+ *   2. It sends `hello 1` to become the agent's connection. The old guard kills the agent, which reconnects when it
+ *      restarts, and accepts changes from no other client. If a group fires now, it kills the new guard too.
+ *   3. It reads the old guard's state and replays it as requests. It aborts on an unknown line, or if a group has fired
+ *      or is about to.
+ *   4. It duplicates the watchdog descriptor, so that the device never closes. The old guard keeps petting.
+ *   5. It notifies the service manager of the new main process.
+ *   6. It kills the old guard. Both have the same deadlines, which cannot have changed since step 2. If the new guard
+ *      dies now, that is like any loss of a guard: addresses expire, a watchdog resets, the agent stops the rest.
+ *   7. It takes the lock and listens.
  */
 #include "handover.h"
 
@@ -35,9 +35,9 @@
 #include <unistd.h>
 
 enum {
-  ANSWER_MS = 2000,
-  MARGIN_MS = 250, /* no group fires for so long: the old guard would end this process, and has to be gone by then */
-  END_MS = 200,
+  ANSWER_TIMEOUT_MS = 2000,
+  MARGIN_MS = 250, /* minimum time to the next firing, at which the old guard would kill this process */
+  EXIT_TIMEOUT_MS = 200,
 };
 
 static struct {
@@ -47,8 +47,8 @@ static struct {
   char text[LINE_BYTES * 2];
 } old = {.socket = -1, .pidfd = -1};
 
-/* NOTIFY_SOCKET is there when this runs in the guard's unit, and not when the agent starts it. */
-static bool tell_service_manager(const char *news)
+/* NOTIFY_SOCKET is set in the guard's unit, but not when the agent starts the guard. */
+static bool notify_service_manager(const char *message)
 {
   const char *path = getenv("NOTIFY_SOCKET");
   struct sockaddr_un address = {.sun_family = AF_UNIX};
@@ -59,23 +59,23 @@ static bool tell_service_manager(const char *news)
     address.sun_path[0] = '\0';
   int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   socklen_t size = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + strlen(path));
-  bool told = sendto(fd, news, strlen(news), MSG_NOSIGNAL, (struct sockaddr *)&address, size) >= 0;
+  bool sent = sendto(fd, message, strlen(message), MSG_NOSIGNAL, (struct sockaddr *)&address, size) >= 0;
   close(fd);
-  return told;
+  return sent;
 }
 
-/* The old guard goes on: nothing has been done to it. The agent reads why in the status of the unit. */
-_Noreturn static void give_up(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* Exits and leaves the old guard running. The agent reads the reason from the unit's status text. */
+_Noreturn static void abort_handover(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-_Noreturn static void give_up(const char *format, ...)
+_Noreturn static void abort_handover(const char *format, ...)
 {
-  char news[LINE_BYTES * 2] = "STATUS=";
+  char message[LINE_BYTES * 2] = "STATUS=";
   va_list arguments;
   va_start(arguments, format);
-  vsnprintf(news + 7, sizeof news - 7, format, arguments);
+  vsnprintf(message + 7, sizeof message - 7, format, arguments);
   va_end(arguments);
-  tell_service_manager(news);
-  die(1, "the guard that runs goes on: %s", news + 7);
+  notify_service_manager(message);
+  die(1, "the guard that runs goes on: %s", message + 7);
 }
 
 /* The next line of an answer, or NULL. */
@@ -102,7 +102,7 @@ static char *next_line(void)
 {
   char *line = line_or_none();
   if (line == NULL)
-    give_up("it did not answer");
+    abort_handover("it did not answer");
   return line;
 }
 
@@ -110,25 +110,25 @@ static void request(const char *text)
 {
   char line[32];
   int length = snprintf(line, sizeof line, "%s\n", text);
-  send(old.socket, line, (size_t)length, MSG_NOSIGNAL); /* what fails has no answer */
+  send(old.socket, line, (size_t)length, MSG_NOSIGNAL); /* a failure shows as a missing answer */
 }
 
-static char *ask(const char *text)
+static char *query(const char *text)
 {
   request(text);
   return next_line();
 }
 
-static void wait_for_its_end(void)
+static void wait_for_old_exit(void)
 {
   struct pollfd ended = {.fd = old.pidfd, .events = POLLIN};
-  poll(&ended, 1, END_MS);
+  poll(&ended, 1, EXIT_TIMEOUT_MS);
 }
 
 enum predecessor predecessor_find(void)
 {
   const struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = "guard.sock"};
-  const struct timeval patience = {.tv_sec = ANSWER_MS / 1000};
+  const struct timeval timeout = {.tv_sec = ANSWER_TIMEOUT_MS / 1000};
   struct ucred peer;
   socklen_t length = sizeof peer;
   old.socket = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -136,57 +136,58 @@ enum predecessor predecessor_find(void)
     close(old.socket);
     return PREDECESSOR_NONE;
   }
-  setsockopt(old.socket, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
-  /* Held before it is asked for anything: an answer proves that this process, and no later one of its number, is the guard. */
+  setsockopt(old.socket, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
+  /* Open the pidfd before the first request: an answer then proves that the PID was not reused. */
   if (getsockopt(old.socket, SOL_SOCKET, SO_PEERCRED, &peer, &length) == 0 && peer.pid > 0)
     old.pidfd = process_open(peer.pid);
   if (old.pidfd < 0)
-    give_up("its process cannot be held by a pidfd");
+    abort_handover("its process cannot be held by a pidfd");
   old.pid = peer.pid;
   request("build");
   const char *build = line_or_none();
   if (build != NULL)
     return strcmp(build, "ok " GUARD_BUILD) == 0 ? PREDECESSOR_SAME : PREDECESSOR_OTHER;
-  /* It is ending; the lock tells whether it has. */
-  wait_for_its_end();
+  /* The old guard is exiting; the lock will show whether it is gone. */
+  wait_for_old_exit();
   return PREDECESSOR_NONE;
 }
 
-static void repeat(const char *line)
+static void replay(const char *line)
 {
   char request[LINE_BYTES];
-  snprintf(request, sizeof request, "%s", line); /* it is taken apart */
-  const char *answer = request_repeat(request);
+  snprintf(request, sizeof request, "%s", line); /* parsing modifies the line */
+  const char *answer = request_replay(request);
   if (strncmp(answer, "ok", 2) != 0)
-    give_up("of what it knows, \"%s\" cannot be taken over: %s", line, answer);
+    abort_handover("of what it knows, \"%s\" cannot be taken over: %s", line, answer);
 }
 
-/* One line of what the old guard knows, as `state` or `handover` has it: most are the requests that it had. */
-static void take(char *line)
+/* Imports one line of the answer to `state` or `handover`. Most lines are requests and are replayed unchanged. */
+static void import_line(char *line)
 {
-  char repeated[LINE_BYTES], name[NAME_BYTES], state[8], voters[VOTERS_BYTES];
+  char replayed[LINE_BYTES], name[NAME_BYTES], state[8], voters[VOTERS_BYTES];
   long long epoch, deadline_ms, fire_at_ms, renewed_ms, renewed_fire_ms;
   if (strcmp(line, "incarnation -") == 0)
     return;
-  int fields = sscanf(line, "group %63s %lld %lld %lld %7s %1099s %lld %lld", name, &epoch, &deadline_ms, &fire_at_ms, state, voters,
-                      &renewed_ms, &renewed_fire_ms);
+  int fields = sscanf(line, "group %63s %lld %lld %lld %7s %1099s %lld %lld", name, &epoch, &deadline_ms, &fire_at_ms,
+                      state, voters, &renewed_ms, &renewed_fire_ms);
   if (fields < 6) {
-    repeat(line);
+    replay(line);
     return;
   }
   if (strcmp(state, "armed") != 0)
-    give_up("the group %s has fired there, and its agent has not closed that yet", name); // mutant: handover/fired
-  const bool rests = fields == 8; /* paused: its lease may have run out long ago */
-  snprintf(repeated, sizeof repeated, "arm %s %lld %lld %lld %s", name, epoch, rests ? renewed_ms : deadline_ms,
-           rests ? renewed_fire_ms : fire_at_ms, voters);
-  repeat(repeated);
-  snprintf(repeated, sizeof repeated, "rest %s %lld %lld %lld", name, epoch, deadline_ms, fire_at_ms);
-  if (rests)
-    repeat(repeated);
+    abort_handover("the group %s has fired there, and its agent has not closed that yet",
+                   name);          // mutant: handover/fired
+  const bool paused = fields == 8; /* the lease of a paused group may have expired long ago */
+  snprintf(replayed, sizeof replayed, "arm %s %lld %lld %lld %s", name, epoch, paused ? renewed_ms : deadline_ms,
+           paused ? renewed_fire_ms : fire_at_ms, voters);
+  replay(replayed);
+  snprintf(replayed, sizeof replayed, "rest %s %lld %lld %lld", name, epoch, deadline_ms, fire_at_ms);
+  if (paused)
+    replay(replayed);
 }
 
-/* What the old guard has seen for itself and does not tell: takes the safe case for it. */
-static void complete(void)
+/* The old guard does not report what it has observed of mounts and interfaces, so assume the safe case. */
+static void assume_unreported_state(void)
 {
   for (struct group *g = groups; g < groups + MAX_GROUPS; g++) {
     if (g->state == GROUP_FREE)
@@ -195,40 +196,40 @@ static void complete(void)
       if (h->kind == HOLDING_MOUNT)
         h->mounted.seen = true;
       if (h->kind == HOLDING_VIP && h->vip.ifindex == 0)
-        give_up("it may know the interface %s by another name", h->vip.ifname);
+        abort_handover("it may know the interface %s by another name", h->vip.ifname);
     }
   }
 }
 
 void take_over(void)
 {
-  char *line = ask("hello 1"); // mutant: handover/nobody-else
+  char *line = query("hello 1"); // mutant: handover/nobody-else
   if (strncmp(line, "ok ", 3) != 0)
-    give_up("it says: %s", line);
-  for (line = ask("state"); strcmp(line, "end") != 0; line = next_line())
-    take(line);
-  const char *problem = reset_take(ask("reset"), old.pid, old.pidfd);
+    abort_handover("it says: %s", line);
+  for (line = query("state"); strcmp(line, "end") != 0; line = next_line())
+    import_line(line);
+  const char *problem = reset_adopt(query("reset"), old.pid, old.pidfd);
   if (problem != NULL)
-    give_up("%s", problem);
-  /* The first release does not know this request, and has nothing to tell by it. */
-  line = ask("handover"); // mutant: handover/whole
+    abort_handover("%s", problem);
+  /* The first release rejects this request, and has no such state. */
+  line = query("handover"); // mutant: handover/whole
   for (; strcmp(line, "end") != 0 && strcmp(line, "error syntax malformed request") != 0; line = next_line())
-    take(line);
-  complete();
+    import_line(line);
+  assume_unreported_state();
 
   const int64_t now = boot_ms();
   for (const struct group *g = groups; g < groups + MAX_GROUPS; g++)
     if (g->state != GROUP_FREE && now + MARGIN_MS >= g->fire_at_ms)
-      give_up("the lease of %s is about to end", g->name);
-  char news[40];
-  snprintf(news, sizeof news, "MAINPID=%d\nSTATUS=", getpid());
-  if (!tell_service_manager(news))
-    give_up("the service manager cannot be told of another one: %s", strerror(errno));
+      abort_handover("the lease of %s is about to end", g->name);
+  char message[40];
+  snprintf(message, sizeof message, "MAINPID=%d\nSTATUS=", getpid());
+  if (!notify_service_manager(message))
+    abort_handover("the service manager cannot be told of another one: %s", strerror(errno));
   process_signal(old.pidfd, SIGKILL);
-  wait_for_its_end();
+  wait_for_old_exit();
   close(old.pidfd);
   close(old.socket);
-  /* The old one knew when their addresses have to be told that they live on. */
+  /* The refresh times of address lifetimes are not transferred, so schedule them again. */
   for (struct group *g = groups; g < groups + MAX_GROUPS; g++)
     if (g->state == GROUP_ARMED)
       lifetimes_extend(g, boot_ms());

@@ -1,9 +1,9 @@
-/* Taking over from the guard that runs, with all that it guards. */
+/* Handover of all state from a running guard to its replacement. */
 #pragma once
 
 enum predecessor { PREDECESSOR_NONE, PREDECESSOR_SAME /* of this build */, PREDECESSOR_OTHER };
 
-/* Looks for a guard that runs for the state directory, which is the working directory. */
+/* Connects to the running guard of the state directory, which is the working directory. */
 enum predecessor predecessor_find(void);
-/* Learns all that it knows, and ends it. Dies where the old one has to go on. */
+/* Imports the old guard's state and kills it. On failure, exits and leaves the old guard running. */
 void take_over(void);

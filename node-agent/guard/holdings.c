@@ -84,8 +84,8 @@ void holding_write(const struct holding *h, char text[HOLDING_TEXT_BYTES])
   else if (h->kind == HOLDING_MOUNT)
     snprintf(text, HOLDING_TEXT_BYTES, "mount %u:%u %s", h->mounted.major, h->mounted.minor, h->mounted.path);
   else
-    snprintf(text, HOLDING_TEXT_BYTES, "vip %s %s/%d", h->vip.ifname, inet_ntop(h->vip.family, h->vip.bytes, address, sizeof address),
-             h->vip.prefix);
+    snprintf(text, HOLDING_TEXT_BYTES, "vip %s %s/%d", h->vip.ifname,
+             inet_ntop(h->vip.family, h->vip.bytes, address, sizeof address), h->vip.prefix);
 }
 
 static bool same_holding(const struct holding *a, const struct holding *b)
@@ -99,7 +99,7 @@ static bool same_holding(const struct holding *a, const struct holding *b)
   if (a->kind == HOLDING_MOUNT)
     return a->mounted.major == b->mounted.major && a->mounted.minor == b->mounted.minor &&
            strcmp(a->mounted.path, b->mounted.path) == 0;
-  /* The prefix length may change while it is held, with the addresses that the host has beside it. */
+  /* Ignore the prefix length: it depends on the host's other addresses, and may change while the address is held. */
   return strcmp(a->vip.ifname, b->vip.ifname) == 0 && a->vip.family == b->vip.family &&
          memcmp(a->vip.bytes, b->vip.bytes, 16) == 0;
 }

@@ -1,4 +1,4 @@
-/* A second program in the guard's file: what the agent runs OCF agents below, so that nothing they start is lost. */
+/* A second program in the guard's executable: subreapers that track every process an OCF agent starts. */
 #pragma once
 
 /* argv: --keep CGROUP PROGRAM [ARGUMENT…]. Returns the exit code. */

@@ -1,10 +1,10 @@
 /*
- * Two rules keep the guard reliable. What the agent is about to make exclusive is registered before it acts, and it is
- * forgotten only when a look at the kernel shows that it is gone. And once the instant to fire has passed, no request can
- * move it any more, even if the guard has not come round to firing yet.
+ * Two rules keep the guard reliable. The agent registers a holding before it acquires it, and the guard drops it only
+ * when a probe of the kernel shows that it is gone. And once the firing time has passed no request can postpone it,
+ * even if the guard has not fired yet.
  *
- * A promise to the owner of a group is never shortened within an epoch, and never given for a group that is armed or has fired here. It ends
- * by its time, by one of a higher epoch, or when the group is armed.
+ * A promise to a group's owner is never shortened within an epoch, and never given for a group that is armed or has
+ * fired here. It ends at its expiry, when a promise of a higher epoch replaces it, or when the group is armed.
  */
 #include "request.h"
 
@@ -15,7 +15,7 @@
 
 #include <string.h>
 
-/* The longest pause of a group, and a day. */
+/* The longest pause of a group, plus one day. */
 #define MAX_PAUSE_MS (31LL * 86400000)
 
 static const char unknown[] = "error unknown no such group";
@@ -32,7 +32,7 @@ static const char *too_late(const struct group *g, int64_t now)
 {
   if (g->state == GROUP_FIRED)
     return "error fired the group has fired and is not disarmed";
-  if (repeating)
+  if (replaying)
     return NULL;
   // mutant: fuse/never-later
   if (now >= g->fire_at_ms)
@@ -40,7 +40,7 @@ static const char *too_late(const struct group *g, int64_t now)
   return NULL;
 }
 
-/* After a change of the lease or the pause. Returns the answer. */
+/* Recomputes the group's times after a change of its lease or pause. Returns the answer. */
 static const char *apply_terms(struct group *g, int64_t now)
 {
   g->deadline_ms = later(g->renewed.deadline_ms, g->pause.deadline_ms);
@@ -52,16 +52,16 @@ static const char *apply_terms(struct group *g, int64_t now)
 /* Renews the lease of the group. Returns the answer. */
 static const char *extend(struct group *g, const struct lease *l, int64_t now)
 {
-  /* Never shorter: an answer that comes late to the agent must not take back what a newer one gave. */
+  /* Never shorten the lease: a delayed renewal must not undo a newer one. */
   g->renewed.deadline_ms = later(l->deadline_ms, g->renewed.deadline_ms);
   g->renewed.fire_at_ms = later(l->fire_at_ms, g->renewed.fire_at_ms); // mutant: fuse/never-shorter
   return apply_terms(g, now);
 }
 
-/* Returns why a lease cannot last until then, or NULL. */
-static const char *impossible(const struct lease *l, int64_t now)
+/* Returns the error answer if the lease's times are invalid, or NULL. */
+static const char *check_times(const struct lease *l, int64_t now)
 {
-  if (repeating)
+  if (replaying)
     return NULL;
   if (l->fire_at_ms > l->deadline_ms)
     return "error range the guard would fire after the deadline"; // mutant: fuse/in-time
@@ -73,7 +73,7 @@ static const char *impossible(const struct lease *l, int64_t now)
   return NULL;
 }
 
-/* The promise for the group that has not passed yet, or NULL. */
+/* The group's unexpired promise, or NULL. */
 static struct promise *promise_find(const char *group, int64_t now)
 {
   for (struct promise *p = promises; p < promises + MAX_GROUPS; p++)
@@ -94,7 +94,7 @@ const char *do_promise(struct client *c, char **f)
   struct promise *p = promise_find(f[1], now);
   if (p != NULL && epoch < p->epoch)
     return reply("error epoch a promise of epoch %lld runs", (long long)p->epoch); // mutant: guard-keeps-promise/epoch
-  const char *problem = impossible(&(struct lease){epoch, until_ms, until_ms}, now);
+  const char *problem = check_times(&(struct lease){epoch, until_ms, until_ms}, now);
   if (problem != NULL)
     return problem;
   // mutant: guard-keeps-promise/longest
@@ -124,7 +124,7 @@ const char *do_arm(struct client *c, char **f)
     return reply("error epoch the recorded epoch is %lld", (long long)g->epoch); // mutant: fuse/lower-epoch
   const char *problem = g != NULL ? too_late(g, now) : NULL;
   if (problem == NULL)
-    problem = impossible(&l, now);
+    problem = check_times(&l, now);
   if (problem == NULL && (g == NULL || l.epoch > g->epoch))
     problem = reset_arm(&l, now); // mutant: watchdog/armed-first
   if (problem != NULL)
@@ -139,20 +139,20 @@ const char *do_arm(struct client *c, char **f)
   }
   if (l.epoch > g->epoch) {
     // mutant: fuse/another-lease, rest/epoch
-    g->renewed = g->pause = (struct term){0}; /* another lease: the times of the old one do not count */
+    g->renewed = g->pause = (struct term){0}; /* a new epoch discards the old lease's times */
     g->by_reset = false;
   }
   g->epoch = l.epoch;
   strcpy(g->voters, f[5]); // mutant: guard-keeps-lease/state
-  /* The agent arms only when what it promised is over or void. */
+  /* The agent arms a group only after its promise has expired or become void. */
   struct promise *p = promise_find(f[1], now);
   if (p != NULL)
     p->until_ms = 0;
   return extend(g, &l, now);
 }
 
-/* Finds the group that is named with its epoch. Returns NULL, or why there is none. */
-static const char *leased(char **f, struct group **g)
+/* Finds the group by the request's name and epoch. Returns NULL, or the error answer. */
+static const char *find_leased(char **f, struct group **g)
 {
   int64_t epoch;
   *g = group_find(f[1]);
@@ -169,24 +169,24 @@ const char *do_pet(struct client *c, char **f)
 {
   struct lease l;
   struct group *g;
-  const char *problem = lease_read(f, &l) ? leased(f, &g) : malformed;
+  const char *problem = lease_read(f, &l) ? find_leased(f, &g) : malformed;
   const int64_t now = boot_ms();
   if (problem == NULL)
     problem = too_late(g, now);
   if (problem == NULL)
-    problem = impossible(&l, now);
+    problem = check_times(&l, now);
   return problem != NULL ? problem : extend(g, &l, now);
 }
 
 /*
- * While the group is paused nobody else gets it, so nothing is taken away although its lease is not renewed. The agent ends that with
- * zeros, once the lease is renewed again: otherwise the group would fire at once.
+ * No other node can get a paused group, so the guard does not fire although the lease is not renewed. The agent ends
+ * the pause by sending zeros, after it has renewed the lease: otherwise the group would fire at once.
  */
 const char *do_rest(struct client *c, char **f)
 {
   struct lease l;
   struct group *g;
-  const char *problem = lease_read(f, &l) ? leased(f, &g) : malformed;
+  const char *problem = lease_read(f, &l) ? find_leased(f, &g) : malformed;
   const int64_t now = boot_ms();
   if (problem == NULL)
     problem = too_late(g, now);
@@ -194,18 +194,18 @@ const char *do_rest(struct client *c, char **f)
     return problem;
   if (l.fire_at_ms > l.deadline_ms || l.deadline_ms > now + MAX_PAUSE_MS)
     return "error range a pause ends within 31 days, and the guard acts before its end";
-  if (!repeating && now >= later(l.fire_at_ms, g->renewed.fire_at_ms))
+  if (!replaying && now >= later(l.fire_at_ms, g->renewed.fire_at_ms))
     return "error late the lease has run out, and only the pause covers the group";
   g->pause = (struct term){l.deadline_ms, l.fire_at_ms};
   return apply_terms(g, now);
 }
 
-/* How the group ends when it fires: by a `sweep`; or by a `reset`, where the guard cannot take everything away or the document demands it. */
+/* Sets how the group is fenced: by `sweep`, or by `reset` if a sweep is not enough or the document demands it. */
 const char *do_end(struct client *c, char **f)
 {
   struct group *g;
   const bool by_reset = strcmp(f[3], "reset") == 0;
-  const char *problem = by_reset || strcmp(f[3], "sweep") == 0 ? leased(f, &g) : malformed;
+  const char *problem = by_reset || strcmp(f[3], "sweep") == 0 ? find_leased(f, &g) : malformed;
   if (problem == NULL)
     problem = too_late(g, boot_ms());
   if (problem != NULL)
@@ -218,7 +218,7 @@ const char *do_end(struct client *c, char **f)
 const char *do_fire(struct client *c, char **f)
 {
   struct group *g;
-  const char *problem = leased(f, &g);
+  const char *problem = find_leased(f, &g);
   if (problem != NULL)
     return problem;
   if (g->state == GROUP_ARMED)
@@ -226,7 +226,7 @@ const char *do_fire(struct client *c, char **f)
   return "ok";
 }
 
-/* Takes it from every other armed group: a thing belongs to one lease at a time (protocol.md C8). */
+/* Removes the holding from every other armed group: it belongs to one lease at a time (protocol.md C8). */
 static void take_from_others(const struct group *g, const struct holding *h)
 {
   for (struct group *other = groups; other < groups + MAX_GROUPS; other++) {
@@ -272,7 +272,7 @@ const char *do_unhold(struct client *c, char **f)
     return unknown;
   struct holding *registered = holding_find(g, &h);
   if (registered == NULL)
-    return "ok"; /* as after a repeated request */
+    return "ok"; /* idempotent */
   if (holding_is_held(registered))
     return "error held it is still there"; // mutant: disarm-first/holding
   *registered = g->holdings[--g->holding_count];
@@ -282,7 +282,7 @@ const char *do_unhold(struct client *c, char **f)
 const char *do_disarm(struct client *c, char **f)
 {
   struct group *g;
-  const char *problem = leased(f, &g);
+  const char *problem = find_leased(f, &g);
   if (problem != NULL)
     return problem;
   if (g->state == GROUP_FIRED && g->by_reset)
@@ -294,17 +294,17 @@ const char *do_disarm(struct client *c, char **f)
                  ? reply("error held DRBD resource %s is still Primary", h->resource)
                  : reply("error held %s is still there", h->kind == HOLDING_VIP     ? "an address"
                                                          : h->kind == HOLDING_MOUNT ? h->mounted.path
-                                                                                 : h->path);
+                                                                                    : h->path);
   g->state = GROUP_FREE;
   return "ok";
 }
 
-/* The node leaves its cluster, and what the group holds stays. Only during a pause: otherwise another node would get the group. */
+/* The node leaves its cluster and the resources keep running. Needs a pause, or another node would get the group. */
 const char *do_abandon(struct client *c, char **f)
 {
   struct group *g;
   const int64_t now = boot_ms();
-  const char *problem = leased(f, &g);
+  const char *problem = find_leased(f, &g);
   if (problem == NULL)
     problem = too_late(g, now);
   if (problem != NULL)

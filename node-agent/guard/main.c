@@ -1,29 +1,29 @@
 /*
  * The guard of a Holdfast node: a small process beside the agent.
  *
- * The agent tells it, ahead of time, until when each group may run here and what the group makes exclusive (addresses,
- * cgroups, file systems, the Primary role of DRBD resources). As long as the agent keeps extending that instant the guard does nothing.
- * When it passes, whatever the reason (agent hung, killed, stopped in a debugger, cut off from its coordinator), the guard fires: it takes
- * everything away with its own system calls. It starts no program and reads no disk, because a hung disk may be what stopped the agent.
- * Where that fails, or the guard itself does not run any more, a watchdog resets the machine (--reset=watchdog).
+ * The agent registers in advance until when each group may run here, and the group's exclusive resources (holdings):
+ * addresses, cgroups, file systems and DRBD Primary roles. While the agent renews the lease, the guard does nothing. If
+ * renewals stop for any reason (agent hung, killed, stopped in a debugger, cut off from its coordinator), the guard
+ * fires: it removes the holdings with its own system calls. It executes no program and reads no disk, because a hung
+ * disk may be what stopped the agent. If that fails or the guard dies, a watchdog (--reset) resets the machine.
  *
- * It also keeps what must outlive the agent: leases, voters, promises to other nodes, the incarnation and the agent's notes.
+ * The guard also stores what must outlive the agent: leases, voters, promises, the incarnation and the agent's notes.
  *
- * Each of these includes only others of its line or further down:
+ * Each module includes only modules on its own line or below:
  *
  *   main                          start and event loop
- *   handover                      taking over from the guard that runs, after an upgrade
- *   protocol, leases, report      the requests (request.h has their functions)
+ *   handover                      replacing a running guard after an upgrade
+ *   protocol, leases, report      request handlers (declared in request.h)
  *   force                         firing
- *   reset, watchdog               the reset of the machine
- *   announce                      telling the neighbours of an address, and asking them
- *   holdings                      what a group holds, of any kind …
- *   cgroup, address, mount, drbd  … and of one kind each
- *   routes                        the host's own routes that go with an address
- *   clients, state, request       connections; what the guard knows; fields and answers
+ *   reset, watchdog               resetting the machine
+ *   announce                      announcing and probing addresses
+ *   holdings                      holdings of any kind
+ *   cgroup, address, mount, drbd  one kind of holding each
+ *   routes                        restoring host routes that are lost with an address
+ *   clients, state, request       connections; tables; fields and answers
  *   netlink, process, daemon, files, basics
  *
- * keeper is another program in the same file: main starts it for --keep.
+ * keeper is a second program in the same executable, selected by --keep.
  *
  * One thread, and no allocation after the start.
  */
@@ -79,17 +79,17 @@ static const char help[] =
 static int timer_fd, signal_fd;
 
 /*
- * The state directory is the working directory: its path may be of any length and need not be kept. `guards`: this one has taken over,
- * and goes on without the lock if the old guard was killed and hangs.
+ * Paths are relative to the state directory, so its own path may have any length. After a handover (`took_over`) the
+ * guard continues without the lock if the killed guard hangs and still holds it.
  */
-static void lock(const char *state_dir, bool guards)
+static void lock(const char *state_dir, bool took_over)
 {
   int fd = open("guard.lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
   if (fd < 0)
     die(1, "cannot open %s/guard.lock: %s", state_dir, strerror(errno));
-  if (flock(fd, LOCK_EX | LOCK_NB) < 0 && !guards)
+  if (flock(fd, LOCK_EX | LOCK_NB) < 0 && !took_over)
     die(EXIT_RUNNING, "another guard is running for %s", state_dir); // mutant: one-guard
-  /* The pid is there for people; the lock, kept open until the end, is what counts. */
+  /* The PID is informational. The lock, held until exit, is what excludes a second guard. */
   char pid[16];
   int length = snprintf(pid, sizeof pid, "%d\n", getpid());
   if (ftruncate(fd, 0) < 0 || write(fd, pid, (size_t)length) != length)
@@ -98,20 +98,20 @@ static void lock(const char *state_dir, bool guards)
 
 static void open_timer_and_signals(void)
 {
-  /* Everything is blocked; only SIGTERM and SIGINT are looked at. A SIGHUP or SIGUSR1 must not end the guard. */
-  sigset_t all, looked_at;
+  /* Block all signals and handle only SIGTERM and SIGINT: SIGHUP or SIGUSR1 must not terminate the guard. */
+  sigset_t all, handled;
   sigfillset(&all);
   sigprocmask(SIG_BLOCK, &all, NULL);
-  sigemptyset(&looked_at);
-  sigaddset(&looked_at, SIGTERM);
-  sigaddset(&looked_at, SIGINT);
-  signal_fd = signalfd(-1, &looked_at, SFD_CLOEXEC | SFD_NONBLOCK);
+  sigemptyset(&handled);
+  sigaddset(&handled, SIGTERM);
+  sigaddset(&handled, SIGINT);
+  signal_fd = signalfd(-1, &handled, SFD_CLOEXEC | SFD_NONBLOCK);
   timer_fd = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
   if (signal_fd < 0 || timer_fd < 0)
     die(1, "cannot create a timer or a signal descriptor: %s", strerror(errno));
 }
 
-/* The guard may end: nothing is armed, and what has fired is gone. Promises do not matter, because the next guard waits until they have passed (P3). */
+/* True if no group is armed and all fired groups are clean. Promises do not count: the next guard waits (P3). */
 static bool idle(void)
 {
   // mutant: guard-stays
@@ -134,17 +134,17 @@ static void wake_at(int64_t at_ms)
 
 _Noreturn static void run(void)
 {
-  enum { TIMER, ROUTES, SIGNALS, CLIENTS, PROBES = CLIENTS + CLIENT_POLLS, MOST = PROBES + MAX_PROBES };
+  enum { TIMER, ROUTES, SIGNALS, CLIENTS, PROBES = CLIENTS + CLIENT_POLLS, MAX_POLLS = PROBES + MAX_PROBES };
   for (;;) {
     int64_t now = boot_ms();
     fire_due(now);
-    routes_settle();
+    routes_prune();
     int64_t due = earlier(earlier(fired_sweep(now), lifetimes_refresh(now)), probes_step(now));
-    wake_at(earlier(due, reset_step(boot_ms()))); /* last: a pet goes by what firing has found */
+    wake_at(earlier(due, reset_step(boot_ms()))); /* last: petting depends on the result of the sweeps */
 
-    struct pollfd fds[MOST] = {[TIMER] = {.fd = timer_fd, .events = POLLIN},
-                               [ROUTES] = {.fd = routes_fd(), .events = POLLIN},
-                               [SIGNALS] = {.fd = signal_fd, .events = POLLIN}};
+    struct pollfd fds[MAX_POLLS] = {[TIMER] = {.fd = timer_fd, .events = POLLIN},
+                                    [ROUTES] = {.fd = routes_fd(), .events = POLLIN},
+                                    [SIGNALS] = {.fd = signal_fd, .events = POLLIN}};
     clients_poll(fds + CLIENTS);
     int probe_count = probes_poll(fds + PROBES);
     if (poll(fds, (nfds_t)(PROBES + probe_count), -1) < 0)
@@ -158,7 +158,7 @@ _Noreturn static void run(void)
     // mutant: fuse/never-later#2
     fire_due(boot_ms()); /* before any request is read */
     if (fds[ROUTES].revents) {
-      routes_hear();
+      routes_receive();
       fired_recheck();
     }
     struct signalfd_siginfo signal_info;
@@ -216,7 +216,7 @@ int main(int argc, char **argv)
       fputs(option == 'v' ? "holdfast-guard " GUARD_VERSION " " GUARD_BUILD "\n" : help, stdout);
       return 0;
     } else
-      return EXIT_USAGE; /* getopt has said why */
+      return EXIT_USAGE; /* getopt has printed the error */
   }
   if (state_dir == NULL || optind < argc) {
     fputs(help, stderr);
@@ -224,7 +224,7 @@ int main(int argc, char **argv)
   }
   const enum reset_kind how = reset_named(reset, watchdog);
 
-  syscall(SYS_close_range, 3, ~0U, 0); /* whatever the caller left open would stay open as long as the guard lives */
+  syscall(SYS_close_range, 3, ~0U, 0); /* inherited descriptors would stay open for the guard's lifetime */
   if (!foreground)
     daemonize();
   started_at_ms = boot_ms();

@@ -1,9 +1,8 @@
 /*
- * File systems. Unmounting can take as long as the disk takes to write what was not yet written, and for ever if it is
- * gone; so a child does it, and the guard goes on. The child starts no program: it kills who uses the file system and
- * unmounts it, until the guard, which looks for itself, finds it gone.
+ * An unmount blocks until dirty data is written, and for ever if the disk is gone, so it runs in a forked child. The
+ * child executes no program: it kills the users of the file system and unmounts it. The guard verifies the result.
  *
- * Never a lazy unmount: the name would go and the writers would stay, and the guard would report what is not true.
+ * The unmount is never lazy: that would hide the mount while its writers continue, and the guard would report it gone.
  */
 #include "mount.h"
 
@@ -26,15 +25,15 @@
 enum {
   POINT_BYTES = 4096,
   MAX_CHILDREN = 64,
-  MAX_POINTS = 16,     /* mount points of one file system that are looked at in one pass */
-  MAX_NAMESPACES = 64, /* mount namespaces that are looked into */
-  CHILD_PASSES = 200,  /* then it ends and the guard starts another */
+  MAX_POINTS = 16,     /* mount points of one file system per pass */
+  MAX_NAMESPACES = 64, /* mount namespaces per pass */
+  CHILD_PASSES = 200,  /* then the child exits and the guard starts another */
   CHILD_PAUSE_MS = 5,
-  CHILD_PATIENCE_MS = 1500, /* one that hangs over another file system's server is killed, and the next one asks no server */
-  /* A child is busy at a high priority. If an unmount fails for long, as on a frozen DRBD, the agent needs the processor to repair that. */
+  CHILD_TIMEOUT_MS = 1500, /* a child may hang in statx() on a network file system; the next one skips it */
+  /* Children run at high priority. If unmounts keep failing (frozen DRBD), the agent needs the CPU for the repair. */
   BACKOFF_AFTER_MS = 2000,
-  BACKOFF_SHARE = 4, /* from then on children start a quarter of the elapsed time apart … */
-  BACKOFF_MAX_MS = 10000, /* … up to this */
+  BACKOFF_DIVISOR = 4,    /* children then start a quarter of the elapsed time apart */
+  BACKOFF_MAX_MS = 10000, /* maximum interval */
 };
 
 /* The children, by device. */
@@ -42,7 +41,7 @@ static struct child {
   pid_t pid; /* 0: free */
   unsigned major, minor;
   int64_t started_at_ms;
-  int started; /* how many for this device since one has succeeded */
+  int started; /* attempts for this device since the last success */
 } children[MAX_CHILDREN];
 
 struct mount_line {
@@ -89,14 +88,14 @@ static bool same_device(const struct mount_line *l, const struct mounted *m)
   return l->major == m->major && l->minor == m->minor;
 }
 
-struct sight {
+struct presence {
   const struct mounted *mounted;
   bool here, anywhere;
 };
 
-static bool note_sight(const struct mount_line *l, void *data)
+static bool check_presence(const struct mount_line *l, void *data)
 {
-  struct sight *s = data;
+  struct presence *s = data;
   if (!same_device(l, s->mounted))
     return true;
   s->anywhere = true;
@@ -110,7 +109,7 @@ struct superblock {
   bool active;
 };
 
-static bool note_superblock(const struct entry *fstype, void *data)
+static bool check_superblock(const struct entry *fstype, void *data)
 {
   struct superblock *s = data;
   char path[600];
@@ -119,7 +118,7 @@ static bool note_superblock(const struct entry *fstype, void *data)
   return !s->active;
 }
 
-/* Does the kernel have a file system on the device, mounted in whatever namespace or not yet written out? (ext4, xfs, f2fs) */
+/* True if the device has an active superblock: mounted in any namespace, or still flushing (ext4, xfs, f2fs). */
 static bool superblock_active(const struct mounted *m)
 {
   char link[64], target[512];
@@ -132,12 +131,12 @@ static bool superblock_active(const struct mounted *m)
   s.sys_fs = open("/sys/fs", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (s.sys_fs < 0)
     return false;
-  each_entry(s.sys_fs, note_superblock, &s);
+  each_entry(s.sys_fs, check_superblock, &s);
   close(s.sys_fs);
   return s.active;
 }
 
-/* The child of the device, reaped if it has ended; NULL if none runs. */
+/* The device's running child, or NULL. Reaps a child that has exited. */
 static struct child *child_running(const struct mounted *m)
 {
   for (struct child *c = children; c < children + MAX_CHILDREN; c++) {
@@ -155,13 +154,13 @@ static struct child *child_running(const struct mounted *m)
 
 bool mount_is_held(struct mounted *m)
 {
-  struct sight s = {.mounted = m};
-  if (!each_mount(AT_FDCWD, "/proc/self/mountinfo", note_sight, &s))
+  struct presence s = {.mounted = m};
+  if (!each_mount(AT_FDCWD, "/proc/self/mountinfo", check_presence, &s))
     return true;
   m->seen = m->seen || s.here;
   if (child_running(m) != NULL || s.here)
     return true;
-  /* Elsewhere only: ours if it was at its place, else somebody else's, and the agent refuses to start it. */
+  /* A mount elsewhere is ours only if it was once seen at its path. Otherwise the agent refuses to start it. */
   return m->seen && (s.anywhere || superblock_active(m));
 }
 
@@ -175,8 +174,8 @@ const char *mount_problem(const struct mounted *m)
     if (stat(own[i], &s) == 0 && major(s.st_dev) == m->major && minor(s.st_dev) == m->minor)
       return "the guard itself lives on this device";
   }
-  struct sight s = {.mounted = m};
-  if (!each_mount(AT_FDCWD, "/proc/self/mountinfo", note_sight, &s))
+  struct presence s = {.mounted = m};
+  if (!each_mount(AT_FDCWD, "/proc/self/mountinfo", check_presence, &s))
     return "the mounts cannot be read";
   return s.anywhere && !s.here ? "the device is mounted at another place" : NULL;
 }
@@ -184,18 +183,18 @@ const char *mount_problem(const struct mounted *m)
 /* From here on: in the child. */
 
 static int proc_fd, own_namespace;
-static bool ask_no_server;
+static bool skip_statx;
 static struct mounted victim;
 static char points[MAX_POINTS][POINT_BYTES];
 static int point_count;
 
-static bool lies_on(const char *path, const char *directory)
+static bool is_below(const char *path, const char *directory)
 {
   size_t length = strlen(directory);
   return strncmp(path, directory, length) == 0 && (path[length] == '\0' || path[length] == '/');
 }
 
-static bool note_point(const struct mount_line *l, void *data)
+static bool collect_point(const struct mount_line *l, void *data)
 {
   (void)data;
   if (same_device(l, &victim) && point_count < MAX_POINTS)
@@ -203,13 +202,13 @@ static bool note_point(const struct mount_line *l, void *data)
   return true;
 }
 
-/* Keeps the deepest mount that is one of ours or lies on one: it has to go first. Of several at one place the last is on top. */
-static bool note_deepest(const struct mount_line *l, void *data)
+/* Finds the mount to remove first: the deepest at or below our mount points. Of stacked mounts the last is on top. */
+static bool find_deepest(const struct mount_line *l, void *data)
 {
   char *deepest = data;
   bool ours = false;
   for (int i = 0; i < point_count && !ours; i++)
-    ours = lies_on(l->point, points[i]);
+    ours = is_below(l->point, points[i]);
   if (ours && strlen(l->point) >= strlen(deepest))
     strcpy(deepest, l->point);
   return true;
@@ -229,17 +228,17 @@ static void unescape(char *path)
   *to = '\0';
 }
 
-/* Unmounts it in the mount namespace that `mountinfo` is of, and that this process is in. True when nothing of it is left there. */
+/* Unmounts the victim in the current mount namespace, which `mountinfo` describes. True if no mount is left there. */
 static bool unmount_here(const char *mountinfo)
 {
   static char deepest[POINT_BYTES];
   for (int n = 0; n < 64; n++) {
     point_count = 0;
     deepest[0] = '\0';
-    each_mount(proc_fd, mountinfo, note_point, NULL);
+    each_mount(proc_fd, mountinfo, collect_point, NULL);
     if (point_count == 0)
       return true;
-    each_mount(proc_fd, mountinfo, note_deepest, deepest);
+    each_mount(proc_fd, mountinfo, find_deepest, deepest);
     unescape(deepest);
     if (umount2(deepest, UMOUNT_NOFOLLOW) < 0)
       return false;
@@ -247,7 +246,7 @@ static bool unmount_here(const char *mountinfo)
   return false;
 }
 
-/* Does this link of a process lead to the file system? By its name as this process sees it, else by its device. */
+/* True if a /proc link points into the victim, judged by its path or else by its device. */
 static bool link_is_on(int directory, const char *name)
 {
   char target[POINT_BYTES];
@@ -259,11 +258,11 @@ static bool link_is_on(int directory, const char *name)
     char point[POINT_BYTES];
     strcpy(point, points[i]);
     unescape(point);
-    if (lies_on(target, point))
+    if (is_below(target, point))
       return true;
   }
   struct statx s;
-  return !ask_no_server && statx(directory, name, AT_STATX_DONT_SYNC, STATX_TYPE, &s) == 0 &&
+  return !skip_statx && statx(directory, name, AT_STATX_DONT_SYNC, STATX_TYPE, &s) == 0 &&
          s.stx_dev_major == victim.major && s.stx_dev_minor == victim.minor;
 }
 
@@ -272,21 +271,21 @@ struct files {
   bool on;
 };
 
-static bool note_file(const struct entry *e, void *data)
+static bool check_file(const struct entry *e, void *data)
 {
   struct files *f = data;
   f->on = e->name[0] != '.' && link_is_on(f->directory, e->name);
   return !f->on;
 }
 
-static bool uses_it(int process)
+static bool uses_victim(int process)
 {
   if (link_is_on(process, "cwd") || link_is_on(process, "root") || link_is_on(process, "exe"))
     return true;
   struct files f = {.directory = openat(process, "fd", O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
   if (f.directory < 0)
     return false;
-  each_entry(f.directory, note_file, &f);
+  each_entry(f.directory, check_file, &f);
   close(f.directory);
   return f.on;
 }
@@ -308,9 +307,9 @@ static void unmount_in_namespace_of(int process, const char *pid)
     return;
   namespaces[namespace_count++] = s.st_ino;
   snprintf(mountinfo, sizeof mountinfo, "%s/mountinfo", pid);
-  struct sight sight = {.mounted = &victim};
-  each_mount(proc_fd, mountinfo, note_sight, &sight);
-  if (!sight.anywhere)
+  struct presence presence = {.mounted = &victim};
+  each_mount(proc_fd, mountinfo, check_presence, &presence);
+  if (!presence.anywhere)
     return;
   int namespace = openat(process, "ns/mnt", O_RDONLY | O_CLOEXEC);
   if (namespace < 0)
@@ -323,8 +322,8 @@ static void unmount_in_namespace_of(int process, const char *pid)
   close(namespace);
 }
 
-/* By a pidfd that was opened before it was looked at: a process id that was used again is never signalled. */
-static bool deal_with(const struct entry *e, void *data)
+/* Kills a user of the victim, or unmounts in its namespace. The pidfd is opened first, in case the PID is reused. */
+static bool evict_process(const struct entry *e, void *data)
 {
   (void)data;
   pid_t pid = (pid_t)strtol(e->name, NULL, 10);
@@ -333,7 +332,7 @@ static bool deal_with(const struct entry *e, void *data)
   int pidfd = process_open(pid);
   int process = pidfd < 0 ? -1 : openat(proc_fd, e->name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (process >= 0) {
-    if (uses_it(process))
+    if (uses_victim(process))
       process_signal(pidfd, SIGKILL);
     else
       unmount_in_namespace_of(process, e->name);
@@ -344,14 +343,14 @@ static bool deal_with(const struct entry *e, void *data)
   return true;
 }
 
-_Noreturn static void unmount_and_exit(const struct mounted *m, bool no_server)
+_Noreturn static void unmount_and_exit(const struct mounted *m, bool without_statx)
 {
-  /* Also the lock of the state directory: a child that hangs must not keep the next guard from starting. */
+  /* This closes guard.lock too: a hung child must not keep the next guard from starting. */
   syscall(SYS_close_range, 3, ~0U, 0);
-  /* It waits for processes that were killed, and for the disk. */
+  /* The child waits for killed processes and for the disk. */
   leave_real_time();
   victim = *m;
-  ask_no_server = no_server;
+  skip_statx = without_statx;
   proc_fd = open("/proc", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   own_namespace = open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC);
   struct stat s;
@@ -363,7 +362,7 @@ _Noreturn static void unmount_and_exit(const struct mounted *m, bool no_server)
     namespaces[0] = s.st_ino;
     namespace_count = 1;
     lseek(proc_fd, 0, SEEK_SET);
-    each_entry(proc_fd, deal_with, NULL);
+    each_entry(proc_fd, evict_process, NULL);
     nanosleep(&(struct timespec){.tv_nsec = CHILD_PAUSE_MS * 1000000L}, NULL);
   }
   _exit(1);
@@ -374,8 +373,8 @@ void mount_force(struct mounted *m, int64_t stuck_since_ms)
   int64_t now = boot_ms();
   struct child *running = child_running(m);
   if (running != NULL) {
-    if (now - running->started_at_ms > CHILD_PATIENCE_MS)
-      kill(running->pid, SIGKILL); /* of no effect while it waits for the disk; then it is the unmount that takes so long */
+    if (now - running->started_at_ms > CHILD_TIMEOUT_MS)
+      kill(running->pid, SIGKILL); /* has no effect while the unmount itself waits for the disk */
     return;
   }
   if (!mount_is_held(m))
@@ -385,9 +384,9 @@ void mount_force(struct mounted *m, int64_t stuck_since_ms)
     if (c->pid == 0 && (slot == NULL || (c->major == m->major && c->minor == m->minor)))
       slot = c;
   if (slot == NULL)
-    return; /* the next sweep finds a free one */
+    return; /* no free slot: retry at the next sweep */
   int started = slot->major == m->major && slot->minor == m->minor ? slot->started : 0;
-  const int64_t backoff_ms = earlier(BACKOFF_MAX_MS, (now - stuck_since_ms - BACKOFF_AFTER_MS) / BACKOFF_SHARE);
+  const int64_t backoff_ms = earlier(BACKOFF_MAX_MS, (now - stuck_since_ms - BACKOFF_AFTER_MS) / BACKOFF_DIVISOR);
   if (started > 0 && now - slot->started_at_ms < backoff_ms)
     return;
   pid_t pid = fork();

@@ -27,10 +27,10 @@ int netlink_listen(unsigned multicast_groups)
 void netlink_open(void)
 {
   request_fd = netlink_listen(0);
-  /* The kernel answers before send() returns; the time-out only keeps a surprise from stopping the event loop. */
+  /* The kernel answers before send() returns; the timeout is only a safeguard for the event loop. */
   struct timeval timeout = {.tv_usec = 100000};
   setsockopt(request_fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
-  /* The kernel looks at more than the family of a request for a list: a table may have a million routes. */
+  /* Strict checking makes the kernel filter dumps by the request's fields: a table may have a million routes. */
   setsockopt(request_fd, SOL_NETLINK, NETLINK_GET_STRICT_CHK, &(int){1}, sizeof(int));
   struct sockaddr_nl self;
   socklen_t length = sizeof self;

@@ -1,6 +1,6 @@
 /*
- * The id of a process may have been used again since it was read. So each process is held by a pidfd first, and counts as a child only if its
- * parent is the expected one after that.
+ * A PID may be reused after it was read. So a pidfd is opened first, and the process counts as a child only if it has
+ * the expected parent after that.
  */
 #include "process.h"
 
@@ -16,35 +16,35 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#ifndef CHILDREN_FILE /* a test has a kernel without it */
+#ifndef CHILDREN_FILE /* a test overrides it to simulate a kernel without this file */
 #define CHILDREN_FILE "children"
 #endif
 
-enum { TREE_DEPTH = 16 }; /* what is deeper is handed over to its keeper when those above it have ended */
+enum { TREE_DEPTH = 16 }; /* deeper processes are reparented to the keeper when their ancestors die */
 
 struct parent {
   pid_t pid;
   int pidfd, depth;
   int tasks;  /* /proc/PID/task */
-  bool found; /* something alive is below it */
+  bool found; /* a live descendant was found */
 };
 
 int process_open(pid_t pid) { return (int)syscall(SYS_pidfd_open, pid, 0); }
 
 bool process_signal(int pidfd, int signal) { return syscall(SYS_pidfd_send_signal, pidfd, signal, NULL, 0) == 0; }
 
-/* The parent of a process, 0 if there is no such process. A zombie that other threads outlive has not ended. */
+/* The parent's PID, or 0 if there is no such process. A zombie with live threads does not count as ended. */
 static pid_t parent_of(pid_t pid, bool *ended)
 {
   char path[40], text[1024];
   snprintf(path, sizeof path, "/proc/%d/stat", pid);
   if (file_read(path, text, sizeof text) <= 0)
     return 0;
-  const char *rest = strrchr(text, ')'); /* the name before it may hold anything */
+  const char *rest = strrchr(text, ')'); /* the command name may contain any character */
   char state;
   int parent, threads;
-  if (rest == NULL ||
-      sscanf(rest, ") %c %d %*d %*d %*d %*d %*u %*u %*u %*u %*u %*u %*u %*d %*d %*d %*d %d", &state, &parent, &threads) != 3)
+  if (rest == NULL || sscanf(rest, ") %c %d %*d %*d %*d %*d %*u %*u %*u %*u %*u %*u %*u %*d %*d %*d %*d %d", &state,
+                             &parent, &threads) != 3)
     return 0;
   *ended = (state == 'Z' || state == 'X') && threads <= 1;
   return parent;
@@ -60,7 +60,7 @@ static bool kill_child(pid_t pid, void *data)
   if (pidfd < 0)
     return true;
   if (parent_of(pid, &ended) == p->pid && process_signal(pidfd, 0) && process_signal(p->pidfd, 0)) {
-    /* First itself, then those below: it could start more of them. */
+    /* Kill the parent before its children, or it could start more. */
     process_signal(pidfd, SIGKILL);
     struct parent child = {.pid = pid, .pidfd = pidfd, .depth = p->depth + 1, .found = !ended};
     if (child.depth < TREE_DEPTH)
@@ -97,7 +97,7 @@ static bool kill_if_child(const struct entry *e, void *data)
 static void kill_children(struct parent *p)
 {
   char path[40] = "/proc";
-  /* A kernel without CONFIG_PROC_CHILDREN: then every process is asked who its parent is. */
+  /* Without CONFIG_PROC_CHILDREN, scan all processes for their parent. */
   const bool listed = access("/proc/thread-self/" CHILDREN_FILE, F_OK) == 0;
   if (listed)
     snprintf(path, sizeof path, "/proc/%d/task", p->pid);

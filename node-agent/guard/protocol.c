@@ -19,11 +19,12 @@ static const char *do_hello(struct client *c, char **f)
   const char *problem = agent_adopt(c);
   if (problem != NULL)
     return reply("error agent %s", problem);
-  /* The words at the end name what the first guards of version 1 cannot do: `end` and `fire`; a `hold` that takes from other groups; `rest`. */
-  return reply("ok %d %lld %s %s resets passes rests", getpid(), (long long)started_at_ms, weaknesses, reset_describe());
+  /* Capabilities that early guards lack: resets (`end`, `fire`), passes (`hold` moves holdings), rests (`rest`). */
+  return reply("ok %d %lld %s %s resets passes rests", getpid(), (long long)started_at_ms, weaknesses,
+               reset_describe());
 }
 
-/* Without fields, for anyone: the state of the watchdog. With them, from the agent: its time-out, and the latency of a reset. */
+/* Without arguments, reports the watchdog's state. With arguments (agent only), sets timeout and reset latency. */
 static const char *do_reset(struct client *c, char **f)
 {
   int64_t seconds, milliseconds;
@@ -67,7 +68,7 @@ static const char *do_note(struct client *c, char **f)
     return "ok";
   }
   if (n == NULL)
-    n = note_find(""); /* a free one */
+    n = note_find(""); /* a free slot */
   if (n == NULL)
     return reply("error full %d notes are the limit", MAX_NOTES);
   strcpy(n->key, f[1]);
@@ -92,17 +93,17 @@ static const char *do_probe(struct client *c, char **f)
   return code == NULL ? "ok" : reply("error %s cannot probe for %s on %s", code, f[2], f[1]);
 }
 
-/* Only a guard that takes over repeats this. */
+/* Valid only during a handover. */
 static const char *do_route(struct client *c, char **f)
 {
-  return repeating && routes_repeat(f[1], f[2], f[3]) ? "ok" : malformed;
+  return replaying && routes_import(f[1], f[2], f[3]) ? "ok" : malformed;
 }
 
 static const char *do_build(struct client *c, char **f) { return "ok " GUARD_BUILD; }
 
 static const struct request {
   const char *name;
-  int fewest, most; /* fields, its name included */
+  int min_fields, max_fields; /* including the name */
   bool agent_only;
   handler *handle;
 } requests[] = {
@@ -153,17 +154,19 @@ static const char *answer(struct client *c, char *line, size_t length)
   const char *text = malformed;
   // mutant: fuse/agent-only
   for (const struct request *r = requests; valid && r < requests + sizeof requests / sizeof *requests; r++)
-    if (strcmp(r->name, fields[0]) == 0 && count >= r->fewest && count <= r->most && (r->agent_only || !repeating))
-      text = r->agent_only && !repeating && !client_is_agent(c) ? "error agent only the agent may do this: say hello first"
-                                                               : r->handle(c, fields);
+    if (strcmp(r->name, fields[0]) == 0 && count >= r->min_fields && count <= r->max_fields &&
+        (r->agent_only || !replaying))
+      text = r->agent_only && !replaying && !client_is_agent(c)
+                 ? "error agent only the agent may do this: say hello first"
+                 : r->handle(c, fields);
   return text;
 }
 
-const char *request_repeat(char *line)
+const char *request_replay(char *line)
 {
-  repeating = true;
+  replaying = true;
   const char *text = answer(NULL, line, strlen(line));
-  repeating = false;
+  replaying = false;
   return text;
 }
 

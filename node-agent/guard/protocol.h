@@ -1,6 +1,6 @@
 /*
- * The requests to the guard: lines of text, one answer each, in order. A malformed one is refused and changes nothing. Only the agent's
- * connection may change anything; every other one may read.
+ * The guard's protocol: requests are lines of text, answered in order. A malformed request is rejected and changes
+ * nothing. Only the agent's connection may change state.
  */
 #pragma once
 
@@ -9,5 +9,5 @@
 struct client;
 
 void request_handle(struct client *c, char *line, size_t length);
-/* Does what an agent has asked another guard for. Returns the answer. */
-const char *request_repeat(char *line);
+/* Replays a request that the previous guard has accepted. Returns the answer. */
+const char *request_replay(char *line);

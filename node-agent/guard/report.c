@@ -9,7 +9,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-/* A long answer is sent in pieces, between which nothing can change. */
+/* A long answer is sent in pages. The state cannot change between them. */
 static char page[16384];
 static size_t page_used;
 
@@ -65,8 +65,8 @@ const char *do_state(struct client *c, char **f)
 }
 
 /*
- * For the guard that takes over after an upgrade: what `state` does not tell, as requests, which that one repeats. `state` itself stays as the
- * first release reads it. What is as in a new group is left out, so that an older guard can take over, too, when an upgrade is undone.
+ * Reports the state that `state` omits, as requests for the next guard to replay. The format of `state` stays readable
+ * for the first release. Defaults are omitted, so that an older guard can take over in a downgrade.
  */
 const char *do_handover(struct client *c, char **f)
 {
@@ -75,7 +75,7 @@ const char *do_handover(struct client *c, char **f)
     if (g->state != GROUP_FREE && g->by_reset)
       page_add(c, "end %s %lld reset\n", g->name, (long long)g->epoch);
   const char *route;
-  for (int next = 0; (route = routes_tell(&next)) != NULL;)
+  for (int next = 0; (route = routes_export(&next)) != NULL;)
     page_add(c, "%s\n", route);
   page_add(c, "end\n");
   page_flush(c);

@@ -6,7 +6,7 @@
 #include <string.h>
 
 const char malformed[] = "error syntax malformed request";
-bool repeating;
+bool replaying;
 
 const char *reply(const char *format, ...)
 {
@@ -23,7 +23,8 @@ const char *reply(const char *format, ...)
 bool is_token(const char *text, size_t limit)
 {
   size_t length = strlen(text);
-  return length > 0 && length < limit && strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:@+=") == length;
+  return length > 0 && length < limit &&
+         strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:@+=") == length;
 }
 
 bool is_number(const char *text, int64_t *value)

@@ -7,7 +7,7 @@
 
 struct client;
 
-/* Answers a request. `f` holds its fields: f[0] is its name, absent ones are NULL. Returns the answer, or NULL if the handler has sent it. */
+/* `f` holds the request's fields: f[0] is its name, absent ones are NULL. Returns the answer, or NULL if sent. */
 typedef const char *handler(struct client *c, char **f);
 
 /* In leases.c, and in report.c. */
@@ -17,12 +17,12 @@ handler do_state, do_handover;
 void report_answer(struct client *c, const char *text);
 
 extern const char malformed[];
-/* True while this guard repeats what another one has told it. That one has checked the times of these requests when they came. */
-extern bool repeating;
+/* True while requests are replayed in a handover. The previous guard has already checked their times. */
+extern bool replaying;
 
-/* An answer, or a part of one. It lasts until the second one after it is written. */
+/* Formats an answer or a part of one. Two buffers alternate, so the result survives one further call. */
 const char *reply(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* Is it a name of less than `limit` bytes? */
+/* True if `text` is a valid name shorter than `limit` bytes. */
 bool is_token(const char *text, size_t limit);
 bool is_number(const char *text, int64_t *value);

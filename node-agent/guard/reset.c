@@ -1,7 +1,7 @@
 /*
- * watchdog: armed before the first lease, and petted only while the reset that would follow from this pet is over by the deadline of every
- * lease (protocol.md O4, I2). So a reset takes no action, and comes also when this process or the kernel hangs. sysrq: this process makes the
- * reset; that helps against processes that cannot be killed, not against a kernel that hangs.
+ * watchdog: armed before the first lease, and petted only if a reset after this pet would complete by the deadline of
+ * every lease (protocol.md O4, I2). A reset thus needs no action, and happens even if the guard or the kernel hangs.
+ * sysrq: the guard triggers the reset itself. That covers unkillable processes, but not a hung kernel.
  */
 #include "reset.h"
 
@@ -15,14 +15,14 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Pets in one time-out: a few that are late do no harm. */
+/* Frequent enough that a few late pets do no harm. */
 enum { PETS_PER_TIMEOUT = 10 };
 /* /proc/PID/ns/pid of every process outside of containers. Source: include/linux/proc_ns.h, PROC_PID_INIT_INO. */
 static const char initial_namespace[] = "pid:[4026531836]";
 
 static enum reset_kind kind;
-static int wanted_s = 1;         /* W of the watchdog … */
-static int64_t latency_ms = 500; /* … and δ, until the agent has said what they are */
+static int wanted_s = 1;         /* W, the watchdog timeout; the agent overrides both defaults */
+static int64_t latency_ms = 500; /* δ, the latency of a reset */
 static int64_t pet_at_ms, petted_at_ms = -1;
 static const char *device;
 
@@ -36,7 +36,8 @@ static void choose(enum reset_kind how, const char *watchdog)
   ssize_t length = readlink("/proc/self/ns/pid", namespace, sizeof namespace - 1);
   // mutant: watchdog/container
   if (length < 0 || strcmp(namespace, initial_namespace) != 0)
-    die(1, "--reset=%s resets the whole machine, so it is refused in a container (this is not the initial PID namespace); use --reset=none here",
+    die(1,
+        "--reset=%s resets the whole machine, so it is refused in a container (this is not the initial PID namespace); use --reset=none here",
         kind == RESET_SYSRQ ? "sysrq" : "watchdog");
 }
 
@@ -47,7 +48,7 @@ void reset_start(enum reset_kind how, const char *watchdog)
     watchdog_start(device);
 }
 
-const char *reset_take(const char *report, pid_t pid, int pidfd)
+const char *reset_adopt(const char *report, pid_t pid, int pidfd)
 {
   const char *problem = NULL;
   static char path[PATH_BYTES];
@@ -61,7 +62,7 @@ const char *reset_take(const char *report, pid_t pid, int pidfd)
     reset_start(strcmp(what, "sysrq") == 0 ? RESET_SYSRQ : RESET_NONE, NULL);
   } else if (strcmp(state, "open") == 0) {
     choose(RESET_WATCHDOG, path);
-    problem = watchdog_take(path, pid, pidfd);
+    problem = watchdog_adopt(path, pid, pidfd);
   } else {
     reset_start(RESET_WATCHDOG, path);
   }
@@ -69,14 +70,14 @@ const char *reset_take(const char *report, pid_t pid, int pidfd)
   return problem;
 }
 
-/* W. The device has the old time-out until the next lease brings the wanted one; the longer of them is safe for both. */
+/* W. The device keeps its old timeout until the next lease is armed, so assume the longer of the two. */
 static int64_t timeout_ms(void)
 {
   // mutant: watchdog/longer-counts
   return 1000 * (int64_t)(watchdog_timeout_s() > wanted_s ? watchdog_timeout_s() : wanted_s);
 }
 
-/* I2: the reset that would follow from a pet at `now` must be over by every deadline, and nothing that has fired may still be held. */
+/* I2: a reset after a pet at `now` must complete by every deadline, and every fired group must be clean. */
 static bool may_pet(int64_t now)
 {
   for (const struct group *g = groups; g < groups + MAX_GROUPS; g++) {
@@ -88,7 +89,7 @@ static bool may_pet(int64_t now)
   return true;
 }
 
-static bool nothing_known(void)
+static bool no_groups(void)
 {
   for (const struct group *g = groups; g < groups + MAX_GROUPS; g++)
     if (g->state != GROUP_FREE)
@@ -96,7 +97,7 @@ static bool nothing_known(void)
   return true;
 }
 
-/* Resets the machine when something that has fired is still held δ before its deadline. */
+/* Resets the machine if a fired group is not clean δ before its deadline. */
 static int64_t sysrq_step(int64_t now)
 {
   int64_t next = NEVER;
@@ -120,10 +121,10 @@ int64_t reset_step(int64_t now)
     return sysrq_step(now);
   if (kind == RESET_NONE || !watchdog_is_open())
     return NEVER;
-  if (nothing_known())
+  if (no_groups())
     watchdog_close(); // mutant: watchdog/stays-armed
   if (!watchdog_is_open() || !may_pet(now))
-    return NEVER; /* what changes that wakes the loop */
+    return NEVER; /* any change of these conditions wakes the loop */
   if (now >= pet_at_ms) {
     watchdog_pet();
     petted_at_ms = now;
@@ -142,7 +143,7 @@ const char *reset_arm(const struct lease *l, int64_t now)
                  (long long)timeout_ms(), (long long)latency_ms);
   if (watchdog_timeout_s() == wanted_s)
     return NULL;
-  /* To open it, and to change its time-out, is to pet it. */
+  /* Opening the watchdog or changing its timeout also pets it. */
   if (!may_pet(now))
     return "error late the watchdog cannot get another time-out now: a lease is about to end";
   const char *problem = watchdog_open(wanted_s);
@@ -164,14 +165,15 @@ const char *reset_times_describe(void) { return reply("reset %d %lld", wanted_s,
 void reset_end(void)
 {
   if (kind == RESET_WATCHDOG)
-    watchdog_leave();
+    watchdog_release();
 }
 
 const char *reset_describe(void)
 {
   if (kind != RESET_WATCHDOG)
     return kind == RESET_SYSRQ ? "sysrq" : "none";
-  return reply("watchdog:%d:%d:%s:%s", watchdog_least_s(), watchdog_most_s(), watchdog_no_way_out() ? "nowayout" : "-", device);
+  return reply("watchdog:%d:%d:%s:%s", watchdog_min_s(), watchdog_max_s(), watchdog_no_way_out() ? "nowayout" : "-",
+               device);
 }
 
 const char *reset_report(void)

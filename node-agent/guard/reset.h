@@ -1,25 +1,25 @@
-/* The reset of the machine (--reset), for what is still there when a lease ends: by a watchdog or by sysrq. */
+/* Resets the machine (--reset) by watchdog or sysrq if a holding remains when its lease expires. */
 #pragma once
 
 #include "state.h"
 
 enum reset_kind { RESET_NONE, RESET_WATCHDOG, RESET_SYSRQ };
 
-/* Dies where that cannot be had. */
+/* Exits if this kind of reset is unavailable. */
 void reset_start(enum reset_kind how, const char *watchdog);
-/* Takes the kind and the watchdog of another guard, which goes on petting, from its answer to `reset`. Returns NULL, or why not. */
-const char *reset_take(const char *report, pid_t pid, int pidfd);
-/* The time-out of the watchdog (W) and the latency of a reset (δ), from the next lease on. */
+/* Adopts the old guard's kind of reset and watchdog from its answer to `reset`. Returns NULL, or an error message. */
+const char *reset_adopt(const char *report, pid_t pid, int pidfd);
+/* Sets the watchdog timeout (W) and the reset latency (δ), effective from the next lease. */
 void reset_times(int seconds, int64_t milliseconds);
-/* As the request that sets them. */
+/* Formats W and δ as the request that sets them. */
 const char *reset_times_describe(void);
-/* Arms the watchdog, before a lease counts. Returns NULL, or the answer that refuses the lease. */
+/* Arms the watchdog before a lease takes effect. Returns NULL, or the answer that rejects the lease. */
 const char *reset_arm(const struct lease *l, int64_t now);
-/* Pets the watchdog, closes it or resets the machine, as is due; returns when there is more to do. */
+/* Pets or closes the watchdog, or resets the machine, if due. Returns the next due time. */
 int64_t reset_step(int64_t now);
-/* The guard ends, and guards nothing. */
+/* Releases the watchdog when an idle guard exits. */
 void reset_end(void);
-/* The kind, as the answer to `hello` has it. */
+/* The kind of reset, formatted for the answer to `hello`. */
 const char *reset_describe(void);
 /* The answer to `reset`. */
 const char *reset_report(void);

@@ -1,10 +1,10 @@
 /*
- * The kernel drops every IPv4 route whose source is a deleted address, and every route of an interface with its last address. Such a route
- * may be the host's own: heartbeat:IPsrcaddr, or a script, has given it the virtual address as its source. It is put back as it was before
- * it had that source. When the address comes back under its lease, the route gets that source again.
+ * Deleting an address drops every IPv4 route that has it as source, and all routes of the interface if it was the last
+ * address. Such a route may be the host's own, with its source changed to a virtual address by heartbeat:IPsrcaddr or a
+ * script. The guard restores the original, and sets the source again if the address returns under its lease.
  *
- * The guard learns the routes from the kernel, at the start and with each change. A filter in the kernel leaves out those of routing
- * daemons, so the full table of a router costs nothing.
+ * The guard reads the routes at its start and follows their changes. A socket filter drops the routes of routing
+ * daemons, so a router's full table costs nothing.
  */
 #include "routes.h"
 
@@ -20,7 +20,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-enum { MAX_ROUTES = 256, ROUTE_BYTES = 192, HEARD_AT_ONCE = 64 };
+enum { MAX_ROUTES = 256, ROUTE_BYTES = 192, RECEIVE_BATCH = 64 };
 
 static int watch_fd;
 
@@ -30,10 +30,10 @@ struct route {
 
 static struct known {
   bool used;
-  bool gone; /* its source address is gone: the kernel has `before` meanwhile, and `now` waits for the address */
-  bool due; /* to be put back once all pending messages are read: the host may be clearing the interface */
-  bool orphan; /* the host's last own address has left the interface: without those of leases the route would be gone */
-  bool early; /* unchanged since this guard started: nobody knows what it was before */
+  bool gone;   /* the source address is gone: `before` is installed until the address returns */
+  bool due;    /* restore after all pending messages are read: the host may be flushing the interface */
+  bool orphan; /* the interface has only leased addresses left, and the route goes with them */
+  bool early;  /* unchanged since the guard started, so the original route is unknown */
   struct route now, before;
 } known[MAX_ROUTES];
 
@@ -41,7 +41,7 @@ static const uint8_t protocols[] = {RTPROT_KERNEL, RTPROT_BOOT, RTPROT_STATIC, R
 
 static struct nlmsghdr *header_of(const struct route *r) { return (struct nlmsghdr *)r->message; }
 
-static bool is_some(const struct route *r) { return header_of(r)->nlmsg_len != 0; }
+static bool is_set(const struct route *r) { return header_of(r)->nlmsg_len != 0; }
 
 static const struct rtattr *first(const struct rtattr *a, int left, unsigned short type)
 {
@@ -68,7 +68,7 @@ static bool same_attribute(const struct nlmsghdr *a, const struct nlmsghdr *b, u
   return x->rta_len == y->rta_len && memcmp(x, y, x->rta_len) == 0;
 }
 
-/* What the kernel tells routes apart by. */
+/* Compares the fields that identify a route in the kernel. */
 static bool same_route(const struct nlmsghdr *a, const struct nlmsghdr *b)
 {
   const struct rtmsg *x = NLMSG_DATA(a), *y = NLMSG_DATA(b);
@@ -83,7 +83,7 @@ static bool has_source(const struct nlmsghdr *m, uint8_t family, const void *add
          memcmp(RTA_DATA(source), address, RTA_PAYLOAD(source)) == 0;
 }
 
-/* Has an armed group registered it, or also one that has fired? */
+/* True if an armed group has registered the address; with `or_fired`, a fired group counts too. */
 static bool is_registered(uint8_t family, const void *address, bool or_fired)
 {
   for (const struct group *g = groups; g < groups + MAX_GROUPS; g++)
@@ -94,20 +94,20 @@ static bool is_registered(uint8_t family, const void *address, bool or_fired)
   return false;
 }
 
-static bool is_from_leased(const struct nlmsghdr *m)
+static bool has_leased_source(const struct nlmsghdr *m)
 {
   const struct rtattr *source = attribute(m, RTA_PREFSRC);
   return source != NULL && is_registered(((struct rtmsg *)NLMSG_DATA(m))->rtm_family, RTA_DATA(source), false);
 }
 
-/* Copies a route, without attributes of this type (0: with all). False if the copy could not be sent back. */
-static bool keep_route(struct route *r, const struct nlmsghdr *m, unsigned short without)
+/* Copies a route, omitting attributes of type `without` (0: none). False if the route could not be restored. */
+static bool copy_route(struct route *r, const struct nlmsghdr *m, unsigned short without)
 {
   struct nlmsghdr *copy = header_of(r);
   struct rtmsg *route = NLMSG_DATA(copy);
   *copy = (struct nlmsghdr){.nlmsg_type = RTM_NEWROUTE};
   *route = *(struct rtmsg *)NLMSG_DATA(m);
-  route->rtm_flags &= RTNH_F_ONLINK; /* the other flags tell its state */
+  route->rtm_flags &= RTNH_F_ONLINK; /* the other flags only report state */
   char *end = r->message + NLMSG_SPACE(sizeof *route);
   int left = (int)RTM_PAYLOAD(m);
   for (const struct rtattr *a = RTM_RTA(NLMSG_DATA(m)); RTA_OK(a, left); a = RTA_NEXT(a, left)) {
@@ -124,20 +124,20 @@ static bool keep_route(struct route *r, const struct nlmsghdr *m, unsigned short
 
 static void forget(struct route *r) { header_of(r)->nlmsg_len = 0; }
 
-static void put_back(struct route *r, uint16_t how)
+static void restore(struct route *r, uint16_t how)
 {
   header_of(r)->nlmsg_flags = NLM_F_REQUEST | NLM_F_ACK | NLM_F_CREATE | how;
-  netlink_request(header_of(r), NULL, NULL); /* should it fail, there is nothing else to try */
+  netlink_request(header_of(r), NULL, NULL); /* best effort */
 }
 
-/* `early`: not NULL while this guard starts. */
+/* Records a route. `early` is non-NULL during the initial dump. */
 static void learn(struct nlmsghdr *m, void *early)
 {
   const struct rtattr *metric = attribute(m, RTA_PRIORITY);
   if (metric != NULL && *(uint32_t *)RTA_DATA(metric) == LEASE_METRIC)
     return; /* the agent adds such a route with its address */
   if (((struct rtmsg *)NLMSG_DATA(m))->rtm_table == RT_TABLE_LOCAL)
-    return; /* the kernel keeps those itself */
+    return; /* the kernel maintains the local table */
   struct known *found = NULL;
   for (struct known *k = known; k < known + MAX_ROUTES; k++) {
     if (k->used && same_route(header_of(&k->now), m)) {
@@ -149,15 +149,16 @@ static void learn(struct nlmsghdr *m, void *early)
   }
   if (found == NULL)
     return;
-  const bool from_leased = is_from_leased(m);
+  const bool from_leased = has_leased_source(m);
   if (!found->used || found->gone || !from_leased)
     forget(&found->before);
-  else if (!is_from_leased(header_of(&found->now)))
+  else if (!has_leased_source(header_of(&found->now)))
     found->before = found->now;
   found->gone = found->due = found->orphan = false;
   found->early = early != NULL;
-  /* A route of IPv6 only loses its source. */
-  found->used = (from_leased || ((struct rtmsg *)NLMSG_DATA(m))->rtm_family == AF_INET) && keep_route(&found->now, m, 0);
+  /* An IPv6 route survives its source address, so it is tracked only if the source is leased. */
+  found->used =
+      (from_leased || ((struct rtmsg *)NLMSG_DATA(m))->rtm_family == AF_INET) && copy_route(&found->now, m, 0);
 }
 
 static void unlearn(const struct nlmsghdr *m)
@@ -168,13 +169,13 @@ static void unlearn(const struct nlmsghdr *m)
     if (!k->gone)
       k->used = false;
     else if (!same_attribute(header_of(&k->now), m, RTA_PREFSRC))
-      forget(&k->before); /* somebody has deleted what was put back, which is not what the kernel has dropped itself */
+      forget(&k->before); /* the restored route was deleted, not the one with the leased source */
   }
 }
 
-struct look {
+struct search {
   const void *address; /* NULL: any */
-  bool own; /* only what does not go with a lease */
+  bool own;            /* ignore leased addresses */
   bool seen;
 };
 
@@ -184,7 +185,7 @@ static const void *address_in(const struct nlmsghdr *m)
   return local != NULL ? RTA_DATA(local) : other != NULL ? RTA_DATA(other) : NULL;
 }
 
-/* The metric tells it also while its group is not registered yet, or not any more. */
+/* The metric identifies a leased address even while its group is not registered. */
 static bool is_leased(const struct nlmsghdr *m, const void *local)
 {
   const struct rtattr *metric = attribute_of_address(m, IFA_RT_PRIORITY);
@@ -192,17 +193,17 @@ static bool is_leased(const struct nlmsghdr *m, const void *local)
          is_registered(((struct ifaddrmsg *)NLMSG_DATA(m))->ifa_family, local, true);
 }
 
-static void see_address(struct nlmsghdr *m, void *context)
+static void match_address(struct nlmsghdr *m, void *context)
 {
-  struct look *l = context;
+  struct search *s = context;
   if (m->nlmsg_type != RTM_NEWADDR)
     return;
   const void *found = address_in(m);
-  if (found != NULL && !(l->own && is_leased(m, found)))
-    l->seen |= l->address == NULL || memcmp(found, l->address, 4) == 0;
+  if (found != NULL && !(s->own && is_leased(m, found)))
+    s->seen |= s->address == NULL || memcmp(found, s->address, 4) == 0;
 }
 
-/* Is there no such IPv4 address on the interface (0: on any)? Where the kernel does not say, there may be one. */
+/* True if the kernel confirms that the interface (0: every interface) has no such IPv4 address. */
 static bool is_absent(const void *address, int ifindex, bool own)
 {
   struct {
@@ -212,34 +213,35 @@ static bool is_absent(const void *address, int ifindex, bool own)
       .header = {.nlmsg_len = sizeof request, .nlmsg_type = RTM_GETADDR, .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP},
       .ifa = {.ifa_family = AF_INET, .ifa_index = (unsigned)ifindex},
   };
-  struct look look = {.address = address, .own = own};
-  return netlink_request(&request.header, see_address, &look) == 0 && !look.seen;
+  struct search search = {.address = address, .own = own};
+  return netlink_request(&request.header, match_address, &search) == 0 && !search.seen;
 }
 
-static bool leaves_by(const struct nlmsghdr *m, int ifindex)
+static bool uses_interface(const struct nlmsghdr *m, int ifindex)
 {
   const struct rtattr *device = attribute(m, RTA_OIF);
   return device != NULL && *(int *)RTA_DATA(device) == ifindex;
 }
 
-/* A default route, and one to a subnet of the interface, is always the host's own: it was there without the source. Any other may have come with a service. */
+/* Default and connected routes are the host's, and existed without the source. Others may belong to a service. */
 static void guess_before(struct known *k)
 {
   const struct nlmsghdr *now = header_of(&k->now);
   const struct rtmsg *route = NLMSG_DATA(now);
-  if (!is_some(&k->before) && k->early && (route->rtm_dst_len == 0 || route->rtm_protocol == RTPROT_KERNEL))
-    keep_route(&k->before, now, RTA_PREFSRC);
+  if (!is_set(&k->before) && k->early && (route->rtm_dst_len == 0 || route->rtm_protocol == RTPROT_KERNEL))
+    copy_route(&k->before, now, RTA_PREFSRC);
 }
 
-/* Routes by a gateway come in the second pass: another route has to lead to the gateway. */
-static bool is_turn_of(const struct known *k, int pass)
+/* Routes via a gateway come in the second pass, because they need a route to the gateway. */
+static bool is_in_pass(const struct known *k, int pass)
 {
   const struct nlmsghdr *m = header_of(&k->now);
-  const bool by_gateway = attribute(m, RTA_GATEWAY) != NULL || attribute(m, RTA_VIA) != NULL || attribute(m, RTA_MULTIPATH) != NULL;
+  const bool by_gateway =
+      attribute(m, RTA_GATEWAY) != NULL || attribute(m, RTA_VIA) != NULL || attribute(m, RTA_MULTIPATH) != NULL;
   return k->used && by_gateway == (pass == 1);
 }
 
-static void address_left(uint8_t family, const void *address, int ifindex)
+static void address_removed(uint8_t family, const void *address, int ifindex)
 {
   /* A route that is still there is not added again: the host may have the address twice. */
   const bool all = family == AF_INET && is_absent(NULL, ifindex, false);
@@ -249,27 +251,27 @@ static void address_left(uint8_t family, const void *address, int ifindex)
     if (has_source(header_of(&k->now), family, address)) {
       k->gone = true;
       guess_before(k);
-      k->due = family == AF_INET && is_some(&k->before); // mutant: own/routes
-    } else if (all && !k->orphan && leaves_by(header_of(&k->now), ifindex))
+      k->due = family == AF_INET && is_set(&k->before); // mutant: own/routes
+    } else if (all && !k->orphan && uses_interface(header_of(&k->now), ifindex))
       k->due = true;
   }
 }
 
-static void put_back_due(void)
+static void restore_due(void)
 {
   for (int pass = 0; pass < 2; pass++)
     for (struct known *k = known; k < known + MAX_ROUTES; k++)
-      if (k->due && is_turn_of(k, pass)) {
-        put_back(k->gone ? &k->before : &k->now, NLM_F_EXCL);
+      if (k->due && is_in_pass(k, pass)) {
+        restore(k->gone ? &k->before : &k->now, NLM_F_EXCL);
         k->due = false;
       }
 }
 
 /*
- * The host has given up an address of its own: renumbered, or moved it to a bridge. Its routes must not come back; the kernel does
- * not tell of all of them.
+ * The host has removed one of its own addresses, to renumber or to move it to a bridge. The routes of that address must
+ * not be restored, and the kernel does not report the deletion of all of them.
  */
-static void own_address_left(const void *address, int ifindex)
+static void own_address_removed(const void *address, int ifindex)
 {
   if (!is_absent(address, 0, false))
     return;
@@ -277,37 +279,38 @@ static void own_address_left(const void *address, int ifindex)
   for (struct known *k = known; k < known + MAX_ROUTES; k++) {
     if (!k->used)
       continue;
-    if (bare && leaves_by(header_of(&k->now), ifindex)) {
+    if (bare && uses_interface(header_of(&k->now), ifindex)) {
       k->orphan = true;
       k->due = false;
     }
-    if (is_some(&k->before) && has_source(header_of(&k->before), AF_INET, address)) {
+    if (is_set(&k->before) && has_source(header_of(&k->before), AF_INET, address)) {
       const struct route before = k->before;
-      keep_route(&k->before, header_of(&before), RTA_PREFSRC);
+      copy_route(&k->before, header_of(&before), RTA_PREFSRC);
     }
-    if (!k->gone && (has_source(header_of(&k->now), AF_INET, address) || (all && leaves_by(header_of(&k->now), ifindex))))
+    if (!k->gone &&
+        (has_source(header_of(&k->now), AF_INET, address) || (all && uses_interface(header_of(&k->now), ifindex))))
       k->used = false;
   }
 }
 
-static void address_came(uint8_t family, const void *address)
+static void address_added(uint8_t family, const void *address)
 {
   for (int pass = 0; pass < 2; pass++)
     for (struct known *k = known; k < known + MAX_ROUTES; k++)
-      if (is_turn_of(k, pass) && k->gone && has_source(header_of(&k->now), family, address)) {
-        /* A route of IPv6 has stayed, without its source. */
-        put_back(&k->now, is_some(&k->before) || family == AF_INET6 ? NLM_F_REPLACE : NLM_F_EXCL);
+      if (is_in_pass(k, pass) && k->gone && has_source(header_of(&k->now), family, address)) {
+        /* An IPv6 route is still installed, without its source. */
+        restore(&k->now, is_set(&k->before) || family == AF_INET6 ? NLM_F_REPLACE : NLM_F_EXCL);
         k->gone = k->due = false;
       }
 }
 
-void routes_settle(void)
+void routes_prune(void)
 {
   for (struct known *k = known; k < known + MAX_ROUTES; k++) {
-    if (!k->used || !k->gone || is_from_leased(header_of(&k->now)))
+    if (!k->used || !k->gone || has_leased_source(header_of(&k->now)))
       continue;
     k->gone = false;
-    k->used = is_some(&k->before);
+    k->used = is_set(&k->before);
     k->now = k->before;
     forget(&k->before);
   }
@@ -330,14 +333,14 @@ static bool read_route(const char *text, struct route *r)
   return header_of(r)->nlmsg_len == length;
 }
 
-const char *routes_tell(int *next)
+const char *routes_export(int *next)
 {
   static char line[16 + 4 * ROUTE_BYTES];
   char now[2 * ROUTE_BYTES + 1], before[2 * ROUTE_BYTES + 1];
   while (*next < MAX_ROUTES) {
     const struct known *k = &known[(*next)++];
-    if (!k->used || (!k->gone && !is_some(&k->before)))
-      continue; /* the kernel tells of it */
+    if (!k->used || (!k->gone && !is_set(&k->before)))
+      continue; /* the next guard reads this route from the kernel */
     write_route(now, &k->now);
     write_route(before, &k->before);
     snprintf(line, sizeof line, "route %d %s %s", k->gone, now, before);
@@ -346,20 +349,20 @@ const char *routes_tell(int *next)
   return NULL;
 }
 
-bool routes_repeat(const char *gone, const char *now, const char *before)
+bool routes_import(const char *gone, const char *now, const char *before)
 {
-  struct known one = {.used = true, .gone = strcmp(gone, "1") == 0}, *place = NULL;
-  if (!read_route(now, &one.now) || !is_some(&one.now) || !read_route(before, &one.before))
+  struct known one = {.used = true, .gone = strcmp(gone, "1") == 0}, *slot = NULL;
+  if (!read_route(now, &one.now) || !is_set(&one.now) || !read_route(before, &one.before))
     return false;
   for (struct known *k = known; k < known + MAX_ROUTES; k++)
-    if (k->used ? same_route(header_of(&k->now), header_of(&one.now)) : place == NULL)
-      place = k;
-  if (place != NULL)
-    *place = one;
-  return place != NULL;
+    if (k->used ? same_route(header_of(&k->now), header_of(&one.now)) : slot == NULL)
+      slot = k;
+  if (slot != NULL)
+    *slot = one;
+  return slot != NULL;
 }
 
-static void hear_address(const struct nlmsghdr *m)
+static void handle_address(const struct nlmsghdr *m)
 {
   const struct ifaddrmsg *ifa = NLMSG_DATA(m);
   const void *local = address_in(m);
@@ -367,19 +370,19 @@ static void hear_address(const struct nlmsghdr *m)
     return;
   // mutant: own/renumbered
   if (m->nlmsg_type == RTM_NEWADDR)
-    address_came(ifa->ifa_family, local);
+    address_added(ifa->ifa_family, local);
   else if (is_leased(m, local))
-    address_left(ifa->ifa_family, local, (int)ifa->ifa_index);
+    address_removed(ifa->ifa_family, local, (int)ifa->ifa_index);
   else if (ifa->ifa_family == AF_INET)
-    own_address_left(local, (int)ifa->ifa_index);
+    own_address_removed(local, (int)ifa->ifa_index);
 }
 
-static void hear(struct nlmsghdr *m)
+static void handle_message(struct nlmsghdr *m)
 {
   if (m->nlmsg_type == RTM_NEWADDR || m->nlmsg_type == RTM_DELADDR)
-    hear_address(m);
+    handle_address(m);
   else if (m->nlmsg_pid == netlink_port())
-    return; /* what was put back here */
+    return; /* the guard's own change */
   else if (m->nlmsg_type == RTM_NEWROUTE)
     learn(m, NULL);
   else if (m->nlmsg_type == RTM_DELROUTE)
@@ -388,25 +391,25 @@ static void hear(struct nlmsghdr *m)
 
 int routes_fd(void) { return watch_fd; }
 
-void routes_hear(void)
+void routes_receive(void)
 {
-  static _Alignas(8) char heard[4096];
-  for (int n = 0; n < HEARD_AT_ONCE; n++) {
-    ssize_t got = recv(watch_fd, heard, sizeof heard, MSG_DONTWAIT | MSG_TRUNC);
+  static _Alignas(8) char buffer[4096];
+  for (int n = 0; n < RECEIVE_BATCH; n++) {
+    ssize_t got = recv(watch_fd, buffer, sizeof buffer, MSG_DONTWAIT | MSG_TRUNC);
     if (got < 0 && errno != ENOBUFS) {
-      put_back_due();
+      restore_due();
       return;
     }
-    int left = got <= (ssize_t)sizeof heard ? (int)got : 0;
-    for (struct nlmsghdr *m = (struct nlmsghdr *)heard; NLMSG_OK(m, left); m = NLMSG_NEXT(m, left))
-      hear(m);
+    int left = got <= (ssize_t)sizeof buffer ? (int)got : 0;
+    for (struct nlmsghdr *m = (struct nlmsghdr *)buffer; NLMSG_OK(m, left); m = NLMSG_NEXT(m, left))
+      handle_message(m);
   }
 }
 
 void routes_open(void)
 {
   watch_fd = netlink_listen(RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR);
-  /* Addresses, and those routes that neither a routing daemon has brought nor the kernel for the host's own addresses. */
+  /* Accept address messages, and route messages except those of routing daemons and of the local table. */
   enum { TYPE = offsetof(struct nlmsghdr, nlmsg_type), ROUTE = NLMSG_HDRLEN };
   struct sock_filter wanted[] = {
       BPF_STMT(BPF_LD | BPF_H | BPF_ABS, TYPE),

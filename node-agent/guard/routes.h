@@ -1,17 +1,17 @@
-/* Routes of the host that go when an address of a group goes: they are put back. */
+/* Restores host routes that the kernel drops together with a group's address. */
 #pragma once
 
 #include "basics.h"
 
-/* Learns the routes that there are, and hears of changes from then on. */
+/* Reads the current routes and subscribes to changes. */
 void routes_open(void);
 /* Readable when addresses or routes have changed. */
 int routes_fd(void);
-/* Takes notice of these changes, and puts back what has to be. */
-void routes_hear(void);
-/* Forgets what waited for an address that no lease covers any more. */
-void routes_settle(void);
-/* From `*next` on, a request by which a guard that takes over learns what the kernel will not tell it; NULL: that was all. */
-const char *routes_tell(int *next);
-/* That request, from another guard. False if it is malformed. */
-bool routes_repeat(const char *gone, const char *now, const char *before);
+/* Processes pending changes and restores routes as needed. */
+void routes_receive(void);
+/* Forgets routes that wait for an address that is no longer leased. */
+void routes_prune(void);
+/* Iterates from `*next` over the `route` requests of a handover: state that the kernel lacks. NULL at the end. */
+const char *routes_export(int *next);
+/* Imports a `route` request from the previous guard. False if it is malformed or the table is full. */
+bool routes_import(const char *gone, const char *now, const char *before);

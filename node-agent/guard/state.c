@@ -15,7 +15,7 @@ char incarnation[NAME_BYTES];
 
 void state_allocate(void)
 {
-  /* The tables are large and mostly unused: their pages are locked as they are used, which is before they are needed. */
+  /* The tables are large and mostly unused, so pages are locked on first use, which is always before firing. */
   struct {
     struct holding holdings[MAX_HOLDINGS];
     char voters[VOTERS_BYTES];

@@ -1,18 +1,18 @@
 /*
- * Source: Documentation/watchdog/watchdog-api.rst. To open the device is to arm it: from then on the kernel or the hardware resets the machine
- * unless it is petted within its time-out. So it is opened with the first lease, and sysfs tells what can be known before. Only the magic
- * character stops it, and with some drivers (nowayout) nothing does.
+ * Source: Documentation/watchdog/watchdog-api.rst. Opening the device arms it: the machine is then reset unless the
+ * device is petted within its timeout. So the guard opens it with the first lease, and reads sysfs before that. Only
+ * the magic character stops the watchdog, and with nowayout nothing does.
  *
- * Two kinds of drivers have such a device:
- *   - Those of the kernel's watchdog core (softdog, iTCO_wdt, i6300esb, sp5100_tco, hpwdt, wdat_wdt, xen_wdt …) have attributes in sysfs. The core
- *     goes by the options that the driver names: without WDIOF_MAGICCLOSE it stops the watchdog whenever the device is closed, which the
- *     kernel does for a guard that was killed; without WDIOF_KEEPALIVEPING it refuses to be petted by ioctl, and not by a write.
- *   - The others (ipmi_watchdog, and old ones) have none, and name options as they like: IPMI none at all. They take the time-out
- *     and the magic character all the same, and go on when they are closed without it. IPMI's timer begins with the first pet.
- * So the time-out is set and read back, whatever the options say, and a pet is a write.
+ * There are two kinds of drivers:
+ *   - Drivers of the watchdog core (softdog, iTCO_wdt, i6300esb, sp5100_tco, hpwdt, wdat_wdt, xen_wdt …) have sysfs
+ *     attributes, and the core obeys their options. Without WDIOF_MAGICCLOSE any close stops the watchdog, even that of
+ *     a killed guard. Without WDIOF_KEEPALIVEPING a pet by ioctl fails, but a write works.
+ *   - ipmi_watchdog and old drivers have no attributes and unreliable options (IPMI declares none). They still accept
+ *     the timeout and the magic character, and keep running if closed without it. IPMI's timer starts at the first pet.
+ * So the guard sets the timeout and reads it back regardless of the options, and pets by writing.
  *
- * Not detected: a driver that rounds its time-out up and does not say so; softdog with soft_noboot. With IPMI each pet waits for the
- * management controller, and the guard with it.
+ * Not detected: a driver that silently rounds its timeout up; softdog with soft_noboot. With IPMI each pet blocks the
+ * guard until the management controller answers.
  */
 #include "watchdog.h"
 
@@ -37,15 +37,15 @@
 enum {
   MISC_MAJOR = 10, /* /dev/watchdog is another name of /dev/watchdog0 */
   MISC_MINOR = 130,
-  /* A guard that ends although the device cannot be stopped leaves it this time-out: for its successor, or for a shutdown to finish. */
+  /* The timeout that an exiting guard leaves on a nowayout device: time for a successor to start, or for a shutdown. */
   LEFT_RUNNING_S = 60,
-  MAX_DESCRIPTORS = 256, /* of a guard, with room */
+  MAX_DESCRIPTORS = 256, /* more than a guard ever has open */
 };
 
 #define IPMI "/sys/module/ipmi_watchdog/parameters/"
 
 static const char *device;
-static char attributes[64]; /* its directory in sysfs */
+static char attributes[64]; /* the device's directory in sysfs */
 static int fd = -1;
 static int timeout_set_s; /* as read back */
 static struct watchdog_info info;
@@ -72,23 +72,23 @@ static int number(const char *name)
   return attribute(name, text, sizeof text) ? atoi(text) : -1;
 }
 
-/* By the driver of the kernel's watchdog core, which alone has attributes. */
-static bool of_core(void) { return number("nowayout") >= 0; }
+/* Only drivers of the kernel's watchdog core have sysfs attributes. */
+static bool is_core_driver(void) { return number("nowayout") >= 0; }
 
-/* Whether a parameter of IPMI's module begins so. Other drivers outside of the core tell nothing. */
+/* True if a parameter of the IPMI module has this prefix. Other drivers outside the core expose nothing. */
 static bool ipmi_has(const char *path, const char *beginning)
 {
-  char said[8];
-  return file_read(path, said, sizeof said) > 0 && strncmp(said, beginning, strlen(beginning)) == 0;
+  char value[8];
+  return file_read(path, value, sizeof value) > 0 && strncmp(value, beginning, strlen(beginning)) == 0;
 }
 
-bool watchdog_no_way_out(void) { return of_core() ? number("nowayout") == 1 : ipmi_has(IPMI "nowayout", "Y"); }
+bool watchdog_no_way_out(void) { return is_core_driver() ? number("nowayout") == 1 : ipmi_has(IPMI "nowayout", "Y"); }
 
 /* 0: unknown. */
-int watchdog_least_s(void) { return number("min_timeout") > 0 ? number("min_timeout") : 0; }
-int watchdog_most_s(void) { return number("max_timeout") > 0 ? number("max_timeout") : 0; }
+int watchdog_min_s(void) { return number("min_timeout") > 0 ? number("min_timeout") : 0; }
+int watchdog_max_s(void) { return number("max_timeout") > 0 ? number("max_timeout") : 0; }
 
-/* "systemd (process 1)", or NULL: who has it open. Source: proc(5). It allocates, which is no harm: nothing is protected by it then. */
+/* The process that has the device open, as "systemd (process 1)", or NULL. May allocate: no lease relies on it yet. */
 static const char *holder(void)
 {
   static char text[96];
@@ -121,16 +121,19 @@ static const char *in_use(void)
 {
   const char *who = holder();
   return reply("%s is in use by %s%s", device, who != NULL ? who : "something that cannot be found",
-               who != NULL && strncmp(who, "systemd ", 8) == 0 ? "; RuntimeWatchdogSec=off in /etc/systemd/system.conf frees it" : "");
+               who != NULL && strncmp(who, "systemd ", 8) == 0
+                   ? "; RuntimeWatchdogSec=off in /etc/systemd/system.conf frees it"
+                   : "");
 }
 
-/* Returns its number. */
+/* Locates the device and its sysfs attributes. Returns the device number. */
 static dev_t find(const char *path)
 {
   struct stat s;
   device = path;
   if (stat(path, &s) < 0)
-    die(1, "--watchdog %s: %s; is the module of the watchdog loaded? softdog needs no hardware: modprobe softdog", path, strerror(errno));
+    die(1, "--watchdog %s: %s; is the module of the watchdog loaded? softdog needs no hardware: modprobe softdog", path,
+        strerror(errno));
   if (!S_ISCHR(s.st_mode))
     die(1, "--watchdog %s: not a device", path);
   if (major(s.st_rdev) == MISC_MAJOR && minor(s.st_rdev) == MISC_MINOR)
@@ -147,21 +150,24 @@ void watchdog_start(const char *path)
   bool active = attribute("state", text, sizeof text) && strcmp(text, "active") == 0;
   if (active && holder() != NULL)
     die(1, "%s", in_use());
-  /* Armed, and nobody has it open. With this time-out, a guard that could not stop it has left it for the next: pet it. Else its holder has died: let it reset. */
+  /* Armed but not open: LEFT_RUNNING_S means a guard left it for us. Otherwise its holder has died, so let it reset. */
   const char *why = active && number("timeout") == LEFT_RUNNING_S ? watchdog_open(LEFT_RUNNING_S) : NULL;
   if (why != NULL)
     die(1, "%s", why);
   if (watchdog_no_way_out())
-    fprintf(stderr, "holdfast-guard: %s cannot be stopped once it is armed (nowayout): from the first lease on, the end of this guard is a reset\n", path);
+    fprintf(
+        stderr,
+        "holdfast-guard: %s cannot be stopped once it is armed (nowayout): from the first lease on, the end of this guard is a reset\n",
+        path);
 }
 
 static bool set_timeout(int seconds)
 {
   int value = seconds, taken = 0, before = 0;
-  /* The core turns a warning off that would come before the time-out began; a management controller refuses the time-out, which nobody is told. */
-  if (!of_core() && ioctl(fd, WDIOC_GETPRETIMEOUT, &before) == 0 && before >= seconds)
+  /* The core disables a pretimeout that exceeds the timeout, but IPMI would silently reject the timeout. */
+  if (!is_core_driver() && ioctl(fd, WDIOC_GETPRETIMEOUT, &before) == 0 && before >= seconds)
     ioctl(fd, WDIOC_SETPRETIMEOUT, &(int){0});
-  /* One whose time-out is fixed may have the right one. */
+  /* A device with a fixed timeout may already have the right value. */
   const bool refused = ioctl(fd, WDIOC_SETTIMEOUT, &value) < 0 && errno != EOPNOTSUPP && errno != ENOTTY;
   if (ioctl(fd, WDIOC_GETTIMEOUT, &taken) < 0)
     taken = 0;
@@ -178,28 +184,29 @@ void watchdog_close(void)
   timeout_set_s = 0;
 }
 
-static const char *not_taken(int seconds)
+static const char *timeout_rejected(int seconds)
 {
   return reply("%s (%.31s) does not take a time-out of %d s: it has %d s, and takes %d to %d s (0: unknown)", device,
-               (const char *)info.identity, seconds, timeout_set_s, watchdog_least_s(), watchdog_most_s());
+               (const char *)info.identity, seconds, timeout_set_s, watchdog_min_s(), watchdog_max_s());
 }
 
-/* Why it would not reset the machine of a guard that was killed, or NULL. */
-static const char *no_watchdog(void)
+/* Why the device would not reset the machine after the guard is killed, or NULL. */
+static const char *why_unsuitable(void)
 {
   const char *why = info.options & WDIOF_ALARMONLY ? "it raises an alarm and resets nothing"
-                    : of_core() && !(info.options & WDIOF_MAGICCLOSE) && !watchdog_no_way_out()
+                    : is_core_driver() && !(info.options & WDIOF_MAGICCLOSE) && !watchdog_no_way_out()
                         ? "it is stopped whenever it is closed, also when its guard is killed"
-                    : !of_core() && ipmi_has(IPMI "action", "none") ? "its module has action=none and resets nothing"
-                                                                    : NULL;
+                    : !is_core_driver() && ipmi_has(IPMI "action", "none")
+                        ? "its module has action=none and resets nothing"
+                        : NULL;
   return why == NULL ? NULL : reply("%s (%.31s) is no watchdog for this: %s", device, (const char *)info.identity, why);
 }
 
 const char *watchdog_open(int seconds)
 {
   if (fd >= 0) {
-    const char *why = no_watchdog();
-    return why != NULL ? why : timeout_set_s == seconds || set_timeout(seconds) ? NULL : not_taken(seconds);
+    const char *why = why_unsuitable();
+    return why != NULL ? why : timeout_set_s == seconds || set_timeout(seconds) ? NULL : timeout_rejected(seconds);
   }
   fd = open(device, O_WRONLY | O_CLOEXEC);
   if (fd < 0 && errno == EBUSY)
@@ -211,9 +218,9 @@ const char *watchdog_open(int seconds)
   if (ioctl(fd, WDIOC_GETSUPPORT, &info) < 0) {
     problem = reply("%s is not a watchdog: %s", device, strerror(errno));
   } else {
-    problem = no_watchdog(); // mutant: watchdog/outlives-its-guard
+    problem = why_unsuitable(); // mutant: watchdog/outlives-its-guard
     if (problem == NULL && !set_timeout(seconds))
-      problem = not_taken(seconds);
+      problem = timeout_rejected(seconds);
   }
   if (problem != NULL)
     watchdog_close();
@@ -222,13 +229,13 @@ const char *watchdog_open(int seconds)
   return problem;
 }
 
-/* Never closed in between: a device that was closed without its magic character may be busy, or reset the machine at once. */
-const char *watchdog_take(const char *path, pid_t pid, int pidfd)
+/* The device stays open: closed without the magic character, it may be busy or reset the machine at once. */
+const char *watchdog_adopt(const char *path, pid_t pid, int pidfd)
 {
   const dev_t number = find(path);
   char name[64];
   int theirs = -1;
-  /* The last one: the standard descriptors may be anything. */
+  /* Take the last match, and skip the standard descriptors, which may refer to any device. */
   for (int i = 3; i < MAX_DESCRIPTORS; i++) {
     struct stat s;
     snprintf(name, sizeof name, "/proc/%d/fd/%d", pid, i);
@@ -243,17 +250,17 @@ const char *watchdog_take(const char *path, pid_t pid, int pidfd)
 
 void watchdog_pet(void)
 {
-  /* Not the magic character. One that fails is like none: the reset comes. */
+  /* Any byte but the magic character. A failed pet is safe: it leads to a reset. */
   if (write(fd, "", 1) != 1)
     return;
 }
 
-void watchdog_leave(void)
+void watchdog_release(void)
 {
   watchdog_close();
   if (fd < 0)
     return;
-  int longest = watchdog_most_s();
+  int longest = watchdog_max_s();
   set_timeout(longest > 0 && longest < LEFT_RUNNING_S ? longest : LEFT_RUNNING_S);
   watchdog_pet();
 }

@@ -3,21 +3,21 @@
 
 #include "basics.h"
 
-/* Dies where there is no such device, or where something else has it. */
+/* Exits if the device is missing or in use. */
 void watchdog_start(const char *path);
-/* Shares the one that another process has open. Returns NULL, or why not. */
-const char *watchdog_take(const char *path, pid_t pid, int pidfd);
+/* Duplicates the watchdog descriptor of another process. Returns NULL, or an error message. */
+const char *watchdog_adopt(const char *path, pid_t pid, int pidfd);
 bool watchdog_is_open(void);
 bool watchdog_no_way_out(void);
-/* The time-out that it has; 0 while it is closed. */
+/* The current timeout; 0 while the device is closed. */
 int watchdog_timeout_s(void);
-/* The time-outs that it takes; 0: unknown. */
-int watchdog_least_s(void);
-int watchdog_most_s(void);
-/* Opens it with this time-out, or changes it to that. Returns NULL, or why not; it is not armed then, if it can be stopped. */
+/* The range of supported timeouts; 0: unknown. */
+int watchdog_min_s(void);
+int watchdog_max_s(void);
+/* Opens the device or changes its timeout. Returns NULL, or an error message; a failed open stops it if possible. */
 const char *watchdog_open(int seconds);
 void watchdog_pet(void);
-/* Stops and closes it, if it can be stopped. */
+/* Stops and closes the watchdog, unless it is nowayout. */
 void watchdog_close(void);
-/* The same; one that cannot be stopped gets a long time-out. */
-void watchdog_leave(void);
+/* Like watchdog_close, but leaves a nowayout device with a long timeout. */
+void watchdog_release(void);

@@ -1,9 +1,9 @@
 /*
- * holdfast-journal: starts a program with a connection to the journal of systemd, by which it can write lines with fields.
+ * holdfast-journal: executes a program with a socket to systemd's journal, so that it can log structured fields.
  *
- * The journal takes fields only by datagrams. Node cannot open a socket for those, but can write to one that it is given. It is handed over as
- * systemd hands over sockets (sd_listen_fds(3)), so that OpenFile= of systemd 253 can do the same. Nothing of this program stays. Where there is
- * no journal the program runs without, and its standard error is there as always.
+ * The journal accepts fields only as datagrams. Node cannot open a Unix datagram socket, but can write to an inherited
+ * one. The socket is passed as in sd_listen_fds(3), so OpenFile= of systemd 253 can replace this program. If there is
+ * no journal, the program runs without the socket and still has its standard error.
  */
 #define _GNU_SOURCE
 
@@ -16,24 +16,24 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-/* Tests set another one. */
+/* Tests override the path. */
 #ifndef JOURNAL_SOCKET
 #define JOURNAL_SOCKET "/run/systemd/journal/socket"
 #endif
 
 enum { FIRST_PASSED = 3 }; /* SD_LISTEN_FDS_START */
 
-enum { EXIT_USAGE = 64, EXIT_NOT_STARTED = 203 }; /* of `holdfast`; of systemd, for a program that it cannot start */
+enum { EXIT_USAGE = 64, EXIT_NOT_STARTED = 203 }; /* same as `holdfast`; systemd's EXIT_EXEC */
 
-/* Gives a connected socket the number and the name by which the program finds it; without a journal, none. */
+/* Passes a connected socket as descriptor 3, named "journal". Does nothing if there is no journal. */
 static void pass_journal(void)
 {
   const struct sockaddr_un journal = {.sun_family = AF_UNIX, .sun_path = JOURNAL_SOCKET};
-  /* a journal that is stuck must not hold up who writes to it */
-  const int found = socket(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  if (found == -1 || connect(found, (const struct sockaddr *)&journal, sizeof journal) == -1)
+  /* non-blocking: a stuck journal must not block the writer */
+  const int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  if (fd == -1 || connect(fd, (const struct sockaddr *)&journal, sizeof journal) == -1)
     return;
-  if ((found == FIRST_PASSED ? fcntl(found, F_SETFD, 0) : dup2(found, FIRST_PASSED)) == -1)
+  if ((fd == FIRST_PASSED ? fcntl(fd, F_SETFD, 0) : dup2(fd, FIRST_PASSED)) == -1)
     return;
   char self[16];
   snprintf(self, sizeof self, "%d", (int)getpid());
@@ -48,7 +48,7 @@ int main(int argc, char **argv)
     fprintf(stderr, "usage: holdfast-journal /PATH/OF/PROGRAM [ARGUMENT...]\n");
     return EXIT_USAGE;
   }
-  /* whoever passes sockets by himself has the numbers from 3 on */
+  /* if the caller passes sockets itself, descriptor 3 is taken */
   if (getenv("LISTEN_FDS") == NULL)
     pass_journal();
   execv(argv[1], argv + 1);

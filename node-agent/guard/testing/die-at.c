@@ -16,14 +16,14 @@ static int step(void)
   return 0;
 }
 
-#define STEP(type, name, parameters, arguments) \
-  type name parameters \
-  { \
-    step(); \
-    return ((type(*) parameters)dlsym(RTLD_NEXT, #name))arguments; \
+#define STEP(type, name, parameters, arguments)                                                                        \
+  type name parameters                                                                                                 \
+  {                                                                                                                    \
+    step();                                                                                                            \
+    return ((type(*) parameters)dlsym(RTLD_NEXT, #name))arguments;                                                     \
   }
 
 STEP(ssize_t, send, (int fd, const void *bytes, size_t size, int flags), (fd, bytes, size, flags))
-STEP(int, poll, (struct pollfd *fds, nfds_t count, int timeout), (fds, count, timeout))
+STEP(int, poll, (struct pollfd * fds, nfds_t count, int timeout), (fds, count, timeout))
 STEP(int, flock, (int fd, int operation), (fd, operation))
 STEP(int, rename, (const char *from, const char *to), (from, to))

@@ -21,7 +21,16 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { SECONDARY = 15, GET_RESOURCES = 30, GET_DEVICES = 31, CONTEXT = 2, NAME = 2, ROLE_PARMS = 6, FORCE = 1, INFO = 15 };
+enum {
+  SECONDARY = 15,
+  GET_RESOURCES = 30,
+  GET_DEVICES = 31,
+  CONTEXT = 2,
+  NAME = 2,
+  ROLE_PARMS = 6,
+  FORCE = 1,
+  INFO = 15
+};
 enum { FAMILY = 28, MANDATORY = 1 << 14 };
 
 typedef void (*visitor)(struct nlmsghdr *, void *);
@@ -65,10 +74,7 @@ static const char *find(const char *at, const char *end, int type, const char **
   return NULL;
 }
 
-static bool exists(const char *name)
-{
-  return __real_access(name, F_OK) == 0;
-}
+static bool exists(const char *name) { return __real_access(name, F_OK) == 0; }
 
 static const char *line_of(const char *name)
 {
@@ -81,10 +87,7 @@ static const char *line_of(const char *name)
   return line;
 }
 
-static int version(void)
-{
-  return exists("version") ? atoi(line_of("version")) : 1;
-}
+static int version(void) { return exists("version") ? atoi(line_of("version")) : 1; }
 
 int __wrap_access(const char *path, int mode)
 {
@@ -99,7 +102,8 @@ int __wrap_access(const char *path, int mode)
 
 static int tell_family(const struct nlmsghdr *request, visitor visit, void *context)
 {
-  const char *start = (const char *)NLMSG_DATA(request) + GENL_HDRLEN, *end = (const char *)request + request->nlmsg_len;
+  const char *start = (const char *)NLMSG_DATA(request) + GENL_HDRLEN,
+             *end = (const char *)request + request->nlmsg_len;
   const char *name = find(start, end, CTRL_ATTR_FAMILY_NAME, &end);
   while (exists("hangs"))
     usleep(10000);
@@ -140,7 +144,8 @@ static int dump(int command, visitor visit, void *context)
 {
   DIR *directory = opendir(".");
   for (struct dirent *e; (e = readdir(directory)) != NULL;) {
-    if (e->d_type != DT_REG || strchr(e->d_name, '.') != NULL || strcmp(e->d_name, "log") == 0 || strcmp(e->d_name, "version") == 0)
+    if (e->d_type != DT_REG || strchr(e->d_name, '.') != NULL || strcmp(e->d_name, "log") == 0 ||
+        strcmp(e->d_name, "version") == 0)
       continue;
     char line[128], *minor;
     strcpy(line, line_of(e->d_name));

@@ -52,7 +52,8 @@ static void note(const char *what, int value)
   struct timespec t;
   char line[80];
   clock_gettime(CLOCK_BOOTTIME, &t);
-  int length = snprintf(line, sizeof line, "%s %d %lld\n", what, value, (long long)t.tv_sec * 1000 + t.tv_nsec / 1000000);
+  int length =
+      snprintf(line, sizeof line, "%s %d %lld\n", what, value, (long long)t.tv_sec * 1000 + t.tv_nsec / 1000000);
   int file = real_open(beside(".log"), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
   ssize_t (*next)(int, const void *, size_t) = (ssize_t(*)(int, const void *, size_t))dlsym(RTLD_NEXT, "write");
   if (next(file, line, (size_t)length) != length)
@@ -99,7 +100,8 @@ static uint32_t options(void)
 static void adopt(int fd)
 {
   struct stat s;
-  if (device_fd >= 0 || fd < 3 || fstat(fd, &s) < 0 || s.st_rdev != makedev(1, 3) || (fcntl(fd, F_GETFL) & O_ACCMODE) != O_WRONLY)
+  if (device_fd >= 0 || fd < 3 || fstat(fd, &s) < 0 || s.st_rdev != makedev(1, 3) ||
+      (fcntl(fd, F_GETFL) & O_ACCMODE) != O_WRONLY)
     return;
   device_fd = fd;
   armed = true;
@@ -156,7 +158,8 @@ int close(int fd)
 
 ssize_t readlink(const char *restrict path, char *restrict text, size_t size)
 {
-  ssize_t (*next)(const char *, char *, size_t) = (ssize_t(*)(const char *, char *, size_t))dlsym(RTLD_NEXT, "readlink");
+  ssize_t (*next)(const char *, char *, size_t) =
+      (ssize_t(*)(const char *, char *, size_t))dlsym(RTLD_NEXT, "readlink");
   const char initial[] = "pid:[4026531836]";
   if (strcmp(path, "/proc/self/ns/pid") != 0 || size < strlen(initial))
     return next(path, text, size);

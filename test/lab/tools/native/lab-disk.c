@@ -12,7 +12,8 @@
 #define EXT4_IOC_SHUTDOWN _IOR('X', 125, uint32_t)
 #define EXT4_GOING_FLAGS_NOLOGFLUSH 2
 
-int main(int argc, char **argv) {
+int main(int argc, char **argv)
+{
   if (argc != 3 || strcmp(argv[1], "cut")) {
     fprintf(stderr, "usage: lab-disk cut PATH\n");
     return 2;

@@ -33,7 +33,7 @@
 
 #define MAX_HOSTS 64
 #define MAX_COMMS 32
-#define IDLE_MS 5  // at most this long ago a quiet host was last seen to be quiet
+#define IDLE_MS 5 // at most this long ago a quiet host was last seen to be quiet
 #define STATE_SIZE 16384
 
 struct host {
@@ -41,8 +41,8 @@ struct host {
   char cgroup[512];
   int pid;
   int pidfd;
-  int route;           // rtnetlink socket inside the host's network namespace
-  double empty_at;     // when the socket was last seen to hold no event
+  int route;       // rtnetlink socket inside the host's network namespace
+  double empty_at; // when the socket was last seen to hold no event
   double sampled_at;
   char state[STATE_SIZE];
 };
@@ -54,77 +54,99 @@ static int comm_count;
 static const char *mount_prefix = "";
 static long samples;
 
-static void die(const char *what) {
+static void die(const char *what)
+{
   fprintf(stderr, "lab-observer: %s: %s\n", what, strerror(errno));
   exit(1);
 }
 
-static double now_ms(void) {
+static double now_ms(void)
+{
   struct timespec t;
   clock_gettime(CLOCK_MONOTONIC, &t);
   return t.tv_sec * 1e3 + t.tv_nsec / 1e6;
 }
 
-static int route_socket(int pid) {
+static int route_socket(int pid)
+{
   char path[64];
   snprintf(path, sizeof path, "/proc/%d/ns/net", pid);
   int ns = open(path, O_RDONLY | O_CLOEXEC);
-  if (ns < 0) return -1;
-  if (setns(ns, CLONE_NEWNET)) die("setns");
+  if (ns < 0)
+    return -1;
+  if (setns(ns, CLONE_NEWNET))
+    die("setns");
   close(ns);
   int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
-  if (fd < 0) die("socket");
+  if (fd < 0)
+    die("socket");
   struct sockaddr_nl self = {.nl_family = AF_NETLINK};
-  if (events_mode) self.nl_groups = RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR;
+  if (events_mode)
+    self.nl_groups = RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR;
   int size = 8 << 20;
   setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &size, sizeof size);
-  if (bind(fd, (struct sockaddr *)&self, sizeof self)) die("bind");
-  if (setns(own_netns, CLONE_NEWNET)) die("setns back");
+  if (bind(fd, (struct sockaddr *)&self, sizeof self))
+    die("bind");
+  if (setns(own_netns, CLONE_NEWNET))
+    die("setns back");
   return fd;
 }
 
-static void ask_for_addresses(int fd) {
-  struct { struct nlmsghdr header; struct ifaddrmsg body; } request = {
+static void ask_for_addresses(int fd)
+{
+  struct {
+    struct nlmsghdr header;
+    struct ifaddrmsg body;
+  } request = {
       .header = {.nlmsg_len = sizeof request, .nlmsg_type = RTM_GETADDR, .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP},
   };
-  if (send(fd, &request, sizeof request, 0) < 0) die("send");
+  if (send(fd, &request, sizeof request, 0) < 0)
+    die("send");
 }
 
 // Address as text, its flags and prefix, from one RTM_NEWADDR or RTM_DELADDR.
-static int parse_address(struct nlmsghdr *message, char *text, unsigned *flags, struct ifaddrmsg **info) {
+static int parse_address(struct nlmsghdr *message, char *text, unsigned *flags, struct ifaddrmsg **info)
+{
   *info = NLMSG_DATA(message);
   *flags = (*info)->ifa_flags;
   void *address = NULL, *local = NULL;
   int left = IFA_PAYLOAD(message);
   for (struct rtattr *a = IFA_RTA(*info); RTA_OK(a, left); a = RTA_NEXT(a, left)) {
-    if (a->rta_type == IFA_ADDRESS) address = RTA_DATA(a);
-    if (a->rta_type == IFA_LOCAL) local = RTA_DATA(a);
-    if (a->rta_type == IFA_FLAGS) *flags = *(unsigned *)RTA_DATA(a);
+    if (a->rta_type == IFA_ADDRESS)
+      address = RTA_DATA(a);
+    if (a->rta_type == IFA_LOCAL)
+      local = RTA_DATA(a);
+    if (a->rta_type == IFA_FLAGS)
+      *flags = *(unsigned *)RTA_DATA(a);
   }
-  if (local == NULL) local = address;
+  if (local == NULL)
+    local = address;
   return local != NULL && inet_ntop((*info)->ifa_family, local, text, INET6_ADDRSTRLEN) != NULL;
 }
 
 // An IPv6 address that is still being probed, or that lost, is not answered for.
-static const char *usable(unsigned flags) {
+static const char *usable(unsigned flags)
+{
   return flags & IFA_F_DADFAILED || (flags & IFA_F_TENTATIVE && !(flags & IFA_F_OPTIMISTIC)) ? "false" : "true";
 }
 
-static void report_change(struct host *host, struct nlmsghdr *message, double t) {
+static void report_change(struct host *host, struct nlmsghdr *message, double t)
+{
   char text[INET6_ADDRSTRLEN];
   unsigned flags;
   struct ifaddrmsg *info;
-  if (!parse_address(message, text, &flags, &info)) return;
+  if (!parse_address(message, text, &flags, &info))
+    return;
   printf("{\"kind\":\"address\",\"host\":\"%s\",\"change\":\"%s\",\"address\":\"%s\",\"link\":%u,"
          "\"prefixLength\":%u,\"usable\":%s,"
          "\"t\":%.4f,\"after\":%.4f}\n",
-         host->name, message->nlmsg_type == RTM_NEWADDR ? "add" : "remove", text, info->ifa_index,
-         info->ifa_prefixlen, usable(flags), t,
-         host->empty_at);
+         host->name, message->nlmsg_type == RTM_NEWADDR ? "add" : "remove", text, info->ifa_index, info->ifa_prefixlen,
+         usable(flags), t, host->empty_at);
 }
 
 // Returns whether there was anything.
-static int drain_events(struct host *host) {
+static int drain_events(struct host *host)
+{
   static char buffer[1 << 17];
   int found = 0;
   for (;;) {
@@ -143,46 +165,60 @@ static int drain_events(struct host *host) {
     found = 1;
     int left = got;
     for (struct nlmsghdr *m = (struct nlmsghdr *)buffer; NLMSG_OK(m, left); m = NLMSG_NEXT(m, left)) {
-      if (m->nlmsg_type == RTM_NEWADDR || m->nlmsg_type == RTM_DELADDR) report_change(host, m, t);
-      if (m->nlmsg_type == NLMSG_DONE) printf("{\"kind\":\"known\",\"host\":\"%s\",\"t\":%.4f}\n", host->name, t);
+      if (m->nlmsg_type == RTM_NEWADDR || m->nlmsg_type == RTM_DELADDR)
+        report_change(host, m, t);
+      if (m->nlmsg_type == NLMSG_DONE)
+        printf("{\"kind\":\"known\",\"host\":\"%s\",\"t\":%.4f}\n", host->name, t);
     }
   }
 }
 
 // Until a whole round finds nothing: then every host is known to have been quiet after the last event of any of them,
 // and the order of that event and the next one is certain.
-static void drain_all(void) {
+static void drain_all(void)
+{
   for (int found = 1; found;) {
     found = 0;
-    for (int i = 0; i < host_count; i++) found |= drain_events(&hosts[i]);
+    for (int i = 0; i < host_count; i++)
+      found |= drain_events(&hosts[i]);
   }
 }
 
-struct text { char *to; size_t left; };
+struct text {
+  char *to;
+  size_t left;
+};
 
-static void put(struct text *text, const char *piece) {
+static void put(struct text *text, const char *piece)
+{
   size_t length = strlen(piece);
-  if (length >= text->left) errno = E2BIG, die("state of a host");
+  if (length >= text->left)
+    errno = E2BIG, die("state of a host");
   memcpy(text->to, piece, length + 1);
   text->to += length;
   text->left -= length;
 }
 
-static void sample_addresses(struct host *host, struct text *out) {
+static void sample_addresses(struct host *host, struct text *out)
+{
   static char buffer[1 << 17];
   const char *comma = "";
   ask_for_addresses(host->route);
   for (int done = 0; !done;) {
     ssize_t got = recv(host->route, buffer, sizeof buffer, 0);
-    if (got < 0) die("recv");
+    if (got < 0)
+      die("recv");
     int left = got;
     for (struct nlmsghdr *m = (struct nlmsghdr *)buffer; NLMSG_OK(m, left); m = NLMSG_NEXT(m, left)) {
       char text[INET6_ADDRSTRLEN], item[INET6_ADDRSTRLEN + 8];
       unsigned flags;
       struct ifaddrmsg *info;
-      if (m->nlmsg_type == NLMSG_DONE || m->nlmsg_type == NLMSG_ERROR) done = 1;
-      if (m->nlmsg_type != RTM_NEWADDR || !parse_address(m, text, &flags, &info)) continue;
-      if (usable(flags)[0] == 'f') continue;
+      if (m->nlmsg_type == NLMSG_DONE || m->nlmsg_type == NLMSG_ERROR)
+        done = 1;
+      if (m->nlmsg_type != RTM_NEWADDR || !parse_address(m, text, &flags, &info))
+        continue;
+      if (usable(flags)[0] == 'f')
+        continue;
       snprintf(item, sizeof item, "%s\"%s\"", comma, text);
       put(out, item);
       comma = ",";
@@ -190,62 +226,79 @@ static void sample_addresses(struct host *host, struct text *out) {
   }
 }
 
-static void count_comm(int pid, int *counts) {
+static void count_comm(int pid, int *counts)
+{
   char path[64], comm[64];
   snprintf(path, sizeof path, "/proc/%d/comm", pid);
   int fd = open(path, O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return;
+  if (fd < 0)
+    return;
   ssize_t got = read(fd, comm, sizeof comm - 1);
   close(fd);
-  if (got <= 0) return;
+  if (got <= 0)
+    return;
   comm[got] = 0;
   comm[strcspn(comm, "\n")] = 0;
-  for (int i = 0; i < comm_count; i++) counts[i] += !strcmp(comm, comms[i]);
+  for (int i = 0; i < comm_count; i++)
+    counts[i] += !strcmp(comm, comms[i]);
 }
 
-static void count_processes(const char *cgroup, int *counts) {
+static void count_processes(const char *cgroup, int *counts)
+{
   char path[1024];
   snprintf(path, sizeof path, "%s/cgroup.procs", cgroup);
   FILE *procs = fopen(path, "re");
-  if (!procs) return;
+  if (!procs)
+    return;
   int pid;
-  while (fscanf(procs, "%d", &pid) == 1) count_comm(pid, counts);
+  while (fscanf(procs, "%d", &pid) == 1)
+    count_comm(pid, counts);
   fclose(procs);
   DIR *dir = opendir(cgroup);
-  if (!dir) return;
+  if (!dir)
+    return;
   for (struct dirent *entry; (entry = readdir(dir));) {
-    if (entry->d_type != DT_DIR || entry->d_name[0] == '.') continue;
+    if (entry->d_type != DT_DIR || entry->d_name[0] == '.')
+      continue;
     snprintf(path, sizeof path, "%s/%s", cgroup, entry->d_name);
     count_processes(path, counts);
   }
   closedir(dir);
 }
 
-static void sample_processes(struct host *host, struct text *out) {
+static void sample_processes(struct host *host, struct text *out)
+{
   int counts[MAX_COMMS] = {0};
   const char *comma = "";
-  if (comm_count > 0) count_processes(host->cgroup, counts);
+  if (comm_count > 0)
+    count_processes(host->cgroup, counts);
   for (int i = 0; i < comm_count; i++) {
     char item[128];
-    if (counts[i] == 0) continue;
+    if (counts[i] == 0)
+      continue;
     snprintf(item, sizeof item, "%s\"%s\":%d", comma, comms[i], counts[i]);
     put(out, item);
     comma = ",";
   }
 }
 
-static void sample_mounts(struct host *host, struct text *out) {
+static void sample_mounts(struct host *host, struct text *out)
+{
   char path[64], *line = NULL;
   size_t size = 0;
   const char *comma = "";
-  if (!*mount_prefix) return;
+  if (!*mount_prefix)
+    return;
   snprintf(path, sizeof path, "/proc/%d/mountinfo", host->pid);
   FILE *mounts = fopen(path, "re");
-  if (!mounts) return;
+  if (!mounts)
+    return;
   while (getline(&line, &size, mounts) > 0) {
     char *rest = line, *field = NULL;
-    for (int i = 0; i < 5 && rest; i++) field = strsep(&rest, " ");
-    if (!field || strncmp(field, mount_prefix, strlen(mount_prefix)) || strpbrk(field, "\"\\")) continue;
+    for (int i = 0; i < 5 && rest; i++)
+      field = strsep(&rest, " ");
+    if (!field || strncmp(field, mount_prefix, strlen(mount_prefix)) || strpbrk(field, "\"\\"))
+      continue;
     put(out, comma), put(out, "\""), put(out, field), put(out, "\"");
     comma = ",";
   }
@@ -253,7 +306,8 @@ static void sample_mounts(struct host *host, struct text *out) {
   fclose(mounts);
 }
 
-static void sample(struct host *host) {
+static void sample(struct host *host)
+{
   char state[STATE_SIZE];
   struct text out = {state, sizeof state};
   double t = now_ms();
@@ -265,14 +319,17 @@ static void sample(struct host *host) {
   sample_mounts(host, &out);
   put(&out, "]");
   if (strcmp(state, host->state)) {
-    printf("{\"kind\":\"sample\",\"host\":\"%s\",%s,\"t\":%.4f,\"before\":%.4f}\n", host->name, state, t, host->sampled_at);
+    printf("{\"kind\":\"sample\",\"host\":\"%s\",%s,\"t\":%.4f,\"before\":%.4f}\n", host->name, state, t,
+           host->sampled_at);
     strcpy(host->state, state);
   }
   host->sampled_at = t;
 }
 
-static void drop(struct host *host) {
-  if (events_mode) drain_events(host);
+static void drop(struct host *host)
+{
+  if (events_mode)
+    drain_events(host);
   printf("{\"kind\":\"off\",\"host\":\"%s\",\"t\":%.4f,\"before\":%.4f}\n", host->name, now_ms(),
          events_mode ? host->empty_at : host->sampled_at);
   close(host->pidfd);
@@ -280,8 +337,10 @@ static void drop(struct host *host) {
   memmove(host, host + 1, (hosts + --host_count - host) * sizeof *host);
 }
 
-static void add(const char *name, int pid, const char *cgroup) {
-  if (host_count == MAX_HOSTS) errno = E2BIG, die("add");
+static void add(const char *name, int pid, const char *cgroup)
+{
+  if (host_count == MAX_HOSTS)
+    errno = E2BIG, die("add");
   struct host *host = &hosts[host_count];
   memset(host, 0, sizeof *host);
   snprintf(host->name, sizeof host->name, "%s", name);
@@ -299,14 +358,17 @@ static void add(const char *name, int pid, const char *cgroup) {
     printf("{\"kind\":\"off\",\"host\":\"%s\",\"t\":%.4f,\"before\":%.4f}\n", name, t, t);
     return;
   }
-  if (events_mode) ask_for_addresses(host->route);
+  if (events_mode)
+    ask_for_addresses(host->route);
 }
 
-static int read_commands(void) {
+static int read_commands(void)
+{
   static char buffer[65536];
   static size_t used;
   ssize_t got = read(0, buffer + used, sizeof buffer - 1 - used);
-  if (got <= 0) return 0;
+  if (got <= 0)
+    return 0;
   used += got;
   buffer[used] = 0;
   char *line = buffer, *end;
@@ -314,50 +376,66 @@ static int read_commands(void) {
     char name[64], cgroup[512];
     int pid;
     *end = 0;
-    if (sscanf(line, "add %63s %d %511s", name, &pid, cgroup) == 3) add(name, pid, cgroup);
-    else if (sscanf(line, "sync %63s", name) == 1) printf("{\"kind\":\"sync\",\"token\":%d}\n", atoi(name));
+    if (sscanf(line, "add %63s %d %511s", name, &pid, cgroup) == 3)
+      add(name, pid, cgroup);
+    else if (sscanf(line, "sync %63s", name) == 1)
+      printf("{\"kind\":\"sync\",\"token\":%d}\n", atoi(name));
     else if (sscanf(line, "remove %63s", name) == 1)
       for (int i = host_count - 1; i >= 0; i--)
-        if (!strcmp(hosts[i].name, name)) drop(&hosts[i]);
+        if (!strcmp(hosts[i].name, name))
+          drop(&hosts[i]);
   }
   used -= line - buffer;
   memmove(buffer, line, used);
   return 1;
 }
 
-static void be_prompt(void) {
+static void be_prompt(void)
+{
   struct sched_param highest = {.sched_priority = 20};
-  syscall(SYS_sched_setscheduler, 0, SCHED_RR, &highest);  // without the right to it, times are only less exact
+  syscall(SYS_sched_setscheduler, 0, SCHED_RR, &highest); // without the right to it, times are only less exact
   mlockall(MCL_CURRENT | MCL_FUTURE);
 }
 
-static int wait_for_something(int timeout_ms) {
+static int wait_for_something(int timeout_ms)
+{
   struct pollfd fds[1 + 2 * MAX_HOSTS] = {{.fd = 0, .events = POLLIN}};
   for (int i = 0; i < host_count; i++) {
     fds[1 + 2 * i] = (struct pollfd){.fd = hosts[i].pidfd, .events = POLLIN};
     fds[2 + 2 * i] = (struct pollfd){.fd = events_mode ? hosts[i].route : -1, .events = POLLIN};
   }
   int known = host_count;
-  if (poll(fds, 1 + 2 * known, timeout_ms) < 0 && errno != EINTR) die("poll");
-  if (events_mode) drain_all();
-  for (int i = known - 1; i >= 0; i--) if (fds[1 + 2 * i].revents) drop(&hosts[i]);
+  if (poll(fds, 1 + 2 * known, timeout_ms) < 0 && errno != EINTR)
+    die("poll");
+  if (events_mode)
+    drain_all();
+  for (int i = known - 1; i >= 0; i--)
+    if (fds[1 + 2 * i].revents)
+      drop(&hosts[i]);
   return !fds[0].revents || read_commands();
 }
 
-static void watch_events(void) {
+static void watch_events(void)
+{
   be_prompt();
-  do fflush(stdout); while (wait_for_something(IDLE_MS));
+  do
+    fflush(stdout);
+  while (wait_for_something(IDLE_MS));
 }
 
-static void watch_samples(double interval_ms) {
+static void watch_samples(double interval_ms)
+{
   double next = now_ms(), second = next + 1000;
   for (;;) {
     double left;
     while ((left = next - now_ms()) > 0)
-      if (!wait_for_something((int)left + (left > (int)left))) return;
+      if (!wait_for_something((int)left + (left > (int)left)))
+        return;
     next = now_ms() + interval_ms;
-    if (!wait_for_something(0)) return;
-    for (int i = 0; i < host_count; i++) sample(&hosts[i]);
+    if (!wait_for_something(0))
+      return;
+    for (int i = 0; i < host_count; i++)
+      sample(&hosts[i]);
     samples++;
     if (now_ms() >= second) {
       second += 1000;
@@ -367,16 +445,20 @@ static void watch_samples(double interval_ms) {
   }
 }
 
-int main(int argc, char **argv) {
-  if (prctl(PR_SET_PDEATHSIG, SIGKILL)) die("prctl");
+int main(int argc, char **argv)
+{
+  if (prctl(PR_SET_PDEATHSIG, SIGKILL))
+    die("prctl");
   own_netns = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC);
-  if (own_netns < 0) die("/proc/self/ns/net");
+  if (own_netns < 0)
+    die("/proc/self/ns/net");
   if (argc == 2 && !strcmp(argv[1], "events")) {
     events_mode = 1;
     watch_events();
   } else if (argc == 5 && !strcmp(argv[1], "samples")) {
     for (char *rest = argv[3], *comm; (comm = strsep(&rest, ","));)
-      if (*comm && comm_count < MAX_COMMS) comms[comm_count++] = comm;
+      if (*comm && comm_count < MAX_COMMS)
+        comms[comm_count++] = comm;
     mount_prefix = argv[4];
     watch_samples(atof(argv[2]));
   } else {

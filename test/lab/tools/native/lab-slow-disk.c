@@ -11,19 +11,19 @@
 
 static void turn(void)
 {
-    struct timespec left = {0, SYNC_MS * 1000000L};
-    while (nanosleep(&left, &left) != 0)
-        ;
+  struct timespec left = {0, SYNC_MS * 1000000L};
+  while (nanosleep(&left, &left) != 0)
+    ;
 }
 
 int fsync(int fd)
 {
-    turn();
-    return (int)syscall(SYS_fsync, fd);
+  turn();
+  return (int)syscall(SYS_fsync, fd);
 }
 
 int fdatasync(int fd)
 {
-    turn();
-    return (int)syscall(SYS_fdatasync, fd);
+  turn();
+  return (int)syscall(SYS_fdatasync, fd);
 }
