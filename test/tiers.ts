@@ -37,6 +37,8 @@ export const SLOW: Tier = {
 export const GUARD: Tier = { files: below('node-agent/guard') };
 
 const PURE_FOLDERS = below(
+  'worker/decide/instances',
+  'worker/decide/forecast',
   'worker/decide',
   'schemas',
   '{importer,test/import}',

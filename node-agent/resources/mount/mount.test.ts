@@ -11,9 +11,12 @@ import { bundled } from '../testing/bundle.ts';
 import { scenarios as life } from './mount.scenarios.ts';
 import { scenarios as users } from './users.scenarios.ts';
 
-const all = Object.entries({ 'mount.scenarios.ts': life, 'users.scenarios.ts': users }).flatMap(([script, scenarios]) => {
-const file = bundled(join(import.meta.dirname, script));
-return Object.keys(scenarios).map((name) => ({ file, name }));});
+const all = Object.entries({ 'mount.scenarios.ts': life, 'users.scenarios.ts': users }).flatMap(
+  ([script, scenarios]) => {
+    const file = bundled(join(import.meta.dirname, script));
+    return Object.keys(scenarios).map((name) => ({ file, name }));
+  },
+);
 
 function unavailable(): string | false {
   const missing = noCgroups();

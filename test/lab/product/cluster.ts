@@ -170,7 +170,7 @@ export class Cluster {
         },
         {
           deadlineMs: options.deadlineMs ?? 20_000,
- everyMs: this.#pollMs,
+          everyMs: this.#pollMs,
           what: `group ${group} to be ${state}${options.on === undefined ? '' : ` on ${options.on}`}`,
         },
       );
