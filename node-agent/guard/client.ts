@@ -1,7 +1,4 @@
-/**
- * The agent's side of the guard (protocol.md O4): one connection, requests answered in order, so that any number of
- * them may be on their way at once.
- */
+/** The agent's connection to the guard (protocol.md O4). Requests are answered in order, so they can be pipelined. */
 import { spawn } from 'node:child_process';
 import { on } from 'node:events';
 import { existsSync, watch } from 'node:fs';
@@ -14,19 +11,19 @@ import { type GuardPromise, type GuardState, type GuardVoters, parseGuardState, 
 
 /** Longest request, its newline included; the guard ends the connection of a longer one. */
 const LINE_BYTES = 2_048;
-/** A guard that does not answer for so long cannot be relied on: the connection is given up. It answers within a millisecond. */
+/** The guard normally answers within a millisecond. After this timeout the connection is closed. */
 const ANSWER_MS = 2_000;
 const CONNECT_MS = 5_000;
-/** The longest line that is awaited from the guard; beyond it, it is not the guard. */
+/** A peer that sends a longer line is not the guard. */
 const MAX_ANSWER_BYTES = 64 * 1024;
 
 /**
- * Refused by the guard: `syntax` malformed · `version` · `agent` not the agent's connection · `already` set or running ·
- * `unknown` group · `epoch` another one is recorded · `late` the instant to fire has passed · `range` impossible times ·
- * `fired` and not disarmed · `armed` or fired here · `held` really still there · `full` a limit · `absent` address · `tentative` address ·
- * `link` no such Ethernet interface · `send` the frame did not go out · `cgroup`, `mount` not one that can be held · `watchdog` it cannot
- * be armed as asked.
- * By this side: `start` it could not be started · `lost` the connection has ended · `timeout`.
+ * From the guard: `syntax` malformed request · `version` unsupported · `agent` not the agent's connection · `already`
+ * set or running · `unknown` group · `epoch` mismatch · `late` the firing time has passed · `range` invalid times ·
+ * `fired` and not disarmed · `armed` or fired here · `held` a holding is still present · `full` table · `absent` or
+ * `tentative` address · `link` no such Ethernet interface · `send` failed · `cgroup`, `mount` invalid holding ·
+ * `watchdog` cannot be armed.
+ * From the client: `start` the guard could not be started · `lost` connection · `timeout`.
  */
 export type GuardErrorCode =
   | ('syntax' | 'version' | 'agent' | 'already' | 'unknown' | 'epoch' | 'late' | 'range' | 'fired' | 'held' | 'full')
@@ -42,28 +39,28 @@ export class GuardError extends Error {
   }
 }
 
-/** The lease of a group, in the guard's terms. CLOCK_BOOTTIME, ms; fractions are cut off, since an earlier end is safe. */
+/** A group's lease. Times are CLOCK_BOOTTIME in ms, rounded down because an earlier expiry is safe. */
 export interface GuardLease {
   readonly group: string;
   readonly epoch: number;
-  /** The group may be relied on until then. */
+  /** The lease's expiry. */
   readonly deadlineMs: number;
-  /** The guard acts then, not after the deadline (`fuseInstant` in schemas/limits.ts); the addresses get it as their lifetime. */
+  /** When the guard fires and addresses expire; at most the deadline (`fuseInstant` in schemas/limits.ts). */
   readonly fireAtMs: number;
 }
 
 export type ProbeAnswer = { readonly taken: false } | { readonly taken: true; readonly mac: string };
 
 export interface GuardOptions {
-  /** The guard's executable, started if none runs for the state directory. Without it an absent guard is an error. */
+  /** The executable to start if no guard is running. Without it, a missing guard is an error. */
   readonly spawn?: string;
-  /** What the guard is started with besides its state directory: `--reset=…`. One that runs already goes on as it was started. */
+  /** Further arguments for a new guard, such as `--reset=…`. A running guard keeps its own. */
   readonly arguments?: readonly string[];
-  /** How long connecting, with the start of the guard, may take. */
+  /** Timeout for connecting, including the guard's start. */
   readonly timeoutMs?: number;
-  /** How long an answer may take; 2 s when left out. */
+  /** Timeout for each answer; 2 s by default. */
   readonly answerMs?: number;
-  /** Called once when the connection ends without `close()`. The guard may have ended: then nothing is armed any more. */
+  /** Called once if the connection ends without `close()`. If the guard has died, no lease is armed any more. */
   readonly onLost?: (reason: GuardError) => void;
 }
 
@@ -87,7 +84,7 @@ export class GuardClient {
   readonly #answerMs: number;
   readonly #pending: Pending[] = [];
   readonly #probes = new Map<string, PromiseWithResolvers<ProbeAnswer>>();
-  /** Those of them that the guard carries out now. */
+  /** The probes that the guard is currently running. */
   readonly #probing = new Set<Promise<ProbeAnswer>>();
   #unread: Buffer = Buffer.alloc(0);
   #ended: GuardError | undefined;
@@ -102,14 +99,14 @@ export class GuardClient {
   }
 
   /**
-   * Connects to the guard of a state directory. Any number of readers may; `hello` makes this one the agent's.
-   * @throws GuardError `start` if it cannot be started or reached, `timeout` if that takes too long.
+   * Connects to the guard of a state directory. The connection is read-only until `hello`.
+   * @throws GuardError `start` if the guard cannot be started or reached, `timeout` if that takes too long.
    */
   static async connect(stateDir: string, options: GuardOptions = {}): Promise<GuardClient> {
     const path = join(stateDir, 'guard.sock');
     const signal = AbortSignal.timeout(options.timeoutMs ?? CONNECT_MS);
     if (!existsSync(stateDir)) throw new GuardError('start', `the state directory ${stateDir} does not exist`);
-    // The watch begins before the first attempt: a guard that another process is starting appears under it.
+    // Watch before the first attempt, so that a guard that another process is starting is not missed.
     const watcher = watch(stateDir);
     const changes = on(watcher, 'change', { signal });
     try {
@@ -139,7 +136,7 @@ export class GuardClient {
     return this.#ended === undefined;
   }
 
-  /** Ends this connection; what is armed stays armed. `onLost` is not called. */
+  /** Closes the connection without calling `onLost`. Leases stay armed. */
   close(): void {
     this.#ended ??= new GuardError('lost', 'the connection to the guard was closed here');
     this.#socket.destroy();
@@ -147,28 +144,27 @@ export class GuardClient {
   }
 
   /**
-   * Makes this the agent's connection; that of an agent before is ended. From now on this process is killed when a group fires.
-   * @returns the guard's pid and start (CLOCK_BOOTTIME, ms), which protections it could not have (`no-memory-lock`, `no-realtime`,
-   * `no-oom-protection`), how it resets the machine
-   * (`none` for a guard from before it could), and what it can beyond the first release: `resets` the requests `end` and `fire`, `passes` a holding to
-   * another group, `rests` the request `rest`.
+   * Registers this process as the agent. The guard kills the previous agent, and kills this one when a group fires.
+   * @returns the guard's PID and start time (CLOCK_BOOTTIME, ms), its failed protections (`no-memory-lock`, `no-
+   * realtime`, `no-oom-protection`), its kind of reset (`none` for old guards), and its capabilities: `resets` (`end`
+   * and `fire`), `passes` (`hold` moves a holding between groups) and `rests` (`rest`).
    */
   async hello() {
-    const [pid, startedAtMs, flags = '-', reset, ...abilities] = await this.#request('hello 1');
+    const [pid, startedAtMs, flags = '-', reset, ...capabilities] = await this.#request('hello 1');
     const weaknesses = flags === '-' ? [] : flags.split(',');
     return {
       pid: Number(pid),
       startedAtMs: Number(startedAtMs),
       weaknesses,
       reset: resetOf(reset),
-      resets: abilities.includes('resets'),
-      passes: abilities.includes('passes'),
-      rests: abilities.includes('rests'),
+      resets: capabilities.includes('resets'),
+      passes: capabilities.includes('passes'),
+      rests: capabilities.includes('rests'),
     };
   }
 
   /**
-   * A hash of the guard's sources, which tells whether it is the one that is installed. Needs no `hello`.
+   * A hash of the running guard's sources, to compare with the installed guard. Needs no `hello`.
    * @returns undefined for a guard that does not know this request.
    */
   async build(): Promise<string | undefined> {
@@ -181,14 +177,14 @@ export class GuardClient {
   }
 
   /**
-   * Sets the time-out of the watchdog (W) and the latency of a reset (δ, I2) for the next lease. The device itself is only looked at when that is armed.
+   * Sets the watchdog timeout (W) and reset latency (δ, I2). The device is configured when the next lease is armed.
    * @throws GuardError `range`.
    */
   async setReset(timeoutSeconds: number, latencyMs: number): Promise<void> {
     await this.#request(`reset ${timeoutSeconds} ${Math.ceil(latencyMs)}`);
   }
 
-  /** The state of the watchdog. Needs no `hello`. @throws GuardError `syntax` from a guard that does not know this request. */
+  /** The watchdog's state. Needs no `hello`. @throws GuardError `syntax` from an older guard. */
   async resetReport(): Promise<ResetReport> {
     return resetReport(await this.#request('reset'));
   }
@@ -198,20 +194,22 @@ export class GuardClient {
     return parseGuardState(await this.#send('state', []));
   }
 
-  /** Once in a guard's life. @throws GuardError `already` when one is set: then this agent is that incarnation (protocol.md, State). */
+  /**
+   * Allowed once per guard. @throws GuardError `already`: the agent then adopts the stored one (protocol.md, State).
+   */
   async setIncarnation(id: string): Promise<void> {
     await this.#request(`incarnation ${id}`);
   }
 
-  /** Keeps a value for the agent's successor; an empty one deletes it. One line of printable ASCII. */
+  /** Stores one line of printable ASCII for the next agent process. An empty value deletes the note. */
   async note(key: string, value: string): Promise<void> {
     await this.#request(`note ${key} ${value}`);
   }
 
   /**
-   * Before deciding to start (O4). A higher epoch replaces a lease, the same one extends it and sets the voters. A promise for the
-   * group is forgotten: the caller has seen to it that it is over or void (P2).
-   * @returns the times that now count.
+   * Arms a lease; must precede the decision to start (O4). A higher epoch replaces the lease, the same epoch extends it
+   * and sets the voters. Drops the group's promise, which the caller must know to be expired or void (P2).
+   * @returns the effective times.
    * @throws GuardError `epoch`, `late`, `range`, `fired`, `full`, `watchdog`.
    */
   arm(lease: GuardLease, voters: GuardVoters): Promise<{ deadlineMs: number; fireAtMs: number }> {
@@ -219,10 +217,10 @@ export class GuardClient {
   }
 
   /**
-   * Remembers, before it is answered, that this node promised a group to its owner (P1); one promise per group, until its time is over
-   * or the group is armed here. The same epoch makes it last longer, never shorter; a higher one replaces it. A fraction of a
-   * millisecond is rounded up: unlike a lease, a promise is safe when it ends late.
-   * @throws GuardError `armed`, `epoch` one of a higher epoch runs, `late`, `range`, `full`.
+   * Records a promise before it is sent to the group's owner (P1). It lasts until it expires or the group is armed
+   * here. The same epoch can only extend it; a higher epoch replaces it. The time is rounded up: unlike a lease, a
+   * promise is safe if it expires late.
+   * @throws GuardError `armed`, `epoch` (a promise of a higher epoch exists), `late`, `range`, `full`.
    */
   async promise({ group, epoch, untilMs, owner }: GuardPromise & { readonly group: string }): Promise<void> {
     await this.#request(`promise ${group} ${epoch} ${Math.ceil(untilMs)} ${owner}`);
@@ -230,7 +228,7 @@ export class GuardClient {
 
   /**
    * Renews an armed lease, and the lifetime of its addresses; never shortens it.
-   * @returns the times that now count.
+   * @returns the effective times.
    * @throws GuardError `unknown`, `epoch`, `late`, `range`, `fired`.
    */
   pet(lease: GuardLease): Promise<{ deadlineMs: number; fireAtMs: number }> {
@@ -238,53 +236,56 @@ export class GuardClient {
   }
 
   /**
-   * Leaves a paused group alone until its `fireAtMs`, although its lease is not extended; zeros end that, once it is extended again.
+   * Postpones the firing of a paused group to `fireAtMs`. Zero times end the pause; renew the lease first.
    * @throws GuardError `unknown`, `epoch`, `late`, `range`, `fired`.
    */
   async rest(lease: GuardLease): Promise<void> {
     await this.#lease('rest', lease, '');
   }
 
-  /** Registers what the agent is about to make exclusive; before it acts. It may be registered already; another group that had it loses it. @throws GuardError `unknown`, `late`, `fired`, `cgroup`, `mount`, `full`. */
+  /**
+   * Registers a holding before the agent acquires it. Idempotent; moves the holding from any other group.
+   * @throws GuardError `unknown`, `late`, `fired`, `cgroup`, `mount`, `full`.
+   */
   async hold(group: string, holding: Holding): Promise<void> {
     await this.#request(`hold ${group} ${textOf(holding)}`);
   }
 
-  /** Forgets what was released. @throws GuardError `held` if it is really still there. */
+  /** Unregisters a released holding. @throws GuardError `held` if it is still present. */
   async unhold(group: string, holding: Holding): Promise<void> {
     await this.#request(`unhold ${group} ${textOf(holding)}`);
   }
 
-  /** Forgets the group, armed or fired. @throws GuardError `held` if anything it registered is really still there. */
+  /** Unregisters an armed or fired group. @throws GuardError `held` if one of its holdings is still present. */
   async disarm(group: string, epoch: number): Promise<void> {
     await this.#request(`disarm ${group} ${epoch}`);
   }
 
-  /** Forgets a paused group and leaves what it holds. @throws GuardError `held` if it is not paused; `syntax` from an older guard. */
+  /** Unregisters a paused group and leaves it running. @throws GuardError `held` unless paused; old guards `syntax`. */
   async abandon(group: string, epoch: number): Promise<void> {
     await this.#request(`abandon ${group} ${epoch}`);
   }
 
   /**
-   * How the group ends if it fires: the guard sweeps, or the machine is reset whatever the guard finds. `sweep` for each new epoch until this is called.
+   * Sets how the group is fenced: by a sweep (the default of each epoch), or by an unconditional reset.
    * @throws GuardError `unknown`, `epoch`, `late`, `fired`.
    */
   async end(group: string, epoch: number, how: 'sweep' | 'reset'): Promise<void> {
     await this.#request(`end ${group} ${epoch} ${how}`);
   }
 
-  /** Has an armed group fire now, which ends this process. @throws GuardError `unknown`, `epoch`. */
+  /** Fires an armed group now, which kills this process. @throws GuardError `unknown`, `epoch`. */
   async fire(group: string, epoch: number): Promise<void> {
     await this.#request(`fire ${group} ${epoch}`);
   }
 
-  /** Tells the neighbours, once, that the address (without prefix) is here. @throws GuardError `absent`, `tentative`, `link`, `send`. */
+  /** Announces the address (without prefix) once. @throws GuardError `absent`, `tentative`, `link`, `send`. */
   async announce(interfaceName: string, address: string): Promise<void> {
     await this.#request(`announce ${interfaceName} ${address}`);
   }
 
   /**
-   * Asks the neighbours who has the address (without prefix) and listens for 20 to 10,000 ms. More at once than the guard can wait for their turn.
+   * Probes for 20 to 10,000 ms whether another host has the address (without prefix). Excess probes are queued.
    * @throws GuardError `link`, `send`, `full`.
    */
   probe(interfaceName: string, address: string, timeoutMs: number): Promise<ProbeAnswer> {
@@ -295,16 +296,16 @@ export class GuardClient {
     this.#probes.set(key, probe);
     const done = () => this.#probing.delete(probe.promise);
     probe.promise.then(done, done);
-    this.#ask(`probe ${key} ${Math.floor(timeoutMs)}`, probe.promise).catch((error: Error) => {
+    this.#startProbe(`probe ${key} ${Math.floor(timeoutMs)}`, probe.promise).catch((error: Error) => {
       this.#probes.delete(key);
       probe.reject(error);
     });
     return probe.promise;
   }
 
-  async #ask(request: string, probe: Promise<ProbeAnswer>): Promise<void> {
+  async #startProbe(request: string, probe: Promise<ProbeAnswer>): Promise<void> {
     for (;;) {
-      // before its answer, which may come in one piece with the result
+      // added first, because the answer and the result may arrive in one chunk
       this.#probing.add(probe);
       try {
         await this.#request(request);
@@ -444,7 +445,7 @@ function open(path: string): Promise<Socket | undefined> {
   });
 }
 
-/** Returns when a guard listens, or another process is about to have one listen (exit code 75). */
+/** Resolves when the guard listens, or when another process is starting one (exit code 75). */
 function start(program: string, args: readonly string[], signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     const fail = (why: string) => reject(new GuardError('start', `cannot start the guard ${program}: ${why}`));

@@ -16,11 +16,11 @@ import type { GuardClient } from './index.ts';
 import {
   Agent,
   cgroupMount,
+  FakeCgroup,
   fired,
   here,
   missing,
   SHORT_LEASE_MS,
-  ShownCgroup,
   startGuard,
   TIMED,
 } from './testing/guard.ts';
@@ -31,17 +31,17 @@ const cgroup = join(cgroupMount ?? '/nowhere', `hfgd-${process.pid}`);
 const holding = { kind: 'drbd', resource: 'r0' } as const;
 const binaries = { real: join(root, 'holdfast-guard'), fake: join(root, 'holdfast-guard-fake') };
 
-interface Place {
+interface Fixture {
   readonly guardPid: number;
   readonly reader: GuardClient;
   readonly call: (method: Verb, ...args: unknown[]) => Promise<string | undefined>;
   /** A file of the stand-in for the module. */
-  readonly says: (name: string, text: string | undefined) => void;
+  readonly write: (name: string, text: string | undefined) => void;
   readonly read: (name: string) => string;
 }
 
 /** A guard of this kind, and an agent that has said hello. */
-async function place(t: TestContext, kind: keyof typeof binaries = 'fake'): Promise<Place> {
+async function setUp(t: TestContext, kind: keyof typeof binaries = 'fake'): Promise<Fixture> {
   const dir = mkdtempSync(join(root, 'state-'));
   const module = mkdtempSync(join(root, 'drbd-'));
   const start = join(dir, 'start');
@@ -49,12 +49,12 @@ async function place(t: TestContext, kind: keyof typeof binaries = 'fake'): Prom
   writeFileSync(start, `#!/bin/sh\n${program}\n`, { mode: 0o755 });
   const { pid: guardPid, reader } = await startGuard(t, dir, start);
   const agent = await Agent.ready(t, dir);
-  const call: Place['call'] = (method, ...args) => agent.code(method, ...args);
-  const says = (name: string, text: string | undefined) =>
+  const call: Fixture['call'] = (method, ...args) => agent.code(method, ...args);
+  const write = (name: string, text: string | undefined) =>
     text === undefined ? rmSync(join(module, name)) : writeFileSync(join(module, name), text);
   const read = (name: string) =>
     existsSync(join(module, name)) ? readFileSync(join(module, name), 'utf8').trim() : '';
-  return { guardPid, reader, call, says, read };
+  return { guardPid, reader, call, write, read };
 }
 
 const lease = (ms: number, fuseMs = 50) => {
@@ -62,7 +62,7 @@ const lease = (ms: number, fuseMs = 50) => {
   return { group: 'db', epoch: 1, deadlineMs, fireAtMs: deadlineMs - fuseMs };
 };
 
-const clean = (at: Place) => until('it is clean', async () => (await fired(at.reader)).clean);
+const clean = (at: Fixture) => until('it is clean', async () => (await fired(at.reader)).clean);
 
 const whileFor = async (ms: number, what: string) => {
   const later = bootMs() + ms;
@@ -82,16 +82,16 @@ describe('the guard and DRBD', { skip: missing(['cc', 'unshare', 'nsenter']), ti
   });
 
   it('demotes every volume when the lease of a stopped agent runs out, and reads the role back', async (t) => {
-    const at = await place(t);
-    at.says('r0', 'Primary 0 7');
-    at.says('other', 'Primary 1');
+    const at = await setUp(t);
+    at.write('r0', 'Primary 0 7');
+    at.write('other', 'Primary 1');
     assert.equal(await at.call('arm', lease(2 * SHORT_LEASE_MS, SHORT_LEASE_MS)), undefined);
     assert.equal(await at.call('hold', 'db', holding), undefined);
     assert.deepEqual((await fired(at.reader)).holdings, [holding]);
     await clean(at);
     assert.equal(at.read('log'), 'secondary r0 0\nsecondary r0 7', 'and no other resource');
     assert.match(at.read('other'), /^Primary/);
-    at.says('r0', 'Primary 0');
+    at.write('r0', 'Primary 0');
     await until('what comes back is taken away again', () => at.read('r0') === 'Secondary 0');
   });
 
@@ -100,21 +100,21 @@ describe('the guard and DRBD', { skip: missing(['cc', 'unshare', 'nsenter']), ti
     ['demotes DRBD 9 when nobody uses the device any more, and by force when the lease is over', '2', 'secondary r0'],
   ] as const)
     it(what, TIMED, async (t) => {
-      const at = await place(t);
-      at.says('version', version);
-      at.says('r0', 'Primary 0');
-      at.says('r0.busy', '');
-      const shown = new ShownCgroup(root);
+      const at = await setUp(t);
+      at.write('version', version);
+      at.write('r0', 'Primary 0');
+      at.write('r0.busy', '');
+      const fakeCgroup = new FakeCgroup(root);
       const { deadlineMs, ...rest } = lease(2_500, 1_500);
       assert.equal(await at.call('arm', { deadlineMs, ...rest }), undefined);
       assert.equal(await at.call('hold', 'db', { kind: 'cgroup', path: cgroup }), undefined);
       assert.equal(await at.call('hold', 'db', holding), undefined);
-      shown.says('populated 1\n');
-      shown.standsFor(cgroup, at.guardPid);
+      fakeCgroup.setEvents('populated 1\n');
+      fakeCgroup.mountOver(cgroup, at.guardPid);
       await fired(at.reader);
       await whileFor(300, 'its users live on');
       assert.equal(at.read('log'), '', 'not asked while somebody writes');
-      shown.says('populated 0\n');
+      fakeCgroup.setEvents('populated 0\n');
       await until('it is asked', () => at.read('log') !== '');
       assert.deepEqual([...new Set(at.read('log').split('\n'))], [asked]);
       await whileFor(200, 'it is asked again');
@@ -124,15 +124,15 @@ describe('the guard and DRBD', { skip: missing(['cc', 'unshare', 'nsenter']), ti
       else {
         await until('the lease is over', () => bootMs() > deadlineMs + 300);
         assert.equal((await fired(at.reader)).clean, false, '8.4 knows no force');
-        at.says('r0.busy', undefined);
+        at.write('r0.busy', undefined);
       }
       await clean(at);
     });
 
   it('demotes all volumes of DRBD 9 by the name', async (t) => {
-    const at = await place(t);
-    at.says('version', '2');
-    at.says('r0', 'Primary 0 7');
+    const at = await setUp(t);
+    at.write('version', '2');
+    at.write('r0', 'Primary 0 7');
     assert.equal(await at.call('arm', lease(2 * SHORT_LEASE_MS, SHORT_LEASE_MS)), undefined);
     assert.equal(await at.call('hold', 'db', holding), undefined);
     await clean(at);
@@ -140,32 +140,32 @@ describe('the guard and DRBD', { skip: missing(['cc', 'unshare', 'nsenter']), ti
   });
 
   it('forgets neither the role nor the group while it is Primary, or while nobody can say', async (t) => {
-    const at = await place(t);
+    const at = await setUp(t);
     assert.equal(await at.call('arm', lease(60_000)), undefined);
     assert.equal(await at.call('hold', 'db', holding), undefined);
     assert.equal(await at.call('hold', 'db', holding), undefined, 'again is fine');
     assert.deepEqual((await at.reader.state()).groups.get('db')?.holdings, [holding]);
-    at.says('r0', 'Primary 0');
+    at.write('r0', 'Primary 0');
     assert.equal(await at.call('unhold', 'db', holding), 'held');
-    at.says('r0', 'Silent 0');
+    at.write('r0', 'Silent 0');
     assert.equal(await at.call('disarm', 'db', 1), 'held', 'it says nothing of its role');
-    at.says('r0', 'Secondary 0');
-    at.says('deaf', '');
+    at.write('r0', 'Secondary 0');
+    at.write('deaf', '');
     assert.equal(await at.call('disarm', 'db', 1), 'held', 'the module does not answer');
-    at.says('deaf', undefined);
-    at.says('version', '0');
+    at.write('deaf', undefined);
+    at.write('version', '0');
     assert.equal(await at.call('disarm', 'db', 1), 'held', 'the module is loaded, and its messages have another name');
-    at.says('version', undefined);
+    at.write('version', undefined);
     assert.equal(await at.call('unhold', 'db', holding), undefined);
     assert.equal(await at.call('disarm', 'db', 1), undefined);
     assert.equal(at.read('log'), '', 'nothing was demoted: the lease is good');
   });
 
   it('does not wait for a module that hangs: another group fires in time', TIMED, async (t) => {
-    const at = await place(t);
+    const at = await setUp(t);
     assert.equal(await at.call('arm', lease(60_000)), undefined);
     assert.equal(await at.call('hold', 'db', holding), undefined);
-    at.says('hangs', '');
+    at.write('hangs', '');
     assert.equal(await at.call('arm', { ...lease(500), group: 'web' }), undefined);
     const looked = at.call('unhold', 'db', holding); // the agent is killed with the group that fires meanwhile
     const web = await until('it fires', async () => {
@@ -174,41 +174,41 @@ describe('the guard and DRBD', { skip: missing(['cc', 'unshare', 'nsenter']), ti
     });
     assert.ok(web.latenessUs < 150_000, `${web.latenessUs} µs late`);
     assert.match((await looked) ?? '', /^(held|gone)$/);
-    at.says('hangs', undefined);
+    at.write('hangs', undefined);
   });
 
   it('waits once for a module that hangs, not for each resource', TIMED, async (t) => {
-    const at = await place(t);
+    const at = await setUp(t);
     assert.equal(await at.call('arm', lease(60_000)), undefined);
     const resources = Array.from({ length: 8 }, (_, index) => ({ kind: 'drbd', resource: `r${index}` }));
     for (const resource of resources) assert.equal(await at.call('hold', 'db', resource), undefined);
-    at.says('hangs', '');
+    at.write('hangs', '');
     const sinceMs = bootMs();
     for (const resource of resources) assert.equal(await at.call('unhold', 'db', resource), 'held');
     assert.ok(bootMs() - sinceMs < 2_500, `${bootMs() - sinceMs} ms for one look that hangs`);
-    at.says('hangs', undefined);
+    at.write('hangs', undefined);
   });
 
   it('believes no look from before it fired', async (t) => {
-    const at = await place(t);
-    at.says('r0', 'Secondary 0');
+    const at = await setUp(t);
+    at.write('r0', 'Secondary 0');
     assert.equal(await at.call('arm', lease(SHORT_LEASE_MS)), undefined);
     assert.equal(await at.call('hold', 'db', holding), undefined);
     assert.equal(await at.call('unhold', 'db', holding), undefined, 'it has looked');
     assert.equal(await at.call('hold', 'db', holding), undefined);
-    at.says('r0', 'Primary 0');
-    at.says('hangs', '');
+    at.write('r0', 'Primary 0');
+    at.write('hangs', '');
     await fired(at.reader);
     await whileFor(300, 'it waits for an answer');
     assert.equal((await fired(at.reader)).clean, false);
-    at.says('hangs', undefined);
+    at.write('hangs', undefined);
     await clean(at);
     assert.equal(at.read('r0'), 'Secondary 0');
   });
 
   it('finds nothing held where the module is not loaded, which the kernel itself says', async (t) => {
     if (existsSync('/proc/drbd')) return t.skip('it is loaded here');
-    const at = await place(t, 'real');
+    const at = await setUp(t, 'real');
     assert.equal(await at.call('arm', lease(SHORT_LEASE_MS)), undefined);
     assert.equal(await at.call('hold', 'db', holding), undefined);
     assert.equal(await at.call('unhold', 'db', holding), undefined);
@@ -217,7 +217,7 @@ describe('the guard and DRBD', { skip: missing(['cc', 'unshare', 'nsenter']), ti
   });
 
   it('takes no name that is none', async (t) => {
-    const at = await place(t);
+    const at = await setUp(t);
     assert.equal(await at.call('arm', lease(60_000)), undefined);
     for (const resource of ['', 'r 0', 'r0/1', 'x'.repeat(64)])
       assert.equal(await at.call('hold', 'db', { kind: 'drbd', resource }), 'syntax', resource);

@@ -15,10 +15,10 @@ import type { GuardClient } from './index.ts';
 import {
   Agent,
   cgroupMount,
+  FakeCgroup,
   fired,
   missing,
   SHORT_LEASE_MS,
-  ShownCgroup,
   startGuard,
   writeApart,
 } from './testing/guard.ts';
@@ -30,30 +30,30 @@ const apart = join(root, 'guard-apart');
 const cgroup = join(cgroupMount ?? '/nowhere', `hfgf-${process.pid}`);
 const holding = { kind: 'cgroup', path: cgroup } as const;
 
-interface Place {
+interface Fixture {
   readonly guardPid: number;
   readonly agentPid: number;
   readonly reader: GuardClient;
   readonly call: (method: Verb, ...args: unknown[]) => Promise<string | undefined>;
-  /** Registers the cgroup, of which the guard reads from now on what `shows` says: at first that nothing is in it. */
+  /** Registers the cgroup, of which the guard reads from now on what `setEvents` says: at first that nothing is in it. */
   readonly holds: () => Promise<void>;
-  readonly shows: (events: string) => void;
+  readonly setEvents: (events: string) => void;
 }
 
 /** A guard and an agent that has said hello. */
-async function place(t: TestContext): Promise<Place> {
+async function setUp(t: TestContext): Promise<Fixture> {
   const dir = mkdtempSync(join(root, 'state-'));
   const { pid: guardPid, reader } = await startGuard(t, dir, apart);
   const agent = await Agent.ready(t, dir);
-  const call: Place['call'] = (method, ...args) => agent.code(method, ...args);
-  const shown = new ShownCgroup(root);
-  const shows = (events: string) => shown.says(events);
+  const call: Fixture['call'] = (method, ...args) => agent.code(method, ...args);
+  const fakeCgroup = new FakeCgroup(root);
+  const setEvents = (events: string) => fakeCgroup.setEvents(events);
   const holds = async () => {
     assert.equal(await call('hold', 'db', holding), undefined);
-    shown.says('populated 0\nfrozen 0\n');
-    shown.standsFor(cgroup, guardPid);
+    fakeCgroup.setEvents('populated 0\nfrozen 0\n');
+    fakeCgroup.mountOver(cgroup, guardPid);
   };
-  return { guardPid, agentPid: agent.pid, reader, call, holds, shows };
+  return { guardPid, agentPid: agent.pid, reader, call, holds, setEvents };
 }
 
 const lease = (ms: number, epoch = 1) => {
@@ -73,7 +73,7 @@ describe('a guard that fires', { skip: missing(['cc', 'unshare', 'nsenter']), ti
   });
 
   it('kills the agent that has not renewed the lease, also a stopped one', async (t) => {
-    const at = await place(t);
+    const at = await setUp(t);
     assert.equal(await at.call('arm', lease(SHORT_LEASE_MS)), undefined);
     process.kill(at.agentPid, 'SIGSTOP');
     await fired(at.reader);
@@ -81,43 +81,43 @@ describe('a guard that fires', { skip: missing(['cc', 'unshare', 'nsenter']), ti
   });
 
   it('is done only when a look shows that nothing is held any more', async (t) => {
-    const at = await place(t);
+    const at = await setUp(t);
     assert.equal(await at.call('arm', lease(SHORT_LEASE_MS)), undefined);
     await at.holds();
-    at.shows('populated 1\n');
+    at.setEvents('populated 1\n');
     await fired(at.reader);
     const later = bootMs() + 100;
     await until('it has looked again and again', () => bootMs() > later);
     assert.equal((await fired(at.reader)).clean, false);
-    at.shows('populated 0\n');
+    at.setEvents('populated 0\n');
     await until('it is clean', async () => (await fired(at.reader)).clean);
   });
 
   it('looks on when it is done: what comes back is taken away again', async (t) => {
-    const at = await place(t);
+    const at = await setUp(t);
     assert.equal(await at.call('arm', lease(SHORT_LEASE_MS)), undefined);
     await at.holds();
     await until('it is clean', async () => (await fired(at.reader)).clean);
-    at.shows('populated 1\n');
+    at.setEvents('populated 1\n');
     await until('it is not any more', async () => !(await fired(at.reader)).clean);
   });
 
   it('forgets neither a holding nor a group of which it does not know that nothing is held', async (t) => {
-    const at = await place(t);
+    const at = await setUp(t);
     assert.equal(await at.call('arm', lease(60_000)), undefined);
     await at.holds();
     for (const events of ['populated 1\n', '', 'frozen 0\n']) {
-      at.shows(events);
+      at.setEvents(events);
       assert.equal(await at.call('unhold', 'db', holding), 'held', JSON.stringify(events));
       assert.equal(await at.call('disarm', 'db', 1), 'held', JSON.stringify(events));
     }
-    at.shows('populated 0\n');
+    at.setEvents('populated 0\n');
     assert.equal(await at.call('unhold', 'db', holding), undefined);
     assert.equal(await at.call('disarm', 'db', 1), undefined);
   });
 
   it('is moved by nothing once its instant has passed, even when the guard was stopped over it', async (t) => {
-    const at = await place(t);
+    const at = await setUp(t);
     assert.equal(await at.call('arm', lease(SHORT_LEASE_MS)), undefined);
     process.kill(at.guardPid, 'SIGSTOP');
     const later = bootMs() + SHORT_LEASE_MS + 50;

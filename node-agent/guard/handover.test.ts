@@ -75,7 +75,7 @@ function replace(dir: string, env: Record<string, string> = {}) {
     timeout: 20_000,
     env: { ...process.env, ...env },
   });
-  return { code: done.status, said: done.stderr };
+  return { code: done.status, output: done.stderr };
 }
 
 /** A guard that knows something of everything, and an agent of it that has ended. */
@@ -121,7 +121,7 @@ describe('a guard that takes over', { skip: missing([...TOOLS, 'git', 'tar']), t
     it(`knows what ${what} knew, and acts by it`, { skip }, async (t) => {
       const { dir, pid, given } = await guarding(t, program, 6_000);
       const state = await ask(dir, 'state');
-      assert.deepEqual(replace(dir), { code: 0, said: '' });
+      assert.deepEqual(replace(dir), { code: 0, output: '' });
       assert(!isAlive(pid));
       assert.notEqual(pidOf(dir), pid);
       assert.equal(await ask(dir, 'state'), state);
@@ -147,7 +147,7 @@ describe('a guard that takes over', { skip: missing([...TOOLS, 'git', 'tar']), t
       const reader = await GuardClient.connect(dir);
       t.after(() => reader.close());
       await firedAndClean(reader, 'mail');
-      assert.match(replace(dir).said, /goes on: the group mail has fired/);
+      assert.match(replace(dir).output, /goes on: the group mail has fired/);
       assert(isAlive(pid));
     });
   }
@@ -164,7 +164,7 @@ describe('a guard that takes over', { skip: missing([...TOOLS, 'git', 'tar']), t
     await until('the lease is over', () => bootMs() > short.deadlineMs);
     const before = [await ask(dir, 'state'), await ask(dir, 'handover')];
     assert.equal(before[1], 'reset 4 300\nend db 7 reset\nend\n');
-    assert.deepEqual(replace(dir), { code: 0, said: '' });
+    assert.deepEqual(replace(dir), { code: 0, output: '' });
     assert.deepEqual([await ask(dir, 'state'), await ask(dir, 'handover')], before);
     assert.equal(await agent.exited, 'SIGKILL', 'an agent that was connected starts anew, and takes nothing for lost');
   });
@@ -177,18 +177,18 @@ describe('a guard that takes over', { skip: missing([...TOOLS, 'git', 'tar']), t
     const { dir } = await guarding(t, otherBuild.program);
     lanIp('route', 'change', 'default', 'via', '192.0.2.2', 'src', '192.0.2.10');
     await until('the guard knows', async () => (await ask(dir, 'handover')).includes('\nroute 0 '));
-    assert.deepEqual(replace(dir), { code: 0, said: '' });
+    assert.deepEqual(replace(dir), { code: 0, output: '' });
     clear(V4);
     await until('the host has its own', () => route() === own);
   });
 
   it('does nothing where the one that runs is the same, and starts where none runs', async (t) => {
     const dir = mkdtempSync(join(root, 'state-'));
-    assert.deepEqual(replace(dir), { code: 0, said: '' });
+    assert.deepEqual(replace(dir), { code: 0, output: '' });
     endsWith(t, dir);
     const pid = pidOf(dir);
     const agent = await Agent.ready(t, dir);
-    assert.deepEqual(replace(dir), { code: 0, said: '' });
+    assert.deepEqual(replace(dir), { code: 0, output: '' });
     assert.equal(pidOf(dir), pid);
     await agent.must('note', 'still', 'the agent');
   });
@@ -206,7 +206,7 @@ describe('a guard that takes over', { skip: missing([...TOOLS, 'git', 'tar']), t
       }
       ends.push(code === 0 ? 'took over' : 'lost');
       kill(pidOf(at.dir));
-      assert.deepEqual(replace(at.dir), { code: 0, said: '' });
+      assert.deepEqual(replace(at.dir), { code: 0, output: '' });
       assert.equal(await ask(at.dir, 'state'), 'incarnation -\nend\n');
       clear(V4);
       at = await guarding(t, otherBuild.program);

@@ -1,4 +1,4 @@
-/** The guard: a small C program (main.c) that takes a group away when its lease ends; and the agent's connection to it. */
+/** The agent's client for the guard, a small C program (main.c) that fences a group when its lease expires. */
 export {
   GuardClient,
   GuardError,

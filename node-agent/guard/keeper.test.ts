@@ -26,7 +26,7 @@ const elsewhere = join(base, 'session-1.scope');
 const pidsOf = (cgroup: string) =>
   readFileSync(join(cgroup, 'cgroup.procs'), 'utf8').split('\n').filter(Boolean).map(Number);
 
-interface Place {
+interface Fixture {
   readonly group: string;
   readonly reader: GuardClient;
   readonly agent: Agent;
@@ -44,7 +44,7 @@ interface Place {
 let places = 0;
 
 /** A guard, an agent, and a daemon of three generations that an action has started in the group's cgroup and that has left it. */
-async function place(t: TestContext, program = binary): Promise<Place> {
+async function setUp(t: TestContext, program = binary): Promise<Fixture> {
   places += 1;
   const group = `db${places}`;
   const dir = mkdtempSync(join(root, 'state-'));
@@ -84,7 +84,7 @@ async function place(t: TestContext, program = binary): Promise<Place> {
   return { group, reader, agent, inner, outer, left, bystander: Number(bystander.output), armed, isGone };
 }
 
-const clean = (at: Place) =>
+const clean = (at: Fixture) =>
   until('the guard finds nothing held any more', async () => (await fired(at.reader, at.group)).clean);
 
 describe('what leaves the cgroup of a group', { skip: missing(['cc', 'setsid']), timeout: 120_000 }, () => {
@@ -102,7 +102,7 @@ describe('what leaves the cgroup of a group', { skip: missing(['cc', 'setsid']),
   });
 
   it('is taken away when the lease ends, and nothing else', async (t) => {
-    const at = await place(t);
+    const at = await setUp(t);
     await at.armed(SHORT_LEASE_MS);
     process.kill(at.agent.pid, 'SIGSTOP');
     await clean(at);
@@ -111,7 +111,7 @@ describe('what leaves the cgroup of a group', { skip: missing(['cc', 'setsid']),
   });
 
   it('is taken away by the guard alone when the keeper does not run', async (t) => {
-    const at = await place(t);
+    const at = await setUp(t);
     await at.armed(SHORT_LEASE_MS);
     process.kill(at.outer, 'SIGSTOP');
     await clean(at);
@@ -120,7 +120,7 @@ describe('what leaves the cgroup of a group', { skip: missing(['cc', 'setsid']),
   });
 
   it('is taken away also where the kernel has no list of children', async (t) => {
-    const at = await place(t, withoutList);
+    const at = await setUp(t, withoutList);
     await at.armed(SHORT_LEASE_MS);
     process.kill(at.outer, 'SIGSTOP');
     await clean(at);
@@ -129,7 +129,7 @@ describe('what leaves the cgroup of a group', { skip: missing(['cc', 'setsid']),
   });
 
   it('keeps the lease from being given back', async (t) => {
-    const at = await place(t);
+    const at = await setUp(t);
     await at.armed(60_000);
     assert.equal(await at.agent.code('disarm', at.group, 1), 'held');
     for (const pid of at.left) kill(pid);
@@ -138,7 +138,7 @@ describe('what leaves the cgroup of a group', { skip: missing(['cc', 'setsid']),
   });
 
   it('keeps the lease from being given back when it is all that is left', async (t) => {
-    const at = await place(t);
+    const at = await setUp(t);
     await at.armed(60_000);
     process.kill(at.outer, 'SIGSTOP');
     kill(at.inner);
@@ -151,7 +151,7 @@ describe('what leaves the cgroup of a group', { skip: missing(['cc', 'setsid']),
   });
 
   it('ends with its cgroup, whoever kills that', async (t) => {
-    const at = await place(t);
+    const at = await setUp(t);
     writeFileSync(join(cgroups.group(at.group).path, 'cgroup.kill'), '1');
     await until('all of it is gone', at.isGone);
     assert(isAlive(at.bystander));
@@ -180,14 +180,14 @@ describe('what leaves the cgroup of a group', { skip: missing(['cc', 'setsid']),
 
   for (const which of ['inner', 'outer'] as const)
     it(`ends when its ${which} keeper is killed: nobody would find it`, async (t) => {
-      const at = await place(t);
+      const at = await setUp(t);
       kill(at[which]);
       await until('all of it is gone', at.isGone);
       assert(isAlive(at.bystander));
     });
 
   it('is nobody’s business when its keeper is told to end otherwise', async (t) => {
-    const at = await place(t);
+    const at = await setUp(t);
     for (const signal of ['SIGTERM', 'SIGHUP', 'SIGINT', 'SIGUSR1'] as const)
       for (const pid of [at.inner, at.outer]) process.kill(pid, signal);
     const later = bootMs() + 100;

@@ -23,7 +23,7 @@ const apart = join(root, 'guard-apart');
 const noLoops = () => spawnSync('losetup', ['--find']).status !== 0 && 'needs loop devices';
 const skip = missing(['cc', 'unshare', 'nsenter', 'losetup', 'mkfs.ext4'], false) || noLoops();
 
-interface Place {
+interface Fixture {
   readonly dir: string;
   readonly guardPid: number;
   readonly reader: GuardClient;
@@ -40,7 +40,7 @@ interface Place {
 let places = 0;
 
 /** A guard, an agent that has said hello and armed `db` for so long, and a file system on a loop device. */
-async function place(t: TestContext, leaseMs: number, name = 'data'): Promise<Place> {
+async function setUp(t: TestContext, leaseMs: number, name = 'data'): Promise<Fixture> {
   places += 1;
   const dir = join(root, `state-${places}`);
   const path = join(root, `${name}-${places}`);
@@ -96,7 +96,7 @@ function policyOf(pid: string): number {
 }
 
 /** Mounts the file system, and keeps it busy with a loop device, which the guard cannot kill. @returns that device. */
-async function mountBusy(at: Place): Promise<string> {
+async function mountBusy(at: Fixture): Promise<string> {
   const { path } = at.holding;
   await at.agent.call('hold', 'db', at.holding);
   at.inside(`mount ${at.loop} ${path} && truncate -s 1M ${path}/inner`);
@@ -104,12 +104,12 @@ async function mountBusy(at: Place): Promise<string> {
 }
 
 /** True if the guard has a child that has not exited. */
-function isUnmounting({ guardPid }: Place): boolean {
+function isUnmounting({ guardPid }: Fixture): boolean {
   const children = readFileSync(`/proc/${guardPid}/task/${guardPid}/children`, 'utf8').split(' ');
   return children.some((child) => child !== '' && isAlive(Number(child)));
 }
 
-async function cleanAfterFire({ reader }: Place) {
+async function cleanAfterFire({ reader }: Fixture) {
   let found: Awaited<ReturnType<GuardClient['state']>>['groups'] extends ReadonlyMap<string, infer G>
     ? G | undefined
     : never;
@@ -132,7 +132,7 @@ describe('the guard and file systems', { skip, timeout: 90_000 }, () => {
   after(() => rmSync(root, { recursive: true, force: true }));
 
   it('unmounts when the lease of a stopped agent runs out, and kills who uses it and nobody else', async (t) => {
-    const at = await place(t, 5_000);
+    const at = await setUp(t, 5_000);
     const { path } = at.holding;
     assert.equal(await at.agent.code('hold', 'db', at.holding), undefined);
     at.inside(`mount ${at.loop} ${path} && mkdir ${path}/dir ${path}/nested && mount -t tmpfs nested ${path}/nested`);
@@ -161,7 +161,7 @@ describe('the guard and file systems', { skip, timeout: 90_000 }, () => {
   });
 
   it('takes away what a mount that was under way brings back', async (t) => {
-    const at = await place(t, SHORT_LEASE_MS);
+    const at = await setUp(t, SHORT_LEASE_MS);
     await at.agent.call('hold', 'db', at.holding);
     await cleanAfterFire(at);
     at.inside(`mount ${at.loop} ${at.holding.path}`);
@@ -169,7 +169,7 @@ describe('the guard and file systems', { skip, timeout: 90_000 }, () => {
   });
 
   it('leaves the processor to what it waits for: who unmounts is not real-time', async (t) => {
-    const at = await place(t, 4_000);
+    const at = await setUp(t, 4_000);
     const inner = await mountBusy(at);
     try {
       await until('the one who cannot unmount it has an ordinary priority', () => {
@@ -183,7 +183,7 @@ describe('the guard and file systems', { skip, timeout: 90_000 }, () => {
   });
 
   it('backs off from an unmount that keeps failing, and completes it once it can', async (t) => {
-    const at = await place(t, 4_000);
+    const at = await setUp(t, 4_000);
     const inner = await mountBusy(at);
     try {
       await until('the guard tries to unmount', () => isUnmounting(at), 30_000);
@@ -201,7 +201,7 @@ describe('the guard and file systems', { skip, timeout: 90_000 }, () => {
   });
 
   it('does not forget a file system that is still mounted, and remembers its name with a blank in it', async (t) => {
-    const at = await place(t, 60_000, 'with blank\\');
+    const at = await setUp(t, 60_000, 'with blank\\');
     const path = at.holding.path;
     assert.equal(await at.agent.code('hold', 'db', at.holding), undefined);
     assert.equal(await at.agent.code('hold', 'db', at.holding), undefined, 'again is fine');
@@ -215,7 +215,7 @@ describe('the guard and file systems', { skip, timeout: 90_000 }, () => {
   });
 
   it('refuses what it must not take down: its own root and state, and what is mounted elsewhere', async (t) => {
-    const at = await place(t, 60_000);
+    const at = await setUp(t, 60_000);
     const { dev } = statSync(root);
     const own = `${(dev >>> 8) & 0xfff}:${(dev & 0xff) | ((dev >>> 12) & 0xfff00)}`;
     const refused: [string, Holding][] = [

@@ -1,6 +1,6 @@
-/** How a guard resets the machine when it cannot take something away (--reset), as it reports that. */
+/** The guard's report of how it resets the machine (--reset) if it cannot remove a holding. */
 
-/** Limits in seconds; undefined where the driver does not tell them. */
+/** Timeout limits are in seconds, and undefined if the driver does not report them. */
 export type GuardReset =
   | { readonly kind: 'none' | 'sysrq' }
   | {
@@ -8,7 +8,7 @@ export type GuardReset =
       readonly device: string;
       readonly leastS: number | undefined;
       readonly mostS: number | undefined;
-      /** Once armed it cannot be stopped: if its guard ends, the machine is reset. */
+      /** True if the armed watchdog cannot be stopped, so that the guard's exit resets the machine. */
       readonly noWayOut: boolean;
     };
 
@@ -16,14 +16,14 @@ export interface ResetReport {
   readonly reset: GuardReset;
   /** The device is armed. */
   readonly open: boolean;
-  /** As the driver gave it back; 0 while it is closed. */
+  /** As read back from the driver; 0 while the device is closed. */
   readonly timeoutS: number;
   readonly latencyMs: number;
   /** CLOCK_BOOTTIME, ms; undefined: not yet. */
   readonly pettedAtMs: number | undefined;
 }
 
-/** Reads `none`, `sysrq` or `watchdog:LEAST:MOST:nowayout|-:DEVICE`; what is not known counts as none. */
+/** Parses `none`, `sysrq` or `watchdog:MIN:MAX:NOWAYOUT:DEVICE`. Any other text counts as `none`. */
 export function resetOf(text: string | undefined): GuardReset {
   if (text === 'sysrq') return { kind: 'sysrq' };
   const [, least, most, stop, device] = /^watchdog:(\d+):(\d+):([^:]+):(.+)$/.exec(text ?? '') ?? [];

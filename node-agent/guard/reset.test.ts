@@ -15,7 +15,7 @@ import { bootMs } from '../system/index.ts';
 import { compile, compileGuard } from '../system/testing/compile.ts';
 import { isAlive, until } from '../system/testing/system.ts';
 import { GuardClient, GuardError } from './index.ts';
-import { Agent, cgroupMount, fired, here, missing, ShownCgroup, startGuard, TIMED } from './testing/guard.ts';
+import { Agent, cgroupMount, FakeCgroup, fired, here, missing, startGuard, TIMED } from './testing/guard.ts';
 import type { Verb } from './testing/test-agent.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'hfgr-'));
@@ -77,32 +77,32 @@ function machine(
   return { dir, device, program, log, sysrq: () => readFileSync(`${device}.sysrq`, 'utf8') };
 }
 
-interface Place extends Machine {
+interface Fixture extends Machine {
   readonly guardPid: number;
   readonly reader: GuardClient;
   /** @returns the code and text of a refusal; undefined when it was done. */
   readonly call: (method: Verb, ...args: unknown[]) => Promise<{ code: string; message: string } | undefined>;
   readonly holds: () => Promise<void>;
-  readonly shows: (events: string) => void;
+  readonly setEvents: (events: string) => void;
 }
 
 /** A guard on it, and an agent that has said hello and what W and δ are. */
-async function place(t: TestContext, on: Machine): Promise<Place> {
+async function setUp(t: TestContext, on: Machine): Promise<Fixture> {
   const { pid: guardPid, reader } = await startGuard(t, on.dir, on.program);
   const agent = await Agent.ready(t, on.dir);
-  const call: Place['call'] = async (method, ...args) => {
+  const call: Fixture['call'] = async (method, ...args) => {
     const { code, message = '' } = await agent.call(method, ...args);
     return code === undefined ? undefined : { code, message };
   };
   assert.equal(await call('setReset', W / 1_000, LATENCY), undefined);
-  const shown = new ShownCgroup(root);
-  const shows = (events: string) => shown.says(events);
+  const fakeCgroup = new FakeCgroup(root);
+  const setEvents = (events: string) => fakeCgroup.setEvents(events);
   const holds = async () => {
     assert.equal(await call('hold', 'db', holding), undefined);
-    shown.says('populated 0\nfrozen 0\n');
-    shown.standsFor(cgroup, guardPid);
+    fakeCgroup.setEvents('populated 0\nfrozen 0\n');
+    fakeCgroup.mountOver(cgroup, guardPid);
   };
-  return { ...on, guardPid, reader, call, holds, shows };
+  return { ...on, guardPid, reader, call, holds, setEvents };
 }
 
 const lease = (ms: number, { group = 'db', epoch = 1, fuseMs = 500 } = {}) => {
@@ -163,7 +163,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
   });
 
   it('arms the watchdog before the first lease counts, pets it, and stops it with the last', TIMED, async (t) => {
-    const at = await place(t, machine('watchdog', { min_timeout: '1', max_timeout: '600', nowayout: '0' }));
+    const at = await setUp(t, machine('watchdog', { min_timeout: '1', max_timeout: '600', nowayout: '0' }));
     assert.deepEqual((await at.reader.resetReport()).reset, {
       kind: 'watchdog',
       device: at.device,
@@ -196,7 +196,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
   });
 
   it('pets no longer than the reset would be over by the deadline of every lease', TIMED, async (t) => {
-    const at = await place(t, machine('watchdog'));
+    const at = await setUp(t, machine('watchdog'));
     assert.equal(await at.call('arm', lease(60_000, { group: 'web' })), undefined);
     const short = lease(3_000, { fuseMs: 100 });
     assert.equal(await at.call('arm', short), undefined);
@@ -208,18 +208,18 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
   });
 
   it('lets the watchdog act when it has fired and something is still held', async (t) => {
-    const at = await place(t, machine('watchdog'));
+    const at = await setUp(t, machine('watchdog'));
     const short = lease(3_000);
     assert.equal(await at.call('arm', short), undefined);
     await at.holds();
-    at.shows('populated 1\n');
+    at.setEvents('populated 1\n');
     await passed('the machine would be reset', short.deadlineMs + 500);
     assert.ok((pets(at).at(-1)?.atMs ?? 0) + W + LATENCY <= short.deadlineMs);
     assert.equal(
       at.log().some(({ what }) => what === 'stop'),
       false,
     );
-    at.shows('populated 0\n');
+    at.setEvents('populated 0\n');
     await until(
       'nothing is held any more, so it is petted again',
       () => (pets(at).at(-1)?.atMs ?? 0) > short.deadlineMs,
@@ -227,7 +227,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
   });
 
   it('lets the watchdog act when it has fired for a group that only a reset ends, whatever it finds', async (t) => {
-    const at = await place(t, machine('watchdog'));
+    const at = await setUp(t, machine('watchdog'));
     const short = lease(3_000);
     assert.equal(await at.call('arm', short), undefined);
     assert.equal(await at.call('end', 'db', 1, 'reset'), undefined);
@@ -241,7 +241,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
   });
 
   it('fires at once when the agent says so, and pets no more', async (t) => {
-    const at = await place(t, machine('watchdog'));
+    const at = await setUp(t, machine('watchdog'));
     assert.equal(await at.call('arm', lease(60_000)), undefined);
     assert.equal(await at.call('end', 'db', 1, 'reset'), undefined);
     assert.equal((await at.call('fire', 'db', 2))?.code, 'epoch');
@@ -252,7 +252,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
   });
 
   it('ends without a reset what its agent has stopped in order, and what it sweeps by the newest word', async (t) => {
-    const at = await place(t, machine('watchdog'));
+    const at = await setUp(t, machine('watchdog'));
     assert.equal(await at.call('arm', lease(60_000)), undefined);
     assert.equal(await at.call('end', 'db', 1, 'reset'), undefined);
     assert.equal(await at.call('disarm', 'db', 1), undefined);
@@ -264,13 +264,13 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
   });
 
   it('refuses a lease that would end before the watchdog acts: to arm it is to pet it', async (t) => {
-    const at = await place(t, machine('watchdog'));
+    const at = await setUp(t, machine('watchdog'));
     assert.equal((await at.call('arm', lease(W + LATENCY - 50)))?.code, 'late');
     assert.deepEqual(at.log(), []);
   });
 
   it('refuses a lease when the driver does not take the time-out, and leaves the watchdog stopped', async (t) => {
-    const at = await place(t, machine('watchdog', { min_timeout: '2', max_timeout: '600', nowayout: '0' }));
+    const at = await setUp(t, machine('watchdog', { min_timeout: '2', max_timeout: '600', nowayout: '0' }));
     const refused = await at.call('arm', lease(60_000));
     assert.equal(refused?.code, 'watchdog');
     assert.match(refused?.message ?? '', /\(fake\) does not take a time-out of 1 s: it has 2 s, and takes 2 to 600 s/);
@@ -291,7 +291,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
       ['ipmi', {}, 'open pretimeout timeout pet'],
     ];
     for (const [driver, attributes, done] of table) {
-      const at = await place(t, machine('watchdog', attributes, driver));
+      const at = await setUp(t, machine('watchdog', attributes, driver));
       assert.equal(await at.call('arm', lease(60_000)), undefined, driver);
       assert.ok(
         at
@@ -308,30 +308,30 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
   });
 
   it('refuses a lease with a device that would not reset the machine of a killed guard, and leaves none armed', async (t) => {
-    const table: readonly [Driver, Readonly<Record<string, string>>, said: RegExp][] = [
+    const table: readonly [Driver, Readonly<Record<string, string>>, output: RegExp][] = [
       ['plain', { nowayout: '0' }, /\(fake\) is no watchdog for this: it is stopped whenever it is closed/],
       ['alarm', { nowayout: '0' }, /\(fake\) is no watchdog for this: it raises an alarm and resets nothing/],
       ['fixed', { nowayout: '0' }, /does not take a time-out of 1 s: it has 60 s/],
     ];
-    for (const [driver, attributes, said] of table) {
-      const at = await place(t, machine('watchdog', attributes, driver));
+    for (const [driver, attributes, output] of table) {
+      const at = await setUp(t, machine('watchdog', attributes, driver));
       const refused = await at.call('arm', lease(60_000));
       assert.equal(refused?.code, 'watchdog', driver);
-      assert.match(refused?.message ?? '', said);
+      assert.match(refused?.message ?? '', output);
       assert.deepEqual([at.log().at(-1)?.what, (await at.reader.resetReport()).open], ['stop', false], driver);
     }
     const idle = machine('watchdog', {}, 'ipmi');
     writeFileSync(`${idle.device}.action`, 'none\n');
-    const refused = await (await place(t, idle)).call('arm', lease(60_000));
+    const refused = await (await setUp(t, idle)).call('arm', lease(60_000));
     assert.match(refused?.message ?? '', /its module has action=none and resets nothing/);
-    const kept = await place(t, machine('watchdog', { nowayout: '1' }, 'plain'));
+    const kept = await setUp(t, machine('watchdog', { nowayout: '1' }, 'plain'));
     assert.equal(await kept.call('arm', lease(60_000)), undefined, 'one that nothing stops is one');
   });
 
   it('does not close a watchdog of IPMI that cannot be stopped', async (t) => {
     const on = machine('watchdog', {}, 'ipmi');
     writeFileSync(`${on.device}.nowayout`, 'Y\n');
-    const at = await place(t, on);
+    const at = await setUp(t, on);
     assert.equal(await at.call('arm', lease(60_000)), undefined);
     assert.equal(await at.call('disarm', 'db', 1), undefined);
     const disarmed = bootMs();
@@ -340,7 +340,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
   });
 
   it('refuses a lease while something else has the watchdog', async (t) => {
-    const at = await place(t, machine('watchdog'));
+    const at = await setUp(t, machine('watchdog'));
     writeFileSync(`${at.device}.busy`, '');
     const refused = await at.call('arm', lease(60_000));
     assert.equal(refused?.code, 'watchdog');
@@ -350,7 +350,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
   });
 
   it('goes by the longer time-out until the next lease brings the other one', async (t) => {
-    const at = await place(t, machine('watchdog'));
+    const at = await setUp(t, machine('watchdog'));
     assert.equal(await at.call('setReset', 3, LATENCY), undefined);
     assert.equal(await at.call('arm', lease(60_000, { group: 'web' })), undefined);
     assert.equal(await at.call('setReset', 1, LATENCY), undefined);
@@ -360,7 +360,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
   });
 
   it('passes to a guard that takes over, petted and never closed', TIMED, async (t) => {
-    const at = await place(t, machine('watchdog'));
+    const at = await setUp(t, machine('watchdog'));
     assert.equal(await at.call('arm', lease(60_000)), undefined);
     await until('it is petted', () => pets(at).length >= 3);
     const newer = join(root, 'newer');
@@ -391,9 +391,9 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
 
   it('says at the start that a watchdog cannot be stopped, never closes it, and leaves its successor a minute', async (t) => {
     const on = machine('watchdog', { nowayout: '1', min_timeout: '1', max_timeout: '65535' });
-    const said = spawnSync(on.program, ['--state-dir', on.dir], { encoding: 'utf8', timeout: 10_000 });
-    assert.match(said.stderr, /cannot be stopped once it is armed \(nowayout\)/);
-    const at = await place(t, on);
+    const output = spawnSync(on.program, ['--state-dir', on.dir], { encoding: 'utf8', timeout: 10_000 });
+    assert.match(output.stderr, /cannot be stopped once it is armed \(nowayout\)/);
+    const at = await setUp(t, on);
     assert.equal(await at.call('arm', lease(60_000)), undefined);
     assert.equal(await at.call('disarm', 'db', 1), undefined);
     const disarmed = bootMs();
@@ -412,28 +412,28 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
     );
     writeFileSync(`${at.device}.sys/state`, 'active\n');
     writeFileSync(`${at.device}.sys/timeout`, '60\n');
-    const successor = await place(t, on);
+    const successor = await setUp(t, on);
     assert.equal((await successor.reader.resetReport()).open, true, 'it is taken up without a lease');
   });
 
   it('resets by sysrq what is still held when the deadline is near, and nothing else', async (t) => {
-    const at = await place(t, machine('sysrq'));
+    const at = await setUp(t, machine('sysrq'));
     const clean = lease(3_000);
     assert.equal(await at.call('arm', clean), undefined);
     await at.holds();
     await passed('the deadline', clean.deadlineMs + 100);
     assert.equal((await fired(at.reader)).clean, true);
     assert.equal(at.sysrq(), '', 'it could be taken away');
-    at.shows('populated 1\n');
+    at.setEvents('populated 1\n');
     await until('it has come back, and cannot', () => at.sysrq().startsWith('b'));
   });
 
   it('resets by sysrq before the deadline, not before it has tried', TIMED, async (t) => {
-    const at = await place(t, machine('sysrq'));
+    const at = await setUp(t, machine('sysrq'));
     const short = lease(3_000);
     assert.equal(await at.call('arm', short), undefined);
     await at.holds();
-    at.shows('populated 1\n');
+    at.setEvents('populated 1\n');
     const reset = await until('it is reset', () => at.log().find(({ what }) => what === 'sysrq'), 10_000);
     assert.ok(reset.atMs >= short.deadlineMs - LATENCY, `${short.deadlineMs - reset.atMs} ms before the deadline`);
     assert.ok(reset.atMs <= short.deadlineMs, `${reset.atMs - short.deadlineMs} ms after the deadline`);

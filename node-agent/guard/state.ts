@@ -5,7 +5,7 @@ import { unescapeOctal } from '../system/index.ts';
 export interface GuardVoters {
   readonly version: number;
   readonly names: readonly string[];
-  /** Those that the owner does without (protocol.md A2). */
+  /** The voters whose promises the owner does not need (protocol.md A2). */
   readonly abstaining?: readonly string[];
 }
 
@@ -17,15 +17,15 @@ export interface GuardPromise {
   readonly owner: string;
 }
 
-/** What every group in the guard has: the lease it was last told of. Times are CLOCK_BOOTTIME, ms. */
+/** The group's latest lease. Times are CLOCK_BOOTTIME, ms. */
 interface GroupLease {
   readonly epoch: number;
   readonly deadlineMs: number;
   readonly fireAtMs: number;
   readonly voters: GuardVoters;
-  /** Present while it is left alone because the group is paused: the deadline that its renewals alone have given. */
+  /** Only for a paused group: the deadline of its last renewal, without the pause. */
   readonly renewedMs?: number;
-  /** What the group may hold exclusively here; an address as `192.0.2.10/24`. */
+  /** The group's registered exclusive resources; an address as `192.0.2.10/24`. */
   readonly holdings: readonly Holding[];
 }
 
@@ -35,18 +35,18 @@ export type GuardGroup =
   | (GroupLease & {
       readonly state: 'fired';
       readonly firedAtMs: number;
-      /** How long after the instant to fire the guard began, µs. */
+      /** How late the guard fired, µs. */
       readonly latenessUs: number;
-      /** The last look found nothing of it held any more. */
+      /** True if the last sweep found no holding. */
       readonly clean: boolean;
     });
 
-/** Everything the guard remembers; what a restarted agent goes on from. */
+/** The guard's state, from which a restarted agent recovers. */
 export interface GuardState {
   readonly incarnation: string | undefined;
   readonly notes: ReadonlyMap<string, string>;
   readonly groups: ReadonlyMap<string, GuardGroup>;
-  /** By group, those that still ran when it answered. */
+  /** The unexpired promises, by group. */
   readonly promises: ReadonlyMap<string, GuardPromise>;
 }
 
@@ -100,7 +100,7 @@ export function parseGuardState(lines: readonly string[]): GuardState {
   return { incarnation, notes, groups: new Map(groups), promises };
 }
 
-/** Before the name of a voter that abstains. An agent that does not know of this waits for the promise of a node that there is not. */
+/** Marks an abstaining voter. An older agent takes it for an unknown node and waits for its promise, which is safe. */
 const ABSTAINS = '~';
 
 /** `<version>:<a,b,~c>`, with `-` for no names; `votersOf` reads it. */

@@ -1,4 +1,4 @@
-/** For the tests of the guard: the program, agents that it may kill, and what it reads of the machine. */
+/** Test helpers: a guard, agents that it may kill, and faked cgroup files. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,10 +14,10 @@ import type { Verb } from './test-agent.ts';
 export const here: string = resolve(import.meta.dirname, '..');
 
 const CGROUP_MOUNT = / (\/\S+) \S+ (?:\S+ )*?- cgroup2 /;
-/** Where the kernel shows its cgroups; undefined where there are none. */
+/** The cgroup v2 mount point, if there is one. */
 export const cgroupMount: string | undefined = CGROUP_MOUNT.exec(readFileSync('/proc/self/mountinfo', 'utf8'))?.[1];
 
-/** What this machine does not have of what a test needs: root, these programs, cgroups; false when nothing is missing. */
+/** The reason to skip a test that needs root, these programs and cgroups; false if none is missing. */
 export function missing(tools: readonly string[], cgroups = true): string | false {
   if (process.getuid?.() !== 0) return 'needs root';
   for (const tool of tools) if (spawnSync(tool, ['--version']).error !== undefined) return `needs ${tool}`;
@@ -35,8 +35,8 @@ export function writeApart(program: string, binary: string): void {
   writeFileSync(program, `#!/bin/sh\nexec unshare --mount --propagation private ${binary} "$@"\n`, { mode: 0o755 });
 }
 
-/** What a guard in a mount namespace of its own reads of a cgroup, as the test writes it. */
-export class ShownCgroup {
+/** Fake cgroup files for a guard that runs in its own mount namespace. */
+export class FakeCgroup {
   readonly #directory: string;
 
   constructor(root: string) {
@@ -44,18 +44,18 @@ export class ShownCgroup {
   }
 
   /** @param events as in cgroup.events. */
-  says(events: string): void {
+  setEvents(events: string): void {
     writeFileSync(join(this.#directory, 'cgroup.events'), events);
     writeFileSync(join(this.#directory, 'cgroup.kill'), '');
   }
 
-  /** From now on, for this guard. */
-  standsFor(cgroup: string, guardPid: number): void {
+  /** Mounts the fake over the cgroup, in this guard's namespace. */
+  mountOver(cgroup: string, guardPid: number): void {
     execFileSync('nsenter', ['--mount', '--target', `${guardPid}`, 'mount', '--bind', this.#directory, cgroup]);
   }
 }
 
-/** Kills by id, whatever has become of it. */
+/** Kills the process unless it has already exited. */
 export function kill(pid: number): void {
   if (!isAlive(pid)) return;
   try {
@@ -113,7 +113,7 @@ export class Agent {
     t.after(() => kill(this.pid));
   }
 
-  /** One that has said hello. */
+  /** An agent that has sent `hello`. */
   static async ready(t: TestContext, dir: string): Promise<Agent> {
     const agent = new Agent(t, dir);
     await agent.must('hello');

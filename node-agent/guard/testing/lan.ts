@@ -17,7 +17,7 @@ export const root: string = mkdtempSync(join(tmpdir(), 'hfg-'));
 export const binary: string = join(root, 'holdfast-guard');
 /** Starts the guard inside the test's network namespace. (`ip netns exec` would hide /sys/fs/cgroup.) */
 export const inLan: string = join(root, 'guard-in-lan');
-/** Below it are those of the tests. */
+/** The parent of the tests' cgroups. */
 export const cgroup: string = join(cgroupMount ?? '/nowhere', lan);
 
 type Vip = Extract<Holding, { kind: 'vip' }>;
@@ -51,12 +51,12 @@ export const clear = ({ address }: Vip) => {
     lanIp('addr', 'del', address, 'dev', 'lan0');
 };
 
-/** Writes a program that starts a guard there. */
+/** Writes a script that starts a guard in the LAN's namespace. */
 export function writeInLan(program: string, guard: string): void {
   writeFileSync(program, `#!/bin/sh\nexec nsenter --net=/run/netns/${lan} ${guard} "$@"\n`, { mode: 0o755 });
 }
 
-/** Makes it before the tests of the suite that calls this, and takes it away after them. */
+/** Creates the LAN before the calling suite, and removes it afterwards. */
 export function onLan(): void {
   before(() => {
     compileGuard(binary);
