@@ -43,6 +43,7 @@ export interface Coordinator {
   close(): Promise<void>;
 }
 
+const EVICTION_TIMEOUT_MS = 120_000;
 const CLASSES = { CLUSTER: 'Cluster', WEBHOOKS: 'Webhooks' } as const;
 
 export async function startCoordinator(vars: Readonly<Record<string, string>> = {}): Promise<Coordinator> {
@@ -101,7 +102,15 @@ export async function startCoordinator(vars: Readonly<Record<string, string>> = 
       return (await storage.exec(query)) as Row[];
     },
     async evict(cluster, webSockets, object = 'CLUSTER') {
-      await server.unsafeEvictDurableObject('coordinator', CLASSES[object], { name: cluster, webSockets });
+      // Eviction waits for the tick timer, which is pending until every node is lost. On a busy machine each late tick
+      // restarts the nodes' timeouts, so that can take longer than workerd waits.
+      const deadline = performance.now() + EVICTION_TIMEOUT_MS;
+      for (;;)
+        try {
+          return await server.unsafeEvictDurableObject('coordinator', CLASSES[object], { name: cluster, webSockets });
+        } catch (error) {
+          if (!String(error).includes('still has active references') || performance.now() > deadline) throw error;
+        }
     },
     async objectCount() {
       return (await server.listDurableObjectIds('CLUSTER')).length;
