@@ -1,7 +1,23 @@
 /** Checks the agent, its guard, and the disk that keeps their state. */
 
-import { AGENT_UNIT } from '../../node-agent/resources/index.ts';
+import { existsSync, realpathSync } from 'node:fs';
+import { realpath, stat, statfs } from 'node:fs/promises';
+import { basename, dirname, resolve } from 'node:path';
+import { IdentityError, loadIdentity } from '../../node-agent/link/index.ts';
+import { AGENT_UNIT, NO_SYSTEMD } from '../../node-agent/resources/index.ts';
+import { DEFAULT_STATE_DIR } from '../../node-agent/state/index.ts';
 import type { Supervision } from '../../node-agent/system/index.ts';
+import {
+  type MountEntry,
+  protectionsOf,
+  readMounts,
+  type SeenProcess,
+  type Systemd,
+  textOf,
+  topAt,
+  unitOf,
+} from '../../node-agent/system/index.ts';
+import { orHealthy } from '../../schemas/doctor.ts';
 import type { LeaseTiming } from '../../schemas/limits.ts';
 import { type Finding, sayer } from './finding.ts';
 
@@ -16,6 +32,14 @@ export interface AgentProcessFacts {
   readonly supervision: Supervision | { readonly unreadable: string };
   /** A declared resource is a service of systemd. */
   readonly runsServices: boolean;
+}
+
+export async function readAgentProcess(pid: number | undefined, systemd: Systemd | undefined) {
+  const unit = pid === undefined ? undefined : unitOf(pid);
+  const found = await systemd
+    ?.supervision(unit ?? AGENT_UNIT)
+    .catch((error: unknown) => ({ unreadable: textOf(error) }));
+  return { pid, unit, supervision: found ?? { unreadable: NO_SYSTEMD } };
 }
 
 const { ok, warning, error, unknown } = sayer('agent');
@@ -59,10 +83,7 @@ function startOf({ supervision }: AgentProcessFacts): string {
   return known ? `systemctl enable --now ${AGENT_UNIT}` : `holdfast agent, or as a unit (${UNIT_TEXT})`;
 }
 
-function* unitFindings(
-  { unit, supervision, answers, runsServices }: AgentProcessFacts,
-  timing?: LeaseTiming,
-): Generator<Finding, void> {
+function* unitFindings({ unit, supervision, answers, runsServices }: AgentProcessFacts, timing?: LeaseTiming) {
   if ('unreadable' in supervision)
     return yield* unknown('agent', `what supervises it was not looked at: ${supervision.unreadable}`);
   if (unit === undefined || supervision.load !== 'loaded') {
@@ -114,15 +135,21 @@ function dropIn(unit: string, setting: string): string {
   return `${write} && systemctl daemon-reload && systemctl restart ${unit}`;
 }
 
-export interface GuardFacts {
-  readonly pid: number | undefined;
-  /** Of the running guard, from /proc. */
-  readonly locked: boolean;
-  readonly realtime: boolean;
-  readonly spared: boolean;
-  /** Why another build of the guard runs than the one installed with the agent; undefined where it is that one. */
-  readonly old: string | undefined;
+export function readGuard(stateDir: string, seen: readonly SeenProcess[], old: string | undefined) {
+  const found = guardProcess(stateDir, seen);
+  const protections = found === undefined ? undefined : protectionsOf(found.pid);
+  return {
+    pid: protections === undefined ? undefined : found?.pid,
+    /** Of the running guard, from /proc. */
+    locked: (protections?.lockedBytes ?? 0) > 0,
+    realtime: protections?.realtime ?? false,
+    spared: (protections?.oomScoreAdjust ?? 0) <= -1_000,
+    /** Why another build of the guard runs than the one installed with the agent; undefined where it is that one. */
+    old,
+  };
 }
+
+export type GuardFacts = ReturnType<typeof readGuard>;
 
 export function guardFindings(facts: GuardFacts): Finding[] {
   const say = sayer('guard');
@@ -158,22 +185,46 @@ export function guardFindings(facts: GuardFacts): Finding[] {
         'systemctl restart holdfast, which has it replaced; what runs here goes on',
       ),
     );
-  return found.length > 0
-    ? found
-    : say.ok('guard', 'has its memory locked, real-time priority, and is spared when memory runs out');
+  return orHealthy(
+    found,
+    say.ok('guard', 'has its memory locked, real-time priority, and is spared when memory runs out'),
+  );
 }
 
-export interface StateDirFacts {
-  readonly path: string;
-  readonly mode: number;
-  readonly uid: number;
-  /** Why the key cannot be used. */
-  readonly identityProblem: string | undefined;
-  readonly fileSystem: string;
-  readonly readOnly: boolean;
-  readonly freeBytes: number;
-  /** Infinity where the file system does not count files. */
-  readonly freeFiles: number;
+/** @throws when the directory cannot be looked at. */
+export async function readStateDir(path: string) {
+  const [found, space] = await Promise.all([stat(path), statfs(path)]);
+  const identityProblem = await loadIdentity(path).then(
+    () => undefined,
+    (error: unknown) => {
+      if (error instanceof IdentityError) return error.message;
+      throw error;
+    },
+  );
+  const mount = mountOf(await realpath(resolve(path)));
+  return {
+    path,
+    mode: found.mode & 0o7777,
+    uid: found.uid,
+    /** Why the key cannot be used. */
+    identityProblem,
+    fileSystem: mount?.fstype ?? 'an unknown file system',
+    readOnly: mount?.options.includes('ro') ?? false,
+    freeBytes: space.bavail * space.bsize,
+    /** Infinity where the file system does not count files. */
+    freeFiles: space.files === 0 ? Number.POSITIVE_INFINITY : space.ffree,
+  };
+}
+
+export type StateDirFacts = Awaited<ReturnType<typeof readStateDir>>;
+
+/** The file system of the directory, or of the nearest one above it that exists. */
+function mountOf(path: string): MountEntry | undefined {
+  const mounts = readMounts();
+  for (let at = path; ; at = dirname(at)) {
+    const found = topAt(mounts, at);
+    if (found !== undefined || at === '/') return found;
+  }
 }
 
 /** The state itself needs a few hundred bytes; the rest is time to react, a day or so, when something else fills the disk. */
@@ -184,10 +235,10 @@ export function stateDirFindings(facts: StateDirFacts): Finding[] {
   const files = facts.freeFiles === Number.POSITIVE_INFINITY ? 'no limit of' : facts.freeFiles;
   const free = `${Math.floor(facts.freeBytes / (1 << 20))} MiB and ${files} files are free`;
   const found = [...stateDirTroubles(facts, free)];
-  return found.length > 0 ? found : sayer('state-directory').ok(facts.path, `private, on ${facts.fileSystem}; ${free}`);
+  return orHealthy(found, sayer('state-directory').ok(facts.path, `private, on ${facts.fileSystem}; ${free}`));
 }
 
-function* stateDirTroubles(facts: StateDirFacts, free: string): Generator<Finding, void> {
+function* stateDirTroubles(facts: StateDirFacts, free: string) {
   const say = sayer('state-directory');
   const { path, mode, uid, fileSystem, freeBytes, freeFiles } = facts;
   if (uid !== 0) yield* say.error(path, `belongs to uid ${uid}, who could write the policy`, `chown root ${path}`);
@@ -206,20 +257,39 @@ function* stateDirTroubles(facts: StateDirFacts, free: string): Generator<Findin
       'is on a file system that is read-only',
       'look in dmesg for errors of the disk; mount it writable',
     );
+  const fix = `free space there: df -h ${path}; df -i ${path}`;
   if (freeBytes < NO_BYTES || freeFiles < 8)
-    yield* say.error(
-      path,
-      `${free}: no epoch can be written, so no group can be started here`,
-      `free space there: df -h ${path}; df -i ${path}`,
-    );
+    yield* say.error(path, `${free}: no epoch can be written, so no group can be started here`, fix);
   else if (freeBytes < LOW_BYTES || freeFiles < 1_000)
-    yield* say.warning(
-      path,
-      `${free}: when nothing is left no group can be started here`,
-      `free space there: df -h ${path}; df -i ${path}`,
-    );
+    yield* say.warning(path, `${free}: when nothing is left no group can be started here`, fix);
 }
 
 function identityFix({ identityProblem = '' }: StateDirFacts): string {
   return /chmod \d+ \S+$/.exec(identityProblem)?.[0] ?? 'holdfast node remove NODE, then join again';
+}
+
+export function agentProcess(stateDir: string, seen: readonly SeenProcess[]): SeenProcess | undefined {
+  return seen.find(({ argv }) => isAgent(argv) && usesDirectory(argv, stateDir, DEFAULT_STATE_DIR));
+}
+
+export function guardProcess(stateDir: string, seen: readonly SeenProcess[]): SeenProcess | undefined {
+  return seen.find(({ argv }) => basename(argv[0] ?? '') === 'holdfast-guard' && usesDirectory(argv, stateDir, ''));
+}
+
+function usesDirectory(argv: readonly string[], stateDir: string, byDefault: string): boolean {
+  const its = optionIn(argv, '--state-dir') ?? byDefault;
+  return its === stateDir || (existsSync(its) && existsSync(stateDir) && realpathSync(its) === realpathSync(stateDir));
+}
+
+/** `holdfast agent`, or the program run by Node from its source. */
+function isAgent(argv: readonly string[]): boolean {
+  const at = argv.indexOf('agent');
+  return (at === 1 || at === 2) && /^(holdfast|main\.ts)|^agent-.*\.cjs$/.test(basename(argv[at - 1] ?? ''));
+}
+
+/** The last one that is given counts. */
+export function optionIn(words: readonly string[], name: string): string | undefined {
+  const at = words.findLastIndex((word) => word === name || word.startsWith(`${name}=`));
+  if (at === -1) return undefined;
+  return words[at]?.includes('=') ? words[at].slice(name.length + 1) : words[at + 1];
 }

@@ -1,7 +1,19 @@
 /** Checks whether the coordinator answers this node fast enough for the lease. */
 
+import { request as httpRequest } from 'node:http';
 import { ANOTHER_PLACE, placeWarnings } from '../../messages/warnings.ts';
 import type { Membership, NodeFile } from '../../node-agent/link/index.ts';
+import {
+  agentFor,
+  isByDate,
+  machineIdentity,
+  parseJson,
+  readAnswer,
+  unreachableBecause,
+  withSystemAuthorities,
+} from '../../node-agent/system/index.ts';
+import { healthSchema } from '../../schemas/api/api.ts';
+import { problemSchema } from '../../schemas/api/problem.ts';
 import { gatherMs, isShort, type LeaseTiming } from '../../schemas/limits.ts';
 import { pinIn } from '../../schemas/wire/pin.ts';
 import { type Finding, sayer } from './finding.ts';
@@ -99,4 +111,46 @@ function answerFindings({ url, trips }: CoordinatorFacts, timing: LeaseTiming | 
       longer,
     );
   return ok(url, `answers within ${ms}; a renewal is repeated after ${timing.retryMs} ms`);
+}
+
+const TRIPS = 5;
+const TRIP_MS = 5_000;
+const MAX_HEALTH_BYTES = 64 * 1024;
+
+/** The coordinator has answered that it has a problem. */
+class Ill extends Error {}
+
+/** Times small requests on an open connection, without the time to open it. Needs no token. */
+export async function readCoordinator(url: string): Promise<CoordinatorFacts> {
+  const target = new URL('healthz', url);
+  const agent = agentFor(new URL(url), { keepAlive: true, maxSockets: 1 });
+  const once = () =>
+    new Promise<string | undefined>((resolve, reject) => {
+      const outgoing = httpRequest(target, { agent, signal: AbortSignal.timeout(TRIP_MS) }, (incoming) => {
+        readAnswer(incoming, MAX_HEALTH_BYTES).then((bytes) => {
+          const said = parseJson(bytes.toString('utf8'));
+          if (incoming.statusCode === 200) return resolve(healthSchema.safeParse(said).data?.machine);
+          const problem = problemSchema.safeParse(said);
+          reject(new Ill(problem.data?.detail ?? `it answered ${incoming.statusCode}`));
+        }, reject);
+      });
+      outgoing.on('error', reject);
+      outgoing.end();
+    });
+  try {
+    const machine = await withSystemAuthorities(once);
+    const here = machine !== undefined && machine === machineIdentity();
+    const trips: number[] = [];
+    for (let n = 0; n < TRIPS; n += 1) {
+      const before = performance.now();
+      await once();
+      trips.push(performance.now() - before);
+    }
+    return { url, trips, ...(here ? { here } : {}) };
+  } catch (error) {
+    if (error instanceof Ill) return { url, trips: { ill: error.message } };
+    return { url, trips: { unreachable: unreachableBecause(error, new URL(url)), byClock: isByDate(error) } };
+  } finally {
+    agent.destroy();
+  }
 }

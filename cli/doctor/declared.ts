@@ -1,4 +1,6 @@
 /** The groups and resources that a node is asked to run: from its own configuration, or from a document. */
+
+import type { Wanted } from '../../node-agent/resources/index.ts';
 import type { Config } from '../../schemas/document/config.ts';
 import type { LeaseTiming } from '../../schemas/limits.ts';
 import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
@@ -11,16 +13,6 @@ export interface Declared {
   readonly timing: LeaseTiming;
   /** Those that this node may be asked to run. */
   readonly groups: readonly NodeGroup[];
-}
-
-/** One declared resource and the group that it belongs to. */
-export interface Wanted<T extends ResourceDeclaration['type'] = ResourceDeclaration['type']> {
-  readonly group: string;
-  /** `web/nginx`, as status and why name it. */
-  readonly subject: string;
-  /** The group needs no lease. */
-  readonly everywhere?: boolean;
-  readonly resource: Extract<ResourceDeclaration, { type: T }>;
 }
 
 /** From the configuration of a node, which has groups by the names of their leases: here they have those of the document. */

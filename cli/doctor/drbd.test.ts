@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { type DrbdConfig, parseDrbdConfig } from '../../node-agent/resources/drbd/config.ts';
+import { type DrbdFacts, drbdFindings } from '../../node-agent/resources/drbd/diagnose.ts';
 import { dumpXml } from '../../node-agent/resources/testing/drbd.ts';
 import { LEASE_PROFILES } from '../../schemas/limits.ts';
 import type { Copy } from '../../schemas/wire/copies.ts';
 import { wanted } from './declared.ts';
-import { copyFindings, type DrbdFacts, drbdFindings } from './drbd.ts';
+import { copyFindings } from './drbd.ts';
 import { declaredBy, expectFindings } from './testing/findings.ts';
 
 const [one] = wanted(declaredBy(['drbd: r0']), 'drbd');
@@ -41,7 +42,7 @@ it('each thing that is wrong, with what to do', () => {
   const table: readonly [what: string, differs: Partial<DrbdFacts>, said: RegExp, fix: RegExp][] = [
     [
       'no utils',
-      { config: { problem: 'drbd-utils are not installed (apt-get …)' } },
+      { config: { problem: 'drbd-utils are not installed (apt-get …)', missing: true } },
       /error.*not installed/,
       /^apt-get install drbd-utils$/,
     ],

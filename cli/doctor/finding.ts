@@ -1,44 +1,10 @@
-/** A finding is the doctor's result for one thing that it has checked. */
+/** The overall result of `holdfast doctor`. */
 
-export type Check =
-  | 'policy'
-  | 'notify'
-  | 'packages'
-  | 'units'
-  | 'other-managers'
-  | 'drbd'
-  | 'mounts'
-  | 'addresses'
-  | 'network-settings'
-  | 'timing'
-  | 'coordinator'
-  | 'agent'
-  | 'guard'
-  | 'peers'
-  | 'state-directory'
-  | 'kernel'
-  | 'clock'
-  | 'watchdog'
-  | 'virtual-machine'
-  | 'nodes'
-  | 'groups'
-  | 'configuration'
-  | 'versions'
-  | 'history'
-  | 'webhooks';
+export { type Check, type Finding, type Level, sayer } from '../../schemas/doctor.ts';
 
-/** `unknown`: it could not be checked, and the detail says why. */
-export type Level = 'ok' | 'warning' | 'error' | 'unknown';
-
-export interface Finding {
-  readonly check: Check;
-  readonly level: Level;
-  /** What it is about: `web/nginx`, a node, a file. */
-  readonly subject: string;
-  readonly detail: string;
-  /** What to do: a command that can be copied, or several lines where a file has to be changed. */
-  readonly fix?: string;
-}
+import { textOf } from '../../node-agent/system/index.ts';
+import type { Finding, Level } from '../../schemas/doctor.ts';
+import { type Check, sayer } from '../../schemas/doctor.ts';
 
 /** From the worst down. */
 const RANK = ['ok', 'unknown', 'warning', 'error'] as const satisfies readonly Level[];
@@ -48,27 +14,14 @@ export function worst(findings: readonly Finding[]): Level {
 }
 
 /** The exit codes of `status --check`. */
-export function exitOf(level: Level): 0 | 1 | 2 | 3 {
-  switch (level) {
-    case 'ok':
-      return 0;
-    case 'warning':
-      return 1;
-    case 'error':
-      return 2;
-    case 'unknown':
-      return 3;
-    default:
-      return level satisfies never;
+const EXITS = { ok: 0, warning: 1, error: 2, unknown: 3 } as const;
+export const exitOf = (level: Level) => EXITS[level];
+
+/** When reading or judging throws, the finding is `unknown` with the reason. */
+export async function guarded(check: Check, subject: string, examine: () => Finding[] | Promise<Finding[]>) {
+  try {
+    return await examine();
+  } catch (error) {
+    return sayer(check).unknown(subject, `could not be looked at: ${textOf(error)}`);
   }
-}
-
-type Say = (subject: string, detail: string, fix?: string) => Finding[];
-
-/** @returns a function for each level, which makes a list of one finding of this check. */
-export function sayer(check: Check): Readonly<Record<Level, Say>> {
-  const say =
-    (level: Level): Say =>
-    (subject, detail, fix) => [{ check, level, subject, detail, ...(fix === undefined ? {} : { fix }) }];
-  return { ok: say('ok'), warning: say('warning'), error: say('error'), unknown: say('unknown') };
 }

@@ -2,7 +2,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Membership } from '../../node-agent/link/identity.ts';
+import type { Wanted } from '../../node-agent/resources/index.ts';
+import { journalFindings, writeBackFindings } from '../../node-agent/resources/mount/diagnose.ts';
+import { timeoutFindings } from '../../node-agent/resources/ocf/diagnose.ts';
 import { LEASE_PROFILES } from '../../schemas/limits.ts';
+import type { DeclaredTimes } from '../../schemas/resources/index.ts';
 import {
   type AgentProcessFacts,
   agentFindings,
@@ -12,11 +16,10 @@ import {
   stateDirFindings,
 } from './agent.ts';
 import { coordinatorFindings, membershipFindings } from './coordinator.ts';
-import { wanted } from './declared.ts';
-import { type MachineFacts, machineFindings } from './machine.ts';
-import { maxSlewPpm } from './read-machine.ts';
+import { type Declared, wanted } from './declared.ts';
+import { type MachineFacts, machineFindings, maxSlewPpm } from './machine.ts';
+import { runDiagnoses } from './resources.ts';
 import { declaredBy, expectFindings } from './testing/findings.ts';
-import { type TimingFacts, timingFindings } from './timing.ts';
 
 type Expected = readonly [RegExp, RegExp?];
 
@@ -266,24 +269,36 @@ for (const [is, ...expected] of membershipTable)
 test('a coordinator is judged by its answer alone while no lease is known', () =>
   expectFindings(coordinatorFindings({ url, trips: [900] }, undefined), [[/^ok .*answers within 900 ms/]]));
 
-const times: TimingFacts = { advised: new Map(), withoutJournal: [], dirtyBytes: 50e6 };
+const times = { advised: new Map<string, DeclaredTimes>(), withoutJournal: [] as Wanted<'mount'>[], dirtyBytes: 50e6 };
+function timingFindings({ advised, withoutJournal, dirtyBytes }: typeof times, declared: Declared) {
+  const ext = { clean: true, errors: false, journal: false };
+  const timing = () => [
+    ...wanted(declared, 'ocf').flatMap((one) =>
+      timeoutFindings({ wanted: one, programs: [], advised: advised.get(one.subject) ?? {} }),
+    ),
+    ...writeBackFindings(wanted(declared, 'mount'), dirtyBytes, declared.timing),
+    ...withoutJournal.flatMap((one) => journalFindings({ wanted: one, ext })),
+  ];
+  return runDiagnoses([{ timing }], declared.timing);
+}
+
 const nginx = 'ocf: { agent: "heartbeat:nginx" }';
 const shared =
   'mount: { device: /dev/sdb1, directory: /srv/www, fstype: ext4, disk: shared, acceptRisk: shared-disk-without-watchdog }';
 
-test('timing: the sum of the lease is shown where everything fits, whatever starts and stops may take', () => {
+test('timing: the sum of the lease is shown where everything fits, whatever starts and stops may take', async () => {
   const declared = declaredBy([
     `${nginx}\n        timeouts: { start: 10m, stop: 10m, monitor: 1m }\n        interval: 5s`,
   ]);
-  expectFindings(timingFindings(times, declared), [
+  expectFindings(await timingFindings(times, declared), [
     [/^ok lease: renewal 1000 \+ 2 × 500 repeated \+ forced stop 1500 ms fit into 4000 ms/],
   ]);
 });
 
-test('timing: a time-out below what the agent asks for is named with the time it asks for', () => {
+test('timing: a time-out below what the agent asks for is named with the time it asks for', async () => {
   const declared = declaredBy([`${nginx}\n        timeouts: { start: 5s, stop: 2m }`]);
   const advised = new Map([['web/nginx', { startMs: 60_000, stopMs: 60_000, monitorMs: 30_000 }]]);
-  expectFindings(timingFindings({ ...times, advised }, declared), [
+  expectFindings(await timingFindings({ ...times, advised }, declared), [
     [
       /^warning web\/nginx: its start is given up after 5s; heartbeat:nginx asks for 1m at least/,
       /timeouts: \{ start: 1m \}/,
@@ -291,19 +306,19 @@ test('timing: a time-out below what the agent asks for is named with the time it
   ]);
 });
 
-test('timing: what a disk cannot write during the forced stop matters on a shared disk alone', () => {
+test('timing: what a disk cannot write during the forced stop matters on a shared disk alone', async () => {
   const much = { ...times, dirtyBytes: 4e9 };
-  expectFindings(timingFindings(much, declaredBy([shared])), [
+  expectFindings(await timingFindings(much, declaredBy([shared])), [
     [/^warning web\/mount-srv-www: 4000 MB may be unwritten.*1500 ms/, /^sysctl -w vm\.dirty_bytes=300000000 /],
   ]);
-  expectFindings(timingFindings(much, declaredBy(['mount: /dev/sdb1 /srv/www ext4'])), [[/^ok/]]);
+  expectFindings(await timingFindings(much, declaredBy(['mount: /dev/sdb1 /srv/www ext4'])), [[/^ok/]]);
 });
 
-test('timing: a file system without a journal needs longer to start than usual', () => {
+test('timing: a file system without a journal needs longer to start than usual', async () => {
   const bare = declaredBy(['mount: /dev/sdb1 /srv/www ext4']);
-  expectFindings(timingFindings({ ...times, withoutJournal: wanted(bare, 'mount') }, bare), [
+  expectFindings(await timingFindings({ ...times, withoutJournal: wanted(bare, 'mount') }, bare), [
     [/^warning .*no journal/, /tune2fs -j \/dev\/sdb1; or timeouts: \{ start: 30m \}/],
   ]);
   const patient = declaredBy(['mount: /dev/sdb1 /srv/www ext4\n        timeouts: { start: 30m }']);
-  expectFindings(timingFindings({ ...times, withoutJournal: wanted(patient, 'mount') }, patient), [[/^ok/]]);
+  expectFindings(await timingFindings({ ...times, withoutJournal: wanted(patient, 'mount') }, patient), [[/^ok/]]);
 });

@@ -1,5 +1,5 @@
-/** `holdfast doctor` for a node and for a cluster. The files read-*.ts read facts; the others are pure functions that judge them. Every problem has a fix. */
-export type { Owner } from './addresses.ts';
+/** `holdfast doctor` for a node and for a cluster. Functions named read… gather facts, and pure functions judge them. Every problem has a fix. */
+export type { Owner } from '../../node-agent/resources/index.ts';
 export { unleasedFindings } from './agent.ts';
 export { clusterFindings, riskFinding } from './cluster.ts';
 export { type Declared, fromDocument, fromNodeConfig } from './declared.ts';

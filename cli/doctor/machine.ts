@@ -1,20 +1,61 @@
 /** Checks the kernel, the clock, and whether the machine can be suspended from outside, as a virtual one or a container. */
+
+import { release } from 'node:os';
+import { basename, join } from 'node:path';
+import {
+  Cgroups,
+  containerKind,
+  namesIn,
+  seenProcesses,
+  textAt,
+  virtualMachine,
+} from '../../node-agent/system/index.ts';
 import { CLOCK_RATE_ERROR } from '../../schemas/limits.ts';
 import { type Finding, sayer } from './finding.ts';
 
-export interface MachineFacts {
-  /** `6.1.0-30-amd64` */
-  readonly kernel: string;
-  /** Why groups cannot have cgroups, so that only addresses can be run; undefined where they can. */
-  readonly cgroupProblem: string | undefined;
-  readonly clockSource: string | undefined;
-  readonly clockSources: readonly string[];
-  /** How fast chronyd may let the clock run, parts per million; undefined while it does not run. */
-  readonly chronySlewPpm: number | undefined;
-  /** The sign that this is a virtual machine. */
-  readonly virtual: string | undefined;
-  /** The sign that this is a container. */
-  readonly container: string | undefined;
+const CLOCK_SOURCES = '/sys/devices/system/clocksource/clocksource0';
+/** The default of `maxslewrate`, parts per million. Source: chrony.conf(5). */
+const CHRONY_SLEW_PPM = 83_333.333;
+
+export function readMachine() {
+  const cgroup = Cgroups.mounted() ? undefined : 'no cgroup v2 hierarchy is mounted';
+  return {
+    /** `6.1.0-30-amd64` */
+    kernel: release(),
+    /** Why groups cannot have cgroups, so that only addresses can be run; undefined where they can. */
+    cgroupProblem: cgroup,
+    clockSource: textAt(`${CLOCK_SOURCES}/current_clocksource`),
+    clockSources: (textAt(`${CLOCK_SOURCES}/available_clocksource`) ?? '').split(' '),
+    /** How fast chronyd may let the clock run, parts per million; undefined while it does not run. */
+    chronySlewPpm: seenProcesses().some(({ argv }) => basename(argv[0] ?? '') === 'chronyd') ? chronySlew() : undefined,
+    /** The sign that this is a virtual machine. */
+    virtual: virtualMachine(),
+    /** The sign that this is a container. */
+    container: containerKind(),
+  };
+}
+
+export type MachineFacts = ReturnType<typeof readMachine>;
+
+/** The last file that sets it counts. */
+function chronySlew(): number {
+  const directory = '/etc/chrony/conf.d';
+  const files = [
+    '/etc/chrony/chrony.conf',
+    '/etc/chrony.conf',
+    ...namesIn(directory)
+      .filter((name) => name.endsWith('.conf'))
+      .toSorted()
+      .map((name) => join(directory, name)),
+  ];
+  return maxSlewPpm(files.map((path) => textAt(path) ?? '')) ?? CHRONY_SLEW_PPM;
+}
+
+export function maxSlewPpm(texts: readonly string[]): number | undefined {
+  const set = texts.flatMap((text) =>
+    [...text.matchAll(/^\s*maxslewrate\s+([\d.]+)/gim)].map(([, value]) => Number(value)),
+  );
+  return set.at(-1);
 }
 
 /** Since this version cgroup.kill ends a whole group in one step. */

@@ -6,19 +6,13 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { GuardClient } from '../../node-agent/guard/index.ts';
-import { textOf } from '../../node-agent/system/index.ts';
-import type { Asked } from './addresses.ts';
+import type { Asked, Question } from '../../node-agent/resources/index.ts';
+import { aborted, textOf } from '../../node-agent/system/index.ts';
 
 /** Longer than the start of an address listens, since no service waits for the doctor. */
 const LISTEN_MS = 500;
 /** A guard without leases ends at once. */
 const END_MS = 2_000;
-
-export interface Question {
-  readonly interface: string;
-  /** Without prefix. */
-  readonly address: string;
-}
 
 /** @returns for each question, in order, the answer or why there is none. */
 export async function askNeighbours(guardPath: string, questions: readonly Question[]): Promise<Asked[]> {
@@ -33,7 +27,7 @@ export async function askNeighbours(guardPath: string, questions: readonly Quest
       // one after the other, because the guard takes only a few at once
       for (const question of questions) answers.push(await ask(guard, question));
       process.kill(pid, 'SIGTERM');
-      await Promise.race([ended.promise, afterMs(END_MS)]);
+      await Promise.race([ended.promise, aborted(AbortSignal.timeout(END_MS))]);
       return answers;
     } finally {
       guard.close();
@@ -47,8 +41,4 @@ export async function askNeighbours(guardPath: string, questions: readonly Quest
 
 function ask(guard: GuardClient, { interface: name, address }: Question): Promise<Asked> {
   return guard.probe(name, address, LISTEN_MS).catch((error: unknown) => ({ notAsked: textOf(error) }));
-}
-
-function afterMs(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms).unref());
 }

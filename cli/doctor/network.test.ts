@@ -1,9 +1,15 @@
 /** Judgements of virtual addresses, and of the settings that they depend on. */
 import { test } from 'node:test';
+import type { Owner } from '../../node-agent/resources/index.ts';
+import {
+  type AddressFacts,
+  addressFindings,
+  type NetworkFacts,
+  placeOf,
+} from '../../node-agent/resources/vip/diagnose.ts';
+import { networkSettingFindings } from '../../node-agent/resources/vip/sysctl.ts';
 import type { NetworkInterface } from '../../node-agent/system/index.ts';
-import { type AddressFacts, addressFindings, type NetworkFacts, type Owner, placeOf } from './addresses.ts';
 import { wanted } from './declared.ts';
-import { networkSettingFindings } from './network-settings.ts';
 import { declaredBy, expectFindings } from './testing/findings.ts';
 
 const [vip] = wanted(declaredBy(['vip: 192.0.2.10/24']), 'vip');

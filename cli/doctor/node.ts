@@ -1,38 +1,30 @@
 /** Checks one machine: reads the facts of each subject and has them judged. Where they cannot be read, that is the finding, and the other checks go on. */
+
+import { existsSync } from 'node:fs';
 import { membership, type NodeFile } from '../../node-agent/link/index.ts';
 import { LIST_TYPES, listsUsedBy, notifyPath, Policy, PolicyError, readNotify } from '../../node-agent/policy/index.ts';
-import { DEFAULT_STATE_DIR, identityFiles } from '../../node-agent/state/index.ts';
-import { type SeenProcess, Systemd, seenProcesses, textOf } from '../../node-agent/system/index.ts';
-import { addressFindings, type Owner } from './addresses.ts';
-import { agentFindings, guardFindings, stateDirFindings } from './agent.ts';
-import { coordinatorFindings, membershipFindings } from './coordinator.ts';
-import { type Declared, wanted } from './declared.ts';
-import { drbdFindings } from './drbd.ts';
-import { type Check, type Finding, sayer } from './finding.ts';
-import { machineFindings } from './machine.ts';
-import { managerFindings, readManagers } from './managers.ts';
-import { type MountFacts, mountFindings } from './mounts.ts';
-import { networkSettingFindings } from './network-settings.ts';
-import { packageFindings } from './packages.ts';
-import { peerFindings } from './peers.ts';
-import { type PolicyFacts, policyFindings } from './policy.ts';
-import { readDrbd } from './read-drbd.ts';
+import type { Owner } from '../../node-agent/resources/index.ts';
+import { identityFiles } from '../../node-agent/state/index.ts';
+import { type SeenProcess, Systemd, seenProcesses } from '../../node-agent/system/index.ts';
 import {
+  agentFindings,
   agentProcess,
+  guardFindings,
   readAgentProcess,
-  readCoordinator,
-  readDirtyBytes,
   readGuard,
-  readMachine,
   readStateDir,
-  readWatchdogs,
-} from './read-machine.ts';
-import { readNetwork, readSetting } from './read-network.ts';
-import { type PeerQuestion, readPeers } from './read-peers.ts';
-import { readMountFacts, readPackages, readUnits, systemdHere } from './read-resources.ts';
-import { timingFindings } from './timing.ts';
-import { unitFindings } from './units.ts';
-import { watchdogFindings } from './watchdog.ts';
+  stateDirFindings,
+} from './agent.ts';
+import { coordinatorFindings, membershipFindings, readCoordinator } from './coordinator.ts';
+import { type Declared, wanted } from './declared.ts';
+import { type Finding, guarded, sayer } from './finding.ts';
+import { machineFindings, readMachine } from './machine.ts';
+import { managerFindings, readManagers } from './managers.ts';
+import { askNeighbours } from './neighbours.ts';
+import { type PeerQuestion, peerFindings, readPeers } from './peers.ts';
+import { type PolicyFacts, policyFindings } from './policy.ts';
+import { resourceFindings } from './resources.ts';
+import { readWatchdogs, watchdogFindings } from './watchdog.ts';
 
 interface NodeOptions {
   readonly stateDir: string;
@@ -51,7 +43,8 @@ interface NodeOptions {
 }
 
 export async function examineNode(options: NodeOptions): Promise<Finding[]> {
-  const systemd = systemdHere() ? new Systemd() : undefined;
+  // sd_booted(3)
+  const systemd = existsSync('/run/systemd/system') ? new Systemd() : undefined;
   try {
     const seen = seenProcesses();
     return [
@@ -72,15 +65,6 @@ export async function examineNode(options: NodeOptions): Promise<Finding[]> {
   }
 }
 
-/** When reading or judging throws, the finding is `unknown` with the reason. */
-async function guarded(check: Check, subject: string, examine: () => Promise<Finding[]>): Promise<Finding[]> {
-  try {
-    return await examine();
-  } catch (error) {
-    return sayer(check).unknown(subject, `could not be looked at: ${textOf(error)}`);
-  }
-}
-
 function nothingDeclared(): Finding[] {
   return sayer('configuration').unknown(
     'this node',
@@ -89,51 +73,22 @@ function nothingDeclared(): Finding[] {
   );
 }
 
-async function examineDeclared(
-  options: NodeOptions,
-  declared: Declared,
-  systemd: Systemd | undefined,
-): Promise<Finding[]> {
-  const vips = wanted(declared, 'vip');
-  const notify = await guarded('notify', 'notify.yaml', () => notifyFindings(options.stateDir));
+async function examineDeclared(options: NodeOptions, declared: Declared, systemd: Systemd | undefined) {
   let policy: Policy | undefined;
-  let addresses: Finding[] = [];
-  let settings: Finding[] = [];
-  const policies = await guarded('policy', 'policy.yaml', async () => {
-    const facts = await readPolicy(options);
-    if ('policy' in facts) policy = facts.policy;
-    return policyFindings(facts, declared);
-  });
-  if (vips.length > 0)
-    addresses = await guarded('addresses', 'interfaces', async () => {
-      const { network, facts, places } = await readNetwork(vips, options.guardPath, options.ownerOf);
-      settings = await guarded('network-settings', 'sysctl', async () => networkSettingFindings(places, readSetting));
-      return addressFindings(network, facts);
-    });
-  let mounts: readonly MountFacts[] = [];
-  const fileSystems = await guarded('mounts', 'file systems', async () => {
-    mounts = await readMountFacts(declared, systemd);
-    return mountFindings(mounts);
-  });
-  let timing: Finding[] = [];
-  const packages = await guarded('packages', 'programs', async () => {
-    const read = await readPackages(declared, policy);
-    const withoutJournal = mounts.filter(({ ext }) => ext?.journal === false).map((mount) => mount.wanted);
-    timing = timingFindings({ advised: read.advised, withoutJournal, dirtyBytes: readDirtyBytes() }, declared);
-    return packageFindings(read.packages);
-  });
-  const replicas = await guarded('drbd', 'DRBD', async () => drbdFindings(await readDrbd(declared), declared.timing));
-  const units = await guarded('units', 'systemd', async () => unitFindings(await readUnits(declared, systemd)));
   return [
-    ...policies,
-    ...notify,
-    ...packages,
-    ...units,
-    ...replicas,
-    ...fileSystems,
-    ...addresses,
-    ...settings,
-    ...timing,
+    ...(await guarded('policy', 'policy.yaml', async () => {
+      const facts = await readPolicy(options);
+      if ('policy' in facts) policy = facts.policy;
+      return policyFindings(facts, declared);
+    })),
+    ...(await guarded('notify', 'notify.yaml', () => notifyFindings(options.stateDir))),
+    ...(await resourceFindings(declared, {
+      timing: declared.timing,
+      systemd,
+      isAllowed: (resource) => policy?.check(resource).allowed === true,
+      ownerOf: options.ownerOf,
+      askNeighbours: (questions) => askNeighbours(options.guardPath, questions),
+    })),
   ];
 }
 
@@ -175,7 +130,8 @@ async function examineAgent(
 ): Promise<Finding[]> {
   const { stateDir, declared, agentAnswers: answers } = options;
   const runsServices = declared !== undefined && wanted(declared, 'service').length > 0;
-  const of = { stateDir, defaultStateDir: DEFAULT_STATE_DIR, answers, runsServices, seen, systemd };
+  const agentPid = agentProcess(stateDir, seen)?.pid;
+  const agent = async () => ({ stateDir, answers, runsServices, ...(await readAgentProcess(agentPid, systemd)) });
   const left = membershipFindings(joined, await membership(stateDir));
   // a node that was removed is told nothing of the others
   const peers = left.length === 0 ? options.peers : undefined;
@@ -184,14 +140,13 @@ async function examineAgent(
     ...(await guarded('coordinator', joined.url, async () =>
       coordinatorFindings(await readCoordinator(joined.url), declared?.timing),
     )),
-    ...(await guarded('agent', 'agent', async () => agentFindings(await readAgentProcess(of), declared?.timing))),
+    ...(await guarded('agent', 'agent', async () => agentFindings(await agent(), declared?.timing))),
     ...(await guarded('guard', 'guard', async () => guardFindings(readGuard(stateDir, seen, options.oldGuard)))),
     ...(peers === undefined || declared === undefined
       ? []
-      : await guarded('peers', 'peers', async () => {
-          const agentPid = agentProcess(stateDir, DEFAULT_STATE_DIR, seen)?.pid;
-          return peerFindings(await readPeers({ ...peers, stateDir, agentPid, seen }), declared);
-        })),
+      : await guarded('peers', 'peers', async () =>
+          peerFindings(await readPeers({ ...peers, stateDir, agentPid, seen }), declared),
+        )),
     ...(await guarded('state-directory', stateDir, async () => stateDirFindings(await readStateDir(stateDir)))),
   ];
 }

@@ -8,8 +8,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { StateFile } from '../../node-agent/state/state-file.ts';
 import type { Declared } from './declared.ts';
-import { type PeerFacts, peerFindings } from './peers.ts';
-import { collides, type PeerQuestion, readPeers, udpSockets } from './read-peers.ts';
+import { collides, type PeerFacts, type PeerQuestion, peerFindings, readPeers, udpSockets } from './peers.ts';
 import { declaredBy, expectFindings } from './testing/findings.ts';
 
 type Expected = readonly [RegExp, RegExp?];

@@ -1,13 +1,22 @@
 /** Judgements of what the declared resources need: programs, units, file systems. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import {
+  fileSystemFindings,
+  type MountFacts,
+  mountFindings,
+  mountToolFindings,
+  parseFstab,
+  unitStemOf,
+} from '../../node-agent/resources/mount/diagnose.ts';
+import { type AgentFacts, packageFindings } from '../../node-agent/resources/ocf/diagnose.ts';
+import { unitFindings } from '../../node-agent/resources/service/diagnose.ts';
+import { toolFindings } from '../../node-agent/resources/vip/diagnose.ts';
 import { origin, unitState } from '../../node-agent/system/testing/system.ts';
+import { sayer } from '../../schemas/doctor.ts';
 import { wanted } from './declared.ts';
-import { type MountFacts, mountFindings } from './mounts.ts';
-import { type AgentFacts, type PackageFacts, packageFindings } from './packages.ts';
-import { parseFstab, unitStemOf } from './read-resources.ts';
+import { runDiagnoses } from './resources.ts';
 import { declaredBy, expectFindings } from './testing/findings.ts';
-import { unitFindings } from './units.ts';
 
 const declared = declaredBy([
   'vip: 192.0.2.10/24',
@@ -20,14 +29,30 @@ const [service] = wanted(declared, 'service');
 const [mount] = wanted(declared, 'mount');
 assert.ok(ocf !== undefined && service !== undefined && mount !== undefined);
 
-const installed: PackageFacts = {
-  missingTools: new Set(),
+const installed = {
+  missingTools: new Set<string>(),
   vips: wanted(declared, 'vip'),
   mounts: wanted(declared, 'mount'),
-  fileSystems: new Set(['ext4']),
+  fileSystems: new Set(['ext4']) as Set<string> | undefined,
   kernel: '6.1.0',
-  agents: [{ wanted: ocf, programs: [] }],
+  agents: [{ wanted: ocf, programs: [] }] as AgentFacts[],
 };
+type PackageFacts = typeof installed;
+
+async function packagesSection({ missingTools, vips, mounts, fileSystems, kernel, agents }: PackageFacts) {
+  const sections = [
+    toolFindings(vips, (tool) => !missingTools.has(tool)),
+    [...mountToolFindings(mounts, (tool) => missingTools.has(tool))],
+    fileSystemFindings(mounts, fileSystems, kernel),
+    agents.flatMap(packageFindings),
+  ];
+  const found = await runDiagnoses(
+    sections.map((findings) => ({ packages: () => findings })),
+    declared.timing,
+  );
+  return found.filter(({ check }) => check === 'packages');
+}
+
 const agent = (facts: Partial<AgentFacts>): PackageFacts => ({
   ...installed,
   agents: [{ wanted: ocf, programs: [], ...facts }],
@@ -60,12 +85,12 @@ const packageTable: readonly (readonly [string, PackageFacts, ...(readonly [RegE
   ['modules that cannot be listed', { ...installed, fileSystems: undefined }, [/^ok/]],
   [
     'an agent that is missing',
-    agent({ problem: 'the agent heartbeat:mysql is not installed', missing: true }),
+    agent({ fault: { problem: 'the agent heartbeat:mysql is not installed', absent: true } }),
     [/^error web\/mysql: .*not installed/, /^apt-get install resource-agents$/],
   ],
   [
     'an agent that others may write',
-    agent({ problem: '/x can be written by others than root; chmod go-w /x' }),
+    agent({ fault: { problem: '/x can be written by others than root; chmod go-w /x', fix: 'chmod go-w /x' } }),
     [/^error/, /^chmod go-w \/x$/],
   ],
   [
@@ -90,7 +115,7 @@ const packageTable: readonly (readonly [string, PackageFacts, ...(readonly [RegE
   ],
 ];
 for (const [what, facts, ...expected] of packageTable)
-  test(`packages: ${what}`, () => expectFindings(packageFindings(facts), expected));
+  test(`packages: ${what}`, async () => expectFindings(await packagesSection(facts), expected));
 
 const unit = 'nginx.service';
 const unitTable: readonly (readonly [string, Parameters<typeof unitState>[1], readonly string[], RegExp, RegExp?])[] = [
@@ -160,7 +185,7 @@ const sound: MountFacts = {
   device: { is: 'device', number: '8:17', path: '/dev/sdb1' },
   content: { type: 'ext4' },
   ext: { clean: true, errors: false, journal: true },
-  mounted: undefined,
+  elsewhere: undefined,
   covered: undefined,
   fstab: [],
   units: new Map(),
@@ -168,7 +193,7 @@ const sound: MountFacts = {
 const line = (options: string) => [{ line: 4, spec: 'UUID=x', directory: '/srv/www', options: options.split(',') }];
 const mountTable: readonly (readonly [string, Partial<MountFacts>, ...(readonly [RegExp, RegExp?])[]])[] = [
   ['as declared', {}, [/^ok web\/mount-srv-www/]],
-  ['mounted in its place', { mounted: 'in place' }, [/^ok/]],
+  ['mounted in its place', { elsewhere: undefined }, [/^ok/]],
   ['ext3 may be mounted as ext4', { content: { type: 'ext3' } }, [/^ok/]],
   [
     'no device',
@@ -187,15 +212,15 @@ const mountTable: readonly (readonly [string, Partial<MountFacts>, ...(readonly 
     { content: { unreadable: 'No medium found' } },
     [/^unknown .*could not be read: No medium found/],
   ],
-  ['mounted elsewhere', { mounted: { elsewhere: '/mnt' } }, [/^error .*mounted already at \/mnt/, /^umount \/mnt$/]],
+  ['mounted elsewhere', { elsewhere: { path: '/mnt' } }, [/^error .*mounted already at \/mnt/, /^umount \/mnt$/]],
   [
     'mounted elsewhere, by a name of two words',
-    { mounted: { elsewhere: '/mnt/my disk' } },
+    { elsewhere: { path: '/mnt/my disk' } },
     [/^error/, /^umount '\/mnt\/my disk'$/],
   ],
   [
     'mounted in a container',
-    { mounted: { elsewhere: '/srv in the mount namespace of process 7' } },
+    { elsewhere: { path: '/srv', pid: 7 } },
     [/^error/, /^nsenter --target 7 --mount umount \/srv$/],
   ],
   [
@@ -243,7 +268,7 @@ const mountTable: readonly (readonly [string, Partial<MountFacts>, ...(readonly 
   [
     'the unit that systemd makes of what is mounted',
     {
-      mounted: 'in place',
+      elsewhere: undefined,
       units: new Map([['srv-www.mount', { ...origin, file: '', active: 'active', wantedBy: ['local-fs.target'] }]]),
     },
     [/^ok/],
@@ -288,3 +313,17 @@ for (const [directory, stem] of [
   ['/', '-'],
 ] as const)
   test(`the mount unit of ${directory} is ${stem}.mount`, () => assert.equal(unitStemOf(directory), stem));
+
+test('a check that throws is unknown, the others run, and sections keep their order', async () => {
+  const found = await runDiagnoses(
+    [
+      { script: () => sayer('script').ok('own', 'section'), mounts: () => Promise.reject(new Error('EIO')) },
+      { packages: () => [] },
+    ],
+    declared.timing,
+  );
+  assert.deepEqual(
+    found.map(({ check, level }) => `${check} ${level}`),
+    ['packages ok', 'mounts unknown', 'script ok', 'timing ok'],
+  );
+});

@@ -1,19 +1,30 @@
 /** Checks the watchdog: whether there is one, what has it open, and whether it fits the lease and the demands of groups. */
 
 import { LOAD_SOFTDOG } from '../../node-agent/leases/index.ts';
+import { resetFile } from '../../node-agent/state/index.ts';
 import type { WatchdogDevice } from '../../node-agent/system/index.ts';
+import { type SeenProcess, textAt, watchdogDevices, watchdogHolder } from '../../node-agent/system/index.ts';
 import { fencingProblem } from '../../schemas/wire/fencing.ts';
+import { guardProcess, optionIn } from './agent.ts';
 import type { Declared } from './declared.ts';
 import { type Finding, sayer } from './finding.ts';
 
-export interface WatchdogFacts {
-  readonly devices: readonly WatchdogDevice[];
-  /** What has a watchdog open, other than the guard: `systemd (process 1)`. */
-  readonly holder: string | undefined;
-  /** With which the running guard was started; without one, as chosen at `join`. */
-  readonly chosen: 'none' | 'watchdog' | 'sysrq';
-  readonly device: string;
+/** The device is never opened: that alone would arm it. */
+export function readWatchdogs(stateDir: string, seen: readonly SeenProcess[]) {
+  const guard = guardProcess(stateDir, seen);
+  const words = guard?.argv ?? (textAt(resetFile(stateDir)) ?? '').split(/[\s"]+/);
+  const reset = optionIn(words, '--reset');
+  return {
+    devices: watchdogDevices(),
+    /** What has a watchdog open, other than the guard: `systemd (process 1)`. */
+    holder: watchdogHolder(guard?.pid),
+    /** With which the running guard was started; without one, as chosen at `join`. */
+    chosen: (['watchdog', 'sysrq'] as const).find((one) => one === reset) ?? ('none' as const),
+    device: optionIn(words, '--watchdog') ?? '/dev/watchdog',
+  };
 }
+
+export type WatchdogFacts = ReturnType<typeof readWatchdogs>;
 
 const { ok, warning, error } = sayer('watchdog');
 const CHOOSE = '--reset=watchdog in reset.env of the state directory, which says how (docs/operations.md, Watchdog)';

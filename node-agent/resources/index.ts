@@ -12,41 +12,26 @@ import { service } from './service/type.ts';
 import { vip } from './vip/type.ts';
 
 export { AbsentResource } from './absent.ts';
-export { isOurHandler } from './drbd/attend.ts';
-export { Drbd } from './drbd/command.ts';
-export { type DrbdConfig, optionOf } from './drbd/config.ts';
-export { drbdResources } from './drbd/drbd.ts';
-export { copyFrom } from './drbd/state.ts';
-export { type ExtState, extState, needsCheck, SUPERBLOCK_BYTES, typeFits } from './mount/check.ts';
-export { mountedAt } from './mount/mount.ts';
 export {
-  agentProblem,
-  BASE_ENVIRONMENT,
-  findAgent,
-  isParameterName,
-  MetadataCache,
-  parseAgentName,
-} from './ocf/agents.ts';
-export { findAction } from './ocf/metadata.ts';
-export { parameterProblem } from './ocf/ocf.ts';
+  type Asked,
+  type Diagnosis,
+  type DiagnosisContext,
+  NO_SYSTEMD,
+  type Owner,
+  type Question,
+  type Wanted,
+} from './diagnosis.ts';
+export { Drbd } from './drbd/command.ts';
+export { copyFrom } from './drbd/state.ts';
+export { isParameterName, parseAgentName } from './ocf/agents.ts';
 export { Instances, type PromotionContext } from './ocf/promotable/instances.ts';
 export { type InstanceMachine, instanceMachine } from './ocf/promotable/machine.ts';
 export * from './permission.ts';
 export type * from './resource.ts';
 export { AGENT_UNIT, leaveUnits } from './service/drop-in.ts';
 export { releaseUnits } from './service/service.ts';
-export { type Starters, serviceTrouble, startersOf } from './service/starters.ts';
 export { leaveAddress } from './vip/leave.ts';
-export {
-  choosePlace,
-  duplicateOf,
-  holdersOf,
-  isLeased,
-  markCommand,
-  type NoPlace,
-  type Place,
-  parseVipAddress,
-} from './vip/place.ts';
+export { holdersOf, isLeased } from './vip/place.ts';
 export { ROUTE_LIST } from './vip/type.ts';
 
 const TYPES: { readonly [Type in ResourceKind]: ResourceType<DeclarationOf<Type>, PromotionContext> } = {

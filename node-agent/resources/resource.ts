@@ -1,14 +1,16 @@
 /**
  * The contract of a resource: what every type implements, and what it is given.
  *
- * To add a type, write its declaration (1) and add it to `declarationSchema`; from then on `npm run check` names each entry that is missing.
- * 1. schemas/resources/TYPE.ts: what people write and what agents are told, as a `Kind` (kind.ts there); and the lists in index.ts there.
- * 2. schemas/limits.ts, `OPERATION_TIMES`: how long its actions may take unless the document says otherwise.
- * 3. node-agent/resources/TYPE/: a class that implements `Resource` below; and its `ResourceType` in index.ts here.
- * 4. node-agent/policy/types.ts: which entries an administrator allows it by.
- * 5. Only if it takes something that the guard cannot take away yet: a `Holding` below, its words in node-agent/guard/client.ts and
- *    state.ts, and in C beside them a line in each function of holdings.c, and a file that takes it away, called by force.c.
- * `npm run schema` then writes the references. Tests of one type are beside it; hosts for them make test/lab/.
+ * A new type is two files and a line in each of two lists. `drbd` is a short example of both.
+ * 1. schemas/resources/TYPE.ts: a `Kind` (kind.ts there) with its document keys, its declaration, default timeouts,
+ *    exclusive keys, risk, and a capability, so that older agents are not sent it. Add it to `WRITTEN` in index.ts there.
+ * 2. node-agent/resources/TYPE/type.ts: a `ResourceType` with the driver (a `Resource`), its list in policy.yaml, the
+ *    permissions that a declaration needs, and `diagnose`, which should call the same probes as `obstacle`. Add it to
+ *    `TYPES` in index.ts here.
+ * `npm run schema` then writes the references. Tests of a type are beside it; test/lab/ makes hosts for them.
+ *
+ * Only a new kind of `Holding`, which the guard must release, needs more: its encoding in node-agent/guard/client.ts and
+ * state.ts, a line in each function of holdings.c, and a C file that releases it, called by force.c.
  *
  * The runner (groups/runner/runner.ts) decides when each method is called; an implementation only carries it out. Rules for implementations:
  * - Every action is idempotent: to start what runs, or to stop what is stopped, succeeds.
@@ -21,6 +23,7 @@ import type { OperationTimes } from '../../schemas/limits.ts';
 import type { common, DeclaredTimes, ResourceDeclaration } from '../../schemas/resources/index.ts';
 import type { Copy } from '../../schemas/wire/copies.ts';
 import { type Addresses, type Cgroups, type Log, textOf } from '../system/index.ts';
+import type { Diagnosed, Diagnosis, DiagnosisContext } from './diagnosis.ts';
 import type { AllowList, Permission } from './permission.ts';
 
 export type { OperationTimes };
@@ -38,6 +41,8 @@ export interface ResourceType<Declaration, Context = ResourceContext> {
   permissions(declaration: Omit<Declaration, keyof typeof common>): readonly Permission[];
   /** What a second copy on another node damages at once: data on a shared disk, or traffic to an address. Undefined: neither, so it may stop gracefully. */
   secondHarms(declaration: Declaration): 'data' | 'traffic' | undefined;
+  /** Its checks in `holdfast doctor`. @param resources all of this type that the node may run, at least one. */
+  diagnose?(resources: readonly Diagnosed<Declaration>[], context: DiagnosisContext): Diagnosis;
   /** The names on this node that the declaration may have mistyped. Absent: it names nothing that could be looked up. */
   alternatives?(declaration: Declaration, addresses: Addresses): Promise<Alternatives | undefined>;
 }

@@ -28,10 +28,9 @@ export interface Bounds {
   readonly timeoutMs?: number;
 }
 
-export type ReadConfig =
-  | { readonly resources: ReadonlyMap<string, DrbdConfig> }
-  /** `missing`: drbd-utils are not installed. */
-  | { readonly problem: string; readonly missing?: true };
+/** `missing`: drbd-utils are not installed. `unreadable`: drbdadm fails on the files, or prints no configuration. */
+export type ConfigProblem = { readonly problem: string; readonly missing?: true; readonly unreadable?: true };
+export type ReadConfig = { readonly resources: ReadonlyMap<string, DrbdConfig> } | ConfigProblem;
 
 export class Drbd {
   readonly pending: PendingSteps;
@@ -64,12 +63,13 @@ export class Drbd {
     const read = await this.#run('drbdadm', ['-d', 'dump-xml'], { ...bounds, stdoutLimit: MAX_CONFIG_BYTES });
     // without any resource drbdadm may fail and print nothing else
     if (read.code !== 0 && /no resources defined/.test(read.output)) return { resources: new Map() };
-    if (read.code !== 0) return { problem: `the DRBD configuration cannot be read: ${firstLine(read)} (drbdadm dump)` };
+    if (read.code !== 0)
+      return { problem: `the DRBD configuration cannot be read: ${firstLine(read)} (drbdadm dump)`, unreadable: true };
     if (read.truncated) return { problem: 'the DRBD configuration is larger than this agent reads' };
     try {
       return { resources: parseDrbdConfig(read.stdout) };
     } catch (error) {
-      return { problem: `the DRBD configuration cannot be read: ${textOf(error)}` };
+      return { problem: `the DRBD configuration cannot be read: ${textOf(error)}`, unreadable: true };
     }
   }
 

@@ -3,10 +3,12 @@
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
 import { listPermission } from '../permission.ts';
 import type { ResourceType } from '../resource.ts';
+import { diagnose } from './diagnose.ts';
 import { DrbdResource, drbdResources } from './drbd.ts';
 
 export const drbd: ResourceType<DeclarationOf<'drbd'>> = {
   create: DrbdResource.create,
+  diagnose,
   secondHarms: () => 'data',
   allowList: {
     option: { value: 'NAME', hint: 'DRBD resources: drbd=r0' },

@@ -1,4 +1,5 @@
-/** Whether a file system has to be checked before it is mounted. */
+/** Probes of a device before it is mounted, shared by the start, `obstacle` and `holdfast doctor`. */
+import { type FoundDevice, type MountTool, otherNamespaces, readMounts } from '../../system/index.ts';
 
 /** Of an ext2, ext3 or ext4 file system (Documentation/filesystems/ext4, "The Super Block"). */
 export interface ExtState {
@@ -34,3 +35,35 @@ export function needsCheck(state: ExtState): boolean {
 export function typeFits(wanted: string, found: string): boolean {
   return wanted === found || (wanted === 'ext4' && (found === 'ext3' || found === 'ext2'));
 }
+
+export const REQUIRED_TOOLS = ['mount', 'umount', 'blkid'] as const;
+export const packageOf = (tool: MountTool) =>
+  tool === 'blkid' ? 'util-linux' : tool === 'e2fsck' ? 'e2fsprogs' : 'mount';
+export const blkidArguments = (path: string) => ['-p', '-o', 'value', '-s', 'TYPE', '--', path];
+
+/** Why the name is not that of a block device. */
+export function deviceFault(name: string, found: Exclude<FoundDevice, { is: 'device' }>) {
+  if (found.is === 'other') return { reason: found.what, fix: 'name a block device under /dev in the document' };
+  const fix = 'attach it, or correct the name in the document; what there is: lsblk -o NAME,FSTYPE,LABEL,PATH';
+  return { reason: `the device ${name} is not there`, fix };
+}
+
+/** `pid`: a process of the other mount namespace that has it. */
+type MountPoint = { readonly path: string; readonly pid?: number };
+
+/** Where a device is mounted, in this mount namespace or another. */
+export function mountedAt(number: string): MountPoint | undefined {
+  const own = readMounts().find((entry) => entry.device === number);
+  if (own !== undefined) return { path: own.mountPoint };
+  for (const pid of otherNamespaces()) {
+    const other = readMounts(pid).find((entry) => entry.device === number);
+    if (other !== undefined) return { path: other.mountPoint, pid };
+  }
+  return undefined;
+}
+
+export const mountPointText = ({ path, pid }: MountPoint) =>
+  pid === undefined ? path : `${path} in the mount namespace of process ${pid}`;
+
+export const mountedElsewhere = (device: string, at: MountPoint) =>
+  `${device} is mounted already at ${mountPointText(at)}, where Holdfast did not put it`;

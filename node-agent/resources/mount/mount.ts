@@ -11,7 +11,6 @@ import {
   type MountEntry,
   type MountTool,
   mountToolPath,
-  otherNamespaces,
   readDevice,
   readMounts,
   runMountTool,
@@ -21,10 +20,20 @@ import {
 } from '../../system/index.ts';
 import type { Holding, Obstacle, OperationTimes, Outcome, Probe, Resource, ResourceContext } from '../resource.ts';
 import { couldNotLook, fail, failedProbe, failure, timesWith } from '../resource.ts';
-import { extState, needsCheck, SUPERBLOCK_BYTES, typeFits } from './check.ts';
+import {
+  blkidArguments,
+  deviceFault,
+  extState,
+  mountedAt,
+  mountedElsewhere,
+  mountPointText,
+  needsCheck,
+  packageOf,
+  REQUIRED_TOOLS,
+  SUPERBLOCK_BYTES,
+  typeFits,
+} from './check.ts';
 import { lastLine, releaseMount } from './release.ts';
-
-const NEEDED = { mount: 'mount', umount: 'mount', blkid: 'util-linux' } as const;
 
 /** The device as it is now, or as last seen. */
 interface KnownDevice {
@@ -64,9 +73,9 @@ export class MountResource implements Resource {
       return {
         problem: `mount ${directory}: no cgroup v2 to mount it in, so that a mount under way could not be ended`,
       };
-    for (const [tool, from] of Object.entries(NEEDED) as [keyof typeof NEEDED, string][])
+    for (const tool of REQUIRED_TOOLS)
       if (mountToolPath(tool) === undefined)
-        return { problem: `mount ${directory}: ${tool} is not installed (apt-get install ${from})` };
+        return { problem: `mount ${directory}: ${tool} is not installed (apt-get install ${packageOf(tool)})` };
     return new MountResource(declaration, context, context.cgroups.group(context.group));
   }
 
@@ -95,7 +104,7 @@ export class MountResource implements Resource {
       const where = recurring && this.#owned && device !== undefined ? mountedAt(device.number) : undefined;
       return where === undefined
         ? { state: 'stopped' }
-        : failedProbe(`${directory} is not mounted any more, but ${name} still is at ${where}`);
+        : failedProbe(`${directory} is not mounted any more, but ${name} still is at ${mountPointText(where)}`);
     }
     const device = this.#find(mounts);
     if (here.device !== device?.number) {
@@ -149,8 +158,9 @@ export class MountResource implements Resource {
   #present(): KnownDevice | (Outcome & { readonly ok: false }) {
     const { device: name } = this.#declared;
     const found = findDevice(name);
-    if (found.is === 'missing') return fail(`the device ${name} is not there`);
-    return found.is === 'other' ? fail(found.what, 'hard') : found;
+    return found.is === 'device'
+      ? found
+      : fail(deviceFault(name, found).reason, found.is === 'other' ? 'hard' : 'soft');
   }
 
   /** Fails if something else is mounted at its mount point. */
@@ -177,11 +187,7 @@ export class MountResource implements Resource {
     if (taken !== undefined) return taken;
     if (topAt(mounts, directory) !== undefined) return this.#verified(found.number);
     const where = mountedAt(found.number);
-    if (where !== undefined)
-      return fail(
-        `${name} is mounted already at ${where}, where Holdfast did not put it; it was not mounted again`,
-        'hard',
-      );
+    if (where !== undefined) return fail(`${mountedElsewhere(name, where)}; it was not mounted again`, 'hard');
     if ((await deviceClaim(found.path)) === 'claimed') {
       const holders = deviceHolders(found.number);
       const by = holders.length === 0 ? 'the kernel' : holders.join(', ');
@@ -243,7 +249,7 @@ export class MountResource implements Resource {
     } catch (error) {
       return fail(`${name} cannot be read: ${textOf(error)}`);
     }
-    const probed = await this.#run('blkid', ['-p', '-o', 'value', '-s', 'TYPE', '--', path], signal);
+    const probed = await this.#run('blkid', blkidArguments(path), signal);
     if (probed.aborted) return fail('the start was called off');
     const found = probed.stdout.trim();
     if (probed.code === 2)
@@ -348,17 +354,6 @@ export class MountResource implements Resource {
       runMountTool(tool, args, { cgroup: path, timeoutMs: this.times.startMs, signal }),
     );
   }
-}
-
-/** Where a device is mounted, in this mount namespace or another. */
-export function mountedAt(number: string): string | undefined {
-  const own = readMounts().find((entry) => entry.device === number);
-  if (own !== undefined) return own.mountPoint;
-  for (const pid of otherNamespaces()) {
-    const other = readMounts(pid).find((entry) => entry.device === number);
-    if (other !== undefined) return `${other.mountPoint} in the mount namespace of process ${pid}`;
-  }
-  return undefined;
 }
 
 /** @returns the directory itself, or the nearest parent that exists; or why nothing can be mounted there. */

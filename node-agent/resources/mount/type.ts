@@ -4,10 +4,12 @@ import type { BareOf, DeclarationOf } from '../../../schemas/resources/index.ts'
 import { NO_DEVICES, optionsProblem } from '../../../schemas/resources/mount-fields.ts';
 import { isPlainPath, listPermission, matches, pathEntryProblem } from '../permission.ts';
 import type { ResourceType } from '../resource.ts';
+import { diagnose } from './diagnose.ts';
 import { MountResource } from './mount.ts';
 
 export const mount: ResourceType<DeclarationOf<'mount'>> = {
   create: MountResource.create,
+  diagnose,
   secondHarms: ({ disk }) => (disk === 'shared' ? 'data' : undefined),
   allowList: {
     option: { value: 'DIRECTORY', hint: 'mount points: mount=/srv/*' },

@@ -1,4 +1,4 @@
-import { readdirSync, realpathSync, type Stats, statSync } from 'node:fs';
+import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Cgroup, errnoOf, run, textOf } from '../../system/index.ts';
 import { MAX_METADATA_BYTES, type OcfMetadata, parseMetadata } from './metadata.ts';
@@ -39,7 +39,7 @@ export const BASE_ENVIRONMENT: Readonly<Record<string, string>> = {
 };
 const METADATA_TIMEOUT_MS = 10_000;
 
-/** @returns the agent of that name; what is wrong with the name otherwise. Whether it is installed is asked with {@link agentProblem}. */
+/** @returns the agent of that name; what is wrong with the name otherwise. Whether it is installed is asked with {@link agentFault}. */
 export function findAgent(name: string, root = OCF_ROOT): OcfAgent | { readonly problem: string } {
   const parsed = parseAgentName(name);
   if (parsed === undefined)
@@ -47,27 +47,32 @@ export function findAgent(name: string, root = OCF_ROOT): OcfAgent | { readonly 
   return { ...parsed, root, path: join(root, 'resource.d', parsed.provider, parsed.type) };
 }
 
+/** `absent`: its file is not there. `fix`: the command that repairs it. */
+export type AgentFault = { readonly problem: string; readonly absent?: boolean; readonly fix?: string };
+
 /**
  * Why the agent must not be run: it is missing, or somebody other than root can change it or put another in its place.
  * (An agent of the user that runs us counts as root's: then nothing is gained by it.)
  */
-export function agentProblem(agent: OcfAgent): string | undefined {
+export function agentFault(agent: OcfAgent): AgentFault | undefined {
   const { provider, type, root, path } = agent;
   try {
     const file = statSync(path);
-    if (!file.isFile() || (file.mode & 0o111) === 0) return `${path} is not an executable file`;
+    if (!file.isFile() || (file.mode & 0o111) === 0) return { problem: `${path} is not an executable file` };
     const real = realpathSync(path);
     const places = [path, real, root, join(root, 'resource.d'), join(root, 'resource.d', provider), join(real, '..')];
     for (const place of places) {
-      const problem = ownerProblem(place, statSync(place));
-      if (problem !== undefined) return problem;
+      const { uid, mode } = statSync(place);
+      if (uid !== 0 && uid !== process.geteuid?.()) return { problem: `${place} belongs to uid ${uid}, not to root` };
+      const fix = `chmod go-w ${place}`;
+      if ((mode & 0o022) !== 0) return { problem: `${place} can be written by others than root; ${fix}`, fix };
     }
     return undefined;
   } catch (error) {
     const code = errnoOf(error);
     if (code === 'ENOENT' || code === 'ENOTDIR')
-      return `the agent ${provider}:${type} is not installed: there is no ${path}`;
-    return `${path} cannot be looked at (${code})`;
+      return { problem: `the agent ${provider}:${type} is not installed: there is no ${path}`, absent: true };
+    return { problem: `${path} cannot be looked at (${code})`, absent: !existsSync(path) };
   }
 }
 
@@ -76,12 +81,6 @@ export function installedAgents(root = OCF_ROOT): string[] {
   const entries = (path: string) => readdirSync(path).filter((name) => !name.startsWith('.'));
   const place = join(root, 'resource.d');
   return entries(place).flatMap((provider) => entries(join(place, provider)).map((type) => `${provider}:${type}`));
-}
-
-function ownerProblem(path: string, stats: Stats): string | undefined {
-  if (stats.uid !== 0 && stats.uid !== process.geteuid?.()) return `${path} belongs to uid ${stats.uid}, not to root`;
-  if ((stats.mode & 0o022) !== 0) return `${path} can be written by others than root; chmod go-w ${path}`;
-  return undefined;
 }
 
 /** What became of asking an agent for its meta-data. `installed` false: no use in asking again. */
@@ -93,7 +92,7 @@ export type MetadataAnswer =
 export class MetadataCache {
   readonly #known = new Map<string, { readonly stamp: string; readonly metadata: OcfMetadata }>();
 
-  /** Runs `meta-data`, in the cgroup if one is given. The agent must have passed {@link agentProblem}. */
+  /** Runs `meta-data`, in the cgroup if one is given. The agent must have passed {@link agentFault}. */
   async get(agent: OcfAgent, cgroup?: Cgroup): Promise<MetadataAnswer> {
     const { mtimeMs, size, ino } = statSync(agent.path);
     const stamp = `${mtimeMs} ${size} ${ino}`;

@@ -20,7 +20,7 @@ import {
   timesWith,
 } from '../resource.ts';
 import { type Action, type Answer, runAction, STATE_DIRECTORY } from './action.ts';
-import { agentProblem, findAgent, isParameterName, MetadataCache, OCF_ROOT, type OcfAgent } from './agents.ts';
+import { agentFault, findAgent, isParameterName, MetadataCache, OCF_ROOT, type OcfAgent } from './agents.ts';
 import { monitorAfterStop, monitorResult, startOutcome, stopOutcome } from './codes.ts';
 import { takeProcesses } from './found.ts';
 import { findAction, type OcfMetadata, valueProblem } from './metadata.ts';
@@ -128,7 +128,7 @@ export class OcfResource implements Resource {
   ): Promise<OcfResource | Refused> {
     const agent = findAgent(declaration.agent, options.root ?? OCF_ROOT);
     if ('problem' in agent) return agent;
-    const problem = unsafeParameter(declaration.params) ?? agentProblem(agent);
+    const problem = unsafeParameter(declaration.params) ?? agentFault(agent)?.problem;
     if (problem !== undefined) return existsSync(agent.path) ? { problem } : { problem, absent: true };
     if (context.cgroups === undefined)
       return {
@@ -201,7 +201,7 @@ export class OcfResource implements Resource {
   }
 
   async obstacle(): Promise<Obstacle | undefined> {
-    const reason = agentProblem(this.#agent);
+    const reason = agentFault(this.#agent)?.problem;
     return reason === undefined ? undefined : { reason };
   }
 
@@ -210,7 +210,7 @@ export class OcfResource implements Resource {
   }
 
   async #start(signal: AbortSignal): Promise<Outcome> {
-    const problem = agentProblem(this.#agent) ?? (await this.#metadataProblem());
+    const problem = agentFault(this.#agent)?.problem ?? (await this.#metadataProblem());
     if (problem !== undefined) return fail(problem, 'hard');
     await this.#stopping?.answer;
     this.#cgroup.create();

@@ -3,6 +3,7 @@
 import { type DeclarationOf, dependenceOf } from '../../../schemas/resources/index.ts';
 import type { ResourceType } from '../resource.ts';
 import { installedAgents } from './agents.ts';
+import { diagnose } from './diagnose.ts';
 import { OcfResource } from './ocf.ts';
 import type { PromotionContext } from './promotable/instances.ts';
 import { PromotableResource } from './promotable/promotable.ts';
@@ -13,6 +14,7 @@ const OCF_DISKS = /:(Filesystem|LVM|LVM-activate|ZFS|Raid1|mdraid|drbd|iSCSILogi
 export const ocf: ResourceType<DeclarationOf<'ocf'>, PromotionContext> = {
   create: (declaration, context) =>
     (declaration.promotable === undefined ? OcfResource : PromotableResource).create(declaration, context),
+  diagnose,
   secondHarms(declaration) {
     if (OCF_DISKS.test(declaration.agent)) return 'data';
     return dependenceOf(declaration) === 'independent' ? 'traffic' : undefined;

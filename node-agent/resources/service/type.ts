@@ -3,10 +3,12 @@
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
 import { listPermission } from '../permission.ts';
 import type { ResourceType } from '../resource.ts';
+import { diagnose } from './diagnose.ts';
 import { ServiceResource, unitFiles } from './service.ts';
 
 export const service: ResourceType<DeclarationOf<'service'>> = {
   create: ServiceResource.create,
+  diagnose,
   secondHarms: () => undefined,
   allowList: {
     option: { value: 'UNIT', hint: 'a systemd unit: service=mariadb.service' },

@@ -95,11 +95,19 @@ export function holdersOf(
 export const isLeased = ({ entry }: Pick<Holder, 'entry'>): boolean => entry.finite && entry.marked === true;
 
 /** Of an address that is there without a lease. */
-export function ownReason({ interface: name, entry: { address, prefixLength, finite } }: Holder): string {
-  if (finite)
-    return `${address} is on ${name} without a lease: it is this node's own address, from DHCP or a router; name another one in the document`;
-  return `${address} is configured on ${name} for good: it is this node's own address, or was added by hand or by a program such as keepalived; if it is its own, name another one in the document; if not, end that program, and give it to the group: ${markCommand(name, address, prefixLength)}`;
+export function ownText({ interface: name, entry: { address, finite } }: Holder): string {
+  if (finite) return `${address} is on ${name} without a lease: it is this node's own address, from DHCP or a router`;
+  return `${address} is configured on ${name} for good: it is this node's own address, or was added by hand or by a program such as keepalived`;
 }
+
+export function ownReason(own: Holder): string {
+  const { address, prefixLength, finite } = own.entry;
+  if (finite) return `${ownText(own)}; name another one in the document`;
+  return `${ownText(own)}; if it is its own, name another one in the document; if not, end that program, and give it to the group: ${markCommand(own.interface, address, prefixLength)}`;
+}
+
+export const duplicateText = ({ interface: name, entry }: Holder): string =>
+  `${entry.address}/${entry.prefixLength} was added on ${name} for good, beside the address that goes with the lease`;
 
 /** What makes an address the group's without taking it away. Its lifetime is the time that a person has to apply the document. */
 export function markCommand(name: string, address: string, prefixLength: number): string {
@@ -117,8 +125,11 @@ export function linked(place: Place | NoPlace, interfaces: readonly NetworkInter
   return isDown ? linkDown(place.interface) : place;
 }
 
+export const strayText = (address: string, found: string, expected = 'no interface'): string =>
+  `${address} is on ${found}, where Holdfast did not put it (it belongs on ${expected})`;
+
 export function strayReason(address: string, found: string, expected: string | undefined): string {
-  return `${address} is on ${found}, where Holdfast did not put it (it belongs on ${expected ?? 'no interface'}); remove it: ip address delete ${address} dev ${found}`;
+  return `${strayText(address, found, expected)}; remove it: ip address delete ${address} dev ${found}`;
 }
 
 /** An address of IPv6 that is to have a shorter length than it has now is to bring the route of its subnet. */
@@ -198,7 +209,7 @@ export function duplicateFound(
   const { interface: name, entry } = own;
   if (entry.finite) return { note: `${ownReason(own)}; it is left when the lease ends` };
   const address = `${entry.address}/${entry.prefixLength}`;
-  const what = `${address} was added on ${name} for good, beside the address that goes with the lease`;
+  const what = duplicateText(own);
   if (mayRemove && isDispensable(entry, others)) return { note: what, surplus: what };
   const why = 'the route of the subnet, or other addresses, may go with it, so it is left';
   return { note: `${what}; ${why}: when they are not needed, ip address delete ${address} dev ${name}` };

@@ -12,11 +12,13 @@ import {
 import { Addresses, subnetsOf } from '../../system/index.ts';
 import { type AllowList, fixedDefaults, type ListPermission, listPermission } from '../permission.ts';
 import type { ResourceType } from '../resource.ts';
+import { diagnose } from './diagnose.ts';
 import { parseVipAddress } from './place.ts';
 import { createVip } from './routed.ts';
 
 export const vip: ResourceType<DeclarationOf<'vip'>> = {
   create: createVip,
+  diagnose,
   secondHarms: () => 'traffic',
   allowList: {
     option: { value: 'CIDR', hint: 'addresses of a subnet: vip=192.0.2.0/24' },

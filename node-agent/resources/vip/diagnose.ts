@@ -1,30 +1,61 @@
 /** Checks whether a virtual address can be added on this machine, and whether somebody else has it. */
+
+import { join } from 'node:path';
+import { type Finding, sayer } from '../../../schemas/doctor.ts';
+import { Addresses, type NetworkInterface, namesIn, textAt } from '../../system/index.ts';
+import {
+  type Asked,
+  type Diagnosis,
+  type DiagnosisContext,
+  isExecutable,
+  missingProgram,
+  type Owner,
+  type Wanted,
+} from '../diagnosis.ts';
 import {
   choosePlace,
   duplicateOf,
+  duplicateText,
   holdersOf,
   isLeased,
   markCommand,
   type NoPlace,
+  ownText,
   type Place,
   parseVipAddress,
-} from '../../node-agent/resources/index.ts';
-import type { NetworkInterface } from '../../node-agent/system/index.ts';
-import type { Wanted } from './declared.ts';
-import { type Finding, sayer } from './finding.ts';
+  strayText,
+} from './place.ts';
+import { networkSettingFindings, type Placed } from './sysctl.ts';
 
-/** The node that may have the address by its lease, as far as this node knows. */
-export type Owner =
-  | { readonly is: 'nobody' }
-  | { readonly is: 'node'; readonly node: string; readonly running: boolean }
-  | { readonly is: 'unknown'; readonly why: string };
+export function diagnose(resources: readonly Wanted<'vip'>[], context: DiagnosisContext): Diagnosis {
+  let places: readonly Placed[] = [];
+  return {
+    packages: () => toolFindings(resources),
+    async addresses() {
+      const interfaces = await new Addresses().read();
+      const macs = new Set(namesIn('/sys/class/net').flatMap((name) => textAt(`/sys/class/net/${name}/address`) ?? []));
+      const network = { interfaces, macs };
+      places = resources.flatMap((wanted) => {
+        const place = placeOf(network, wanted);
+        return place === undefined ? [] : [{ wanted, place }];
+      });
+      const askable = places.filter(({ place }) => place.neighbours);
+      const questions = askable.map(({ wanted, place }) => ({ interface: place.interface, address: bare(wanted) }));
+      const answers = await context.askNeighbours(questions);
+      const facts = resources.map((wanted) => ({
+        wanted,
+        asked: answers[askable.findIndex((one) => one.wanted === wanted)],
+        owner: context.ownerOf(wanted.group),
+        named: filesNaming(bare(wanted)),
+      }));
+      return addressFindings(network, facts);
+    },
+    'network-settings': () => networkSettingFindings(places),
+  };
+}
 
-/** The neighbours' answer; undefined where no interface fits the address, so that nobody was asked. */
-export type Asked =
-  | { readonly taken: false }
-  | { readonly taken: true; readonly mac: string }
-  | { readonly notAsked: string }
-  | undefined;
+export const toolFindings = (vips: readonly Wanted<'vip'>[], isInstalled = isExecutable) =>
+  isInstalled('ip') ? [] : missingProgram('ip', 'iproute2', vips);
 
 export interface AddressFacts {
   readonly wanted: Wanted<'vip'>;
@@ -61,23 +92,13 @@ function placeFindings({ interfaces, macs }: NetworkFacts, facts: AddressFacts):
   const { address } = vip;
   const holders = holdersOf(interfaces, address, resource.interface);
   const own = holders.find((holder) => !isLeased(holder));
-  if (own?.entry.finite)
-    return error(
-      subject,
-      `${address} is on ${own.interface} without a lease: it is this node's own address, from DHCP or a router`,
-      'name another address in the document',
-    );
+  if (own?.entry.finite) return error(subject, ownText(own), 'name another address in the document');
   if (own !== undefined) {
     const removal = `ip address delete ${address}/${own.entry.prefixLength} dev ${own.interface}`;
-    if (duplicateOf(holders, undefined) !== undefined)
-      return warning(
-        subject,
-        `${address}/${own.entry.prefixLength} was added on ${own.interface} for good, beside the address that goes with the lease`,
-        removal,
-      );
+    if (duplicateOf(holders, undefined) !== undefined) return warning(subject, duplicateText(own), removal);
     return error(
       subject,
-      `${address} is configured on ${own.interface} for good: it is this node's own address, or was added by hand or by a program such as keepalived`,
+      ownText(own),
       `if it is its own, name another address in the document; if another cluster manager has left it for the group: ${markCommand(own.interface, address, own.entry.prefixLength)}; otherwise: ${removal}`,
     );
   }
@@ -87,19 +108,16 @@ function placeFindings({ interfaces, macs }: NetworkFacts, facts: AddressFacts):
   if (stray !== undefined)
     return error(
       subject,
-      `${address} is on ${stray.interface}, where Holdfast did not put it (it belongs on ${place.interface})`,
+      strayText(address, stray.interface, place.interface),
       `ip address delete ${address}/${stray.entry.prefixLength} dev ${stray.interface}`,
     );
-  return conflictFinding(facts, place, address, holders.length > 0, macs);
+  return conflictFinding(facts, place, holders.length > 0, macs);
 }
 
-function conflictFinding(
-  { wanted: { subject }, asked, owner }: AddressFacts,
-  place: Place,
-  address: string,
-  here: boolean,
-  macs: ReadonlySet<string>,
-): Finding[] {
+function conflictFinding(facts: AddressFacts, place: Place, here: boolean, macs: ReadonlySet<string>): Finding[] {
+  const { wanted, asked, owner } = facts;
+  const { subject } = wanted;
+  const address = bare(wanted);
   const on = place.interface;
   if (!place.neighbours) return ok(subject, `${address} goes to ${on}, where there are no neighbours to ask`);
   if (asked === undefined || 'notAsked' in asked)
@@ -107,7 +125,7 @@ function conflictFinding(
       subject,
       `whether somebody else has ${address} was not asked: ${asked?.notAsked ?? 'no place to ask from'}`,
     );
-  if (asked.taken && !macs.has(asked.mac)) return takenFinding(subject, address, on, asked.mac, here, owner);
+  if (asked.taken && !macs.has(asked.mac)) return takenFinding(facts, on, asked.mac, here);
   if (here) return ok(subject, `${address} is on ${on} here, and nobody else answers for it`);
   if (owner.is === 'node' && owner.running)
     return warning(
@@ -118,14 +136,9 @@ function conflictFinding(
   return ok(subject, `nobody answers for ${address} on ${on}`);
 }
 
-function takenFinding(
-  subject: string,
-  address: string,
-  on: string,
-  mac: string,
-  here: boolean,
-  owner: Owner,
-): Finding[] {
+function takenFinding({ wanted, owner }: AddressFacts, on: string, mac: string, here: boolean): Finding[] {
+  const { subject } = wanted;
+  const address = bare(wanted);
   const conflict = (what: string) =>
     error(
       subject,
@@ -166,4 +179,33 @@ function fixOf({ severity, down }: NoPlace, address: string): string {
   return severity === 'hard'
     ? `name the interface in ${named}`
     : `give an interface an address of the subnet, or name it in ${named}`;
+}
+
+/** In the kernel's spelling. */
+function bare({ resource }: Wanted<'vip'>): string {
+  const vip = parseVipAddress(resource.address);
+  return 'problem' in vip ? resource.address : vip.address;
+}
+
+const NETWORK_FILES = ['/etc/network/interfaces', '/etc/keepalived/keepalived.conf'];
+
+const NETWORK_DIRECTORIES = [
+  '/etc/network/interfaces.d',
+  '/etc/systemd/network',
+  '/etc/netplan',
+  '/etc/NetworkManager/system-connections',
+];
+
+/** Lines of the node's network configuration in which the address stands as a whole word, comments left out. */
+function filesNaming(address: string): { path: string; line: number }[] {
+  const word = new RegExp(`(?:^|[^0-9a-fA-F.:])${address.replaceAll('.', '\\.')}(?:[^0-9a-fA-F.:]|$)`, 'i');
+  const files = [
+    ...NETWORK_FILES,
+    ...NETWORK_DIRECTORIES.flatMap((directory) => namesIn(directory).map((name) => join(directory, name))),
+  ];
+  return files.flatMap((path) => {
+    const lines = (textAt(path) ?? '').split('\n');
+    const at = lines.findIndex((line) => !/^\s*[#;!]/.test(line) && word.test(line));
+    return at === -1 ? [] : [{ path, line: at + 1 }];
+  });
 }

@@ -1,0 +1,78 @@
+/** What a type of resource is given and returns for `holdfast doctor`. A diagnosis changes nothing on the machine. */
+
+import { accessSync, constants } from 'node:fs';
+import { join } from 'node:path';
+import type { Check } from '../../schemas/doctor.ts';
+import { type Finding, sayer } from '../../schemas/doctor.ts';
+import type { LeaseTiming } from '../../schemas/limits.ts';
+import type { DeclarationOf, ResourceDeclaration, ResourceKind } from '../../schemas/resources/index.ts';
+import { type Systemd, tolerating } from '../system/index.ts';
+import { BASE_ENVIRONMENT } from './ocf/agents.ts';
+
+/** One declared resource and the group that it belongs to. */
+export interface Diagnosed<Declaration> {
+  readonly group: string;
+  /** `web/nginx`, as status and why name it. */
+  readonly subject: string;
+  /** The group needs no lease. */
+  readonly everywhere?: boolean;
+  readonly resource: Declaration;
+}
+export type Wanted<Type extends ResourceKind> = Diagnosed<DeclarationOf<Type>>;
+
+/** By section of the output, the checks of one type. They run in this order; one that throws is reported as `unknown`. */
+export type Diagnosis = Partial<Record<Check, () => Finding[] | Promise<Finding[]>>>;
+
+export interface DiagnosisContext {
+  readonly timing: LeaseTiming;
+  /** Undefined: it does not run here. */
+  readonly systemd: Systemd | undefined;
+  /** True if the node's policy allows the resource. Otherwise no program that it names may be executed. */
+  isAllowed(declaration: ResourceDeclaration): boolean;
+  ownerOf(group: string): Owner;
+  /** @returns for each question, in order, the answer or why there is none. */
+  askNeighbours(questions: readonly Question[]): Promise<Asked[]>;
+}
+
+/** The node that may have the address by its lease, as far as this node knows. */
+export type Owner =
+  | { readonly is: 'nobody' }
+  | { readonly is: 'node'; readonly node: string; readonly running: boolean }
+  | { readonly is: 'unknown'; readonly why: string };
+
+export interface Question {
+  readonly interface: string;
+  /** Without prefix. */
+  readonly address: string;
+}
+
+/** The neighbours' answer; undefined where no interface fits the address, so that nobody was asked. */
+export type Asked =
+  | { readonly taken: false }
+  | { readonly taken: true; readonly mac: string }
+  | { readonly notAsked: string }
+  | undefined;
+
+export const NO_SYSTEMD = 'systemd does not run here';
+
+export const aptGet = (name: string): string => `apt-get install ${name}`;
+
+export const subjectsOf = (resources: readonly Diagnosed<unknown>[]) =>
+  resources.map(({ subject }) => subject).join(', ');
+
+export function missingProgram(program: string, from: string, users: readonly Diagnosed<unknown>[]): Finding[] {
+  return sayer('packages').error(program, `is not installed; ${subjectsOf(users)} need it`, aptGet(from));
+}
+
+/** By path, or by name on the PATH of OCF agents. */
+export function isExecutable(name: string): boolean {
+  const paths = name.startsWith('/') ? [name] : (BASE_ENVIRONMENT.PATH ?? '').split(':').map((at) => join(at, name));
+  const refusals = ['ENOENT', 'ENOTDIR', 'EACCES', 'ELOOP'];
+  return paths.some((path) => tolerating(refusals, () => accessSync(path, constants.X_OK), false) !== false);
+}
+
+/** @returns the command that sets them (`name=value`) now and at every boot. */
+export function setSysctls(settings: readonly string[]): string {
+  const words = settings.join(' ');
+  return `sysctl -w ${words} && printf '%s\\n' ${words} >>/etc/sysctl.d/90-holdfast.conf`;
+}

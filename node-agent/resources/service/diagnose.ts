@@ -1,0 +1,70 @@
+/** Checks that nothing but the agent starts or stops the declared units of systemd. The agent refuses them by the same rules. */
+
+import { type Finding, sayer } from '../../../schemas/doctor.ts';
+import { type Systemd, shellWord, textOf, type UnitState } from '../../system/index.ts';
+import { aptGet, type Diagnosis, type DiagnosisContext, NO_SYSTEMD, type Wanted } from '../diagnosis.ts';
+import { type Starters, serviceTrouble, startersOf } from './starters.ts';
+
+export function diagnose(resources: readonly Wanted<'service'>[], { systemd }: DiagnosisContext): Diagnosis {
+  return { units: async () => unitFindings(await Promise.all(resources.map((one) => readUnit(one, systemd)))) };
+}
+
+const NO_STARTERS: Starters = { activators: [], pullers: [] };
+
+async function readUnit(one: Wanted<'service'>, systemd: Systemd | undefined): Promise<UnitFacts> {
+  if (systemd === undefined) return { wanted: one, state: { unreadable: NO_SYSTEMD }, ...NO_STARTERS };
+  try {
+    const state = await systemd.unit(one.resource.unit);
+    return { wanted: one, state, ...(await startersOf(state, systemd)) };
+  } catch (error) {
+    return { wanted: one, state: { unreadable: textOf(error) }, ...NO_STARTERS };
+  }
+}
+
+export interface UnitFacts extends Starters {
+  readonly wanted: Wanted<'service'>;
+  readonly state: UnitState | { readonly unreadable: string };
+}
+
+const { ok, warning, error, unknown } = sayer('units');
+
+export function unitFindings(facts: readonly UnitFacts[]): Finding[] {
+  return facts.flatMap(({ wanted: { subject, resource, everywhere }, state, ...starters }) => {
+    const { unit } = resource;
+    if ('unreadable' in state) return unknown(subject, `${unit} was not looked at: ${state.unreadable}`);
+    const trouble = serviceTrouble(unit, state, starters, everywhere);
+    if (trouble === undefined)
+      return ok(
+        subject,
+        everywhere === true ? `${unit} is there` : `${unit} is there, and nothing but a lease starts it`,
+      );
+    const say = trouble.refused ? error : warning;
+    return say(subject, trouble.what, fixOf(unit, state, trouble.fix, subject));
+  });
+}
+
+function fixOf(unit: string, state: UnitState, usual: string, subject: string): string {
+  const brings = UNITS.find(([name]) => name.test(unit))?.[1];
+  if (state.load === 'not-found' && brings !== undefined)
+    return `${aptGet(brings)} && systemctl disable --now ${shellWord(unit)}`;
+  if (state.load === 'loaded' && state.id !== unit)
+    return `write \`service: ${state.id}\` for ${subject} in the document`;
+  return usual;
+}
+
+/** The Debian package that brings a unit. None is guessed for other units. */
+const UNITS: readonly (readonly [RegExp, string])[] = [
+  [/^apache2(@.*)?\.service$/, 'apache2'],
+  [/^haproxy\.service$/, 'haproxy'],
+  [/^mariadb(@.*)?\.service$/, 'mariadb-server'],
+  [/^named\.service$/, 'bind9'],
+  [/^nfs-server\.service$/, 'nfs-kernel-server'],
+  [/^nginx\.service$/, 'nginx'],
+  [/^postfix(@.*)?\.service$/, 'postfix'],
+  [/^postgresql(@.*)?\.service$/, 'postgresql'],
+  [/^rabbitmq-server\.service$/, 'rabbitmq-server'],
+  [/^redis-server(@.*)?\.service$/, 'redis-server'],
+  [/^slapd\.service$/, 'slapd'],
+  [/^squid\.service$/, 'squid'],
+  [/^varnish\.service$/, 'varnish'],
+];

@@ -1,0 +1,56 @@
+/** The findings of `holdfast doctor`, as its JSON output has them. */
+import type { ResourceKind } from './resources/index.ts';
+
+/** A section of the output. A type of resource may use its own name. */
+export type Check =
+  | 'policy'
+  | 'notify'
+  | 'packages'
+  | 'units'
+  | 'other-managers'
+  | ResourceKind
+  | 'mounts'
+  | 'addresses'
+  | 'network-settings'
+  | 'timing'
+  | 'coordinator'
+  | 'agent'
+  | 'guard'
+  | 'peers'
+  | 'state-directory'
+  | 'kernel'
+  | 'clock'
+  | 'watchdog'
+  | 'virtual-machine'
+  | 'nodes'
+  | 'groups'
+  | 'configuration'
+  | 'versions'
+  | 'history'
+  | 'webhooks';
+
+/** `unknown`: it could not be checked, and the detail says why. */
+export type Level = 'ok' | 'warning' | 'error' | 'unknown';
+
+export interface Finding {
+  readonly check: Check;
+  readonly level: Level;
+  /** What it is about: `web/nginx`, a node, a file. */
+  readonly subject: string;
+  readonly detail: string;
+  /** What to do: a command that can be copied, or several lines where a file has to be changed. */
+  readonly fix?: string;
+}
+
+type Say = (subject: string, detail: string, fix?: string) => Finding[];
+
+/** @returns a function for each level, which makes a list of one finding of this check. */
+export function sayer(check: Check): Readonly<Record<Level, Say>> {
+  const say =
+    (level: Level): Say =>
+    (subject, detail, fix) => [{ check, level, subject, detail, ...(fix === undefined ? {} : { fix }) }];
+  return { ok: say('ok'), warning: say('warning'), error: say('error'), unknown: say('unknown') };
+}
+
+/** @returns the problems, or `healthy` if there are none. */
+export const orHealthy = (problems: Finding[], healthy: Finding[]) => (problems.length > 0 ? problems : healthy);
