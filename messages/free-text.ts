@@ -4,6 +4,7 @@
  */
 import type { GroupStatus, NodeStatus } from '../schemas/api/status.ts';
 import { reasonText } from './reasons.ts';
+import { hasCode, UNMET } from './refusals.ts';
 
 /** True if the group's `reason` quotes this refusal of the node. */
 export function quotesRefusal(group: GroupStatus, node: string, refusal: NodeStatus['refusals'][number]): boolean {
@@ -29,7 +30,7 @@ export function withoutDetails(
 ): string {
   const details = shown.flatMap(({ node, reasons }) =>
     reasons.flatMap((reason) => {
-      if (reason.rule !== 'failed-here' && (reason.rule !== 'refuses' || reason.needs !== 'unmet')) return [];
+      if (reason.rule !== 'failed-here' && (reason.rule !== 'refuses' || !hasCode(reason, ...UNMET))) return [];
       const detail = `: ${oneLine(reason.detail)}`;
       const all = oneLine(reasonText(reason, { group, node }));
       return [all.slice(all.indexOf(detail)), detail, ...(reason.rule === 'refuses' ? [` since ${reason.since}`] : [])];

@@ -3,6 +3,7 @@ import type { GroupState, Status } from '../schemas/api/api.ts';
 import type { Reason } from '../schemas/api/decisions.ts';
 import type { GroupReport } from '../schemas/wire/report.ts';
 import { isObjection } from './reasons.ts';
+import { hasCode } from './refusals.ts';
 
 type Group = Status['groups'][string];
 
@@ -112,7 +113,7 @@ export function ruledOut(group: Group): string | undefined {
 }
 
 /** True for an unmet leader-only condition. */
-const isOfLeader = (reason: Reason) => reason.rule === 'refuses' && reason.needs === 'unmet' && reason.leader === true;
+const isOfLeader = (reason: Reason) => hasCode(reason, 'not-leader');
 
 /** True if the node is ineligible only because of `with`, `failover: manual` or a leader-only condition. */
 function meantToWait({ reasons }: Group['candidates'][number]): boolean {

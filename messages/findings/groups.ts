@@ -6,7 +6,7 @@ import { because, count, namesText, someOf } from '../../schemas/phrases.ts';
 import { checkTitle, failingCheckOf } from '../checks.ts';
 import { type Fix, run } from '../note.ts';
 import { reasonText } from '../reasons.ts';
-import { FENCE } from '../refusals.ts';
+import { hasCode, UNMET } from '../refusals.ts';
 import { drainedFor, hasNoTakeover, isExposed, isServed, lacksSuccessor, serviceOf, staysPut } from '../takeover.ts';
 import { riskWording } from '../warnings.ts';
 import { fewNames, scoped, windowOf, windowText } from './entry.ts';
@@ -212,7 +212,8 @@ export const GROUP_FINDINGS = {
     find: ({ group: { candidates, owner, resetAlways }, status }) =>
       candidates.flatMap(({ node, reasons }) =>
         (status.nodes[node]?.state === 'lost' ? [] : reasons).flatMap((reason) => {
-          const noReset = resetAlways && reason.rule === 'refuses' && reason.resource === FENCE ? reason.detail : null;
+          const noReset =
+            resetAlways && reason.rule === 'refuses' && hasCode(reason, 'reset-unsupported') ? reason.detail : null;
           return reason.rule === 'no-watchdog' || noReset !== null ? { node, isOwner: node === owner, noReset } : [];
         }),
       ),
@@ -239,7 +240,7 @@ export const GROUP_FINDINGS = {
       service === 'served' &&
       !lacksSuccessor(group) &&
       group.candidates.flatMap(({ node, reasons }) => {
-        const need = reasons.find((one) => one.rule === 'refuses' && one.needs === 'unmet' && one.leader !== true);
+        const need = reasons.find((one) => hasCode(one, 'need-unmet', 'companion-down'));
         if (need?.rule !== 'refuses' || node === group.owner) return [];
         return { node, need: need.resource, since: need.since, reason: need.detail };
       }),
@@ -388,7 +389,7 @@ const NODE_RULES: readonly Reason['rule'][] = [
 
 /** True if another finding already reports why the node is ineligible. */
 function hasNodeFinding(reason: Reason): boolean {
-  return NODE_RULES.includes(reason.rule) || (reason.rule === 'refuses' && reason.needs === undefined);
+  return NODE_RULES.includes(reason.rule) || (reason.rule === 'refuses' && !hasCode(reason, ...UNMET, 'needs-unknown'));
 }
 
 /** The nodes that run the group or could, and as text the first reason against each of the others. */

@@ -1,6 +1,7 @@
 /** Why a node cannot run a group, in full and for a map cell. Commands are omitted where the page has a button. */
 
 import { isObjection, reasonText } from '../../../messages/reasons.ts';
+import { hasCode, UNMET } from '../../../messages/refusals.ts';
 import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
 import { clock, localTimes } from './format.ts';
 
@@ -53,7 +54,7 @@ const SHORT: Readonly<Partial<Record<Reason['rule'], string>>> = {
 export function shortReason({ reasons }: Candidate): string {
   const [first] = reasons.filter(isObjection);
   if (first === undefined) return 'see why';
-  if (first.rule === 'refuses' && first.promotion === true) return 'not promotable';
-  if (first.rule === 'refuses') return first.needs === undefined ? 'refuses it' : 'needs unmet';
+  if (hasCode(first, 'not-promotable')) return 'not promotable';
+  if (first.rule === 'refuses') return hasCode(first, ...UNMET, 'needs-unknown') ? 'needs unmet' : 'refuses it';
   return SHORT[first.rule] ?? 'see why';
 }
