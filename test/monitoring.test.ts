@@ -1,11 +1,12 @@
 /** Alert rules and Grafana board, by the metrics of a real coordinator: what they ask for is there, and a real Prometheus answers. */
 import { deepEqual, doesNotMatch, equal, match, ok } from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { parse } from 'yaml';
+import { CATALOGUE } from '../messages/findings/index.ts';
 import { startPlayground } from '../playground/index.ts';
 import { clusterWith } from '../schemas/testing/status.ts';
 import { isInstalled } from '../scripts/packaging/testing/root.ts';
@@ -209,15 +210,13 @@ describe('monitoring', () => {
   });
 
   test('every kind of warning that the rules name is one that status gives', () => {
-    const words = globSync('messages/*.ts', { cwd: repoRoot }).map((file) =>
-      readFileSync(join(repoRoot, file), 'utf8'),
-    );
+    const known = Object.entries(CATALOGUE).map(([code, { traits }]) => traits.kind ?? code);
     const named = rules.flatMap(({ expr }) =>
       [...expr.matchAll(/kind[!=~]+"([^"]*)"/g)].flatMap(([, kinds = '']) => kinds.split('|')),
     );
     ok(named.length > 5);
     deepEqual(
-      named.filter((kind) => !words.some((text) => text.includes(`'${kind}'`))),
+      named.filter((kind) => !known.includes(kind)),
       [],
     );
   });
