@@ -17,16 +17,20 @@ export function durationOption(text: string, option: string): number {
 
 export const CONFIRM = ['--confirm <cluster>', 'the name of the cluster again, in place of the question'] as const;
 
-/** Call it before anything is asked of the coordinator. @throws {CliError} if `--confirm` names another cluster. */
+/**
+ * Commands that destroy a cluster's data make the operator repeat its name. Call this before the first request.
+ * @throws {CliError} if `--confirm` names another cluster.
+ */
 export function checkConfirmation(name: string, given: string | undefined): void {
   if (given !== undefined && given !== name)
     throw new CliError(EXIT.usage, `--confirm ${given} is not the name of the cluster, ${name}; nothing was changed`);
 }
 
 /**
- * Asks for the name on a terminal.
- * @param what will happen, as a sentence without its end. @param lines its consequences.
- * @throws {CliError} off a terminal, and for another answer.
+ * Prompts for the cluster's name.
+ * @param what the action, as a sentence without a full stop.
+ * @param lines its consequences.
+ * @throws {CliError} without a terminal, or if the name is wrong.
  */
 export async function askForName(io: Io, name: string, what: string, lines: readonly string[]): Promise<void> {
   if (!io.mayAsk)

@@ -10,24 +10,24 @@ export interface Setting {
   readonly io: Io;
   readonly json: boolean;
   readonly options: ConnectionOptions;
-  /** Of the node on this machine. */
+  /** The local node's state directory. */
   readonly stateDir: string;
   /** @throws {CliError} `notSetUp` if no coordinator is named. */
   readonly connect: () => Promise<Client>;
   /** Connects if necessary, and calls a route. */
   readonly call: Client['call'];
-  /** For a command that only looks: on a node it needs no token. @throws {CliError} as `connect`. */
+  /** For read-only commands, which need no token on a node. @throws {CliError} as `connect`. */
   readonly connectToRead: () => Promise<Client>;
 }
 
-/** The option of a command that only looks. */
+/** An option of every read-only command. */
 export const NODE_HERE = [
   '--state-dir <dir>',
   'of the node here: its key is used when no token is given, and its agent asked when the coordinator does not answer',
   DEFAULT_STATE_DIR,
 ] as const;
 
-/** @returns what makes the action of a command out of a function that takes the setting, the arguments and the options. */
+/** @returns an adapter from a function of setting, arguments and options to a commander action. */
 export function actionsWith(io: Io) {
   return <Given extends unknown[]>(act: (setting: Setting, ...given: Given) => void | Promise<void>) =>
     async (...words: unknown[]): Promise<void> => {
@@ -60,7 +60,7 @@ export function printDone(setting: Setting, detail: string): void {
   print(setting, { schema: 'holdfast/done/v1', detail }, detail);
 }
 
-/** Prints a list: with `--json` the object, else a table, or what to say of an empty one. */
+/** Prints a list: the object with `--json`, otherwise a table or `ifEmpty`. */
 export function printTable(
   setting: Setting,
   value: unknown,

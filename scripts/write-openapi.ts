@@ -1,8 +1,6 @@
 /**
- * Writes worker/openapi.json, the description of the HTTP API (OpenAPI 3.1) that the coordinator serves at /openapi.json, from the table of
- * routes (worker/routes/access.ts, routes/descriptions.ts) and the schemas that the handlers use. Git does not keep it: scripts/build.ts and the
- * build command of wrangler.toml make it before they bundle the Worker.
- *
+ * Generates worker/openapi.json (OpenAPI 3.1) from schemas/api/routes.ts. The file is not in Git: scripts/build.ts and
+ * the build command in wrangler.toml write it before they bundle the Worker.
  * @example npm run openapi
  */
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';

@@ -12,7 +12,7 @@ export { Registry } from './registry/index.ts';
 export { Webhooks } from './webhooks/index.ts';
 
 const app = new Hono<Bindings>({
-  // a base URL that ends with a slash, or a path that does, names what it would name without
+  // ignore a trailing slash, and the double slash that results from a base URL with one
   getPath: (request) => getPathNoStrict(request).replace(/^\/{2,}/, '/'),
 });
 
@@ -23,9 +23,9 @@ app.use(async (c, next) => {
   if (c.res.status >= 400) await dropBody(c.req.raw);
   await secureHeaders()(c, async () => {});
   const isTagged = c.res.headers.has('etag');
-  // the files of the dashboard may be kept, and say so themselves; so does a stream of events, which may not
+  // only the dashboard's files may be cached: an event stream also sets `no-cache`, but has no tag
   const mayBeKept = isTagged && c.res.headers.get('cache-control') === 'no-cache';
-  // a proxy that compresses would change the tag, or take it away
+  // a compressing proxy would change or remove the tag
   if (!mayBeKept) c.header('cache-control', isTagged ? 'no-store, no-transform' : 'no-store');
   for (const [name, value] of Object.entries(c.get('headers') ?? {})) c.header(name, value);
 });
@@ -47,7 +47,7 @@ app.notFound((c) => {
 
 app.onError((error) => {
   if (error instanceof ProblemException) return problemResponse(error);
-  // Told to the operator's log only: a message from deep inside may name what a stranger should not read.
+  // Only logged: an internal message may contain details that the caller must not see.
   console.error(error);
   return problemResponse(
     problem(

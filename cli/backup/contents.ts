@@ -1,4 +1,4 @@
-/** What a backup holds, and what a restore does with it, for people. Pure. */
+/** Describes a backup's contents and the consequences of restoring it. Pure. */
 
 import { amountText } from '../../messages/usage.ts';
 import { parseJson } from '../../node-agent/system/index.ts';

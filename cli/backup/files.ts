@@ -8,7 +8,7 @@ import { type Io, readAtMost } from '../io.ts';
 import { type Fault, MAGIC, MAX_UNPACKED_BYTES, type Unpacked, unpack } from './format.ts';
 
 const KEY_BYTES = { least: 16, most: 4_096 };
-/** The first two lines of a backup name its cluster within so many bytes. */
+/** Enough to contain the cluster's name in a backup's header. */
 const HEAD_BYTES = 256;
 const MAKE_KEY = 'make one: (umask 077; head -c 32 /dev/urandom | base64 > FILE)';
 
@@ -77,7 +77,7 @@ export async function targetOf(file: string, cluster: string): Promise<string> {
   });
 }
 
-/** What the file is, in words; undefined: it may be replaced. */
+/** Describes a file that must not be replaced; undefined if it may be. */
 async function occupant(path: string, cluster: string): Promise<string | undefined> {
   if (!(await stat(path)).isFile()) return 'no backup';
   await using existing = await open(path);
@@ -88,7 +88,7 @@ async function occupant(path: string, cluster: string): Promise<string | undefin
   return of === cluster ? undefined : `a backup of the cluster ${of}`;
 }
 
-/** Whole or not at all, and for its owner alone. */
+/** Writes atomically, with access for the owner only. */
 export async function writeBackupFile(path: string, text: string): Promise<void> {
   await writeFileDurably(path, text, 0o600).catch((error: unknown) => {
     throw error instanceof FileWriteError ? new CliError(EXIT.unwritten, error.message, { cause: error }) : error;

@@ -23,7 +23,7 @@ function faultOf(text: string, secret?: Uint8Array) {
   return read.ok ? undefined : read.fault;
 }
 
-/** As somebody would do it who alters a file on purpose. */
+/** Recomputes the checksum, as deliberate tampering would. */
 function withNewChecksum(text: string): string {
   const covered = text.slice(0, text.lastIndexOf('sha256 '));
   return `${covered}sha256 ${createHash('sha256').update(covered).digest('hex')}\n`;

@@ -18,7 +18,7 @@ import { nameSchema } from '../../schemas/names.ts';
 
 export const MAGIC = 'holdfast-backup ';
 const FORMAT = 1;
-/** Part of the format: other values need another number of it. */
+/** Changing these values requires a new FORMAT. */
 const CIPHER = 'aes-256-gcm';
 const SCRYPT = { N: 2 ** 16, r: 8, p: 1, maxmem: 128 * 1024 * 1024 };
 const BYTES = { key: 32, salt: 16, iv: 12, tag: 16 };
@@ -76,7 +76,7 @@ export function unpack(file: Buffer, secret?: Uint8Array): Unpacked {
   const head = headSchema.safeParse(parseJson(second)).data;
   if (head === undefined) return refused('altered');
   let body: Buffer | undefined = Buffer.from(text.slice(top.length, end), 'base64');
-  // whoever gives a key relies on it: anybody can write a file that is not encrypted
+  // a caller with a key expects authentication, and anybody can forge an unencrypted file
   if (head.encryption === undefined && secret !== undefined) return refused('not-encrypted');
   if (head.encryption !== undefined) {
     if (secret === undefined) return refused('key-needed');
@@ -87,7 +87,7 @@ export function unpack(file: Buffer, secret?: Uint8Array): Unpacked {
   return backup === undefined ? refused('altered') : { ok: true, head, backup, sha256 };
 }
 
-/** @returns undefined if the tag does not fit. */
+/** @returns undefined if authentication fails. */
 function decrypted(body: Buffer, top: string, secret: Uint8Array, { salt, iv }: NonNullable<Head['encryption']>) {
   const key = keyOf(secret, Buffer.from(salt, 'hex'));
   const decipher = createDecipheriv(CIPHER, key, Buffer.from(iv, 'hex'), { authTagLength: BYTES.tag });
@@ -99,7 +99,7 @@ function decrypted(body: Buffer, top: string, secret: Uint8Array, { salt, iv }: 
   }
 }
 
-/** @returns undefined if it is no gzipped JSON. */
+/** @returns undefined unless the body is gzipped JSON. */
 function contentsOf(body: Buffer): unknown {
   try {
     return parseJson(gunzipSync(body, { maxOutputLength: MAX_UNPACKED_BYTES }).toString());

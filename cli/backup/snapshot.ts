@@ -1,40 +1,40 @@
-/** Reads a cluster as it is at one moment. It reads page by page, as a standby does, so the coordinator goes on renewing leases in between. */
+/** Takes a consistent snapshot of a cluster. It reads in pages, so that the coordinator keeps renewing leases. */
 import type { Backup } from '../../schemas/api/backup.ts';
 import { type CopiedPart, type CopyPage, rowsIn } from '../../schemas/api/copy.ts';
 import { type Client, Refused } from '../client/client.ts';
 import { CliError, EXIT } from '../exit.ts';
 
-/** How often the reading may begin anew, because the coordinator has restarted or a webhook has changed. */
+/** How often reading starts over after the coordinator has restarted or a webhook has changed. */
 const ATTEMPTS = 5;
 
-const unsteady = (what: string) =>
+const unstableError = (what: string) =>
   new CliError(EXIT.tryAgain, `no backup was written: ${what} ${ATTEMPTS} times while it was read`, {
     next: 'run the same command again',
   });
 
 export async function takeSnapshot(client: Client): Promise<Backup> {
-  let webhooks = await wholeAfter(client, 'webhooks', []);
+  let webhooks = await readRemaining(client, 'webhooks', []);
   let cluster: CopyPage[] = [];
-  // the webhooks have a database of their own: if they are the same after the cluster was read, both are of one moment
+  // webhooks have their own database: the snapshot is consistent if they did not change while the cluster was read
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-    cluster = await wholeAfter(client, 'cluster', cluster);
+    cluster = await readRemaining(client, 'cluster', cluster);
     const before = webhooks;
-    webhooks = await wholeAfter(client, 'webhooks', webhooks);
+    webhooks = await readRemaining(client, 'webhooks', webhooks);
     if (subscriptionsIn(webhooks) === subscriptionsIn(before))
       return { schema: 'holdfast/backup/v1', cluster, webhooks };
   }
-  throw unsteady('the webhooks changed');
+  throw unstableError('the webhooks changed');
 }
 
 const subscriptionsIn = (pages: readonly CopyPage[]) => JSON.stringify(rowsIn(pages, 'webhook', 'id'));
 
-/** Reads on after these pages until the copy is whole. */
-async function wholeAfter(client: Client, part: CopiedPart, known: readonly CopyPage[]): Promise<CopyPage[]> {
+/** Continues after the known pages until the copy is complete. */
+async function readRemaining(client: Client, part: CopiedPart, known: readonly CopyPage[]): Promise<CopyPage[]> {
   let pages = [...known];
-  let beginnings = 0;
+  let restarts = 0;
   do {
     const page = await pageAfter(client, part, pages.at(-1)?.next);
-    if (page.anew && ++beginnings > ATTEMPTS) throw unsteady('the coordinator restarted');
+    if (page.anew && ++restarts > ATTEMPTS) throw unstableError('the coordinator restarted');
     pages = page.anew ? [page] : [...pages, page];
   } while (pages.at(-1)?.whole !== true);
   return pages;

@@ -114,7 +114,7 @@ describe('a coordinator that does not know a command yet is named as the older o
 });
 
 describe('a cluster behind the URL, as join takes it, is to be given apart', () => {
-  const astray = (question: string): StubAnswer => {
+  const notFound = (question: string): StubAnswer => {
     const detail = `there is nothing at ${question.split(' ')[1]}: /reference has every path that there is`;
     return { status: 404, body: problem('not-found', 404, detail) };
   };
@@ -125,7 +125,7 @@ describe('a cluster behind the URL, as join takes it, is to be given apart', () 
     ['/shop', 'node list', '/'],
   ] as const)
     it(`--url …${path} ${args}`, async () => {
-      const stub = await stubCoordinator(astray);
+      const stub = await stubCoordinator(notFound);
       try {
         const { err, exit } = await ran([...args.split(' '), '--url', `${stub.url}${path}`]);
         const next = `Next: if shop is the cluster, give it apart from the URL: --url ${stub.url}${base} --cluster shop`;
@@ -137,7 +137,7 @@ describe('a cluster behind the URL, as join takes it, is to be given apart', () 
     });
 
   it('but not where a proxy has the coordinator at a path of its own', async () => {
-    const stub = await stubCoordinator((question) => astray(question.replace('/ha/', '/')));
+    const stub = await stubCoordinator((question) => notFound(question.replace('/ha/', '/')));
     try {
       const { err } = await ran(['cluster', 'list', '--url', `${stub.url}/ha`]);
       assert.match(err, /^Error: there is nothing at \/v1\/clusters: /);

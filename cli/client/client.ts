@@ -1,6 +1,6 @@
 /**
- * Requests to the coordinator, by node:http (undici, behind fetch, costs memory and start-up time). Answers are checked by their schema, and
- * every failure tells the operator what to do.
+ * The client of the coordinator's API. It uses node:http, because fetch (undici) costs memory and start-up time.
+ * Responses are validated, and every error carries advice for the operator.
  */
 import { request as httpRequest, type IncomingHttpHeaders, type RequestOptions } from 'node:http';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -27,8 +27,8 @@ import { askAsMember, MEMBER_ADVICE } from './member.ts';
 
 const CONNECT_TIMEOUT_MS = 5_000;
 const ANSWER_TIMEOUT_MS = 20_000;
-/** For a coordinator that answers 429. */
-const PATIENCE_MS = 60_000;
+/** How long a request is retried after status 429. */
+const RETRY_TIMEOUT_MS = 60_000;
 /** Larger than any answer of the API. */
 const MAX_ANSWER_BYTES = 32 * 1024 * 1024;
 
@@ -41,7 +41,7 @@ const MEANWHILE =
 
 interface RequestSettings {
   readonly headers?: Readonly<Record<string, string>>;
-  /** What to do if the request does not arrive, or its answer does not; left out: the usual advice. */
+  /** Overrides the advice for a request that does not arrive, and for one whose response is lost. */
   readonly advice?: { readonly unreachable: string; readonly unknown: string };
   /** Added to the usual time-out, for a long poll. */
   readonly extraTimeMs?: number;
@@ -89,7 +89,7 @@ export type ValueOf<Id extends RouteId> = Routes[Id] extends { clientResponse: i
 /** The coordinator refused the request. Has the problem document, for callers that can explain more. */
 export class Refused extends CliError {
   readonly problem: Problem;
-  /** By what the request was to be allowed: a token, or the key of the node on which it was made. */
+  /** The request's credential: a token, or the local node's key. */
   readonly by: 'nothing' | 'token' | 'node';
   constructor(problem: Problem, by: Refused['by'], next = NEXT[problem.code]) {
     super(exitOf(problem), oneLine(problem.detail), { next });
@@ -114,7 +114,7 @@ export class Client {
     const { cluster } = this.#connection;
     if (cluster === undefined) {
       const usual = 'give --cluster, set HOLDFAST_CLUSTER, or save it: holdfast context set --cluster NAME';
-      const apart = clusterApart(this.base);
+      const apart = clusterInUrlAdvice(this.base);
       throw new CliError(EXIT.notSetUp, 'no cluster is named', {
         next: apart === undefined ? usual : `${apart}; else ${usual}`,
       });
@@ -133,16 +133,16 @@ export class Client {
     const { method, path: pattern, body, response, clientResponse = response }: Route = ROUTES[id];
     const fill = (_: string, name: string) => encodeURIComponent(input.params?.[name] ?? this.cluster);
     const request = { body: body && {}, ...input, method, path: pattern.slice(1).replaceAll(/:(\w+)/g, fill) };
-    const answer = await this.#exchange(request);
+    const answer = await this.#sendWithRetries(request);
     const sent = parseJson(answer.text);
     if (answer.status >= 200 && answer.status < 300) {
       const parsed = clientResponse?.safeParse(sent);
       if (parsed?.success) return { sent, value: parsed.data };
-      throw this.#stranger(answer, parsed?.error.issues[0]);
+      throw this.#unexpectedResponse(answer, parsed?.error.issues[0]);
     }
     const problem = problemSchema.safeParse(sent);
     if (problem.success) throw this.#refused(problem.data, request);
-    throw isOfProxy(answer) ? this.#unanswered(answer, request) : this.#stranger(answer);
+    throw isProxyError(answer) ? this.#proxyError(answer, request) : this.#unexpectedResponse(answer);
   }
 
   #refused(problem: Problem, { path }: Request): Refused {
@@ -150,14 +150,14 @@ export class Client {
     const by = member !== undefined ? 'node' : token === undefined ? 'nothing' : 'token';
     // a proxy strips its own prefix, so a prefix that reaches the coordinator is a mistake in the URL
     if (unknownPathOf(problem)?.endsWith(`${this.base.pathname}${path}`))
-      return new Refused(problem, by, clusterApart(this.base) ?? OLDER);
+      return new Refused(problem, by, clusterInUrlAdvice(this.base) ?? UPGRADE_ADVICE);
     if (by === 'node' && problem.code === 'unauthorized')
       return new Refused(problem, by, 'until then, give a token: --token-file FILE');
     // the user cannot mistype a key or parameter, so an unknown one is newer than the coordinator
-    return new Refused(problem, by, hasUnknownName(problem) ? OLDER : undefined);
+    return new Refused(problem, by, hasUnknownName(problem) ? UPGRADE_ADVICE : undefined);
   }
 
-  #unanswered({ status }: RawAnswer, { method, advice }: Request): CliError {
+  #proxyError({ status }: RawAnswer, { method, advice }: Request): CliError {
     const what = `the coordinator behind the proxy at ${this.base.origin} does not answer: the proxy says ${status}`;
     // 503: a proxy had no server for the request
     if (method !== 'GET' && status !== 503)
@@ -169,7 +169,7 @@ export class Client {
     });
   }
 
-  #stranger(answer: RawAnswer, issue?: z.core.$ZodIssue): CliError {
+  #unexpectedResponse(answer: RawAnswer, issue?: z.core.$ZodIssue): CliError {
     const { location } = answer.headers;
     if (answer.status >= 300 && answer.status < 400 && location !== undefined)
       return new CliError(EXIT.unreachable, `${this.base.origin} sends requests on to ${location}`, {
@@ -188,18 +188,18 @@ export class Client {
     );
   }
 
-  /** Repeats a request that was answered with 429, after the time that the answer gives. */
-  async #exchange(request: Request): Promise<RawAnswer> {
-    const until = performance.now() + PATIENCE_MS;
+  /** Retries after status 429, as `Retry-After` specifies. */
+  async #sendWithRetries(request: Request): Promise<RawAnswer> {
+    const until = performance.now() + RETRY_TIMEOUT_MS;
     for (;;) {
-      const answer = await this.#ask(request);
+      const answer = await this.#sendOnce(request);
       const seconds = answer.status === 429 ? Number(answer.headers['retry-after']) : Number.NaN;
       if (!(seconds >= 0 && performance.now() + seconds * 1_000 <= until)) return answer;
       await pause(seconds * 1_000, undefined, { signal: request.signal });
     }
   }
 
-  async #ask(request: Request): Promise<RawAnswer> {
+  async #sendOnce(request: Request): Promise<RawAnswer> {
     const url = new URL(request.path, this.base);
     const { member } = this.#connection;
     if (member !== undefined) {
@@ -237,15 +237,15 @@ export class Client {
   }
 }
 
-/** What to do if a URL ends with the cluster, as `join` takes it; undefined: it does not. */
-function clusterApart(url: URL): string | undefined {
+/** Advice for a URL that ends with a cluster name, as the URL for `join` does. */
+function clusterInUrlAdvice(url: URL): string | undefined {
   const name = url.pathname.split('/').at(-2);
   if (!nameSchema.safeParse(name).success) return undefined;
   return `if ${name} is the cluster, give it apart from the URL: --url ${new URL('..', url).href} --cluster ${name}`;
 }
 
-/** Statuses of proxies in front of the coordinator, whose own errors are problem documents. */
-function isOfProxy({ status, headers }: RawAnswer): boolean {
+/** True if the error comes from a proxy. The coordinator's own errors are problem documents. */
+function isProxyError({ status, headers }: RawAnswer): boolean {
   const isPage = headers['content-type']?.includes('html') === true;
   return [502, 503, 504].includes(status) || (status >= 500 && isPage);
 }
@@ -256,7 +256,7 @@ interface RawAnswer {
   readonly text: string;
 }
 
-/** A request that failed on its way; `connected` tells whether it may have arrived. */
+/** A network error. If `connected` is true, the request may have arrived. */
 class TransportFailure extends Error {
   readonly connected: boolean;
   constructor(cause: Error, connected: boolean) {
@@ -286,7 +286,7 @@ function send(url: URL, options: RequestOptions, body: string | undefined, timeo
     };
     outgoing.on('socket', (socket) =>
       socket.once(secure ? 'secureConnect' : 'connect', () => {
-        // one that fails the pin is destroyed by now
+        // a socket that fails the pin check is already destroyed
         connected = !socket.destroyed;
         clearTimeout(timer);
       }),
@@ -335,12 +335,12 @@ function exitOf(problem: Problem): ExitCode {
   return EXIT.refused;
 }
 
-/** A path or method that the coordinator does not know. */
-const OLDER = 'the coordinator is older than this command and does not know that yet: upgrade it';
+/** For a path, method or parameter that the coordinator does not know. */
+const UPGRADE_ADVICE = 'the coordinator is older than this command and does not know that yet: upgrade it';
 
 /** What to do about a refusal. */
 const NEXT: Partial<Record<ProblemCode, string>> = {
-  'method-not-allowed': OLDER,
+  'method-not-allowed': UPGRADE_ADVICE,
   unauthorized:
     'give a token: --token-file FILE or HOLDFAST_TOKEN_FILE (`holdfast serve` wrote one to DIR/admin.token); on a node root needs none to look',
   'cluster-unknown': '`holdfast cluster list` shows the clusters, `holdfast cluster create NAME` makes one',

@@ -1,6 +1,7 @@
 /**
- * Coordinator, cluster and token: from the command line, else the environment, else the saved context, else from the coordinator on this machine. The token itself is never an argument,
- * which the process list would show, and is never saved: only the path of its file.
+ * Resolves coordinator, cluster and token from the options, the environment, the saved context and the local
+ * coordinator, in this order. The token is never an argument, which the process list would show, and only the path of
+ * its file is saved.
  */
 import { existsSync } from 'node:fs';
 import { chmod, mkdir, readFile, rename, stat, writeFile } from 'node:fs/promises';
@@ -33,9 +34,9 @@ export interface ConnectionOptions {
   readonly url?: string | undefined;
   readonly cluster?: string | undefined;
   readonly tokenFile?: string | undefined;
-  /** Of the node on this machine. */
+  /** The local node's state directory. */
   readonly stateDir?: string | undefined;
-  /** Of the coordinator on this machine. */
+  /** The local coordinator's data directory. */
   readonly data?: string | undefined;
 }
 
@@ -45,7 +46,7 @@ export interface Connection {
   readonly url: URL;
   readonly cluster: string | undefined;
   readonly token: string | undefined;
-  /** In place of a token, for commands that only look. */
+  /** Signs read-only requests with the node's key if there is no token. */
   readonly member?: Reader;
   /** A Unix socket to connect to, in place of the URL's host. */
   readonly socketPath?: string | undefined;
@@ -99,8 +100,8 @@ export async function saveContext(env: Io['env'], context: SavedContext): Promis
 }
 
 /**
- * For a command that only looks: on a node its coordinator and cluster need not be named, and where no token is given, the node's key takes its
- * place.
+ * For read-only commands. On a node, coordinator and cluster default to the node's, and its key replaces a missing
+ * token.
  * @throws {CliError} as {@link connectionFrom}.
  */
 export async function readingConnectionFrom(options: ConnectionOptions, io: ConnectionIo): Promise<Connection> {
@@ -136,12 +137,12 @@ export async function connectionFrom(options: ConnectionOptions, io: ConnectionI
     return { url: await withKnownTls(named, options, io), cluster, token: await tokenFrom(options, saved, io) };
   }
   const here = await coordinatorHere(options, io);
-  if (here === undefined) throw await nobodyToAsk(options);
+  if (here === undefined) throw await noCoordinatorError(options);
   const token = (await tokenFrom(options, saved, io)) ?? (await readToken(here.tokenFile, io));
   return { url: urlsOf(here)[0], cluster, token };
 }
 
-/** @returns the coordinator on this machine: that of `--data`, else the one beside the token file, else the package's. */
+/** Finds the local coordinator: in `--data`, else beside the token file, else in the package's directory. */
 export async function coordinatorHere(
   { data, tokenFile }: ConnectionOptions,
   { env }: Pick<Io, 'env'>,
@@ -153,8 +154,8 @@ export async function coordinatorHere(
 }
 
 /**
- * Adds the pin to an https URL without one, if the coordinator here, the context or the node here has one for that server. A saved pin is
- * left out if the server has changed to a certificate that an authority vouches for.
+ * Adds a pin to an https URL if the local coordinator, the context or the local node has one for that server. A saved
+ * pin is dropped if the server has switched to a certificate from a trusted CA.
  */
 export async function withKnownPin(url: URL, options: ConnectionOptions, io: Pick<Io, 'env'>): Promise<URL> {
   if (url.protocol !== 'https:' || pinIn(url) !== undefined) return url;
@@ -162,11 +163,14 @@ export async function withKnownPin(url: URL, options: ConnectionOptions, io: Pic
   if (here?.scheme === 'https' && (await leadsTo(url, here))) return withPin(url, here.pin);
   const pin = (await savedTlsUrls(url, options, io)).map(pinIn).find((one) => one !== undefined);
   if (pin === undefined) return url;
-  const shown = await handshakeWith(url);
-  return shown.is === 'tls' && shown.isVouchedFor && shown.pin !== pin ? url : withPin(url, pin);
+  const handshake = await handshakeWith(url);
+  return handshake.is === 'tls' && handshake.isVouchedFor && handshake.pin !== pin ? url : withPin(url, pin);
 }
 
-/** For a URL that tokens go to: as {@link withKnownPin}, and http becomes https where that port is known to speak TLS and still does. */
+/**
+ * Like {@link withKnownPin}, for URLs that receive a token. Also upgrades http to https if the port is known to use TLS
+ * and still does.
+ */
 export async function withKnownTls(url: URL, options: ConnectionOptions, io: Pick<Io, 'env'>): Promise<URL> {
   if (url.protocol === 'https:') return await withKnownPin(url, options, io);
   const here = await coordinatorHere(options, io);
@@ -181,7 +185,7 @@ function bestUrlOf(here: CoordinatorHere, plain: URL): URL {
   if (here.scheme === 'http') return plain;
   const secure = byTls(plain);
   if (here.pin !== undefined) return withPin(secure, here.pin);
-  // this machine may not know the authority of the administrator's certificate yet
+  // this machine may not trust the certificate's CA yet
   if (here.allowsHttp === true) return plain;
   const isAddress = isLoopback(plain.hostname) || isIP(bare(plain.hostname)) !== 0;
   return isAddress && !lacksName(here) ? new URL(plain.pathname, urlsOf(here)[0]) : secure;
@@ -195,7 +199,7 @@ async function savedTlsUrls(url: URL, { stateDir }: ConnectionOptions, { env }: 
     .filter((saved) => saved.protocol === 'https:' && isSamePort(saved, url));
 }
 
-/** For commands that set something up; the others would repeat it in every script. */
+/** Only set-up commands warn: the others would repeat the warning in every script. */
 export function warnIfPlain(url: URL, io: Pick<Io, 'note'>): void {
   if (url.protocol === 'http:' && !isLoopback(url.hostname))
     io.note(
@@ -203,8 +207,8 @@ export function warnIfPlain(url: URL, io: Pick<Io, 'note'>): void {
     );
 }
 
-/** Who could look at the cluster of this node without a token is told where that is. */
-async function nobodyToAsk({ stateDir = DEFAULT_STATE_DIR }: ConnectionOptions): Promise<CliError> {
+/** On a node, the advice names the node's coordinator and cluster. */
+async function noCoordinatorError({ stateDir = DEFAULT_STATE_DIR }: ConnectionOptions): Promise<CliError> {
   const here = await readNodeFile(stateDir).catch(() => undefined);
   if (here !== undefined)
     return new CliError(
@@ -242,11 +246,11 @@ export function coordinatorUrl(text: string, where = ''): URL {
     });
   url.search = '';
   if (!url.pathname.endsWith('/')) url.pathname += '/';
-  return withPin(url, writtenPin(url, where));
+  return withPin(url, parsePin(url, where));
 }
 
-/** Takes capitals and colons too, as browsers and openssl show a fingerprint. A damaged one is never taken for none. */
-function writtenPin(url: URL, where: string): string | undefined {
+/** Accepts upper case and colons, as browsers and openssl print them. A malformed pin is an error, never ignored. */
+function parsePin(url: URL, where: string): string | undefined {
   if (!/^#sha/i.test(url.hash)) return undefined;
   const pin = /^#sha256=?([0-9a-f]{64})$/.exec(url.hash.toLowerCase().replaceAll(':', ''))?.[1];
   const next = 'copy the whole URL that `holdfast coordinator url` prints on the coordinator’s machine';
@@ -257,7 +261,7 @@ function writtenPin(url: URL, where: string): string | undefined {
   return pin;
 }
 
-/** People write the URL as for `join`, with the cluster behind it. */
+/** Strips a trailing cluster name, which users append because `join` accepts it. */
 export function withoutCluster(url: URL, cluster: string): URL {
   const end = `/${cluster}/`;
   const base = new URL(url);

@@ -1,6 +1,6 @@
 /**
- * Asks the agent of this machine when the coordinator does not answer: one line of JSON over its socket. Output names the source, because one
- * node does not see the whole cluster.
+ * Queries the local agent when the coordinator is unavailable: one line of JSON over its socket. The output names its
+ * source, because one node does not see the whole cluster.
  */
 import { connect } from 'node:net';
 import { join } from 'node:path';
@@ -12,14 +12,14 @@ import { CliError, EXIT } from '../exit.ts';
 import { printJson, type Setting } from '../setting.ts';
 import { oneLine, table } from '../text/format.ts';
 import { type Client, Refused } from './client.ts';
-import { TellsNodesNothing } from './member.ts';
+import { NodeReadsUnsupported } from './member.ts';
 
 const ANSWER_WITHIN_MS = 2_000;
-/** It may have to wait for the coordinator. */
+/** Longer, because the agent may have to wait for the coordinator. */
 const DONE_WITHIN_MS = 20_000;
 const MAX_ANSWER_BYTES = 4 * 1024 * 1024;
 
-/** All optional: agents of other versions send more or less. */
+/** Every field is optional, because the agent may be of another version. */
 const localStatusSchema = z.looseObject({
   cluster: z.string().optional(),
   node: z.string().optional(),
@@ -33,7 +33,7 @@ const localStatusSchema = z.looseObject({
   quarantineMs: z.number().optional(),
   /** Why the running guard is of another version than the agent; null: it is the same. */
   oldGuard: z.string().nullable().optional(),
-  /** By peer: how long ago it was last heard; null: not since the agent started. */
+  /** Time since the last contact with each peer; null if there was none since the agent started. */
   peersHeardMs: z.record(z.string(), z.number().nullable()).optional(),
   groups: z
     .array(
@@ -46,14 +46,14 @@ const localStatusSchema = z.looseObject({
         phase: z.string().nullable().optional(),
         voters: z.array(z.string()).optional(),
         livesOnPromises: z.boolean().optional(),
-        /** Voters that the owner does without. */
+        /** Voters whose promises the owner does not need. */
         abstaining: z.array(z.string()).optional(),
         /** The owner from whose lease this node abstains. */
         abstainsFrom: z.string().nullable().optional(),
-        /** The node that has the group, and asks this one to keep out. */
+        /** The owner to which this node has promised not to start the group. */
         promisedTo: z.string().nullable().optional(),
         copies: z.array(z.looseObject({ name: z.string() })).optional(),
-        /** Its strays: what runs here without a lease. */
+        /** Orphans: resources that are active here without a lease. */
         unleased: z.array(z.looseObject({ resource: z.string(), reason: z.string() })).optional(),
         resources: z
           .array(z.looseObject({ id: z.string(), state: z.string(), reason: z.string().optional() }))
@@ -121,14 +121,15 @@ function oneLineFrom(path: string, question: string, withinMs: number): Promise<
   });
 }
 
-/** @returns whether an agent should run here, as far as this user may know. */
+/** True if this machine is a node and the user may read its identity. */
 async function hasJoined(stateDir: string): Promise<boolean> {
   return (await readNodeFile(stateDir).catch(() => undefined)) !== undefined;
 }
 
-/** @returns why the coordinator could not answer; undefined if it did answer, such as with a refusal of the token. */
-function unanswered(failure: unknown): string | undefined {
-  if (failure instanceof TellsNodesNothing) return 'The coordinator tells nothing without a token, and none was given';
+/** @returns why the local agent is queried instead; undefined for errors such as a rejected token. */
+function fallbackReason(failure: unknown): string | undefined {
+  if (failure instanceof NodeReadsUnsupported)
+    return 'The coordinator tells nothing without a token, and none was given';
   if (failure instanceof Refused && failure.problem.code === 'unauthorized') {
     if (failure.by === 'nothing') return 'The coordinator tells nothing without a token, and none was given';
     if (failure.by === 'node') return 'The coordinator does not know this machine any more, and tells it nothing';
@@ -139,9 +140,9 @@ function unanswered(failure: unknown): string | undefined {
 }
 
 /**
- * Asks the coordinator; where that does not answer, prints what the agent on this machine knows.
- * @param group the only one to tell of.
- * @throws the coordinator's failure, also when the agent answered.
+ * Queries the coordinator. If it is unavailable, prints the local agent's status.
+ * @param group limits that status to one group.
+ * @throws the coordinator's error, even if the agent responded.
  */
 export async function orLocally<T>(setting: Setting, ask: (client: Client) => Promise<T>, group?: string): Promise<T> {
   let client: Client | undefined;
@@ -149,14 +150,14 @@ export async function orLocally<T>(setting: Setting, ask: (client: Client) => Pr
     client = await setting.connectToRead();
     return await ask(client);
   } catch (failure) {
-    await answerLocally(setting, failure, group);
-    if (client !== undefined && failure instanceof CliError) await tellWhereItIs(setting, client);
+    await printLocalStatus(setting, failure, group);
+    if (client !== undefined && failure instanceof CliError) await warnOfStaleContext(setting, client);
     throw failure;
   }
 }
 
-/** What is saved for commands may name a coordinator that has been replaced since. */
-async function tellWhereItIs({ io, stateDir }: Setting, { base, cluster }: Client): Promise<void> {
+/** The saved context may name a coordinator that has since been replaced. */
+async function warnOfStaleContext({ io, stateDir }: Setting, { base, cluster }: Client): Promise<void> {
   const here = await readNodeFile(stateDir).catch(() => undefined);
   if (here === undefined || here.cluster !== cluster || here.url === base.href) return;
   io.note(
@@ -164,8 +165,8 @@ async function tellWhereItIs({ io, stateDir }: Setting, { base, cluster }: Clien
   );
 }
 
-async function answerLocally({ io, json, stateDir }: Setting, failure: unknown, group?: string): Promise<void> {
-  const why = unanswered(failure);
+async function printLocalStatus({ io, json, stateDir }: Setting, failure: unknown, group?: string): Promise<void> {
+  const why = fallbackReason(failure);
   const local = why === undefined ? undefined : await askLocalAgent(stateDir);
   if (local === undefined) {
     if (why !== undefined && (await hasJoined(stateDir)))
@@ -184,7 +185,7 @@ export function localText(local: LocalStatus, only?: string): string {
   const head = [
     `${cluster}  seen from ${node} alone${local.revision === undefined ? '' : `  (revision ${local.revision})`}`,
     ...contact(local),
-    ...outlook(local, only),
+    ...outageLines(local, only),
     ...(local.quarantineMs ? [`it restarted and may activate in ${lasting(local.quarantineMs)}`] : []),
   ].join('\n');
   if (groups.length === 0) return `${head}\n\nit knows ${only === undefined ? 'no groups' : `nothing of ${only}`}`;
@@ -210,12 +211,12 @@ function groupTable(groups: readonly LocalGroup[]): string {
 }
 
 function noteOf({ promisedTo, abstainsFrom, reason, resources = [] }: LocalGroup): string {
-  const said = reason ?? resources.map(({ id, state }) => `${id} ${state}`).join(', ');
+  const detail = reason ?? resources.map(({ id, state }) => `${id} ${state}`).join(', ');
   if (promisedTo == null && abstainsFrom != null) return `kept out of it: ${abstainsFrom} had it last`;
-  if (promisedTo == null) return said;
-  // that nothing of it runs here is as it should be
+  if (promisedTo == null) return detail;
+  // stopped resources are expected while another node owns the group
   const isIdle = reason === undefined && resources.every(({ state }) => state === 'stopped');
-  return `${promisedTo} has it${isIdle ? '' : `; ${said}`}`;
+  return `${promisedTo} has it${isIdle ? '' : `; ${detail}`}`;
 }
 
 function peerTable(peers: readonly (readonly [string, number | null])[]): string {
@@ -227,7 +228,7 @@ function peerTable(peers: readonly (readonly [string, number | null])[]): string
 }
 
 /** What will happen to each group that runs here while the coordinator is away. */
-export function outlook({ groups = [], node = 'this node', connected }: LocalStatus, only?: string): string[] {
+export function outageLines({ groups = [], node = 'this node', connected }: LocalStatus, only?: string): string[] {
   const shown = groups.filter(({ group }) => only === undefined || group === only);
   const needed =
     connected === false
@@ -238,29 +239,29 @@ export function outlook({ groups = [], node = 'this node', connected }: LocalSta
     ', ',
   );
   return [
-    ...shown.flatMap((group) => livesOn(group, node, connected === false)),
+    ...shown.flatMap((group) => leaseLines(group, node, connected === false)),
     ...shown.flatMap((group) => waitsForOwner(group, connected !== false)),
     ...(connected === false ? shown.flatMap(runsNowhereKnown) : []),
     ...(needed.length === 0 ? [] : [`${names} on other nodes would stop without ${node}: DO NOT RESTART IT now`]),
   ];
 }
 
-/** Does this node know that one of its groups is down? */
+/** True if this node knows that one of its groups is down. */
 export function knowsDown({ groups = [] }: LocalStatus, only?: string): boolean {
   return groups.some(
     (group) => (only === undefined || group.group === only) && group.abstainsFrom != null && group.promisedTo == null,
   );
 }
 
-/** Its owner is not heard any more, and this node has given its word that nobody else takes it. */
+/** The owner is unreachable, and this node has promised that no other node takes the group over. */
 function waitsForOwner({ group, promisedTo, abstainsFrom }: LocalGroup, connected: boolean): string[] {
   if (abstainsFrom == null || promisedTo != null) return [];
   const off = `if it is off, \`holdfast confirm-dead ${abstainsFrom}\``;
-  const way = connected ? `boot it; or, ${off}` : `boot it, and bring the coordinator back; or, ${off} then`;
-  return [`${group} waits for ${abstainsFrom}, which ran it without this node: ${way}`];
+  const remedy = connected ? `boot it; or, ${off}` : `boot it, and bring the coordinator back; or, ${off} then`;
+  return [`${group} waits for ${abstainsFrom}, which ran it without this node: ${remedy}`];
 }
 
-/** This node has had it, and its lease may have ended because a voter did not answer. */
+/** This node ran the group, and its lease may have expired because a voter did not respond. */
 function runsNowhereKnown({ group, state, epoch, phase, promisedTo, abstainsFrom }: LocalGroup): string[] {
   const isFree = phase === null && promisedTo === null && abstainsFrom === null;
   if (state !== 'stopped' || !isFree || (epoch ?? 0) === 0) return [];
@@ -270,7 +271,7 @@ function runsNowhereKnown({ group, state, epoch, phase, promisedTo, abstainsFrom
 }
 
 /** Whose promises keep a group running, and how long the lease from the coordinator still lasts. */
-function livesOn(
+function leaseLines(
   { group, voters = [], abstaining = [], livesOnPromises, leaseRemainingMs }: LocalGroup,
   node: string,
   cutOff: boolean,

@@ -14,7 +14,7 @@ import { connectionFrom } from './context.ts';
 
 const SIGNED = '/v1/clusters/shop/agent/';
 
-/** As the cluster that the node has joined. */
+/** Signs as the cluster that the node has joined. */
 function authentic(
   asked: Asked,
   body: unknown,
@@ -25,7 +25,7 @@ function authentic(
   return { status, text, headers: { ...signed, [SIGNATURE_HEADERS.nextNonce]: 'n2' } };
 }
 
-/** The machine alice of the cluster shop. @param read answers what it reads. */
+/** Sets up node alice of cluster shop. @param read responds to its read requests. */
 async function node(t: TestContext, read: (question: Record<string, unknown>, asked: Asked) => StubAnswer | undefined) {
   const stateDir = await mkdtemp(join(tmpdir(), 'holdfast-member-'));
   t.after(() => rm(stateDir, { recursive: true }));
@@ -108,8 +108,8 @@ test('a coordinator that has moved, or made the cluster anew, is not taken for t
   const moved = await node(t, () => ({ status: 301, headers: { location: 'https://new.example.org/' } }));
   const { exit, err } = await ran(['events', ...moved.here]);
   assert.deepEqual([exit, /sends requests on to https:\/\/new\.example\.org/.test(err)], [69, true], err);
-  const anew = await node(t, () => ({ status: 401, body: problem('unauthorized', 401, 'alice is no member') }));
-  assert.match((await ran(['status', ...anew.here])).err, /does not have the key of this cluster/);
+  const rejoined = await node(t, () => ({ status: 401, body: problem('unauthorized', 401, 'alice is no member') }));
+  assert.match((await ran(['status', ...rejoined.here])).err, /does not have the key of this cluster/);
 });
 
 test('a token alone is enough on a node, which knows its coordinator and cluster', async (t) => {

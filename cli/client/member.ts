@@ -1,7 +1,4 @@
-/**
- * Commands that only look, on a node without a token: the node's key signs what they ask (link/reader.ts). The answers are read as those to a
- * token are.
- */
+/** Read-only requests without a token, signed with the local node's key (node-agent/link/reader.ts). */
 import type { IncomingHttpHeaders } from 'node:http';
 import { IdentityError, Reader } from '../../node-agent/link/index.ts';
 import { errnoOf } from '../../node-agent/system/index.ts';
@@ -9,12 +6,12 @@ import { CliError, EXIT } from '../exit.ts';
 
 const ANSWER_TIMEOUT_MS = 10_000;
 
-/** What to do where the coordinator does not answer at the address that the node has of it. */
+/** Advice if the coordinator is unreachable at the URL that the node has stored. */
 export const MEMBER_ADVICE =
   'check the network and the coordinator; if that is lost or has moved: holdfast coordinator adopt URL';
 
-/** A coordinator of an earlier version, which answers a node's reports alone. */
-export class TellsNodesNothing extends CliError {
+/** The coordinator is too old to accept reads that a node has signed. */
+export class NodeReadsUnsupported extends CliError {
   constructor(origin: string) {
     super(EXIT.notAllowed, `the coordinator at ${origin} is of an earlier version, and answers only who has a token`, {
       next: 'upgrade the coordinator, or give a token: --token-file FILE',
@@ -22,7 +19,7 @@ export class TellsNodesNothing extends CliError {
   }
 }
 
-/** @returns what signs for people on this machine, or why nothing does. @throws {CliError} if the node's identity is damaged. */
+/** @returns the local node's reader, or why there is none. @throws {CliError} if the node's identity is damaged. */
 export async function readerHere(stateDir: string): Promise<Reader | 'not-joined' | 'not-allowed'> {
   try {
     return await Reader.of(stateDir);
@@ -34,8 +31,7 @@ export async function readerHere(stateDir: string): Promise<Reader | 'not-joined
   }
 }
 
-/** As the client has it of a command. */
-interface Question {
+interface ReadRequest {
   readonly path: string;
   readonly query?: object;
   readonly extraTimeMs?: number;
@@ -45,14 +41,14 @@ interface Question {
 /** @throws {CliError}; Error when the coordinator cannot be reached. */
 export async function askAsMember(
   reader: Reader,
-  { path, query = {}, signal, extraTimeMs = 0 }: Question,
+  { path, query = {}, signal, extraTimeMs = 0 }: ReadRequest,
 ): Promise<{ readonly status: number; readonly headers: IncomingHttpHeaders; readonly text: string }> {
   const { url, cluster } = reader.identity;
   const { origin } = new URL(url);
   const below = path.slice(`v1/clusters/${cluster}/`.length);
   const answer = await reader.ask({ ...query, path: below }, ANSWER_TIMEOUT_MS + extraTimeMs, signal);
   const { status, headers, body, authentic, code } = answer;
-  if (status === 404 && code === 'not-found' && !authentic) throw new TellsNodesNothing(origin);
+  if (status === 404 && code === 'not-found' && !authentic) throw new NodeReadsUnsupported(origin);
   if ([200, 401].includes(status) && !authentic)
     throw new CliError(EXIT.unreachable, `what answers at ${origin} does not have the key of this cluster`, {
       next: 'holdfast doctor',

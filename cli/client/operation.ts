@@ -12,12 +12,12 @@ import { print, printTable, type Register, type Setting } from '../setting.ts';
 import { drillText, roundTripText } from '../text/drill.ts';
 import { oneLine } from '../text/format.ts';
 import type { Answer } from './client.ts';
-import { persistently } from './retry.ts';
+import { withBackoff } from './retry.ts';
 
-/** Longest wait of one request: the coordinator answers when the operation ends, or after this time with its progress. */
-const LOOK_SECONDS = 2;
-/** Of an operation that may last for days. */
-const LOOK_LONG_SECONDS = 15;
+/** Timeout of one long poll, and so the interval at which progress is shown. */
+const POLL_SECONDS = 2;
+/** For operations that may last for days. */
+const SLOW_POLL_SECONDS = 15;
 
 /** A longer timer would fire at once. */
 const LONGEST_TIMER_MS = 2 ** 31 - 1;
@@ -28,7 +28,7 @@ export async function followStarted(setting: Setting, started: Answer<Operation>
   else await follow(setting, started, waitMs);
 }
 
-/** Names the moment in the operator's zone, and how far ahead it is by the coordinator's clock: a mistake shows in one of them. */
+/** Prints the time in the operator's zone, and the delay by the coordinator's clock, so that a mistake is obvious. */
 function printScheduled(setting: Setting, operation: Operation, sent: object): void {
   const { io } = setting;
   const at = Date.parse(operation.scheduled?.at ?? '');
@@ -55,9 +55,9 @@ async function follow(setting: Setting, first: Answer<Operation>, waitMs: number
     shown = line;
     const left = until - io.now();
     if (left <= 0) throw stillRunning(operation, waitMs);
-    ({ value: operation, sent } = await look(setting, operation, left));
+    ({ value: operation, sent } = await poll(setting, operation, left));
   }
-  if (operation.drill !== undefined) return drilled(setting, operation, operation.drill, sent);
+  if (operation.drill !== undefined) return printDrill(setting, operation, operation.drill, sent);
   if (operation.roundTrip?.home != null && operation.state !== 'cancelled') {
     printOperation(setting, sent, roundTripText(operation, operation.roundTrip, io));
     if (operation.state === 'failed') io.exit.code = EXIT.wouldBeDown;
@@ -72,23 +72,25 @@ async function follow(setting: Setting, first: Answer<Operation>, waitMs: number
   });
 }
 
-/** Its findings are the exit code. */
-function drilled(setting: Setting, operation: Operation, drill: Drilled, sent: object): void {
+/** The drill's result sets the exit code. */
+function printDrill(setting: Setting, operation: Operation, drill: Drilled, sent: object): void {
   const { io } = setting;
-  const isBrokenOff = operation.state === 'cancelled';
-  printOperation(setting, sent, isBrokenOff ? `drill: ${operation.progress}` : drillText(drill, io));
+  const isCancelled = operation.state === 'cancelled';
+  printOperation(setting, sent, isCancelled ? `drill: ${operation.progress}` : drillText(drill, io));
   if (wouldStop(drill).length > 0) io.exit.code = EXIT.wouldBeDown;
   else if (operation.state !== 'succeeded') io.exit.code = EXIT.refused;
 }
 
-async function look({ call }: Setting, operation: Operation, leftMs: number): Promise<Answer<Operation>> {
-  const lasts = !isAtWork(operation);
-  const wait = Math.min(lasts ? LOOK_LONG_SECONDS : LOOK_SECONDS, Math.floor(leftMs / 1_000));
+async function poll({ call }: Setting, operation: Operation, leftMs: number): Promise<Answer<Operation>> {
+  const isLongRunning = !isAtWork(operation);
+  const wait = Math.min(isLongRunning ? SLOW_POLL_SECONDS : POLL_SECONDS, Math.floor(leftMs / 1_000));
   if (wait === 0) await pause(leftMs);
   const ask = () => call('getOperation', { params: { operation: operation.id }, query: { wait } });
   try {
-    // a coordinator that restarts goes on with it
-    return await (lasts ? persistently(ask, AbortSignal.timeout(Math.min(leftMs, LONGEST_TIMER_MS)), () => {}) : ask());
+    // the operation survives a restart of the coordinator
+    return await (isLongRunning
+      ? withBackoff(ask, AbortSignal.timeout(Math.min(leftMs, LONGEST_TIMER_MS)), () => {})
+      : ask());
   } catch (error) {
     if (!(error instanceof CliError) || error.exit !== EXIT.unreachable) throw error;
     throw new CliError(

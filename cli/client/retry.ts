@@ -1,9 +1,9 @@
-/** Repeats what failed because the coordinator could not be reached, so that streams survive its restart. */
+/** Retries while the coordinator is unreachable, so that streams survive its restart. */
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { CliError, EXIT } from '../exit.ts';
 
-/** After a failure the next attempt waits this long, doubling up to the last. */
+/** Bounds of the exponential backoff. */
 const RETRY_FIRST_MS = 500;
 const RETRY_LAST_MS = 8_000;
 
@@ -12,7 +12,7 @@ const RETRY_LAST_MS = 8_000;
  * @param lost called with the reason of each failure.
  * @throws errors that a repetition cannot solve, and any error after `signal` was aborted.
  */
-export async function persistently<T>(
+export async function withBackoff<T>(
   attempt: () => Promise<T>,
   signal: AbortSignal,
   lost: (reason: string) => void,
@@ -21,8 +21,9 @@ export async function persistently<T>(
     try {
       return await attempt();
     } catch (error) {
-      const passing = error instanceof CliError && (error.exit === EXIT.unreachable || error.exit === EXIT.tryAgain);
-      if (signal.aborted || !passing) throw error;
+      const isTransient =
+        error instanceof CliError && (error.exit === EXIT.unreachable || error.exit === EXIT.tryAgain);
+      if (signal.aborted || !isTransient) throw error;
       lost(error.message);
       // an abort ends the wait early, and the next failure is thrown
       await pause(waitMs, undefined, { signal }).catch(() => {});

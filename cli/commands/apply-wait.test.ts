@@ -17,7 +17,7 @@ const node = (refusals: readonly object[]) => ({
   refusals,
 });
 
-/** A cluster whose group is in these states, one look after the other; the last one stays. */
+/** A cluster whose group has the next of these states at each poll, and stays in the last. */
 async function applied(states: readonly string[], wait: string) {
   const plan = {
     revision: 1,
@@ -25,12 +25,12 @@ async function applied(states: readonly string[], wait: string) {
     diff: '',
     effects: [{ group: 'web', effect: 'created', detail: 'new' }],
   };
-  let looks = 0;
+  let polls = 0;
   stub = await stubCoordinator((question) => {
     if (question === `POST ${base}/config/plan`) return { body: { schema: 'holdfast/plan/v1', ...plan } };
     if (question === `PUT ${base}/config`) return { body: { schema: 'holdfast/applied/v1', ...plan, newRevision: 2 } };
     if (question !== `GET ${base}/status`) return undefined;
-    const state = states[Math.min(looks++, states.length - 1)];
+    const state = states[Math.min(polls++, states.length - 1)];
     const web = { state, owner: null, epoch: 0, since: '2026-11-30T09:00:00.000Z', resources: [], candidates: [] };
     return {
       body: {
@@ -39,21 +39,21 @@ async function applied(states: readonly string[], wait: string) {
         at: '2026-11-30T09:00:00.000Z',
         revision: 2,
         groups: { web },
-        nodes: { alice: node([]), bob: node(looks > 1 ? [refusal] : []) },
+        nodes: { alice: node([]), bob: node(polls > 1 ? [refusal] : []) },
       },
     };
   });
   const done = await ran(['apply', '-', '--wait', wait], { env: stub.env, stdin: document });
-  return { ...done, looks };
+  return { ...done, polls };
 }
 
 it('waits until the group is served, and names what a node refuses, once', async () => {
-  const { exit, out, err, looks } = await applied(['waiting', 'starting', 'running'], '20s');
+  const { exit, out, err, polls } = await applied(['waiting', 'starting', 'running'], '20s');
   equal(exit, 0, err);
   match(out, /applied: shop is at revision 2/);
   match(err, /web: waiting\n(?:.*\n)*web: starting/);
   equal(err.split('! bob refuses web/nginx: nginx.service is masked; systemctl unmask nginx.service').length, 2);
-  equal(looks, 4);
+  equal(polls, 4);
 });
 
 it('ends with 124 when a group is not served in time, and says that the document is in force', async () => {
@@ -64,7 +64,7 @@ it('ends with 124 when a group is not served in time, and says that the document
 });
 
 it('does not look without --wait', async () => {
-  const { exit, looks } = await applied(['waiting'], '0s');
+  const { exit, polls } = await applied(['waiting'], '0s');
   equal(exit, 0);
-  equal(looks, 0);
+  equal(polls, 0);
 });

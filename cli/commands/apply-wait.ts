@@ -1,4 +1,4 @@
-/** `apply --wait`: follows the groups that a document changed, and shows what nodes refuse of it. */
+/** `apply --wait`: waits for the groups that a document changed, and reports nodes that cannot run them. */
 
 import { refusalText } from '../../messages/refusals.ts';
 import { isServed } from '../../messages/takeover.ts';
@@ -8,7 +8,7 @@ import { CliError, EXIT } from '../exit.ts';
 import type { Io } from '../io.ts';
 import { oneLine } from '../text/format.ts';
 
-const LOOK_MS = 500;
+const POLL_MS = 500;
 
 /**
  * Waits until each group that the plan changes is served, or stopped by an operator, in two statuses in a row. Prints each refusal once.
@@ -19,12 +19,12 @@ export async function followApplied(io: Io, client: Client, { effects }: Plan, w
     .filter(({ effect }) => effect !== 'removed' && effect !== 'unchanged')
     .map(({ group }) => group);
   const until = io.now() + waitMs;
-  const told = new Set<string>();
-  const tell = (line: string) => {
-    if (!told.has(line)) io.note(line);
-    told.add(line);
+  const reported = new Set<string>();
+  const reportOnce = (line: string) => {
+    if (!reported.has(line)) io.note(line);
+    reported.add(line);
   };
-  for (let calm = 0; ; ) {
+  for (let healthyPolls = 0; ; ) {
     const { value: status } = await client.call('getStatus');
     const mayRun = (group: string, name: string) =>
       status.groups[group]?.candidates.some(({ node }) => node === name) === true;
@@ -34,25 +34,25 @@ export async function followApplied(io: Io, client: Client, { effects }: Plan, w
           touched.includes(refusal.group) ||
           (refusal.ofNode === true && touched.some((group) => mayRun(group, node)))
         )
-          tell(`! ${node} ${oneLine(refusalText(refusal, []))}`);
-    const open = touched.filter((group) => {
+          reportOnce(`! ${node} ${oneLine(refusalText(refusal, []))}`);
+    const pending = touched.filter((group) => {
       const state = status.groups[group]?.state;
       return state !== undefined && !isServed(state) && state !== 'stopped';
     });
-    calm = open.length === 0 ? calm + 1 : 0;
+    healthyPolls = pending.length === 0 ? healthyPolls + 1 : 0;
     // other nodes may report a refusal after the group is served
-    if (calm > 1) return;
-    for (const group of open) tell(`${group}: ${status.groups[group]?.state}`);
+    if (healthyPolls > 1) return;
+    for (const group of pending) reportOnce(`${group}: ${status.groups[group]?.state}`);
     const leftMs = until - io.now();
-    if (leftMs <= 0 && open.length === 0) return;
+    if (leftMs <= 0 && pending.length === 0) return;
     if (leftMs <= 0)
       throw new CliError(
         EXIT.timedOut,
-        `the document is in force, and after ${waitMs / 1_000} s not served: ${open.join(', ')}`,
+        `the document is in force, and after ${waitMs / 1_000} s not served: ${pending.join(', ')}`,
         {
-          next: `holdfast why ${open[0]}`,
+          next: `holdfast why ${pending[0]}`,
         },
       );
-    await new Promise((resolve) => setTimeout(resolve, Math.min(LOOK_MS, leftMs)));
+    await new Promise((resolve) => setTimeout(resolve, Math.min(POLL_MS, leftMs)));
   }
 }

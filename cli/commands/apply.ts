@@ -25,12 +25,12 @@ export const riskOption = () =>
     `${UNABLE_RISK}: also where every node of a group says that it could not run it`,
   ).choices([UNABLE_RISK]);
 
-/** What the options of a command accept. */
+/** The `--accept-risk` option. */
 export interface Accepting {
   readonly acceptRisk?: typeof UNABLE_RISK | undefined;
 }
 
-/** Shows the errors of a refused document with their places. */
+/** Adds the position in the document to each validation error. */
 export async function explainingRefusal<T>(document: Written, attempt: () => Promise<T>): Promise<T> {
   try {
     return await attempt();
@@ -53,14 +53,14 @@ const INTERRUPTING: readonly Plan['effects'][number]['effect'][] = ['removed', '
 
 interface Applying extends Accepting {
   readonly yes: boolean;
-  /** For the message where no question can be asked: the call with `--yes`. */
+  /** The command with `--yes`, suggested if there is no terminal to prompt on. */
   readonly command: string;
   /** The document is rolled back unless somebody confirms it within this time. */
   readonly confirmMs?: number | undefined;
 }
 
 /** @returns the applied plan; undefined if nothing changes. */
-export async function putInForce(
+export async function applyDocument(
   setting: Setting,
   client: Client,
   document: Written,
@@ -74,7 +74,12 @@ export async function putInForce(
     if (json) printJson(io, { ...planned, schema: 'holdfast/applied/v1', newRevision: planned.revision });
     return undefined;
   }
-  if (!yes) await agreed(io, planned, acceptRisk === undefined ? command : `${command} --accept-risk=${acceptRisk}`);
+  if (!yes)
+    await confirmInterruption(
+      io,
+      planned,
+      acceptRisk === undefined ? command : `${command} --accept-risk=${acceptRisk}`,
+    );
   const answer = await explainingRefusal(document, () =>
     client.call('applyConfiguration', {
       query: { acceptRisk, confirmMs },
@@ -100,7 +105,7 @@ function earlierTrialText(trial: Trial, isChanged: boolean, confirmMs: number | 
   return `warning: revision ${trial.revision} is not confirmed; this document replaces it, and ${then}`;
 }
 
-async function agreed(io: Io, planned: Plan, command: string): Promise<void> {
+async function confirmInterruption(io: Io, planned: Plan, command: string): Promise<void> {
   const interrupted = planned.effects
     .filter(({ effect, interrupts }) => interrupts ?? INTERRUPTING.includes(effect))
     .map(({ group }) => group);

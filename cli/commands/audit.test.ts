@@ -24,14 +24,14 @@ async function chainOf(reason: string): Promise<AuditLine[]> {
   const lines: AuditLine[] = [];
   for (let seq = 1; seq <= 4; seq++) {
     const ends = seq % 2 === 0 ? seq - 1 : null;
-    const told = ends === null ? { status: null, reason: null } : { status: 200, reason };
-    const line = { ...entry, ...told, role: 'operator' as const, seq, ends, prev: lines.at(-1)?.hash ?? null };
+    const result = ends === null ? { status: null, reason: null } : { status: 200, reason };
+    const line = { ...entry, ...result, role: 'operator' as const, seq, ends, prev: lines.at(-1)?.hash ?? null };
     lines.push({ ...line, hash: await auditHash(line) });
   }
   return lines;
 }
 
-/** What the coordinator has. */
+/** The coordinator's audit log. */
 let kept: readonly AuditLine[];
 let whole: readonly AuditLine[];
 let stub: Stub;

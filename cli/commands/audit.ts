@@ -71,7 +71,7 @@ async function chain(client: Client): Promise<AuditLine[]> {
   }
 }
 
-/** One line of JSON each, as their hashes are made of. */
+/** Prints one JSON object per line, in the form that was hashed. */
 async function exportChain(setting: Setting): Promise<void> {
   const lines = await chain(await setting.connect());
   for (const line of lines) setting.io.data(jsonText(line));
@@ -80,7 +80,7 @@ async function exportChain(setting: Setting): Promise<void> {
 interface Verdict {
   readonly lines: readonly AuditLine[];
   readonly fault: AuditFault | null;
-  /** Where the line is that does not fit. */
+  /** The source of the faulty line: a file or the coordinator. */
   readonly where: string;
 }
 

@@ -32,10 +32,10 @@ const post = async (cluster: string, path: string, body: object = {}) =>
   (await coordinator.admin('POST', `/v1/clusters/${cluster}/${path}`, body)).body;
 const webhookOf = (cluster: string) =>
   post(cluster, 'webhooks', { url: receiver.url, allowPrivate: true, events: ['*'] });
-const told = (cluster: string) =>
+const reported = (cluster: string) =>
   receiver.received.map(({ json }) => json.data).filter((data) => data.cluster === cluster);
-const isTold = (cluster: string, kind: string) =>
-  until(() => told(cluster).some((data) => data.kind === kind), { deadlineMs: 30_000, what: kind });
+const isNotified = (cluster: string, kind: string) =>
+  until(() => reported(cluster).some((data) => data.kind === kind), { deadlineMs: 30_000, what: kind });
 
 async function backUp(cluster: string): Promise<string> {
   const file = join(directory, `${cluster}.backup`);
@@ -57,7 +57,7 @@ test('a deleted cluster comes back from its backup with everything, knows that i
   await coordinator.join('shop', 'alice');
   await post('shop', 'groups/web/stop');
   await post('shop', 'tokens', { name: 'ci', role: 'admin' });
-  await isTold('shop', 'group.stop-requested');
+  await isNotified('shop', 'group.stop-requested');
   const file = await backUp('shop');
   equal((await stat(file)).mode & 0o777, 0o600);
   equal((await get('shop', 'status')).standbys, undefined, 'a backup is no standby');
@@ -76,8 +76,8 @@ test('a deleted cluster comes back from its backup with everything, knows that i
   deepEqual((await get('shop', 'audit/chain')).lines.slice(0, lines.length), lines);
   match((await get('shop', 'audit')).entries.at(-1).what, /^PUT \/v1\/backups\/shop/);
   await must('audit verify --cluster shop');
-  await isTold('shop', 'coordinator.restored');
-  equal(told('shop').filter(({ kind }) => kind === 'group.stop-requested').length, 1);
+  await isNotified('shop', 'coordinator.restored');
+  equal(reported('shop').filter(({ kind }) => kind === 'group.stop-requested').length, 1);
   match((await cli('cluster delete shop --confirm shop')).err, /does not know yet what runs/);
 });
 
@@ -274,9 +274,9 @@ test('a restore ends what was scheduled before the backup and after it, and tell
   await must('move web --to bob --at +2h --cluster timed');
   await must(`cluster restore ${file} --confirm timed --wait 0s`);
   equal((await get('timed', 'status')).scheduled, undefined);
-  const said = JSON.stringify((await get('timed', 'events')).events);
-  match(said, /nobody knows whether the move of web to alice/);
-  match(said, /the move of web to bob at \S+ will not happen/);
+  const output = JSON.stringify((await get('timed', 'events')).events);
+  match(output, /nobody knows whether the move of web to alice/);
+  match(output, /the move of web to bob at \S+ will not happen/);
 });
 
 test('a backup goes through a link whose target is missing, and leaves that of another cluster alone', async () => {

@@ -12,7 +12,7 @@ import { CliError, EXIT } from '../exit.ts';
 import { askForName, CONFIRM, checkConfirmation, durationOption } from '../options.ts';
 import { print, type Register, type Setting } from '../setting.ts';
 
-const LOOK_EVERY_MS = 500;
+const POLL_MS = 500;
 /** For a large backup on a slow link. */
 const UPLOAD_MS = 300_000;
 
@@ -27,7 +27,7 @@ interface RestoreOptions extends BackupOptions {
   readonly wait: string;
 }
 
-/** Loaded on demand: the agent starts by the same program, and needs no zlib. */
+/** Loaded on demand: the agent runs from the same executable and does not need zlib. */
 const backupFiles = () => import('../backup/files.ts');
 
 function checkStdin(...files: readonly (string | undefined)[]): void {
@@ -53,10 +53,10 @@ async function backup(setting: Setting, file: string, { keyFile }: BackupOptions
   const { text, sha256 } = pack(head, json, key);
   const contents = contentsOf(snapshot);
   const encrypted = key !== undefined;
-  const said = `backup of ${head.cluster}${encrypted ? ', encrypted' : ''}: ${contentsText(contents)}`;
+  const summary = `backup of ${head.cluster}${encrypted ? ', encrypted' : ''}: ${contentsText(contents)}`;
   if (path === undefined) {
     await io.once(text.trimEnd(), 'what has arrived is no whole backup: run the same command again');
-    io.note(said);
+    io.note(summary);
   } else {
     await writeBackupFile(path, text);
     const result = {
@@ -68,7 +68,7 @@ async function backup(setting: Setting, file: string, { keyFile }: BackupOptions
       sha256,
       contents,
     };
-    print(setting, result, `${file}: ${said}`);
+    print(setting, result, `${file}: ${summary}`);
   }
   if (!encrypted) io.note('it holds the cluster’s key and the secrets of webhooks: keep it secret, or give --key-file');
   if (Buffer.byteLength(json) > MAX_BACKUP_BYTES)
@@ -91,24 +91,24 @@ async function restore(setting: Setting, file: string, options: RestoreOptions):
   const { head, backup: snapshot, sha256 } = await readBackupFile(io, file, await readKey(io, options.keyFile));
   const { encryption, ...taken } = head;
   const about = { file, ...taken, encrypted: encryption !== undefined, sha256, contents: contentsOf(snapshot) };
-  const whole = `${file === '-' ? 'standard input' : file}: a whole backup of ${head.cluster}, taken ${head.takenAt}: ${contentsText(about.contents)}`;
-  if (options.offline === true) return print(setting, { schema: 'holdfast/backup-checked/v1', ...about }, whole);
+  const summary = `${file === '-' ? 'standard input' : file}: a whole backup of ${head.cluster}, taken ${head.takenAt}: ${contentsText(about.contents)}`;
+  if (options.offline === true) return print(setting, { schema: 'holdfast/backup-checked/v1', ...about }, summary);
 
   checkConfirmation(head.cluster, options.confirm);
   const client = await clientFor(setting, head.cluster, options);
   const { value: plan } = await send(client, snapshot, { dryRun: true });
   const lines = consequencesOf(plan);
   if (options.dryRun === true)
-    return print(setting, { ...plan, backup: about }, [whole, 'a restore would do this:', ...lines].join('\n'));
-  io.note(whole);
-  const isAsked = plan.replaces !== 'nothing' && options.confirm === undefined;
-  if (isAsked) await askForName(io, head.cluster, `This replaces the cluster ${head.cluster} at ${client.base}`, lines);
+    return print(setting, { ...plan, backup: about }, [summary, 'a restore would do this:', ...lines].join('\n'));
+  io.note(summary);
+  const prompts = plan.replaces !== 'nothing' && options.confirm === undefined;
+  if (prompts) await askForName(io, head.cluster, `This replaces the cluster ${head.cluster} at ${client.base}`, lines);
   else io.note(lines.join('\n'));
-  const { value } = await send(client, snapshot, { confirm: isAsked ? head.cluster : options.confirm });
+  const { value } = await send(client, snapshot, { confirm: prompts ? head.cluster : options.confirm });
   await reportOutcome(setting, client, { ...value, backup: about }, waitMs);
 }
 
-/** @throws {CliError} if another cluster is named than that of the backup. */
+/** @throws {CliError} if the connection and the backup name different clusters. */
 async function clientFor({ options, io }: Setting, cluster: string, { dryRun }: RestoreOptions): Promise<Client> {
   const connection = await connectionFrom(options, io).catch((error: unknown) => {
     if (dryRun !== true || !(error instanceof CliError) || error.exit !== EXIT.notSetUp) throw error;
@@ -138,14 +138,14 @@ function send(client: Client, body: Backup, query: { dryRun: true } | { confirm:
   });
 }
 
-/** Waits until the coordinator grants again, or only a person can help. */
+/** Waits until the coordinator grants leases again, or an operator has to intervene. */
 async function reportOutcome(setting: Setting, client: Client, result: object, waitMs: number): Promise<void> {
   const { io } = setting;
   io.note(`${client.cluster} is restored`);
   const untilMs = io.now() + waitMs;
   let { restored } = (await client.call('getStatus')).value;
-  while (restored !== undefined && !needsPerson(restored) && io.now() < untilMs) {
-    await pause(LOOK_EVERY_MS);
+  while (restored !== undefined && !needsOperator(restored) && io.now() < untilMs) {
+    await pause(POLL_MS);
     ({ restored } = (await client.call('getStatus')).value);
   }
   const answer = { ...result, waiting: restored ?? null };
@@ -159,7 +159,7 @@ async function reportOutcome(setting: Setting, client: Client, result: object, w
 
 type Restored = NonNullable<Status['restored']>;
 
-function needsPerson({ waitingFor, revision, gathers }: Restored): boolean {
+function needsOperator({ waitingFor, revision, gathers }: Restored): boolean {
   return waitingFor.length === 0 && (revision !== undefined || gathers?.later !== undefined);
 }
 

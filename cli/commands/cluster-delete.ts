@@ -39,7 +39,7 @@ async function deleteCluster(setting: Setting, name: string, options: DeleteOpti
   const { value: found } = await client.call('deleteCluster', { ...request, query: { dryRun: true, force } });
   if (found.schema === 'holdfast/cluster-deleted/v1') {
     print(setting, { ...found, nodes: [], standbys: [] }, `cluster ${name} was deleted already, at ${found.deletedAt}`);
-    return await leaveContext(setting, client.base, name);
+    return await removeFromContext(setting, client.base, name);
   }
   if (options.confirm === undefined)
     await askForName(io, name, `This deletes the cluster ${name} at ${client.base}`, [`- ${DELETES[found.has]}`]);
@@ -50,7 +50,7 @@ async function deleteCluster(setting: Setting, name: string, options: DeleteOpti
     { ...value, nodes, standbys },
     `${has === 'copy' ? 'the copy of cluster' : 'cluster'} ${name} is deleted`,
   );
-  await leaveContext(setting, client.base, name);
+  await removeFromContext(setting, client.base, name);
   if (nodes.length > 0)
     io.note(
       `next, on ${someOf(nodes, ', ')}: apt-get purge holdfast. Until then the agents run nothing, and keep asking for the cluster`,
@@ -59,8 +59,8 @@ async function deleteCluster(setting: Setting, name: string, options: DeleteOpti
     io.note(`the standby at ${host} keeps its copy; to delete that too: holdfast cluster delete ${name} --url STANDBY`);
 }
 
-/** Takes the cluster out of the saved context. Coordinator and token stay, for the next cluster. An error is only printed: the cluster is gone already. */
-async function leaveContext({ io }: Setting, url: URL, name: string): Promise<void> {
+/** Keeps the URL and token file for the next cluster. Errors are only warnings: the cluster is already deleted. */
+async function removeFromContext({ io }: Setting, url: URL, name: string): Promise<void> {
   try {
     const { cluster, ...rest } = await readContext(io.env);
     if (cluster !== name || (rest.url !== undefined && !isSamePort(coordinatorUrl(rest.url), url))) return;

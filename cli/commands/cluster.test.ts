@@ -1,4 +1,4 @@
-/** `cluster create`, and what it saves for the commands to come. */
+/** `cluster create`, and the context that it saves. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

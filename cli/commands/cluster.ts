@@ -35,12 +35,12 @@ interface CreateOptions {
 async function create(given: Setting, name: string, { location, nodes }: CreateOptions): Promise<void> {
   const names = nodeNames(nodes);
   const { io } = given;
-  const setting = { ...given, options: { ...(await foundOut(given)), cluster: name } };
+  const setting = { ...given, options: { ...(await withLocalDefaults(given)), cluster: name } };
   const client = new Client(await connectionFrom(setting.options, io));
   warnIfPlain(client.base, io);
   await client.call('createCluster', { body: { name, location } });
   if (!setting.json) io.data(`cluster ${name} is made`);
-  const named = (await savedFor(setting, client)) ? '' : ` --cluster ${name}`;
+  const named = (await saveFirstContext(setting, client)) ? '' : ` --cluster ${name}`;
   const answer = { schema: 'holdfast/cluster/v1', name, url: client.base.href };
   if (names.length > 0) return await invite(setting, client, names, answer);
   if (setting.json) printJson(io, answer);
@@ -56,8 +56,8 @@ function nodeNames(list: string | undefined): string[] {
   });
 }
 
-/** @returns the options, with URL and token file of the coordinator on this machine where that is meant and they are not given. */
-async function foundOut({ io, options }: Setting): Promise<ConnectionOptions> {
+/** Fills in the local coordinator's URL and token file, unless the options select another coordinator. */
+async function withLocalDefaults({ io, options }: Setting): Promise<ConnectionOptions> {
   const here = await coordinatorHere(options, io);
   if (here === undefined) {
     if (options.data === undefined) return options;
@@ -87,8 +87,8 @@ async function foundOut({ io, options }: Setting): Promise<ConnectionOptions> {
 /** A forwarded port shows the coordinator's own key; a proxy has another. */
 async function pinnedIfForwarded(url: URL, { pin }: CoordinatorHere): Promise<URL> {
   if (pin === undefined || pinIn(url) !== undefined) return url;
-  const shown = await handshakeWith(byTls(url));
-  return shown.is === 'tls' && shown.pin === pin ? withPin(byTls(url), pin) : url;
+  const handshake = await handshakeWith(byTls(url));
+  return handshake.is === 'tls' && handshake.pin === pin ? withPin(byTls(url), pin) : url;
 }
 
 /** Prints the command with which each node joins. */
@@ -107,7 +107,7 @@ async function invite(setting: Setting, client: Client, names: readonly string[]
  * Saves the options of the connection if nothing is saved yet. Errors are only printed, because the cluster exists already.
  * @returns whether the saved context names this cluster.
  */
-async function savedFor({ io, options }: Setting, { base, cluster }: Client): Promise<boolean> {
+async function saveFirstContext({ io, options }: Setting, { base, cluster }: Client): Promise<boolean> {
   const { url, tokenFile } = options;
   if (url === undefined || tokenFile === undefined || tokenFile === '-') return false;
   const path = contextPath(io.env);

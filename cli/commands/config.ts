@@ -6,7 +6,7 @@ import { CliError, EXIT } from '../exit.ts';
 import { durationOption } from '../options.ts';
 import { print, printJson, type Register, type Setting } from '../setting.ts';
 import { planText } from '../text/plan.ts';
-import { type Accepting, badDocument, planOf, putInForce, riskOption } from './apply.ts';
+import { type Accepting, applyDocument, badDocument, planOf, riskOption } from './apply.ts';
 import { followApplied } from './apply-wait.ts';
 import { readDocument, type Written } from './document-file.ts';
 import { registerRevisions } from './revisions.ts';
@@ -57,7 +57,7 @@ async function apply(setting: Setting, file: string, options: ApplyOptions): Pro
   const document = await readDocument(setting, file);
   const client = await connectFor(setting, document);
   const command = `holdfast apply ${file}${confirmMs === undefined ? '' : ` --confirm ${formatDuration(confirmMs)}`} --yes`;
-  const applied = await putInForce(setting, client, document, { ...options, command, confirmMs });
+  const applied = await applyDocument(setting, client, document, { ...options, command, confirmMs });
   if (applied !== undefined && waitMs > 0) await followApplied(setting.io, client, applied, waitMs);
 }
 
@@ -66,7 +66,7 @@ async function get(setting: Setting): Promise<void> {
   if (setting.json) printJson(setting.io, { schema: 'holdfast/config/v1', ...sent });
   else if (value.revision === 0) setting.io.note('nothing is configured yet; holdfast apply FILE does');
   else if (setting.io.outIsTerminal) setting.io.data(value.document.replace(/\n$/, ''));
-  // into a file as it is, so that it can be applied again
+  // redirected output is verbatim, so that it can be applied again
   else setting.io.raw(value.document.replace(/\n?$/, '\n'));
 }
 

@@ -1,4 +1,4 @@
-/** `coordinator adopt` on a node without an agent, before a real coordinator. */
+/** `coordinator adopt` on a node without an agent, against a real coordinator. */
 import { equal, match } from 'node:assert/strict';
 import { createPrivateKey } from 'node:crypto';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -72,9 +72,9 @@ test('is refused for another cluster, while the node hears its coordinator, and 
   const another = await adopt('http://127.0.0.1:2', '--cluster', 'depot');
   equal(another.exit, 64);
   match(another.err, /a node of shop, not of depot/);
-  const heard = await adopt('http://127.0.0.1:2');
-  equal(heard.exit, 1);
-  match(heard.err, /still answers this node[\s\S]*stop that one for good first/);
+  const reachable = await adopt('http://127.0.0.1:2');
+  equal(reachable.exit, 1);
+  match(reachable.err, /still answers this node[\s\S]*stop that one for good first/);
   await updateNodeFile(stateDir, { url: 'http://192.0.2.1:8443/' });
   const local = await adopt('http://localhost:8443');
   equal(local.exit, 64);

@@ -16,9 +16,9 @@ import { isLoopback } from '../machine/own-addresses.ts';
 import { durationOption } from '../options.ts';
 import { print, printDone, type Register, type Setting } from '../setting.ts';
 
-const LOOK_EVERY_MS = 1_000;
-/** So soon does an agent notice that its coordinator has been stopped. */
-const NOTICED_WITHIN_MS = 10_000;
+const POLL_MS = 1_000;
+/** An agent detects within this time that its coordinator has stopped. */
+const DISCONNECT_TIMEOUT_MS = 10_000;
 
 interface AdoptOptions {
   readonly wait: string;
@@ -38,9 +38,9 @@ async function adopt(setting: Setting, urlText: string, options: AdoptOptions): 
     throw new CliError(EXIT.usage, `the other nodes would look for the coordinator at ${url.hostname} too`, {
       next: 'give the address or name by which all nodes reach it',
     });
-  const adoption = await keptHere(stateDir, node);
+  const adoption = await readRecoverySnapshot(stateDir, node);
   const connection = await connectionFrom({ ...setting.options, url: url.href, cluster: node.cluster }, io);
-  if (node.url !== url.href) await refuseWhileHeard(setting, node);
+  if (node.url !== url.href) await requireOldCoordinatorDown(setting, node);
   const client = new Client(connection);
   const { value } = await client.call('adoptCluster', {
     body: adoption,
@@ -54,7 +54,7 @@ async function adopt(setting: Setting, urlText: string, options: AdoptOptions): 
   );
   const request = { query: 'follow', url: url.href, clusterKey: value.clusterKey } as const;
   await switchLocalNode(stateDir, request, 'holdfast doctor --node-only');
-  const missing = await othersFollow(setting, client, waitMs);
+  const missing = await waitForNodes(setting, client, waitMs);
   if (value.lostWebhooks)
     io.note('WEBHOOKS ARE GONE: their URLs were known to the lost coordinator alone; holdfast webhook create URL');
   for (const { what } of adoption.spare.timed ?? [])
@@ -78,7 +78,7 @@ async function adopt(setting: Setting, urlText: string, options: AdoptOptions): 
     );
 }
 
-/** @param next what to do on a machine that is no node. @throws {CliError} */
+/** @param next the advice if this machine is not a node. @throws {CliError} */
 export async function nodeHere(stateDir: string, next: string): Promise<NodeFile> {
   try {
     const node = await readNodeFile(stateDir);
@@ -90,8 +90,8 @@ export async function nodeHere(stateDir: string, next: string): Promise<NodeFile
   throw new CliError(EXIT.notSetUp, 'this machine is no node of a cluster', { next });
 }
 
-/** What this node can tell a new coordinator. @throws {CliError} */
-async function keptHere(stateDir: string, { cluster, history }: NodeFile): Promise<Adoption> {
+/** @throws {CliError} if this node has no snapshot of its cluster. */
+async function readRecoverySnapshot(stateDir: string, { cluster, history }: NodeFile): Promise<Adoption> {
   const files = new StateFile(stateDir);
   const [spare, { epochs, coordinator }] = await Promise.all([files.spare(), files.epochs()]);
   const isOwn = spare?.cluster === cluster && (history === null || spare.history === history);
@@ -102,23 +102,23 @@ async function keptHere(stateDir: string, { cluster, history }: NodeFile): Promi
   return { spare, epochs, coordinator };
 }
 
-/** Two coordinators at once cost a failover, and this one needs no replacement. @throws {CliError} */
-async function refuseWhileHeard({ io, stateDir }: Setting, { url }: NodeFile): Promise<void> {
-  const untilMs = io.now() + NOTICED_WITHIN_MS;
+/** A reachable coordinator needs no replacement, and two at once would cause a failover. @throws {CliError} */
+async function requireOldCoordinatorDown({ io, stateDir }: Setting, { url }: NodeFile): Promise<void> {
+  const untilMs = io.now() + DISCONNECT_TIMEOUT_MS;
   for (;;) {
     const { is } = await membership(stateDir);
     const answers = is !== 'unknown' && is !== 'stranger';
     if (!answers && (await askLocalAgent(stateDir))?.connected !== true) return;
     if (answers || io.now() >= untilMs) break;
-    await pause(LOOK_EVERY_MS);
+    await pause(POLL_MS);
   }
   throw new CliError(EXIT.refused, `the coordinator at ${url} still answers this node`, {
     next: 'to move the cluster, stop that one for good first (`systemctl disable --now holdfast-coordinator` there; on Cloudflare `npx wrangler delete`), and run the same command again',
   });
 }
 
-/** @returns who has not come within this time. */
-async function othersFollow({ io }: Setting, client: Client, waitMs: number): Promise<readonly string[]> {
+/** @returns the nodes that have not switched to the new coordinator in time. */
+async function waitForNodes({ io }: Setting, client: Client, waitMs: number): Promise<readonly string[]> {
   const untilMs = io.now() + waitMs;
   let missing: readonly string[] | undefined;
   for (;;) {
@@ -128,7 +128,7 @@ async function othersFollow({ io }: Setting, client: Client, waitMs: number): Pr
       io.note(`${name} follows it`);
     missing = now;
     if (now.length === 0 || io.now() >= untilMs) return now;
-    await pause(Math.min(LOOK_EVERY_MS, Math.max(1, untilMs - io.now())));
+    await pause(Math.min(POLL_MS, Math.max(1, untilMs - io.now())));
   }
 }
 

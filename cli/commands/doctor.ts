@@ -32,13 +32,12 @@ interface DoctorOptions {
   readonly clusterOnly?: boolean;
 }
 
-/** Answers of the coordinator; undefined: refused. */
-interface Asked {
+interface ClusterFacts {
   readonly status: Status;
   readonly config: Config | undefined;
   readonly events: readonly ShownEvent[];
   readonly upgrade: UpgradePlan;
-  /** Undefined: the token may not read them. */
+  /** Undefined if the token may not read webhooks. */
   readonly webhooks: readonly Webhook[] | undefined;
 }
 
@@ -55,15 +54,15 @@ async function doctor(setting: Setting, options: DoctorOptions): Promise<void> {
   const joined = options.clusterOnly === true ? undefined : await joinedNode(options.stateDir);
   const connection =
     options.nodeOnly === true ? undefined : await connectionOf(setting, joined, options.clusterOnly === true);
-  const examinesNode = options.clusterOnly !== true && (joined !== undefined || document !== undefined);
-  if (!examinesNode && connection === undefined) throw nothingToExamine(options);
+  const checksNode = options.clusterOnly !== true && (joined !== undefined || document !== undefined);
+  if (!checksNode && connection === undefined) throw nothingToCheck(options);
 
-  const asked = connection === undefined ? { findings: [] } : await askCoordinator(connection);
-  const answer = 'status' in asked ? asked : undefined;
+  const facts = connection === undefined ? { findings: [] } : await fetchClusterFacts(connection);
+  const answer = 'status' in facts ? facts : undefined;
   const findings: Finding[] = [];
   const head: string[] = [];
   let node: { name: string; stateDir: string; declaredBy: string | null } | null = null;
-  if (examinesNode) {
+  if (checksNode) {
     const name = nodeName(joined, document, options);
     const declared = await declaredFor(name, document, options, answer);
     const local = joined === undefined ? undefined : await askLocalAgent(options.stateDir);
@@ -81,7 +80,7 @@ async function doctor(setting: Setting, options: DoctorOptions): Promise<void> {
                 listen: joined.lan ?? { port: PEER_PORT },
                 agentSays: local === undefined ? undefined : { heardMs: local.peersHeardMs },
                 exchanges: exchangesOf(name, local, answer?.status),
-                told: toldOf(answer?.status.nodes[name]),
+                told: reportsListening(answer?.status.nodes[name]),
               },
         guardPath: besideExecutable('holdfast-guard'),
         oldGuard: local?.oldGuard ?? undefined,
@@ -99,15 +98,15 @@ async function doctor(setting: Setting, options: DoctorOptions): Promise<void> {
     if (risk !== undefined && answer?.status.groups[name]?.risk === undefined)
       findings.push(...riskFinding(name, risk));
   }
-  if ('status' in asked) {
-    const { status, events, webhooks } = asked;
+  if ('status' in facts) {
+    const { status, events, webhooks } = facts;
     findings.push(
-      ...clusterFindings({ status, timing: asked.config?.timing, events, webhooks }),
-      ...versionFindings(asked.upgrade),
+      ...clusterFindings({ status, timing: facts.config?.timing, events, webhooks }),
+      ...versionFindings(facts.upgrade),
     );
     head.push(`cluster ${status.cluster}, as its coordinator sees it (revision ${status.revision})`);
     if (webhooks === undefined) head.push('its webhooks were not looked at: they are for tokens of the role admin');
-  } else findings.push(...asked.findings);
+  } else findings.push(...facts.findings);
   if (connection === undefined && options.nodeOnly !== true)
     head.push('the cluster was not looked at: no token for its coordinator (HOLDFAST_TOKEN_FILE, --token-file)');
 
@@ -117,7 +116,7 @@ async function doctor(setting: Setting, options: DoctorOptions): Promise<void> {
   print(setting, result, doctorText(head, findings, io));
 }
 
-function nothingToExamine({ stateDir, nodeOnly }: DoctorOptions): CliError {
+function nothingToCheck({ stateDir, nodeOnly }: DoctorOptions): CliError {
   const what = nodeOnly === true ? '' : ', and no coordinator is named with a token';
   return new CliError(EXIT.notSetUp, `there is nothing to look at: ${stateDir} is not that of a node${what}`, {
     next: 'on a node: holdfast join, or --state-dir DIR; before it has joined: --document FILE --name NODE; for the cluster: --url, --cluster and --token-file, or `holdfast context set`',
@@ -168,7 +167,9 @@ async function connectionOf(
 }
 
 /** A coordinator that does not answer becomes a finding; the node is checked all the same. */
-async function askCoordinator(connection: Connection): Promise<Asked | { readonly findings: readonly Finding[] }> {
+async function fetchClusterFacts(
+  connection: Connection,
+): Promise<ClusterFacts | { readonly findings: readonly Finding[] }> {
   const client = new Client(connection);
   const { sayer } = await import('../doctor/index.ts');
   try {
@@ -223,13 +224,13 @@ async function declaredFor(
   name: string,
   document: Config | undefined,
   { stateDir, document: file }: DoctorOptions,
-  asked: Asked | undefined,
+  facts: ClusterFacts | undefined,
 ): Promise<Declared | undefined> {
   const { fromDocument, fromNodeConfig } = await import('../doctor/index.ts');
   if (document !== undefined) return fromDocument(document, name, file ?? 'the document');
   const { StateFile } = await import('../../node-agent/state/state-file.ts');
   const saved = await new StateFile(stateDir).config();
-  const { config, status } = asked ?? {};
+  const { config, status } = facts ?? {};
   const isNewer = status !== undefined && documentRevision(saved?.revision ?? 0) < status.revision;
   if (saved !== undefined && (config === undefined || !isNewer)) return fromNodeConfig(saved);
   return config && fromDocument(config, name, `revision ${status?.revision} of the coordinator`);
@@ -247,7 +248,7 @@ function ownerOf(
     if (joined === undefined)
       return { is: 'unknown', why: 'this machine has not joined, and no coordinator was asked' };
     const on = declared?.groups.find(({ name }) => name === group)?.on ?? [];
-    // a group that may run here alone runs nowhere else
+    // a group that is restricted to this node cannot run elsewhere
     return on.every((one) => one === node) ? { is: 'nobody' } : { is: 'unknown', why: 'the coordinator was not asked' };
   }
   const found = status.groups[group];
@@ -274,7 +275,7 @@ function exchangesOf(
   return found;
 }
 
-function toldOf(node: Status['nodes'][string] | undefined): boolean | undefined {
+function reportsListening(node: Status['nodes'][string] | undefined): boolean | undefined {
   return node?.listens === undefined ? undefined : node.listens !== null;
 }
 

@@ -7,7 +7,7 @@ import { CliError, EXIT, whyUnreadable } from '../exit.ts';
 import { readAtMost } from '../io.ts';
 import type { Setting } from '../setting.ts';
 
-/** A document as it was read, with the name to call it by in messages. */
+/** A document's text, and its name for messages. */
 export interface Written {
   readonly name: string;
   readonly text: string;
@@ -16,7 +16,7 @@ export interface Written {
 /** @throws {CliError} `badConfiguration`; `usage` when there is no such file. */
 export async function readDocument({ io }: Pick<Setting, 'io'>, file: string): Promise<Written> {
   const name = file === '-' ? 'standard input' : file;
-  const bytes = file === '-' ? await joined(io.stdinBytes(), name) : await readBytes(file);
+  const bytes = file === '-' ? await readLimited(io.stdinBytes(), name) : await readBytes(file);
   const read = readText(bytes);
   if (!read.ok) throw unusableDocument(name, read.detail);
   // otherwise the plan would show CRLF as a change of every line
@@ -30,7 +30,7 @@ async function readBytes(file: string): Promise<Uint8Array> {
     await using handle = await open(file);
     const found = await handle.stat();
     if (found.isFile() && found.size > MAX_DOCUMENT_FILE_BYTES) throw tooLarge(file, found.size);
-    return await joined(handle.createReadStream({ end: MAX_DOCUMENT_FILE_BYTES, autoClose: false }), file);
+    return await readLimited(handle.createReadStream({ end: MAX_DOCUMENT_FILE_BYTES, autoClose: false }), file);
   } catch (error) {
     if (error instanceof CliError) throw error;
     throw new CliError(EXIT.usage, `cannot read ${file}: ${whyUnreadable(error)}`, { cause: error });
@@ -38,7 +38,7 @@ async function readBytes(file: string): Promise<Uint8Array> {
 }
 
 /** Stops reading when it is too large: the length of a pipe is unknown. */
-async function joined(chunks: AsyncIterable<Uint8Array>, name: string): Promise<Uint8Array> {
+async function readLimited(chunks: AsyncIterable<Uint8Array>, name: string): Promise<Uint8Array> {
   const bytes = await readAtMost(chunks, MAX_DOCUMENT_FILE_BYTES);
   if (bytes === undefined) throw tooLarge(name);
   return bytes;

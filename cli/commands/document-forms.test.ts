@@ -1,4 +1,4 @@
-/** Documents as people and tools save them: the HTTP API and the command line take the same ones, and refuse the same ones for the same reason. */
+/** The HTTP API and the command line accept the same document encodings, and reject others for the same reason. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -21,7 +21,7 @@ after(async () => {
   rmSync(folder, { recursive: true });
 });
 
-/** @returns what the API says to these bytes, and what `holdfast plan` does. */
+/** @returns the results of the API and of `holdfast plan` for these bytes. */
 async function planned(bytes: Uint8Array) {
   const path = `${coordinator.origin}/v1/clusters/shop/config/plan`;
   const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/yaml' };

@@ -50,8 +50,8 @@ it('what is in use, or connected, is not given up', async () => {
 
 it('the other side connects again and keeps its copy', async () => {
   deepEqual(await resolves(apart('Primary'), { keepThisCopy: true }), { log: ['drbdadm connect r0'] });
-  const looking = (fake: FakeDrbd) => fake.shows(events84({ role: 'Primary', connection: 'Connecting' }));
-  deepEqual(await resolves(looking, { keepThisCopy: true }), { log: [] });
+  const connecting = (fake: FakeDrbd) => fake.shows(events84({ role: 'Primary', connection: 'Connecting' }));
+  deepEqual(await resolves(connecting, { keepThisCopy: true }), { log: [] });
 });
 
 it('newer writes are given up only by a move to a named node with the name of the risk', async () => {

@@ -1,4 +1,4 @@
-/** What a drill tells whoever asked for it, and the exit code that a timer goes by. */
+/** The output and exit code of a drill. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { drilledText } from '../../messages/drill.ts';

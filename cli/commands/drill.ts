@@ -8,7 +8,7 @@ import { durationOption } from '../options.ts';
 import { printTable, type Register, type Setting } from '../setting.ts';
 import { oneLine } from '../text/format.ts';
 
-/** How long after its time a drill may end: the agents begin with their next reports, and the coordinator may be away for a moment. */
+/** A drill may overrun by this much: agents start with their next report, and the coordinator may be briefly down. */
 const SLACK_MS = 60_000;
 
 interface DrillOptions {

@@ -3,7 +3,7 @@ import { MAX_EVENTS_PER_PAGE } from '../../schemas/limits.ts';
 import { plainValue } from '../../schemas/text.ts';
 import type { Client, ValueOf } from '../client/client.ts';
 import { orLocally } from '../client/local.ts';
-import { persistently } from '../client/retry.ts';
+import { withBackoff } from '../client/retry.ts';
 import { CliError, EXIT } from '../exit.ts';
 import type { Io } from '../io.ts';
 import { NODE_HERE, printJson, type Register, type Setting } from '../setting.ts';
@@ -16,12 +16,12 @@ interface EventPage {
   readonly next: number;
 }
 
-/** How many events are shown when nothing else is said. */
+/** How many events are shown by default. */
 const NEWEST = 50;
 /** How long one request waits for new events. */
 const WAIT_SECONDS = 25;
 
-/** @param after sequence number to go on from; undefined asks for the newest. */
+/** Fetches the events after `query.after`, or the newest without it. */
 export async function fetchEvents(
   client: Client,
   query: { after?: number; limit?: number; wait?: number },
@@ -50,7 +50,7 @@ async function events(setting: Setting, options: { follow: boolean; since?: stri
   const page = () => fetchEvents(client, { after: next, wait: WAIT_SECONDS }, signal);
   try {
     for (;;) {
-      const more = await persistently(page, signal, (reason) => io.note(connectionLost(io, reason)));
+      const more = await withBackoff(page, signal, (reason) => io.note(connectionLost(io, reason)));
       show(more);
       next = more.next;
     }
@@ -110,7 +110,7 @@ function eventLine(event: ShownEvent, { paint }: Pick<Io, 'paint'>): string {
         ? paint('yellow', event.kind)
         : event.kind;
   const severity = event.severity === 'info' ? '' : ` ${event.severity.toUpperCase()}`;
-  // what runs everywhere has no lease
+  // a group that runs everywhere has no lease
   const epoch = event.epoch === undefined || event.epoch === 0 ? '' : ` (epoch ${event.epoch})`;
   return `${event.at}${severity} ${kind}${who === '' ? '' : ` ${who}`}${epoch}${event.detail === '' ? '' : `: ${oneLine(event.detail)}`}`;
 }

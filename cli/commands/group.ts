@@ -7,7 +7,7 @@ import { AT_OPTION, atOption } from '../moment.ts';
 import { DEFAULT_WAIT, durationOption } from '../options.ts';
 import type { Register, Setting } from '../setting.ts';
 import { printDone } from '../setting.ts';
-import { DEFAULT_FOR, groupsChangedBy, type PauseOptions, pauseBody, untilHeard, untilLeftAlone } from './pause.ts';
+import { awaitPauseAck, awaitResumeAck, DEFAULT_FOR, groupsChangedBy, type PauseOptions, pauseBody } from './pause.ts';
 
 interface MoveOptions {
   readonly to?: string;
@@ -52,18 +52,18 @@ const change = (what: GroupAction) => async (setting: Setting, group: string, op
   printDone(setting, `the failures of ${group} are forgiven`);
 };
 
-const EXPLAINED: Readonly<Record<GroupAction, string>> = {
+const DESCRIPTIONS: Readonly<Record<GroupAction, string>> = {
   stop: 'Stop a group, with what runs `with` it, and keep it stopped until `group start`',
   start: 'Let a group run again that is stopped or has failed: what keeps it down is forgiven',
   cleanup: 'Forgive the failures of a group at once; after a failure that waits for a person, let it go on',
 };
 
-interface Meant {
+interface AllOption {
   readonly all: boolean;
 }
 
-/** @throws {CliError} `usage` unless it is one group, or all of them. */
-function meant(group: string | undefined, { all }: Meant, action: 'pause' | 'resume'): string {
+/** @throws {CliError} `usage` unless either a group or `--all` is given. */
+function targetArgument(group: string | undefined, { all }: AllOption, action: 'pause' | 'resume'): string {
   if ((group !== undefined) !== all) return group ?? '--all';
   throw new CliError(EXIT.usage, `name a group, or --all for every group${all ? ', not both' : ''}`, {
     next: `holdfast group ${action} --help`,
@@ -72,24 +72,24 @@ function meant(group: string | undefined, { all }: Meant, action: 'pause' | 'res
 
 const groupsAre = (groups: readonly string[]) => `${namesText(groups)} ${groups.length === 1 ? 'is' : 'are'}`;
 
-async function pause(setting: Setting, group: string | undefined, options: PauseOptions & Meant): Promise<void> {
-  const words = meant(group, options, 'pause');
-  const body = pauseBody(options, `holdfast group pause ${words}`);
+async function pause(setting: Setting, group: string | undefined, options: PauseOptions & AllOption): Promise<void> {
+  const target = targetArgument(group, options, 'pause');
+  const body = pauseBody(options, `holdfast group pause ${target}`);
   let groups: string[] | undefined;
   if (group === undefined) await setting.call('pauseCluster', { body });
   else groups = await groupsChangedBy(setting, group, () => setting.call('pauseGroup', { params: { group }, body }));
-  const done = `${groupsAre(groups ?? ['every group'])} paused for ${formatDuration(body.forMs)}: nothing is started, stopped or taken over meanwhile; \`holdfast group resume ${words}\` ends it`;
+  const done = `${groupsAre(groups ?? ['every group'])} paused for ${formatDuration(body.forMs)}: nothing is started, stopped or taken over meanwhile; \`holdfast group resume ${target}\` ends it`;
   printDone(setting, done);
-  await untilLeftAlone(setting, (name) => groups?.includes(name) ?? true);
+  await awaitPauseAck(setting, (name) => groups?.includes(name) ?? true);
 }
 
-async function resume(setting: Setting, group: string | undefined, options: Meant): Promise<void> {
-  meant(group, options, 'resume');
+async function resume(setting: Setting, group: string | undefined, options: AllOption): Promise<void> {
+  targetArgument(group, options, 'resume');
   let groups: string[] | undefined;
   if (group === undefined) await setting.call('resumeCluster');
   else groups = await groupsChangedBy(setting, group, () => setting.call('resumeGroup', { params: { group } }));
   printDone(setting, groups === undefined ? 'no group is paused any more' : `${groupsAre(groups)} no longer paused`);
-  await untilHeard(setting, (name) => groups?.includes(name) ?? true);
+  await awaitResumeAck(setting, (name) => groups?.includes(name) ?? true);
 }
 
 export const registerMove: Register = (program, action) => {
@@ -118,7 +118,7 @@ export const registerGroup: Register = (program, action) => {
       .command(what)
       .argument('<group>', 'its name')
       .option('--wait <duration>', 'how long to wait for the end; 0s: not at all', DEFAULT_WAIT)
-      .description(EXPLAINED[what])
+      .description(DESCRIPTIONS[what])
       .addHelpText('after', `\nExample: holdfast group ${what} db`)
       .action(action(change(what)));
   }

@@ -116,7 +116,7 @@ test('--out writes private files, and replaces them only with --force', async ()
 
 test('--out leaves the directory as it was when one file cannot be written', async () => {
   const out = dirname(file('half/cluster.yaml', 'mine'));
-  // a link to nowhere: no file is in the way, but no directory can be made
+  // a dangling symlink: no file exists, but the directory cannot be created
   symlinkSync('missing/deeper', join(out, 'policy'));
   equal((await ran(['import', crm, '--out', out, '--force'])).exit, 74);
   deepEqual(readdirSync(out).toSorted(), ['cluster.yaml', 'policy']);

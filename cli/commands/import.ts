@@ -7,7 +7,7 @@ import type { Register, Setting } from '../setting.ts';
 
 const KINDS = ['pacemaker', 'keepalived', 'heartbeat', 'drbd-reactor'] as const satisfies readonly Kind[];
 
-/** Words that may stand before the files in place of `--kind`. */
+/** Keywords that may precede the files instead of `--kind`. */
 const KIND_OF_WORD = new Map<string, Kind>([
   ...KINDS.map((kind) => [kind, kind] as const),
   ...['cib', 'crmsh', 'pcs'].map((word) => [word, 'pacemaker'] as const),

@@ -1,4 +1,4 @@
-/** What `join` is told: a long token alone, or a URL and a token of either form. */
+/** Parses the arguments of `join`: a long token, or a URL and a token of either form. */
 import { hostname } from 'node:os';
 import { handshakeWith } from '../../node-agent/system/index.ts';
 import { nameSchema } from '../../schemas/names.ts';
@@ -25,15 +25,15 @@ interface Options extends ConnectionOptions {
 const COPY_AGAIN = 'copy the whole token that `holdfast node token create` printed; it has not been used';
 
 /**
- * Checks the arguments, and reads no token yet.
- * @param words a token that was wrapped may be several.
- * @returns what reads the token. Both throw {CliError}, which never shows the token.
+ * Validates the arguments without reading the token.
+ * @param words line wrapping may have split a token into several.
+ * @returns a function that reads the token. No error of either function contains the token.
  */
 export function invitationFrom(words: readonly string[], options: Options, io: Io): () => Promise<Invitation> {
   const [first = '', ...rest] = words;
   if (first === '' || first === '-' || looksLikeToken(first))
     return async () => namedByToken(await tokenFrom(words, options.tokenFile, io), options);
-  const { url, cluster } = addressed(first, options.cluster);
+  const { url, cluster } = parseClusterUrl(first, options.cluster);
   const node = options.name ?? hostname().split('.')[0]?.toLowerCase() ?? '';
   if (!nameSchema.safeParse(node).success)
     throw new CliError(EXIT.usage, `“${node}” cannot be the name of a node`, {
@@ -64,7 +64,7 @@ async function namedByToken({ short, address }: JoinToken, options: Options): Pr
   return { url: await pinned(coordinatorUrl(options.url ?? address.url), address), cluster, node, token: short };
 }
 
-/** Also one that has lost its beginning: unlike a host name, it has a long secret or address, or ends with its checksum. */
+/** Also matches a token whose start is cut off: no host name has its long secret, encoded address or checksum. */
 function looksLikeToken(word: string): boolean {
   const text = plainValue(word);
   if (/^hfj\d_|_[0-9a-f]{64}/.test(text)) return true;
@@ -98,8 +98,8 @@ function oneToken(text: string, where: string): string {
 const withoutCommand = (text: string) => text.replace(/^(on \S+:\s+)?(sudo\s+)?holdfast\s+join\s+/, '');
 
 /**
- * The token's pin holds at every address of that coordinator, and also where a script names its TLS port with http://. A proxy at
- * another address has a key of its own, for which an authority has to vouch.
+ * The token's pin applies to every address of the coordinator, even if a script names its TLS port with http://. A
+ * proxy at another address has its own key, and needs a certificate from a trusted CA.
  */
 async function pinned(url: URL, address: JoinAddress | undefined): Promise<URL> {
   if (address === undefined || pinIn(url) !== undefined) return url;
@@ -107,9 +107,9 @@ async function pinned(url: URL, address: JoinAddress | undefined): Promise<URL> 
   if (url.protocol === 'http:') return isSamePort(named, url) ? named : url;
   const pin = pinIn(named);
   if (pin === undefined || isSamePort(named, url)) return withPin(url, pin);
-  const shown = await handshakeWith(url);
-  if (shown.is !== 'tls' || shown.pin === pin) return withPin(url, pin);
-  if (shown.isVouchedFor) return url;
+  const handshake = await handshakeWith(url);
+  if (handshake.is !== 'tls' || handshake.pin === pin) return withPin(url, pin);
+  if (handshake.isVouchedFor) return url;
   throw new CliError(
     EXIT.unreachable,
     `${url.origin} has another key than the token pins for ${named.origin}, and no authority that is known here vouches for it`,
@@ -120,7 +120,7 @@ async function pinned(url: URL, address: JoinAddress | undefined): Promise<URL> 
 }
 
 /** `https://host/shop`, or `https://host` with --cluster. */
-function addressed(text: string, given: string | undefined): { url: URL; cluster: string } {
+function parseClusterUrl(text: string, given: string | undefined): { url: URL; cluster: string } {
   const url = coordinatorUrl(text);
   const segments = url.pathname.split('/').filter((segment) => segment !== '');
   let cluster = given;

@@ -14,7 +14,7 @@ export interface TokenOptions {
 
 const isLocal = ({ hostname }: URL) => isLoopback(hostname) || isWildcard(hostname);
 
-/** @returns the URL at which nodes reach the coordinator. Says so if only this machine can use it. */
+/** @returns the URL at which nodes reach the coordinator. Warns if it works only on this machine. */
 export async function urlForNodes({ options, io }: Setting, client: Client, given?: string): Promise<URL> {
   if (given !== undefined)
     return await withKnownPin(withoutCluster(coordinatorUrl(given, '--join-url: '), client.cluster), options, io);

@@ -1,4 +1,4 @@
-/** `join` where something is wrong with the way to the coordinator: each ends in one message that says what to do. */
+/** `join` with an unreachable coordinator: each cause gives one message with advice. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { execFile, execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -16,7 +16,7 @@ after(() => rmSync(root, { recursive: true }));
 const main = join(import.meta.dirname, '../main.ts');
 const noOpenssl = spawnSync('openssl', ['version']).error !== undefined && 'needs openssl';
 
-/** In a process of its own, because Node reads once whom it trusts. */
+/** Runs in a child process, because Node loads its trust store only once. */
 function joins(url: string, env: Record<string, string> = {}): Promise<{ code: number; said: string }> {
   const stateDir = mkdtempSync(join(root, 'state-'));
   const token = join(root, 'token');
@@ -35,7 +35,7 @@ async function listening(t: TestContext, server: Server): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-/** A certificate for localhost that is good between these dates, and nothing else wrong with it. */
+/** A certificate for localhost that is valid between these dates. */
 function certificate(
   from: string,
   until: string,

@@ -38,8 +38,8 @@ const ADVICE = {
   unknown: 'run the same join again: with the key that this machine has made, the token is taken once more',
 } as const;
 
-/** What the system answers where the state directory cannot be one. */
-const STATE_DIR_TROUBLE = new Set(['EACCES', 'EEXIST', 'ENAMETOOLONG', 'ENOSPC', 'ENOTDIR', 'EPERM', 'EROFS']);
+/** Error codes that mean the state directory is unusable. */
+const STATE_DIR_ERRORS = new Set(['EACCES', 'EEXIST', 'ENAMETOOLONG', 'ENOSPC', 'ENOTDIR', 'EPERM', 'EROFS']);
 
 async function join(setting: Setting, words: readonly string[], options: JoinOptions): Promise<void> {
   const { io } = setting;
@@ -58,7 +58,7 @@ async function join(setting: Setting, words: readonly string[], options: JoinOpt
   warnIfPlain(url, io);
   const client = new Client({ url, cluster, token: undefined });
   const { stateDir } = options;
-  const result = await joined(io.env, () =>
+  const result = await withJoinAdvice(io.env, () =>
     joinCluster({
       stateDir,
       url: url.href,
@@ -79,7 +79,7 @@ async function join(setting: Setting, words: readonly string[], options: JoinOpt
         ? `joined: this machine is node ${node} of cluster ${cluster}`
         : `already joined: this machine is node ${node} of cluster ${cluster}; nothing was changed`,
     );
-  if (await runsHere(client))
+  if (await isCoordinatorLocal(client))
     io.note(`${io.paint('red', 'warning:')} ${placeWarnings({ node }).join()}\n  ${ANOTHER_PLACE}`);
   const { node: nodeFile, policy: path } = identityFiles(stateDir);
   if (result.outcome === 'already-joined') {
@@ -116,7 +116,7 @@ function notAllowed(allow: readonly string[], stateDir: string): string {
 }
 
 /** Whether the coordinator runs on this machine; false if it does not answer or is older. */
-async function runsHere(client: Client): Promise<boolean> {
+async function isCoordinatorLocal(client: Client): Promise<boolean> {
   const machine = machineIdentity();
   const health = await client.call('health').catch((error: unknown) => {
     if (error instanceof CliError) return undefined;
@@ -146,8 +146,8 @@ function whatNext(unit: UnitStart | undefined, stateDir: string, guardOptions: r
   }
 }
 
-/** A machine that is to use a proxy is not expected to reach the coordinator without. */
-function withProxy(error: CliError, env: Io['env']): CliError {
+/** A proxy variable suggests that this machine has no direct route to the coordinator. */
+function withProxyAdvice(error: CliError, env: Io['env']): CliError {
   if (isByDate(error.cause) || errnoOf(error.cause) === PIN_MISMATCH) return error;
   const proxy = ['https_proxy', 'HTTPS_PROXY', 'http_proxy', 'HTTP_PROXY'].find((name) => (env[name] ?? '') !== '');
   if (proxy === undefined) return error;
@@ -177,16 +177,16 @@ async function policyText(allow: readonly string[]): Promise<string> {
   }
 }
 
-async function joined<T>(env: Io['env'], attempt: () => Promise<T>): Promise<T> {
+async function withJoinAdvice<T>(env: Io['env'], attempt: () => Promise<T>): Promise<T> {
   try {
     return await attempt();
   } catch (error) {
-    if (error instanceof CliError && error.exit === EXIT.unreachable) throw withProxy(error, env);
+    if (error instanceof CliError && error.exit === EXIT.unreachable) throw withProxyAdvice(error, env);
     if (error instanceof IdentityError) {
       const denied = error.reason === 'bad-token' || error.reason === 'not-the-coordinator';
       throw new CliError(denied ? EXIT.notAllowed : EXIT.refused, error.message, { cause: error });
     }
-    if (error instanceof FileWriteError || STATE_DIR_TROUBLE.has(errnoOf(error) ?? ''))
+    if (error instanceof FileWriteError || STATE_DIR_ERRORS.has(errnoOf(error) ?? ''))
       throw new CliError(EXIT.refused, textOf(error), {
         next: 'join runs as root, or with a --state-dir that it can write to; the same token can be used again from here',
         cause: error,

@@ -1,4 +1,4 @@
-/** `leave`: this machine stops being a node, and what runs here goes on. */
+/** `leave`: removes this machine from its cluster and leaves its resources running. */
 
 import { existsSync } from 'node:fs';
 import { Option } from 'commander';
@@ -18,7 +18,7 @@ async function systemctl(...words: readonly string[]): Promise<void> {
   if (why !== undefined) throw new Error(`systemctl ${words.join(' ')}: ${why}`);
 }
 
-function brokenOff(error: unknown): never {
+function failIncomplete(error: unknown): never {
   throw new CliError(EXIT.refused, `this machine has not left completely: ${textOf(error)}`, {
     next: 'mend that, and run holdfast leave again; until then keep the groups paused, as nothing may be watching what runs here',
     cause: error,
@@ -33,7 +33,7 @@ async function leaveCluster(setting: Setting, { acceptRisk }: { readonly acceptR
   if (!systemdRuns()) throw new CliError(EXIT.refused, `leave needs systemd, with the agent as ${AGENT_UNIT}`);
   const { leave } = await import('../../node-agent/agent/leave.ts');
   const agent = { stop: () => systemctl('stop', AGENT_UNIT), start: () => systemctl('start', AGENT_UNIT) };
-  const left = await leave(DEFAULT_STATE_DIR, agent, acceptRisk === TWICE_RISK).catch(brokenOff);
+  const left = await leave(DEFAULT_STATE_DIR, agent, acceptRisk === TWICE_RISK).catch(failIncomplete);
   if (left.outcome === 'not-paused')
     throw new CliError(
       EXIT.refused,
@@ -54,22 +54,22 @@ async function leaveCluster(setting: Setting, { acceptRisk }: { readonly acceptR
     throw new CliError(EXIT.refused, 'the guard that runs here is too old to leave a group running', {
       next: `systemctl reload ${GUARD_UNIT}, then holdfast leave again`,
     });
-  await systemctl('disable', AGENT_UNIT).catch(brokenOff);
-  await systemctl('stop', GUARD_UNIT).catch(brokenOff);
+  await systemctl('disable', AGENT_UNIT).catch(failIncomplete);
+  await systemctl('stop', GUARD_UNIT).catch(failIncomplete);
   const { groups, addresses } = left;
   print(setting, { schema: 'holdfast/left/v1', groups, addresses }, leftText(left));
   if (!setting.json)
     setting.io.note('next: holdfast leave on every other node, then holdfast cluster delete (docs/pacemaker.md)');
 }
 
-interface Remains {
+interface LeftRunning {
   readonly groups: readonly { readonly group: string; readonly pauseLeftMs: number }[];
   readonly addresses: readonly string[];
   readonly reportError?: string;
 }
 
-/** Without `groups` nothing was reported, although something may run: the guard is gone, or has forgotten them in an earlier run. */
-export function leftText({ groups, addresses, reportError }: Remains): string {
+/** Resources may be running even if `groups` is empty: the guard may be gone, or an earlier run released them. */
+export function leftText({ groups, addresses, reportError }: LeftRunning): string {
   const why = reportError === undefined ? '' : `the coordinator has not acknowledged this (${reportError}). `;
   return [
     'left: agent and guard have ended, and do not start at boot',

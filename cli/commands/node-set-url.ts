@@ -25,7 +25,7 @@ import { durationOption } from '../options.ts';
 import { print, printJson, type Setting } from '../setting.ts';
 import { nodeHere } from './coordinator.ts';
 
-const LOOK_EVERY_MS = 250;
+const POLL_MS = 250;
 
 interface SetUrlOptions {
   readonly wait: string;
@@ -40,13 +40,13 @@ export async function setUrl(setting: Setting, urlText: string, options: SetUrlO
   const connection = await connectionFrom(setting.options, io);
   const { cluster } = new Client(connection);
   const url = await newUrl(setting, urlText, cluster, connection.url);
-  if (options.check) await requireAnswer(url);
+  if (options.check) await requireReachable(url);
   const isSame = await isSameServer(setting, url, connection.url);
   const client = new Client(isSame ? { ...connection, url } : connection);
   let { value: progress } = await client.call('setNodeUrl', { body: { url: url.href } });
   const untilMs = io.now() + waitMs;
   while (namesOf(progress, 'waiting').length > 0 && io.now() < untilMs) {
-    await pause(LOOK_EVERY_MS);
+    await pause(POLL_MS);
     progress = (await client.call('getNodeUrl')).value;
   }
   if (progress.url !== url.href)
@@ -82,8 +82,8 @@ async function newUrl({ options, io }: Setting, text: string, cluster: string, b
   return url;
 }
 
-/** Finds a mistyped URL before the nodes hear of it. Sends no token. */
-async function requireAnswer(url: URL): Promise<void> {
+/** Catches a mistyped URL before it is sent to the nodes. Sends no token. */
+async function requireReachable(url: URL): Promise<void> {
   try {
     await new Client({ url, cluster: undefined, token: undefined }).call('health');
   } catch (error) {
@@ -95,7 +95,10 @@ async function requireAnswer(url: URL): Promise<void> {
   }
 }
 
-/** @returns whether the token may go to the new URL before any node has checked it: it is the TLS of the same port, or of the coordinator here. */
+/**
+ * True if the token may be sent to the new URL before a node has verified it: the URL is the same port with TLS, or
+ * belongs to the local coordinator.
+ */
 async function isSameServer({ options, io }: Setting, url: URL, before: URL): Promise<boolean> {
   if (url.href === before.href) return true;
   if (url.protocol !== 'https:') return false;
@@ -105,7 +108,10 @@ async function isSameServer({ options, io }: Setting, url: URL, before: URL): Pr
   return here.pin === pinIn(before) || (await leadsTo(before, here));
 }
 
-/** Only a context that names the URL before, and never from https to http. Errors are only printed, because the nodes have their order. */
+/**
+ * Updates a context that has the old URL, but never from https to http. Errors are only warnings, because the nodes are
+ * already switching.
+ */
 async function updateContext({ io }: Setting, before: URL, url: URL): Promise<void> {
   const named = variable(io.env, 'HOLDFAST_URL');
   if (named !== undefined && url.href !== before.href) io.note(`HOLDFAST_URL is set here: change it to ${url.href}`);
@@ -120,7 +126,7 @@ async function updateContext({ io }: Setting, before: URL, url: URL): Promise<vo
   }
 }
 
-/** @throws {CliError} which names the others, and what to do for each. */
+/** @throws {CliError} with advice for each node that has not moved. */
 function requireAllMoved({ nodes }: UrlProgress, url: URL): void {
   const missing = Object.entries(nodes).filter(([, { state }]) => state !== 'moved');
   if (missing.length === 0) return;

@@ -10,7 +10,7 @@ import { print, printDone, type Register, type Setting } from '../setting.ts';
 import { nodeTable } from '../text/status.ts';
 import { createToken } from './join-token.ts';
 import { setUrl } from './node-set-url.ts';
-import { DEFAULT_FOR, type PauseOptions, pauseBody, untilHeard, untilLeftAlone } from './pause.ts';
+import { awaitPauseAck, awaitResumeAck, DEFAULT_FOR, type PauseOptions, pauseBody } from './pause.ts';
 
 async function list(setting: Setting): Promise<void> {
   const { value } = await setting.call('getStatus');
@@ -30,7 +30,7 @@ async function standby(
 async function ready(setting: Setting, node: string): Promise<void> {
   await setting.call('readyNode', { params: { node } });
   printDone(setting, `${node} may run groups again`);
-  await untilHeard(setting, (_, { owner }) => owner === node);
+  await awaitResumeAck(setting, (_, { owner }) => owner === node);
 }
 
 async function maintenance(setting: Setting, node: string, options: PauseOptions): Promise<void> {
@@ -38,7 +38,7 @@ async function maintenance(setting: Setting, node: string, options: PauseOptions
   const done = `${node} is in maintenance for ${formatDuration(body.forMs)}: what it runs stays as it is and nobody takes it over; \`holdfast node ready ${node}\` ends it`;
   await setting.call('maintainNode', { params: { node }, body });
   printDone(setting, done);
-  await untilLeftAlone(setting, (_, { owner }) => owner === node);
+  await awaitPauseAck(setting, (_, { owner }) => owner === node);
 }
 
 async function remove(setting: Setting, node: string, { force }: { readonly force: boolean }): Promise<void> {

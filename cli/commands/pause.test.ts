@@ -1,4 +1,4 @@
-/** Pauses, maintenance and holds as an operator asks for them and reads of them. */
+/** The commands and output for pauses, maintenance and holds. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Status, Why } from '../../schemas/api/api.ts';
@@ -223,16 +223,16 @@ describe('what is asked of the coordinator', () => {
       [['group', 'pause', 'db', '--reason', 'x'], 'unconfirmed', 'runs-on'],
       [['group', 'resume', 'db'], 'runs-on', undefined],
     ] as const) {
-      let looks = 0;
+      let polls = 0;
       const stub = await stubCoordinator((question) => {
         if (!question.startsWith('GET')) return { body: { done: true } };
-        looks += 1;
-        const cutOff = looks <= 3 ? first : then;
+        polls += 1;
+        const cutOff = polls <= 3 ? first : then;
         return { body: status(cutOff === undefined ? {} : { cutOff }) };
       });
       try {
         const { exit, err } = await ran(args, { env: stub.env });
-        assert.deepEqual([exit, err, looks], [0, '', 4]);
+        assert.deepEqual([exit, err, polls], [0, '', 4]);
       } finally {
         await stub.close();
       }

@@ -1,4 +1,7 @@
-/** What `group pause` and `node maintenance` have in common: a reason, and an end. */
+/**
+ * Shared by `group pause` and `node maintenance`. An operator may unplug a cable right after either command, so both
+ * wait briefly for the owners to acknowledge, and name those that have not.
+ */
 
 import { setTimeout } from 'node:timers/promises';
 import type { Status } from '../../schemas/api/api.ts';
@@ -18,8 +21,8 @@ export interface PauseOptions {
 }
 
 /**
- * The body of the request.
- * @param command as it was given, to be shown with what it lacks: `holdfast group pause db`.
+ * Validates the options and returns the request body.
+ * @param command repeated in the advice: `holdfast group pause db`.
  * @throws {CliError} `usage`
  */
 export function pauseBody(options: PauseOptions, command: string): { forMs: number; reason: string } {
@@ -46,11 +49,11 @@ function withOptions(command: string, { reason }: PauseOptions, lasts: string): 
 }
 
 type Group = Status['groups'][string];
-type Meant = (name: string, group: Group) => boolean;
+type GroupFilter = (name: string, group: Group) => boolean;
 
-/** Owners report at once when the coordinator nudges them. */
-const WITHIN_MS = 5_000;
-const LOOK_MS = 50;
+/** Short, because the coordinator wakes the owners and they report at once. */
+const ACK_TIMEOUT_MS = 5_000;
+const POLL_MS = 50;
 
 /**
  * Sends a pause or resume, which the coordinator extends to all groups of a database.
@@ -83,8 +86,8 @@ async function groupsIfAvailable(call: Setting['call']): Promise<Status['groups'
 }
 
 /** After a pause or maintenance began: waits until each owner would keep its groups running when it is cut off. */
-export async function untilLeftAlone(setting: Setting, isMeant: Meant): Promise<void> {
-  await untilOwners(setting, isMeant, ({ owner, cutOff }, name, { nodes }) => {
+export async function awaitPauseAck(setting: Setting, isSelected: GroupFilter): Promise<void> {
+  await untilOwners(setting, isSelected, ({ owner, cutOff }, name, { nodes }) => {
     if (cutOff !== 'unconfirmed' || owner === null) return undefined;
     if (nodes[owner]?.state === 'lost')
       return `${owner} is lost and has not heard of it: if it runs ${name}, it stops it at the end that it was told before`;
@@ -92,22 +95,22 @@ export async function untilLeftAlone(setting: Setting, isMeant: Meant): Promise<
   });
 }
 
-/** After it ended: until its owner knows, a group is granted to no other node. */
-export async function untilHeard(setting: Setting, isMeant: Meant): Promise<void> {
-  await untilOwners(setting, isMeant, ({ owner, cutOff, paused, reason }, name, { nodes }) => {
-    const isLeftAlone = paused !== undefined || (owner !== null && nodes[owner]?.maintenance !== undefined);
-    if (cutOff !== 'runs-on' || isLeftAlone) return undefined;
+/** Waits until the owners acknowledge the end of a pause. Until then their groups are granted to no other node. */
+export async function awaitResumeAck(setting: Setting, isSelected: GroupFilter): Promise<void> {
+  await untilOwners(setting, isSelected, ({ owner, cutOff, paused, reason }, name, { nodes }) => {
+    const isUnmanaged = paused !== undefined || (owner !== null && nodes[owner]?.maintenance !== undefined);
+    if (cutOff !== 'runs-on' || isUnmanaged) return undefined;
     return `${owner} has not heard of it yet${reason === undefined ? '' : `; ${name}: ${oneLine(reason)}`}`;
   });
 }
 
-/** @param missing what an owner does not know yet; undefined: nothing. */
+/** @param missing describes what an owner has yet to acknowledge, if anything. */
 async function untilOwners(
   { io, call }: Setting,
-  isMeant: Meant,
+  isSelected: GroupFilter,
   missing: (group: Group, name: string, status: Status) => string | undefined,
 ): Promise<void> {
-  const until = io.now() + WITHIN_MS;
+  const until = io.now() + ACK_TIMEOUT_MS;
   for (;;) {
     let status: Status;
     try {
@@ -117,14 +120,14 @@ async function untilOwners(
       io.note(`whether the nodes have heard of it is not known: ${error.message}`);
       return;
     }
-    const meant = Object.entries(status.groups).filter(([name, group]) => isMeant(name, group));
-    const told = meant.flatMap(([name, group]) => missing(group, name, status) ?? []);
-    if (told.length > 0 && io.now() < until) {
-      await setTimeout(LOOK_MS);
+    const selected = Object.entries(status.groups).filter(([name, group]) => isSelected(name, group));
+    const pending = selected.flatMap(([name, group]) => missing(group, name, status) ?? []);
+    if (pending.length > 0 && io.now() < until) {
+      await setTimeout(POLL_MS);
       continue;
     }
-    for (const line of told) io.note(line);
-    for (const [name, { owner, cutOff, state, paused }] of meant) {
+    for (const line of pending) io.note(line);
+    for (const [name, { owner, cutOff, state, paused }] of selected) {
       if (cutOff === 'stopped')
         io.note(`if ${owner} loses the coordinator meanwhile, ${name} is stopped there: its agent or guard is older`);
       if (paused !== undefined && (state === 'waiting' || state === 'failed'))

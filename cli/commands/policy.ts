@@ -76,7 +76,7 @@ async function allow(
     (found) => found.mode & 0o777,
     () => undefined,
   );
-  // a file that is gone is written anew out of what holds; one that is wrong is for its administrator to mend
+  // a missing file is recreated from the active policy; an invalid one must be repaired by its administrator
   if (mistake !== undefined && mode !== undefined)
     throw new CliError(EXIT.refused, mistake.message, { next: `mend ${path}, then run the same command again` });
   const { renderPolicy } = await import('../../node-agent/policy/text.ts');

@@ -1,4 +1,4 @@
-/** Older documents, as an operator looks at them and goes back to one. */
+/** Listing, comparing and rolling back revisions. */
 import { equal, match } from 'node:assert/strict';
 import { after, before, it } from 'node:test';
 import { problem, ran, type Stub, stubCoordinator } from '../testing/terminal.ts';

@@ -1,11 +1,11 @@
-/** `config history`, `diff`, `rollback` and `confirm`: the documents that were in force before, and the way back to them. */
+/** `config history`, `diff`, `rollback` and `confirm`. */
 import { InvalidArgumentError } from 'commander';
 import type { Client } from '../client/client.ts';
 import { printOperation } from '../client/operation.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { print, printTable, type Register, type Setting } from '../setting.ts';
 import { oneLine, printable } from '../text/format.ts';
-import { type Accepting, putInForce, riskOption } from './apply.ts';
+import { type Accepting, applyDocument, riskOption } from './apply.ts';
 
 async function history(setting: Setting): Promise<void> {
   const { value, sent } = await setting.call('listRevisions');
@@ -19,7 +19,7 @@ async function history(setting: Setting): Promise<void> {
   printTable(setting, sent, header, rows, 'nothing is configured yet; holdfast apply FILE does');
 }
 
-/** @param revision left out: the one in force. */
+/** @param revision defaults to the current one. */
 async function documentOf(client: Client, revision?: number): Promise<{ revision: number; document: string }> {
   return (await client.call('getConfiguration', { query: { revision } })).value;
 }
@@ -42,7 +42,7 @@ async function rollback(setting: Setting, to: number, options: { yes: boolean } 
   const { document } = await documentOf(client, to);
   if (document === '') throw new CliError(EXIT.refused, `revision ${to} has no document`);
   const written = { name: `revision ${to}`, text: document };
-  await putInForce(setting, client, written, { ...options, command: `holdfast config rollback ${to} --yes` });
+  await applyDocument(setting, client, written, { ...options, command: `holdfast config rollback ${to} --yes` });
 }
 
 async function confirm(setting: Setting, revision: number | undefined): Promise<void> {
@@ -56,7 +56,7 @@ function revisionNumber(text: string): number {
   throw new InvalidArgumentError('a revision is a whole number from 1; `holdfast config history` lists them.');
 }
 
-/** Below `config`. */
+/** Subcommands of `config`. */
 export const registerRevisions: Register = (config, action) => {
   config
     .command('history')

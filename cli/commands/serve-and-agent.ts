@@ -61,7 +61,7 @@ interface ServeArguments extends TlsArguments {
   readonly standbyOf?: string;
 }
 
-/** The coordinator for which this one is to stand by, and its administrator's token, if that is another than here. */
+/** The URL of the coordinator to replicate, and its administrator's token if that differs from the local one. */
 async function standbyFrom(standbyOf: string | undefined, tokenFile: string | undefined, io: Io) {
   const given = standbyOf ?? standbyIn(io.env);
   if (given === '') return undefined;
@@ -70,7 +70,7 @@ async function standbyFrom(standbyOf: string | undefined, tokenFile: string | un
   return { url, token: tokenFile === undefined ? undefined : await readToken(tokenFile, io) };
 }
 
-/** Of the agent and of `join`. */
+/** Shared by `agent` and `join`. */
 export const RESET_OPTION = [
   '--reset <how>',
   'what resets this machine when something held cannot be taken away: none; watchdog, also when agent, guard or kernel hang; sysrq, by the guard',

@@ -20,7 +20,7 @@ interface Moved {
   readonly to?: string;
 }
 
-/** Without assumptions. */
+/** `simulate` without options. */
 async function eachFailure(setting: Setting): Promise<void> {
   const { value, sent } = await setting.call('listFailures');
   print(setting, sent, failuresText(value, setting.io));
@@ -30,8 +30,8 @@ async function eachFailure(setting: Setting): Promise<void> {
 
 async function simulate(setting: Setting, options: SimulateOptions): Promise<void> {
   const { down, standby, move, stop, coordinatorDown, acceptRisk } = options;
-  const isNothing = [down, standby, move, stop].every(({ length }) => length === 0) && !coordinatorDown;
-  if (isNothing && options.document === undefined) return await eachFailure(setting);
+  const assumesNothing = [down, standby, move, stop].every(({ length }) => length === 0) && !coordinatorDown;
+  if (assumesNothing && options.document === undefined) return await eachFailure(setting);
   const document = options.document === undefined ? undefined : await readDocument(setting, options.document);
   const client = document === undefined ? await setting.connect() : await connectFor(setting, document);
   const ask = () =>
@@ -39,7 +39,7 @@ async function simulate(setting: Setting, options: SimulateOptions): Promise<voi
       body: {
         down,
         standby,
-        // what an older coordinator does not know is not sent without need
+        // omitted if empty, because older coordinators reject these keys
         ...(move.length === 0 ? {} : { move }),
         ...(stop.length === 0 ? {} : { stop }),
         coordinatorDown,
@@ -56,7 +56,7 @@ async function simulate(setting: Setting, options: SimulateOptions): Promise<voi
   if (value.down.length > 0) setting.io.exit.code = EXIT.wouldBeDown;
 }
 
-const another = (name: string, before: readonly string[]) => [...before, name];
+const append = (name: string, before: readonly string[]) => [...before, name];
 
 function moved(text: string, before: readonly Moved[]): readonly Moved[] {
   const at = text.indexOf('=');
@@ -66,10 +66,10 @@ function moved(text: string, before: readonly Moved[]): readonly Moved[] {
 export const registerSimulate: Register = (program, action) => {
   program
     .command('simulate')
-    .option('--down <node>', 'this node loses power; may be given several times', another, [])
-    .option('--standby <node>', 'this node is drained; may be given several times', another, [])
+    .option('--down <node>', 'this node loses power; may be given several times', append, [])
+    .option('--standby <node>', 'this node is drained; may be given several times', append, [])
     .option('--move <group>', 'this group is moved; GROUP=NODE: to this node; may be given several times', moved, [])
-    .option('--stop <group>', 'this group is stopped; may be given several times', another, [])
+    .option('--stop <group>', 'this group is stopped; may be given several times', append, [])
     .option(
       '--coordinator-down',
       'the coordinator goes away and stays away; what people do has taken effect by then',

@@ -1,7 +1,7 @@
 /** `status`: is everything served, by whom, and would it survive the next failure? */
 import type { Status } from '../../schemas/api/api.ts';
 import { namesOffered } from '../../schemas/spelling.ts';
-import { askLocalAgent, knowsDown, orLocally, outlook } from '../client/local.ts';
+import { askLocalAgent, knowsDown, orLocally, outageLines } from '../client/local.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { NODE_HERE, print, type Register, type Setting } from '../setting.ts';
 import { checkText, groupText, statusText } from '../text/status.ts';
@@ -45,7 +45,7 @@ async function check({ io, stateDir, connectToRead }: Setting, group: string | u
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
     const local = error.exit === EXIT.unreachable ? await askLocalAgent(stateDir) : undefined;
-    const known = local === undefined ? [] : outlook(local, group);
+    const known = local === undefined ? [] : outageLines(local, group);
     const here = known.length === 0 ? '' : `; by the agent on ${local?.node ?? 'this node'}: ${known.join(', ')}`;
     const isDown = local !== undefined && knowsDown(local, group);
     io.data(`HOLDFAST ${isDown ? 'CRITICAL' : 'UNKNOWN'} - ${error.message}${here}`.replaceAll('|', '/'));

@@ -40,7 +40,7 @@ async function fetchVersions(client: Client): Promise<Versions | undefined> {
   }
 }
 
-/** The first release names no machine, wherever it runs. */
+/** A missing `machine` does not prove Cloudflare: the first release reports none on any platform. */
 async function platformByHealth(client: Client): Promise<'own' | undefined> {
   return (await client.call('health')).value.machine === undefined ? undefined : 'own';
 }

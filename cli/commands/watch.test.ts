@@ -38,15 +38,15 @@ it('a new report alone is not a change', () => {
   assert.deepEqual(changes(before, later), []);
 });
 
-/** Answers the looks one after the other, then interrupts. */
+/** Responds to each poll in turn, then interrupts the command. */
 async function watched(args: readonly string[], terminal: boolean, first = before) {
   const interrupt = new AbortController();
-  const looks = [first, first, after];
+  const polls = [first, first, after];
   const stub = await stubCoordinator((question) => {
     if (question.includes('/events')) return { body: { schema: 'holdfast/events/v1', events: [], next: 1 } };
-    const look = looks.shift();
-    if (look === undefined) interrupt.abort();
-    return { body: look ?? after };
+    const poll = polls.shift();
+    if (poll === undefined) interrupt.abort();
+    return { body: poll ?? after };
   });
   try {
     return await ran(args, { env: stub.env, interrupted: interrupt.signal, terminal });

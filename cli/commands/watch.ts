@@ -5,7 +5,7 @@ import { serviceOf } from '../../messages/takeover.ts';
 import type { Status } from '../../schemas/api/api.ts';
 import type { Client } from '../client/client.ts';
 import { orLocally } from '../client/local.ts';
-import { persistently } from '../client/retry.ts';
+import { withBackoff } from '../client/retry.ts';
 import type { Io } from '../io.ts';
 import { NODE_HERE, printJson, type Register, type Setting } from '../setting.ts';
 import { oneLine, printableInColour } from '../text/format.ts';
@@ -13,7 +13,7 @@ import { statusText } from '../text/status.ts';
 import { connectionLost, fetchEvents } from './events.ts';
 
 /** A node that falls silent causes no event, so the status is also requested at this interval. */
-const LOOK_SECONDS = 2;
+const POLL_SECONDS = 2;
 const HEADER_LINES = 2;
 
 async function watch(setting: Setting, client: Client): Promise<void> {
@@ -27,7 +27,7 @@ async function watch(setting: Setting, client: Client): Promise<void> {
   }
 }
 
-/** One way of showing a changing status. */
+/** Renders a changing status. */
 interface View {
   readonly show: (status: Status, sent: unknown) => void;
   readonly lost: (reason: string) => void;
@@ -60,7 +60,7 @@ function viewOf({ io, json }: Setting): View {
     };
   let text = '';
   const draw = (header: string) => {
-    const lines = fitting(`${header}\n\n${text}`.split('\n'), io.rows() - 1);
+    const lines = truncate(`${header}\n\n${text}`.split('\n'), io.rows() - 1);
     io.raw(`\u001b[H${lines.map((line) => `${printableInColour(line)}\u001b[K`).join('\n')}\u001b[J`);
   };
   io.raw('\u001b[?1049h\u001b[?25l');
@@ -76,8 +76,8 @@ function viewOf({ io, json }: Setting): View {
   };
 }
 
-/** Cuts the text to the height of the terminal, and tells how many lines are missing. */
-function fitting(lines: readonly string[], rows: number): readonly string[] {
+/** Truncates the text to the terminal's height, and adds the number of omitted lines. */
+function truncate(lines: readonly string[], rows: number): readonly string[] {
   if (lines.length <= rows) return lines;
   return [...lines.slice(0, Math.max(0, rows - 1)), `… ${lines.length - rows + 1} more lines: holdfast status`];
 }
@@ -87,16 +87,16 @@ async function follow(io: Io, client: Client, view: View): Promise<void> {
   // subscribes before the first status, so that no event is missed
   let next = (await fetchEvents(client, { limit: 1 }, signal)).next;
   for (;;) {
-    const look = async () => {
+    const poll = async () => {
       const { value, sent } = await client.call('getStatus', { signal });
       view.show(value, sent);
-      return (await fetchEvents(client, { after: next, wait: LOOK_SECONDS }, signal)).next;
+      return (await fetchEvents(client, { after: next, wait: POLL_SECONDS }, signal)).next;
     };
-    next = await persistently(look, signal, view.lost);
+    next = await withBackoff(poll, signal, view.lost);
   }
 }
 
-function groupWords(group: Status['groups'][string]): string {
+function groupSummary(group: Status['groups'][string]): string {
   const where = onText(group);
   const paused =
     group.paused === undefined ? '' : `, paused until ${group.paused.until} (${oneLine(group.paused.reason)})`;
@@ -106,19 +106,19 @@ function groupWords(group: Status['groups'][string]): string {
   return `${state}${where}${epoch}${paused}`;
 }
 
-function nodeWords(node: Status['nodes'][string]): string {
+function nodeSummary(node: Status['nodes'][string]): string {
   if (!node.joined && node.state !== 'removed') return 'not joined';
   const { maintenance } = node;
-  const resting =
+  const maintenanceText =
     maintenance === undefined ? '' : `, in maintenance until ${maintenance.until} (${oneLine(maintenance.reason)})`;
   const state = node.silent === true ? 'silent' : node.state;
-  return `${state}${node.note === undefined ? '' : ` (${node.note})`}${resting}`;
+  return `${state}${node.note === undefined ? '' : ` (${node.note})`}${maintenanceText}`;
 }
 
 /** The status without the times that always change. */
 function changeKey(status: Status): string {
-  const groups = Object.entries(status.groups).map(([name, group]) => [name, groupWords(group), group.reason]);
-  const nodes = Object.entries(status.nodes).map(([name, node]) => [name, nodeWords(node), node.refusals]);
+  const groups = Object.entries(status.groups).map(([name, group]) => [name, groupSummary(group), group.reason]);
+  const nodes = Object.entries(status.nodes).map(([name, node]) => [name, nodeSummary(node), node.refusals]);
   return JSON.stringify([status.revision, status.restored !== undefined, groups, nodes]);
 }
 
@@ -133,12 +133,12 @@ export function changes(before: Status | undefined, after: Status): string[] {
   compare('configuration', before && `revision ${before.revision}`, `revision ${after.revision}`);
   for (const name of new Set([...Object.keys(before?.nodes ?? {}), ...Object.keys(after.nodes)])) {
     const [old, now] = [before?.nodes[name], after.nodes[name]];
-    compare(`node ${name}`, old && nodeWords(old), now && nodeWords(now));
+    compare(`node ${name}`, old && nodeSummary(old), now && nodeSummary(now));
   }
   for (const name of new Set([...Object.keys(before?.groups ?? {}), ...Object.keys(after.groups)])) {
     const [old, now] = [before?.groups[name], after.groups[name]];
     const note = now?.reason === undefined ? '' : `: ${oneLine(now.reason)}`;
-    compare(`group ${name}`, old && groupWords(old), now && groupWords(now), note);
+    compare(`group ${name}`, old && groupSummary(old), now && groupSummary(now), note);
   }
   return lines;
 }

@@ -76,7 +76,7 @@ async function test(setting: Setting, id: string): Promise<void> {
   const result = { schema: 'holdfast/webhook-delivery/v1', ...sent };
   if (setting.json || value.ok) print(setting, result, `${oneLine(value.detail)} after ${value.latencyMs} ms`);
   if (value.ok) return;
-  const answer = `${oneLine(answered(value))} (${value.latencyMs} ms)`;
+  const answer = `${oneLine(responseText(value))} (${value.latencyMs} ms)`;
   throw new CliError(EXIT.refused, `the receiver did not take it: ${answer}`, {
     next: 'it must answer 2xx within 10 s; its own log says what arrived',
   });
@@ -85,11 +85,17 @@ async function test(setting: Setting, id: string): Promise<void> {
 async function deliveries(setting: Setting, id: string): Promise<void> {
   const { value, sent } = await setting.call('listDeliveries', { params: { webhook: id } });
   const header = ['AT', 'NOTICE', 'EVENT', 'TOOK', 'ANSWER'];
-  const rows = value.deliveries.map((one) => [one.at, one.id, one.kind, `${one.latencyMs} ms`, oneLine(answered(one))]);
+  const rows = value.deliveries.map((one) => [
+    one.at,
+    one.id,
+    one.kind,
+    `${one.latencyMs} ms`,
+    oneLine(responseText(one)),
+  ]);
   printTable(setting, sent, header, rows, 'nothing was sent yet');
 }
 
-function answered({ detail, said }: Delivery): string {
+function responseText({ detail, said }: Delivery): string {
   return said === undefined ? detail : `${detail}: ${said}`;
 }
 

@@ -9,7 +9,7 @@ import { type NameKind, type Suggestion, sourceOf } from './values.ts';
 type AskNames = (kind: NameKind, options: ConnectionOptions) => Promise<readonly Suggestion[]>;
 
 interface Completion {
-  /** Suggestions, or the order to the shell to complete files. */
+  /** `files` and `directories` leave the completion to the shell. */
   readonly kind: 'words' | 'files' | 'directories';
   readonly suggestions: readonly Suggestion[];
 }
@@ -29,7 +29,7 @@ async function candidates(line: Line, ask: AskNames): Promise<Completion> {
   switch (wanted.kind) {
     case 'command': {
       const commands = visibleCommands(command).flatMap((one) =>
-        // another word for it only to whoever has begun to write it
+        // aliases are offered only after the first character
         [one.name(), ...(line.fragment === '' ? [] : one.aliases())].map((value) => ({
           value,
           description: one.description(),
@@ -79,7 +79,7 @@ function options({ command, given }: Line): Suggestion[] {
   return [...listed, { value: '--help', description: 'explain this command' }];
 }
 
-/** The options for the connection that stand on the line. */
+/** The connection options on the command line. */
 function connection({ given }: Line): ConnectionOptions {
   const [url, cluster, tokenFile, stateDir] = ['--url', '--cluster', '--token-file', '--state-dir'].map((one) =>
     given.get(one),
@@ -87,7 +87,7 @@ function connection({ given }: Line): ConnectionOptions {
   return { url, cluster, tokenFile, stateDir };
 }
 
-/** For the scripts: the kind, then a line for each suggestion, its value and description with a tabulator between. */
+/** The format that the scripts read: the kind, then `VALUE<tab>DESCRIPTION` for each suggestion. */
 export function completionText({ kind, suggestions }: Completion): string {
   const lines = suggestions.map(({ value, description }) =>
     description === undefined ? value : `${value}\t${oneLine(description)}`,

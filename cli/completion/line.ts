@@ -17,7 +17,7 @@ export interface Line {
   readonly prefix: string;
   /** The part that is being completed: `bo`. */
   readonly fragment: string;
-  /** Options that stand on the line, by their long name, with their last value. */
+  /** The last value of each option on the line, by long name. */
   readonly given: ReadonlyMap<string, string>;
 }
 
@@ -30,7 +30,7 @@ export function takesValue(option: Option): boolean {
   return option.required || option.optional;
 }
 
-/** May it stand on the line twice? */
+/** True if the option may be repeated. */
 export function repeatable(option: Option): boolean {
   return option.variadic || option.parseArg !== undefined;
 }
@@ -52,19 +52,19 @@ export function optionsOf(command: Command): readonly Option[] {
     .filter((option) => !option.hidden);
 }
 
-/** The command below this one that has the word as its name or as another word for it. */
+/** Finds a subcommand by name or alias. */
 export function childCalled(command: Command, word: string): Command | undefined {
   return command.commands.find((one) => one.name() === word || one.aliases().includes(word));
 }
 
-/** The command below this one whose name may be left out, as `group` in `drill group web`. */
+/** The default subcommand, such as `group` in `drill group web`. */
 export function defaultChild(command: Command): Command | undefined {
   return DEFAULT_CHILDREN.get(command);
 }
 
 const DEFAULT_CHILDREN = new WeakMap<Command, Command>();
 
-/** Adds such a command. Commander does not tell later which one is the default. */
+/** Adds a default subcommand and records it, because commander does not expose which one is the default. */
 export function addDefaultChild(parent: Command, name: string): Command {
   const child = parent.command(name, { isDefault: true });
   DEFAULT_CHILDREN.set(parent, child);
@@ -114,7 +114,7 @@ export function readLine(program: Command, words: readonly string[]): Line {
   return { ...line, wanted: argument === undefined ? { kind: 'option' } : { kind: 'argument', argument } };
 }
 
-/** Takes `--to=bob` apart. Options of the program may stand behind any command. */
+/** Splits `--to=bob`. Global options may follow any command. */
 function optionAt(command: Command, word: string): { option: Option | undefined; value: string | undefined } {
   const equals = word.startsWith('--') ? word.indexOf('=') : -1;
   const flag = equals === -1 ? word : word.slice(0, equals);

@@ -1,4 +1,4 @@
-/** Gets names from the coordinator for a completion, within a time that a person waits. */
+/** Fetches names from the coordinator for a completion, with a short timeout. */
 
 import { title } from '../../messages/operations.ts';
 import { onText } from '../../messages/place.ts';
@@ -10,7 +10,7 @@ import type { NameKind, Suggestion } from './values.ts';
 
 const ANSWER_WITHIN_MS = 1_000;
 
-/** Words that need no quotes in a shell. Others are dropped: bash would not quote them, and the text comes from another machine. */
+/** Only names that need no quoting are offered: they come from another machine, and bash would not quote them. */
 const PLAIN = /^[A-Za-z0-9][A-Za-z0-9._-]*$/;
 
 /**
@@ -18,12 +18,17 @@ const PLAIN = /^[A-Za-z0-9][A-Za-z0-9._-]*$/;
  */
 export async function namesOf(kind: NameKind, options: ConnectionOptions, io: Io): Promise<readonly Suggestion[]> {
   const signal = AbortSignal.timeout(ANSWER_WITHIN_MS);
-  const late = new Promise<readonly Suggestion[]>((resolve) => signal.addEventListener('abort', () => resolve([])));
-  const names = await Promise.race([ask(kind, options, io, signal).catch(() => []), late]);
+  const timeout = new Promise<readonly Suggestion[]>((resolve) => signal.addEventListener('abort', () => resolve([])));
+  const names = await Promise.race([fetchNames(kind, options, io, signal).catch(() => []), timeout]);
   return names.filter(({ value }) => PLAIN.test(value));
 }
 
-async function ask(kind: NameKind, options: ConnectionOptions, io: Io, signal: AbortSignal): Promise<Suggestion[]> {
+async function fetchNames(
+  kind: NameKind,
+  options: ConnectionOptions,
+  io: Io,
+  signal: AbortSignal,
+): Promise<Suggestion[]> {
   const silent = { env: io.env, note() {}, readStdin: async () => '' };
   const client = new Client(await readingConnectionFrom(options, silent));
   switch (kind) {

@@ -37,7 +37,7 @@ _holdfast() {
 }
 complete -F _holdfast holdfast`;
 
-/** The completion script for zsh: to be sourced, or to lie as _holdfast in a directory of fpath. */
+/** Can be sourced, or installed as _holdfast in a directory of fpath. */
 const zsh = `#compdef holdfast
 # zsh completion of holdfast: source <(holdfast completion zsh), after compinit
 _holdfast() {

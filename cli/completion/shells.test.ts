@@ -16,7 +16,7 @@ const dist = resolve(import.meta.dirname, '../../dist');
 const LIBRARIES = 'usr/lib/x86_64-linux-gnu';
 
 let cluster: Stub;
-/** It has the script for each shell; fish writes into it, too. */
+/** Contains the script for each shell; fish also writes here. */
 let home: string;
 before(async () => {
   cluster = await stubCluster();
@@ -44,8 +44,8 @@ async function output(shell: string, args: readonly string[], root?: string): Pr
   return stdout;
 }
 
-/** Completion gives up on a coordinator that does not answer within a second, as on a busy machine: then the shell is asked again. */
-async function patiently<T>(ask: () => Promise<T>, isRight: (found: T) => boolean): Promise<T> {
+/** Retries, because completion times out after a second, which a busy machine can exceed. */
+async function withRetries<T>(ask: () => Promise<T>, isRight: (found: T) => boolean): Promise<T> {
   const end = performance.now() + WAIT_MS;
   for (;;) {
     const found = await ask();
@@ -53,7 +53,7 @@ async function patiently<T>(ask: () => Promise<T>, isRight: (found: T) => boolea
   }
 }
 
-/** Where the shells are unpacked; the test is skipped by its name where they cannot be had. */
+/** The directory of the unpacked shells. The test is skipped if they are unavailable. */
 async function unpacked(context: TestContext): Promise<string | undefined> {
   try {
     const root = await preparePackages(['zsh', 'fish']);
@@ -66,7 +66,7 @@ async function unpacked(context: TestContext): Promise<string | undefined> {
 }
 
 describe('bash', () => {
-  /** As readline takes a line apart. */
+  /** Splits a line as readline does. */
   async function replies(words: readonly string[]): Promise<string> {
     const list = words.map((word) => `'${word}'`).join(' ');
     const script = `source ~/holdfast.bash
@@ -86,7 +86,7 @@ COMP_WORDS=(holdfast ${list}); COMP_CWORD=${words.length}; _holdfast; echo "\${C
     [['--token-file', '=', '/etc/hostn'], '/etc/hostname'],
   ] as const)
     it(`completes ${words.join(' ')}`, async () => {
-      const found = await patiently(
+      const found = await withRetries(
         () => replies(words),
         (text) => text === expected,
       );
@@ -113,7 +113,7 @@ complete -C '${line}'`;
     it(`completes ${line}`, async (context) => {
       const root = await unpacked(context);
       if (root === undefined) return;
-      const found = await patiently(
+      const found = await withRetries(
         () => replies(line, root),
         (lines) => isDeepStrictEqual(lines, expected),
       );
@@ -148,7 +148,7 @@ zpty -r -m shell shown '*»*'; print -r -- "$shown"; zpty -d shell`;
     it(`completes ${keys.replaceAll('\\t', '⇥')}`, async (context) => {
       const root = await unpacked(context);
       if (root === undefined) return;
-      const shown = await patiently(
+      const shown = await withRetries(
         () => typed(keys, root),
         (text) => expected.test(text),
       );

@@ -1,4 +1,4 @@
-/** Completions for arguments and option values: by their place, else by their placeholder in the help. */
+/** Completions for arguments and option values: by command and option, else by their placeholder in the help. */
 import type { Argument, Command, Option } from 'commander';
 import { flagOf, lineage } from './line.ts';
 
@@ -36,7 +36,7 @@ const directories: Source = { kind: 'directories' };
 const free: Source = { kind: 'free' };
 
 /** By placeholder in the help: `<group>` is the name of a group. */
-const BY_WORD: Readonly<Record<string, Source>> = {
+const BY_PLACEHOLDER: Readonly<Record<string, Source>> = {
   cluster: names('clusters'),
   group: names('groups'),
   node: names('nodes'),
@@ -57,7 +57,7 @@ const BY_WORD: Readonly<Record<string, Source>> = {
 };
 
 /** Values of `--reset`. */
-const lastWords = fixed(
+const resetMethods = fixed(
   ['none', 'the guard alone'],
   ['watchdog', 'a watchdog resets the machine'],
   ['sysrq', 'the kernel is asked to reset the machine'],
@@ -104,10 +104,10 @@ const BY_PLACE: Readonly<Record<string, Source>> = {
     'discard-this-copy',
     'what was written on this machine since the two parted',
   ]),
-  'holdfast agent --reset': lastWords,
+  'holdfast agent --reset': resetMethods,
   'holdfast agent --watchdog': files,
   'holdfast join <token|url>': free,
-  'holdfast join --reset': lastWords,
+  'holdfast join --reset': resetMethods,
   'holdfast join --watchdog': files,
   'holdfast join --lan-address': free,
   'holdfast join --allow': allowances,
@@ -119,7 +119,9 @@ export function sourceOf(command: Command, wanted: Option | Argument): Source | 
   if (wanted.argChoices !== undefined)
     return { kind: 'fixed', suggestions: wanted.argChoices.map((value) => ({ value })) };
   const word = 'flags' in wanted ? (/[<[](.+?)(?:\.\.\.)?[\]>]/.exec(wanted.flags)?.[1] ?? '') : wanted.name();
-  return BY_PLACE[placeOf(command, wanted, word)] ?? (Object.hasOwn(BY_WORD, word) ? BY_WORD[word] : undefined);
+  return (
+    BY_PLACE[placeOf(command, wanted, word)] ?? (Object.hasOwn(BY_PLACEHOLDER, word) ? BY_PLACEHOLDER[word] : undefined)
+  );
 }
 
 /** `holdfast node token create --node`, `holdfast cluster create <name>` */

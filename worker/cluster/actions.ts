@@ -9,7 +9,7 @@ import type { Records } from './records.ts';
 import { done, type Result, refuse, type With } from './result.ts';
 import type { Waiters } from './waiters.ts';
 
-/** What people may ask for, as events without the ids that the object makes. */
+/** An event that starts an operation, without the operation's id. */
 export type Action =
   | Schedulable
   | { readonly type: 'schedule'; readonly action: Schedulable; readonly at: number }

@@ -21,7 +21,7 @@ import type { AcceptedRisk, Examinations, Examined } from './examinations.ts';
 import type { Records, StoredRevision } from './records.ts';
 import { done, type Result, refuse, type With } from './result.ts';
 
-/** A document that has been read and found good. */
+/** A document that has been parsed and validated. */
 export interface ReadDocument {
   readonly text: string;
   readonly config: Config;

@@ -46,14 +46,14 @@ const MAX_POLLS = 64;
 
 /** What the runtime binds to the object (worker/env.ts). */
 export interface ClusterEnv extends Following, UsageEnv {
-  /** Which machine the coordinator runs on, as agents tell it of theirs. */
+  /** The identity of the coordinator's machine, in the form in which agents report theirs. */
   readonly MACHINE?: string | null;
 }
 
 /** The cluster of the object; absent until it is made. */
 type Loaded =
   | { readonly kind: 'absent' }
-  /** This is a standby, and has the cluster as another coordinator had it then. */
+  /** A standby's copy of the cluster, as of the time `at`. */
   | { readonly kind: 'copy'; readonly at: number }
   | { readonly kind: 'unusable'; readonly detail: string }
   | { readonly kind: 'open'; readonly engine: Engine };
@@ -128,7 +128,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
     this.#follower.set(this.#storage.followed() ? opened.durable.cluster : null);
     const heldAt = this.#storage.heldAt();
     this.#start(Engine.resume(this.#surroundings(), opened.durable, instance, alarmArmed, heldAt), instance);
-    // the instance before may have ended after storing an event and before waking the webhooks
+    // the previous instance may have ended between storing an event and waking the webhooks
     this.#follower.wake();
   }
 
@@ -161,7 +161,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
     return await (this.#usage?.meter.during(result) ?? result);
   };
 
-  /** What the engine needs of the object around it. */
+  /** The engine's dependencies. */
   #surroundings(): Surroundings {
     return {
       time: this.#usage?.time ?? realTime,
@@ -203,7 +203,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
 
   // Called by the routes. Each returns a value or a refusal.
 
-  /** Makes the cluster. @returns when it was created, and whether it was there before. */
+  /** Creates the cluster unless it exists. */
   async create(name: string): Promise<Result<{ createdAt: number; existed: boolean }>> {
     if (this.#cluster.kind === 'unusable' || this.#cluster.kind === 'copy') return this.#engine() as Result<never>;
     if (this.#cluster.kind === 'open') return done({ createdAt: this.#storage.createdAt(), existed: true });
@@ -220,7 +220,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
     return done({ createdAt, existed: false });
   }
 
-  /** Takes the place of a lost coordinator, with the cluster of that name or without (spares.ts). */
+  /** Replaces a lost coordinator, whether or not this object already has the cluster (spares.ts). */
   async adopt(adoption: Adoption, config: Config | null): Promise<Result<Adopted>> {
     let { spare } = adoption;
     if (this.#cluster.kind === 'copy') {
@@ -244,7 +244,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
     const status = statusOf(state, now(), this.#incidents.openSince());
     const { disabled } = this.#follower;
     const standbys = this.#standbys.list();
-    const told = {
+    const extended = {
       ...status,
       ...this.#records.drilled(state.durable.operations),
       createdAt: timestamp(this.#storage.createdAt()),
@@ -252,7 +252,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
       ...(standbys.length === 0 ? {} : { standbys }),
       ...(usage === undefined ? {} : { usage }),
     };
-    return done(withPlace(told, coordinatorPlace(state, this.#machine)));
+    return done(withPlace(extended, coordinatorPlace(state, this.#machine)));
   }
 
   async why(group: string): Promise<Result<Why>> {
@@ -328,7 +328,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
     return done(eventsToTell({ records: this.#records, incidents: this.#incidents, durable }, last, limit));
   }
 
-  /** What became of the incident with this outage, which the event with this number opened. */
+  /** The outcome of the incident that the event with this sequence number opened. */
   outcome(opening: number): Promise<Result<Outcome>> {
     return this.#withEngine(() => done(this.#incidents.outcome(opening, now())));
   }
@@ -346,7 +346,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
     return this.#withEngine(() => done(this.#incidents.newest(now())));
   }
 
-  /** The newest outage of each group that is over. */
+  /** Each group's most recent outage that has ended. */
   pastOutages(): Promise<Result<PastOutage[]>> {
     return this.#withEngine(() => done(this.#incidents.newestOfGroups(now())));
   }

@@ -1,4 +1,4 @@
-/** Which clusters there are, asked before any object of a cluster is addressed. */
+/** The registry of cluster names. It is checked before a cluster's object is addressed. */
 import type { Registry } from './object.ts';
 
 export { Registry } from './object.ts';
@@ -10,10 +10,7 @@ export interface RegistryEnv {
 
 const REGISTRY_NAME = 'registry';
 
-/**
- * A name once seen needs no second question. Of this isolate: another one may have deleted the cluster since, and then the cluster's own object says that there
- * is none.
- */
+/** This isolate's cache. If another isolate deletes a cached cluster, its object responds with `cluster-unknown`. */
 const registered = new Set<string>();
 
 export function registryOf(env: RegistryEnv): DurableObjectStub<Registry> {
@@ -31,10 +28,7 @@ export async function unregister(env: RegistryEnv, name: string, who: string) {
   return deletion;
 }
 
-/**
- * Is there a cluster of this name? A registry that fails must not cut off clusters that work: then the answer is yes, and the cluster's
- * own object says what it is.
- */
+/** Also true if the registry fails, so that healthy clusters stay reachable: their own object then decides. */
 export async function isRegistered(env: RegistryEnv, name: string): Promise<boolean> {
   if (registered.has(name)) return true;
   try {

@@ -10,7 +10,7 @@ const migrations: readonly Migration[] = [
   },
 ];
 
-/** No migration: an older release can do without it. */
+/** Not a migration, so that an older release can still open the database. */
 const DELETIONS =
   'CREATE TABLE IF NOT EXISTS deletion (seq INTEGER PRIMARY KEY, name TEXT NOT NULL, at INTEGER NOT NULL, who TEXT NOT NULL)';
 
@@ -22,11 +22,11 @@ interface Registered {
 export class Registry extends DurableObject<unknown> {
   constructor(ctx: DurableObjectState, env: unknown) {
     super(ctx, env);
-    // An object that lists nothing yet is left without tables.
+    // An empty registry creates no tables.
     if (versionOf(ctx.storage.sql) > 0) ctx.storage.transactionSync(() => migrate(ctx.storage.sql, migrations));
   }
 
-  /** Adds a cluster; one that is listed already stays as it is. */
+  /** Adds a cluster. Idempotent. */
   async add(name: string, createdAt: number): Promise<void> {
     this.ctx.storage.transactionSync(() => {
       migrate(this.ctx.storage.sql, migrations);

@@ -10,7 +10,7 @@ const refusedSchema = problemSchema.pick({ code: true, detail: true });
 
 export const agent = {
   agentEnrol: (c, { body }) => callCluster(c, ({ agents }) => agents.enrol(body)),
-  agentNonce: async (c, { body }) => answer(c, await (await clusterOf(c)).agents.nonce({ ...asked(c), ...body })),
+  agentNonce: async (c, { body }) => respond(c, await (await clusterOf(c)).agents.nonce({ ...requestOf(c), ...body })),
   agentReport: (c) => forwardSigned(c, 'report'),
   agentWait: (c) => forwardSigned(c, 'wait'),
   agentRekey: (c) => forwardSigned(c, 'rekey'),
@@ -31,7 +31,7 @@ export const agent = {
   },
 } satisfies Handlers;
 
-function asked(c: RequestContext): AgentRequest {
+function requestOf(c: RequestContext): AgentRequest {
   const { pathname } = new URL(c.req.url);
   return agentRequest({ method: c.req.method, path: pathname, header: (name) => c.req.header(name) });
 }
@@ -39,11 +39,11 @@ function asked(c: RequestContext): AgentRequest {
 async function forwardSigned(c: RequestContext, method: 'report' | 'wait' | 'rekey' | 'read'): Promise<Response> {
   const cluster = await clusterOf(c);
   const body = await readBytes(c.req.raw, MAX_AGENT_MESSAGE_BYTES);
-  return answer(c, await cluster.agents[method]({ ...asked(c), body }));
+  return respond(c, await cluster.agents[method]({ ...requestOf(c), body }));
 }
 
-/** Answers a refusal with a problem document, whose code is signed. */
-function answer(c: RequestContext, { result, nextNonce, signature, successor }: AgentAnswer): Response {
+/** A rejection becomes a problem document, whose code is signed. */
+function respond(c: RequestContext, { result, nextNonce, signature, successor }: AgentAnswer): Response {
   const headers = {
     ...(nextNonce === null ? {} : { [SIGNATURE_HEADERS.nextNonce]: nextNonce }),
     ...(signature === null ? {} : { [SIGNATURE_HEADERS.signature]: signature }),

@@ -1,6 +1,6 @@
 /**
- * The audit: one line before a change is made, completed with its result. Reading leaves no line. By the same lines, a request that is repeated
- * with its `Idempotency-Key` is carried out once and gets the first answer again.
+ * The audit log. An entry is written before each change and completed with its result; reads are not logged. The
+ * entries also implement `Idempotency-Key`: a repeated request runs once and gets the first response again.
  */
 import { idempotencyKeyPattern } from '../../schemas/api/access.ts';
 import { PROBLEMS } from '../../schemas/api/api.ts';
@@ -48,7 +48,7 @@ export async function audited(c: RequestContext, route: Route, authorise: () => 
     if (error instanceof ProblemException) await cluster.people.auditRefused(line, error.refused.detail);
     throw error;
   }
-  const begun = unwrap(await cluster.people.auditBegin({ ...line, repeatable: await repeatableBy(c, route) }));
+  const begun = unwrap(await cluster.people.auditBegin({ ...line, repeatable: await idempotencyOf(c, route) }));
   if ('given' in begun) {
     const { status, body, location } = begun.given;
     const headers = { 'content-type': 'application/json', 'idempotency-replayed': 'true' };
@@ -56,13 +56,13 @@ export async function audited(c: RequestContext, route: Route, authorise: () => 
   }
   const end = async (status: number, detail: string | null, response: Response | null) => {
     const location = response?.headers.get('location') ?? null;
-    const keeps = response !== null && c.req.header(KEY) !== undefined;
+    const storesResponse = response !== null && c.req.header(KEY) !== undefined;
     await cluster.people.auditEnd(begun.seq, {
       status,
       problem: detail,
       reason: c.get('reason') ?? null,
       after: revisionIn(response?.headers.get('etag')) ?? location?.split('/').at(-1) ?? null,
-      answer: keeps ? { status, body: await response.clone().text(), location } : null,
+      answer: storesResponse ? { status, body: await response.clone().text(), location } : null,
     });
   };
   try {
@@ -77,7 +77,7 @@ export async function audited(c: RequestContext, route: Route, authorise: () => 
   }
 }
 
-async function repeatableBy(c: RequestContext, route: Route) {
+async function idempotencyOf(c: RequestContext, route: Route) {
   const key = c.req.header(KEY);
   if (key === undefined) return null;
   const detail = takesIdempotencyKey(route)

@@ -1,4 +1,4 @@
-/** Checks the bearer token, its role and groups, and the names of the query parameters. */
+/** Checks the bearer token, its role and its groups. */
 import { ADMINISTRATOR_NAME } from '../../schemas/api/access.ts';
 import { type Role, roleReaches } from '../../schemas/api/roles.ts';
 import { isClusterScoped, type Route } from '../../schemas/api/route.ts';
@@ -8,7 +8,7 @@ import { problem, unwrap } from './problem.ts';
 
 const SHA256_BYTES = 32;
 
-/** The token that `holdfast serve` made, or the secret on Cloudflare: valid for every cluster and role, without an end. */
+/** The token from `holdfast serve`, or the secret on Cloudflare. It has every role in every cluster, and no expiry. */
 export const ADMINISTRATOR: Caller = {
   id: ADMINISTRATOR_NAME,
   name: ADMINISTRATOR_NAME,
@@ -40,8 +40,8 @@ export async function authenticate(c: RequestContext, route: Route): Promise<Cal
   return await holderOf(c, token, isClusterScoped(route));
 }
 
-/** @param ofCluster the path names the cluster. @throws {ProblemException} if it is nobody's. */
-export async function holderOf(c: RequestContext, token: string, ofCluster: boolean): Promise<Caller> {
+/** @param isScoped the cluster's own tokens are accepted. @throws {ProblemException} if the token is invalid. */
+export async function holderOf(c: RequestContext, token: string, isScoped: boolean): Promise<Caller> {
   const administrator = fromHex(c.env.ADMIN_TOKEN_SHA256 ?? '');
   if (administrator === null || administrator.byteLength !== SHA256_BYTES) {
     throw problem(
@@ -53,7 +53,7 @@ export async function holderOf(c: RequestContext, token: string, ofCluster: bool
   if (sameBytes(await sha256(utf8(token)), administrator)) return ADMINISTRATOR;
   const presented = await readSecret('hfa1', token);
   if (presented === null) throw unauthorized('the token is not the right one');
-  if (!ofCluster)
+  if (!isScoped)
     throw unauthorized('a token of a cluster is good for that cluster alone; this is for the administrator’s');
   // without a token for it, a caller must not learn whether the cluster exists
   const cluster = await clusterOf(c).catch(() => null);

@@ -1,4 +1,4 @@
-/** Backups of clusters. They hold the cluster's key and secrets, so they are for the administrator alone, as the copies of standbys are (copy.ts). */
+/** Backup, restore and adoption of a cluster. */
 import { MAX_BACKUP_BYTES } from '../../schemas/api/backup.ts';
 import { randomHex } from '../cluster/index.ts';
 import { register } from '../registry/index.ts';
@@ -13,10 +13,10 @@ export const backups = {
   async readBackup(c, { query }) {
     const cursor = query.cursor ?? null;
     const cluster = await clusterOf(c);
-    const isOfWebhooks = query.part === 'webhooks';
-    // before the first page, so that the backup has its own line
-    if (!isOfWebhooks && cursor === null) await cluster.people.auditCompleted(auditLineOf(c), 200, {});
-    const page = unwrap(await (isOfWebhooks ? await webhooksOf(c) : cluster).copies.pageNow(cursor));
+    const readsWebhooks = query.part === 'webhooks';
+    // audited before the first page, so that the backup contains its own entry
+    if (!readsWebhooks && cursor === null) await cluster.people.auditCompleted(auditLineOf(c), 200, {});
+    const page = unwrap(await (readsWebhooks ? await webhooksOf(c) : cluster).copies.pageNow(cursor));
     return c.body(page, 200, { 'content-type': 'application/json' });
   },
 

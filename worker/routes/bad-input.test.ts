@@ -43,7 +43,7 @@ const cpuOfWorkerds = () =>
       .replace(/^.*\) /, '')
       .split(' ')
       .slice(11, 13);
-    // in ticks, of which Linux tells 100 a second
+    // in clock ticks, 100 per second on Linux
     return sum + 10 * (Number(user) + Number(system));
   }, 0);
 
@@ -93,8 +93,8 @@ function isProblem({ status, body }: Answer, expected: number, code: string): vo
 }
 
 /**
- * Sends a body for as long as it is taken and not answered. A connection of its own: whoever is answered early may be hung up on.
- * @param most so much of it and no more, and waits for the answer.
+ * Streams a body until a response arrives. Uses its own connection, which the server may close early.
+ * @param most stops after this many bytes and waits for the response.
  */
 async function pour(asked: string, headers: Record<string, string>, length?: number, most = HUGE_BYTES) {
   const { hostname, port } = new URL(coordinator.origin);
@@ -133,7 +133,7 @@ async function pour(asked: string, headers: Record<string, string>, length?: num
   return { sent, answer: { status, headers: new Headers(), text: body, body: JSON.parse(body) } };
 }
 
-/** The most memory that the coordinator had meanwhile, beyond what it had before. */
+/** The coordinator's peak memory above its baseline. */
 async function grownBy(act: () => Promise<void>): Promise<number> {
   for (const pid of workerds()) writeFileSync(`/proc/${pid}/clear_refs`, '5');
   const before_ = sumOf('VmRSS');
@@ -156,7 +156,7 @@ describe('a body of 100 MB', () => {
     test(`as ${what} is refused before it was sent, and not held in memory`, async (t) => {
       const grown = await grownBy(async () => {
         const { sent, answer } = await pour(asked, headers);
-        // who sends on after the answer is hung up on, and may not get to read it
+        // the server disconnects a client that keeps sending, so the response may be lost
         if (Object.keys(answer.body).length > 0) isProblem(answer, 413, 'body-too-large');
         t.diagnostic(`${(sent / MIB).toFixed(1)} MiB sent`);
         ok(sent < HUGE_BYTES / 4, `${sent} bytes were taken`);
@@ -166,9 +166,9 @@ describe('a body of 100 MB', () => {
     });
 
   test('that is not read, by its length or for want of a token, is answered all the same', async () => {
-    // who sends on after the answer may not get to read it: nothing but the headers is sent
-    const told = await pour(`PUT ${shop}/config`, { ...bearer, ...yaml }, HUGE_BYTES, 0);
-    isProblem(told.answer, 413, 'body-too-large');
+    // sends only the headers: a client that keeps sending may lose the response
+    const rejected = await pour(`PUT ${shop}/config`, { ...bearer, ...yaml }, HUGE_BYTES, 0);
+    isProblem(rejected.answer, 413, 'body-too-large');
     const { answer } = await pour(`PUT ${shop}/config`, yaml, undefined, 0);
     isProblem(answer, 401, 'unauthorized');
   });

@@ -5,19 +5,18 @@ import { MAX_BODY_BYTES } from '../../schemas/limits.ts';
 import { readText } from '../../schemas/text.ts';
 import type { RequestContext } from './context.ts';
 import { ProblemException, problem, unknownNameError } from './problem.ts';
-import { readAsMeant, valueAt } from './text-values.ts';
+import { coerceValues, valueAt } from './text-values.ts';
 
-/** Of a refused body, bytes. */
-const MOST_DROPPED = 4 * MAX_BODY_BYTES;
+const MAX_DRAINED_BYTES = 4 * MAX_BODY_BYTES;
 
 /**
- * Takes in what is left of a refused body whose length is known and small. Whoever is hung up on while he sends may find a broken connection where the answer
- * was. Who pours without an end is answered at once.
+ * Drains a rejected body of known, small length: a client that is still sending might otherwise see a broken connection
+ * instead of the response. Larger and unbounded bodies are not waited for.
  */
 export async function dropBody({ body, headers }: Request): Promise<void> {
   const length = Number(headers.get('content-length') ?? 0);
-  if (body === null || body.locked || length === 0 || length > MOST_DROPPED) return;
-  // whoever sent it may have gone
+  if (body === null || body.locked || length === 0 || length > MAX_DRAINED_BYTES) return;
+  // the client may have disconnected
   await body.pipeTo(new WritableStream()).catch(() => undefined);
 }
 
@@ -56,8 +55,8 @@ function decode(bytes: Uint8Array): string {
 }
 
 export const YAML: readonly string[] = ['application/yaml', 'text/yaml', 'application/x-yaml', 'text/x-yaml'];
-/** Content types that clients send by default; curl says that everything is a form. */
-const BY_DEFAULT: readonly string[] = [
+/** Content types that clients send by default; curl labels every body as a form. */
+const DEFAULT_TYPES: readonly string[] = [
   '',
   'text/plain',
   'application/octet-stream',
@@ -76,7 +75,7 @@ export async function readJson<T>(c: RequestContext, schema: z.ZodType<T>, limit
   if (text.trim() === '') return parseWith(schema, {});
   const type = mediaType(c);
   const unsupported = () => problem('unsupported-media-type', 'send JSON, with content-type: application/json');
-  if (!isJson(type) && !BY_DEFAULT.includes(type)) throw unsupported();
+  if (!isJson(type) && !DEFAULT_TYPES.includes(type)) throw unsupported();
   let value: unknown;
   try {
     value = JSON.parse(text);
@@ -84,9 +83,10 @@ export async function readJson<T>(c: RequestContext, schema: z.ZodType<T>, limit
     if (!isJson(type)) throw unsupported();
     throw problem('malformed-body', `the body is not JSON: ${error instanceof Error ? error.message : error}`);
   }
-  const twice = keyThatStandsTwice(text);
+  const duplicate = duplicateKey(text);
   // a proxy in between may use the other one of the two values
-  if (twice !== undefined) throw problem('malformed-body', `“${twice}” stands twice in one object; keep one of them`);
+  if (duplicate !== undefined)
+    throw problem('malformed-body', `“${duplicate}” stands twice in one object; keep one of them`);
   const parsed = parseWith(schema, value);
   // for the audit (audit.ts)
   if (typeof parsed === 'object' && parsed !== null && 'reason' in parsed) c.set('reason', String(parsed.reason));
@@ -94,8 +94,8 @@ export async function readJson<T>(c: RequestContext, schema: z.ZodType<T>, limit
 }
 
 /** @returns a key that occurs twice in one object. @param json valid JSON. */
-function keyThatStandsTwice(json: string): string | undefined {
-  /** The keys so far of each object or list that is open. */
+function duplicateKey(json: string): string | undefined {
+  /** The keys seen in each enclosing object or array. */
   const open: Set<string>[] = [];
   for (const [token] of json.matchAll(/"(?:[^"\\]|\\.)*"(?:\s*:)?|[{}[\]]/g)) {
     if (token === '{' || token === '[') open.push(new Set());
@@ -112,11 +112,11 @@ function keyThatStandsTwice(json: string): string | undefined {
 
 function parseWith<T>(schema: z.ZodType<T>, value: unknown): T {
   let parsed = schema.safeParse(value);
-  if (!parsed.success && readAsMeant(value, parsed.error.issues)) parsed = schema.safeParse(value);
+  if (!parsed.success && coerceValues(value, parsed.error.issues)) parsed = schema.safeParse(value);
   if (parsed.success) return parsed.data;
   // an unknown key first: it is often a mistyped one that is reported as missing
-  const place = ({ code }: z.core.$ZodIssue) => (code === 'unrecognized_keys' ? 0 : 1);
-  const issues = parsed.error.issues.toSorted((a, b) => place(a) - place(b));
+  const rank = ({ code }: z.core.$ZodIssue) => (code === 'unrecognized_keys' ? 0 : 1);
+  const issues = parsed.error.issues.toSorted((a, b) => rank(a) - rank(b));
   const errors = issues.flatMap((issue) => errorsOf(issue, schema, value));
   const [first] = errors;
   const where = first === undefined || first.path === '' ? '' : `${first.path}: `;
@@ -142,13 +142,13 @@ function detailOf(issue: z.core.$ZodIssue, body: unknown): string {
 export async function readDocumentText(c: RequestContext): Promise<string> {
   const bytes = await readBytes(c.req.raw, MAX_BODY_BYTES);
   const type = mediaType(c);
-  if (!YAML.includes(type) && !isJson(type) && !BY_DEFAULT.includes(type)) {
+  if (!YAML.includes(type) && !isJson(type) && !DEFAULT_TYPES.includes(type)) {
     throw problem('unsupported-media-type', 'send the document as application/yaml, text/yaml or application/json');
   }
   const read = readText(bytes);
   if (!read.ok) throw problem('malformed-body', `the document is ${read.detail}`);
   const { text } = read;
-  if (BY_DEFAULT.includes(type) && /^[^{"\r\n]+$/.test(text)) {
+  if (DEFAULT_TYPES.includes(type) && /^[^{"\r\n]+$/.test(text)) {
     throw problem(
       'malformed-body',
       'the document is one line: curl -d takes the line breaks out of a file; send it with --data-binary @FILE',

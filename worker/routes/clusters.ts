@@ -7,8 +7,9 @@ import { forgetCopied, isStandby } from './copy.ts';
 import { problem, unwrap } from './problem.ts';
 
 /**
- * @param call returns a refusal or an early answer, or throws because the instance has ended.
- * @param outcome asks the next instance; null: the call was not carried out, so its error was a real one.
+ * Awaits a call that ends the object's instance when it succeeds (worker/cluster/lifecycle.ts).
+ * @param call returns a rejection or an early result, or throws because the instance has ended.
+ * @param outcome queries the next instance. Null means that the call had no effect, so its error is rethrown.
  */
 export async function acrossInstances<T>(call: Promise<Result<T>>, outcome: () => Promise<{ value: T } | null>) {
   let answer: Result<T>;
@@ -28,7 +29,7 @@ export function confirmedBy(given: string | undefined, name: string): boolean {
   throw problem('invalid-value', `confirm: “${given}” is not the name of the cluster, ${name}`);
 }
 
-/** Each step may be repeated, and the name leaves the registry last: so the next attempt completes one that broke off. */
+/** Every step is idempotent and the name is unregistered last, so a retry completes an interrupted deletion. */
 async function deleteCluster(c: RequestContext, name: string, nodesAreOff: boolean): Promise<Deletion> {
   await acrossInstances(clusterStub(c, name).lifecycle.delete(name, nodesAreOff), async () => {
     const left = await clusterStub(c, name).lifecycle.deletable(nodesAreOff);
@@ -58,7 +59,7 @@ export const clusters = {
     const hint = location === undefined ? {} : { locationHint: location };
     const cluster = c.env.CLUSTER.get(c.env.CLUSTER.idFromName(name), hint);
     const created = unwrap(await cluster.create(name));
-    // Listed last: after a failure in between, the next attempt lists the cluster. A listed cluster always exists.
+    // Registered last, so that a registered cluster always exists. After a failure in between, a retry registers it.
     await register(c.env, name, created.createdAt);
     if (created.existed) throw problem('cluster-exists', `there is a cluster ${name} already`);
     c.header('location', `/v1/clusters/${name}`);

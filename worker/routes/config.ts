@@ -9,7 +9,7 @@ import { readDocumentText, YAML } from './body.ts';
 import { callCluster, clusterOf, type Handlers, type RequestContext } from './context.ts';
 import { difference } from './difference.ts';
 import { revisionsIn, tagOf } from './entity-tags.ts';
-import { placed } from './error-places.ts';
+import { withPositions } from './error-places.ts';
 import { ProblemException, problem, unwrap } from './problem.ts';
 
 export const config = {
@@ -40,7 +40,7 @@ export const config = {
     if (query.dryRun) return await planDocument(c, acceptRisk);
     const document = await parsedDocument(await readDocumentText(c));
     const applied = await cluster.documents.apply(document, expected, acceptRisk, confirmMs);
-    const { plan, before, newRevision } = await unwrapWithPlaces(document, applied);
+    const { plan, before, newRevision } = await unwrapWithPositions(document, applied);
     const diff = await difference(plan.revision, before, document.text);
     c.header('etag', tagOf(newRevision));
     return { ...plan, diff, schema: 'holdfast/applied/v1', newRevision };
@@ -54,13 +54,13 @@ export const config = {
     const cluster = await clusterOf(c);
     if (document === undefined) return unwrap(await cluster.simulate(assumed, null, acceptRisk));
     const next = await parsedDocument(document);
-    return await unwrapWithPlaces(next, await cluster.simulate(assumed, next, acceptRisk));
+    return await unwrapWithPositions(next, await cluster.simulate(assumed, next, acceptRisk));
   },
 } satisfies Handlers;
 
 const JSON_TYPE = 'application/json';
 
-/** JSON wherever the client accepts it: older coordinators answered nothing else. */
+/** Prefers JSON if the client accepts it, because older coordinators sent nothing else. */
 function documentType(c: RequestContext): string {
   if (c.req.header('accept')?.includes(JSON_TYPE) === true) return JSON_TYPE;
   return accepts(c, { header: 'Accept', supports: [JSON_TYPE, ...YAML], default: JSON_TYPE });
@@ -69,18 +69,18 @@ function documentType(c: RequestContext): string {
 async function planDocument(c: RequestContext, accepted: AcceptedRisk): Promise<Plan> {
   const cluster = await clusterOf(c);
   const document = await parsedDocument(await readDocumentText(c));
-  const { plan, before } = await unwrapWithPlaces(document, await cluster.documents.plan(document, accepted));
+  const { plan, before } = await unwrapWithPositions(document, await cluster.documents.plan(document, accepted));
   return { ...plan, diff: await difference(plan.revision, before, document.text) };
 }
 
 /** @returns the value of a result. @throws {ProblemException} its errors, each with line and column in the document. */
-async function unwrapWithPlaces<T>(document: ReadDocument, result: Result<T>): Promise<T> {
+async function unwrapWithPositions<T>(document: ReadDocument, result: Result<T>): Promise<T> {
   if (result.ok || result.problem.errors === undefined) return unwrap(result);
-  const read = await parsing.do(placed(result.problem.errors, document));
+  const read = await parsing.do(withPositions(result.problem.errors, document));
   return unwrap({ ok: false, problem: { ...result.problem, errors: read?.result ?? result.problem.errors } });
 }
 
-/** `If-Match`: the revisions that may be replaced. So two people who edit at once do not undo each other's changes. */
+/** The revisions that `If-Match` allows to replace. This keeps concurrent edits from overwriting each other. */
 function expectedRevisions(c: RequestContext): readonly number[] | 'any' {
   const header = c.req.header('if-match');
   if (header === undefined) {
@@ -97,10 +97,13 @@ function expectedRevisions(c: RequestContext): readonly number[] | 'any' {
   return revisions;
 }
 
-/** One queue for all clusters: parsing a large document takes as long as a short lease lasts. */
+/**
+ * Documents are parsed in the Worker, because the cluster's object has renewals to serve. All clusters share one queue:
+ * parsing a large document takes as long as a short lease lasts.
+ */
 const parsing = new Queue(MAX_DOCUMENTS_AT_ONCE);
 
-/** @throws {ProblemException} `invalid-configuration` with every mistake and its place; `too-many-requests`. */
+/** @throws {ProblemException} `invalid-configuration` with every error and its position; `too-many-requests`. */
 export async function parsedDocument(written: string): Promise<ReadDocument> {
   const text = unwrappedDocument(written);
   const read = await parsing.do(parseInParts(text));

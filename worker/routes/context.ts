@@ -11,7 +11,7 @@ import { problem, unwrap } from './problem.ts';
 
 /** The token of a request. */
 export interface Caller extends Pick<AccessToken, 'id' | 'name' | 'role' | 'groups'> {
-  /** Null: it has no end. */
+  /** Null if the token does not expire. */
   readonly expiresAt: string | null;
 }
 
@@ -65,7 +65,7 @@ export function nameIn(c: RequestContext, parameter: 'cluster' | 'group' | 'node
   throw problem(`${parameter}-unknown`, `${text} cannot be the name of a ${parameter}`);
 }
 
-/** The URL by which the client reached the coordinator: a proxy that ends TLS tells the scheme. */
+/** The origin that the client used. A proxy that terminates TLS reports the scheme in a header. */
 export function originOf(c: RequestContext): string {
   const url = new URL(c.req.url);
   if (c.req.header('x-forwarded-proto') === 'https') url.protocol = 'https:';

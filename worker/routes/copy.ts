@@ -8,7 +8,7 @@ import { longPollMs } from './query.ts';
 
 const MAX_HOST_LENGTH = 253;
 
-/** By cluster, when a copy was last found to have everything. Of this isolate, and a standby has one. */
+/** When each cluster's copy was last up to date. Kept in memory: a standby has a single isolate. */
 const copiedAt = new Map<string, number>();
 
 export function isStandby({ STANDBY_OF }: Env): boolean {
@@ -16,12 +16,12 @@ export function isStandby({ STANDBY_OF }: Env): boolean {
 }
 
 /** How old the copies are, for `GET /healthz`. */
-export function copied(): { clusters: number; behindMs: number | null } {
+export function replicationLag(): { clusters: number; behindMs: number | null } {
   const oldest = Math.min(...copiedAt.values());
   return { clusters: copiedAt.size, behindMs: copiedAt.size === 0 ? null : Math.max(0, Date.now() - oldest) };
 }
 
-/** The copy is the cluster now, or was deleted. */
+/** Call this when a copy is promoted or deleted. */
 export function forgetCopied(cluster: string): void {
   copiedAt.delete(cluster);
 }

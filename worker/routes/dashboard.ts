@@ -1,4 +1,4 @@
-/** The page to look at (worker/dashboard/): a few files that the runtime has beside the Worker, served the same on Cloudflare and by workerd. */
+/** Serves the dashboard's files (worker/dashboard/) and the API reference, on Cloudflare and on workerd alike. */
 import { hex, sha256 } from '../cluster/index.ts';
 import openapi from '../openapi.json';
 import type { Handlers, RequestContext } from './context.ts';
@@ -12,7 +12,7 @@ const TYPES: Readonly<Record<string, string>> = {
   svg: 'image/svg+xml',
 };
 
-/** What the build of the page makes: nothing above it, and no other directory. */
+/** Matches only the build's output, so that no request can reach another directory. */
 const PAGE_FILE = /^(assets\/)?[\w-]+\.\w+$/;
 
 /** Scripts, styles and calls of this origin, and nothing inline. */
@@ -46,7 +46,7 @@ async function pageFile(c: RequestContext, path: string): Promise<Response> {
   const tag = hex(await sha256(new Uint8Array(body))).slice(0, 32);
   const headers = { etag: `"${tag}"`, 'cache-control': 'no-cache', 'content-security-policy': PAGE_POLICY };
   if (c.req.header('if-none-match')?.includes(tag) === true) return c.body(null, 304, headers);
-  // the runtime compresses it, since it is told to
+  // this header makes the runtime compress the body
   const coding = c.req.header('accept-encoding')?.includes('gzip') === true ? { 'content-encoding': 'gzip' } : {};
   return c.body(body, 200, { ...headers, ...coding, vary: 'accept-encoding', 'content-type': type });
 }

@@ -1,10 +1,10 @@
 import { createTwoFilesPatch } from 'diff';
 
-/** The search takes longer the more the texts differ: with more changed lines than this no difference is shown. */
+/** Computing a diff slows down with the number of changes, so none is shown beyond `maxEditLength` lines. */
 const PATCH = { context: 3, maxEditLength: 2_000 };
 const TOO_DIFFERENT = 'the two documents have too little in common to be shown line by line\n';
 
-/** Searched in steps, so that renewals are answered in between. @param revision of the document in force; 0: none. */
+/** Computed in steps, so that renewals are served in between. @param revision the current one, or 0. */
 export async function difference(revision: number, current: string, next: string): Promise<string> {
   if (current.trim() === next.trim()) return '';
   return await new Promise((resolve) => {

@@ -2,7 +2,7 @@ import { deepEqual } from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseDocument } from '../../schemas/document/document.ts';
 import { atOnce } from '../../schemas/document/in-parts.ts';
-import { placed } from './error-places.ts';
+import { withPositions } from './error-places.ts';
 
 test('what the nodes have against a group is shown at its line', () => {
   const lines = [
@@ -18,7 +18,7 @@ test('what the nodes have against a group is shown at its line', () => {
   if (!parsed.ok) throw new Error(parsed.errors[0]?.detail);
   const paths = ['groups.web', 'groups.web.onStart', 'groups.web.onStop', 'groups.web.resources[0]'];
   const errors = paths.map((path) => ({ path, detail: 'cannot run it' }));
-  const found = atOnce(placed(errors, { text, config: parsed.config }));
+  const found = atOnce(withPositions(errors, { text, config: parsed.config }));
   deepEqual(
     found.map(({ line }) => line),
     [4, 5, 6, 8],

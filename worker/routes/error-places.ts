@@ -4,7 +4,7 @@ import { type Path, pathText, readSource } from '../../schemas/document/source.t
 import type { ReadDocument } from '../cluster/index.ts';
 
 /** Adds line and column to errors of the cluster's object, which does not have the text of the document. */
-export function* placed(
+export function* withPositions(
   errors: readonly ProblemError[],
   { text, config }: ReadDocument,
 ): InParts<readonly ProblemError[]> {

@@ -6,7 +6,7 @@ import type { RequestContext } from './context.ts';
 import { ProblemException, unwrap } from './problem.ts';
 
 /** A stream ends after this time and the client reconnects, so that none outlives its token for long. */
-const LONGEST_MS = 15 * 60_000;
+const MAX_STREAM_MS = 15 * 60_000;
 /** Pause after a wait that ended early and without events, because another request replaced it. */
 const PAUSE_MS = 1_000;
 
@@ -15,9 +15,9 @@ export function wantsStream(c: RequestContext): boolean {
 }
 
 /**
- * Sends each event once, in order, with its sequence number as the id; while there are none, comments, so that both sides notice a broken
- * connection.
- * @param after the newest event that the client knows; null: only new ones. `Last-Event-ID` takes precedence.
+ * Sends each event once and in order, with its sequence number as the id. An idle stream carries comments, so that both
+ * sides detect a broken connection.
+ * @param after the client's newest event, or null for new events only. `Last-Event-ID` takes precedence.
  */
 export async function eventStream(
   c: RequestContext,
@@ -33,19 +33,19 @@ export async function eventStream(
     });
   let known = last === undefined ? after : Number(last);
   known ??= unwrap(await cluster.events(null, 1, 0)).at(-1)?.seq ?? 0;
-  const endsAt = Date.now() + LONGEST_MS;
+  const endsAt = Date.now() + MAX_STREAM_MS;
   return streamSSE(c, async (stream) => {
-    // a first line at once tells the client that the stream is open
+    // an immediate first line shows the client that the stream is open
     await stream.write(': events follow\n\n');
     while (!stream.closed && !stream.aborted && Date.now() < endsAt) {
-      const askedAt = Date.now();
+      const polledAt = Date.now();
       const events = unwrap(await cluster.events(known, MAX_EVENTS_PER_PAGE, LONG_POLL_MS));
       for (const event of events) {
         await stream.writeSSE({ id: String(event.seq), event: event.kind, data: JSON.stringify(event) });
         known = event.seq;
       }
       if (events.length > 0) continue;
-      if (Date.now() - askedAt < PAUSE_MS) await stream.sleep(PAUSE_MS);
+      if (Date.now() - polledAt < PAUSE_MS) await stream.sleep(PAUSE_MS);
       await stream.write(': nothing new\n\n');
     }
   });

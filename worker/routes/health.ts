@@ -1,15 +1,15 @@
 import type { Env } from '../env.ts';
 import type { Handlers } from './context.ts';
-import { copied, isStandby } from './copy.ts';
+import { isStandby, replicationLag } from './copy.ts';
 import { problem } from './problem.ts';
 
-/** Larger than what a full disk has left, and than what a file system stores inside its inodes. */
+/** Too large to fit on a full disk, or inline in an inode. */
 const PROBE_BYTES = 64 * 1024;
-/** Anybody may call this route at any rate: the disk is checked once in this time. */
-const HOLDS_MS = 1_000;
+/** The route is public and has no rate limit, so the disk is probed at most this often. */
+const PROBE_INTERVAL_MS = 1_000;
 
-/** Plain data and no promise: on Cloudflare a request may not wait for one that another request began. */
-let lastLook = { at: Number.NEGATIVE_INFINITY, writes: true };
+/** Caches the result, not the promise: on Cloudflare a request may not await another request's promise. */
+let lastProbe = { at: Number.NEGATIVE_INFINITY, writes: true };
 
 export const health = {
   async health(c) {
@@ -17,7 +17,7 @@ export const health = {
       return {
         status: 'ok',
         ...(c.env.MACHINE == null ? {} : { machine: c.env.MACHINE }),
-        ...(isStandby(c.env) ? { standby: copied() } : {}),
+        ...(isStandby(c.env) ? { standby: replicationLag() } : {}),
       };
     const place = c.env.DATA_DIRECTORY ?? 'its data directory';
     throw problem(
@@ -27,14 +27,14 @@ export const health = {
   },
 } satisfies Handlers;
 
-/** @returns whether a new file can be written beside the databases, which may have free pages left when the disk is full. */
+/** Probes with a new file, because a database may still have free pages when the disk is full. */
 async function writes({ DATA }: Env): Promise<boolean> {
   if (DATA === undefined) return true;
-  if (Math.abs(performance.now() - lastLook.at) < HOLDS_MS) return lastLook.writes;
+  if (Math.abs(performance.now() - lastProbe.at) < PROBE_INTERVAL_MS) return lastProbe.writes;
   const written = await DATA.fetch('http://disk/room', { method: 'PUT', body: new Uint8Array(PROBE_BYTES) }).then(
     ({ ok }) => ok,
     () => false,
   );
-  lastLook = { at: performance.now(), writes: written };
+  lastProbe = { at: performance.now(), writes: written };
   return written;
 }

@@ -11,7 +11,7 @@ import { ROUTES } from '../../schemas/api/routes.ts';
 import { documentOf, PATIENT_MS, startCoordinator } from '../../test/coordinator/harness.ts';
 import { clientOf, type Found, type OpenApi, operationsOf } from '../../test/coordinator/openapi-client.ts';
 
-// as many requests as the run is long
+// no rate limit: a long run sends many requests
 const coordinator = await startCoordinator({ REQUESTS_PER_MINUTE: '0' });
 after(() => coordinator.close());
 const document = (await (await fetch(`${coordinator.origin}/openapi.json`)).json()) as OpenApi;
@@ -99,7 +99,7 @@ const object = fc.dictionary(
   field,
   { maxKeys: 6 },
 );
-/** Each with what is wrong in one place, now and then. */
+/** Some of the generated values have one invalid part. */
 const NEWER = fc
   .record({
     check: fc.constantFrom(
@@ -151,7 +151,7 @@ const query = fc.dictionary(
   { maxKeys: 2 },
 );
 
-/** Names that there are. */
+/** Names that exist. */
 const GOOD: Readonly<Record<string, string>> = { cluster: 'shop', group: 'web', node: 'alice' };
 
 interface Asked {

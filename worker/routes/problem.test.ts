@@ -15,7 +15,7 @@ const stale = { ...yaml, 'if-match': '"rev-0"' };
 const config = `${shop}/config`;
 const plan = `${config}/plan`;
 
-/** What is asked, and the code of the problem that answers. */
+/** Requests, each with the expected problem code. */
 const cases: readonly [what: string, code: ProblemCode, ...asked: Parameters<typeof coordinator.admin>][] = [
   ['an unknown path', 'not-found', 'GET', '/v2/clusters'],
   ['a path below a route', 'not-found', 'GET', `${shop}/status/more`],

@@ -25,10 +25,7 @@ export function invalidValue(path: string, detail: string): ProblemException {
   return new ProblemException({ code: 'invalid-value', detail, errors: [{ path, detail }] });
 }
 
-/**
- * Refuses an unknown name in a request.
- * @param known the names that the route takes. @param none the text where it takes none.
- */
+/** The error for an unknown key or parameter. @param known the valid names. @param none shown if there are none. */
 export function unknownNameError(name: string, known: readonly string[], what: string, none: string): ProblemError {
   const suggestion = nearest(name, known);
   const meant = suggestion === undefined ? '' : `; did you mean ${suggestion}?`;

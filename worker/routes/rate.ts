@@ -11,13 +11,13 @@ import { problem } from './problem.ts';
 
 const WINDOW_S = 60;
 
-/** How many were left at a moment (ms). */
+/** A token bucket: `left` requests remained at the time `at` (ms). */
 interface Bucket {
   readonly left: number;
   readonly at: number;
 }
 
-/** @returns how many a bucket holds now. A new bucket is full. */
+/** @returns the requests that remain now. A new bucket is full. */
 export function filled(bucket: Bucket | undefined, perMinute: number, now: number): number {
   if (bucket === undefined) return perMinute;
   const gained = (Math.max(0, now - bucket.at) * perMinute) / (WINDOW_S * 1_000);
@@ -31,7 +31,7 @@ export function secondsUntil(wanted: number, left: number, perMinute: number): n
 
 const buckets = new Map<string, Bucket>();
 
-/** Counts a request, and sets the headers that tell how many are left. @throws {ProblemException} `too-many-requests`. */
+/** Counts a request and sets the RateLimit headers. @throws {ProblemException} `too-many-requests`. */
 export function count(c: RequestContext, caller: string): void {
   const perMinute = limitOf(c.env.REQUESTS_PER_MINUTE);
   if (perMinute === 0) return;
@@ -49,20 +49,20 @@ export function count(c: RequestContext, caller: string): void {
       { ...headers, 'retry-after': String(retry) },
     );
   }
-  if (!buckets.has(caller) && buckets.size >= MAX_COUNTED_TOKENS) forget(perMinute, now);
+  if (!buckets.has(caller) && buckets.size >= MAX_COUNTED_TOKENS) evict(perMinute, now);
   buckets.set(caller, { left, at: now });
   c.set('headers', headers);
 }
 
 /** Removes full buckets, which are the same as new ones. */
-function forget(perMinute: number, now: number): void {
+function evict(perMinute: number, now: number): void {
   for (const [caller, bucket] of buckets) if (filled(bucket, perMinute, now) >= perMinute) buckets.delete(caller);
   // none is full: remove the oldest
   const [oldest] = buckets.keys();
   if (oldest !== undefined && buckets.size >= MAX_COUNTED_TOKENS) buckets.delete(oldest);
 }
 
-/** @param setting a number, 0 for no limit; anything else counts as left out. */
+/** @param setting a number, or 0 for no limit. Anything else selects the default. */
 function limitOf(setting: string | null | undefined): number {
   return /^\d{1,9}$/.test(setting ?? '') ? Number(setting) : REQUESTS_PER_MINUTE;
 }

@@ -37,7 +37,7 @@ test('a node reads nothing else, and changes nothing', async () => {
 });
 
 test('however much people on a node read, its agent can go on with the nonce that it has', async () => {
-  // one that never reported, and so is never lost: that makes its nonces stale
+  // a node that never reported cannot become lost, which would invalidate its nonces
   const bob = await coordinator.join('read', 'bob');
   const nonce = await bob.nonce();
   for (let i = 0; i < 20; i++) await bob.signedPost('read', { path: 'status' });

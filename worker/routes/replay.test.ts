@@ -14,7 +14,7 @@ after(async () => {
 
 const shop = '/v1/clusters/shop';
 
-/** Everything durable of the cluster but the record of who asked for what, which is to grow. */
+/** The cluster's stored data without the audit log, which is expected to grow. */
 async function stateOf(): Promise<unknown> {
   const tables = await coordinator.sql('shop', "SELECT name FROM sqlite_master WHERE type = 'table' ORDER BY name");
   const named = tables.map(({ name }) => String(name)).filter((name) => !/^(?:_cf_|sqlite_|audit$)/.test(name));
@@ -25,7 +25,7 @@ async function stateOf(): Promise<unknown> {
   return Object.fromEntries(rows);
 }
 
-async function toldOf(): Promise<unknown> {
+async function storedEvents(): Promise<unknown> {
   const { events } = (await coordinator.admin('GET', `${shop}/events?after=0`)).body;
   const { revision, groups } = (await coordinator.admin('GET', `${shop}/status`)).body;
   return { events, revision, epoch: groups.web.epoch, owner: groups.web.owner };
@@ -54,7 +54,7 @@ test('every request of a recorded run, sent again byte for byte, is refused or a
   const put = (document: string, revision: number) =>
     ask('PUT', '/config', document, { 'content-type': 'application/yaml', 'if-match': `"rev-${revision}"` });
   const act = (path: string, key: string, body: object = {}) => ask('POST', path, body, { 'idempotency-key': key });
-  // long leases: nobody is to be lost while all of it is sent again
+  // long leases, so that no node is lost during the replay
   const document = (address: string) => `${documentOf('shop', ['alice'], address)}lease: wan\n`;
 
   const alice = await TestNode.make(recorder.origin, 'shop', 'alice');
@@ -82,10 +82,10 @@ test('every request of a recorded run, sent again byte for byte, is refused or a
   equal((await alice.signedPost('report', alice.report({ leaseMs, leases }))).status, 200);
 
   const requests = [...recorder.requests];
-  const before_ = { state: await stateOf(), told: await toldOf() };
+  const before_ = { state: await stateOf(), told: await storedEvents() };
   const answered: Replayed[] = [];
   for (const request of requests) answered.push(await recorder.replay(request));
-  deepEqual({ state: await stateOf(), told: await toldOf() }, before_);
+  deepEqual({ state: await stateOf(), told: await storedEvents() }, before_);
 
   const answers = new Map<string, Set<string>>();
   for (const { request, status, headers, text } of answered) {
@@ -96,7 +96,7 @@ test('every request of a recorded run, sent again byte for byte, is refused or a
   }
   t.diagnostic([...answers].map(([what, said]) => `${what}: ${[...said].join(', ')}`).join('; '));
   const expected: Record<string, RegExp> = {
-    // the same key in the same name: whoever repeats it gets in nowhere that its key does not
+    // same key and name: the replay grants no access that the key does not already have
     'POST /agent/enrol': /^200$/,
     'POST /agent/nonce': /^200$/,
     'POST /agent/report': /^401 nonce-stale$/,

@@ -40,7 +40,7 @@ interface Member {
   readonly leases: Reply['grants'];
 }
 
-/** Joins the node, and works by the newest document. */
+/** Joins a node that uses the newest revision. */
 async function joined(cluster: string, name: string): Promise<Omit<Member, 'leases'>> {
   const node = await coordinator.join(cluster, name);
   const socket = await node.connect();
@@ -52,9 +52,9 @@ async function joined(cluster: string, name: string): Promise<Omit<Member, 'leas
 async function runs({ node, socket }: Omit<Member, 'leases'>, groups: readonly string[]): Promise<Member> {
   const claims = groups.map((group) => ({ group, renewal: null, seenForMs: 0 }));
   const { grants } = await socket.ask(node.report({ ...lease, claims }));
-  const told = { state: 'running' as const, forMs: 0, resources: [] };
+  const reported = { state: 'running' as const, forMs: 0, resources: [] };
   const leases = grants.map(({ group, epoch, voters }) => ({ group, epoch, voters: voters.version }));
-  const running = grants.map(({ group, epoch }) => ({ group, epoch, ...told }));
+  const running = grants.map(({ group, epoch }) => ({ group, epoch, ...reported }));
   await socket.ask(node.report({ ...lease, leases, groups: running }));
   return { node, socket, leases: grants };
 }

@@ -27,41 +27,41 @@ async function follow(count: number, headers: Record<string, string>, query = ''
   equal(response.status, 200);
   match(response.headers.get('content-type') ?? '', /^text\/event-stream/);
   equal(response.headers.get('cache-control'), 'no-store');
-  const told: Told[] = [];
+  const received: Told[] = [];
   let text = '';
   ok(response.body !== null);
   for await (const chunk of response.body.pipeThrough(new TextDecoderStream())) {
     if (text === '') opened();
     text += chunk;
     const blocks = text.split('\n\n').filter((block) => block.includes('data:'));
-    told.length = 0;
+    received.length = 0;
     for (const block of blocks) {
       const field = (name: string) => new RegExp(`^${name}: (.*)$`, 'm').exec(block)?.[1] ?? '';
       if (text.includes(`${block}\n\n`))
-        told.push({ id: field('id'), event: field('event'), data: JSON.parse(field('data')) as ClusterEvent });
+        received.push({ id: field('id'), event: field('event'), data: JSON.parse(field('data')) as ClusterEvent });
     }
-    if (told.length >= count) break;
+    if (received.length >= count) break;
   }
   stopped.abort();
-  return told.slice(0, count);
+  return received.slice(0, count);
 }
 
 const pause = (n: number) => coordinator.admin('POST', `${shop}/groups/web/pause`, { reason: `look ${n}` });
 
 describe('the stream of events', () => {
   test('tells what happens from now on, each once and in order', async () => {
-    const told = await follow(3, {}, '', () => {
+    const received = await follow(3, {}, '', () => {
       void pause(1)
         .then(() => pause(2))
         .then(() => pause(3));
     });
     deepEqual(
-      told.map(({ event, data }) => [event, data.kind, / 1|2|3/.test(data.detail)]),
-      told.map(() => ['group.paused', 'group.paused', true]),
+      received.map(({ event, data }) => [event, data.kind, / 1|2|3/.test(data.detail)]),
+      received.map(() => ['group.paused', 'group.paused', true]),
     );
     deepEqual(
-      told.map(({ id }) => Number(id)),
-      told.map(({ data }) => data.seq),
+      received.map(({ id }) => Number(id)),
+      received.map(({ data }) => data.seq),
     );
   });
 

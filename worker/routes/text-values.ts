@@ -1,19 +1,19 @@
-/** Numbers and switches that were sent as text. */
+/** Numbers and booleans that were sent as text. */
 import type * as z from 'zod';
 
 /**
  * Converts text in `body` to the number or boolean that the schema wants there: shells and forms send text.
  * @returns whether it changed anything.
  */
-export function readAsMeant(body: unknown, issues: readonly z.core.$ZodIssue[]): boolean {
+export function coerceValues(body: unknown, issues: readonly z.core.$ZodIssue[]): boolean {
   let changed = false;
   for (const issue of issues) {
     const key = issue.path.at(-1);
     if (issue.code !== 'invalid_type' || key === undefined) continue;
-    const around = valueAt(body, issue.path.slice(0, -1));
-    const meant = readAs(issue.expected, Reflect.get(Object(around), key));
-    if (meant === undefined) continue;
-    Reflect.set(Object(around), key, meant);
+    const parent = valueAt(body, issue.path.slice(0, -1));
+    const coerced = coerce(issue.expected, Reflect.get(Object(parent), key));
+    if (coerced === undefined) continue;
+    Reflect.set(Object(parent), key, coerced);
     changed = true;
   }
   return changed;
@@ -24,7 +24,7 @@ export function valueAt(body: unknown, path: readonly PropertyKey[]): unknown {
   return path.reduce<unknown>((part, step) => Reflect.get(Object(part), step), body);
 }
 
-function readAs(expected: string, value: unknown): number | boolean | undefined {
+function coerce(expected: string, value: unknown): number | boolean | undefined {
   if (typeof value !== 'string' && typeof value !== 'number') return undefined;
   const text = String(value).trim();
   if (expected === 'boolean') return switchOf(text);

@@ -25,7 +25,7 @@ test('a rollback brings the stored document back, text and all', async () => {
   assert.deepEqual([body.newRevision, body.unconfirmed.backTo], [2, 1]);
   assert.equal((await ask('PUT', 'config', second)).body.unconfirmed.revision, 2, 'the same text confirms nothing');
   await coordinator.withClock(120_000, async () => {
-    // the timer goes by real time, but every event looks at the clock
+    // the timer uses real time, but every event reads the shifted clock
     await ask('POST', 'groups/web/cleanup', {});
     const { revision, document } = (await ask('GET', 'config')).body;
     assert.deepEqual([revision, document], [3, first]);

@@ -26,7 +26,7 @@ async function as(token: string, method: string, path: string, body?: unknown): 
 
 const audit = async () => (await coordinator.admin('GET', '/v1/clusters/shop/audit')).body.entries;
 
-/** A path that leads to nothing that could be done: who is let through gets another answer than 401 and 403. */
+/** A path on which no action can succeed. An authorised caller gets a status other than 401 and 403. */
 const pathOf = (pattern: string) => pattern.replace(':cluster', 'shop').replace(/:\w+/, 'nothing');
 
 describe('every route is closed to a role below its own, and open from it on:', () => {
