@@ -46,6 +46,14 @@ export class CliError extends Error {
   }
 }
 
+/** @returns undefined if the attempt fails with a CliError that the caller expects; by default with any. */
+export function orUndefined<T>(attempt: Promise<T>, isExpected = (_: CliError) => true): Promise<T | undefined> {
+  return attempt.catch((error: unknown) => {
+    if (error instanceof CliError && isExpected(error)) return undefined;
+    throw error;
+  });
+}
+
 /** As it is printed on standard error. */
 export function errorText(error: CliError): string {
   const sentence = /[.!?]$/.test(error.message) ? error.message : `${error.message}.`;

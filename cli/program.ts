@@ -6,14 +6,14 @@ import { registerOperation } from './client/operation.ts';
 import { misplaced, withHelp } from './command-suggestions.ts';
 import { registerAudit } from './commands/audit.ts';
 import { registerCluster } from './commands/cluster.ts';
-import { registerApply, registerConfig, registerPlan } from './commands/config.ts';
+import { registerConfig } from './commands/config.ts';
 import { registerContext } from './commands/context.ts';
 import { registerCoordinator } from './commands/coordinator.ts';
 import { registerDoctor } from './commands/doctor.ts';
 import { registerDrbd } from './commands/drbd.ts';
 import { registerDrill } from './commands/drill.ts';
 import { registerEvents } from './commands/events.ts';
-import { registerGroup, registerMove } from './commands/group.ts';
+import { registerGroup } from './commands/group.ts';
 import { registerImport } from './commands/import.ts';
 import { registerIncident } from './commands/incident.ts';
 import { registerJoin } from './commands/join.ts';
@@ -53,8 +53,8 @@ const FAMILIES: readonly (readonly [heading: string, registers: readonly Registe
       registerUpgrade,
     ],
   ],
-  ['Act:', [registerMove, registerGroup, registerConfirmDead, registerOperation]],
-  ['Configure:', [registerPlan, registerApply, registerConfig, registerImport, registerWebhook]],
+  ['Act:', [registerGroup, registerConfirmDead, registerOperation]],
+  ['Configure:', [registerConfig, registerImport, registerWebhook]],
   [
     'Machines:',
     [

@@ -113,6 +113,16 @@ describe('a coordinator that does not know a command yet is named as the older o
     });
 });
 
+it('advises an upgrade by the fields of a problem, whatever its text', async () => {
+  for (const body of [
+    { ...problem('not-found', 404, 'any text'), unknownPath: '/v1/clusters/shop/me' },
+    { ...problem('invalid-value', 422, 'any text'), unknownName: 'newer' },
+  ]) {
+    const { err } = await asking(() => ({ status: 400, body }), 'whoami --cluster shop');
+    assert.match(err, /Next: the coordinator is older than this command/);
+  }
+});
+
 describe('a cluster behind the URL, as join takes it, is to be given apart', () => {
   const notFound = (question: string): StubAnswer => {
     const detail = `there is nothing at ${question.split(' ')[1]}: /reference has every path that there is`;

@@ -15,7 +15,7 @@ import { Client } from '../client/client.ts';
 import { type Connection, connectionFrom } from '../client/context.ts';
 import { askLocalAgent, type LocalStatus } from '../client/local.ts';
 import type { Declared, Finding, Owner, UpgradePlan } from '../doctor/index.ts';
-import { CliError, EXIT } from '../exit.ts';
+import { CliError, EXIT, orUndefined } from '../exit.ts';
 import { besideExecutable } from '../installed.ts';
 import { print, type Register, type Setting } from '../setting.ts';
 import { doctorText } from '../text/doctor.ts';
@@ -171,6 +171,7 @@ async function fetchClusterFacts(
   connection: Connection,
 ): Promise<ClusterFacts | { readonly findings: readonly Finding[] }> {
   const client = new Client(connection);
+  const isForbidden = ({ exit }: CliError) => exit === EXIT.notAllowed;
   const { sayer } = await import('../doctor/index.ts');
   try {
     const { value: status } = await client.call('getStatus');
@@ -181,22 +182,12 @@ async function fetchClusterFacts(
       config,
       upgrade: await fetchUpgradePlan(client, status, config),
       events: events.map(({ event }) => event),
-      webhooks: await webhooksOf(client),
+      webhooks: (await orUndefined(client.call('listWebhooks'), isForbidden))?.value.webhooks,
     };
   } catch (error) {
     if (!(error instanceof CliError) || error.exit === EXIT.usage) throw error;
     const what = `the cluster was not looked at: ${error.message}`;
     return { findings: sayer('coordinator').unknown(connection.url.href, what, error.next) };
-  }
-}
-
-/** @returns undefined if this token may not read them. */
-async function webhooksOf(client: Client): Promise<readonly Webhook[] | undefined> {
-  try {
-    return (await client.call('listWebhooks')).value.webhooks;
-  } catch (error) {
-    if (error instanceof CliError && error.exit === EXIT.notAllowed) return undefined;
-    throw error;
   }
 }
 

@@ -1,3 +1,4 @@
+/** `drill`: moves a group away and back, or tests whether all groups would survive a coordinator outage. */
 import { formatDuration } from '../../schemas/duration.ts';
 import { DRILL_MAX_MS, DRILL_PATIENCE_MS, DRILL_STAY_DEFAULT_MS, DRILL_STAY_MAX_MS } from '../../schemas/limits.ts';
 import { followStarted } from '../client/operation.ts';

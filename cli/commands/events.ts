@@ -1,3 +1,4 @@
+/** `events`: prints events, oldest first; with --follow also new ones. */
 import { durationMeant, parseDuration } from '../../schemas/duration.ts';
 import { MAX_EVENTS_PER_PAGE } from '../../schemas/limits.ts';
 import { plainValue } from '../../schemas/text.ts';

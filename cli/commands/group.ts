@@ -1,3 +1,4 @@
+/** `move` and `group`: moves, stops, starts, restarts, pauses and cleans up groups. */
 import { formatDuration } from '../../schemas/duration.ts';
 import { namesText } from '../../schemas/phrases.ts';
 import { NEWER_WRITES_RISK } from '../../schemas/wire/copies.ts';
@@ -5,8 +6,7 @@ import { followStarted } from '../client/operation.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { AT_OPTION, atOption } from '../moment.ts';
 import { DEFAULT_WAIT, durationOption } from '../options.ts';
-import type { Register, Setting } from '../setting.ts';
-import { printDone } from '../setting.ts';
+import { printDone, type Register, type Setting } from '../setting.ts';
 import { awaitPauseAck, awaitResumeAck, DEFAULT_FOR, groupsChangedBy, type PauseOptions, pauseBody } from './pause.ts';
 
 interface MoveOptions {
@@ -92,7 +92,7 @@ async function resume(setting: Setting, group: string | undefined, options: AllO
   await awaitResumeAck(setting, (name) => groups?.includes(name) ?? true);
 }
 
-export const registerMove: Register = (program, action) => {
+export const registerGroup: Register = (program, action) => {
   program
     .command('move')
     .argument('<group>', 'what to move')
@@ -109,9 +109,6 @@ export const registerMove: Register = (program, action) => {
       '\nExample: holdfast move db --to bob\nExample: holdfast move db --to bob --at "Sun 04:00"   (returns at once)',
     )
     .action(action(move));
-};
-
-export const registerGroup: Register = (program, action) => {
   const group = program.command('group').description('Stop, start, restart or pause a group, or forgive its failures');
   for (const what of ['stop', 'start', 'cleanup'] as const) {
     group

@@ -1,3 +1,4 @@
+/** `incident`: lists and shows incidents. */
 import { orLocally } from '../client/local.ts';
 import { NODE_HERE, print, type Register, type Setting } from '../setting.ts';
 import { incidentTable, incidentText } from '../text/incident.ts';

@@ -1,3 +1,4 @@
+/** Creates join tokens, for `node token create` and `cluster create --nodes`. */
 import { longJoinToken } from '../../schemas/wire/join-token.ts';
 import type { Client } from '../client/client.ts';
 import { coordinatorHere, coordinatorUrl, withKnownPin, withoutCluster } from '../client/context.ts';

@@ -17,15 +17,20 @@ const main = join(import.meta.dirname, '../main.ts');
 const noOpenssl = spawnSync('openssl', ['version']).error !== undefined && 'needs openssl';
 
 /** Runs in a child process, because Node loads its trust store only once. */
-function joins(url: string, env: Record<string, string> = {}): Promise<{ code: number; said: string }> {
+function joins(url: string, env: Record<string, string> = {}): Promise<{ code: number; output: string }> {
   const stateDir = mkdtempSync(join(root, 'state-'));
   const token = join(root, 'token');
   writeFileSync(token, `${testCluster.token}\n`, { mode: 0o600 });
   const args = [main, 'join', url, '--name', 'alice', '--token-file', token, '--state-dir', stateDir];
   return new Promise((resolve) => {
-    execFile(process.execPath, args, { env: { NODE_NO_WARNINGS: '1', ...env } }, (error, stdout, stderr) => {
-      resolve({ code: typeof error?.code === 'number' ? error.code : 0, said: stdout + stderr });
-    });
+    execFile(
+      process.execPath,
+      args,
+      { env: { NODE_NO_WARNINGS: '1', NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE, ...env } },
+      (error, stdout, stderr) => {
+        resolve({ code: typeof error?.code === 'number' ? error.code : 0, output: stdout + stderr });
+      },
+    );
   });
 }
 
@@ -83,10 +88,10 @@ function certificate(
   return { key: readFileSync(join(dir, 'key.pem'), 'utf8'), cert: readFileSync(path, 'utf8'), path };
 }
 
-const one = (said: string) => said.split('\n').filter((line) => line.startsWith('Error: ')).length;
+const one = (output: string) => output.split('\n').filter((line) => line.startsWith('Error: ')).length;
 
 test('a machine whose clock is years off is told what its clock says', { skip: noOpenssl }, async (t) => {
-  const table: readonly [from: string, until: string, said: RegExp][] = [
+  const table: readonly [from: string, until: string, output: RegExp][] = [
     [
       '20700101000000Z',
       '20800101000000Z',
@@ -98,15 +103,15 @@ test('a machine whose clock is years off is told what its clock says', { skip: n
       /its certificate has expired by the clock of this machine, which says 20\d\d-/,
     ],
   ];
-  for (const [from, until, said] of table) {
+  for (const [from, until, output] of table) {
     const { path, ...pair } = certificate(from, until);
     const port = await listening(t, createHttps(pair));
     const proxied = { NODE_EXTRA_CA_CERTS: path, https_proxy: 'http://proxy.example.org:3128' };
     const ended = await joins(`https://localhost:${port}/shop`, proxied);
     equal(ended.code, EXIT.unreachable);
-    match(ended.said, said);
-    match(ended.said, /\nNext: if the clock is wrong, set it \(timedatectl set-time, or an NTP service\)/);
-    equal(one(ended.said), 1);
+    match(ended.output, output);
+    match(ended.output, /\nNext: if the clock is wrong, set it \(timedatectl set-time, or an NTP service\)/);
+    equal(one(ended.output), 1);
   }
 });
 
@@ -114,7 +119,7 @@ test('a URL that leads elsewhere is told apart', async (t) => {
   const web = (answer: RequestListener) => listening(t, createHttp(answer));
   const page = await web((_, response) => response.writeHead(404).end('<html>no such page</html>'));
   const moved = await web((_, response) => response.writeHead(301, { location: 'https://ha.example.org/' }).end());
-  const table: readonly [url: string, said: RegExp][] = [
+  const table: readonly [url: string, output: RegExp][] = [
     [
       `http://127.0.0.1:${page}/shop`,
       /answered 404 in a way .*\nNext: check that the URL is that of a Holdfast coordinator/,
@@ -129,10 +134,10 @@ test('a URL that leads elsewhere is told apart', async (t) => {
       /host name (is not found|cannot be looked up).*getent hosts ha\.example\.invalid\)\.\nNext: check/,
     ],
   ];
-  for (const [url, said] of table) {
+  for (const [url, output] of table) {
     const ended = await joins(url);
-    deepEqual([url, ended.code], [url, EXIT.unreachable], ended.said);
-    match(ended.said, said);
-    equal(one(ended.said), 1);
+    deepEqual([url, ended.code], [url, EXIT.unreachable], ended.output);
+    match(ended.output, output);
+    equal(one(ended.output), 1);
   }
 });

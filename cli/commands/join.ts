@@ -15,7 +15,7 @@ import {
 import { PEER_PORT } from '../../schemas/limits.ts';
 import { Client } from '../client/client.ts';
 import { warnIfPlain } from '../client/context.ts';
-import { CliError, EXIT } from '../exit.ts';
+import { CliError, EXIT, orUndefined } from '../exit.ts';
 import type { Io } from '../io.ts';
 import { type LanAddress, lanAddress, sameAddress } from '../machine/lan-address.ts';
 import { startUnit, type UnitStart, unitsArePackaged } from '../machine/packaged.ts';
@@ -58,20 +58,18 @@ async function join(setting: Setting, words: readonly string[], options: JoinOpt
   warnIfPlain(url, io);
   const client = new Client({ url, cluster, token: undefined });
   const { stateDir } = options;
-  const result = await withJoinAdvice(io.env, () =>
-    joinCluster({
-      stateDir,
-      url: url.href,
-      cluster,
-      node,
-      token,
-      policy,
-      lan,
-      reset: { text: resetFileText(reset), chosen: options.reset !== undefined },
-      membership: () => membership(stateDir),
-      enrol: async (body) => (await client.call('agentEnrol', { body, advice: ADVICE })).value,
-    }),
-  );
+  const result = await joinCluster({
+    stateDir,
+    url: url.href,
+    cluster,
+    node,
+    token,
+    policy,
+    lan,
+    reset: { text: resetFileText(reset), chosen: options.reset !== undefined },
+    membership: () => membership(stateDir),
+    enrol: async (body) => (await client.call('agentEnrol', { body, advice: ADVICE })).value,
+  }).catch((error: unknown) => failWithAdvice(error, io.env));
   const { outcome } = result;
   if (!setting.json)
     io.data(
@@ -118,10 +116,7 @@ function notAllowed(allow: readonly string[], stateDir: string): string {
 /** Whether the coordinator runs on this machine; false if it does not answer or is older. */
 async function isCoordinatorLocal(client: Client): Promise<boolean> {
   const machine = machineIdentity();
-  const health = await client.call('health').catch((error: unknown) => {
-    if (error instanceof CliError) return undefined;
-    throw error;
-  });
+  const health = await orUndefined(client.call('health'));
   return machine !== undefined && health?.value.machine === machine;
 }
 
@@ -177,22 +172,18 @@ async function policyText(allow: readonly string[]): Promise<string> {
   }
 }
 
-async function withJoinAdvice<T>(env: Io['env'], attempt: () => Promise<T>): Promise<T> {
-  try {
-    return await attempt();
-  } catch (error) {
-    if (error instanceof CliError && error.exit === EXIT.unreachable) throw withProxyAdvice(error, env);
-    if (error instanceof IdentityError) {
-      const denied = error.reason === 'bad-token' || error.reason === 'not-the-coordinator';
-      throw new CliError(denied ? EXIT.notAllowed : EXIT.refused, error.message, { cause: error });
-    }
-    if (error instanceof FileWriteError || STATE_DIR_ERRORS.has(errnoOf(error) ?? ''))
-      throw new CliError(EXIT.refused, textOf(error), {
-        next: 'join runs as root, or with a --state-dir that it can write to; the same token can be used again from here',
-        cause: error,
-      });
-    throw error;
+function failWithAdvice(error: unknown, env: Io['env']): never {
+  if (error instanceof CliError && error.exit === EXIT.unreachable) throw withProxyAdvice(error, env);
+  if (error instanceof IdentityError) {
+    const denied = error.reason === 'bad-token' || error.reason === 'not-the-coordinator';
+    throw new CliError(denied ? EXIT.notAllowed : EXIT.refused, error.message, { cause: error });
   }
+  if (error instanceof FileWriteError || STATE_DIR_ERRORS.has(errnoOf(error) ?? ''))
+    throw new CliError(EXIT.refused, textOf(error), {
+      next: 'join runs as root, or with a --state-dir that it can write to; the same token can be used again from here',
+      cause: error,
+    });
+  throw error;
 }
 
 export const registerJoin: Register = (program, action) => {

@@ -7,7 +7,7 @@ import { setTimeout } from 'node:timers/promises';
 import type { Status } from '../../schemas/api/api.ts';
 import { formatDuration } from '../../schemas/duration.ts';
 import { MAX_PAUSE_REASON, PAUSE_DEFAULT_MS, PAUSE_MAX_MS } from '../../schemas/limits.ts';
-import { CliError, EXIT } from '../exit.ts';
+import { CliError, EXIT, orUndefined } from '../exit.ts';
 import { durationOption } from '../options.ts';
 import type { Setting } from '../setting.ts';
 import { oneLine } from '../text/format.ts';
@@ -64,25 +64,17 @@ export async function groupsChangedBy(
   group: string,
   send: () => Promise<unknown>,
 ): Promise<string[]> {
-  const before = await groupsIfAvailable(call);
+  // the action must not depend on the status; `untilOwners` reports a lasting failure
+  const fetchGroups = async () => (await orUndefined(call('getStatus')))?.value.groups;
+  const before = await fetchGroups();
   await send();
-  const after = await groupsIfAvailable(call);
+  const after = await fetchGroups();
   if (before === undefined || after === undefined) return [group];
   const others = Object.keys(after).filter((name) => {
     const expiry = after[name]?.paused?.until;
     return name !== group && expiry !== before[name]?.paused?.until && expiry === after[group]?.paused?.until;
   });
   return [group, ...others];
-}
-
-async function groupsIfAvailable(call: Setting['call']): Promise<Status['groups'] | undefined> {
-  try {
-    return (await call('getStatus')).value.groups;
-  } catch (error) {
-    // the action must not depend on the status; `untilOwners` reports a lasting failure
-    if (error instanceof CliError) return undefined;
-    throw error;
-  }
 }
 
 /** After a pause or maintenance began: waits until each owner would keep its groups running when it is cut off. */

@@ -1,3 +1,4 @@
+/** `simulate`: forecasts each single failure, or a given combination of failures, actions and a document. */
 import { EXIT } from '../exit.ts';
 import { print, type Register, type Setting } from '../setting.ts';
 import { failuresText } from '../text/failures.ts';

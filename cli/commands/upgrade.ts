@@ -2,11 +2,12 @@
 
 import { VERSION } from '../../node-agent/version.ts';
 import type { Status } from '../../schemas/api/api.ts';
-import { DATA_VERSION, type Versions } from '../../schemas/api/versions.ts';
+import { DATA_VERSION } from '../../schemas/api/versions.ts';
 import type { Config } from '../../schemas/document/config.ts';
 import { parseDocument } from '../../schemas/document/document.ts';
 import { type Client, Refused } from '../client/client.ts';
 import type { UpgradePlan } from '../doctor/index.ts';
+import { type CliError, orUndefined } from '../exit.ts';
 import { print, type Register, type Setting } from '../setting.ts';
 import { upgradeText } from '../text/upgrade.ts';
 
@@ -23,21 +24,12 @@ export async function fetchUpgradePlan(
   config: Config | undefined,
 ): Promise<UpgradePlan> {
   const { upgradePlan } = await import('../doctor/index.ts');
-  const versions = await fetchVersions(client);
+  const isTooOld = (error: CliError) => error instanceof Refused && error.problem.code === 'not-found';
+  const versions = (await orUndefined(client.call('getVersions'), isTooOld))?.value;
   const { operations } = (await client.call('listOperations')).value;
   const platform = versions?.coordinator.platform ?? (await platformByHealth(client));
   const command = { version: VERSION, dataVersion: DATA_VERSION };
   return upgradePlan({ command, status, versions, platform, timing: config?.timing }, operations);
-}
-
-/** @returns undefined if the coordinator is too old for the route. */
-async function fetchVersions(client: Client): Promise<Versions | undefined> {
-  try {
-    return (await client.call('getVersions')).value;
-  } catch (error) {
-    if (error instanceof Refused && error.problem.code === 'not-found') return undefined;
-    throw error;
-  }
 }
 
 /** A missing `machine` does not prove Cloudflare: the first release reports none on any platform. */

@@ -23,7 +23,7 @@ async function watch(setting: Setting, client: Client): Promise<void> {
   } catch (error) {
     if (!setting.io.interrupted.aborted) throw error;
   } finally {
-    view.end();
+    view.end?.();
   }
 }
 
@@ -31,7 +31,7 @@ async function watch(setting: Setting, client: Client): Promise<void> {
 interface View {
   readonly show: (status: Status, sent: unknown) => void;
   readonly lost: (reason: string) => void;
-  readonly end: () => void;
+  readonly end?: () => void;
 }
 
 function viewOf({ io, json }: Setting): View {
@@ -46,7 +46,6 @@ function viewOf({ io, json }: Setting): View {
         line = key;
       },
       lost,
-      end() {},
     };
   }
   if (!io.outIsTerminal)
@@ -56,7 +55,6 @@ function viewOf({ io, json }: Setting): View {
         last = status;
       },
       lost,
-      end() {},
     };
   let text = '';
   const draw = (header: string) => {

@@ -1,3 +1,4 @@
+/** `why`: explains the placement of a group. */
 import { nearest } from '../../schemas/spelling.ts';
 import type { Client } from '../client/client.ts';
 import { orLocally } from '../client/local.ts';

@@ -49,20 +49,9 @@ async function candidates(line: Line, ask: AskNames): Promise<Completion> {
     case 'value':
     case 'argument': {
       const source = sourceOf(command, wanted.kind === 'value' ? wanted.option : wanted.argument);
-      switch (source?.kind) {
-        case 'names':
-          return words(await ask(source.of, connection(line)));
-        case 'files':
-        case 'directories':
-          return { kind: source.kind, suggestions: [] };
-        case 'fixed':
-          return words(source.suggestions);
-        case 'free':
-        case undefined:
-          return words([]);
-        default:
-          return source satisfies never;
-      }
+      if (source === undefined || source.kind === 'free') return words([]);
+      if (source.kind === 'names') return words(await ask(source.of, connection(line)));
+      return source.kind === 'fixed' ? words(source.suggestions) : { kind: source.kind, suggestions: [] };
     }
     default:
       return wanted satisfies never;

@@ -2,7 +2,6 @@
 
 import { title } from '../../messages/operations.ts';
 import { onText } from '../../messages/place.ts';
-import type { Status } from '../../schemas/api/api.ts';
 import { Client } from '../client/client.ts';
 import { type ConnectionOptions, readingConnectionFrom } from '../client/context.ts';
 import type { Io } from '../io.ts';
@@ -23,63 +22,45 @@ export async function namesOf(kind: NameKind, options: ConnectionOptions, io: Io
   return names.filter(({ value }) => PLAIN.test(value));
 }
 
-async function fetchNames(
-  kind: NameKind,
-  options: ConnectionOptions,
-  io: Io,
-  signal: AbortSignal,
-): Promise<Suggestion[]> {
+const suggest = (value: string, description: string): Suggestion => ({ value, description });
+
+async function fetchNames(kind: NameKind, options: ConnectionOptions, io: Io, signal: AbortSignal) {
   const silent = { env: io.env, note() {}, readStdin: async () => '' };
   const client = new Client(await readingConnectionFrom(options, silent));
   switch (kind) {
     case 'clusters': {
       const { value } = await client.call('listClusters', { signal });
-      return value.clusters.map(({ name, createdAt }) => ({ value: name, description: `made ${createdAt}` }));
+      return value.clusters.map(({ name, createdAt }) => suggest(name, `made ${createdAt}`));
     }
     case 'operations': {
       const { value } = await client.call('listOperations', { signal });
-      return value.operations.map((one) => ({ value: one.id, description: `${title(one)}: ${one.state}` }));
+      return value.operations.map((one) => suggest(one.id, `${title(one)}: ${one.state}`));
     }
     case 'revisions': {
       const { value } = await client.call('listRevisions', { signal });
-      return value.revisions.map(({ revision, at }) => ({ value: String(revision), description: `since ${at}` }));
+      return value.revisions.map(({ revision, at }) => suggest(String(revision), `since ${at}`));
     }
     case 'tokens': {
       const { value } = await client.call('listTokens', { signal });
-      return value.tokens.map(({ name, role }) => ({ value: name, description: role }));
+      return value.tokens.map(({ name, role }) => suggest(name, role));
     }
     case 'incidents': {
       const { value } = await client.call('listIncidents', { signal });
-      const each = value.incidents.map(({ id, group, openedAt }) => ({
-        value: id,
-        description: `${group} ${openedAt}`,
-      }));
-      return [{ value: 'last', description: 'the newest' }, ...each];
+      const each = value.incidents.map(({ id, group, openedAt }) => suggest(id, `${group} ${openedAt}`));
+      return [suggest('last', 'the newest'), ...each];
     }
     case 'webhooks': {
       const { value } = await client.call('listWebhooks', { signal });
-      return value.webhooks.map((one) => ({ value: one.id, description: `${one.state}: ${one.url}` }));
+      return value.webhooks.map((one) => suggest(one.id, `${one.state}: ${one.url}`));
     }
     case 'groups':
     case 'nodes': {
       const { value } = await client.call('getStatus', { signal });
-      return kind === 'groups' ? groupsIn(value) : nodesIn(value);
+      return kind === 'groups'
+        ? Object.entries(value.groups).map(([name, group]) => suggest(name, `${group.state}${onText(group)}`))
+        : Object.entries(value.nodes).map(([name, { state, joined }]) => suggest(name, joined ? state : 'not joined'));
     }
     default:
       return kind satisfies never;
   }
-}
-
-function groupsIn({ groups }: Status): Suggestion[] {
-  return Object.entries(groups).map(([value, group]) => ({
-    value,
-    description: `${group.state}${onText(group)}`,
-  }));
-}
-
-function nodesIn({ nodes }: Status): Suggestion[] {
-  return Object.entries(nodes).map(([value, { state, joined }]) => ({
-    value,
-    description: joined ? state : 'not joined',
-  }));
 }

@@ -117,7 +117,8 @@ export const ROUTES = {
   }),
   getStatus: route('GET', `${CLUSTER}/status`, 'viewer', {
     summary: 'Groups and nodes as they are now',
-    response: api.statusSchema,
+    response: api.statusAnswerSchema,
+    clientResponse: api.statusSchema,
   }),
   listEvents: route('GET', `${CLUSTER}/events`, 'viewer', {
     summary: 'Events after a sequence number, or the newest; with wait, as soon as there is one',

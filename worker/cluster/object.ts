@@ -3,6 +3,7 @@
  * answers with the outcome. What follows from an event is decided in worker/decide/.
  */
 import { DurableObject } from 'cloudflare:workers';
+import { newEvent } from '../../messages/events/index.ts';
 import type { Failures, Operation, Simulation, Status, Why } from '../../schemas/api/api.ts';
 import type { CopyPage } from '../../schemas/api/copy.ts';
 import type { Incident, IncidentStory } from '../../schemas/api/incident.ts';
@@ -20,8 +21,7 @@ import { Copies } from './copy/copies.ts';
 import { standbyText, writeCopy } from './copy/copy-on-disk.ts';
 import type { KnownStandbys } from './copy/known-standbys.ts';
 import { CopySource } from './copy/source.ts';
-import type { ReadDocument } from './documents.ts';
-import { Documents } from './documents.ts';
+import { Documents, type ReadDocument } from './documents.ts';
 import { randomHex } from './encoding.ts';
 import { Engine, type Surroundings } from './engine.ts';
 import { type EventsToTell, eventsToTell, type Taken } from './events-to-tell.ts';
@@ -210,12 +210,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
     const createdAt = now();
     const instance = randomHex(8);
     const state = emptyState(name, randomHex(16), instance, createdAt);
-    this.#storage.create(state.durable, createdAt, {
-      kind: 'cluster.created',
-      severity: 'info',
-      detail: `cluster ${name}`,
-      at: createdAt,
-    });
+    this.#storage.create(state.durable, createdAt, newEvent(createdAt, 'cluster.created', { cluster: name }));
     this.#start(Engine.create(this.#surroundings(), state), instance);
     return done({ createdAt, existed: false });
   }

@@ -1,3 +1,4 @@
+/** The agents' routes. The cluster's object verifies their signatures, because it has the keys and nonces. */
 import { problemSchema } from '../../schemas/api/api.ts';
 import { MAX_AGENT_MESSAGE_BYTES } from '../../schemas/limits.ts';
 import { SIGNATURE_HEADERS, successorHeader } from '../../schemas/wire/session.ts';

@@ -1,3 +1,4 @@
+/** Replication: a standby (`holdfast serve --standby-of`) reads its coordinator and writes its own objects. */
 import { RELEASE_HEADER, releaseIn } from '../../schemas/api/versions.ts';
 import { nameSchema } from '../../schemas/names.ts';
 import type { Env } from '../env.ts';

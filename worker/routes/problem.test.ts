@@ -91,6 +91,12 @@ test('a mistyped query parameter is answered with the nearest one', async () => 
   assert.equal(body.errors[0].suggestion, 'force');
 });
 
+test('an unknown path, query parameter or body key is named in a field', async () => {
+  assert.equal((await coordinator.admin('GET', `${shop}/newer`)).body.unknownPath, `${shop}/newer`);
+  assert.equal((await coordinator.admin('GET', `${shop}/status?newer=1`)).body.unknownName, 'newer');
+  assert.equal((await coordinator.admin('POST', `${shop}/resume`, { newer: 1 })).body.unknownName, 'newer');
+});
+
 test('errors of a document carry their line', async () => {
   const { body } = await coordinator.admin('POST', plan, 'cluster: shop\nnodez: [alice]\n', yaml);
   assert.ok(

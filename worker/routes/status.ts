@@ -1,5 +1,6 @@
 /** Read-only views of a cluster: status, events, incidents, metrics and versions. */
 
+import { withFindings } from '../../messages/findings/index.ts';
 import { DATA_VERSION } from '../../schemas/api/versions.ts';
 import { MAX_EVENTS_PER_PAGE } from '../../schemas/limits.ts';
 import { eventPage, incidentList } from '../cluster/index.ts';
@@ -11,7 +12,7 @@ import { unwrap } from './problem.ts';
 import { longPollMs } from './query.ts';
 
 export const status = {
-  getStatus: (c) => callCluster(c, (cluster) => cluster.status()),
+  getStatus: async (c) => withFindings(await callCluster(c, (cluster) => cluster.status())),
   why: (c) => callCluster(c, (cluster) => cluster.why(nameIn(c, 'group'))),
   listIncidents: async (c) => incidentList(await callCluster(c, (cluster) => cluster.incidents())),
   getIncident: (c, { params }) => callCluster(c, (cluster) => cluster.incident(params.incident)),

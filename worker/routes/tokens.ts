@@ -1,3 +1,4 @@
+/** Access tokens and the audit log. */
 import { MAX_AUDIT_PER_PAGE } from '../../schemas/api/access.ts';
 import { callCluster, DONE, type Handlers, registeredName } from './context.ts';
 

@@ -1,3 +1,4 @@
+/** Webhooks, which have their own Durable Object (worker/webhooks/). */
 import type { Result } from '../cluster/index.ts';
 import type { Webhooks } from '../webhooks/index.ts';
 import { ADMINISTRATOR } from './authorise.ts';
