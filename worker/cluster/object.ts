@@ -4,6 +4,7 @@
  */
 import { DurableObject } from 'cloudflare:workers';
 import { newEvent } from '../../messages/events/index.ts';
+import { withFindings } from '../../messages/findings/index.ts';
 import type { Failures, Operation, Simulation, Status, Why } from '../../schemas/api/api.ts';
 import type { CopyPage } from '../../schemas/api/copy.ts';
 import type { Incident, IncidentStory } from '../../schemas/api/incident.ts';
@@ -94,7 +95,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
     this.#records = new Records(database.sql);
     this.#incidents = new Incidents(database.sql, this.#records);
     this.#people = new People(database.sql, engine, () => this.#agents.spares.forget());
-    this.#agents = new Agents(ctx, database.sql, engine, (question) => answerRead(this, question), this.#usage?.time);
+    this.#agents = new Agents(ctx, database.sql, engine, (question) => this.#read(question), this.#usage?.time);
     this.#documents = new Documents({
       withEngine: this.#withEngine,
       records: this.#records,
@@ -248,6 +249,13 @@ export class Cluster extends DurableObject<ClusterEnv> {
       ...(usage === undefined ? {} : { usage }),
     };
     return done(withPlace(extended, coordinatorPlace(state, this.#machine)));
+  }
+
+  /** The response to a node is signed here, so the Worker cannot add the findings as it does for a token. */
+  #read(question: Uint8Array): Promise<Result<string>> {
+    const status = () => this.status().then((result) => (result.ok ? done(withFindings(result.value)) : result));
+    const incidents = { incidents: this.incidents.bind(this), incident: this.incident.bind(this) };
+    return answerRead({ status, events: this.events.bind(this), why: this.why.bind(this), ...incidents }, question);
   }
 
   async why(group: string): Promise<Result<Why>> {
