@@ -1,6 +1,6 @@
 /**
- * `npm run bench:addresses`: how long 32 addresses of one group take to come and to go, with the question to the neighbours whether somebody else has
- * them and with the guard that would take them away; beside `ip -batch`, which only adds and deletes them.
+ * `npm run bench:addresses`: the time to start and stop 32 addresses of one group, including duplicate address
+ * detection and the guard. The baseline is `ip -batch`, which only adds and deletes them.
  */
 import { spawn } from 'node:child_process';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -16,7 +16,7 @@ import { ratio, type Summary, spread, summarize, table } from './lib/summary.ts'
 const COUNT = 32;
 const addresses = Array.from({ length: COUNT }, (_, n) => `192.0.2.${n + 10}/32`);
 
-/** What the group's own process measured, and how long the guard took when the lease was over, ms. */
+/** The times measured by the group's process, and the guard's time after the lease expired, ms. */
 type Times = Record<'start' | 'stop' | 'force' | 'guard', number>;
 
 const node = `hfb-${process.pid}`;
@@ -70,7 +70,7 @@ async function group(dir: string, program: string): Promise<Times> {
   return { ...(JSON.parse(line) as Omit<Times, 'guard'>), guard };
 }
 
-/** One process of `ip` for all of them. */
+/** Uses one `ip` process for all addresses. */
 async function batch(dir: string, verb: 'add' | 'delete'): Promise<number> {
   const file = join(dir, verb);
   await writeFile(file, addresses.map((address) => `address ${verb} ${address} dev lan0\n`).join(''));

@@ -1,6 +1,7 @@
 /**
- * `npm run bench:checks`: what a hundred checks every 5 s cost an agent. The part of the agent that makes them asks a web server in a process of its
- * own, and is compared with itself before it began. Like an agent it makes garbage all the time, so that the heap has its size beforehand.
+ * `npm run bench:checks`: the cost to an agent of 100 checks every 5 s. The agent's probing code runs in its own
+ * process against a web server; the baseline is that process before the checks start. Like an agent it produces garbage
+ * continuously, so the heap has already reached its size.
  */
 import { fork } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -16,7 +17,7 @@ import { pause } from './lib/stack.ts';
 import { figure, summarize, table } from './lib/summary.ts';
 
 const CHECKS = 100;
-/** Of one core, and MiB. */
+/** Lets the JIT compile the probing code before CPU time is measured. */
 const WARM_UP_MS = 20_000;
 const LIMITS = { cpuPercent: 1, memoryMiB: 5 };
 
@@ -39,7 +40,11 @@ async function useOf(windowMs: number): Promise<Use> {
   return { cpuPercent, heapMiB: (heapUsed + external) / MIB, pssMiB: Number(pss) / 1_024 };
 }
 
-function followAll(port: number, everyMs: number, well: (index: number) => void = () => undefined): (() => void)[] {
+function followAll(
+  port: number,
+  everyMs: number,
+  onHealthy: (index: number) => void = () => undefined,
+): (() => void)[] {
   return Array.from({ length: CHECKS }, (_, index) =>
     follow(
       {
@@ -51,7 +56,7 @@ function followAll(port: number, everyMs: number, well: (index: number) => void 
       },
       surroundings(),
       ({ is }) => {
-        if (is === 'well') well(index);
+        if (is === 'well') onHealthy(index);
       },
     ),
   );
@@ -71,7 +76,7 @@ async function agent(port: number, windowMs: number, isWarm: boolean): Promise<v
   followAll(port, CHECK_PACE.everyMs, (index) => verdicts.add(index));
   await pause(2 * CHECK_PACE.everyMs);
   const after = await useOf(windowMs);
-  if (verdicts.size !== CHECKS) throw new Error(`only ${verdicts.size} of ${CHECKS} checks were well`);
+  if (verdicts.size !== CHECKS) throw new Error(`only ${verdicts.size} of ${CHECKS} checks were healthy`);
   process.send?.({ before, after });
 }
 
@@ -97,7 +102,8 @@ async function main(): Promise<void> {
     };
   };
   for (let run = 0; run < runs; run += 1) {
-    // An agent lives for months, so what it does all the time is compiled. To get there fast makes garbage as fast, which no agent does.
+    // An agent runs for months, so its hot code is compiled. The warm-up produces garbage faster than any agent does,
+    // so memory is measured in a separate run.
     const { cpuPercent } = await measure(true);
     const more = { ...(await measure(false)), cpuPercent };
     progress(
@@ -120,5 +126,5 @@ async function main(): Promise<void> {
   await record(about, [table([`${CHECKS} checks`, 'median', 'limit', 'of the limit'], rows)], { found });
 }
 
-const [mode, port, windowMs, life] = process.argv.slice(2);
-await (mode === '--agent' ? agent(Number(port), Number(windowMs), life === 'warm') : main());
+const [mode, port, windowMs, warmth] = process.argv.slice(2);
+await (mode === '--agent' ? agent(Number(port), Number(windowMs), warmth === 'warm') : main());

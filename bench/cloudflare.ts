@@ -1,5 +1,5 @@
 /**
- * What a cluster uses of Cloudflare in a day, and which plan fits how many (docs/cloudflare.md).
+ * A cluster's daily Cloudflare usage, and how many clusters fit each plan (docs/cloudflare.md).
  *
  *   npm run bench:cloudflare -- --only day      days and hours on a simulated clock; --quick: five minutes each
  *   npm run bench:cloudflare -- --only real     ten real minutes on miniflare beside the simulated ones; --quick: one
@@ -19,12 +19,12 @@ const { fast, wan, default: usual } = LEASE_PROFILES;
 
 type Kind = Omit<DayOptions, 'seed'>;
 
-/** Played from midnight to midnight, with setting up and one failover. */
+/** Simulated from midnight to midnight, including setup and one failover. */
 const DAYS: Readonly<Record<string, Kind>> = {
   'wan, 3 nodes': { timing: wan, tripsMs: NEAR },
   'default, 3 nodes': { timing: usual, tripsMs: NEAR },
 };
-/** Played for a quiet hour. */
+/** Simulated for one idle hour. */
 const HOURS: Readonly<Record<string, Kind>> = {
   'wan, 3 nodes far apart': { timing: wan, tripsMs: FAR },
   'default, 3 nodes far apart': { timing: usual, tripsMs: FAR },
@@ -53,7 +53,7 @@ async function wholeDay(kind: Kind): Promise<Amounts> {
   return day.used;
 }
 
-/** @returns as for a whole day. */
+/** @returns the usage, extrapolated to a day. */
 async function quietTime(kind: Kind, ms: number): Promise<Amounts> {
   const day = new Day({ seed: 1, ...kind });
   await day.pass(10 * MINUTE_MS);
@@ -73,7 +73,7 @@ async function days(): Promise<void> {
   for (const [name, kind] of Object.entries(HOURS)) planLine(name, await quiet(kind));
 }
 
-/** The coordinator's own count on workerd, whose rows are those that the runtime reports. @returns as for a whole day. */
+/** The coordinator's own usage count on workerd, with rows as the runtime reports them, extrapolated to a day. */
 async function onMiniflare(lease: LeaseProfile, ms: number): Promise<Amounts> {
   const document = `cluster: shop\nlease: ${lease}\nnodes: [a, b, c]\ngroups:\n  web:\n    resources:\n      - vip: 192.0.2.10/24\n`;
   const shop = await startPlayground({ document, plan: 'free' });
@@ -85,7 +85,7 @@ async function onMiniflare(lease: LeaseProfile, ms: number): Promise<Amounts> {
     const after = await shop.status();
     const [first, last] = [before.usage, after.usage];
     if (first === undefined || last?.resetsAt !== first.resetsAt)
-      throw new Error('the count began anew at 00:00 UTC: run it again');
+      throw new Error('the count was reset at 00:00 UTC: run it again');
     const tookMs = Date.parse(after.at) - Date.parse(before.at);
     return amountsOf((measure) => ((last.measures[measure].used - first.measures[measure].used) * DAY_MS) / tookMs);
   } finally {

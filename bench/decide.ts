@@ -147,13 +147,13 @@ function stateOf(size: Size, situation: Situation): ClusterState {
   };
 }
 
-/** Who should run each group, with every candidate's reasons. */
+/** Ranks all candidates of each group. @returns the chosen node by group. */
 function placeAll(state: ClusterState): Map<string, string | undefined> {
   const groups = Object.values(state.durable.groups);
   return new Map(groups.map((group) => [group.name, chosen(rank(state, group, now))]));
 }
 
-/** Calls until enough time has passed to be measured, and gives the time of one call, ms. */
+/** Calls `body` for at least `leastMs`. @returns the time per call, ms. */
 function timeOf(body: () => unknown, leastMs: number): number {
   let calls = 0;
   const begun = performance.now();
@@ -176,7 +176,7 @@ function measureOurs(size: Size, situation: Situation, runs: number): Ours {
   if (placed.some((node) => node === undefined)) throw new Error('a group was not placed');
   if (situation === 'lost' && placed.includes(nodeName(0))) throw new Error('a group was placed on the lost node');
   const each = (body: () => unknown) => {
-    timeOf(body, 300); // lets the compiler see it often enough
+    timeOf(body, 300); // JIT warm-up
     return summarize(Array.from({ length: runs }, () => timeOf(body, 20)));
   };
   return {

@@ -1,7 +1,7 @@
 /**
- * `npm run bench:failover`: how long a client waits when a machine loses power, when everything is moved on purpose, when the web
- * server is killed and when the whole room is switched on; and whether a pulled cable ever makes two owners. For Holdfast, keepalived
- * and Pacemaker in one run: the same hosts, the same nginx behind the same address, the same client that asks every 20 ms.
+ * `npm run bench:failover`: a client's downtime after a power loss, a planned move, a killed web server and a cold
+ * start, and whether a pulled cable ever causes two owners. Compares Holdfast, keepalived and Pacemaker in one run,
+ * with the same hosts, the same nginx and address, and the same client, which sends a request every 20 ms.
  */
 import { type Client, installNginx, Lab, labUnavailable, monotonicMs, nginx, ocf, VIP } from '../test/lab/index.ts';
 import {
@@ -26,9 +26,9 @@ const three = ['alice', 'bob', 'carol'];
 const two = ['alice', 'bob'];
 
 interface Contender {
-  /** A fault falls anywhere in this time: renewals, adverts and tokens have a phase. */
+  /** The period of renewals, adverts or tokens. A fault is injected at a random point within it. */
   readonly rhythmMs: number;
-  /** Pause between two looks at the service, where it is looked at in turns: a kill falls anywhere between two of them. */
+  /** The monitor interval, if the service is polled. The kill comes at a random point within it. */
   readonly pollMs?: number;
   readonly start: (title: string) => Promise<Stack>;
 }
@@ -55,7 +55,7 @@ const contenders: Record<ContenderName, Contender> = {
   },
 };
 
-/** How long a pulled cable stays out: longer than any of them needs to decide. */
+/** How long a pulled cable stays out: longer than any contender needs to decide. */
 const cableOutMs = 15_000;
 
 type Scenario = (stack: Stack, client: Client, rhythmMs: number) => Promise<Measured>;
@@ -94,7 +94,7 @@ const scenarios: Record<string, Scenario> = {
     await answersSteadily(client, killedMs, 2_000);
     const startsMs = await stack.ownStarts();
     const outageMs = client.longestGap(killedMs);
-    // The next kill must be the first failure of its place again, not one of a series that makes the stack give the place up.
+    // Reset the fail count, so that repeated kills do not reach the stack's migration threshold.
     const answering = await whoAnswers(client);
     const to = stack.names.find((name) => name !== answering) ?? answering;
     await stack.move(answering, to);
@@ -126,24 +126,24 @@ async function pullCable(stack: Stack, client: Client, rhythmMs: number, link: '
   await pause(cableOutMs);
   const overlapMs = await overlapSince(stack, cutMs);
   const outageMs = client.longestGap(cutMs);
-  const mendedMs = monotonicMs();
+  const repairedMs = monotonicMs();
   await stack.lab.host(owner).mend(link);
-  await answersSteadily(client, mendedMs, 4_000);
+  await answersSteadily(client, repairedMs, 4_000);
   await stack.tidy();
   const answered = client.outages({ minMs: 0, sinceMs: cutMs })[0]?.endMs;
   const note =
-    answered === undefined || answered > mendedMs ? 'answered again only when the cable was back' : undefined;
+    answered === undefined || answered > repairedMs ? 'answered again only when the cable was back' : undefined;
   return { outageMs, overlapMs, ...(note === undefined ? {} : { note }) };
 }
 
-/** How long two living hosts had the address since then, ms. */
+/** How long two running hosts held the address since `sinceMs`, ms. */
 async function overlapSince(stack: Stack, sinceMs: number): Promise<number> {
   const found = await stack.observer.overlaps({ address: VIP, sinceMs });
   const seen = found.filter(({ source }) => source === 'events').map(({ ms }) => ms);
   return seen.reduce((sum, ms) => sum + ms, 0);
 }
 
-/** What nginx's OCF agent takes by itself on an idle host of this laboratory: the part of every outage that is nobody's merit. */
+/** Times nginx's OCF agent alone on an idle host: the part of every outage that no stack can influence. */
 async function ownTimes(lab: Lab, runs: number): Promise<OwnTimes> {
   const host = lab.arbiter;
   await installNginx(host);

@@ -39,13 +39,13 @@ interface NodeUse {
   readonly pssMiB: Summary;
   /** Seconds of processor time per minute: everything on the host. */
   readonly cpu: Summary;
-  /** Of it: OCF agents, that is the monitors of the group's resources. */
+  /** The share of `cpu` used by the OCF agents that monitor the group's resources. */
   readonly cpuOfMonitors: Summary;
-  /** Of the last window. */
+  /** Measured in the last window. */
   readonly processes: readonly ProcessMemory[];
 }
 
-/** What is counted of each, by process name. nginx itself and the laboratory's PID 1 are not. */
+/** The processes counted for each stack, by name. nginx itself and the laboratory's PID 1 are not. */
 const counted = {
   holdfast: (name: string) => name.startsWith('holdfast') || name === 'ip' || name === 'MainThread',
   pacemaker: (name: string) => name === 'corosync' || name.startsWith('pacemaker'),
@@ -54,8 +54,8 @@ const counted = {
 type Kind = 'holdfast' | 'holdfast-unit' | 'pacemaker';
 
 /**
- * Where each keeps what it uses, below the host's control group, and of it what the resources' agents use. With a systemd unit only the
- * agent and its guard are counted, not systemd, which serves the whole machine.
+ * The cgroup of each stack, relative to the host's, and the cgroup of its resource agents. With a systemd unit only the
+ * agent and its guard are counted, because systemd serves the whole machine.
  */
 const controlGroups: Record<Kind, { readonly all: string; readonly monitors?: string }> = {
   holdfast: { all: '', monitors: 'system.slice/holdfast.service/holdfast-groups' },
@@ -143,7 +143,7 @@ async function running(product: Product): Promise<string> {
   return owner;
 }
 
-/** Copies what is mapped, then switches every host off, drops the cache and switches it on again: all start from their own files. */
+/** Copies the mapped files, drops the page cache and power-cycles the hosts, so that each runs from its own files. */
 async function ownCopies(lab: Lab, hosts: readonly Host[]): Promise<void> {
   const paths = new Set((await Promise.all(hosts.map(mappedFiles))).flat());
   for (const host of hosts) await copyOnHost(host, [...paths]);

@@ -1,6 +1,6 @@
 /**
- * `npm run bench:herd`: many clusters of two agents each on one coordinator, which is away for minutes and comes back: how long until each has renewed its
- * lease, and the longest time that one of them waits between two renewals after that, against the same in the quiet state before.
+ * `npm run bench:herd`: many two-node clusters on one coordinator, which returns from an outage of minutes. Measures
+ * the time until every lease is renewed, and the longest interval between renewals before and after the outage.
  */
 import { readFileSync } from 'node:fs';
 import { type HerdAgent, pair } from './lib/herd.ts';
@@ -10,7 +10,7 @@ import { pause } from './lib/stack.ts';
 import { figure, percentile, table } from './lib/summary.ts';
 import { serveWithOutages } from './lib/workerd.ts';
 
-/** Of the coordinator, for a cluster of two agents that all ask at once: connections and databases. */
+/** The coordinator's open files (connections and databases) per two-node cluster, when all agents connect at once. */
 const FILES_PER_CLUSTER = 30;
 
 /** A thousand, or as many as this process and the coordinator may open files for. */
@@ -21,7 +21,7 @@ function mostClusters(): number {
 
 /** How many clusters are made at once. */
 const AT_ONCE = 8;
-const LOOK_MS = 500;
+const POLL_MS = 500;
 
 /** The longest time between two renewals of each lease within these times, sorted. */
 function longestWaits(owners: readonly HerdAgent[], fromMs: number, toMs: number): number[] {
@@ -59,7 +59,7 @@ async function main(): Promise<void> {
     }
     const renewed = (sinceMs: number) => owners.filter(({ renewedMs }) => (renewedMs.at(-1) ?? 0) > sinceMs).length;
     while (renewed(0) < clusters) {
-      await pause(LOOK_MS);
+      await pause(POLL_MS);
       progress(`${renewed(0)} have a lease`);
     }
     await pause(quietMs);
@@ -72,7 +72,7 @@ async function main(): Promise<void> {
       const backMs = performance.now();
       const connected: number[] = [];
       while (renewed(backMs) < clusters || performance.now() < backMs + quietMs) {
-        await pause(LOOK_MS);
+        await pause(POLL_MS);
         connected.push(agents.filter(({ isConnected }) => isConnected).length);
         if (connected.length % 4 === 0) progress(`${renewed(backMs)} renewed, ${connected.at(-1)} WebSockets`);
       }
@@ -81,7 +81,7 @@ async function main(): Promise<void> {
         .toSorted((a, b) => a - b);
       const allMs = firsts.at(-1) ?? Number.NaN;
       const afterFrom = backMs + allMs;
-      while (performance.now() < afterFrom + quietMs) await pause(LOOK_MS);
+      while (performance.now() < afterFrom + quietMs) await pause(POLL_MS);
       const after = longestWaits(owners, afterFrom, afterFrom + quietMs);
       const [before, later] = [quiet.at(-1) ?? Number.NaN, after.at(-1) ?? Number.NaN];
       results.push({ quiet, firsts, after, connected });

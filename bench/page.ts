@@ -1,6 +1,6 @@
 /**
- * `npm run bench:page`: how long somebody with the largest cluster (200 groups on 16 nodes) waits for the dashboard, beside the same browser that only
- * fetches `status` and reads it as JSON. A real coordinator and real agents run meanwhile.
+ * `npm run bench:page`: the dashboard's latency for the largest cluster (200 groups on 16 nodes). The baseline is the
+ * same browser fetching and parsing `status`. A real coordinator and real agents run meanwhile.
  */
 import type { Page } from 'playwright-core';
 import { startPlayground } from '../playground/index.ts';
@@ -15,11 +15,11 @@ const SIZES = [
 ];
 
 interface Times {
-  /** Until the page says whether everything is served, from its address alone. */
+  /** From navigation until the page shows whether everything is served. */
   readonly openMs: number;
-  /** Until it shows a group as stopped, after the coordinator has answered that it will stop. */
+  /** From the coordinator's response to a stop request until the page shows the group as stopped. */
   readonly changeMs: number;
-  /** Of one `status`, fetched and parsed. */
+  /** The time to fetch and parse one `status`. */
   readonly fetchMs: number;
 }
 

@@ -14,9 +14,9 @@ import { type Server, serveBare, serveCoordinator } from './lib/workerd.ts';
 
 interface Load {
   readonly sockets: readonly LoadSocket[];
-  /** Is this the answer that was hoped for? */
+  /** True for the expected reply. */
   readonly good: (text: Buffer) => boolean;
-  /** Anything else that may arrive meanwhile, and does not count. */
+  /** True for other messages that may arrive, and are not counted. */
   readonly aside?: (text: Buffer) => boolean;
 }
 
@@ -26,7 +26,7 @@ interface Measurement {
   readonly p99Ms: number;
 }
 
-/** Runs the closed loop for so long and counts what was answered. Throws at the first wrong answer or broken socket. */
+/** Runs the closed loop for `ms` and counts the replies. Throws at the first wrong reply or broken socket. */
 async function drive(load: Load, ms: number): Promise<Measurement> {
   const times: number[] = [];
   let running = true;
@@ -107,11 +107,11 @@ interface Compared {
   readonly title: string;
   readonly ours: readonly Measurement[];
   readonly theirs: readonly Measurement[];
-  /** Of each pair of neighbouring measurements. */
+  /** The ratios of adjacent measurements. */
   readonly ratio: Summary;
 }
 
-/** Ours and theirs in turn, so that whatever else the machine does falls on both. */
+/** Alternates between ours and theirs, so that background load affects both. */
 async function compare(comparison: Comparison, runs: number, ms: number): Promise<Compared> {
   const { title } = comparison;
   await drive(comparison.ours, ms / 4);

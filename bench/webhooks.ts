@@ -1,7 +1,7 @@
 /**
- * `npm run bench:webhooks`: how long a renewal takes while nothing has to be told, while 1,000 notices wait for receivers that take a
- * request and never answer, and while the same 1,000 are delivered; in turn, in one run. Sixteen nodes renew ten times a second each, which
- * is ten times as often as they do; webhooks are an object of their own (docs/decisions/0020-webhooks.md), and this is what that is for.
+ * `npm run bench:webhooks`: renewal latency with no pending notices, with 1,000 notices queued for receivers that hang,
+ * and while those 1,000 are delivered. Sixteen nodes renew ten times a second, ten times the normal rate. Webhooks have
+ * their own object so that they do not delay renewals (docs/decisions/0020-webhooks.md).
  */
 import type { ServerResponse } from 'node:http';
 import { Receiver } from '../test/coordinator/receiver.ts';
@@ -21,7 +21,7 @@ const NOTICES = 1_000;
 const CLUSTER = 'busy';
 const at = (path: string) => `/v1/clusters/${CLUSTER}/${path}`;
 
-/** Renews at its pace for so long. @returns how long each answer took, ms, sorted. */
+/** Renews at a fixed rate for `ms`. @returns the sorted reply latencies, ms. */
 async function paced(sockets: readonly LoadSocket[], ms: number): Promise<number[]> {
   const times: number[] = [];
   const sentAt = new Map<LoadSocket, number>();
@@ -34,7 +34,7 @@ async function paced(sockets: readonly LoadSocket[], ms: number): Promise<number
       sentAt.delete(socket);
     });
   const send = (socket: LoadSocket) => {
-    // one that is not answered yet is waited for: its time counts when it comes
+    // wait for the outstanding reply; its latency counts when it arrives
     if (sentAt.has(socket)) return;
     sentAt.set(socket, performance.now());
     socket.send();
@@ -55,7 +55,7 @@ async function pending(server: Server): Promise<number> {
   return webhooks.reduce((sum, webhook) => sum + webhook.pending, 0);
 }
 
-/** Makes events until so many notices wait. */
+/** Generates events until `NOTICES` notices are pending. */
 async function fill(server: Server): Promise<void> {
   while ((await pending(server)) < NOTICES) {
     for (let n = 0; n < 10; n++) {
@@ -93,7 +93,7 @@ async function main(): Promise<void> {
       hang();
       await fill(server);
       stages.pending.push(await paced(sockets, ms));
-      if ((await pending(server)) < NOTICES) throw new Error('notices arrived that were to wait');
+      if ((await pending(server)) < NOTICES) throw new Error('notices were delivered that should have stayed pending');
       const before = receiver.received.length;
       accept();
       const begun = () => receiver.received.length >= before + WEBHOOKS;

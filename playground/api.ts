@@ -5,7 +5,7 @@ import { type Status, statusSchema } from '../schemas/api/status.ts';
 import { joinText, publicHalf, signText } from '../schemas/wire/session.ts';
 
 export class Api {
-  /** Of the coordinator, without a slash at the end. */
+  /** The coordinator's URL, without a trailing slash. */
   readonly #url: string;
   readonly #token: string;
   readonly #cluster: string;
@@ -27,22 +27,22 @@ export class Api {
   }
 
   async createCluster(document: string): Promise<void> {
-    await answered(await this.#request('POST', '/v1/clusters', { name: this.#cluster }));
-    await answered(await this.call('PUT', 'config', document, { 'if-match': '*' }));
+    await bodyOf(await this.#request('POST', '/v1/clusters', { name: this.#cluster }));
+    await bodyOf(await this.call('PUT', 'config', document, { 'if-match': '*' }));
   }
 
   /** Makes a node of the cluster, as `holdfast join` does. */
   async join(node: string, key: KeyObject) {
-    const { token } = (await answered(await this.call('POST', `nodes/${node}/token`))) as { token: string };
+    const { token } = (await bodyOf(await this.call('POST', `nodes/${node}/token`))) as { token: string };
     const publicKey = publicHalf(key);
     const proof = signText(key, joinText(this.#cluster, node, publicKey, token));
     return enrolledSchema.parse(
-      await answered(await this.call('POST', 'agent/enrol', { token, node, publicKey, proof })),
+      await bodyOf(await this.call('POST', 'agent/enrol', { token, node, publicKey, proof })),
     );
   }
 
   async status(): Promise<Status> {
-    return statusSchema.parse(await answered(await this.call('GET', 'status')));
+    return statusSchema.parse(await bodyOf(await this.call('GET', 'status')));
   }
 
   #request(method: string, path: string, body?: unknown, headers: Readonly<Record<string, string>> = {}) {
@@ -56,7 +56,7 @@ export class Api {
   }
 }
 
-async function answered(response: Response): Promise<unknown> {
+async function bodyOf(response: Response): Promise<unknown> {
   if (response.ok) return await response.json();
   throw new Error(`${response.url} answers ${response.status}: ${await response.text()}`);
 }

@@ -1,6 +1,6 @@
 /**
- * The cable of one machine to the coordinator: a port of this computer, behind which the coordinator answers as long as the cable is in. What is
- * under way when it is pulled arrives when it is in again, as with TCP; nobody is told that a connection has ended meanwhile.
+ * A machine's cable to the coordinator: a local port that forwards to it while the cable is plugged in. As with TCP,
+ * data in flight at a pull arrives after the cable is plugged in again, and so does the close of a connection.
  */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
@@ -14,7 +14,7 @@ interface Line {
 export class Cable {
   readonly #server: Server;
   readonly #lines = new Set<Line>();
-  /** Connections that were begun while it was out. */
+  /** Connections opened while the cable was pulled. */
   readonly #waiting = new Set<Socket>();
   readonly #port: () => number | undefined;
   #isIn = true;
@@ -81,7 +81,7 @@ export class Cable {
     }
   }
 
-  /** Where one end has closed, the other one hears of it, if there is a way. */
+  /** Propagates a close to the other end, if the cable is plugged in. */
   #hangUp(line: Line): void {
     const { near, far } = line;
     if (!this.#isIn || !(near.destroyed || far.destroyed)) return;

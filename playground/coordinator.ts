@@ -9,26 +9,26 @@ import { workerOptions } from '../test/coordinator/worker.ts';
 export class Coordinator {
   readonly adminToken: string;
   readonly #options: MiniflareOptions;
-  readonly #forget: () => void;
+  readonly #deleteData: () => void;
   #running: Miniflare | undefined;
   #port = 0;
-  /** One switch after the other. */
-  #turn: Promise<void> = Promise.resolve();
+  /** Serializes power changes. */
+  #queue: Promise<void> = Promise.resolve();
   isOn = false;
 
-  private constructor(adminToken: string, options: MiniflareOptions, forget: () => void) {
+  private constructor(adminToken: string, options: MiniflareOptions, deleteData: () => void) {
     this.adminToken = adminToken;
     this.#options = options;
-    this.#forget = forget;
+    this.#deleteData = deleteData;
   }
 
   static async start(adminToken: string, plan?: string): Promise<Coordinator> {
     const dataDir = await mkdtemp(join(tmpdir(), 'holdfast-play-'));
-    const forget = () => rmSync(dataDir, { recursive: true, force: true, maxRetries: 10, retryDelay: 50 });
-    process.on('exit', forget);
+    const deleteData = () => rmSync(dataDir, { recursive: true, force: true, maxRetries: 10, retryDelay: 50 });
+    process.on('exit', deleteData);
     const options = await workerOptions({
       adminToken,
-      // a page under development asks often
+      // a page under development sends many requests
       vars: {
         PRIVATE_RECEIVERS: '1',
         REQUESTS_PER_MINUTE: '0',
@@ -37,12 +37,12 @@ export class Coordinator {
       dir: dataDir,
       sleeps: plan !== undefined,
     });
-    const coordinator = new Coordinator(adminToken, options, forget);
+    const coordinator = new Coordinator(adminToken, options, deleteData);
     await coordinator.powerOn();
     return coordinator;
   }
 
-  /** Where it listens; another port each time that it comes back. Undefined while it is off. */
+  /** The listening port, which changes at each start. Undefined while the coordinator is off. */
   get port(): number | undefined {
     return this.isOn ? this.#port : undefined;
   }
@@ -51,8 +51,8 @@ export class Coordinator {
     return this.#next(async () => {
       if (this.#running !== undefined) return;
       this.#running = new Miniflare(this.#options);
-      // after its own listener, which ends workerd
-      process.off('exit', this.#forget).on('exit', this.#forget);
+      // must run after miniflare's exit listener, which stops workerd
+      process.off('exit', this.#deleteData).on('exit', this.#deleteData);
       this.#port = Number((await this.#running.ready).port);
       this.isOn = true;
     });
@@ -69,13 +69,13 @@ export class Coordinator {
 
   async close(): Promise<void> {
     await this.powerOff();
-    process.off('exit', this.#forget);
-    this.#forget();
+    process.off('exit', this.#deleteData);
+    this.#deleteData();
   }
 
   #next(act: () => Promise<void>): Promise<void> {
-    const done = this.#turn.then(act);
-    this.#turn = done.catch(() => undefined);
+    const done = this.#queue.then(act);
+    this.#queue = done.catch(() => undefined);
     return done;
   }
 }

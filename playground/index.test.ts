@@ -1,9 +1,9 @@
-/** The make-believe machines behave as real ones do, and the coordinator decides about them. */
+/** Simulated machines behave like real ones under a real coordinator. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { type Playground, startPlayground } from './index.ts';
 
-describe('a cluster of make-believe machines', () => {
+describe('a cluster of simulated machines', () => {
   let shop: Playground;
   before(async () => {
     shop = await startPlayground();
@@ -18,7 +18,7 @@ describe('a cluster of make-believe machines', () => {
     );
   });
 
-  test('has a group taken over from a machine without power, which comes back', async () => {
+  test('fails a group over from a machine that loses power, and the machine returns', async () => {
     const { alice } = shop.machines;
     alice.powerOff();
     await shop.runs({ web: 'bob' });
@@ -26,7 +26,7 @@ describe('a cluster of make-believe machines', () => {
     await shop.until(({ nodes }) => nodes.alice?.state === 'ready', 'alice to come back');
   });
 
-  test('has nothing up on two machines when one is cut off and runs on', async () => {
+  test('runs nothing twice when a machine is isolated and keeps running', async () => {
     const { alice, bob } = shop.machines;
     bob.pullCable();
     await shop.runs({ web: 'alice', db: 'carol' });
@@ -40,14 +40,14 @@ describe('a cluster of make-believe machines', () => {
     await shop.until(({ nodes }) => nodes.bob?.state === 'ready', 'bob to be reached again');
   });
 
-  test('starts a service elsewhere that fails for good', async () => {
+  test('moves a service that keeps failing', async () => {
     const { alice } = shop.machines;
     alice.break('nginx');
     await shop.runs({ web: 'bob' });
     alice.mend('nginx');
   });
 
-  test('runs on without its coordinator, which comes back with its data', async () => {
+  test('keeps running without its coordinator, which comes back with its data', async () => {
     const { revision } = await shop.status();
     await shop.coordinator.powerOff();
     await shop.coordinator.powerOn();
@@ -60,7 +60,7 @@ describe('a cluster of make-believe machines', () => {
     match(await page.text(), /<title>Holdfast</);
   });
 
-  test('says of a document what it would change, and applies it', async () => {
+  test('applies a new document with needs and checks', async () => {
     const more = `cluster: shop
 nodes: [alice, bob]
 groups:

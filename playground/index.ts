@@ -1,6 +1,6 @@
 /**
- * A cluster to play with, and for tests of whatever looks at one: the product's coordinator with its page, and a machine for each node of the document,
- * whose agent is real and whose services are make-believe. It needs neither root nor a compiler, and nothing of it leaves this computer.
+ * A cluster to play with, and for tests of its clients: the product's coordinator with its page, and a machine for each node of the document,
+ * whose agent is real and whose services are simulated. It needs neither root nor a compiler, and nothing of it leaves this computer.
  *
  * @example
  * const shop = await startPlayground();
@@ -8,7 +8,7 @@
  * await shop.runs({ web: 'alice', db: 'bob', reports: 'carol' });    // waits for it
  * shop.machines.alice.powerOff();                                    // powerOn(), pullCable(), plugInCable()
  * await shop.runs({ web: 'bob' });
- * shop.machines.bob.break('nginx');                                  // fails there until mend('nginx'); crash('nginx'): once
+ * shop.machines.bob.break('nginx');                                  // fails there until repair('nginx'); crash('nginx'): once
  * await shop.until(({ groups }) => groups.web?.owner === 'carol', 'web to leave bob');
  * await shop.coordinator.powerOff();                                 // powerOn() brings it back with its data
  *
@@ -28,19 +28,19 @@ import { RealTime } from './real-time.ts';
 
 export type { Machine };
 
-/** What is waited for comes within seconds; the rest is for a computer that does much else. */
+/** Waits normally take seconds; the margin is for a busy computer. */
 const DEADLINE_MS = 60_000;
-const LOOK_EVERY_MS = 50;
+const POLL_MS = 50;
 
 export interface PlaygroundOptions {
-  /** The first document; left out: first.yaml. */
+  /** The initial document. Default: first.yaml. */
   readonly document?: string;
-  /** The coordinator behaves as on this plan of Cloudflare; left out: as on a machine of one's own. */
+  /** The Cloudflare plan that the coordinator assumes. Default: self-hosted. */
   readonly plan?: 'free' | 'paid';
 }
 
 export class Playground {
-  /** Of the coordinator, without a slash at the end; the same for as long as this runs. */
+  /** The coordinator's URL, without a trailing slash. It stays the same across restarts. */
   readonly url: string;
   readonly token: string;
   /** Name of the cluster. */
@@ -48,10 +48,10 @@ export class Playground {
   readonly coordinator: Pick<Coordinator, 'isOn' | 'powerOn' | 'powerOff'>;
   /** By their names. */
   readonly machines: Readonly<Record<string, Machine>>;
-  /** Asks the API as the administrator: `call('POST', 'groups/web/stop')`. */
+  /** Calls the API as the administrator: `call('POST', 'groups/web/stop')`. */
   readonly call: Api['call'];
   readonly status: Api['status'];
-  /** Ends all of it, and leaves nothing. */
+  /** Stops the coordinator and the machines, and deletes their data. */
   readonly close: () => Promise<void>;
 
   constructor(parts: Pick<Playground, 'url' | 'token' | 'cluster' | 'coordinator' | 'machines' | 'close'>, api: Api) {
@@ -62,20 +62,20 @@ export class Playground {
     this.coordinator = coordinator;
     this.machines = machines;
     this.close = close;
-    this.call = (...asked) => api.call(...asked);
+    this.call = (...args) => api.call(...args);
     this.status = () => api.status();
   }
 
-  /** Waits until the cluster is so. @param what it is, in words that complete "timed out waiting for …". */
-  async until(isSo: (status: Status) => boolean, what: string): Promise<Status> {
+  /** Waits until the status satisfies the predicate. @param what completes "timed out waiting for …". */
+  async until(predicate: (status: Status) => boolean, what: string): Promise<Status> {
     const deadline = performance.now() + DEADLINE_MS;
     for (;;) {
       // the coordinator may be off for now
       const status = await this.status().catch((error: unknown) => String(error));
-      if (typeof status !== 'string' && isSo(status)) return status;
+      if (typeof status !== 'string' && predicate(status)) return status;
       if (performance.now() > deadline)
         throw new Error(`timed out waiting for ${what}; last seen: ${JSON.stringify(status, null, 1)}`);
-      await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
+      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
     }
   }
 
@@ -102,7 +102,7 @@ export async function startPlayground({ document, plan }: PlaygroundOptions = {}
   };
   const world = new RealTime();
   const machines: Record<string, Machine> = {};
-  // hours of renewals cannot be made up for: the machines were off meanwhile
+  // hours of missed renewals cannot be replayed, so the machines count as powered off meanwhile
   world.onSlept = (pass) => {
     const on = Object.values(machines).filter(({ powered }) => powered);
     for (const machine of on) machine.powerOff();

@@ -1,6 +1,6 @@
 /**
- * A make-believe machine: a host of the simulator in real time, whose agent (the product's own loop) speaks to the coordinator by the product's own
- * client, with a key of its own. It executes nothing on this computer.
+ * A simulated machine: a host of the simulator in real time, whose agent (the product's own loop) speaks to the
+ * coordinator by the product's own client, with a key of its own. It executes nothing on this computer.
  */
 import type { Machine as AgentMachine, Link } from '../node-agent/agent/machine.ts';
 import type { LookSurroundings } from '../node-agent/conditions/index.ts';
@@ -47,7 +47,7 @@ export class Machine extends Host {
     return this.#isPlugged;
   }
 
-  /** Whether anything gets to it, or away from it. */
+  /** True if the machine can send and receive. */
   get isReached(): boolean {
     return this.powered && this.#isPlugged;
   }
@@ -57,14 +57,14 @@ export class Machine extends Host {
     super.powerOn();
   }
 
-  /** Nobody is told: its connections fall silent. */
+  /** Connections go silent without being closed. */
   override powerOff(): void {
     this.#cable.pull();
     super.powerOff();
     this.services.everywhere.clear();
   }
 
-  /** It runs on, cut off from the coordinator and from the other machines. */
+  /** The machine keeps running, cut off from the coordinator and from the other machines. */
   pullCable(): void {
     this.#isPlugged = false;
     this.#cable.pull();
@@ -75,7 +75,7 @@ export class Machine extends Host {
     if (this.powered) this.#cable.plugIn();
   }
 
-  /** What has this name ends at once, and does not start here again before it is mended. */
+  /** Crashes the named resource, and fails its starts on this machine until `repair`. */
   break(name: string): void {
     this.services.broken.add(name);
     this.crash(name);
@@ -86,7 +86,7 @@ export class Machine extends Host {
     this.services.tell(name);
   }
 
-  /** What has this name ends by itself, once. */
+  /** Crashes the named resource once. */
   crash(name: string): void {
     const { referee } = this.world;
     this.services.everywhere.delete(name);
@@ -123,15 +123,15 @@ class MachineAgent extends Agent {
             notice: () => [],
             script: () => SCRIPT,
           }),
-          looks: { ...groups.looks, ...this.#looks(groups.looks.units) },
+          looks: { ...groups.looks, ...this.#probes(groups.looks.units) },
           create: async (declared, group) => new MadeUpResource(this, this.host.services, declared, group),
         };
       },
     };
   }
 
-  /** Conditions are met unless somebody has broken what they ask for; nothing is asked on this computer. */
-  #looks(units: LookSurroundings['units']): Pick<LookSurroundings, 'looker' | 'units'> {
+  /** A condition is met unless its target is marked as broken. No real probe runs. */
+  #probes(units: LookSurroundings['units']): Pick<LookSurroundings, 'looker' | 'units'> {
     const { host } = this;
     const nameOf = (condition: Condition) =>
       condition.kind === 'service' ? condition.unit.replace(/\.service$/, '') : conditionText(condition);
@@ -142,7 +142,7 @@ class MachineAgent extends Agent {
       },
       units: {
         ...units,
-        watch: (unit, heard) => host.services.watch(unit.replace(/\.service$/, ''), () => heard('lost')),
+        watch: (unit, deliver) => host.services.watch(unit.replace(/\.service$/, ''), () => deliver('lost')),
       },
     };
   }
@@ -150,21 +150,21 @@ class MachineAgent extends Agent {
   override link(options: TransportOptions): Link {
     const { host, process } = this;
     const { world, name } = host;
-    const heard =
-      <Told extends unknown[]>(tell: (...told: Told) => void) =>
-      (...told: Told) =>
-        world.enter(() => process.act(() => tell(...told)));
+    const deliver =
+      <Args extends unknown[]>(callback: (...args: Args) => void) =>
+      (...args: Args) =>
+        world.enter(() => process.act(() => callback(...args)));
     const transport = new Transport({
       ...options,
-      onReply: heard((reply) => {
+      onReply: deliver((reply) => {
         for (const { group, epoch } of reply.grants) world.referee.granted(group, epoch, name);
         options.onReply(reply);
       }),
-      onRefused: heard(options.onRefused),
-      onNudge: heard(options.onNudge),
-      onOtherWay: heard(options.onOtherWay),
-      onLost: heard(options.onLost),
-      onRenewals: heard(options.onRenewals),
+      onRefused: deliver(options.onRefused),
+      onNudge: deliver(options.onNudge),
+      onOtherWay: deliver(options.onOtherWay),
+      onLost: deliver(options.onLost),
+      onRenewals: deliver(options.onRenewals),
       onClusterKey: async (clusterKey) => {
         host.identity = { ...host.identity, clusterKey };
       },
@@ -175,7 +175,7 @@ class MachineAgent extends Agent {
       start: () => transport.start(),
       close: () => transport.close(),
       send: (report, attempt, timeoutMs) => process.soon(() => transport.send(report, attempt, timeoutMs)),
-      // all of them, and the coordinator, are on this computer, which is not what they play
+      // hides that all machines and the coordinator share this computer
       place: () => ({}),
       get way() {
         return transport.way;
@@ -197,7 +197,7 @@ class MachineAgent extends Agent {
 
 const SCRIPT: Script = { command: ':' };
 
-/** Nothing is executed here, so everything may be. */
+/** Allows everything, because nothing is executed. */
 class OpenPolicy extends Policy {
   constructor() {
     super({ isSaid: true, lists: {}, agents: new Map(), scripts: new Map() }, {});

@@ -1,4 +1,4 @@
-/** `npm run play` as somebody types it, without a browser. */
+/** `npm run play` as a user runs it, without a browser. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -19,12 +19,12 @@ after(() => {
 });
 
 test('one address shows the cluster, logged in and with switches, and Ctrl-C leaves nothing', async () => {
-  let said = '';
+  let output = '';
   for await (const text of play.stdout.setEncoding('utf8')) {
-    said += text;
-    if (said.includes('Ctrl-C ends')) break;
+    output += text;
+    if (output.includes('Ctrl-C ends')) break;
   }
-  const [address = ''] = /http:\S+/.exec(said) ?? [];
+  const [address = ''] = /http:\S+/.exec(output) ?? [];
   const html = await (await fetch(address)).text();
   const [, cluster, token] = /data-cluster="(\w+)" data-token="([\w-]+)"/.exec(html) ?? [];
   const [, switches = ''] = /src="([^"]+switches[^"]+)"/.exec(html) ?? [];
@@ -33,7 +33,7 @@ test('one address shows the cluster, logged in and with switches, and Ctrl-C lea
     headers: { authorization: `Bearer ${token}` },
   });
   deepEqual(Object.keys((await status.json()).nodes), ['alice', 'bob', 'carol']);
-  const [command = ''] = /^holdfast\(\) .*$/m.exec(said) ?? [];
+  const [command = ''] = /^holdfast\(\) .*$/m.exec(output) ?? [];
   match(execFileSync('sh', ['-c', `${command}\nholdfast config get`], { encoding: 'utf8' }), /^cluster: shop/);
   play.kill('SIGINT');
   equal((await once(play, 'exit'))[0], 0);

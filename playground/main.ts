@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import { startPlayground } from './index.ts';
 import { servePage } from './page.ts';
 
-// everything that was started ends with this process, and puts away what it had stored
+// all components end with this process and delete their data
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => process.exit());
 
 console.log('Starting a coordinator and three make-believe machines …');
@@ -26,13 +26,13 @@ holdfast() { ${settings} "${process.execPath}" "${join(root, 'cli/main.ts')}" "$
 Ctrl-C ends it.`);
 openBrowser(url);
 
-/** Where there is one. */
+/** Does nothing without a desktop. */
 function openBrowser(url: string): void {
   const { DISPLAY, WAYLAND_DISPLAY } = process.env;
   const isMac = process.platform === 'darwin';
   if (!isMac && !DISPLAY && !WAYLAND_DISPLAY) return;
   spawn(isMac ? 'open' : 'xdg-open', [url], { stdio: 'ignore', detached: true })
-    // the address is there to be clicked
+    // the user can still open the printed address
     .on('error', () => undefined)
     .unref();
 }

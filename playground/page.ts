@@ -1,6 +1,6 @@
 /**
- * The dashboard from its sources, with the switches of the machines above it. What is changed in worker/dashboard/ is there at once; what the page asks
- * the coordinator for is passed on to it.
+ * Serves the dashboard from source, with the machines' switches above it. Changes in worker/dashboard/ appear at once.
+ * API requests are proxied to the coordinator.
  */
 import { realpathSync } from 'node:fs';
 import { type IncomingMessage, request, type ServerResponse } from 'node:http';
@@ -10,8 +10,8 @@ import type { Playground } from './index.ts';
 import type { Switch, Switched } from './switches/switch.ts';
 
 const root = resolve(import.meta.dirname, '..');
-const COORDINATORS = /^\/(?:v1|status|assets|healthz)(?:[/?]|$)/;
-const LOOK_EVERY_MS = 200;
+const COORDINATOR_PATHS = /^\/(?:v1|status|assets|healthz)(?:[/?]|$)/;
+const POLL_MS = 200;
 
 /** Takes the next port if its own is in use. It ends with the process. */
 export async function servePage(shop: Playground): Promise<{ readonly url: string }> {
@@ -26,8 +26,8 @@ export async function servePage(shop: Playground): Promise<{ readonly url: strin
       {
         name: 'playground',
         configureServer: ({ middlewares }) => {
-          middlewares.use((asked, answer, next) => {
-            if (COORDINATORS.test(asked.url ?? '')) passOn(shop.url, asked, answer);
+          middlewares.use((incoming, outgoing, next) => {
+            if (COORDINATOR_PATHS.test(incoming.url ?? '')) proxy(shop.url, incoming, outgoing);
             else next();
           });
         },
@@ -44,17 +44,17 @@ export async function servePage(shop: Playground): Promise<{ readonly url: strin
   return { url: server.resolvedUrls?.local[0] ?? '' };
 }
 
-/** Vite's own proxy keeps streams open whose reader has gone, and the other way round. */
-function passOn(url: string, asked: IncomingMessage, answer: ServerResponse): void {
-  const { method, headers } = asked;
-  const passed = request(url + asked.url, { method, headers }, (response) => {
-    answer.writeHead(response.statusCode ?? 502, response.headers);
-    response.on('error', () => answer.destroy()).pipe(answer);
+/** Replaces Vite's proxy, which keeps a stream open after either end has gone. */
+function proxy(url: string, incoming: IncomingMessage, outgoing: ServerResponse): void {
+  const { method, headers } = incoming;
+  const passed = request(url + incoming.url, { method, headers }, (response) => {
+    outgoing.writeHead(response.statusCode ?? 502, response.headers);
+    response.on('error', () => outgoing.destroy()).pipe(outgoing);
   });
   // as if the page had asked the coordinator itself
-  passed.on('error', () => answer.destroy());
-  answer.on('close', () => passed.destroy());
-  asked.pipe(passed);
+  passed.on('error', () => outgoing.destroy());
+  outgoing.on('close', () => passed.destroy());
+  incoming.pipe(passed);
 }
 
 function connectSwitches({ ws }: ViteDevServer, { machines, coordinator }: Playground): void {
@@ -62,14 +62,14 @@ function connectSwitches({ ws }: ViteDevServer, { machines, coordinator }: Playg
     ...Object.values(machines).map(({ name, powered, isPlugged }) => ({ name, power: powered, cable: isPlugged })),
     { name: 'coordinator', power: coordinator.isOn },
   ];
-  let told = '';
+  let lastSent = '';
   // a machine may also go off by itself
   setInterval(() => {
     const now = switches();
-    if (JSON.stringify(now) === told) return;
-    told = JSON.stringify(now);
+    if (JSON.stringify(now) === lastSent) return;
+    lastSent = JSON.stringify(now);
     ws.send('playground:switches', now);
-  }, LOOK_EVERY_MS);
+  }, POLL_MS);
   ws.on('playground:look', (_, client) => client.send('playground:switches', switches()));
   ws.on('playground:switch', ({ name, what, on }: Switched) => {
     const machine = machines[name];

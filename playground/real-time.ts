@@ -1,7 +1,7 @@
 /** The world of the simulator at the pace of a real clock, which also counts while the computer sleeps. */
 import { World } from '../test/sim/world.ts';
 
-/** Longer than any event is late on a busy computer, and than any lease: it slept, or was stopped. */
+/** Longer than any lease or scheduling delay: such a gap means that the computer slept or the process was stopped. */
 const SLEPT_MS = 10_000;
 
 export class RealTime extends World {
@@ -10,7 +10,7 @@ export class RealTime extends World {
   #plannedAt = Number.POSITIVE_INFINITY;
   #runs = false;
   #ended = false;
-  /** Called with what lets the time pass in which the computer slept. */
+  /** Called after the computer slept. `pass` advances simulated time over the gap. */
   onSlept: (pass: () => void) => void = (pass) => pass();
 
   constructor() {
@@ -22,7 +22,7 @@ export class RealTime extends World {
     if (!this.#runs) this.#plan();
   }
 
-  /** For what comes from outside, such as an answer of the coordinator: everything that was due before comes first. */
+  /** Runs an external event, such as a reply from the coordinator, after all events that are already due. */
   enter(act: () => void): void {
     setImmediate(() => this.#pass(act));
   }
@@ -35,7 +35,7 @@ export class RealTime extends World {
   #pass(act: () => void): void {
     if (this.#ended) return;
     this.#runs = true;
-    // somebody may set the clock back
+    // the wall clock may step back
     const atMs = Math.max(this.now, Date.now() - this.#sinceMs);
     const pass = () => this.run(atMs);
     if (atMs - this.now > SLEPT_MS) this.onSlept(pass);

@@ -1,12 +1,12 @@
-/** What of a machine's services somebody has changed by hand, and who has to hear of it. */
+/** The manually injected state of a machine's services, and its watchers. */
 export class Services {
-  /** Names of resources that do not start here, and what conditions say that are not met. */
+  /** Names of resources that fail to start here, and texts of unmet conditions. */
   readonly broken = new Set<string>();
   /** Resources that run here without a lease. */
   readonly everywhere = new Set<string>();
   readonly #watchers = new Set<{ readonly name: string; readonly changed: () => void }>();
 
-  /** @returns what ends it. */
+  /** @returns a function that stops watching. */
   watch(name: string, changed: () => void): () => void {
     const watcher = { name, changed };
     this.#watchers.add(watcher);

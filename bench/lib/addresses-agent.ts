@@ -1,6 +1,6 @@
 /**
- * For bench/addresses.ts: one group of so many addresses with its guard, in a process of its own, as the agent runs it. Prints what each step took, ms.
- * Its last step is a lease that ends: the guard takes the addresses away and this process with them.
+ * For bench/addresses.ts: runs one group of addresses with its guard, as the agent does, and prints the duration of
+ * each step, ms. In the last step the lease expires: the guard removes the addresses and kills this process.
  */
 import { join } from 'node:path';
 import { Group } from '../../node-agent/groups/group.ts';
@@ -59,7 +59,7 @@ const group = new Group(
   planned,
 );
 group.begin();
-await until(() => downs === 1, { deadlineMs: 10_000, what: 'nothing to be there' });
+await until(() => downs === 1, { deadlineMs: 10_000, what: 'the group to be found stopped' });
 
 /** How long it takes until this is so, ms. */
 async function timed(what: string, begin: () => void, done: () => boolean): Promise<number> {
@@ -71,14 +71,14 @@ async function timed(what: string, begin: () => void, done: () => boolean): Prom
 let epoch = 1;
 const up = () =>
   timed(
-    'all to be up',
+    'all addresses to be up',
     () => group.up(epoch++, false),
     () => group.report().state === 'running',
   );
 const down = (how: 'graceful' | 'forced') => {
   const before = downs;
   return timed(
-    'all to be down',
+    'all addresses to be down',
     () => group.down(how),
     () => downs > before,
   );

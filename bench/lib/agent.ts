@@ -1,4 +1,4 @@
-/** A node as far as the coordinator can tell: a key, signatures and reports. It decides nothing and runs nothing. */
+/** A minimal node: a key, signatures and reports. It decides nothing and runs nothing. */
 import { generateKeyPairSync, type KeyObject, randomUUID } from 'node:crypto';
 import type { Identity } from '../../node-agent/link/index.ts';
 import { LEASE_PROFILES, PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../schemas/limits.ts';
@@ -38,7 +38,7 @@ export class BenchNode {
     return { url, cluster, node: this.name, clusterKey, history: null, key: this.#privateKey };
   }
 
-  /** What opens a WebSocket and begins its session. @param clusterKey public key of the cluster. */
+  /** The handshake that opens a WebSocket session. @param clusterKey public key of the cluster. */
   upgrade(cluster: string, clusterKey: string, path: string, nonce: string): Handshake {
     const own = newSessionKey();
     const who = { node: this.name, incarnation: this.incarnation, nonce };

@@ -3,9 +3,9 @@ import { figure, type Summary, spread, summarize, table } from './summary.ts';
 
 export interface Measured {
   readonly outageMs: number;
-  /** The resources' own starts of that takeover, by their ids, where the stack reports them. */
+  /** The start duration of each resource in the takeover, by id, if the stack reports it. */
   readonly startsMs?: Readonly<Record<string, number>>;
-  /** How long two living hosts had the address, by the kernel's own events. */
+  /** How long two running hosts held the address, according to kernel events. */
   readonly overlapMs?: number;
   readonly note?: string;
 }
@@ -13,7 +13,7 @@ export interface Measured {
 /** Contender, scenario → measurements. */
 export type Results = Record<string, Record<string, Measured[]>>;
 
-/** What nginx's OCF agent takes by itself, by hand on an idle host. */
+/** The durations of nginx's OCF agent, called directly on an idle host. */
 export interface OwnTimes {
   readonly start: Summary;
   readonly stop: Summary;
@@ -55,7 +55,7 @@ const present = (results: Results) => contenderNames.filter((name) => name in re
 const outagesMs = (results: Results, contender: string, scenario: string) =>
   results[contender]?.[scenario]?.map(({ outageMs }) => outageMs);
 
-/** What the client saw, and below it for how long two hosts had the address. */
+/** The client's downtimes, followed by the time for which two hosts held the address. */
 export function overview(results: Results): string {
   const outage = (contender: string, scenario: string) => {
     const found = outagesMs(results, contender, scenario);
@@ -98,8 +98,8 @@ export function ratios(results: Results): string {
 }
 
 /**
- * What is left of an outage without the resources' own times: nginx's by hand, the same for all, and for a stack that reports the starts
- * of its resources also all of these. A move contains nginx's stop, too.
+ * Each outage minus the resources' own durations: minus nginx's, which is the same for all stacks, and minus all starts
+ * if the stack reports them. A move also includes nginx's stop.
  */
 export function beyond(results: Results, own: OwnTimes): string {
   const rows = present(results)

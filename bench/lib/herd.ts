@@ -1,4 +1,4 @@
-/** Agents as far as the coordinator can tell: the product's own lease keeper and connection, with nothing to run. Their leases never end. */
+/** Minimal agents: the product's lease keeper and transport, without resources. Their leases never expire. */
 import { randomUUID } from 'node:crypto';
 import {
   attemptOf,
@@ -76,7 +76,7 @@ export class HerdAgent {
     return this.#transport.way === 'websocket';
   }
 
-  /** As if the other agent had just promised to keep out: what is measured is the coordinator. */
+  /** Fakes a fresh promise from the other agent, because only the coordinator is measured. */
   #promised(nowMs: number): KeepState {
     const { leases, timing } = this.#keep;
     const deadlineMs = nowMs + timing.leaseMs;
@@ -91,11 +91,11 @@ export class HerdAgent {
     const nowMs = clock();
     const { state, effects } = keep(this.#promised(nowMs), event, nowMs);
     this.#keep = state;
-    for (const effect of effects) this.#carryOut(effect);
+    for (const effect of effects) this.#execute(effect);
     this.#wait();
   }
 
-  #carryOut(effect: KeepEffect): void {
+  #execute(effect: KeepEffect): void {
     if (effect.kind === 'configure') {
       const groups = new Set(
         effect.config.groups.filter(({ on }) => on[0] === this.#keep.node).map(({ name }) => name),

@@ -2,7 +2,7 @@ import { type Host, installNginx, Lab, until, VIP } from '../../test/lab/index.t
 import { peerPackages } from './peer-packages.ts';
 import { pause, type Stack } from './stack.ts';
 
-/** What an administrator writes by hand: both BACKUP with nopreempt, so that a node that returns does not take the address back. */
+/** A typical configuration: both BACKUP with nopreempt, so that a returning node does not take the address back. */
 function configuration(name: string, priority: number, advertS: number): string {
   return `global_defs {
   router_id ${name}
@@ -22,7 +22,7 @@ vrrp_instance V {
 `;
 }
 
-/** keepalived moves the address between hosts on which nginx always runs; it does not look after nginx. */
+/** keepalived moves the address between hosts on which nginx always runs; it does not monitor nginx. */
 export async function startKeepalived(name: string, names: readonly string[], advertS: number): Promise<Stack> {
   const lab = await Lab.create({ hosts: names, packages: peerPackages });
   const observer = await lab.observe();

@@ -2,9 +2,9 @@
 import { parseArgs } from 'node:util';
 
 export interface BenchOptions {
-  /** Measurements of each thing. */
+  /** The number of measurements per case. */
   readonly runs: number;
-  /** A short look: fewer and shorter measurements, for trying the benchmark and not for figures. */
+  /** Takes fewer and shorter measurements, to try the benchmark out. */
   readonly quick: boolean;
   /** Names of the parts to measure; undefined: all. */
   readonly only: readonly string[] | undefined;
@@ -27,7 +27,7 @@ export function benchOptions(defaults: { runs: number; quickRuns: number }): Ben
   return { runs, quick: values.quick, only: values.only?.split(',') };
 }
 
-/** Is this part to be measured? */
+/** True if this part is to be measured. */
 export function wanted(options: BenchOptions, part: string): boolean {
   return options.only?.includes(part) ?? true;
 }

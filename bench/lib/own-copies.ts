@@ -1,7 +1,7 @@
 /**
- * Memory as one machine alone would show it. Hosts of the laboratory share the files of the machine below them, and a page that two
- * hosts map counts half for each: so each host gets its own copy of every file that its processes map. And a file that was just
- * written lies in the page cache in large pieces, which are then mapped whole: so the cache of the copies is dropped.
+ * Makes memory figures match those of a dedicated machine. Laboratory hosts share the machine's files, and a page
+ * mapped by two hosts counts half for each, so each host gets its own copy of every mapped file. A freshly written file
+ * sits in the page cache in large pieces, which are mapped whole, so the copies' cache is dropped.
  */
 import { copyFile, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -29,7 +29,7 @@ export async function copyToHost(host: Host, from: string, to: string): Promise<
   await copyFile(from, await host.path(to));
 }
 
-/** Drops what the page cache has of the host's own files. The host should be off: what is mapped stays. */
+/** Drops the host's own files from the page cache. The host should be off, because mapped pages stay. */
 export async function dropPageCache(lab: Lab, host: Host): Promise<number> {
   await mustRun(['sync', '--file-system', lab.dir]);
   const roots = [join(lab.dir, host.name, 'layers'), join(lab.dir, host.name, 'disk/srv')];

@@ -12,7 +12,7 @@ const dirs = {
   '/var/log/pacemaker': '770',
 };
 
-/** Two nodes need `two_node`; three have a majority of their own. Everything that is not said is Corosync's default. */
+/** Two nodes need `two_node`; three have a majority of their own. All other settings are Corosync's defaults. */
 function corosyncConf(lab: Lab): string {
   const hosts = [...lab.hosts.values()];
   const nodes = hosts.map(

@@ -1,4 +1,4 @@
-/** What a benchmark leaves: a table on standard output, and the same figures with their circumstances as JSON. */
+/** A benchmark's output: a table on standard output, and the same figures with their circumstances as JSON. */
 import { execFileSync } from 'node:child_process';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { availableParallelism, loadavg, release, totalmem } from 'node:os';
@@ -21,7 +21,7 @@ export interface Circumstances {
   readonly loadBefore: readonly number[];
 }
 
-/** Where, when and of what; read before anything is started, so that the load is that of the others. */
+/** Machine, time and commit. Call it before starting anything, so that the load excludes the benchmark. */
 export async function circumstances(): Promise<Circumstances> {
   const model = /^model name\s*: (.*)$/m.exec(await readFile('/proc/cpuinfo', 'utf8'))?.[1] ?? 'unknown processor';
   const system = /^PRETTY_NAME="(.*)"$/m.exec(await readFile('/etc/os-release', 'utf8'))?.[1] ?? 'unknown system';
@@ -40,7 +40,7 @@ function benchName(): string {
   return /([a-z]+)\.ts$/.exec(process.argv[1] ?? '')?.[1] ?? 'unknown';
 }
 
-/** Prints the tables below a line that says what they are of, and writes .cache/bench/NAME.json. */
+/** Prints the tables below a header, and writes .cache/bench/NAME.json. */
 export async function record(
   about: Circumstances,
   printed: readonly string[],

@@ -5,10 +5,10 @@ import { idPlaceholder, LoadSocket } from './socket.ts';
 import type { Server } from './workerd.ts';
 
 export const isRenewal = (text: Buffer) => text.includes('"verdict":"renewed"');
-/** What the coordinator sends unasked. */
+/** True for an unsolicited message from the coordinator. */
 export const isNoReply = (text: Buffer) => !text.subarray(0, 16).includes('"reply"');
 
-/** Asks as the administrator. @returns what is answered; throws at any problem. */
+/** Sends a request as the administrator. @returns the response body. @throws on any error. */
 export async function administer(
   server: Server,
   method: string,

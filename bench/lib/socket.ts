@@ -1,7 +1,7 @@
 /**
- * A WebSocket client that costs next to nothing, so that what is measured is the server: frames are made once, and only an id of fixed
- * length changes in place. Frames are masked with zeros, which RFC 6455 allows and which leaves the text as it is. Where there is a session,
- * what is sent is sealed as an agent does; the seal of what comes is only taken off.
+ * A very cheap WebSocket client, so that the server dominates the measurement: frames are built once, and only a
+ * fixed-length id changes in place. Frames are masked with zeros, which RFC 6455 allows and which leaves the text
+ * unchanged. In a session, outgoing messages are sealed as an agent's are; incoming seals are stripped unverified.
  */
 import { type KeyObject, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -13,7 +13,7 @@ import { SEAL_LENGTH, type Seal, sessionSchema, sessionWith } from '../../schema
 const ID_DIGITS = 10;
 export const idPlaceholder = '#'.repeat(ID_DIGITS);
 
-/** What begins a session. */
+/** The parameters that open a session. */
 export interface Handshake {
   readonly headers: Readonly<Record<string, string>>;
   readonly own: { readonly key: KeyObject; readonly publicKey: string };
@@ -29,11 +29,11 @@ export interface Handshake {
 export class LoadSocket {
   readonly #socket: Socket;
   #unread: Buffer = Buffer.alloc(0);
-  /** What comes before anybody listens: the beginning of a session. */
+  /** The message that opens a session, which arrives before a listener is set. */
   readonly #first = Promise.withResolvers<string>();
   #onText: (text: Buffer) => void = (text) => this.#first.resolve(text.toString());
   #text: Buffer = Buffer.alloc(0);
-  /** Of a session. */
+  /** Seals the outgoing messages of a session. */
   #up: Seal | undefined;
   #frame: Buffer = Buffer.alloc(0);
   #idAt = 0;
@@ -79,7 +79,7 @@ export class LoadSocket {
     this.#up = seals.up;
   }
 
-  /** Why it broke; undefined while it is open. */
+  /** Why the socket failed; undefined while it is open. */
   get problem(): string | undefined {
     return this.#problem;
   }
@@ -88,7 +88,7 @@ export class LoadSocket {
     this.#onText = listener;
   }
 
-  /** @param text what every message says from now on; `idPlaceholder` in it becomes a number. */
+  /** @param text the content of every message from now on; `idPlaceholder` in it becomes a number. */
   prepare(text: string): void {
     this.#text = Buffer.from(text);
     this.#idAt = this.#text.indexOf(idPlaceholder);

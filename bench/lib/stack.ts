@@ -1,6 +1,6 @@
 /**
- * A cluster product under test, whichever it is: the same hosts, the same web server behind the same address, the same client. The
- * benchmark breaks things by the hosts alone and asks the client; a stack only knows how to be set up, asked and told.
+ * A cluster product under test. All use the same hosts, web server, address and client. The benchmark injects faults
+ * through the hosts and measures at the client; a stack provides only setup, queries and commands.
  */
 import { readFileSync } from 'node:fs';
 import { Client, type Host, type Lab, monotonicMs, type Observer, until, VIP } from '../../test/lab/index.ts';
@@ -10,36 +10,36 @@ export interface Stack {
   readonly lab: Lab;
   readonly observer: Observer;
   readonly names: readonly string[];
-  /** Does it look after the service, so that a kill is its affair? */
+  /** True if the stack monitors the service and recovers it after a kill. */
   readonly watchesService: boolean;
   /** Resolves when every node is up and could take over, and nothing is under way. */
   healthy(): Promise<void>;
-  /** A planned move of everything away from this node. Resolves when it was asked for, or done. */
+  /** A planned move of all resources off this node. Resolves when it is requested or complete. */
   move(from: string, to: string): Promise<void>;
-  /** What an operator does after an incident: lifts the constraint of a move, forgets failures, starts what was stopped by hand. */
+  /** Cleans up after an incident: clears move constraints and fail counts, and starts manually stopped daemons. */
   tidy(): Promise<void>;
   /** Switches everything on, as after a power failure of the whole room. All hosts are off. */
   coldStart(): Promise<void>;
-  /** Own durations of the resources of the group's last start, ms, where the stack tells them. */
+  /** The duration of each resource's last start, ms, if the stack reports it. */
   ownStarts(): Promise<Readonly<Record<string, number>>>;
   close(): Promise<void>;
 }
 
 export const pause = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
 
-/** A client that asks the virtual address every 20 ms, once it answers. */
+/** Starts a client that polls the virtual address every 20 ms, and waits for the first response. */
 export async function startClient(lab: Lab): Promise<Client> {
   const client = await Client.start(lab.client, { kind: 'http', address: VIP });
   await client.nextAnswer(60_000);
   return client;
 }
 
-/** Who answers now: the body of an answer names its host. */
+/** The host that serves now, as named in the response body. */
 export async function whoAnswers(client: Client): Promise<string> {
   return (await client.nextAnswer(60_000)).text;
 }
 
-/** Waits until the client has been answered without a pause for this long, by anyone but `not`; throws after two minutes. */
+/** Waits for `steadyMs` of uninterrupted responses from any host but `not`. Throws after two minutes. */
 export async function answersSteadily(client: Client, sinceMs: number, steadyMs: number, not?: string): Promise<void> {
   await until(
     () => {
@@ -61,7 +61,7 @@ export function killAll(host: Host, comm: string): number {
   return pids.length;
 }
 
-/** Name of a process by its pid out here; empty when it has ended. */
+/** The name of a process, by its PID outside the host; empty if it has exited. */
 export function commOf(pid: number): string {
   try {
     return readFileSync(`/proc/${pid}/comm`, 'utf8').trim();

@@ -1,4 +1,4 @@
-/** What processes use, as the kernel counts it. */
+/** Memory and CPU usage of processes, as the kernel accounts it. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Host } from '../../test/lab/index.ts';
@@ -10,11 +10,11 @@ export interface ProcessMemory {
   readonly pssMiB: number;
   readonly rssMiB: number;
   readonly privateMiB: number;
-  /** Of the PSS, pages of files: the kernel may drop and read them again. */
+  /** The file-backed share of the PSS, which the kernel may evict. */
   readonly fileMiB: number;
 }
 
-/** PSS, RSS and private memory of each process of a host for which `count` says yes. Throws if one of them cannot be read. */
+/** PSS, RSS and private memory of each process of a host that `count` accepts. Throws if one of them cannot be read. */
 export async function memoryOf(host: Host, count: (name: string) => boolean): Promise<ProcessMemory[]> {
   const found: ProcessMemory[] = [];
   for (const pid of host.processes()) {
@@ -24,7 +24,7 @@ export async function memoryOf(host: Host, count: (name: string) => boolean): Pr
     const mebibytes = (key: string) =>
       Number(new RegExp(`^${key}: +(\\d+) kB`, 'm').exec(text)?.[1] ?? Number.NaN) / 1_024;
     found.push({
-      // Node names its main thread, and with it the process, so.
+      // Node gives this name to its main thread, and thereby to the process.
       name: name === 'MainThread' ? 'holdfast agent' : name,
       pid,
       pssMiB: mebibytes('Pss'),

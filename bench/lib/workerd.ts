@@ -18,7 +18,7 @@ export interface Server {
 }
 
 /** Whatever happens to this process, the server ends with it. */
-const withUs = ['--pdeathsig', 'KILL'];
+const dieWithParent = ['--pdeathsig', 'KILL'];
 
 async function workingDirectory(): Promise<string> {
   const parent = join(repoRoot, '.cache/bench');
@@ -69,7 +69,7 @@ export async function serveCoordinator(): Promise<Server> {
 
 async function serveIn(dir: string, port: number): Promise<Server & { child: ChildProcess }> {
   const serve = ['serve', '--listen', `127.0.0.1:${port}`, '--data', join(dir, 'data')];
-  const child = spawn('setpriv', [...withUs, join(repoRoot, 'dist/holdfast'), ...serve], {
+  const child = spawn('setpriv', [...dieWithParent, join(repoRoot, 'dist/holdfast'), ...serve], {
     stdio: ['ignore', 'pipe', 'inherit'],
     env: { ...process.env, HOLDFAST_REQUESTS_PER_MINUTE: '0' },
   });
@@ -78,7 +78,7 @@ async function serveIn(dir: string, port: number): Promise<Server & { child: Chi
   return { ...server, token, child };
 }
 
-/** The same, which can be away for a while: it comes back at the same address with its data. */
+/** Like `serveCoordinator`, but it can be stopped for a while, and returns at the same address with its data. */
 export async function serveWithOutages(): Promise<Server & { away(ms: number): Promise<void> }> {
   const dir = await workingDirectory();
   let server = await serveIn(dir, 0);
@@ -112,7 +112,7 @@ export async function serveBare(): Promise<Server> {
     `--directory-path=objects=${join(dir, 'objects')}`,
     '--control-fd=3',
   ];
-  const child = spawn('setpriv', [...withUs, ...workerd], {
+  const child = spawn('setpriv', [...dieWithParent, ...workerd], {
     stdio: ['ignore', 'inherit', 'inherit', 'pipe'],
   });
   const control = child.stdio[3];

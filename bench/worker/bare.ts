@@ -1,5 +1,5 @@
 /**
- * What bench:renew measures the coordinator against, on the same workerd: an object that does only the group commit, one that does only
+ * The baselines of bench:renew, on the same workerd: an object that does only the group commit, one that does only
  * an echo, and an echo behind the coordinator's own authentication and schema check.
  */
 import { DurableObject } from 'cloudflare:workers';
@@ -26,7 +26,7 @@ function acceptAny(ctx: DurableObjectState): Response {
   return new Response(null, { status: 101, webSocket: client });
 }
 
-/** Gathers messages as long as the coordinator gathers repeated renewals, writes one row, and answers each with itself. */
+/** Batches messages for as long as the coordinator batches repeated renewals, writes one row, and echoes each. */
 export class GroupCommit extends DurableObject<Env> {
   #pending: { readonly socket: WebSocket; readonly message: string }[] = [];
 
@@ -89,7 +89,7 @@ export class Checked extends DurableObject<Env> {
     return accepted.ok ? accepted.value : Response.json(accepted.problem, { status: 400 });
   }
 
-  /** Makes a member and answers with a nonce. */
+  /** Enrols a node and responds with a nonce. */
   #enrol(name: string, publicKey: string): Response {
     this.#state = withNode(this.#state, newNode(name, publicKey, 0));
     const nonce = this.#authentication.nonceFor({ node: name, member: '' });

@@ -1,4 +1,4 @@
-/** The switches of the make-believe machines, above the dashboard, which is logged in before it starts. */
+/** The switches of the simulated machines, above the dashboard, which is logged in before it starts. */
 /// <reference types="vite/client" />
 import { signal } from '@preact/signals';
 import { render } from 'preact';

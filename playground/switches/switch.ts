@@ -1,4 +1,4 @@
-/** What the page and the playground tell each other. */
+/** The messages between the page and the playground. */
 
 /** True: on, or plugged in. */
 export interface Switch {

@@ -1,6 +1,6 @@
 /**
- * The arm64 programs under qemu-aarch64. The kernel is told of no emulator, so each program is replaced by a script that names it.
- * The emulator is too slow for the times of a lease; this shows that the programs work, not how fast.
+ * The arm64 programs under qemu-aarch64. No emulator is registered with the kernel, so each program gets a wrapper
+ * script. The emulator is too slow for the times of a lease; this shows that the programs work, not how fast.
  */
 import { equal, match } from 'node:assert/strict';
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
@@ -34,19 +34,19 @@ after(() => rm(work, { recursive: true, force: true }));
 
 test('every program starts, also with pages of 64 KiB', async () => {
   for (const pageBytes of ['4096', '65536']) {
-    const said = async (program: string, ...args: string[]) => {
+    const outputOf = async (program: string, ...args: string[]) => {
       const { stdout, stderr } = await run([...QEMU, '-p', pageBytes, join(lib, program), ...args]);
       return stdout + stderr;
     };
-    equal(await said('holdfast', '--version'), `${manifest.version}\n`);
-    match(await said('holdfast-guard', '--version'), /^holdfast-guard /);
-    match(await said('holdfast-drbd', '--help'), /fence-peer/);
-    match(await said('holdfast-journal', '/bin/echo', 'became'), /^became$/m);
-    match(await said('coordinator/workerd', '--version'), /^workerd /);
+    equal(await outputOf('holdfast', '--version'), `${manifest.version}\n`);
+    match(await outputOf('holdfast-guard', '--version'), /^holdfast-guard /);
+    match(await outputOf('holdfast-drbd', '--help'), /fence-peer/);
+    match(await outputOf('holdfast-journal', '/bin/echo', 'became'), /^became$/m);
+    match(await outputOf('coordinator/workerd', '--version'), /^workerd /);
   }
 });
 
-test('the guard takes the address away when its agent is dead', async () => {
+test('the guard removes the address when its agent is dead', async () => {
   await writeScript(join(native, 'holdfast-guard'), join(lib, 'holdfast-guard'));
   const hosts = ['alice', 'bob'];
   const document = documentOf(hosts, [resources.vip]);
@@ -56,12 +56,12 @@ test('the guard takes the address away when its agent is dead', async () => {
   const hasAddress = async () => (await owner.mustExec(['ip', '-o', 'address'])).includes(`${VIP}/`);
   await until(hasAddress, { ...WAIT, what: 'the address' });
   await cluster.product.agent(owner).stop('SIGKILL');
-  await until(async () => !(await hasAddress()), { ...WAIT, what: 'the address to go' });
+  await until(async () => !(await hasAddress()), { ...WAIT, what: 'the address to be removed' });
   await cluster.product.agent(owner).start();
   await cluster.event('agent.fuse-fired', { node: owner.name, group: 'web' });
 });
 
-test('serve runs workerd, and a node joins the cluster that it keeps', async () => {
+test('serve runs workerd, and a node joins its cluster', async () => {
   await rename(join(lib, 'coordinator/workerd'), join(work, 'workerd'));
   await writeScript(join(lib, 'coordinator/workerd'), join(work, 'workerd'));
   await writeScript(join(work, 'holdfast'), join(lib, 'holdfast'));

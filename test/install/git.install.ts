@@ -1,4 +1,4 @@
-/** An installation by npm from a git URL, which builds. One node is installed so, because a build takes minutes. */
+/** Installation by npm from a git URL, which builds from source. Only one node uses it: a build takes minutes. */
 import { equal, match, notEqual } from 'node:assert/strict';
 import { test } from 'node:test';
 import manifest from '../../package.json' with { type: 'json' };

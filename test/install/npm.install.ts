@@ -65,7 +65,7 @@ for (const { number, suite } of DEBIANS)
       await world.witnessFailover();
     });
 
-    await t.test('units install changes nothing a second time, and is refused to others than root', async () => {
+    await t.test('units install is idempotent and requires root', async () => {
       const agent = await world.type('bob', pidOf('holdfast'));
       const { schema, changed } = JSON.parse(await world.type('bob', 'holdfast units install --json'));
       deepEqual([schema, changed], ['holdfast/units-installed/v1', false]);
@@ -73,7 +73,7 @@ for (const { number, suite } of DEBIANS)
       equal((await world.attempt('bob', 'setpriv --reuid=65534 holdfast units install')).code, 77);
     });
 
-    await t.test('an upgrade replaces agent, guard and coordinator, and the service goes on', async () => {
+    await t.test('an upgrade replaces agent, guard and coordinator, and the service keeps running', async () => {
       await world.servedBy('bob');
       const pids = () =>
         Promise.all(['nginx', 'holdfast', 'holdfast-guard'].map((unit) => world.type('bob', pidOf(unit))));

@@ -30,7 +30,7 @@ interface Component {
 }
 
 for (const { architecture, cpu } of PLATFORMS) {
-  test(`the SBOM for ${architecture} has both packages by their hashes, and all that is in them with a licence`, () => {
+  test(`the SBOM for ${architecture} has both packages by their hashes, and a licence for every component`, () => {
     const read = (file: string) => readFileSync(join(releaseDir, file), 'utf8');
     const components: Component[] = JSON.parse(read(`holdfast_${version}_${architecture}.cdx.json`)).components;
     const debs = ['holdfast', 'holdfast-coordinator'];

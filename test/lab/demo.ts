@@ -19,11 +19,11 @@ import {
 
 const names = ['alice', 'bob', 'carol'];
 const DATABASE = '/srv/mysql';
-/** One disk that all three reach, as a storage network would give it. These hosts have no watchdog, so the document says whose risk that is. */
+/** One disk shared by all three hosts, as on a SAN. They have no watchdog, so the document accepts that risk. */
 const MOUNT = `      - mount: { device: /dev/shared0, directory: ${DATABASE}, fstype: ext4, disk: shared, acceptRisk: shared-disk-without-watchdog }`;
 const startedMs = monotonicMs();
 
-function say(text: string): void {
+function log(text: string): void {
   const seconds = ((monotonicMs() - startedMs) / 1_000).toFixed(1).padStart(5);
   process.stdout.write(`[${seconds} s] ${text}\n`);
 }
@@ -46,13 +46,13 @@ async function demo(): Promise<number> {
     );
     return 1;
   }
-  say('unpacking MariaDB, nginx and resource-agents for the hosts (nothing is installed on this machine)');
+  log('unpacking MariaDB, nginx and resource-agents for the hosts (nothing is installed on this machine)');
   await preparePackages();
   const withoutDisk = await disksUnavailable();
-  if (withoutDisk !== undefined) say(`without a file system of its own: ${withoutDisk}`);
+  if (withoutDisk !== undefined) log(`without a file system of its own: ${withoutDisk}`);
   const mount = withoutDisk === undefined ? [MOUNT] : [];
   const document = documentOf(names, [resources.vip, ...mount, resources.mariadb, resources.nginx]);
-  say('three hosts, one coordinator; applying one document:');
+  log('three hosts, one coordinator; applying one document:');
   process.stdout.write(`${indented(document)}\n`);
   await using cluster = await Cluster.start({
     services: ['nginx', 'mariadb'],
@@ -67,7 +67,7 @@ async function demo(): Promise<number> {
   }
   await cluster.product.apply(document);
   const owner = await cluster.settled('running', { deadlineMs: 40_000 });
-  say(`${owner} runs it all`);
+  log(`${owner} runs it all`);
   const web = await Client.start(cluster.lab.client, { kind: 'http', address: VIP });
   const database = await Client.start(cluster.lab.client, { kind: 'mariadb', address: VIP });
   await web.nextAnswer(10_000);
@@ -77,14 +77,14 @@ async function demo(): Promise<number> {
 
   const cutMs = monotonicMs();
   await cluster.host(owner).powerCut();
-  say(`${owner} has lost power; a client asks http://${VIP}/ every 20 ms`);
+  log(`${owner} has lost power; a client asks http://${VIP}/ every 20 ms`);
   await until(() => (web.lastAnswer?.text ?? owner) !== owner, {
     deadlineMs: 40_000,
     what: 'the web server on another host',
   });
   const next = await cluster.settled('running', { deadlineMs: 10_000 });
   await database.nextAnswer(10_000);
-  say(`${next} answers behind the same address`);
+  log(`${next} answers behind the same address`);
 
   const outageMs = web.longestGap(cutMs);
   const status = await cluster.status();
@@ -92,8 +92,8 @@ async function demo(): Promise<number> {
   const startsMs = starts.reduce((sum, resource) => sum + (resource.startMs ?? 0), 0);
   const overlaps = await cluster.observer.overlaps({ sinceMs: 0 });
   process.stdout.write(`\n$ holdfast why web\n${await cluster.product.mustCli(['why', 'web'])}\n`);
-  const story = (await cluster.product.mustCli(['events'])).split('\n').slice(-9).join('\n');
-  process.stdout.write(`$ holdfast events | tail\n${story}\n`);
+  const lastEvents = (await cluster.product.mustCli(['events'])).split('\n').slice(-9).join('\n');
+  process.stdout.write(`$ holdfast events | tail\n${lastEvents}\n`);
   process.stdout.write(
     [
       `outage as the client saw it       ${seconds(outageMs)}`,

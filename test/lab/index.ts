@@ -3,9 +3,9 @@
  *
  *   hosts/       machines, their networks and disks
  *   product/     Holdfast on them: coordinator, agents, command line, also of other versions
- *   services/    what groups run, and programs that tests start beside them
- *   observers/   who had an address when, and what a client noticed
- *   scenarios/   the tests, by subject; steps.ts has what they share
+ *   services/    services for groups, and programs that tests start beside them
+ *   observers/   address holders over time, and client downtime
+ *   scenarios/   the tests, by subject; steps.ts has their shared steps
  *   acceptance/  one scenario for each promise to users, which `npm test` runs
  *   storm/       random faults
  */

@@ -46,14 +46,14 @@ function namespaces(): Set<string> {
       try {
         found.add(readlinkSync(`/proc/${pid}/ns/${kind}`));
       } catch {
-        // The process ended while we looked, or is a zombie.
+        // The process ended meanwhile, or is a zombie.
       }
     }
   }
   return found;
 }
 
-/** Everything by which a laboratory can be seen from outside. */
+/** All traces of a laboratory on the machine. */
 function traces(lab: { id: string; namespaces: readonly string[] }): string[] {
   const living = namespaces();
   const found = lab.namespaces.filter((namespace) => living.has(namespace));
@@ -107,12 +107,12 @@ describe('the laboratory', { skip: labUnavailable() ?? false, timeout: 120_000 }
   });
 
   test('a host has its own control groups, and its processes are in them', async () => {
-    const told = await alice.mustExec(['cat', '/proc/self/cgroup'], { cgroup: 'system.slice/thing.service' });
-    assert.match(told, /^0::\/system\.slice\/thing\.service$/m);
+    const cgroups = await alice.mustExec(['cat', '/proc/self/cgroup'], { cgroup: 'system.slice/thing.service' });
+    assert.match(cgroups, /^0::\/system\.slice\/thing\.service$/m);
     assert.match(await alice.mustExec(['cat', '/sys/fs/cgroup/init.scope/cgroup.procs']), /^1$/m);
   });
 
-  test('what a host writes stays in the host', async () => {
+  test('a host’s writes stay inside the host', async () => {
     await alice.mustExec([
       'sh',
       '-c',
@@ -130,13 +130,16 @@ describe('the laboratory', { skip: labUnavailable() ?? false, timeout: 120_000 }
     assert.deepEqual([done.code, done.stdout], [0, 'started\n']);
     await until(() => observer.runners('sleep').includes('alice'), {
       deadlineMs: 30_000,
-      what: 'the observer to see it',
+      what: 'the observer to see the process',
     });
     await alice.mustExec(['killall', 'sleep']);
-    await until(() => !observer.runners('sleep').includes('alice'), { deadlineMs: 30_000, what: 'it to be gone' });
+    await until(() => !observer.runners('sleep').includes('alice'), {
+      deadlineMs: 30_000,
+      what: 'the process to be gone',
+    });
   });
 
-  test('cutting one link leaves the other, and mending it brings it back', async () => {
+  test('cutting one link leaves the other, and a repair restores it', async () => {
     for (const direction of ['both', 'in', 'out'] as const) {
       await alice.cut('lan', direction);
       assert.equal(await reaches(bob, alice.address('lan')), false, `lan, ${direction}`);
@@ -151,7 +154,7 @@ describe('the laboratory', { skip: labUnavailable() ?? false, timeout: 120_000 }
     await until(() => reaches(alice, lab.arbiter.address('uplink')), { deadlineMs: 30_000, what: 'the uplink' });
   });
 
-  test('a program’s pid is the one seen out here, so that it can be stopped and killed', async () => {
+  test('a program’s PID is its outside PID, so that a test can signal it', async () => {
     const program = await alice.spawn(['sleep', '1000']);
     assert.match(readFileSync(`/proc/${program.pid}/comm`, 'utf8'), /sleep/);
     program.kill('SIGSTOP');
@@ -161,7 +164,7 @@ describe('the laboratory', { skip: labUnavailable() ?? false, timeout: 120_000 }
     assert.deepEqual(await program.exited, { code: null, signal: 'SIGKILL' });
   });
 
-  test('a unit comes back after 100 ms, until it is stopped for good', async () => {
+  test('a unit restarts after 100 ms unless it is stopped', async () => {
     const unit = alice.unit('sleeper', ['sleep', '1000']);
     await unit.start();
     const first = unit.process?.pid;
@@ -211,7 +214,7 @@ describe('the laboratory', { skip: labUnavailable() ?? false, timeout: 120_000 }
     assert.deepEqual(await observer.overlaps(), []);
   });
 
-  test('a reboot in order ends units by SIGTERM and starts them again', async () => {
+  test('a clean reboot ends units by SIGTERM and starts them again', async () => {
     const unit = bob.unit(
       'rebooted',
       ['sh', '-c', 'trap "echo asked >/srv/asked; exit 0" TERM; >/srv/trapped; while :; do sleep 0.05; done'],
@@ -229,7 +232,7 @@ describe('the laboratory', { skip: labUnavailable() ?? false, timeout: 120_000 }
     await unit.stop('SIGKILL');
   });
 
-  test('the observer finds an address on two hosts, however short, and says for how long', async () => {
+  test('the observer detects an address on two hosts, however briefly, and reports the duration', async () => {
     for (const [address, prefix] of [
       [virtual, 32],
       [virtual6, 128],
@@ -360,7 +363,7 @@ describe('the laboratory', { skip: labUnavailable() ?? false, timeout: 120_000 }
     assert.equal((await ocf(bob, mariadb, 'stop')).code, 0);
   });
 
-  test('the test agents behave, and each misbehaves in its own way when told to', async () => {
+  test('the test agents work, and each shows its own fault on demand', async () => {
     await installTestAgents(alice);
     const agent = (name: string) => ({ agent: `holdfast-test:${name}`, params: {} });
     const codes = async (name: string, ...actions: string[]) => {
@@ -468,8 +471,8 @@ console.log(JSON.stringify({ id: lab.id, inits: [...lab.hosts.values(), lab.arbi
     const gone = new Promise((resolve) => owner.once('exit', resolve));
     owner.kill('SIGKILL');
     await gone;
-    const rest = () => traces({ ...made, id: 'none' });
-    await until(() => rest().length === 0, { deadlineMs: 30_000, what: 'its namespaces to end' });
+    const remaining = () => traces({ ...made, id: 'none' });
+    await until(() => remaining().length === 0, { deadlineMs: 30_000, what: 'its namespaces to end' });
     const swept = async () => {
       const next = await Lab.create({ hosts: [] });
       await next.close();
@@ -479,7 +482,7 @@ console.log(JSON.stringify({ id: lab.id, inits: [...lab.hosts.values(), lab.arbi
     await rm(join(script, '..'), { recursive: true });
   });
 
-  test('two laboratories run side by side without hearing each other', async () => {
+  test('two laboratories run side by side in isolation', async () => {
     await using one = await Lab.create({ hosts: ['alice'] });
     await using other = await Lab.create({ hosts: ['bob'] });
     assert.notEqual(one.id, other.id);

@@ -1,11 +1,11 @@
-/** `npm run test:lab`: builds, then runs what measures real time, one file at a time: the laboratory and the guard. */
+/** `npm run test:lab`: builds, then runs the real-time tests, one file at a time: the laboratory and the guard. */
 import { built, command, concluded, runFiles } from '../runner.ts';
 import { filesNamed, filesOf, LAB, UsageError } from '../tiers.ts';
 import { changedSince, concerned } from './changed.ts';
 
 const USAGE = `npm run test:lab [-- OPTION… FILE…]
-  FILE…             those alone; left out: every one, about 80 minutes on two cores that do nothing else
-  --changed COMMIT  those that concern what differs from the commit (HEAD, when left out), committed since or not
+  FILE…             only these files; default: all, about 80 minutes on two cores that do nothing else
+  --changed COMMIT  the tests affected by changes since COMMIT (default: HEAD), committed or not
   --list            their names, and nothing is run`;
 
 function changedFiles(words: readonly string[]): readonly string[] {

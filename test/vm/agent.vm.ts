@@ -1,4 +1,4 @@
-/** The agent or its whole machine stops in the middle of its work, and goes on later. */
+/** The agent or its whole machine stops in the middle of its work, and resumes later. */
 import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -23,22 +23,22 @@ async function demotedAtMs(machine: Machine): Promise<number> {
 }
 
 /** Reports how long before the grant to the other node the old owner was demoted, ms. */
-async function demotedBeforeGrantMs({ say, cluster, owner }: Stage): Promise<number> {
+async function demotedBeforeGrantMs({ say: log, cluster, owner }: Stage): Promise<number> {
   const { lastGrant } = await cluster.product.why(GROUP);
   equal(lastGrant?.cause, 'lease-expired');
   const earlierMs = Date.parse(lastGrant?.at ?? '') - (await demotedAtMs(owner));
-  say(`demoted ${Math.round(earlierMs)} ms before the grant`);
+  log(`demoted ${Math.round(earlierMs)} ms before the grant`);
   return earlierMs;
 }
 
-scenario('SIGSTOP of the agent: the guard takes everything away, the other node is promoted', async (stage) => {
+scenario('SIGSTOP of the agent: the guard fences the group, the other node is promoted', async (stage) => {
   const { cluster, owner, other } = stage;
   await owner.mustExec('systemctl kill --kill-whom=main --signal=SIGSTOP holdfast.service');
   await cluster.product.settled(GROUP, 'running', { on: other.name, deadlineMs: 180_000 });
   await demotedBeforeGrantMs(stage);
   deepEqual(await cluster.holders(), [other.name]);
   equal((await owner.exec('pgrep -x mariadbd')).stdout, '', 'no database where the agent is stopped');
-  // where the guard has not ended it already, and systemd started another one
+  // needed only if the guard has not killed the agent, which systemd would have restarted
   await owner.exec('systemctl kill --kill-whom=main --signal=SIGCONT holdfast.service');
 });
 
@@ -53,7 +53,7 @@ async function running(machine: Machine): Promise<Record<'agent' | 'guard' | 'da
 scenario(
   'the package is upgraded on both nodes under load: new agents and guards, and the database does not notice',
   async (stage) => {
-    const { say, cluster, owner, other, writer, sinceMs } = stage;
+    const { say: log, cluster, owner, other, writer, sinceMs } = stage;
     const before = { owner: await running(owner), other: await running(other) };
     const epoch = (await cluster.product.why(GROUP)).lastGrant?.epoch;
     const dir = await mkdtemp(join(tmpdir(), 'holdfast-newer-'));
@@ -71,8 +71,8 @@ scenario(
       notEqual(after[which].guard, before[which].guard, 'another guard');
       equal(after[which].database, before[which].database, 'the same database');
     }
-    equal((await cluster.product.why(GROUP)).lastGrant?.epoch, epoch, 'nothing was granted anew');
-    say(`longest pause of the writer ${Math.round(writer.longestGap(sinceMs).ms)} ms`);
+    equal((await cluster.product.why(GROUP)).lastGrant?.epoch, epoch, 'there was no new grant');
+    log(`longest pause of the writer ${Math.round(writer.longestGap(sinceMs).ms)} ms`);
     await cluster.configure({});
   },
   async (cluster) => {
@@ -81,11 +81,11 @@ scenario(
   },
 );
 
-/** systemd does not start the agent anew after this. */
+/** A drop-in that keeps systemd from restarting the agent. */
 const STAY_DOWN = '/run/systemd/system/holdfast.service.d/stay-down.conf';
 
 scenario(
-  'SIGKILL of the agent, and none comes after it: the guard demotes DRBD before the group is granted elsewhere',
+  'SIGKILL of the agent without a restart: the guard demotes DRBD before the group is granted elsewhere',
   async (stage) => {
     const { cluster, owner, other } = stage;
     await owner.mustExec('systemctl kill --kill-whom=main --signal=SIGKILL holdfast.service');
@@ -98,7 +98,7 @@ scenario(
       equal(
         (await owner.exec('systemctl is-active holdfast.service')).stdout.trim(),
         'failed',
-        'no agent came after it',
+        'the agent was not restarted',
       );
       const earlierMs = await demotedBeforeGrantMs(stage);
       ok(earlierMs > 0, `demoted ${-earlierMs} ms after the grant`);
@@ -121,7 +121,7 @@ scenario(
 );
 
 scenario(
-  'the whole machine is suspended for longer than its lease: when it goes on, it leaves the group to the next owner',
+  'the whole machine is suspended for longer than its lease: when it resumes, it leaves the group to the next owner',
   async (stage) => {
     const { cluster, owner, other } = stage;
     owner.freeze();

@@ -1,4 +1,4 @@
-/** Mistakes that people make with DRBD by hand: the product names each with its fix, and nothing is interrupted. */
+/** Operator errors with DRBD: the product reports each with its fix, and the service is not interrupted. */
 import { equal, match } from 'node:assert/strict';
 import { monotonicMs, until } from '../lab/index.ts';
 import { GROUP } from './cluster/cluster.ts';
@@ -21,7 +21,7 @@ async function shown(what: string, ask: () => Promise<string>, line: RegExp): Pr
 const doctorOn = async (machine: Machine) =>
   (await machine.exec('holdfast doctor --node-only', { deadlineMs: 120_000 })).stdout;
 
-/** Nothing was granted since, and the client goes on. */
+/** Asserts that there was no new grant, and that the client still writes. */
 async function untouched({ cluster, owner, writer }: Stage, epoch: number | undefined): Promise<void> {
   await writer.acknowledgedAfter(monotonicMs(), 60_000);
   equal(await cluster.product.settled(GROUP, 'running'), owner.name);
@@ -29,14 +29,18 @@ async function untouched({ cluster, owner, writer }: Stage, epoch: number | unde
 }
 
 scenario(
-  'somebody disconnects DRBD: why and doctor say StandAlone, and the command they name heals it',
+  'somebody disconnects DRBD: why and doctor say StandAlone, and the command they name repairs it',
   async (stage) => {
-    const { say, cluster, other } = stage;
+    const { say: log, cluster, other } = stage;
     const epoch = (await cluster.product.why(GROUP)).lastGrant?.epoch;
     await other.mustExec('drbdadm disconnect r0');
     const doctor = async () => (await cluster.product.cli(['doctor', '--cluster-only'])).stdout;
-    say(await shown('doctor to name it', doctor, new RegExp(`^.*${other.name}.*StandAlone.*$`, 'm')));
-    const local = await shown('doctor on the node to name it', () => doctorOn(other), /^.*r0 is not connected.*$/m);
+    log(await shown('doctor to report StandAlone', doctor, new RegExp(`^.*${other.name}.*StandAlone.*$`, 'm')));
+    const local = await shown(
+      'doctor on the node to report the disconnect',
+      () => doctorOn(other),
+      /^.*r0 is not connected.*$/m,
+    );
     match(local, /StandAlone|does not try/);
     await untouched(stage, epoch);
     match(await doctorOn(other), /drbdadm connect r0/);
@@ -48,19 +52,23 @@ scenario(
 scenario(
   'a DRBD resource has different settings on the two nodes: the doctor names the section and the fix',
   async (stage) => {
-    const { say, cluster, other } = stage;
+    const { say: log, cluster, other } = stage;
     const epoch = (await cluster.product.why(GROUP)).lastGrant?.epoch;
     await other.mustExec("sed -i 's/ping-int 3;/ping-int 9;/' /etc/drbd.d/r0.res && drbdadm adjust r0");
     const doctor = async () => (await cluster.product.cli(['doctor', '--cluster-only'])).stdout;
-    say(
-      await shown('doctor to name it', doctor, /^.*not configured alike on alice and bob: something in its `net`.*$/m),
+    log(
+      await shown(
+        'doctor to report the difference',
+        doctor,
+        /^.*not configured alike on alice and bob: something in its `net`.*$/m,
+      ),
     );
     await untouched(stage, epoch);
     await other.mustExec("sed -i 's/ping-int 9;/ping-int 3;/' /etc/drbd.d/r0.res && drbdadm adjust r0");
     await until(async () => !(await doctor()).includes('not configured alike'), {
       deadlineMs: 60_000,
       everyMs: 500,
-      what: 'doctor to find them alike',
+      what: 'doctor to find equal settings',
     });
   },
 );

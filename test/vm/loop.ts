@@ -1,6 +1,6 @@
 /**
- * `npm run vm:loop -- --failovers N`: one cluster, N failovers one after the other, of changing causes; 30 when left out. Ends at the
- * first that loses a row, promotes two or does not come back.
+ * `npm run vm:loop -- --failovers N`: one cluster, N failovers one after the other, of changing causes (default: 30).
+ * Ends at the first that loses a row, promotes two or does not come back.
  */
 import { parseArgs } from 'node:util';
 import { GROUP, VmCluster } from './cluster/cluster.ts';
@@ -27,7 +27,7 @@ const causes: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
     await stage.owner.exec('systemctl kill --kill-whom=main --signal=SIGCONT holdfast.service');
   },
   'kernel panic': async (stage) => {
-    // nothing answers to this any more
+    // this command never returns
     await stage.owner.exec('echo c > /proc/sysrq-trigger', { deadlineMs: 2_000 }).catch(() => undefined);
     await there(stage);
   },

@@ -1,4 +1,4 @@
-/** The coordinator is away, and one machine after the other is lost: what DRBD, the database and its writer make of that. */
+/** DRBD, the database and its writer while machines are lost one by one during a coordinator outage. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { monotonicMs, until } from '../lab/index.ts';
 import { GROUP } from './cluster/cluster.ts';
@@ -10,20 +10,20 @@ import type { Machine } from './machines/machine.ts';
 
 const GUARD_STATE = `perl -MIO::Socket::UNIX -e '$s = IO::Socket::UNIX->new("/var/lib/holdfast/guard.sock"); print $s "state\\n"; while (<$s>) { print; last if /^end$/ }'`;
 
-/** The coordinator goes; resolves when the owner needs the other node no more either. */
+/** Stops the coordinator, and waits until the other node abstains. */
 async function leaveAlone({ cluster, owner, other }: Stage): Promise<void> {
   await cluster.product.stopCoordinator();
   const needsNobody = async () =>
     new RegExp(`^group ${GROUP} .*~${other.name}`, 'm').test((await owner.exec(GUARD_STATE)).stdout);
-  await until(needsNobody, { deadlineMs: 60_000, everyMs: 250, what: `${other.name} to keep out` });
+  await until(needsNobody, { deadlineMs: 60_000, everyMs: 250, what: `${other.name} to abstain` });
 }
 
 const databaseOn = async (machine: Machine) => (await machine.mustExec('pgrep -x mariadbd')).trim();
 
 scenario(
-  'without the coordinator the standby is rebooted, then loses power: the database writes on, and the copy catches up each time',
+  'without the coordinator the standby is rebooted, then loses power: the database keeps writing, and the replica catches up each time',
   async (stage) => {
-    const { say, cluster, owner, other, writer, epoch } = stage;
+    const { say: log, cluster, owner, other, writer, epoch } = stage;
     const database = await databaseOn(owner);
     await leaveAlone(stage);
     for (const [what, lose] of [
@@ -40,10 +40,10 @@ scenario(
       const sinceMs = monotonicMs();
       await lose();
       await writer.acknowledgedAfter(monotonicMs(), 60_000);
-      say(`${other.name} ${what}: longest pause of the writer ${Math.round(writer.longestGap(sinceMs).ms)} ms`);
+      log(`${other.name} ${what}: longest pause of the writer ${Math.round(writer.longestGap(sinceMs).ms)} ms`);
       await untilUpToDate(cluster.machines);
       await writer.acknowledgedAfter(monotonicMs(), 60_000);
-      say(`with its return: ${Math.round(writer.longestGap(sinceMs).ms)} ms`);
+      log(`with its return: ${Math.round(writer.longestGap(sinceMs).ms)} ms`);
     }
     deepEqual(await cluster.holders(), [owner.name]);
     await cluster.product.startCoordinator();
@@ -51,7 +51,7 @@ scenario(
     await cluster.product.healthy(GROUP);
     equal((await cluster.product.status()).groups[GROUP]?.epoch, epoch, 'it was never interrupted');
     equal(await databaseOn(owner), database, 'the same database');
-    // every row is asked for where the copy had to catch up
+    // move, so that all rows are verified on the replica that had to catch up
     await cluster.product.mustCli(['move', GROUP, '--to', other.name, '--wait', '3m']);
   },
 );
@@ -65,9 +65,9 @@ async function keepsOut({ cluster, other }: Stage): Promise<void> {
 }
 
 scenario(
-  'without the coordinator the standby misses writes, then the owner dies: the old copy is not used, also after confirm-dead; the boot of the owner brings it back',
+  'without the coordinator the standby misses writes, then the owner dies: the outdated replica is not used, also after confirm-dead; the boot of the owner restores the group',
   async (stage) => {
-    const { say, cluster, owner, other, writer } = stage;
+    const { say: log, cluster, owner, other, writer } = stage;
     await leaveAlone(stage);
     await other.powerCut();
     await writer.acknowledgedAfter(monotonicMs(), 60_000);
@@ -82,7 +82,7 @@ scenario(
     const why = await cluster.product.why(GROUP);
     const refused = why.candidates.find(({ node }) => node === other.name);
     ok(refused?.eligible === false);
-    say(`${other.name} is refused: ${JSON.stringify(refused.reasons)}`);
+    log(`${other.name} is refused: ${JSON.stringify(refused.reasons)}`);
 
     await owner.start();
     await cluster.product.settled(GROUP, 'running', { on: owner.name, deadlineMs: 180_000 });
@@ -92,7 +92,7 @@ scenario(
 scenario(
   'without the coordinator the standby is rebooted and catches up, then the owner dies and is confirmed dead: every acknowledged row is there',
   async (stage) => {
-    const { say, cluster, owner, other, writer } = stage;
+    const { say: log, cluster, owner, other, writer } = stage;
     await leaveAlone(stage);
     await other.reboot();
     await untilUpToDate(cluster.machines);
@@ -104,10 +104,11 @@ scenario(
     const taken = await cluster.product
       .settled(GROUP, 'running', { on: other.name, deadlineMs: 2 * WATCHED_MS })
       .catch(() => undefined);
-    if (taken !== undefined) return say(`${other.name} has taken it over`);
-    // the coordinator cannot know that the copy is complete: then somebody has to say so, or the owner has to boot
+    if (taken !== undefined) return log(`${other.name} has taken it over`);
+    // the coordinator may not know that the replica is complete: then an operator must confirm it, or the owner must
+    // boot
     const refused = (await cluster.product.why(GROUP)).candidates.find(({ node }) => node === other.name);
-    say(`${other.name} is refused: ${JSON.stringify(refused?.reasons)}`);
+    log(`${other.name} is refused: ${JSON.stringify(refused?.reasons)}`);
     await owner.start();
     await cluster.product.settled(GROUP, 'running', { on: owner.name, deadlineMs: 180_000 });
   },

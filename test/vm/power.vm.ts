@@ -16,7 +16,7 @@ scenario('power cut of the primary: the other node is promoted and serves every 
 });
 
 scenario('systemctl reboot of the owner: handed over in order, without waiting for the lease', async (stage) => {
-  const { say, cluster, owner, other, writer } = stage;
+  const { say: log, cluster, owner, other, writer } = stage;
   const sinceMs = monotonicMs();
   const rebooted = owner.reboot();
   await cluster.product.settled(GROUP, 'running', { on: other.name, deadlineMs: 120_000 });
@@ -27,12 +27,12 @@ scenario('systemctl reboot of the owner: handed over in order, without waiting f
   const status = await cluster.product.status();
   const starts = status.groups[GROUP]?.resources.map(({ id, startMs }) => `${id} ${startMs} ms`) ?? [];
   const outageMs = Math.round(writer.longestGap(sinceMs).ms);
-  say(`outage ${outageMs} ms; starts: ${starts.join(', ')}`);
+  log(`outage ${outageMs} ms; starts: ${starts.join(', ')}`);
   const events = await cluster.product.events();
   const at = (kind: ClusterEvent['kind']) => Date.parse(events.findLast((event) => event.kind === kind)?.at ?? '');
   const startsMs = status.groups[GROUP]?.resources.reduce((sum, { startMs }) => sum + (startMs ?? 0), 0) ?? 0;
   const stopsMs = at('group.released') - at('node.leaving');
-  say(`stops ${stopsMs} ms, starts ${startsMs} ms, beyond both ${outageMs - stopsMs - startsMs} ms (bar: 1000 ms)`);
+  log(`stops ${stopsMs} ms, starts ${startsMs} ms, beyond both ${outageMs - stopsMs - startsMs} ms (bar: 1000 ms)`);
 });
 
 for (const [returns, whose] of [
@@ -63,6 +63,6 @@ for (const [cables, links] of [
       await cluster.demoted(owner);
       await cluster.configure({});
     },
-    // the agents still reach each other on the other network, where one could go on by the promise of the other
+    // the agents still reach each other on the other network, where the owner could continue on promises
     async (cluster) => await cluster.configure({ requiresUplink: true }),
   );

@@ -10,7 +10,7 @@ import type { Machine } from './machines/machine.ts';
 import { linkNames } from './machines/network.ts';
 
 /** Asserts that a node without complete data does not get the group, for as long as a takeover would take. */
-async function notTakenOver({ say, cluster, other }: Stage): Promise<void> {
+async function notTakenOver({ say: log, cluster, other }: Stage): Promise<void> {
   await assertNotPromoted(cluster, other);
   const why = await cluster.product.why(GROUP);
   notEqual(why.state, 'running');
@@ -18,13 +18,13 @@ async function notTakenOver({ say, cluster, other }: Stage): Promise<void> {
   const refused = why.candidates.find(({ node }) => node === other.name);
   equal(refused?.eligible, false);
   ok(refused !== undefined && refused.reasons.length > 0);
-  say(`${other.name} is refused: ${JSON.stringify(refused.reasons)}`);
+  log(`${other.name} is refused: ${JSON.stringify(refused.reasons)}`);
   deepEqual(await cluster.holders(), []);
 }
 
 /** Waits until one machine's own view of DRBD, by `drbdadm COMMAND r0`, is this. */
-async function drbdSays(machine: Machine, command: 'cstate' | 'dstate', said: (text: string) => boolean) {
-  await until(async () => said((await machine.exec(`drbdadm ${command} r0`)).stdout.trim()), {
+async function waitForDrbd(machine: Machine, command: 'cstate' | 'dstate', matches: (text: string) => boolean) {
+  await until(async () => matches((await machine.exec(`drbdadm ${command} r0`)).stdout.trim()), {
     deadlineMs: 60_000,
     everyMs: 250,
     what: `drbdadm ${command} on ${machine.name}`,
@@ -34,12 +34,12 @@ async function drbdSays(machine: Machine, command: 'cstate' | 'dstate', said: (t
 scenario(
   'replication is cut, later the primary dies: the outdated node is not promoted, and the old one serves again',
   async (stage) => {
-    const { say, cluster, owner, other, writer, sinceMs } = stage;
+    const { say: log, cluster, owner, other, writer, sinceMs } = stage;
     await other.cut('replication');
-    await drbdSays(owner, 'cstate', (text) => text !== 'Connected');
-    // writes wait until the coordinator knows of the lost peer; then the owner goes on alone
+    await waitForDrbd(owner, 'cstate', (text) => text !== 'Connected');
+    // writes wait until the coordinator knows of the lost peer; then the owner continues alone
     await writer.acknowledgedAfter(monotonicMs(), 60_000);
-    say(`writes were frozen for ${Math.round(writer.longestGap(sinceMs).ms)} ms`);
+    log(`writes were frozen for ${Math.round(writer.longestGap(sinceMs).ms)} ms`);
     equal(await cluster.product.settled(GROUP, 'running'), owner.name);
 
     await owner.powerCut();
@@ -47,23 +47,23 @@ scenario(
 
     await owner.start();
     await cluster.product.settled(GROUP, 'running', { on: owner.name, deadlineMs: 120_000 });
-    // still apart
+    // replication is still cut
     await writer.acknowledgedAfter(monotonicMs(), 60_000);
   },
 );
 
 scenario(
-  'the primary dies while its peer catches up: nothing is granted to the Inconsistent copy, and the old one serves again',
+  'the primary dies while its peer catches up: nothing is granted to the Inconsistent replica, and the old primary serves again',
   async (stage) => {
     const { cluster, owner, other, writer } = stage;
     await other.cut('replication');
-    await drbdSays(owner, 'cstate', (text) => text !== 'Connected');
+    await waitForDrbd(owner, 'cstate', (text) => text !== 'Connected');
     await writer.acknowledgedAfter(monotonicMs(), 60_000);
     // so much that the peer cannot catch up before the power is cut
     await owner.mustExec('dd if=/dev/zero of=/srv/mysql/much bs=1M count=40 conv=fsync');
     for (const machine of cluster.machines) await machine.mustExec('drbdadm disk-options --resync-rate=1M r0');
     await other.mend('replication');
-    await drbdSays(other, 'dstate', (text) => text.startsWith('Inconsistent'));
+    await waitForDrbd(other, 'dstate', (text) => text.startsWith('Inconsistent'));
     await owner.powerCut();
     equal((await other.mustExec('drbdadm dstate r0')).trim().split('/')[0], 'Inconsistent');
     await notTakenOver(stage);
@@ -76,15 +76,15 @@ scenario(
 );
 
 scenario(
-  'a peer is lost and the handler has given up: the agent asks in its place, and writes go on',
+  'a peer is lost and the handler has given up: the agent asks in its place, and writes continue',
   async (stage) => {
-    const { say, cluster, owner, other, writer, sinceMs } = stage;
+    const { say: log, cluster, owner, other, writer, sinceMs } = stage;
     const handler = '/usr/lib/holdfast/holdfast-drbd';
     await owner.mustExec(`mv ${handler} ${handler}.kept && ln -s /bin/false ${handler}`);
     await other.cut('replication');
-    await drbdSays(owner, 'cstate', (text) => text !== 'Connected');
+    await waitForDrbd(owner, 'cstate', (text) => text !== 'Connected');
     await writer.acknowledgedAfter(monotonicMs(), 90_000);
-    say(`writes were frozen for ${Math.round(writer.longestGap(sinceMs).ms)} ms`);
+    log(`writes were frozen for ${Math.round(writer.longestGap(sinceMs).ms)} ms`);
     await owner.mustExec(`mv ${handler}.kept ${handler}`);
     ok((await owner.mustExec('dmesg')).includes('fence-peer helper broken, returned 1'), 'the kernel had no answer');
     equal(await cluster.product.settled(GROUP, 'running'), owner.name);
@@ -92,26 +92,29 @@ scenario(
   },
 );
 
-scenario('the disk of the secondary fails: the primary goes on, and who has no data is refused', async (stage) => {
-  const { say, cluster, owner, other, writer } = stage;
-  const { lastGrant: before } = await cluster.product.why(GROUP);
-  await other.pullDisk();
-  const refused = await until(
-    async () =>
-      (await cluster.product.why(GROUP)).candidates.find(({ node, eligible }) => node === other.name && !eligible),
-    { deadlineMs: 60_000, everyMs: 250, what: `${other.name} to be refused` },
-  );
-  say(`${other.name} is refused: ${JSON.stringify(refused.reasons)}`);
-  await writer.acknowledgedAfter(monotonicMs(), 60_000);
-  equal(await cluster.product.settled(GROUP, 'running'), owner.name);
-  equal((await cluster.product.why(GROUP)).lastGrant?.epoch, before?.epoch);
-  // its disk is there again when it is switched on
-  await other.powerCut();
-});
+scenario(
+  'the disk of the secondary fails: the primary keeps running, and the diskless node is refused',
+  async (stage) => {
+    const { say: log, cluster, owner, other, writer } = stage;
+    const { lastGrant: before } = await cluster.product.why(GROUP);
+    await other.pullDisk();
+    const refused = await until(
+      async () =>
+        (await cluster.product.why(GROUP)).candidates.find(({ node, eligible }) => node === other.name && !eligible),
+      { deadlineMs: 60_000, everyMs: 250, what: `${other.name} to be refused` },
+    );
+    log(`${other.name} is refused: ${JSON.stringify(refused.reasons)}`);
+    await writer.acknowledgedAfter(monotonicMs(), 60_000);
+    equal(await cluster.product.settled(GROUP, 'running'), owner.name);
+    equal((await cluster.product.why(GROUP)).lastGrant?.epoch, before?.epoch);
+    // its disk is there again when it is switched on
+    await other.powerCut();
+  },
+);
 
 scenario('the agent dies in the middle of drbdadm up: the next agent attaches the disk', async (stage) => {
   const { cluster, owner, other } = stage;
-  // leaves what an interrupted `up` has left: a connection and no disk
+  // recreates the state after an interrupted `up`: a connection and no disk
   const interrupted = [
     '#!/bin/sh',
     '[ "$1" = up ] || exec /sbin/drbdadm.real "$@"',
@@ -144,7 +147,7 @@ scenario('a new agent brings up a standby that has neither disk nor connection',
 
 for (const link of linkNames)
   scenario(`${link} late and lossy: nothing is taken over, nothing is lost`, async (stage) => {
-    const { say, cluster, owner, writer } = stage;
+    const { say: log, cluster, owner, writer } = stage;
     const { lastGrant: before } = await cluster.product.why(GROUP);
     for (const machine of cluster.machines) await machine.impair(link, { delayMs: 40, lossPercent: 5 });
     const sinceMs = monotonicMs();
@@ -157,6 +160,6 @@ for (const link of linkNames)
     });
     equal(await cluster.product.settled(GROUP, 'running'), owner.name);
     equal((await cluster.product.why(GROUP)).lastGrant?.epoch, before?.epoch);
-    say(`${dropped} packets lost, longest pause ${Math.round(writer.longestGap(sinceMs).ms)} ms`);
+    log(`${dropped} packets lost, longest pause ${Math.round(writer.longestGap(sinceMs).ms)} ms`);
     for (const machine of cluster.machines) await machine.unimpair(link);
   });

@@ -1,4 +1,4 @@
-/** Both copies are written separately, because somebody has promoted the wrong one by hand. */
+/** The two replicas diverge, because an operator has promoted the wrong one by hand. */
 import { equal, match, notEqual, ok } from 'node:assert/strict';
 import { DISCARD_RISK } from '../../cli/machine/split-brain.ts';
 import { monotonicMs, until } from '../lab/index.ts';
@@ -14,10 +14,10 @@ const fencing = (from: string, to: string) =>
 
 scenario(
   'split brain: the status names both sides, nothing is discarded by itself, and one command on the losing side repairs it',
-  async ({ say, cluster, owner, other, writer }) => {
+  async ({ say: log, cluster, owner, other, writer }) => {
     const { epoch } = (await cluster.product.status()).groups[GROUP] ?? {};
     await other.cut('replication');
-    // the owner goes on alone once the coordinator knows that the other copy falls behind
+    // the owner continues alone once the coordinator knows that the other replica falls behind
     for (const machine of [owner, other])
       await until(async () => (await machine.exec('drbdadm cstate r0')).stdout.trim() !== 'Connected', {
         deadlineMs: 60_000,
@@ -25,7 +25,7 @@ scenario(
         what: `DRBD on ${machine.name} to see that its peer is gone`,
       });
     await writer.acknowledgedAfter(monotonicMs(), 60_000);
-    // as configured, DRBD asks, and refuses unless it is forced
+    // as configured, DRBD calls its fence-peer handler, and refuses unless forced
     const refused = await other.exec('drbdadm primary r0', { deadlineMs: 120_000 });
     match(refused.stderr, /Refusing to be Primary while peer is not outdated/);
     await other.mustExec(fencing('resource-and-stonith', 'dont-care'));
@@ -33,11 +33,12 @@ scenario(
     await other.mustExec(fencing('dont-care', 'resource-and-stonith'));
     await other.mend('replication');
 
-    const told = async () =>
+    const reported = async () =>
       (await cluster.product.events()).findLast(({ kind }) => kind === 'copy.split-brain')?.detail;
-    const detail = await until(told, { deadlineMs: 120_000, everyMs: 500, what: 'the split brain to be told' });
-    say(detail);
-    for (const { name } of [owner, other]) ok(detail.includes(`${name} is `), `what is on ${name}`);
+    const detail = await until(reported, { deadlineMs: 120_000, everyMs: 500, what: 'the split brain to be reported' });
+    log(detail);
+    for (const { name } of [owner, other])
+      ok(detail.includes(`${name} is `), `the event describes the replica on ${name}`);
     const against = (await cluster.product.why(GROUP)).candidates.find(({ node }) => node === other.name);
     equal(against?.eligible, false);
     ok(against?.reasons.some(({ rule }) => rule === 'split-brain'));
@@ -55,7 +56,7 @@ scenario(
     const given = await resolve(other, `--accept-risk=${DISCARD_RISK}`);
     equal(given.code, 0, given.stderr);
     const kept = await resolve(owner, '--keep-this-copy');
-    say(
+    log(
       `${(given.stdout + given.stderr).trim().split('\n')[0]}; on ${owner.name}: ${(kept.stdout + kept.stderr).trim()}`,
     );
     await cluster.product.healthy(GROUP);

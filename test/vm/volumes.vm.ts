@@ -10,14 +10,18 @@ import type { Stage } from './cluster/play.ts';
 import { scenario } from './cluster/scenario.ts';
 import { linkNames } from './machines/network.ts';
 
-const THINGS = ['volume:shop-data', 'mounted:dm-0'];
+const RESOURCES = ['volume:shop-data', 'mounted:dm-0'];
 
 /** `act` makes the group go from one machine to the other; neither volume group nor file system is ever in use on both. */
-function passes(name: string, act: (stage: Stage) => Promise<unknown>, mend: (stage: Stage) => Promise<unknown>): void {
+function passes(
+  name: string,
+  act: (stage: Stage) => Promise<unknown>,
+  repair: (stage: Stage) => Promise<unknown>,
+): void {
   scenario(
     `${name}: volume group and file system are in use on one machine at a time`,
     async (stage) => {
-      const { say, cluster, owner, other, writer } = stage;
+      const { say: log, cluster, owner, other, writer } = stage;
       const watch = await DataWatch.start(cluster.machines);
       const boot = await owner.bootId();
       try {
@@ -25,14 +29,14 @@ function passes(name: string, act: (stage: Stage) => Promise<unknown>, mend: (st
         await act(stage);
         await cluster.product.settled(GROUP, 'running', { on: other.name, deadlineMs: 180_000 });
         await writer.acknowledgedAfter(monotonicMs(), 60_000);
-        await mend(stage);
+        await repair(stage);
         await owner.ready();
         await cluster.product.healthy(GROUP);
-        for (const thing of THINGS) deepEqual(watch.turns(thing), [owner.name, other.name], thing);
+        for (const resource of RESOURCES) deepEqual(watch.turns(resource), [owner.name, other.name], resource);
         deepEqual(watch.twice(), []);
         const reset = (await owner.bootId()) === boot ? 'not reset' : 'reset by its watchdog';
         const paused = Math.round(writer.longestGap(sinceMs).ms);
-        say(
+        log(
           `${owner.name} was ${reset}; active nowhere for ${watch.pausesMs('volume:shop-data')} ms, writer paused ${paused} ms`,
         );
         equal((await cluster.product.why(GROUP)).lastGrant?.node, other.name);
@@ -59,11 +63,11 @@ passes(
   ({ owner }) => Promise.all(linkNames.map(async (link) => await owner.mend(link))),
 );
 
-/** systemd does not start the agent anew after this; it is gone after a reset. */
+/** A drop-in that keeps systemd from restarting the agent. A reset removes it. */
 const STAY_DOWN = '/run/systemd/system/holdfast.service.d/stay-down.conf';
 
 passes(
-  'the agent is killed, and none comes after it',
+  'the agent is killed and not restarted',
   async ({ owner }) => {
     await owner.mustExec(
       `mkdir -p $(dirname ${STAY_DOWN}) && printf '[Service]\\nRestart=no\\n' > ${STAY_DOWN} && systemctl daemon-reload`,
@@ -80,7 +84,7 @@ passes(
 );
 
 passes(
-  'the agent is stopped in order',
+  'the agent is stopped cleanly',
   ({ owner }) => owner.mustExec('systemctl stop holdfast.service', { deadlineMs: 120_000 }),
   ({ owner }) => owner.mustExec('systemctl start holdfast.service', { deadlineMs: 120_000 }),
 );

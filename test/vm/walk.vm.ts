@@ -14,11 +14,11 @@ const SECTION = 'A database on two machines';
 const MOST_COMMANDS = 9;
 const VIP = '192.0.2.10';
 const HOSTS = ['alice', 'bob', 'coordinator'];
-/** Who types it has ssh to all three; here the third has it, also to itself. */
+/** The operator's workstation, with ssh to all three machines. Here that is the third machine itself. */
 const YOURS = 'coordinator';
-/** An emulated processor unpacks packages, and starts a database. */
+/** Long enough for an emulated processor to unpack packages or start a database. */
 const COMMAND_MS = 240_000;
-/** Settings of the database in the image: its directory is another one there; those that make it fast on an emulated processor stay. */
+/** Resets the image's database to Debian's directory and bind address. The tuning for emulation stays. */
 const AS_INSTALLED = `sed -i '/^datadir/d; /^bind-address/d' /etc/mysql/mariadb.conf.d/99-vm.cnf; systemctl enable --now mariadb`;
 
 function section(document: string, title: string): string {
@@ -27,7 +27,7 @@ function section(document: string, title: string): string {
   return found;
 }
 
-/** As machines are on which Debian, and nothing of the document, has been installed. */
+/** Prepares the machines as fresh Debian installations, before any step of the document. */
 async function fresh(rack: Rack): Promise<void> {
   await Promise.all(
     rack.machines.map(async (machine) => {
@@ -48,7 +48,7 @@ async function fresh(rack: Rack): Promise<void> {
 /** The state of the walk between two steps. */
 interface Walk {
   readonly rack: Rack;
-  readonly say: (text: string) => void;
+  readonly log: (text: string) => void;
   writer: Writer | undefined;
   /** The last known owner of the group. */
   owner: string;
@@ -92,10 +92,10 @@ async function served(walk: Walk, owner: Machine): Promise<void> {
   if (walk.cutMs === 0) return;
   const { acknowledged } = walk.writer;
   const gap = walk.writer.longestGap(walk.cutMs);
-  walk.say(`${acknowledged.length} rows acknowledged, none lost; outage ${(gap.ms / 1000).toFixed(1)} s`);
+  walk.log(`${acknowledged.length} rows acknowledged, none lost; outage ${(gap.ms / 1000).toFixed(1)} s`);
 }
 
-/** Types one step. @returns how many commands that were. */
+/** Runs one step. @returns the number of commands in it. */
 async function follow(walk: Walk, step: Step): Promise<number> {
   switch (step.kind) {
     case 'action':
@@ -122,22 +122,22 @@ async function follow(walk: Walk, step: Step): Promise<number> {
 
 scenarioAlone(
   'the database on two machines of docs/drbd.md: nine commands on fresh ones, then a power cut',
-  async (say, signal) => {
+  async (log, signal) => {
     const rack = await Rack.create({ names: HOSTS, emptyDisks: true });
     const switchOff = () => void rack.close().catch(() => undefined);
     signal.addEventListener('abort', switchOff);
-    const walk: Walk = { rack, say, writer: undefined, owner: '', cutMs: 0 };
+    const walk: Walk = { rack, log, writer: undefined, owner: '', cutMs: 0 };
     try {
       await fresh(rack);
       let commands = 0;
       for (const step of stepsOf(section(readFileSync(join(repoRoot, 'docs/drbd.md'), 'utf8'), SECTION)))
         commands += await follow(walk, step);
       equal(commands, MOST_COMMANDS, 'as many commands as its title says');
-      const story = await rack.machine('coordinator').mustExec('holdfast incident show last');
-      say(`${commands} commands; holdfast incident show last:\n${story}`);
+      const incident = await rack.machine('coordinator').mustExec('holdfast incident show last');
+      log(`${commands} commands; holdfast incident show last:\n${incident}`);
     } catch (error) {
       const place = await rack.keep('walk');
-      throw new Error(`${error instanceof Error ? error.message : error}\n(what the machines said is in ${place})`, {
+      throw new Error(`${error instanceof Error ? error.message : error}\n(the machines' logs are in ${place})`, {
         cause: error,
       });
     } finally {

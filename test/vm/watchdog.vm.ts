@@ -1,7 +1,7 @@
 /**
- * The watchdog resets a machine that cannot let go of its group, or whose guard does not run any more: softdog, the kernel's own, which
- * the cloud kernel has as a module. The reset is seen on its console, and has to come before the coordinator grants the group to another. Once
- * by a device of the machine, i6300esb.
+ * The watchdog resets a machine that cannot release its group, or whose guard has stopped. The reset shows on the
+ * console, and must precede the grant to another node. The scenarios use the cloud kernel's softdog module, except one
+ * that uses an emulated i6300esb.
  */
 import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -20,8 +20,8 @@ import { linkNames } from './machines/network.ts';
 import { newerPackage } from './machines/packages.ts';
 import { Rack } from './machines/rack.ts';
 
-/** As docs/operations.md describes it, on a node that has joined and runs nothing. It is reset before the kernel would write by itself. */
-async function give(cluster: VmCluster, machine: Machine): Promise<void> {
+/** Enables the watchdog on a drained node, as in docs/operations.md. Syncs, as a reset may precede writeback. */
+async function enableWatchdog(cluster: VmCluster, machine: Machine): Promise<void> {
   if ((await machine.exec('test -e /dev/watchdog')).code === 0) return;
   await cluster.product.mustCli(['node', 'standby', machine.name]);
   await machine.mustExec(LOAD_SOFTDOG);
@@ -34,22 +34,22 @@ async function give(cluster: VmCluster, machine: Machine): Promise<void> {
   await until(async () => (await cluster.product.status()).nodes[machine.name]?.fuse?.kind === 'watchdog', {
     deadlineMs: 60_000,
     everyMs: 250,
-    what: `${machine.name} to tell of its watchdog`,
+    what: `${machine.name} to report its watchdog`,
   });
 }
 
 /** Gives every node a watchdog: first the one that has no group, then the other, whose group moves meanwhile. */
-async function giveAll(cluster: VmCluster): Promise<void> {
+async function enableWatchdogs(cluster: VmCluster): Promise<void> {
   const owner = await cluster.owner();
   for (const machine of [cluster.other(owner), owner]) {
-    await give(cluster, machine);
+    await enableWatchdog(cluster, machine);
     await cluster.product.settled(GROUP, 'running', { deadlineMs: 180_000 });
     await cluster.product.healthy(GROUP);
   }
 }
 
 /** The watchdog is armed where the group runs, and nowhere else. */
-async function armed({ cluster, owner, other, say }: Stage): Promise<Machine> {
+async function armed({ cluster, owner, other, say: log }: Stage): Promise<Machine> {
   const doctor = await owner.exec('holdfast doctor --node-only --json', { deadlineMs: 120_000 });
   match(doctor.stdout, /"check":"watchdog"[^}]*Software Watchdog[^}]*the guard arms it/);
   const sysfs = async (machine: Machine, name: string) =>
@@ -58,7 +58,7 @@ async function armed({ cluster, owner, other, say }: Stage): Promise<Machine> {
   equal(await sysfs(owner, 'timeout'), String(WATCHDOG_S));
   equal(await sysfs(other, 'state'), 'inactive');
   equal((await cluster.product.status()).nodes[owner.name]?.fuse?.timeoutMs, WATCHDOG_S * 1_000);
-  say(`${owner.name}: softdog, active, ${WATCHDOG_S} s`);
+  log(`${owner.name}: softdog, active, ${WATCHDOG_S} s`);
   return owner;
 }
 
@@ -80,12 +80,12 @@ const ended = (command: Promise<unknown>) =>
 const clock = (ms: number) => new Date(ms).toISOString().slice(11, 23);
 
 /** Waits for the grant to the other node, and asserts that the reset was before it. */
-async function grantedAfter({ cluster, say }: Stage, victim: Machine, resetMs: number): Promise<void> {
+async function grantedAfter({ cluster, say: log }: Stage, victim: Machine, resetMs: number): Promise<void> {
   const other = cluster.other(victim);
   await cluster.product.settled(GROUP, 'running', { on: other.name, deadlineMs: 180_000 });
   const { lastGrant } = await cluster.product.why(GROUP);
   const grantedMs = Date.parse(lastGrant?.at ?? '');
-  say(
+  log(
     `${victim.name} reset at ${clock(resetMs)}, granted to ${other.name} at ${clock(grantedMs)} (${lastGrant?.cause})`,
   );
   ok(resetMs < grantedMs, 'the reset came before the grant');
@@ -96,7 +96,7 @@ scenario(
   async (stage) => {
     const victim = await armed(stage);
     const before = await victim.console();
-    // the last pet was before it, at most a tenth of the time-out
+    // the last keep-alive ping precedes the signal by at most a tenth of the timeout
     const stopped = ended(victim.exec('kill -STOP $(pgrep -x holdfast-guard)', { deadlineMs: 20_000 }));
     const sinceMs = Date.now();
     const resetMs = await resetOf(victim, before);
@@ -104,7 +104,7 @@ scenario(
     stage.say(`guard stopped after ${clock(sinceMs)}, ${victim.name} reset after ${resetMs - sinceMs} ms at most`);
     await grantedAfter(stage, victim, resetMs);
   },
-  giveAll,
+  enableWatchdogs,
 );
 
 scenario(
@@ -120,18 +120,18 @@ scenario(
       everyMs: 250,
       what: 'the database to hang in the kernel',
     });
-    // by the other cable it would go on by the promise of its voter
+    // over the other cable the owner would continue on its voter's promise
     await Promise.all(linkNames.map(async (link) => await victim.cut(link)));
     const resetMs = await resetOf(victim, before);
     await Promise.all(linkNames.map(async (link) => await victim.mend(link)));
     await grantedAfter(stage, victim, resetMs);
     equal(await cluster.product.settled(GROUP, 'running'), cluster.other(victim).name);
   },
-  giveAll,
+  enableWatchdogs,
 );
 
 scenario(
-  '`fence: always`: a lease that ends without an orderly stop resets the machine, though its guard could take everything away',
+  '`fence: always`: a lease that ends without an orderly stop resets the machine, though its guard could stop all resources',
   async (stage) => {
     const { cluster } = stage;
     const victim = await armed(stage);
@@ -143,7 +143,7 @@ scenario(
     await cluster.configure({});
   },
   async (cluster) => {
-    await giveAll(cluster);
+    await enableWatchdogs(cluster);
     await cluster.configure({ fence: 'always' });
     await cluster.product.healthy(GROUP);
   },
@@ -161,7 +161,7 @@ scenario(
     stage.say(`${victim.name} reset after ${resetMs - sinceMs} ms at most`);
     await grantedAfter(stage, victim, resetMs);
   },
-  giveAll,
+  enableWatchdogs,
 );
 
 scenario(
@@ -185,32 +185,32 @@ scenario(
     await cluster.configure({});
   },
   async (cluster) => {
-    await giveAll(cluster);
+    await enableWatchdogs(cluster);
     await cluster.configure({ lease: PATIENT });
     await cluster.product.healthy(GROUP);
   },
 );
 
-/** As another cluster's software would: it has the device open and pets it, and disarms it when it is told to end. */
+/** Acts like another cluster manager: holds the device open, pings it, and disarms it on SIGTERM. */
 const HOG = `exec 3> /dev/watchdog; trap 'printf V >&3; exit 0' TERM; while :; do printf . >&3; sleep 0.5; done`;
 
 scenario(
   'another program has the watchdog: the doctor names it, and the node gets no group that needs the watchdog',
-  async ({ say, cluster, owner, other }) => {
+  async ({ say: log, cluster, owner, other }) => {
     await other.mustExec(`systemd-run --quiet --unit=hog sh -c ${JSON.stringify(HOG)}`);
     try {
       const doctor = await other.exec('holdfast doctor --node-only', { deadlineMs: 120_000 });
       const [line = ''] = /^.*in use by sh \(process \d+\).*$/m.exec(doctor.stdout) ?? [];
       match(line, /error/i);
-      say(line.trim());
+      log(line.trim());
       await until(async () => (await cluster.product.status()).nodes[other.name]?.fuse?.problem !== undefined, {
         deadlineMs: 60_000,
         everyMs: 250,
-        what: `${other.name} to tell that its watchdog is taken`,
+        what: `${other.name} to report that its watchdog is taken`,
       });
       const before = (await cluster.product.status()).groups[GROUP];
       const moved = await cluster.product.cli(['move', GROUP, '--to', other.name, '--wait', '60s']);
-      say(`move: exit code ${moved.code}: ${(moved.stderr || moved.stdout).trim().split('\n').at(-1)}`);
+      log(`move: exit code ${moved.code}: ${(moved.stderr || moved.stdout).trim().split('\n').at(-1)}`);
       notEqual(moved.code, 0);
       match(moved.stderr, /in use by sh \(process \d+\)/);
       const after = (await cluster.product.status()).groups[GROUP];
@@ -219,7 +219,7 @@ scenario(
       await other.mustExec('systemctl stop hog');
     }
   },
-  giveAll,
+  enableWatchdogs,
 );
 
 const ONE_NODE = `cluster: shop
@@ -234,7 +234,7 @@ groups:
       - service: nginx
 `;
 
-scenarioAlone('the emulated i6300esb resets the machine after a SIGSTOP of the guard', async (say, signal) => {
+scenarioAlone('the emulated i6300esb resets the machine after a SIGSTOP of the guard', async (log, signal) => {
   const rack = await Rack.create({ names: ['alice'], hardwareWatchdogs: true });
   const product = await Product.create(rack.network, rack.dir);
   const close = async () => {
@@ -258,7 +258,7 @@ scenarioAlone('the emulated i6300esb resets the machine after a SIGSTOP of the g
     match(await sysfs('identity'), /i6300esb/i);
     equal(await sysfs('state'), 'active');
     equal(await sysfs('timeout'), String(WATCHDOG_S));
-    // what it has written so far is to survive the reset
+    // sync, so that the setup survives the reset
     await machine.mustExec('sync');
 
     const stopped = ended(machine.exec('kill -STOP $(pgrep -x holdfast-guard)', { deadlineMs: 20_000 }));
@@ -266,13 +266,13 @@ scenarioAlone('the emulated i6300esb resets the machine after a SIGSTOP of the g
     await machine.off(60_000);
     const tookMs = Date.now() - sinceMs;
     await stopped;
-    say(`reset ${tookMs} ms after the guard was stopped, at most`);
+    log(`reset ${tookMs} ms after the guard was stopped, at most`);
 
     await machine.start();
     await product.settled('web', 'running', { on: 'alice', deadlineMs: 180_000 });
   } catch (error) {
     const place = await rack.keep('i6300esb');
-    throw new Error(`${error instanceof Error ? error.message : error}\n(what the machine said is in ${place})`, {
+    throw new Error(`${error instanceof Error ? error.message : error}\n(the machine's logs are in ${place})`, {
       cause: error,
     });
   } finally {

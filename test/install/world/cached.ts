@@ -3,7 +3,7 @@ import { mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { cacheDir } from './paths.ts';
 
-/** A directory of the cache. `make` fills it unless it is there; one that was interrupted is begun again. */
+/** A cache directory, which `make` fills if it is missing. An interrupted `make` starts over. */
 export async function cached(name: string, make: (directory: string) => Promise<void>): Promise<string> {
   const directory = join(cacheDir, name);
   if (existsSync(directory)) return directory;

@@ -11,7 +11,7 @@ export const DEBIANS = [
 ] as const;
 export type Suite = (typeof DEBIANS)[number]['suite'];
 
-/** What README.md and docs/install.md install, and what Holdfast's packages depend on or recommend. */
+/** The packages that README.md and docs/install.md install, and those that Holdfast's depend on or recommend. */
 const WANTED = 'ca-certificates curl e2fsprogs gcc git gpgv iproute2 iputils-ping libc6-dev nginx'.split(' ');
 
 const env = { ...process.env, LC_ALL: 'C', DEBIAN_FRONTEND: 'noninteractive' };
@@ -25,7 +25,7 @@ export function bareImage(suite: Suite): Promise<string> {
   });
 }
 
-/** The bare one with Node 20: Debian 13's own with its npm 9, and on Debian 12, which has Node 18, that of nodejs.org with npm 11. */
+/** The bare image plus Node 20: Debian 13's own with npm 9, or on Debian 12 (Node 18) nodejs.org's with npm 11. */
 export async function nodeImage(suite: Suite): Promise<string> {
   const bare = await bareImage(suite);
   return await cached(`${suite}-node`, async (root) => {

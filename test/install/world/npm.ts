@@ -25,7 +25,7 @@ export async function npmTarball(name: string, version: string): Promise<string>
   return fileOf([name, version]);
 }
 
-/** What an installation from git asks for: what `npm install` has put into this checkout, and Node's program. */
+/** The tarballs that an installation from git needs: this checkout's installed packages, and the Node binary. */
 export async function lockedTarballs(): Promise<string[]> {
   const lock = JSON.parse(readFileSync(join(repoRoot, 'package-lock.json'), 'utf8'));
   const packages: Record<string, { readonly version: string }> = lock.packages;

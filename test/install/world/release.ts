@@ -17,7 +17,7 @@ async function withKey(work: (env: NodeJS.ProcessEnv) => Promise<unknown>): Prom
   }
 }
 
-/** Commits the working tree, with what is not committed in it, to a repository of its own. */
+/** Commits the working tree, including uncommitted changes, to a repository of its own. */
 async function snapshot(): Promise<void> {
   const listed = await mustRun(['git', 'ls-files', '-z', '--cached', '--others', '--exclude-standard'], {
     cwd: repoRoot,

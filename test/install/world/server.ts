@@ -1,5 +1,5 @@
 /**
- * What the hosts reach in place of the internet. It runs on a host of the laboratory: node server.ts PLAN.json
+ * The hosts' stand-in for the internet. It runs on a host of the laboratory: node server.ts PLAN.json
  * It serves folders by HTTP and HTTPS, and below /npm/ the two requests of an npm registry: a package's versions, and a tarball.
  */
 import { execFileSync } from 'node:child_process';

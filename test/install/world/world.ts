@@ -1,4 +1,4 @@
-/** Three machines with a bare Debian, a server for what they download, and a person who types what the documents say. */
+/** Three bare Debian machines, a download server, and a user who types the documented commands. */
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -23,7 +23,7 @@ export function section(heading: string): Step[] {
   return steps;
 }
 
-/** README.md up to its first healthy cluster. @param installed leaves out the two files, for a Holdfast that came another way. */
+/** README.md up to its first healthy cluster. @param installed skips the two .deb files. */
 export function readme({ installed }: { readonly installed: boolean }): Step[] {
   const text = readFileSync(join(repoRoot, 'README.md'), 'utf8');
   const [start = '', rest] = text.split('<!-- lab: healthy -->');
@@ -33,7 +33,7 @@ export function readme({ installed }: { readonly installed: boolean }): Step[] {
 
 export class World implements AsyncDisposable {
   readonly lab: Lab;
-  /** By node, as `cluster create` printed them: the reader pastes them in place of TOKEN. */
+  /** Join tokens by node, as `cluster create` printed them: the reader pastes them in place of TOKEN. */
   readonly #tokens = new Map<string, string>();
   #plan: Plan;
 
@@ -89,7 +89,7 @@ export class World implements AsyncDisposable {
       .exec(['bash', '-ec', `exec 2>&1\n${script}`], { cwd: '/root', env, deadlineMs: TYPING_MS });
   }
 
-  /** @returns what the commands have printed. @throws if one fails. */
+  /** @returns the commands' output. @throws if one fails. */
   async type(host: string, script: string): Promise<string> {
     const { code, stdout } = await this.attempt(host, script);
     if (code === 0) return stdout.trim();

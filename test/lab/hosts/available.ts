@@ -18,7 +18,7 @@ const overlayMagic = 0x794c7630;
 
 let answer: { reason: string | undefined } | undefined;
 
-/** Why no laboratory can be made on this machine, in words for a skipped test; undefined when it can. */
+/** The skip reason if this machine cannot run a laboratory, else undefined. */
 export function labUnavailable(): string | undefined {
   answer ??= { reason: findReason() };
   return answer.reason;

@@ -12,13 +12,13 @@ export function cgroupMount(): string | undefined {
   return undefined;
 }
 
-/** All processes of a cgroup and of those below it, by their pids out here. */
+/** The PIDs, as seen outside the host, of all processes in a cgroup and its descendants. */
 export function cgroupProcesses(cgroup: string): number[] {
   let own: string;
   try {
     own = readFileSync(join(cgroup, 'cgroup.procs'), 'utf8');
   } catch {
-    return []; // The cgroup was removed while we looked.
+    return []; // The cgroup was removed meanwhile.
   }
   const below = readdirSync(cgroup, { withFileTypes: true }).filter((entry) => entry.isDirectory());
   return [
@@ -31,7 +31,7 @@ export async function makeCgroup(cgroup: string): Promise<void> {
   await mkdir(cgroup, { recursive: true });
 }
 
-/** Kills what still runs in a cgroup and removes it with everything below. Throws a `DeadlineError` if it stays busy. */
+/** Kills a cgroup's processes and removes it recursively. Throws a `DeadlineError` if it stays busy. */
 export async function removeCgroup(cgroup: string, deadlineMs = 10_000): Promise<void> {
   await writeFile(join(cgroup, 'cgroup.kill'), '1').catch(ignoreMissing);
   await until(() => removeTree(cgroup), { deadlineMs, what: `the processes of ${cgroup} to end` });

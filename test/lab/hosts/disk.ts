@@ -1,7 +1,6 @@
 /**
- * A disk that several hosts of a laboratory reach, as they would one of a storage network or two halves of a DRBD mirror that is in
- * step: one image file, and over it one loop device per host. (One loop device for all would have one superblock in the kernel, and
- * two hosts that mount it at once would not be noticed.)
+ * A disk shared by several hosts, like a SAN volume or a DRBD mirror in sync: one image file with one loop device per
+ * host. (A single loop device would have a single superblock in the kernel, which would hide a double mount.)
  */
 import { existsSync } from 'node:fs';
 import { readFile, truncate, writeFile } from 'node:fs/promises';
@@ -14,7 +13,7 @@ import type { Lab } from './lab.ts';
 import { detachLoopsOf } from './loop-devices.ts';
 
 export interface DiskOptions {
-  /** Its name below /dev on every host; `shared0` when left out. */
+  /** The name below /dev on every host. Default: `shared0`. */
   name?: string;
   sizeMb?: number;
   /** Arguments of mkfs.ext4 beside the image. */
@@ -22,7 +21,7 @@ export interface DiskOptions {
 }
 
 export class SharedDisk {
-  /** As the hosts see it. */
+  /** The device path on the hosts. */
   readonly device: string;
   readonly image: string;
   /** By host. */
@@ -65,7 +64,7 @@ export class SharedDisk {
     return (await readFile(`/sys/block/${basename(loop)}/dev`, 'utf8')).trim();
   }
 
-  /** Does this host's kernel have the file system in use, in whatever namespace? */
+  /** True if this host has the file system in use, in any namespace. */
   inUseOn(host: Host): boolean {
     const loop = this.#loops.get(host.name);
     return loop !== undefined && existsSync(`/sys/fs/ext4/${basename(loop)}`);
@@ -78,7 +77,7 @@ export class SharedDisk {
     );
   }
 
-  /** Mounts it on a host for a moment, to put something on it. */
+  /** Mounts the disk on a host for the duration of `work`. */
   async fill(host: Host, directory: string, work: () => Promise<void>): Promise<void> {
     await host.mustExec(['mkdir', '-p', directory]);
     await host.mustExec(['mount', this.device, directory]);
@@ -91,7 +90,7 @@ export class SharedDisk {
   }
 }
 
-/** Where the machine finds the mount points of a device in a running host. */
+/** The mount points of a device in a running host, as paths on the machine. */
 async function mountPoints(host: Host, number: string): Promise<string[]> {
   const text = await readFile(`/proc/${host.initPid}/mountinfo`, 'utf8');
   const places = [...text.matchAll(new RegExp(`^\\d+ \\d+ ${number} \\S+ (\\S+) `, 'gm'))].map(
@@ -100,7 +99,7 @@ async function mountPoints(host: Host, number: string): Promise<string[]> {
   return places.map((place) => join('/proc', String(host.initPid), 'root', place));
 }
 
-/** Why no disks can be made here; undefined when they can. */
+/** The skip reason if this machine cannot create disks, else undefined. */
 export async function disksUnavailable(): Promise<string | undefined> {
   for (const [program, from] of [
     ['mkfs.ext4', 'e2fsprogs'],

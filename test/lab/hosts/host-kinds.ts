@@ -1,27 +1,27 @@
-/** Hosts as people set theirs up: how each gets its addresses and routes, and what a cluster runs there that has to do with them. */
+/** Typical host network setups: how each gets its addresses and routes, and the resources that interact with them. */
 
 import { until } from '../tools/until.ts';
 import type { Host } from './host.ts';
 import type { Lab } from './lab.ts';
 import { lanMac } from './network.ts';
 
-/** What the kinds need beside the packages of every host: a DHCP client, and a server that also sends router advertisements. */
+/** Extra packages: a DHCP client, and a server that also sends router advertisements. */
 export const kindPackages = ['isc-dhcp-client', 'dnsmasq-base'] as const;
 
 export interface Kind {
-  /** In words, for the names of tests. */
+  /** The description used in test titles. */
   readonly has: string;
-  /** Typed on the host while nothing of the cluster is there; `$N` is the last part of its addresses. */
+  /** A script run on the host before any resource starts. `$N` is the last part of the host's addresses. */
   readonly setUp: string;
   /** Matches one of the host's addresses when all of them are there. */
   readonly ready?: RegExp;
-  /** Subnets of the virtual addresses, with the interface where it has to be named; those of the LAN when left out. */
+  /** Subnets of the virtual addresses, with the interface where it must be named. Default: the LAN's. */
   readonly subnets?: readonly { readonly prefix: string; readonly length: number; readonly interface: string }[];
   /** An address of its own that the host gets while it runs its groups. */
   readonly later?: { readonly address: string; readonly interface: string };
-  /** Of the host's own routes, those that are others for as long as its groups run. */
+  /** Matches the host's own routes that are replaced while its groups run. */
   readonly replaced?: RegExp;
-  /** More resources, behind the addresses of the first group. */
+  /** More resources, which follow the addresses of the first group. */
   readonly behind?: (addresses: readonly string[]) => readonly string[];
 }
 
@@ -59,7 +59,7 @@ dhclient -1 -4 eth0`,
   },
   slaac: {
     has: 'an address and a default route by SLAAC',
-    // what comes up asks for a router at once
+    // an interface that comes up solicits a router at once
     setUp: `ip -6 address flush dev eth0
 ip link set eth0 down
 echo 1 >/proc/sys/net/ipv6/conf/eth0/accept_ra
@@ -100,7 +100,7 @@ ip route add default via 2001:db8:10::100 dev br0`,
     has: 'no address in the subnet of the virtual ones',
     setUp: DEFAULT,
     subnets: foreignSubnets,
-    // else the first address of the subnet would be a virtual one, which takes the later ones along
+    // a virtual address must not become the subnet's primary, whose removal also removes the secondaries
     later: { address: '203.0.113.50/24', interface: 'eth0' },
   },
   bare: {
@@ -140,7 +140,7 @@ ExecStop=-/sbin/ip -6 route del 2001:db8:77::/48
 `;
 }
 
-/** The lines of a group's addresses, and of what is behind them. */
+/** The document lines of a group's addresses and of the resources that follow them. */
 export function resourcesOf(name: KindName, group: 'one' | 'two'): string[] {
   const addresses = virtualAddresses(name, group);
   const subnets = kindOf(name).subnets ?? lanSubnets;
@@ -152,13 +152,12 @@ export function resourcesOf(name: KindName, group: 'one' | 'two'): string[] {
 }
 
 /**
- * The client serves DHCP and advertises itself as a router. Only one host listens to that: the others have what they were given, as servers
- * do.
+ * Makes the client serve DHCP and router advertisements. Only one host listens; the others are static, as servers are.
  */
 export async function serveAddresses(lab: Lab, dhcp: Host): Promise<void> {
   for (const host of [lab.client, ...lab.hosts.values()])
     await host.mustExec(['sh', '-c', 'for i in default eth0; do echo 0 >/proc/sys/net/ipv6/conf/$i/accept_ra; done']);
-  // whoever says that it is no router is dropped as one
+  // hosts drop a router whose neighbour advertisements lack the router flag
   await lab.client.mustExec(['sh', '-c', 'echo 1 >/proc/sys/net/ipv6/conf/all/forwarding']);
   const options = [
     '--conf-file=/dev/null',
@@ -168,7 +167,7 @@ export async function serveAddresses(lab: Lab, dhcp: Host): Promise<void> {
     '--interface=eth0',
     '--dhcp-authoritative',
     '--dhcp-leasefile=/run/dnsmasq.leases',
-    // two minutes: the least that it gives. So the client renews in the middle of a test
+    // two minutes, dnsmasq's minimum, so that the DHCP client renews during a test
     '--dhcp-range=192.0.2.0,static,255.255.255.0,2m',
     `--dhcp-host=${lanMac(dhcp)},${dhcp.address('lan')}`,
     `--dhcp-option=option:router,${lab.client.address('lan')}`,
@@ -178,7 +177,7 @@ export async function serveAddresses(lab: Lab, dhcp: Host): Promise<void> {
   await lab.client.spawn(['dnsmasq', ...options]);
 }
 
-/** Sets a host's network up, and waits until all of it is there. */
+/** Configures a host's network, and waits for all its addresses. */
 export async function setUp(host: Host, name: KindName): Promise<void> {
   const { setUp: script, ready = /./ } = kindOf(name);
   await host.mustExec(['sh', '-exc', script], { env: { N: String(host.number) } });

@@ -1,5 +1,5 @@
 /**
- * A host: namespaces that together look like a machine of its own. Its processes are reached by their pids out here,
+ * A host: namespaces that together look like a machine of its own. Its processes are reached by their outside PIDs,
  * its files through /proc/PID/root, and it ends, with everything in it, when its PID 1 is killed.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -24,7 +24,7 @@ export interface HostOptions extends HostFiles {
   links: readonly LinkName[];
   /** Last part of the host's addresses: 11 is 192.0.2.11 and 2001:db8:10::11. */
   number: number;
-  /** The host's cgroup, as a directory out here. */
+  /** The host's cgroup, as a directory on the machine. */
   cgroup: string;
 }
 
@@ -72,7 +72,7 @@ export class Host {
     return this.#state;
   }
 
-  /** Pid of the host's PID 1 out here. Throws when the host is off. */
+  /** The outside PID of the host's PID 1. Throws if the host is off. */
   get initPid(): number {
     if (this.#state.is === 'off') throw new Error(`host ${this.name} is off`);
     return this.#state.initPid;
@@ -84,7 +84,7 @@ export class Host {
     return `${networks[link][family]}${this.number}`;
   }
 
-  /** Switches the host on: network plugged in, observers told, then the enabled units started. */
+  /** Switches the host on: network plugged in, observers notified, then the enabled units started. */
   async boot(): Promise<void> {
     if (this.#state.is === 'on') throw new Error(`host ${this.name} is on already`);
     for (const name of ['init.scope', 'session', 'system.slice']) await makeCgroup(join(this.cgroup, name));
@@ -96,7 +96,7 @@ export class Host {
       ...(systemd ? { env: systemdEnv } : {}),
     });
     outer.stdin.on('error', () => {
-      // It ended before it read its plan; readyPid reports what it said.
+      // The process exited before reading its plan; readyPid reports its output.
     });
     outer.stdin.end(plan);
     this.#outer = outer;
@@ -129,7 +129,7 @@ export class Host {
     }
   }
 
-  /** Switches off in order: SIGTERM to all units and processes, and after `graceMs` (10 s) the plug. */
+  /** Shuts down cleanly: SIGTERM to all units and processes, then power off after `graceMs` (10 s). */
   async shutdown(graceMs = 10_000): Promise<void> {
     if (this.#state.is === 'off') return;
     const init = this.initPid;
@@ -146,7 +146,7 @@ export class Host {
     await this.#kill();
   }
 
-  /** Shutdown in order, then boot. */
+  /** Shuts down cleanly, then boots. */
   async reboot(): Promise<void> {
     await this.shutdown();
     await this.boot();
@@ -180,7 +180,7 @@ export class Host {
     await this.#options.network.cut(this.#cablesOf(link), direction);
   }
 
-  /** Makes what leaves the host by this link, or by both, slow and lossy (see `Network.impair`). */
+  /** Adds delay and loss to outgoing traffic on this link, or on both (see `Network.impair`). */
   async impair(link?: LinkName): Promise<void> {
     await this.#options.network.impair(this.#cablesOf(link));
   }
@@ -204,7 +204,7 @@ export class Host {
     try {
       const started = await this.#enter(argv, ['pipe', stdout, stderr], options);
       started.child.stdin?.on('error', () => {
-        // The program does not read its input; its exit code tells the story.
+        // The program does not read its input; its exit code reports any failure.
       });
       started.child.stdin?.end(options.input ?? '');
       const deadlineMs = options.deadlineMs ?? 60_000;
@@ -220,12 +220,12 @@ export class Host {
     }
   }
 
-  /** As `exec`, but anything other than exit code 0 throws, with what the program said. Returns its standard output. */
+  /** Like `exec`, but throws with the program's output unless it exits with 0. @returns its standard output. */
   async mustExec(argv: readonly string[], options: ExecOptions = {}): Promise<string> {
     const done = await this.exec(argv, options);
     if (done.code !== 0) {
-      const said = (done.stderr || done.stdout).trim();
-      throw new Error(`on ${this.name}: ${argv.join(' ')} failed (${done.signal ?? done.code}): ${said}`);
+      const output = (done.stderr || done.stdout).trim();
+      throw new Error(`on ${this.name}: ${argv.join(' ')} failed (${done.signal ?? done.code}): ${output}`);
     }
     return done.stdout;
   }
@@ -287,7 +287,7 @@ export class Host {
     return [...this.#units.values()];
   }
 
-  /** Pids out here of everything that runs in the host, its PID 1 included. */
+  /** The outside PIDs of all the host's processes, including its PID 1. */
   processes(): number[] {
     return this.#state.is === 'off' ? [] : cgroupProcesses(this.cgroup);
   }
@@ -350,7 +350,7 @@ async function pidFrom(child: ChildProcess, exited: Promise<Exit>, what: string)
   });
   const ended = new Promise((resolve) => pipe.once('end', resolve));
   const early = exited.then(async ({ code, signal }) => {
-    await ended; // what it wrote may be read after its end is known
+    await ended; // output may arrive after the exit event
     if (text.endsWith('\n')) return await pid;
     throw new Error(`${what} did not start (${signal ?? code})`);
   });

@@ -18,9 +18,9 @@ export interface LabOptions {
   hosts: readonly string[];
   /** Packages beside those of `labPackages`. */
   packages?: readonly string[];
-  /** What runs as PID 1 of the machines of the cluster; a program that only reaps when left out. `{ systemd }`: on these machines alone. */
+  /** PID 1 of the cluster's machines. Default: a minimal reaper. `{ systemd }` selects systemd for the named ones. */
   init?: 'reaper' | 'systemd' | { readonly systemd: readonly string[] };
-  /** A directory that the machines of the cluster have as their root file system; this machine's when left out. */
+  /** The root file system of the cluster's machines. Default: this machine's. */
   image?: string;
 }
 
@@ -39,7 +39,7 @@ function systemdHosts({ hosts, init }: LabOptions): readonly string[] {
 
 /** Hosts, a coordinator's machine and a client on two networks. Everything it makes ends with `close`, or with this process. */
 export class Lab {
-  /** Owned name: says which process made it. */
+  /** An `ownedName`, which identifies the creating process. */
   readonly id: string;
   /** The lab's own directory on the machine. */
   readonly dir: string;
@@ -47,7 +47,7 @@ export class Lab {
   readonly hosts: ReadonlyMap<string, Host>;
   /** The coordinator's machine: only on the uplink, 198.51.100.1. */
   readonly arbiter: Host;
-  /** Asks services: only on the LAN, 192.0.2.100. */
+  /** The services' client: only on the LAN, 192.0.2.100. */
   readonly client: Host;
   readonly #network: Network;
   readonly #cgroup: string;
@@ -123,7 +123,7 @@ export class Lab {
     }
   }
 
-  /** A machine of the cluster. Throws for a name that is none. */
+  /** A machine of the cluster. Throws for an unknown name. */
   host(name: string): Host {
     return this.hosts.get(name) ?? missing(name);
   }
@@ -136,7 +136,7 @@ export class Lab {
     return observer;
   }
 
-  /** What all units wrote, the last 4000 characters of each, for the message of a test that fails: their files go with the laboratory. */
+  /** The last 4000 characters of each unit's log, for a failure message: the files are deleted with the laboratory. */
   async logs(): Promise<string> {
     const parts: string[] = [];
     for (const host of [this.arbiter, ...this.hosts.values()]) {
@@ -165,7 +165,7 @@ export class Lab {
   }
 }
 
-/** Goes on when a step fails, so that as little as possible is left; then throws what failed first. */
+/** Continues after a failed step, to clean up as much as possible; then throws the first error. */
 async function cleanUp(
   hosts: readonly Host[],
   network: Network,

@@ -2,8 +2,8 @@ import { readdir, readFile } from 'node:fs/promises';
 import { run } from '../tools/command.ts';
 
 /**
- * Detaches every loop device over a file whose path begins so. Loop devices belong to the whole machine and outlive the process that
- * made them, and the file.
+ * Detaches every loop device over a file whose path has this prefix. Loop devices belong to the whole machine and
+ * outlive the process that made them, and the file.
  */
 export async function detachLoopsOf(path: string): Promise<void> {
   for (const name of (await readdir('/sys/block')).filter((block) => block.startsWith('loop'))) {

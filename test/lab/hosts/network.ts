@@ -25,7 +25,7 @@ export interface Cable {
   initPid: number;
 }
 
-/** Reads the first line of a child's standard output, which has to be "ready PID"; otherwise says what it wrote instead. */
+/** Waits for "ready PID" from a child. Throws with the child's output if it exits first. */
 export async function readyPid(child: ChildProcess, what: string): Promise<number> {
   let output = '';
   const ready = new Promise<number>((resolve, reject) => {
@@ -121,8 +121,8 @@ export class Network {
   }
 
   /**
-   * Makes what leaves the host slow and lossy: late by some tens of milliseconds, out of order and one in ten lost where the kernel can do that
-   * (netem), otherwise a line that is too thin, which delays and drops what does not fit.
+   * Impairs outgoing traffic. With netem: tens of milliseconds of delay, reordering and 10 % loss. Without: a rate
+   * limit, which delays and drops the excess.
    */
   async impair(cables: readonly Cable[]): Promise<void> {
     for (const { link, initPid } of cables) {
@@ -145,7 +145,7 @@ export class Network {
     );
   }
 
-  /** Takes away what is left of the cables of a host that ended; most go by themselves with its network namespace. */
+  /** Removes the remaining cables of a stopped host; most disappear with its network namespace. */
   async remove(cables: readonly Cable[]): Promise<void> {
     const input = cables.map(({ port }) => `link del ${port}\n`).join('');
     const done = await run(['nsenter', `--net=/proc/${this.#pid}/ns/net`, 'ip', '-force', '-batch', '-'], { input });

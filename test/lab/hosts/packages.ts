@@ -10,7 +10,7 @@ import { mustRun, run } from '../tools/command.ts';
 import { withLock } from '../tools/lock.ts';
 import { cacheDir } from '../tools/paths.ts';
 
-/** What OCF agents heartbeat:mysql and heartbeat:nginx, the demo and the tests need. */
+/** The packages that OCF agents heartbeat:mysql and heartbeat:nginx, the demo and the tests need. */
 export const labPackages: readonly string[] = [
   'mariadb-server',
   'mariadb-client',
@@ -28,13 +28,13 @@ export const labPackages: readonly string[] = [
 const archivesDir = join(cacheDir, 'archives');
 const aptEnv = { ...process.env, LC_ALL: 'C', DEBIAN_FRONTEND: 'noninteractive' };
 
-/** Each list of packages has a stamp of its own, so that two of them do not make each other look again. */
+/** Each package list has its own stamp, so that two lists do not invalidate each other. */
 function stampOf(packages: readonly string[]): string {
   if (sameList(packages, labPackages)) return join(cacheDir, 'packages.json');
   return join(cacheDir, `packages-${createHash('sha256').update(packages.join('\n')).digest('hex').slice(0, 12)}.json`);
 }
 
-/** What was unpacked, and how to see quickly that nothing has changed since. */
+/** Records the unpacked packages, for a quick check that nothing has changed. */
 interface Stamp {
   packages: readonly string[];
   /** Changes whenever the machine's installed packages or its package lists do. */
@@ -56,14 +56,14 @@ export async function preparePackages(packages: readonly string[] = labPackages)
   return await withLock('packages', async () => await unpackMissing(packages, machine));
 }
 
-/** Why these packages are not to be had here, in words for a skipped test; undefined when they are. */
+/** The skip reason if these packages are unavailable, else undefined. */
 export async function packagesUnavailable(packages: readonly string[]): Promise<string | undefined> {
   try {
     await preparePackages([...labPackages, ...packages]);
     return undefined;
   } catch (error) {
-    const [said] = (error instanceof Error ? error.message : String(error)).split('\n');
-    return `it needs Debian's ${packages.join(', ')}: ${said}`;
+    const [reason] = (error instanceof Error ? error.message : String(error)).split('\n');
+    return `it needs Debian's ${packages.join(', ')}: ${reason}`;
   }
 }
 
@@ -85,7 +85,10 @@ async function unpackMissing(packages: readonly string[], machine: string): Prom
   return root;
 }
 
-/** name=version of what an installation would add or upgrade, in a fixed order; undefined if apt knows no candidate. */
+/**
+ * name=version of the packages that an installation would add or upgrade, in a fixed order; undefined if apt knows no
+ * candidate.
+ */
 async function missingPackages(packages: readonly string[]): Promise<string[] | undefined> {
   const plan = await run(['apt-get', 'install', '--simulate', '--no-install-recommends', ...packages], { env: aptEnv });
   if (plan.code !== 0) return undefined;
@@ -160,7 +163,7 @@ async function readStamp(packages: readonly string[]): Promise<Stamp | undefined
     const stamp: Stamp = JSON.parse(await readFile(stampOf(packages), 'utf8'));
     return (await exists(stamp.root)) ? stamp : undefined;
   } catch {
-    // No stamp, or one cut short by a crash: both mean "look again", which is always right and only slower.
+    // The stamp is missing or truncated. Checking the packages again is always safe, only slower.
     return undefined;
   }
 }

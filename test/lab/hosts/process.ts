@@ -1,28 +1,28 @@
-/** What a program on a host is, from outside. */
+/** Types for the programs on a host, as seen from outside. */
 
 export type HostState =
   | { is: 'off' }
   | {
       is: 'on' /** Counts up from 1. */;
-      boot: number /** Pid of the host's PID 1, as seen out here. */;
+      boot: number /** The outside PID of the host's PID 1. */;
       initPid: number;
     };
 
 export interface ProcessOptions {
   env?: Readonly<Record<string, string>>;
   cwd?: string;
-  /** Cgroup below the host's own; made when missing. `session` when left out. */
+  /** A cgroup below the host's, created if missing. Default: `session`. */
   cgroup?: string;
 }
 
 export interface ExecOptions extends ProcessOptions {
   input?: string;
-  /** After this the program is killed and a `DeadlineError` thrown; 60 s when left out. */
+  /** After this the program is killed and a `DeadlineError` thrown. Default: 60 s. */
   deadlineMs?: number;
 }
 
 export interface SpawnOptions extends ProcessOptions {
-  /** A path out here, appended to with standard output and error; discarded when left out. */
+  /** A file on the machine to which standard output and error are appended. Default: discarded. */
   logFile?: string;
   /** Called with each line of standard output, instead of the log file. */
   onLine?: (line: string) => void;
@@ -35,7 +35,7 @@ export interface Exit {
 
 /** A program running in a host. */
 export interface HostProcess {
-  /** As seen out here, so that a test may stop or kill it. */
+  /** The PID outside the host, so that a test can signal it. */
   readonly pid: number;
   readonly argv: readonly string[];
   readonly exited: Promise<Exit>;

@@ -9,13 +9,13 @@ import { until } from '../tools/until.ts';
 
 const systemdProgram = '/usr/lib/systemd/systemd';
 
-/** What the machine itself lacks: then it is unpacked for the hosts like any other package. */
+/** Packages that the machine lacks, which are unpacked for the hosts like any other. */
 export const systemdPackages: readonly string[] = [
   ...(existsSync(systemdProgram) ? [] : ['systemd']),
   ...(existsSync('/usr/bin/dbus-daemon') ? [] : ['dbus']),
 ];
 
-/** Nothing of what systemd prints is wanted, but where a host does not come up: then set this to `console` and look at `systemd.log`. */
+/** systemd's log is discarded. To debug a boot, set the log target to `console` and read `systemd.log`. */
 export const systemdInit: readonly string[] = [systemdProgram, '--system', '--unit=lab.target', '--log-target=null'];
 export const systemdEnv = { container: 'holdfast-lab', PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin' };
 
@@ -26,10 +26,10 @@ DefaultDependencies=no
 AllowIsolate=yes
 `;
 
-/** Where services are enabled that a person has installed. */
+/** Holds the links that enable user-installed services. */
 const ENABLED = '/etc/systemd/system/multi-user.target.wants';
 
-/** Links of the machine that a host does not have: nginx, say, which a test runs, may be enabled here. */
+/** The machine's enablement links, which hosts do not inherit: a service under test, such as nginx, may have one. */
 export function enabledHere(): string[] {
   return readDir(ENABLED)
     .filter((unit) => !/\.(target|slice)$/.test(unit))
@@ -75,7 +75,7 @@ export function systemdPlan(root: string): string[][] {
     ['bind', join(root, 'proc/sys/net'), net, 'rw'],
     ['bind', join(root, 'proc/sys'), join(root, 'proc/sys'), 'ro'],
     ['bind', net, join(root, 'proc/sys/net'), 'rw'],
-    // units that show it to their programs do not start without it
+    // units that bind-mount /dev/log fail to start without it
     ['link', 'null', join(root, 'dev/log')],
   ];
 }
@@ -88,8 +88,8 @@ export async function systemdBooted(host: {
   let last = '';
   await until(
     async () => {
-      const asked = await host.exec(['systemctl', 'is-system-running']);
-      last = `${asked.stdout} ${asked.stderr}`.trim();
+      const result = await host.exec(['systemctl', 'is-system-running']);
+      last = `${result.stdout} ${result.stderr}`.trim();
       return /^(running|degraded)/.test(last);
     },
     { deadlineMs: 20_000, everyMs: 20, what: `systemd of ${host.name} to be up (it says: ${last})` },

@@ -3,7 +3,7 @@ import type { Exit, HostProcess, HostState, SpawnOptions } from './process.ts';
 export interface UnitOptions extends SpawnOptions {
   /** `always` starts it again 100 ms after it ended, whatever the reason, as Restart=always does. The default. */
   restart?: 'always' | 'no';
-  /** Started at every boot of the host. False when left out. */
+  /** Starts the unit at every boot. Default: false. */
   enabled?: boolean;
 }
 
@@ -20,12 +20,12 @@ const restartPauseMs = 100;
 export class Unit {
   readonly name: string;
   readonly logFile: string | undefined;
-  /** May be changed while it runs; `no` makes the next end the last. */
+  /** May be changed at run time; `no` prevents the next restart. */
   restart: 'always' | 'no';
   enabled: boolean;
-  /** May be changed while it runs: its next start takes it, as after an upgrade. */
+  /** May be changed at run time; applies from the next start, as after an upgrade. */
   argv: readonly string[];
-  /** How it ended, each time. */
+  /** The result of each exit. */
   readonly exits: Exit[] = [];
   readonly #host: Machine;
   readonly #options: SpawnOptions;
@@ -49,7 +49,7 @@ export class Unit {
     return this.#process?.running ? this.#process : undefined;
   }
 
-  /** Resolves when the process exists; whether it is ready is its own affair. Does nothing if it runs. */
+  /** Resolves when the process exists, without waiting for readiness. Does nothing if it is running. */
   async start(): Promise<void> {
     clearTimeout(this.#pause);
     this.#held = false;
@@ -71,7 +71,7 @@ export class Unit {
     });
   }
 
-  /** Ends it and keeps it ended until `start` is called: SIGTERM as `systemctl stop`, SIGKILL as "killed for good". */
+  /** Stops the unit until `start` is called: SIGTERM acts like `systemctl stop`, SIGKILL like a crash. */
   async stop(signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM'): Promise<void> {
     this.hold();
     const running = this.process;
@@ -79,7 +79,7 @@ export class Unit {
     await running?.exited;
   }
 
-  /** From now on an end is not followed by a restart, until `start` is called or the host boots with it enabled. */
+  /** Suppresses restarts until `start` is called or the host boots with the unit enabled. */
   hold(): void {
     this.#held = true;
     clearTimeout(this.#pause);

@@ -1,5 +1,5 @@
 /**
- * The client's own process: asks again and again over a fresh TCP connection and writes each outcome as one JSON line.
+ * The client's own process: sends each request over a fresh TCP connection and writes each outcome as one JSON line.
  * Runs inside the client host: node client-probe.ts KIND ADDRESS PORT INTERVAL_MS TIMEOUT_MS
  */
 import { connect } from 'node:net';
@@ -8,7 +8,7 @@ import { monotonicMs } from '../tools/until.ts';
 const [kind = 'http', address = '', port = '80', interval = '20', timeout = '500'] = process.argv.slice(2);
 const request = `GET / HTTP/1.1\r\nHost: ${address}\r\nConnection: close\r\n\r\n`;
 
-/** The complete answer as text, or undefined while more has to come. Throws if the answer is an error. */
+/** The response body, or undefined while it is incomplete. Throws for an error response. */
 function httpAnswer(text: string): string | undefined {
   const end = text.indexOf('\r\n\r\n');
   const length = /^content-length: *(\d+)/im.exec(text);
@@ -25,36 +25,36 @@ function mariadbAnswer(bytes: Buffer): string | undefined {
   return end < 0 ? undefined : bytes.toString('latin1', 5, end);
 }
 
-function ask(): void {
+function probe(): void {
   const sent = monotonicMs();
   const socket = connect({ host: address, port: Number(port) });
   let received = Buffer.alloc(0);
-  let told = false;
-  const tell = (outcome: { answer: string } | { error: string }) => {
-    if (told) return;
-    told = true;
+  let reported = false;
+  const report = (outcome: { answer: string } | { error: string }) => {
+    if (reported) return;
+    reported = true;
     clearTimeout(expiry);
     process.stdout.write(`${JSON.stringify({ sent, t: monotonicMs(), ...outcome })}\n`);
     socket.destroy();
   };
-  const expiry = setTimeout(() => tell({ error: 'timeout' }), Number(timeout));
-  socket.on('error', (error) => tell({ error: error.message }));
-  socket.on('end', () => tell({ error: 'closed without an answer' }));
+  const expiry = setTimeout(() => report({ error: 'timeout' }), Number(timeout));
+  socket.on('error', (error) => report({ error: error.message }));
+  socket.on('end', () => report({ error: 'closed without an answer' }));
   if (kind === 'http') socket.on('connect', () => socket.write(request));
   socket.on('data', (data) => {
     received = Buffer.concat([received, data]);
     try {
       const answer = kind === 'http' ? httpAnswer(received.toString('latin1')) : mariadbAnswer(received);
-      if (answer !== undefined) tell({ answer });
+      if (answer !== undefined) report({ answer });
     } catch (error) {
-      tell({ error: String(error) });
+      report({ error: String(error) });
     }
   });
 }
 
 let next = monotonicMs();
 function tick(): void {
-  ask();
+  probe();
   next = Math.max(next + Number(interval), monotonicMs());
   setTimeout(tick, next - monotonicMs());
 }

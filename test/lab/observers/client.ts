@@ -7,49 +7,49 @@ export interface ClientOptions {
   /** `http`: a GET whose body names the host. `mariadb`: the greeting of the database. */
   kind: 'http' | 'mariadb';
   address: string;
-  /** 80 or 3306 when left out. */
+  /** Default: 80 or 3306. */
   port?: number;
-  /** Time between two questions; 20 when left out. */
+  /** The interval between requests. Default: 20. */
   everyMs?: number;
-  /** How long an answer may take; 500 when left out, so that no repeated SYN hides a recovery. */
+  /** The request timeout. Default: 500, so that no SYN retransmission hides a recovery. */
   timeoutMs?: number;
 }
 
 export interface Answer {
   sentMs: number;
   answeredMs: number;
-  /** What the service said: for HTTP the body, by which the lab's nginx names its host; for MariaDB its version. */
+  /** For HTTP the body, in which the lab's nginx names its host; for MariaDB the server version. */
   text: string;
 }
 
-/** A time without answers, longer than the usual pause between two. */
+/** A gap between responses that exceeds the request interval. */
 export interface Outage {
-  /** When the last answer before it arrived. */
+  /** When the last response before the gap arrived. */
   startMs: number;
-  /** When the next one arrived; undefined while it lasts. */
+  /** When the next response arrived; undefined while the gap lasts. */
   endMs: number | undefined;
-  /** End less start less the interval between questions; up to now while it lasts. */
+  /** The length of the gap (so far), minus the request interval. */
   ms: number;
-  /** Who answered before and after. */
+  /** The responders before and after the gap. */
   from: string | undefined;
   to: string | undefined;
 }
 
-/** What a client did not get. */
+/** A client's failed requests and downtime. */
 export interface Missed {
-  /** Questions that were refused, cut off or not answered in time. */
+  /** Requests that were refused, cut off or timed out. */
   readonly unanswered: number;
-  /** How long it was not served because of them: from the answer before to the one after, less the interval between questions. */
+  /** The total length of the gaps that contain failed requests, each minus the request interval. */
   readonly downtimeMs: number;
-  /** The longest time between two answers, less the time in which the client itself did not come to ask. */
+  /** The longest gap between responses, minus the time in which the client itself sent nothing. */
   readonly pauseMs: number;
 }
 
-/** Asks a service from a host, as its users would, and measures how long it did not answer. */
+/** Polls a service from a host, as its users would, and measures its downtime. */
 export class Client {
   readonly everyMs: number;
   readonly answers: Answer[] = [];
-  /** When and why a question was not answered. */
+  /** When and why each request failed. */
   readonly failures: { sentMs: number; error: string }[] = [];
   readonly #process: HostProcess;
   readonly #startMs: number;
@@ -60,7 +60,7 @@ export class Client {
     this.#startMs = startMs;
   }
 
-  /** Begins to ask at once; resolves when the first question has been answered or has failed. */
+  /** Starts polling. Resolves when the first request has succeeded or failed. */
   static async start(host: Host, options: ClientOptions): Promise<Client> {
     const { kind, address, everyMs = 20, timeoutMs = 500 } = options;
     const port = options.port ?? { http: 80, mariadb: 3306 }[kind];
@@ -71,7 +71,7 @@ export class Client {
     const client = new Client(probe, everyMs, monotonicMs());
     take = (line) => client.#take(JSON.parse(line));
     const begun = () => client.answers.length + client.failures.length > 0;
-    await until(begun, { deadlineMs: 10_000, what: `the client's first question to ${address}` });
+    await until(begun, { deadlineMs: 10_000, what: `the client's first request to ${address}` });
     return client;
   }
 
@@ -80,12 +80,12 @@ export class Client {
     else this.failures.push({ sentMs: line.sent, error: line.error });
   }
 
-  /** Who answered last. */
+  /** The latest response. */
   get lastAnswer(): Answer | undefined {
     return this.answers.at(-1);
   }
 
-  /** Waits for an answer to a question that was sent after `sinceMs` (now, when left out). */
+  /** Waits for the response to a request sent after `sinceMs` (default: now). */
   async nextAnswer(deadlineMs: number, sinceMs = monotonicMs()): Promise<Answer> {
     return await until(() => this.answers.findLast((answer) => answer.sentMs >= sinceMs), {
       deadlineMs,
@@ -104,23 +104,23 @@ export class Client {
   }
 
   /**
-   * What was missed of the questions sent from `sinceMs` on, up to `untilMs` (now).
+   * Summarizes the failures of requests sent between `sinceMs` and `untilMs` (default: now).
    *
-   * Each question opens a connection of its own and has half the time after which TCP would send its SYN again. So an address that was away,
-   * or a server that did not listen, for as long as one interval shows as a question without an answer: none unanswered means no downtime. What
-   * `pauseMs` has below `timeoutMs` is delay, of the machine as well.
+   * Each request opens its own connection and times out in half of TCP's SYN retransmission time. So an address or a
+   * server that is absent for one interval causes a failed request, and no failures means no downtime. A `pauseMs`
+   * below `timeoutMs` is only latency, including the machine's.
    */
   missed(sinceMs: number, untilMs = Number.POSITIVE_INFINITY): Missed {
-    const asked = [...this.answers, ...this.failures].map(({ sentMs }) => sentMs).toSorted((a, b) => a - b);
+    const sentTimes = [...this.answers, ...this.failures].map(({ sentMs }) => sentMs).toSorted((a, b) => a - b);
     const unanswered = this.failures.filter(({ sentMs }) => sentMs >= sinceMs && sentMs < untilMs).length;
     let pauseMs = 0;
     let next = 0;
     for (const { startMs, endMs = monotonicMs() } of this.#gaps()) {
       if (endMs <= sinceMs || startMs >= untilMs) continue;
       let ownMs = this.everyMs;
-      while (next < asked.length && (asked[next] ?? 0) < startMs) next++;
-      for (let index = next; index < asked.length && (asked[index] ?? 0) <= endMs; index++)
-        ownMs = Math.max(ownMs, (asked[index] ?? 0) - (asked[index - 1] ?? startMs));
+      while (next < sentTimes.length && (sentTimes[next] ?? 0) < startMs) next++;
+      for (let index = next; index < sentTimes.length && (sentTimes[index] ?? 0) <= endMs; index++)
+        ownMs = Math.max(ownMs, (sentTimes[index] ?? 0) - (sentTimes[index - 1] ?? startMs));
       pauseMs = Math.max(pauseMs, endMs - Math.max(startMs, sinceMs) - ownMs);
     }
     const downtimeMs = this.downtimes(sinceMs)
@@ -129,7 +129,7 @@ export class Client {
     return { unanswered, downtimeMs, pauseMs };
   }
 
-  /** Times without an answer in which a question was sent that was not answered, in order, that ended after `sinceMs`. */
+  /** The gaps that contain a failed request and ended after `sinceMs`, in order. */
   downtimes(sinceMs = 0): Outage[] {
     const failed = this.failures.map(({ sentMs }) => sentMs).toSorted((a, b) => a - b);
     let next = 0;

@@ -1,12 +1,12 @@
-/** What a host's network consists of, as `ip` tells it, in lines that can be compared: without what changes by itself. */
+/** A host's network state according to `ip`, as comparable lines without volatile values. */
 import type { Host } from '../hosts/host.ts';
 import { DeadlineError, until } from '../tools/until.ts';
 
 /** One line for each address, route and rule, in the kernel's order. */
 export type NetworkState = readonly string[];
 
-/** `local` has what follows from the addresses, for IPv6 too what hosts send to all. */
-const LOOK = `ip -o address show
+/** The table `local` has the routes derived from the addresses, and IPv6's multicast routes. */
+const SHOW_NETWORK = `ip -o address show
 ip -4 route show table all | sed 's/^/ipv4 route /'
 ip -6 route show table all | sed 's/^/ipv6 route /'
 ip -4 rule show | sed 's/^/ipv4 rule /'
@@ -14,14 +14,14 @@ ip -6 rule show | sed 's/^/ipv6 rule /'
 `;
 
 export async function networkState(host: Host): Promise<NetworkState> {
-  const text = await host.mustExec(['sh', '-ec', LOOK]);
+  const text = await host.mustExec(['sh', '-ec', SHOW_NETWORK]);
   return (
     text
       .split('\n')
       .map((line) =>
         line
           .replace(/^\d+: (\S+) +(inet6?) /, 'address $1 $2 ')
-          // they count down, and whoever gave them renews them
+          // lifetimes count down and are renewed
           .replaceAll(/\b(valid_lft|preferred_lft|expires) [1-9]\d*sec/g, '$1 …')
           .replaceAll(/ tentative\b|\\/g, '')
           .replaceAll(/\s+/g, ' ')
@@ -32,7 +32,7 @@ export async function networkState(host: Host): Promise<NetworkState> {
   );
 }
 
-/** @returns a line for each difference, `-` for what is gone and `+` for what has come; where only the order is another one, what has moved. */
+/** @returns a line per difference: `-` removed, `+` added. If only the order differs, the moved lines. */
 export function differences(before: NetworkState, after: NetworkState): string[] {
   const without = (lines: NetworkState, others: NetworkState) => {
     const left = [...others];
@@ -52,14 +52,14 @@ export function differences(before: NetworkState, after: NetworkState): string[]
 }
 
 export interface Expected {
-  /** What has happened, for the message. */
+  /** The preceding action, for the error message. */
   readonly after: string;
-  /** Whether a difference counts; all do when left out. */
+  /** Selects the differences that count. Default: all. */
   readonly counts?: (difference: string) => boolean;
   readonly deadlineMs?: number;
 }
 
-/** Waits until the host's network is as it was. @throws with what differs. */
+/** Waits until the host's network is as it was. @throws with the differences. */
 export async function assertAsBefore(host: Host, before: NetworkState, expected: Expected): Promise<void> {
   const { after, deadlineMs = 10_000, counts = () => true } = expected;
   let differ: string[] = [];

@@ -1,7 +1,7 @@
 /**
- * Watches hosts from outside and trusts nothing they say. Two processes: one receives every address change from the
- * kernel, so no overlap is too short for it; the other looks at addresses, processes and mounts every few milliseconds,
- * which checks the first one and sees what has no events.
+ * Observes hosts from outside, independently of their reports. One process receives every address change from the
+ * kernel, so it misses no overlap. A second samples addresses, processes and mounts every few milliseconds, which
+ * cross-checks the first and covers state that has no events.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
@@ -12,11 +12,11 @@ import { monotonicMs, until } from '../tools/until.ts';
 import { type Overlap, Timeline } from './timeline.ts';
 
 export interface ObserverOptions {
-  /** Pause between two samples; 10 when left out, which takes about 6 % of a core. */
+  /** The sampling interval. Default: 10, which takes about 6 % of a core. */
   everyMs?: number;
   /** Names (`comm`, at most 15 characters) of processes to look for. */
   processes?: readonly string[];
-  /** Mount points that begin with this are looked at; none when left out. */
+  /** The prefix of the mount points to sample. Default: none are sampled. */
   mounts?: string;
 }
 
@@ -54,7 +54,7 @@ export class Observer {
   readonly #watchers: ChildProcess[] = [];
   /** host, address → interface and prefix length of each entry; a host may have one address on two interfaces, or with two prefix lengths. */
   readonly #links = new Map<string, Set<string>>();
-  /** host → how often each watcher was told of it and has taken it up. */
+  /** host → the number of times that a watcher has acknowledged it. */
   readonly #known = new Map<string, number>();
   readonly #synced = new Map<ChildProcess, number>();
   #tokens = 0;
@@ -80,7 +80,7 @@ export class Observer {
     for (const stream of [watcher.stdin, watcher.stdout])
       if ('unref' in stream && typeof stream.unref === 'function') stream.unref();
     watcher.stdin.on('error', () => {
-      // It ended; the exit handler below says so to whoever asks for results.
+      // The watcher exited; the exit handler below records the error.
     });
     watcher.once('exit', (code, signal) => {
       if (!this.#closed) this.#problem = `the ${args[0]} watcher ended (${signal ?? code})`;
@@ -165,27 +165,27 @@ export class Observer {
     });
   }
 
-  /** Living hosts that have the address now, as told by the kernel's events. */
+  /** Running hosts that hold the address now, according to kernel events. */
   holders(address: string): string[] {
     return this.#events.holders(`address ${address}`);
   }
 
-  /** Living hosts on which such a process runs now. It must be among the `processes` of the options. */
+  /** Running hosts on which such a process runs now. It must be among the `processes` of the options. */
   runners(comm: string): string[] {
     return this.#samples.holders(`process ${comm}`);
   }
 
-  /** Times at which two living hosts had an address: the given one, or any but the loopback's. Empty is what a test wants. */
+  /** Periods in which two running hosts held the given address, or any but the loopback's. Tests expect none. */
   async overlaps({ address, sinceMs = 0 }: { address?: string; sinceMs?: number } = {}): Promise<Overlap[]> {
     return await this.#overlaps('address', address, sinceMs);
   }
 
-  /** Samples in which two living hosts ran a process of that name. */
+  /** Samples in which two running hosts ran a process of that name. */
   async processOverlaps(comm: string, sinceMs = 0): Promise<Overlap[]> {
     return await this.#overlaps('process', comm, sinceMs);
   }
 
-  /** Samples in which two living hosts had that mount point mounted. */
+  /** Samples in which two running hosts had that mount point mounted. */
   async mountOverlaps(path: string, sinceMs = 0): Promise<Overlap[]> {
     return await this.#overlaps('mount', path, sinceMs);
   }
@@ -210,13 +210,13 @@ export class Observer {
     );
   }
 
-  /** Who held an address from when to when, in order; `toMs` is Infinity while it lasts. */
+  /** The periods in which each host held an address, in order; `toMs` is Infinity while it lasts. */
   async holdings(address: string): Promise<{ host: string; fromMs: number; toMs: number }[]> {
     await this.settle();
     return this.#events.holdings(`address ${address}`).map(({ host, from, to }) => ({ host, fromMs: from, toMs: to }));
   }
 
-  /** The same in words, for a test's message when it fails. */
+  /** `holdings` as text, for a failure message. */
   async history(address: string): Promise<string[]> {
     return (await this.holdings(address)).map(
       ({ host, fromMs, toMs }) => `${host}: ${fromMs.toFixed(1)} to ${Number.isFinite(toMs) ? toMs.toFixed(1) : 'now'}`,
@@ -228,13 +228,14 @@ export class Observer {
     return this.#sampleCount;
   }
 
-  /** Resolves when everything that happened before the call is known here. Throws if the observation has a hole. */
+  /** Resolves when everything that happened before the call is known here. Throws if the observation has a gap. */
   async settle(): Promise<void> {
     const token = ++this.#tokens;
     for (const watcher of this.#watchers) watcher.stdin?.write(`sync ${token}\n`);
-    const heard = () => this.#problem !== undefined || this.#watchers.every((w) => (this.#synced.get(w) ?? 0) >= token);
-    await until(heard, { deadlineMs: 20_000, everyMs: 1, what: 'the observer' });
-    if (this.#problem !== undefined) throw new Error(`the observation has a hole: ${this.#problem}`);
+    const isSynced = () =>
+      this.#problem !== undefined || this.#watchers.every((w) => (this.#synced.get(w) ?? 0) >= token);
+    await until(isSynced, { deadlineMs: 20_000, everyMs: 1, what: 'the observer' });
+    if (this.#problem !== undefined) throw new Error(`the observation has a gap: ${this.#problem}`);
   }
 
   async close(): Promise<void> {

@@ -1,5 +1,5 @@
 /**
- * What the observer concludes from samples: who held an address when, and whether two did.
+ * The observer derives holding periods and overlaps from events and samples.
  * Covers: test/lab
  */
 import assert from 'node:assert/strict';
@@ -51,7 +51,7 @@ test('an end and a beginning read together make an overlap that is possible and 
   assert.equal(overlap?.ms, 1);
 });
 
-test('an overlap that lasts is as long as it has lasted by now', () => {
+test('an ongoing overlap is measured up to now', () => {
   const timeline = new Timeline('samples');
   timeline.began('it', 'alice', 1, 0);
   timeline.began('it', 'bob', 5, 4);
@@ -61,7 +61,7 @@ test('an overlap that lasts is as long as it has lasted by now', () => {
   assert.deepEqual(timeline.holders('it'), ['alice', 'bob']);
 });
 
-test('a host that takes a thing twice does not overlap with itself', () => {
+test('a host that acquires a resource twice does not overlap with itself', () => {
   const timeline = new Timeline('events');
   timeline.began('it', 'alice', 1, 0);
   timeline.began('it', 'alice', 5, 4);

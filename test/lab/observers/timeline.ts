@@ -1,6 +1,6 @@
 /**
- * Who held what from when to when, as far as an observer can know. Each change is known only to lie between two moments,
- * so every holding has two spans: the time it certainly lasted, and the longest it possibly lasted.
+ * The periods in which hosts held resources. Each change is only known to lie between two instants, so every holding
+ * has a certain span and a longest possible span.
  */
 
 export interface Holding {
@@ -13,7 +13,7 @@ export interface Holding {
   latestTo: number;
 }
 
-/** Two hosts that held one thing at the same time. */
+/** Two hosts that held one resource at the same time. */
 export interface Overlap {
   /** An address, a process name or a mount point. */
   subject: string;
@@ -38,7 +38,7 @@ export class Timeline {
     this.#source = source;
   }
 
-  /** Notes that a host has a thing since some moment after `after` and up to `t`. Does nothing if it is known to have it. */
+  /** Records that a host acquired the subject between `after` and `t`. Does nothing if the host already holds it. */
   began(subject: string, host: string, t: number, after: number): void {
     if (this.#open(subject, host)) return;
     const holdings = this.#holdings.get(subject) ?? [];
@@ -52,7 +52,7 @@ export class Timeline {
     this.#holdings.set(subject, holdings);
   }
 
-  /** Notes that a host lost a thing at some moment after `after` and up to `t`. */
+  /** Records that a host lost the subject between `after` and `t`. */
   ended(subject: string, host: string, t: number, after: number): void {
     const holding = this.#open(subject, host);
     if (holding === undefined) return;
@@ -81,7 +81,7 @@ export class Timeline {
     return this.#holdings.get(subject)?.findLast((h) => h.host === host && h.to === Number.POSITIVE_INFINITY);
   }
 
-  /** Every pair of hosts that possibly had the thing at the same time, in the order in which it happened. */
+  /** Every pair of hosts that possibly held the subject at the same time, in the order in which it happened. */
   overlaps(subject: string, nowMs: number): Overlap[] {
     const holdings = this.#holdings.get(subject) ?? [];
     const found: Overlap[] = [];

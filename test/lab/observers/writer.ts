@@ -6,7 +6,7 @@ import { monotonicMs, until } from '../tools/until.ts';
 const client = (address: string) => ['mariadb', '-h', address, '-u', 'lab', '--connect-timeout=1', '-BN', 'lab'];
 
 export class Writer {
-  /** Rows that the server has committed, and when that was heard. */
+  /** Rows that the server has committed, and when the acknowledgement arrived. */
   readonly acknowledged: { readonly row: number; readonly atMs: number }[] = [];
   readonly failedAtMs: number[] = [];
   readonly #host: Host;

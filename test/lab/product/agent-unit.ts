@@ -26,7 +26,7 @@ TimeoutStopSec=60
   await host.mustExec(['systemctl', 'start', 'holdfast.service']);
 }
 
-/** What that agent has said, also after the host is off. */
+/** The agent's log, which is readable even while the host is off. */
 export async function saidByAgent(host: Host): Promise<string> {
   return await host.readFile(LOG);
 }

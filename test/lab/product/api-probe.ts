@@ -1,4 +1,7 @@
-/** Sends the one request that is on standard input, as JSON, and writes its answer as JSON. Runs inside a host: node api-probe.ts */
+/**
+ * Sends the one request that is on standard input, as JSON, and writes its response as JSON. Runs inside a host: node
+ * api-probe.ts
+ */
 import { text } from 'node:stream/consumers';
 
 const { url, method, headers, body } = JSON.parse(await text(process.stdin)) as {

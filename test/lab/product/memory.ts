@@ -1,4 +1,4 @@
-/** What a coordinator must still know after whatever happened to it. */
+/** The state that a coordinator must retain through any fault. */
 import { deepEqual, ok } from 'node:assert/strict';
 import type { ClusterEvent } from '../../../schemas/events.ts';
 import type { Cluster } from './cluster.ts';
@@ -11,7 +11,7 @@ export interface Memory {
   readonly events: readonly ClusterEvent[];
 }
 
-/** Everything that happened so far, not only the newest. */
+/** All events, not only the newest. */
 export async function everyEvent(cluster: Cluster): Promise<ClusterEvent[]> {
   const text = await cluster.product.mustCli(['events', '--json', '--since', '2000-01-01T00:00:00Z']);
   return text
@@ -42,7 +42,7 @@ export async function assertNothingForgotten(cluster: Cluster, before: Memory): 
   deepEqual(after.events.slice(0, before.events.length), before.events, 'every event is still there, in its place');
 }
 
-/** Asserts that no address was ever on two living hosts. */
+/** Asserts that no address was ever on two running hosts. */
 export async function assertNeverTwo(cluster: Cluster): Promise<void> {
   deepEqual(await cluster.observer.overlaps({ sinceMs: 0 }), [], 'no address was ever on two hosts');
 }

@@ -14,7 +14,7 @@ const LIB = '/usr/lib/holdfast';
 const DPKG_OPTIONS = ['force-depends', 'force-unsafe-io', 'no-triggers'];
 const LOG = '/var/log/holdfast.log';
 
-/** What makes each package, and the program in it that would take longer to compress and unpack for each host than the test takes. */
+/** Each package's builder, and its large program, which takes longer to compress and unpack than the test runs. */
 const PACKAGES = {
   holdfast: { make: nodePackage, large: 'holdfast' },
   'holdfast-coordinator': { make: coordinatorPackage, large: 'coordinator/workerd' },
@@ -53,7 +53,7 @@ export async function offerPackages(host: Host, dir: string, names: readonly Pac
   await host.writeFile('/etc/dpkg/dpkg.cfg.d/lab', options.join('\n'));
   const install = '#!/bin/sh\nexec dpkg --install $(printf "%s " "$@" | grep -o "[^ ]*[.]deb")\n';
   await host.writeFile('/usr/local/bin/apt-get', install, 0o755);
-  // that of this machine may keep what is installed from being started
+  // this machine's policy-rc.d may forbid starting installed services
   await host.writeFile('/usr/sbin/policy-rc.d', '#!/bin/sh\nexit 0\n', 0o755);
 }
 
@@ -74,7 +74,7 @@ export async function installNode(
   await host.mustExec(['systemctl', 'enable', '--quiet', '--now', 'holdfast.service']);
 }
 
-/** What a node must allow to run addresses and the service `server`. */
+/** The policy that a node needs to run addresses and the service `server`. */
 export const SERVER_POLICY = ['vip=192.0.2.0/24', 'ocf=holdfast-test:server'];
 
 /** `installNode` on each host, with the service `server`. @param dir where the package is written. */
@@ -96,19 +96,19 @@ export async function removeNode(host: Host): Promise<void> {
   await host.mustExec(['dpkg', '--remove', 'holdfast'], { deadlineMs: 120_000 });
 }
 
-/** The end of what the agent has written. */
+/** The tail of the agent's log. */
 export async function agentLog(host: Host): Promise<string> {
   return (await host.readFile(LOG).catch(() => '')).slice(-2_000);
 }
 
-/** Stops the agent dead, and keeps systemd from starting another when the guard has killed it. */
+/** Freezes or kills the agent, and keeps systemd from restarting it after it is killed. */
 export async function freezeAgent(host: Host, signal: 'SIGSTOP' | 'SIGKILL' = 'SIGSTOP'): Promise<void> {
   await host.writeFile('/run/systemd/system/holdfast.service.d/alone.conf', '[Service]\nRestart=no\n');
   await host.mustExec(['systemctl', 'daemon-reload']);
   await host.mustExec(['systemctl', 'kill', '--kill-whom=main', `--signal=${signal}`, 'holdfast.service']);
 }
 
-/** The agent again, as systemd would have started it. */
+/** Undoes `freezeAgent` and starts the agent, as systemd would have. */
 export async function startAgentAgain(host: Host): Promise<void> {
   await host.mustExec(['rm', '/run/systemd/system/holdfast.service.d/alone.conf']);
   await host.mustExec(['systemctl', 'daemon-reload']);

@@ -10,26 +10,29 @@ import { until } from '../tools/until.ts';
 
 /** A proxy that nodes and operators speak to in the coordinator's place. */
 export interface Front {
-  /** What they are told. */
+  /** The URL given to nodes and operators. */
   url: string;
-  /** Where the coordinator listens for it. */
+  /** The coordinator's listen address behind the proxy. */
   listen: string;
-  /** What their programs need in their environment to trust it. */
+  /** The environment that makes clients trust the proxy. */
   env: Readonly<Record<string, string>>;
 }
 
 export interface ProductOptions {
-  /** The executable; <repository>/dist/holdfast when left out. Hosts see the repository, but not the machine's /tmp, /run, /srv, /root. */
+  /**
+   * The executable. Default: <repository>/dist/holdfast. Hosts see the repository, but not the machine's /tmp, /run,
+   * /srv, /root.
+   */
   binary?: string;
-  /** Name of the cluster; `lab` when left out. */
+  /** The cluster name. Default: `lab`. */
   cluster?: string;
-  /** Whether the coordinator opens its test hooks (`shiftClock`); false when left out. */
+  /** Enables the coordinator's test hooks (`shiftClock`). Default: false. */
   testHooks?: boolean;
-  /** Nothing when left out: plain HTTP to the coordinator itself. */
+  /** Default: plain HTTP directly to the coordinator. */
   front?: Front;
 }
 
-/** An answer of the coordinator's API. */
+/** A response of the coordinator's API. */
 export interface ApiAnswer {
   status: number;
   headers: Readonly<Record<string, string>>;
@@ -40,7 +43,7 @@ export interface ApiAnswer {
 export interface EnrolOptions {
   /** Values of `holdfast join --allow`, for instance `service=mariadb.service`. */
   allow?: readonly string[];
-  /** Whether to name the host's own LAN address with `--lan-address`; false when left out. */
+  /** Passes the host's LAN address as `--lan-address`. Default: false. */
   lanAddress?: boolean;
   /** More arguments of `holdfast join`, and more of its environment. */
   args?: readonly string[];
@@ -50,7 +53,7 @@ export interface EnrolOptions {
 export interface AgentOptions {
   /** More arguments of `holdfast agent`. */
   args?: readonly string[];
-  /** `always` when left out, as the packaged unit has it. */
+  /** Default: `always`, as in the packaged unit. */
   restart?: 'always' | 'no';
 }
 
@@ -58,10 +61,10 @@ const dataDir = '/srv/coordinator';
 const stateDir = '/var/lib/holdfast';
 
 export class Product {
-  /** What operators and new units run. */
+  /** The executable that operators and new units run. */
   readonly binary: string;
   readonly cluster: string;
-  /** Where operators look for the coordinator. */
+  /** The coordinator URL that operators use. */
   url: string;
   /** The coordinator's data directory, as the arbiter sees it. */
   readonly dataDir = dataDir;
@@ -69,7 +72,7 @@ export class Product {
   readonly #env: Readonly<Record<string, string>>;
   readonly #coordinator: Unit;
   readonly #agents = new Map<string, Unit>();
-  /** What the coordinator wrote to standard output: one line each time it became ready. */
+  /** The coordinator's standard output: one line each time it became ready. */
   readonly #ready: string[] = [];
 
   private constructor(lab: Lab, options: ProductOptions) {
@@ -117,12 +120,12 @@ export class Product {
       throw new Error(`the coordinator ended: ${await readFile(logFile, 'utf8')}`);
   }
 
-  /** Ends the coordinator in order, or with SIGKILL. Its data stays. */
+  /** Stops the coordinator gracefully, or with SIGKILL. Its data stays. */
   async stopCoordinator(signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM'): Promise<void> {
     await this.#coordinator.stop(signal);
   }
 
-  /** Ends a unit of this product in order, and starts it again as another build of it. */
+  /** Stops a unit gracefully, and restarts it with another build. */
   async upgrade(unit: Unit, binary: string): Promise<void> {
     unit.argv = [binary, ...unit.argv.slice(1)];
     if (unit === this.#coordinator) await this.restartCoordinator();
@@ -149,7 +152,7 @@ export class Product {
     return await this.#lab.arbiter.exec([this.binary, ...args], { env, ...options });
   }
 
-  /** As `cli`, but anything other than exit code 0 throws, with what the command said. Returns its standard output. */
+  /** Like `cli`, but throws with the command's error output unless it exits with 0. @returns its standard output. */
   async mustCli(args: readonly string[], options: { input?: string; deadlineMs?: number } = {}): Promise<string> {
     const done = await this.cli(args, options);
     if (done.code !== 0)
@@ -157,7 +160,7 @@ export class Product {
     return done.stdout;
   }
 
-  /** One request to the API, as the administrator: for what the command line never sends. A body that is no text goes as JSON. */
+  /** Sends an API request as the administrator, for cases that the CLI never sends. A non-string body goes as JSON. */
   async api(
     method: string,
     path: string,
@@ -199,7 +202,7 @@ export class Product {
     await this.mustCli(['apply', file, '--yes']);
   }
 
-  /** `holdfast apply --wait`: what it says, and how it ends. */
+  /** Runs `holdfast apply --wait`. @returns its output and exit code. */
   async applyWaiting(document: string, wait: string, more: readonly string[] = []): Promise<Finished> {
     const file = '/srv/document.yaml';
     await this.#lab.arbiter.writeFile(file, document);

@@ -13,20 +13,20 @@ export const SECOND_RELEASE = { commit: '8a97bfe', name: 'the second release' } 
 export const RELEASES = [FIRST_RELEASE, SECOND_RELEASE] as const;
 export type Release = (typeof RELEASES)[number];
 
-/** Why the release cannot be built here, in words for a skipped test. */
+/** The skip reason if the release cannot be built here. */
 export function releaseUnavailable({ commit }: Release = FIRST_RELEASE): string | undefined {
   const found = spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: repoRoot });
   if (found.status === 0) return undefined;
   return `needs the commit ${commit}, which this copy of the repository does not have (git fetch --unshallow)`;
 }
 
-/** Its source, beside the packages of today. @returns the directory. */
+/** Unpacks the release's source, with the current node_modules. @returns the directory. */
 export async function releasedSource({ commit }: Release = FIRST_RELEASE): Promise<string> {
   const source = join(cacheDir, `source-${commit}`);
   return await once(commit, source, source, () => Promise.resolve());
 }
 
-/** Builds it once. @returns its `holdfast`; guard and coordinator are beside it. */
+/** Builds the release once. @returns its `holdfast`; guard and coordinator are beside it. */
 export async function releasedBinary({ commit }: Release = FIRST_RELEASE): Promise<string> {
   const built = join(cacheDir, `release-${commit}`);
   return await once(commit, join(built, 'dist/holdfast'), built, (building) =>
@@ -34,7 +34,7 @@ export async function releasedBinary({ commit }: Release = FIRST_RELEASE): Promi
   );
 }
 
-/** @param finish what is done in the directory with its source before it gets its name. @returns `wanted`, when it is there. */
+/** @param finish runs in the source directory before its final rename. @returns `wanted`, once it exists. */
 async function once(
   commit: string,
   wanted: string,
@@ -54,7 +54,7 @@ async function once(
     await rm(building, { recursive: true, force: true });
     await mkdir(building);
     await mustRun(['sh', '-c', `git archive ${commit} | tar x -C "$1"`, 'sh', building], { cwd: repoRoot });
-    // the packages that it depends on are still those of today
+    // the release has the same dependencies as the current tree
     await symlink(join(repoRoot, 'node_modules'), join(building, 'node_modules'));
     await finish(building);
     await rename(building, directory);

@@ -6,7 +6,7 @@ const WATCHDOG = '/dev/watchdog';
 /** One line for each action since the host's boot: `open`, `timeout SECONDS`, `pet`, `stop`, `left`. */
 export const WATCHDOG_LOG = `${WATCHDOG}.log`;
 
-/** What a process needs to see the watchdog of its host. */
+/** The environment that a process needs to see the watchdog of its host. */
 export const watchdogEnvironment = async () => ({ LD_PRELOAD: await fakeWatchdogLibrary(), FAKE_WATCHDOG: WATCHDOG });
 
 const MAKE_DEVICE = `ln -sf null ${WATCHDOG}; mkdir -p ${WATCHDOG}.sys; echo 0 >${WATCHDOG}.sys/nowayout`;

@@ -1,4 +1,4 @@
-/** What the tests share in which another coordinator takes the place of the first. */
+/** Shared steps for tests that replace the coordinator. */
 import { deepEqual } from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { assertNeverTwo, type Cluster, type Host, monotonicMs, until, VIP } from '../index.ts';
@@ -53,7 +53,7 @@ export async function lose({ lab, product }: Cluster): Promise<void> {
   await lab.arbiter.mustExec(['rm', '-rf', product.dataDir]);
 }
 
-/** Operators look there from now on. */
+/** Points the operator's CLI at this coordinator. */
 export async function lookAt({ lab, product }: Cluster, url: string): Promise<void> {
   await lab.arbiter.mustExec(['mkdir', '-p', product.dataDir]);
   await lab.arbiter.mustExec(['cp', '-p', tokenFile, `${product.dataDir}/admin.token`]);
@@ -62,7 +62,7 @@ export async function lookAt({ lab, product }: Cluster, url: string): Promise<vo
 
 export async function keepSpares(cluster: Cluster): Promise<void> {
   const { lab } = cluster;
-  // a change reaches a spare with the next report; until then all nodes agree on the one before
+  // a change reaches a recovery snapshot with the next report; until then all nodes agree on the old version
   const sinceMs = monotonicMs();
   for (const name of names) await cluster.heard(name, sinceMs);
   const has = async () => {
@@ -77,7 +77,7 @@ export async function keepSpares(cluster: Cluster): Promise<void> {
     const versions = kept.map((text) => (JSON.parse(text || '{}') as { version?: string }).version);
     return versions[0] !== undefined && new Set(versions).size === 1;
   };
-  await until(has, { deadlineMs: 20_000, what: 'all nodes to keep the same for a new coordinator' });
+  await until(has, { deadlineMs: 20_000, what: 'all nodes to store the same recovery snapshot' });
 }
 
 export const urlOf = async (host: Host) =>

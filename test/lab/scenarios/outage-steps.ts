@@ -1,4 +1,4 @@
-/** What the tests of outages share: a client that must not notice, what nodes know by themselves, and what the status foretells. */
+/** Shared steps for outage tests: a client that must see no downtime, nodes' local status, and the outage forecast. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import type { TestContext } from 'node:test';
@@ -11,10 +11,10 @@ import { monotonicMs, until } from '../tools/until.ts';
 import { lasting, names, pidsOf, stateDir, webClient } from './steps.ts';
 
 export const { leaseMs, renewMs, takeoverMs } = LEASE_PROFILES.default;
-/** Whatever was going to happen by itself has happened. */
+/** Long enough for any automatic reaction to finish. */
 export const SETTLED_MS = 2 * takeoverMs;
 
-/** What a client sees before a fault is compared with what it sees after it. */
+/** The baseline period before a fault, for comparing the client's results. */
 const REFERENCE_MS = 5_000;
 
 /** For scenarios that need abstentions often, and whose subject is not their delay. */
@@ -29,7 +29,7 @@ export function served(hosts: readonly string[] = names, options: { lease?: stri
   };
 }
 
-/** What of it a test reads. */
+/** The fields of the agent's local status that tests read. */
 export interface LocalStatus {
   readonly incarnation: string;
   readonly connected: boolean;
@@ -44,21 +44,25 @@ export interface LocalStatus {
   }[];
 }
 
-/** What the agent of a node says on its socket; undefined while none answers. */
+/** Queries the agent's local socket. @returns undefined if no agent replies. */
 export async function localStatus(host: Host): Promise<LocalStatus | undefined> {
   const script = `const s=require('net').connect('${stateDir}/agent.sock',()=>s.write('{"query":"status"}\\n'));s.pipe(process.stdout)`;
-  const asked = await host.exec([process.execPath, '-e', script]);
-  return asked.code === 0 ? (JSON.parse(asked.stdout) as LocalStatus) : undefined;
+  const result = await host.exec([process.execPath, '-e', script]);
+  return result.code === 0 ? (JSON.parse(result.stdout) as LocalStatus) : undefined;
 }
 
-/** Waits until this node runs the group without the coordinator's word. */
+/** Waits until this node runs the group on promises, without the coordinator. */
 export async function livesOnPromises(host: Host, group = 'web', deadlineMs = 15_000): Promise<void> {
   const lives = async () =>
     (await localStatus(host))?.groups.some((known) => known.group === group && known.livesOnPromises);
-  await until(lives, { deadlineMs, everyMs: 100, what: `${group} to go on at ${host.name} without the coordinator` });
+  await until(lives, {
+    deadlineMs,
+    everyMs: 100,
+    what: `${group} to keep running on ${host.name} without the coordinator`,
+  });
 }
 
-/** What the guard of a host says of itself, line by line. */
+/** The guard's reply to `state`. */
 export async function guardState(host: Host): Promise<string> {
   const script = `const s=require('net').connect('${stateDir}/guard.sock',()=>s.write('state\\n'));let t='';s.on('data',(d)=>{t+=d;if(/^end$/m.test(t)){console.log(t);process.exit()}})`;
   return await host.mustExec([process.execPath, '-e', script]);
@@ -78,7 +82,7 @@ export async function goesOnWithout(owner: Host, names: readonly string[], group
   });
 }
 
-/** Asks every machine that is on, itself: this one alone has the address and the server. A second look beside the observer's. */
+/** Asserts that only `owner` has the address and the server. Probes each running host, to cross-check the observer. */
 export async function runsOnlyOn(cluster: Cluster, owner: string): Promise<void> {
   for (const host of cluster.lab.hosts.values()) {
     if (host.state.is === 'off') continue;
@@ -88,7 +92,7 @@ export async function runsOnlyOn(cluster: Cluster, owner: string): Promise<void>
   }
 }
 
-/** One of those by whose promises this node, the owner, lives now. */
+/** One of the group's current voters, other than the owner. */
 export async function anotherVoter(owner: Host, group = 'web'): Promise<string> {
   const known = (await localStatus(owner))?.groups.find((one) => one.group === group);
   return known?.voters.findLast((name) => name !== owner.name) ?? '';
@@ -96,7 +100,7 @@ export async function anotherVoter(owner: Host, group = 'web'): Promise<string> 
 
 type Outage = NonNullable<Status['groups'][string]['outage']>;
 
-/** Waits until the status says this of an outage that would begin now. @returns what it says. */
+/** Waits until the status has an outage forecast that satisfies the predicate. @returns the forecast. */
 export async function foretold(
   cluster: Cluster,
   is: (outage: Outage) => boolean,
@@ -108,9 +112,9 @@ export async function foretold(
   try {
     return await until(
       async () => {
-        const asked = await cluster.product.cli(['status', '--json']);
-        if (asked.code !== 0) return undefined;
-        last = (JSON.parse(asked.stdout) as Status).groups[group]?.outage;
+        const result = await cluster.product.cli(['status', '--json']);
+        if (result.code !== 0) return undefined;
+        last = (JSON.parse(result.stdout) as Status).groups[group]?.outage;
         return last !== undefined && is(last) ? last : undefined;
       },
       { deadlineMs, everyMs: 100, what },
@@ -120,7 +124,7 @@ export async function foretold(
   }
 }
 
-/** Waits until an outage that begins now would cost the group nothing, by the status. */
+/** Waits until the status forecasts that the group would survive an outage. */
 export async function safe(cluster: Cluster, group = 'web'): Promise<Outage> {
   return await foretold(cluster, ({ survives }) => survives, `${group} to be safe from an outage`, { group });
 }
@@ -141,16 +145,16 @@ export async function safeByAnother(cluster: Cluster): Promise<{ owner: string; 
 export async function runsAbove(cluster: Cluster, epoch: number, deadlineMs = 30_000): Promise<string> {
   return await until(
     async () => {
-      const asked = await cluster.product.cli(['status', '--json']);
-      if (asked.code !== 0) return undefined;
-      const { web } = (JSON.parse(asked.stdout) as Status).groups;
+      const result = await cluster.product.cli(['status', '--json']);
+      if (result.code !== 0) return undefined;
+      const { web } = (JSON.parse(result.stdout) as Status).groups;
       return web?.state === 'running' && web.epoch > epoch ? web.owner : undefined;
     },
     { deadlineMs, everyMs: 50, what: `web to run in an epoch above ${epoch}` },
   );
 }
 
-/** Somebody who uses the group all the time. */
+/** A client that uses the group continuously. */
 export class Watch {
   readonly client: Client;
   readonly #cluster: Cluster;
@@ -165,9 +169,9 @@ export class Watch {
   }
 
   /**
-   * Does `body`, and asserts that nobody noticed: no question of the client unanswered (see `Client.missed`), the address never gone by
-   * the kernel's own events, the very same processes, the same owner and epoch. The longest pause between two answers is reported, with that of
-   * the 5 s before it.
+   * Runs `body`, and asserts that the service was uninterrupted: no failed request (see `Client.missed`), no address
+   * change in the kernel's events, and the same processes. Reports the longest gap between responses, and that of the
+   * preceding 5 s.
    */
   async unnoticed(t: TestContext, what: string, on: string, body: () => Promise<void>): Promise<void> {
     const { observer } = this.#cluster;
@@ -180,7 +184,7 @@ export class Watch {
     const { unanswered, downtimeMs, pauseMs } = this.client.missed(sinceMs);
     const usual = this.client.missed(sinceMs - REFERENCE_MS, sinceMs);
     t.diagnostic(
-      `${what}, ${(took / 1_000).toFixed(0)} s: ${unanswered} questions unanswered, ${downtimeMs.toFixed(0)} ms of downtime; longest pause between two answers ${pauseMs.toFixed(0)} ms (before it ${usual.pauseMs.toFixed(0)} ms)`,
+      `${what}, ${(took / 1_000).toFixed(0)} s: ${unanswered} requests unanswered, ${downtimeMs.toFixed(0)} ms of downtime; longest pause between two answers ${pauseMs.toFixed(0)} ms (before it ${usual.pauseMs.toFixed(0)} ms)`,
     );
     deepEqual(this.client.failures.filter(({ sentMs }) => sentMs >= sinceMs).slice(0, 3), [], `${what}: all answered`);
     deepEqual(await observer.history(VIP), history, `${what}: the address never left`);
@@ -192,12 +196,12 @@ export class Watch {
   }
 }
 
-/** The owner stops what it runs within a lease that nobody lengthens any more. @returns how long it took, ms. */
+/** Asserts that the owner stops the group by the expiry of its unrenewed lease. @returns the time taken, ms. */
 export async function stopsInTime(cluster: Cluster, owner: Host, sinceMs: number): Promise<number> {
   await until(() => !cluster.observer.holders(VIP).includes(owner.name), {
     deadlineMs: leaseMs + 10_000,
     everyMs: 2,
-    what: `${owner.name} to let the address go`,
+    what: `${owner.name} to release the address`,
   });
   const tookMs = monotonicMs() - sinceMs;
   ok(tookMs <= leaseMs + 500, `down by the deadline of the lease: ${tookMs.toFixed(0)} ms`);
@@ -206,22 +210,22 @@ export async function stopsInTime(cluster: Cluster, owner: Host, sinceMs: number
 }
 
 /**
- * Why its agent gave the lease up, by its own log: when the machine is slow, a forced stop may not be done in time, and the guard ends the agent
- * before it has told anybody.
+ * Asserts why the agent lost the lease, from its log: on a slow machine a forced stop may overrun, and the guard then
+ * kills the agent before it has reported the reason.
  */
 export async function saidOnLoss(cluster: Cluster, owner: Host, why: RegExp): Promise<void> {
   const log = await readFile(cluster.product.agent(owner).logFile ?? '', 'utf8');
   match([...log.matchAll(/^warning: web: lease of epoch \d+ lost: (.*)$/gm)].at(-1)?.[1] ?? '', why);
 }
 
-/** Nobody has anything of the group, now and for as long as a takeover could take. */
+/** Asserts that no node runs any of the group after enough time for a takeover. */
 export async function nobodyStarts(cluster: Cluster): Promise<void> {
   await lasting(SETTLED_MS, 'two takeovers');
-  deepEqual(cluster.observer.holders(VIP), [], 'nobody takes what nobody granted');
+  deepEqual(cluster.observer.holders(VIP), [], 'no node starts the group without a grant');
   for (const host of cluster.lab.hosts.values()) deepEqual(pidsOf(host, 'nginx'), [], `nginx on ${host.name}`);
 }
 
-/** The coordinator is back with the data it had: the same owner in the same epoch. */
+/** Restarts the coordinator with its data, and asserts the same owner and epoch. */
 export async function backAsBefore(cluster: Cluster, on: string, epoch: number): Promise<void> {
   await cluster.product.startCoordinator();
   await cluster.settled('running', { on, deadlineMs: 20_000 });

@@ -17,9 +17,9 @@ export const VIP6 = '2001:db8:10::10';
 
 interface ScenarioOptions extends ClusterOptions {
   readonly timeoutMs?: number;
-  /** Why it cannot run here. */
+  /** The skip reason. */
   readonly skip?: string | undefined;
-  /** What must be true at the end; left out: `assertIntact`. */
+  /** The final assertion. Default: `assertIntact`. */
   readonly check?: (cluster: Cluster) => Promise<void>;
 }
 
@@ -46,8 +46,8 @@ export function clusterTest(
 }
 
 /**
- * One of several stories that share a cluster, each of which leaves it as it found it. The first that fails ends the test: what comes after
- * would meet another cluster than it expects.
+ * A subtest on a shared cluster, which it must leave as it found it. The first failure ends the whole test, because
+ * later steps would start from an unexpected state.
  */
 export async function step(t: TestContext, name: string, body: (t: TestContext) => Promise<void>): Promise<void> {
   let failure: { readonly error: unknown } | undefined;
@@ -62,12 +62,12 @@ export async function step(t: TestContext, name: string, body: (t: TestContext) 
   if (failure !== undefined) throw failure.error;
 }
 
-/** Never two holders in any sample; every grant above the one before; no node remembers less than it was granted. */
+/** Asserts no overlaps, no missing events, increasing epochs, and that no node stores an epoch never granted. */
 async function assertIntact(cluster: Cluster): Promise<void> {
   deepEqual(await cluster.observer.overlaps({ sinceMs: 0 }), [], 'never two holders of an address');
   for (const comm of ['nginx', 'mariadbd'])
     deepEqual(await cluster.observer.processOverlaps(comm), [], `never two nodes that run ${comm}`);
-  // it may be granted while this looks at it
+  // a group may be granted during this check
   const before = (await cluster.status()).groups;
   const events = await everyEvent(cluster);
   deepEqual(
@@ -83,10 +83,10 @@ async function assertIntact(cluster: Cluster): Promise<void> {
     highest.set(group, epoch);
   }
   for (const [group, { epoch }] of Object.entries(groups)) {
-    const told = highest.get(group) ?? 0;
+    const granted = highest.get(group) ?? 0;
     ok(
-      (before[group]?.epoch ?? 0) <= told && told <= epoch,
-      `epoch ${told} of ${group} is told, the status has ${epoch}`,
+      (before[group]?.epoch ?? 0) <= granted && granted <= epoch,
+      `epoch ${granted} of ${group} is in the events, the status has ${epoch}`,
     );
   }
   for (const host of cluster.lab.hosts.values()) {
@@ -101,7 +101,7 @@ async function assertIntact(cluster: Cluster): Promise<void> {
   }
 }
 
-/** What the groups are called whose leases a node knows: one that was renamed has another name than its lease. */
+/** The group name of each lease that a node knows. The two differ after a rename. */
 async function groupsByLease(host: Host): Promise<ReadonlyMap<string, string>> {
   const text = await host.readFile(`${stateDir}/config.json`).catch(() => '{"groups":[]}');
   const { groups } = JSON.parse(text) as { groups: { name: string; label?: string }[] };
@@ -129,16 +129,16 @@ function parentOf(pid: number): number | undefined {
 export function pidsOf(host: Host, comm: string): number[] {
   const hasName = (pid: number) => {
     try {
-      // an OCF agent's script has, for a moment, the name of what it looks after, and heartbeat:nginx asks nginx for its version
-      const words = readFileSync(`/proc/${pid}/cmdline`, 'utf8');
-      // (one that is ending has no words left, only its name)
+      // an OCF agent's script briefly has the name of its service, and heartbeat:nginx runs nginx to get its version
+      const cmdline = readFileSync(`/proc/${pid}/cmdline`, 'utf8');
+      // (an exiting process has a name, but an empty command line)
       return (
-        words !== '' &&
-        !/\/usr\/lib\/ocf\/|\0-[tvV]\0/.test(words) &&
+        cmdline !== '' &&
+        !/\/usr\/lib\/ocf\/|\0-[tvV]\0/.test(cmdline) &&
         readFileSync(`/proc/${pid}/comm`, 'utf8').trim() === comm
       );
     } catch {
-      return false; // It ended while we looked.
+      return false; // The process has exited.
     }
   };
   const pids = host
@@ -156,14 +156,14 @@ export function guardPid(host: Host): number {
   return pid;
 }
 
-/** The one address and nginx, running on alice, with everybody able to take over. */
+/** Waits until the group runs on alice and every other node can take over. */
 export async function runningOnAlice(cluster: Cluster): Promise<Host> {
   equal(await cluster.settled('running'), 'alice', 'the first of the `on` list');
   await cluster.healthy();
   return cluster.host('alice');
 }
 
-/** Somebody who asks the web server at the address all the time, once it has answered. */
+/** Starts a client that polls the virtual address, and waits for the first response. */
 export async function webClient(cluster: Cluster): Promise<Client> {
   const client = await Client.start(cluster.lab.client, { kind: 'http', address: VIP });
   await client.nextAnswer(10_000);
@@ -178,7 +178,7 @@ export async function nothingLeft(cluster: Cluster, host: Host, deadlineMs = 10_
   });
 }
 
-/** Waits until the node reports again, as one that may take over or that runs something. */
+/** Waits until the node is `ready` again. */
 export async function backAndReady(cluster: Cluster, node: string, deadlineMs = 20_000): Promise<void> {
   await until(async () => (await cluster.status()).nodes[node]?.state === 'ready', {
     deadlineMs,
@@ -199,7 +199,7 @@ export async function addressGaps(cluster: Cluster, address = VIP): Promise<stri
     );
 }
 
-/** Lets this much time pass on the clock of the observer: for faults that have to last. */
+/** Waits for `ms` on the observer's clock, for faults that must last. */
 export async function lasting(ms: number, what: string): Promise<void> {
   const since = monotonicMs();
   await until(() => monotonicMs() - since >= ms, { deadlineMs: ms + 5_000, what, everyMs: 50 });
@@ -216,7 +216,7 @@ export function withTestAgent(
   });
 }
 
-/** Restarts the agent as an upgrade does, and waits until the coordinator has heard the next one. */
+/** Restarts the agent as an upgrade does, and waits until the new agent has reported. */
 export async function restartAgent(cluster: Cluster, host: Host): Promise<void> {
   const agent = cluster.product.agent(host);
   const since = (await cluster.events()).at(-1)?.seq ?? 0;
@@ -227,11 +227,11 @@ export async function restartAgent(cluster: Cluster, host: Host): Promise<void> 
       (await cluster.events()).some(
         ({ kind, seq, node }) => kind === 'agent.started' && seq > since && node === host.name,
       ),
-    { deadlineMs: 10_000, what: `the next agent of ${host.name} to be heard` },
+    { deadlineMs: 10_000, what: `the new agent of ${host.name} to report` },
   );
 }
 
-/** What a monitor would be told: exit code and line of `status --check`. */
+/** The exit code and output of `status --check`, as a monitoring system gets them. */
 export async function checked(cluster: Cluster): Promise<{ code: number | null; line: string }> {
   const { code, stdout } = await cluster.product.cli(['status', '--check']);
   return { code, line: stdout.trim() };

@@ -1,9 +1,9 @@
 /**
- * A document that is walked: what it says to type is typed, and what it says one will see is seen.
+ * Executable documentation: a page's commands are run, and their output is compared with the page.
  *
- * A block `sh HOST …` is run on each of these hosts, `ini HOST:PATH …` and `yaml HOST:PATH` are written there; a block `text` is what the
- * block before it prints, where `…` stands for anything. What cannot be typed is a comment `lab: ACTION`. Blocks without a host are for
- * people only.
+ * A block `sh HOST …` is run on each of these hosts, `ini HOST:PATH …` and `yaml HOST:PATH` are written there; a block
+ * `text` is what the block before it prints, where `…` stands for anything. What cannot be typed is a comment `lab:
+ * ACTION`. Blocks without a host are for people only.
  */
 
 export type Step =
@@ -30,7 +30,7 @@ export function stepsOf(document: string): Step[] {
   return steps;
 }
 
-/** Matches what was printed, made `plain`: times differ from run to run, and with them the widths of columns. */
+/** Matches output normalized by `plain`: times differ from run to run, and with them the widths of columns. */
 export function pattern(shown: string): RegExp {
   const lines = plain(shown).split('\n');
   const parts = lines.map((line) => line.split('…').map(literally).join('.*'));

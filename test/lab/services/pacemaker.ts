@@ -4,7 +4,7 @@ import { until } from '../tools/until.ts';
 
 export const pacemakerPackages = ['pacemaker', 'pacemaker-cli-utils', 'corosync', 'dbus', 'kmod'] as const;
 
-/** What the packages' scripts do; and the bus, by which Pacemaker speaks to systemd. */
+/** The steps of the package scripts, plus D-Bus, which Pacemaker needs to control systemd. */
 const INSTALL = `
 getent group haclient >/dev/null || groupadd --system haclient
 id hacluster 2>/dev/null || useradd --system --gid haclient --home-dir /var/lib/pacemaker hacluster
@@ -27,7 +27,7 @@ async function shareMounts(host: Host): Promise<void> {
   await host.mustExec(['mount', '--make-rshared', '/']);
 }
 
-/** It cannot switch a host off. It confirms that the test has done so, and fails otherwise. */
+/** This fence agent cannot switch a host off. It confirms that the test has done so, and fails otherwise. */
 const FENCE_AGENT = `#!/bin/sh
 while IFS== read -r name value; do
   case $name in action) action=$value;; nodename | port | plug) node=$value;; esac
@@ -98,8 +98,8 @@ export async function configure(host: Host, scope: string, xml: string): Promise
 
 /** The state of the cluster as this host sees it, in XML; empty while it does not answer. */
 export async function pacemakerState(host: Host): Promise<string> {
-  const asked = await host.exec(['crm_mon', '--output-as=xml', '--inactive']);
-  return asked.code === 0 ? asked.stdout : '';
+  const result = await host.exec(['crm_mon', '--output-as=xml', '--inactive']);
+  return result.code === 0 ? result.stdout : '';
 }
 
 export async function allOnline(hosts: readonly [Host, Host]): Promise<void> {
@@ -111,7 +111,7 @@ export async function allOnline(hosts: readonly [Host, Host]): Promise<void> {
   await until(online, { deadlineMs: 90_000, everyMs: 500, what: 'Pacemaker to have all nodes online' });
 }
 
-/** By resource, the nodes where Pacemaker knows it to be started and well. */
+/** By resource, the nodes where Pacemaker knows it to be started and healthy. */
 export async function startedOn(host: Host): Promise<Record<string, string>> {
   const resources = (await pacemakerState(host)).matchAll(
     /<resource id="([^"]+)"[^>]* role="Started"[^>]* failed="false"[^>]*[^/]>([\s\S]*?)<\/resource>/g,

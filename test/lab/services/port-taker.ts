@@ -1,4 +1,4 @@
-/** Another program that has a UDP port, on all addresses, until it is killed: node port-taker.ts PORT. Says so when it has it. */
+/** Occupies a UDP port on all addresses until killed: node port-taker.ts PORT. Prints a line once it is bound. */
 import { createSocket } from 'node:dgram';
 
 const socket = createSocket('udp6');

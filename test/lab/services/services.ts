@@ -26,7 +26,10 @@ export const mariadb = {
   },
 } as const satisfies OcfResource;
 
-/** nginx on port 80 of every address, answering with its host's name. Its `validate-all` fails though it works: do not ask. */
+/**
+ * nginx on port 80 of every address, answering with its host's name. Do not call `validate-all`, which fails
+ * spuriously.
+ */
 export const nginx = {
   agent: 'heartbeat:nginx',
   params: { configfile: '/etc/nginx/nginx.conf', port: '80' },
@@ -123,13 +126,16 @@ export async function installNginx(host: Host): Promise<void> {
   await host.writeFile(nginx.params.configfile, config.join('\n'));
 }
 
-/** Gives a host the agents `holdfast-test:dummy` and its misbehaving sisters. */
+/** Gives a host the agents `holdfast-test:dummy` and its misbehaving variants. */
 export async function installTestAgents(host: Host): Promise<void> {
   const script = await readFile(join(import.meta.dirname, 'ocf/test-agent'), 'utf8');
   for (const name of testAgents) await host.writeFile(`/usr/lib/ocf/resource.d/holdfast-test/${name}`, script, 0o755);
 }
 
-/** Switches the fault of a test agent on, or off with `undefined`. The liar takes what its monitor is to say. */
+/**
+ * Switches the fault of a test agent on, or off with `undefined`. For `liar`, the value is the state that its monitor
+ * reports.
+ */
 export async function setFault(
   host: Host,
   agent: TestAgent,

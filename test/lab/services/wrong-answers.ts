@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http';
 import { connect, type Socket } from 'node:net';
 
-/** What a request gets in place of the coordinator's answer; an upgrade to a WebSocket as well. */
+/** A response that replaces the coordinator's, also for WebSocket upgrades. */
 interface Canned {
   readonly status: number;
   readonly type: string;
@@ -46,7 +46,7 @@ function serve(port: number, file: string): void {
   const cache = new Map<string, { status: number; headers: IncomingMessage['headers']; body: Buffer }>();
   const wrong = (): Canned | undefined => (mode in canned ? canned[mode as keyof typeof canned] : undefined);
 
-  const look = () => {
+  const pollMode = () => {
     const now = readFileSync(file, 'utf8').trim();
     if (now === mode || now === '') return;
     mode = now;
@@ -54,11 +54,11 @@ function serve(port: number, file: string): void {
     for (const socket of sockets) socket.destroy();
   };
 
-  const relay = (asked: IncomingMessage, body: Buffer, answer: ServerResponse) => {
-    const { method, url: path = '', headers } = asked;
+  const relay = (incoming: IncomingMessage, body: Buffer, outgoing: ServerResponse) => {
+    const { method, url: path = '', headers } = incoming;
     const before = cache.get(path);
     if (mode === 'answers from a cache' && before !== undefined) {
-      answer.writeHead(before.status, before.headers).end(before.body);
+      outgoing.writeHead(before.status, before.headers).end(before.body);
       return;
     }
     const passed = request({ host: '127.0.0.1', port: target, method, path, headers }, (response) => {
@@ -68,34 +68,34 @@ function serve(port: number, file: string): void {
         const whole = { status: response.statusCode ?? 502, headers: response.headers, body: Buffer.concat(parts) };
         cache.set(path, whole);
         const give = () => {
-          if (answer.destroyed) return;
-          answer.writeHead(whole.status, whole.headers);
-          if (mode !== 'half an answer') answer.end(whole.body);
-          else answer.write(whole.body.subarray(0, whole.body.length / 2), () => answer.socket?.destroy());
+          if (outgoing.destroyed) return;
+          outgoing.writeHead(whole.status, whole.headers);
+          if (mode !== 'half an answer') outgoing.end(whole.body);
+          else outgoing.write(whole.body.subarray(0, whole.body.length / 2), () => outgoing.socket?.destroy());
         };
         setTimeout(give, mode === 'answers after a lease' ? LATE_MS : 0);
       });
     });
-    passed.on('error', () => answer.socket?.destroy());
+    passed.on('error', () => outgoing.socket?.destroy());
     passed.end(body);
   };
 
-  const server = createServer((asked, answer) => {
+  const server = createServer((incoming, outgoing) => {
     const parts: Buffer[] = [];
-    asked.on('data', (part: Buffer) => parts.push(part));
-    asked.on('end', () => {
+    incoming.on('data', (part: Buffer) => parts.push(part));
+    incoming.on('end', () => {
       const instead = wrong();
-      if (mode === 'cut connections') asked.socket.destroy();
+      if (mode === 'cut connections') incoming.socket.destroy();
       else if (instead !== undefined)
-        answer.writeHead(instead.status, { 'content-type': instead.type, ...instead.headers }).end(instead.body);
-      else if (mode !== 'silence') relay(asked, Buffer.concat(parts), answer);
+        outgoing.writeHead(instead.status, { 'content-type': instead.type, ...instead.headers }).end(instead.body);
+      else if (mode !== 'silence') relay(incoming, Buffer.concat(parts), outgoing);
     });
   });
   server.on('connection', (socket) => {
     sockets.add(socket);
     socket.on('close', () => sockets.delete(socket)).on('error', () => socket.destroy());
   });
-  server.on('upgrade', (asked: IncomingMessage, client: Socket, head: Buffer) => {
+  server.on('upgrade', (incoming: IncomingMessage, client: Socket, head: Buffer) => {
     if (mode === 'silence') return;
     const { status, type, headers, body } = wrong() ?? canned['a bad gateway'];
     if (!mode.startsWith('pass')) {
@@ -106,15 +106,15 @@ function serve(port: number, file: string): void {
       return;
     }
     const coordinator = connect(target, '127.0.0.1');
-    const lines = asked.rawHeaders.map((text, at) => (at % 2 === 0 ? `${text}: ` : `${text}\r\n`)).join('');
-    coordinator.write(`GET ${asked.url} HTTP/1.1\r\n${lines}\r\n`);
+    const lines = incoming.rawHeaders.map((text, at) => (at % 2 === 0 ? `${text}: ` : `${text}\r\n`)).join('');
+    coordinator.write(`GET ${incoming.url} HTTP/1.1\r\n${lines}\r\n`);
     coordinator.write(head);
     coordinator.pipe(client).pipe(coordinator);
     coordinator.on('error', () => client.destroy()).on('close', () => client.destroy());
     client.on('close', () => coordinator.destroy());
   });
-  look();
-  setInterval(look, 20);
+  pollMode();
+  setInterval(pollMode, 20);
   server.listen(port);
 }
 

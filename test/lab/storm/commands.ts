@@ -6,7 +6,7 @@ import type { Field } from './field.ts';
 /** Exit code of a command that took effect, and has stopped waiting for the nodes. */
 export const PENDING = 75;
 
-/** An action has not taken place. The storm goes on, and counts it apart. */
+/** An action was refused. The storm continues, and counts it separately. */
 export class Refused extends Error {}
 
 /** @throws Refused unless the command ended with 0 or one of these codes. */

@@ -12,7 +12,7 @@ const catalog: readonly Fault[] = [...hostFaults, ...otherFaults, ...operations,
 /** The kinds that a storm may be limited to. */
 export const kinds: readonly string[] = catalog.map(({ kind }) => kind);
 
-/** One fault of an episode, with everything that chance has to say about it, drawn before it begins. */
+/** One fault of an episode, with all random choices drawn in advance. */
 export interface Planned {
   readonly fault: Fault;
   /** 0 ≤ n < 1: which host, see `hostFor`. */
@@ -24,11 +24,11 @@ export interface Planned {
 
 export interface Episode {
   readonly planned: readonly Planned[];
-  /** The next one does not wait until the cluster is at rest. */
+  /** True if the next episode starts without waiting for the cluster to settle. */
   readonly hasty: boolean;
 }
 
-/** Chance alone decides here, never what happens: the same seed plans the same episodes. */
+/** Depends only on the random generator, so the same seed plans the same episodes. */
 export function nextEpisode(random: Random, newRandom: (seed: number) => Random, takeoverMs: number): Episode {
   const outage = random.chance(0.25) ? [pickKind(random, 'coordinator-away')] : [];
   const count = outage.length > 0 ? 1 : random.chance(0.5) ? 1 : random.chance(0.7) ? 2 : 3;

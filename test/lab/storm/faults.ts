@@ -1,7 +1,7 @@
 /**
  * The faults of the storm: how each begins, and what ends it. All of them are of the kinds that the protocol promises to be safe from.
  *
- * Left out, because docs/safety.md says that they are not covered: guard and agent of a host without a watchdog gone at the same time for good, and
+ * Excluded, because docs/safety.md says that they are not covered: guard and agent of a host without a watchdog gone at the same time for good, and
  * `confirm-dead` of a node that is not off. So at any moment a host has one fault of its own.
  */
 import type { Random } from '../../sim/random.ts';
@@ -19,12 +19,12 @@ export type End = () => Promise<void>;
 
 interface Kind {
   readonly kind: string;
-  /** How often it is chosen, beside the others. */
+  /** The relative frequency. */
   readonly weight: number;
-  /** How long it lasts, in times of T_C; left out: it is over at once. */
+  /** The duration, in multiples of T_C. Absent for an instantaneous fault. */
   readonly lasts?: readonly [low: number, high: number];
   /**
-   * Changes the members or replaces the coordinator's data. An episode has at most one such fault, and ends at rest: the guarantees cover neither
+   * Changes the members or replaces the coordinator's data. An episode has at most one such fault, and ends settled: the guarantees cover neither
    * the loss of that data while a removed machine still runs, nor a removal while a restore or an adoption waits.
    */
   readonly exclusive?: true;
@@ -32,7 +32,7 @@ interface Kind {
 
 interface HostFault extends Kind {
   readonly on: 'host';
-  /** The name of the only host that it can strike now. Left out: any host. */
+  /** The name of the only host that it can strike now. Default: any host. */
   readonly target?: (field: Field) => string | undefined;
   readonly begin: (field: Field, host: Host) => Promise<End | undefined>;
 }
@@ -40,7 +40,7 @@ interface HostFault extends Kind {
 interface OtherFault extends Kind {
   /** At most one of each at a time. */
   readonly on: 'coordinator' | 'operator';
-  /** @param draw what it needs to choose. */
+  /** @param draw the source of the fault's random choices. */
   readonly begin: (field: Field, draw: Random) => Promise<End | undefined>;
 }
 
@@ -60,7 +60,7 @@ const links: readonly (readonly [name: string, link: LinkName | undefined, weigh
   ['lan', 'lan', 1],
   ['all', undefined, 2],
 ];
-const ways: readonly (readonly [name: string, way: Direction])[] = [
+const directions: readonly (readonly [name: string, way: Direction])[] = [
   ['cut', 'both'],
   ['deaf', 'in'],
   ['mute', 'out'],
@@ -68,14 +68,14 @@ const ways: readonly (readonly [name: string, way: Direction])[] = [
 
 /** A cable pulled, or silent in one direction. */
 const cuts: HostFault[] = links.flatMap(([name, link, weight]) =>
-  ways.map(
-    ([word, way]): HostFault => ({
+  directions.map(
+    ([word, direction]): HostFault => ({
       kind: `${name}-${word}`,
       on: 'host',
       weight,
       lasts: [0.2, 2.5],
       begin: async (_field, host) => {
-        await host.cut(link, way);
+        await host.cut(link, direction);
         return () => host.mend(link);
       },
     }),
@@ -102,10 +102,12 @@ export const hostFaults: HostFault[] = [
     begin: async (field, host) => {
       const { cluster } = field;
       await host.powerCut();
-      const said = async () =>
+      const isConfirmed = async () =>
         (await cluster.product.cli(['confirm-dead', host.name, '--accept-risk=not-really-off'])).code === 0;
-      // while nothing is known of it by the coordinator, or the coordinator is away, the word is not taken
-      await until(said, { deadlineMs: 4_000, everyMs: 300, what: 'the word to be taken' }).catch(() => undefined);
+      // the confirmation fails while the coordinator is down or knows nothing of the node's state
+      await until(isConfirmed, { deadlineMs: 4_000, everyMs: 300, what: 'confirm-dead to be accepted' }).catch(
+        () => undefined,
+      );
       return () => field.switchOn(host);
     },
   },
@@ -176,7 +178,7 @@ export const hostFaults: HostFault[] = [
     },
   },
   {
-    // only the watchdog can end what the host runs
+    // only the watchdog can stop the host's resources
     kind: 'agent-and-guard-stopped',
     on: 'host',
     weight: 3,

@@ -18,12 +18,12 @@ export const isOn = (host: Host): boolean => host.state.is === 'on';
 /** The web server, and groups of one address each that begin on every node in turn; the last one requires its uplink. */
 function documentOf(hosts: readonly string[], lease: Lease): { document: string; addresses: Map<string, string> } {
   const addresses = new Map([['web', VIP]]);
-  const patience = '        failures: { count: 20, window: 1m }';
+  const failurePolicy = '        failures: { count: 20, window: 1m }';
   // outages last up to five takeovers, so faults come both before and after the abstentions
   const outage = `outage: { abstainAfter: ${LEASE_PROFILES[lease].takeoverMs}ms }`;
   const lines = [
     `cluster: lab\nnodes: [${hosts.join(', ')}]\nlease: ${lease}\n${outage}\ngroups:`,
-    `  web:\n    resources:\n${resources.vip}\n${patience}\n${resources.server}\n${patience}`,
+    `  web:\n    resources:\n${resources.vip}\n${failurePolicy}\n${resources.server}\n${failurePolicy}`,
   ];
   for (let index = 0; index < 4; index++) {
     const [name, address] = [`g${index}`, `192.0.2.${20 + index}`];
@@ -33,7 +33,7 @@ function documentOf(hosts: readonly string[], lease: Lease): { document: string;
     const probe = `{ ping: ${NEED.address}, every: 500ms, timeout: 500ms, fall: 2 }`;
     const needs = name === NEED.group ? `    needs: [${probe}]\n` : '';
     lines.push(
-      `  ${name}:\n    on: [${on}]\n${requires}${needs}    resources:\n      - vip: ${address}/24\n${patience}`,
+      `  ${name}:\n    on: [${on}]\n${requires}${needs}    resources:\n      - vip: ${address}/24\n${failurePolicy}`,
     );
   }
   return { document: `${lines.join('\n')}\n`, addresses };
@@ -47,7 +47,7 @@ export class Field {
   readonly addresses: ReadonlyMap<string, string>;
   /** The node under systemd. */
   readonly packaged: Host;
-  /** Of the packaged node. Only the lease `default` leaves room for a watchdog. */
+  /** The packaged node's watchdog. Only the lease `default` leaves room for a watchdog. */
   readonly watchdog: WatchdogTimer | undefined;
   /** How often the coordinator's data was replaced, and with it the numbering of events. */
   replacements = 0;
@@ -106,7 +106,7 @@ export class Field {
     if (!isOn(host)) await host.boot();
   }
 
-  /** Shuts the host down in order, and cuts its power if that takes too long. */
+  /** Shuts the host down cleanly, and cuts its power if that takes too long. */
   async shutDown(host: Host): Promise<void> {
     if (host !== this.packaged) return await host.shutdown(4_000);
     await host.exec(['systemctl', 'poweroff', '--no-block']);
@@ -119,7 +119,7 @@ export class Field {
     else await host.exec(['systemctl', 'kill', '--kill-whom=main', `--signal=${signal}`, 'holdfast.service']);
   }
 
-  /** Kills the agent, and keeps its unit from restarting it. @returns what starts it again. */
+  /** Kills the agent, and keeps its unit from restarting it. @returns a function that starts it again. */
   async holdAgent(host: Host): Promise<() => Promise<void>> {
     if (host === this.packaged) {
       await freezeAgent(host, 'SIGKILL');

@@ -1,14 +1,16 @@
 /**
- * `npm run storm`: random faults on real processes, real kernels' addresses and real time, with a client that asks every 20 ms and the observer
- * of the laboratory watching all the time.
+ * `npm run storm`: random faults on real processes, real kernels' addresses and real time, with a client that polls
+ * every 20 ms and the observer of the laboratory watching all the time.
  *
- * The seed decides which faults come, in which order, how long they last and where they strike; when a process gets the processor is
- * its own affair, so a repeated run meets the same faults and not the same microseconds. Ends with 1 if two hosts ever had an address or ran nginx at
- * the same time, if an invariant is reported as broken, or if the cluster does not come to rest after its faults have ended.
+ * The seed decides which faults come, in which order, how long they last and where they strike; CPU scheduling is not
+ * controlled, so a repeated run meets the same faults and not the same microseconds. Ends with 1 if two hosts ever had
+ * an address or ran nginx at the same time, if an invariant is reported as broken, or if the cluster does not settle
+ * after its faults have ended.
  *
- * An operator's actions are mixed with the faults: see operations.ts, members.ts and replacement.ts. Watchdog resets need `--lease default`, as a
- * shorter lease leaves no room for a watchdog; the device is a fake, and the storm is its timer. DRBD is not played: its resources belong to the
- * kernel, which all hosts share, so none of them could have a copy of its own or lose it by a power cut. test/vm and the simulator play it.
+ * An operator's actions are mixed with the faults: see operations.ts, members.ts and replacement.ts. Watchdog resets
+ * need `--lease default`, as a shorter lease leaves no room for a watchdog; the device is a fake, and the storm is its
+ * timer. DRBD is not covered: its resources belong to the kernel, which all hosts share, so none of them could have a
+ * replica of its own or lose it by a power cut. test/vm and the simulator cover it.
  */
 import { parseArgs } from 'node:util';
 import { LEASE_PROFILES, MAX_NODES } from '../../../schemas/limits.ts';
@@ -22,22 +24,22 @@ import { Field, isOn, type Lease } from './field.ts';
 import { type Struck, Tally } from './tally.ts';
 
 const NAMES = ['alice', 'bob', 'carol', 'dora', 'erik', 'frida', 'gustav', 'hanna'].slice(0, MAX_NODES);
-/** After its faults were mended, everything must run again within this time. */
-const REST_MS = 90_000;
-/** A group that does not run so long after that is given to an operator's cleanup: a node with a bad cable has given it up. */
+/** All groups must run again within this time after the faults are repaired. */
+const SETTLE_MS = 90_000;
+/** A group that is still down after this time gets a `cleanup`: a node with a bad cable has given it up. */
 const CLEANUP_AFTER_MS = 4_000;
 
 /** A host counts as on for at most this time after its watchdog has expired. */
 const RESET_MS = 1_000;
 
 const USAGE = `npm run storm [-- OPTION…]
-  --minutes N       how long faults go on (5); the cluster comes to rest after that
-  --seed S          the faults of this seed; another one at every run when left out, told at the end
+  --minutes N       how long faults are injected (5); the cluster settles after that
+  --seed S          the faults of this seed; default: a random seed, printed at the end
   --hosts N         nodes, 2 to ${NAMES.length} (3)
   --lease PROFILE   fast (the default here), lan or default; with default the last node has a watchdog
   --only KIND,…     these kinds of fault: ${kinds.join(', ')}
   --json            the report as JSON
-Ends with 1 if two hosts ever had an address or ran the web server at once, if an invariant was broken, or if the cluster did not come to rest.`;
+Ends with 1 if two hosts ever had an address or ran the web server at once, if an invariant was broken, or if the cluster did not settle.`;
 
 class UsageError extends Error {}
 
@@ -100,7 +102,7 @@ class Storm {
     return this.#tally;
   }
 
-  /** @returns what went wrong, if something did. */
+  /** @returns the first problem, if any. */
   async run(): Promise<string | undefined> {
     const { seed, minutes, lease, only } = this.#options;
     const random = new Random(seed);
@@ -112,7 +114,7 @@ class Storm {
       const problem = await this.#episode(wanted, hasty);
       if (problem !== undefined) return problem;
     }
-    return await this.#rest();
+    return await this.#settle();
   }
 
   async #episode(planned: readonly Planned[], hasty: boolean): Promise<string | undefined> {
@@ -133,9 +135,9 @@ class Storm {
       }),
     );
     await this.#field.switchOn(this.#field.packaged);
-    const mendedMs = monotonicMs();
-    const problem = hasty ? await this.#served() : await this.#rest();
-    const restMs = monotonicMs() - mendedMs;
+    const repairedMs = monotonicMs();
+    const problem = hasty ? await this.#served() : await this.#settle();
+    const settleMs = monotonicMs() - repairedMs;
     const found = await this.#tally.since(sinceMs);
     const names = struck.map(({ kind, where, refused, beganMs, endMs = beganMs }) => {
       if (refused !== undefined) return `${kind} ${where} (refused: ${refused})`;
@@ -143,8 +145,8 @@ class Storm {
       return `${kind} ${where}${ms < 100 ? '' : ` ${(ms / 1_000).toFixed(1)} s`}`;
     });
     for (const atMs of this.#field.watchdog?.resets ?? []) if (atMs >= sinceMs) names.push('watchdog reset');
-    this.#say(
-      `#${number} ${names.join(' + ') || 'nothing struck'}: ${found.changes} changes of owner, ${found.downtimeMs.toFixed(0)} ms without the web server, ${hasty ? 'served' : 'at rest'} ${(restMs / 1_000).toFixed(1)} s after`,
+    this.#log(
+      `#${number} ${names.join(' + ') || 'nothing struck'}: ${found.changes} changes of owner, ${found.downtimeMs.toFixed(0)} ms without the web server, ${hasty ? 'served' : 'settled'} ${(settleMs / 1_000).toFixed(1)} s after`,
     );
     if (problem !== undefined) return problem;
     return found.overlaps.length === 0 ? undefined : `two owners: ${JSON.stringify(found.overlaps)}`;
@@ -192,29 +194,29 @@ class Storm {
     }
   }
 
-  /** The web server answers, or nobody can be expected to answer so soon. */
+  /** Waits until the web server responds, for at most 3 s. */
   async #served(): Promise<string | undefined> {
     const sinceMs = monotonicMs();
     const answered = () => (this.#client.lastAnswer?.sentMs ?? 0) >= sinceMs || monotonicMs() - sinceMs > 3_000;
-    await until(answered, { deadlineMs: 5_000, everyMs: 20, what: 'a moment' });
+    await until(answered, { deadlineMs: 5_000, everyMs: 20, what: 'a response, or 3 s' });
     return undefined;
   }
 
-  /** Everything runs, on nodes that are all there. @returns what does not. */
-  async #rest(): Promise<string | undefined> {
+  /** Waits until all groups run and all nodes are ready. @returns the problem on a timeout. */
+  async #settle(): Promise<string | undefined> {
     const { cluster, addresses, packaged } = this.#field;
     const { product } = cluster;
     const sinceMs = monotonicMs();
     let last = '';
     let cleanedMs = sinceMs;
-    const isAtRest = async () => {
+    const isSettled = async () => {
       await this.#field.switchOn(packaged);
       const unheld = [...addresses].filter(([, address]) => cluster.observer.holders(address).length !== 1);
       const soon = monotonicMs() - sinceMs < 2_000;
       if (unheld.length > 0 && soon) return false;
-      const asked = await product.cli(['status', '--json']);
-      if (asked.code !== 0) return false;
-      const { groups, nodes, restored } = JSON.parse(asked.stdout) as Awaited<ReturnType<Cluster['status']>>;
+      const result = await product.cli(['status', '--json']);
+      if (result.code !== 0) return false;
+      const { groups, nodes, restored } = JSON.parse(result.stdout) as Awaited<ReturnType<Cluster['status']>>;
       // new data may lack the latest revision, and cancels the rollback of a trial
       if (restored?.revision !== undefined || this.#replacements !== this.#field.replacements) {
         await product.apply(this.#field.document);
@@ -233,21 +235,21 @@ class Storm {
       return down.length + absent.length + unheld.length === 0 && restored === undefined;
     };
     try {
-      await until(isAtRest, { deadlineMs: REST_MS, everyMs: 200, what: 'everything to run again' });
+      await until(isSettled, { deadlineMs: SETTLE_MS, everyMs: 200, what: 'everything to run again' });
       await this.#client.nextAnswer(10_000);
       return undefined;
     } catch (error) {
-      return `not at rest: ${error instanceof Error ? error.message : String(error)}; ${last}`;
+      return `not settled: ${error instanceof Error ? error.message : String(error)}; ${last}`;
     }
   }
 
-  #say(text: string): void {
+  #log(text: string): void {
     const out = this.#options.json ? process.stderr : process.stdout;
     out.write(`[${((monotonicMs() - this.#beganMs) / 1_000).toFixed(0).padStart(5)} s] ${text}\n`);
   }
 }
 
-/** When faults come and how long they last is what the seed decides; nothing is waited for by it. */
+/** Only for the seeded delays and durations of faults, never to wait for a condition. */
 async function sleep(ms: number): Promise<void> {
   if (ms > 0) await new Promise((resolve) => setTimeout(resolve, ms));
 }
@@ -257,7 +259,7 @@ async function main(): Promise<number> {
   try {
     options = optionsOf(process.argv.slice(2));
   } catch (error) {
-    // parseArgs has a TypeError for what it does not know
+    // parseArgs throws a TypeError for an unknown option
     if (!(error instanceof UsageError) && !(error instanceof TypeError)) throw error;
     process.stderr.write(`${error.message}\n\n${USAGE}\n`);
     return 2;

@@ -52,7 +52,7 @@ async function adopt({ cluster, names }: Field, url: URL, dataDir: string, draw:
 
 export const replacements: readonly Fault[] = [
   {
-    // what happens between backup and restore is unknown to the restored data
+    // the restored data lacks all changes since the backup
     kind: 'cluster-restore',
     on: 'coordinator',
     weight: 2,
@@ -98,8 +98,8 @@ export const replacements: readonly Fault[] = [
       const argv = [...serve(field, url, STANDBY_DIR), '--standby-of', product.url];
       const standby = lab.arbiter.unit(`standby-${url.port}`, argv, { restart: 'no' });
       await standby.start();
-      const hasCopy = async () => (await cluster.status()).standbys?.[0]?.behindMs === 0;
-      await until(hasCopy, { deadlineMs: 60_000, everyMs: 200, what: 'the standby to have a copy' });
+      const isCaughtUp = async () => (await cluster.status()).standbys?.[0]?.behindMs === 0;
+      await until(isCaughtUp, { deadlineMs: 60_000, everyMs: 200, what: 'the standby to catch up' });
       await lose(field);
       return async () => {
         await adopt(field, url, STANDBY_DIR, draw);

@@ -1,7 +1,4 @@
-/**
- * What the storm counts: who had which address by the kernel's own events, which questions of the client were not answered, and what the
- * cluster has told.
- */
+/** The storm's statistics: address holders according to kernel events, failed client requests, and cluster events. */
 import { eventPageSchema } from '../../../schemas/api/api.ts';
 import type { ClusterEvent } from '../../../schemas/events.ts';
 import { MAX_EVENTS_PER_PAGE } from '../../../schemas/limits.ts';
@@ -12,7 +9,7 @@ import { rememberedEpochs } from '../scenarios/steps.ts';
 import { monotonicMs } from '../tools/until.ts';
 import type { Field } from './field.ts';
 
-/** A fault that came. */
+/** An injected fault. */
 export interface Struck {
   readonly kind: string;
   readonly where: string;
@@ -35,26 +32,26 @@ export interface StormReport {
   readonly hosts: number;
   readonly lease: string;
   readonly minutes: number;
-  /** How often each kind came. */
+  /** The number of injected faults, by kind. */
   readonly faults: Readonly<Record<string, number>>;
   /** How often each kind of action was refused; not counted in `faults`. */
   readonly refused: Readonly<Record<string, number>>;
   readonly watchdogResets: number;
   /** How often an address came up on another host than before. */
   readonly changes: number;
-  /** Changes of owner that nobody asked for: leases that ran out, groups given up or stopped by force. And those in order. */
+  /** Unplanned changes of owner: expired leases, groups given up or stopped by force. `moves` are the orderly ones. */
   readonly failovers: number;
   readonly moves: number;
   readonly failoversPerMinute: number;
   /** How long two hosts had an address or ran nginx at the same time, together. */
   readonly overlapMs: number;
   readonly overlaps: readonly Overlap[];
-  /** How often a group went on without the coordinator's word, and how often its lease ended all the same. */
+  /** How often a group continued on promises, and how often its lease expired nevertheless. */
   readonly continuations: number;
   readonly continuationsLost: number;
   readonly questions: number;
   readonly unanswered: number;
-  /** Without the web server, by what had struck when it began, the longest first. */
+  /** The web server's downtime, by the faults active at its start, longest first. */
   readonly downtime: readonly {
     readonly cause: string;
     readonly times: number;
@@ -67,7 +64,7 @@ export interface StormReport {
 
 /** A fault that is over at once may cost the group its lease, which ends only some time later. */
 const LEASE_MS = 3_000;
-/** What begins so soon after a fault has ended is still its doing: a machine that boots, a lease that runs out. */
+/** Downtime that starts within this time after a fault is attributed to it: a machine boots, a lease expires. */
 const AFTERMATH_MS = 10_000;
 
 export class Tally {
@@ -90,9 +87,9 @@ export class Tally {
     this.#struck.push(fault);
   }
 
-  /** What came of everything since then. Throws if the observation has a hole. */
+  /** The results since `sinceMs`. Throws if the observation has a gap. */
   async since(sinceMs: number): Promise<Found> {
-    await this.#listen();
+    await this.#fetchEvents();
     return {
       changes: await this.#changes(sinceMs),
       downtimeMs: this.#client.downtimes(sinceMs).reduce((sum, { ms }) => sum + ms, 0),
@@ -116,16 +113,16 @@ export class Tally {
     return changes;
   }
 
-  /** Takes up what the cluster has told since the last time; nothing while the coordinator is away. */
-  async #listen(): Promise<void> {
+  /** Fetches the cluster's new events. Does nothing while the coordinator is down. */
+  async #fetchEvents(): Promise<void> {
     const { product } = this.#field.cluster;
     if (this.#replacements !== this.#field.replacements) this.#lastSeq = 0;
     this.#replacements = this.#field.replacements;
     for (;;) {
       const path = `/v1/clusters/${product.cluster}/events?after=${this.#lastSeq}&limit=${MAX_EVENTS_PER_PAGE}`;
-      const asked = await product.api('GET', path).catch(() => undefined);
-      if (asked?.status !== 200) return;
-      const { events, next } = eventPageSchema.parse(asked.body);
+      const response = await product.api('GET', path).catch(() => undefined);
+      if (response?.status !== 200) return;
+      const { events, next } = eventPageSchema.parse(response.body);
       for (const event of events) {
         const key = `${event.seq} ${event.at}`;
         if (!this.#known.has(key)) this.#events.push(event);
@@ -138,7 +135,7 @@ export class Tally {
 
   /** @returns what is wrong with the epochs that were granted; undefined if each is above the one before. */
   async epochsOutOfOrder(): Promise<string | undefined> {
-    await this.#listen();
+    await this.#fetchEvents();
     const highest = new Map<string, number>();
     for (const { kind, group = '', epoch = 0, seq } of this.#events) {
       if (kind !== 'group.granted') continue;
@@ -164,7 +161,7 @@ export class Tally {
     return event && `broken invariant: ${event.detail}`;
   }
 
-  /** Grants to another node than before, by whether the one before gave the group back in order. */
+  /** Counts changes of owner, by whether the previous owner released the group cleanly. */
   #grants(): { failovers: number; moves: number } {
     const owners = new Map<string, string>();
     const inOrder = new Map<string, boolean>();
@@ -188,7 +185,7 @@ export class Tally {
     return { begun: begun.length, lost: begun.filter((event) => lost.has(name(event))).length };
   }
 
-  /** What had struck when something began. */
+  /** The faults that were active at `atMs`. */
   #causeOf(atMs: number): string {
     const during = this.#struck.filter(
       ({ beganMs, endMs }) => beganMs <= atMs + 1_000 && (endMs ?? Number.POSITIVE_INFINITY) >= atMs - LEASE_MS,
@@ -217,7 +214,7 @@ export class Tally {
   }
 
   async report(seed: number, hosts: number, lease: string): Promise<StormReport> {
-    await this.#listen();
+    await this.#fetchEvents();
     const minutes = (monotonicMs() - this.#beganMs) / 60_000;
     const overlaps = await this.#overlaps(0);
     const { failovers, moves } = this.#grants();
@@ -268,7 +265,7 @@ export class Tally {
       `failovers     ${report.failovers} (${report.failoversPerMinute} a minute), and ${report.moves} moves in order; addresses changed hosts ${report.changes} times`,
       `overlap       ${report.overlapMs} ms`,
       `continuations ${report.continuations} on promises, of which ${report.continuationsLost} ended with the lease`,
-      `client        ${report.questions} questions, ${report.unanswered} unanswered; without ${VIP} for ${seconds(report.downtimeMs)}`,
+      `client        ${report.questions} requests, ${report.unanswered} unanswered; without ${VIP} for ${seconds(report.downtimeMs)}`,
       `faults        ${listed(faults)}`,
       `refused       ${listed(refused)}`,
       `resets        ${report.watchdogResets} by the watchdog`,

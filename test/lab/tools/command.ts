@@ -30,14 +30,14 @@ export function run(argv: readonly string[], options: CommandOptions = {}): Prom
     });
     child.on('error', reject);
     child.stdin.on('error', () => {
-      // The program ended without reading all of its input; its exit code tells the story.
+      // The program ended without reading all of its input; its exit code reports any failure.
     });
     child.on('close', (code, signal) => resolve({ code, signal, stdout, stderr }));
     child.stdin.end(options.input ?? '');
   });
 }
 
-/** As `run`, but anything other than exit code 0 throws, with what the program said. Returns its standard output. */
+/** Like `run`, but throws with the program's output unless it exits with 0. @returns its standard output. */
 export async function mustRun(argv: readonly string[], options: CommandOptions = {}): Promise<string> {
   const done = await run(argv, options);
   if (done.code !== 0) {

@@ -9,12 +9,12 @@ export async function nativeProgram(name: 'lab-host' | 'lab-observer' | 'lab-dis
   return await compiled(name, []);
 }
 
-/** The same as a library that programs are made to load. */
+/** Like `nativeProgram`, for a preloaded library. */
 export async function nativeLibrary(name: 'lab-slow-disk'): Promise<string> {
   return await compiled(name, ['-shared', '-fPIC']);
 }
 
-/** The library by which the guard's own tests give it a watchdog that only writes down what is done with it. */
+/** The preloaded library of the guard's tests, which provides a watchdog that only logs its calls. */
 export async function fakeWatchdogLibrary(): Promise<string> {
   const source = join(repoRoot, 'node-agent/guard/testing/fake-watchdog.c');
   return await compiled('fake-watchdog', ['-shared', '-fPIC'], source);

@@ -20,8 +20,8 @@ function pidNamespace(): string {
 const base36 = (digits: string) => BigInt(digits).toString(36);
 
 /**
- * A name that says who made a thing: process, its start, its PID namespace, and a random end, as in `hf4711-9x2k-gs3k-4f`.
- * Pids are used again, the pair of pid and start is not.
+ * A name that identifies its creator: process, its start, its PID namespace, and a random suffix, as in
+ * `hf4711-9x2k-gs3k-4f`. Pids are reused, the pair of pid and start is not.
  */
 export function ownedName(): string {
   const ticks = startTicks(process.pid);
@@ -30,7 +30,7 @@ export function ownedName(): string {
   return `hf${process.pid}-${base36(ticks)}-${base36(pidNamespace())}-${random}`;
 }
 
-/** True only if `name` is an owned name of this PID namespace whose process is gone. Other names are nobody's business. */
+/** True only if `name` is an owned name of this PID namespace whose process is gone. Other names are ignored. */
 export function ownerIsDead(name: string): boolean {
   const match = /^hf(\d+)-([0-9a-z]+)-([0-9a-z]+)-[0-9a-z]+$/.exec(name);
   if (match === null || match[3] !== base36(pidNamespace())) return false;

@@ -1,10 +1,10 @@
-/** What `until` needs to know: how long to wait and, for the error, what was waited for. */
+/** The timeout of a wait, and its description for the error message. */
 export interface Wait {
   /** Milliseconds after which waiting ends with an error. */
   deadlineMs: number;
-  /** What is waited for, in words that complete "timed out waiting for …". */
+  /** Completes "timed out waiting for …". */
   what: string;
-  /** Pause between two looks; 10 ms when left out. */
+  /** The polling interval. Default: 10 ms. */
   everyMs?: number;
 }
 
@@ -22,7 +22,7 @@ type Truthy<T> = Exclude<T, false | undefined | null | 0 | ''>;
 
 /**
  * Waits until `condition` gives something other than false, undefined, null, 0 or '', and returns that.
- * A condition that throws is asked again; its last error is the cause of the `DeadlineError`.
+ * A condition that throws is retried; its last error is the cause of the `DeadlineError`.
  *
  * @example
  * const owner = await until(() => observer.holders('192.0.2.10')[0], { deadlineMs: 5000, what: 'an owner' });

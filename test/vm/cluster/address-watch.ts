@@ -1,6 +1,6 @@
 /**
- * Asks on the LAN all the time who has the virtual address, and records who answered, as a switch or a client would see it. Each
- * question is a broadcast, so that two holders would both answer it.
+ * Continuously sends ARP requests for the virtual address and records the replies, as a switch or client would see
+ * them. Each request is a broadcast, so two holders would both reply.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
@@ -26,12 +26,12 @@ export class AddressWatch {
     const [program = '', ...args] = network.inside([tools.path('arping'), '-b', '-I', 'lan', address]);
     const child = spawn(program, args, { env: tools.qemuEnv, stdio: ['ignore', 'pipe', 'pipe'] });
     const watch = new AddressWatch(child);
-    let said = '';
+    let stderr = '';
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
-      said += text;
+      stderr += text;
     });
     child.once('exit', (code, signal) => {
-      watch.#problem = `arping ended (${signal ?? code}): ${said.trim()}`;
+      watch.#problem = `arping ended (${signal ?? code}): ${stderr.trim()}`;
     });
     createInterface(child.stdout).on('line', (line) => {
       const mac = /reply from \S+ \[([0-9A-F:]{17})\]/i.exec(line)?.[1];
@@ -43,7 +43,7 @@ export class AddressWatch {
     return watch;
   }
 
-  /** Who answered since then, in order, each once until another one does. Throws if the questions have stopped. */
+  /** The MAC addresses that replied since `sinceMs`, one entry per change. Throws if arping has exited. */
   turns(sinceMs: number): string[] {
     if (this.#problem !== undefined) throw new Error(`the address was not watched to the end: ${this.#problem}`);
     const macs = this.replies.filter(({ atMs }) => atMs >= sinceMs).map(({ mac }) => mac);

@@ -22,7 +22,7 @@ interface Choice {
   /** Whether the group requires the uplink, so that its owner gives it up without the coordinator. */
   readonly requiresUplink?: boolean;
   readonly lease?: typeof PATIENT;
-  /** The group's `fence`; left out: that of its resources. */
+  /** The group's `fence`. Default: that of its resources. */
   readonly fence?: 'always';
 }
 
@@ -52,7 +52,7 @@ export type Disks = 'replicated' | 'shared';
 /** A group in the document: its resources, and its other lines. */
 export interface Written {
   readonly resources: readonly string[];
-  /** `on: [alice, bob]` when left out. */
+  /** Default: `on: [alice, bob]`. */
   readonly lines?: readonly string[];
 }
 
@@ -85,7 +85,7 @@ const MAKE_VOLUMES = [
   'vgchange --activate n shop',
 ].join(' && ');
 
-/** As docs/configuration.md has it, and quicker to catch up: by itself DRBD makes way for the writer, and each repair would take a minute. */
+/** As in docs/configuration.md, with a faster resync: by default DRBD yields to the writer and takes a minute. */
 const DRBD = `resource r0 {
   device /dev/drbd0;
   meta-disk internal;
@@ -149,7 +149,8 @@ export class VmCluster {
     );
     await (this.disks === 'replicated' ? this.#joinReplicated(first) : this.#joinShared(first));
     await this.configure({});
-    // on the node that first reports a complete copy; on a slow host a command may time out, and the group then starts twice
+    // on the node that first reports an up-to-date replica; on a slow host a command may time out, and the group then
+    // starts twice
     await this.product.settled(GROUP, 'running', { deadlineMs: 420_000 });
     await this.product.healthy(GROUP);
   }
@@ -168,7 +169,7 @@ export class VmCluster {
       this.machines.map(async (machine) => {
         await machine.mustExec(LOAD_SOFTDOG);
         await this.product.join(machine, allow, ['--reset=watchdog']);
-        // and what has been written so far is to survive a reset
+        // sync, so that the setup survives a reset
         await machine.mustExec(`sed -i '${ALLOW_VOLUMES}' /var/lib/holdfast/policy.yaml && sync`);
       }),
     );
@@ -215,13 +216,13 @@ export class VmCluster {
 
   /** The role of each running machine in DRBD. Throws if a machine cannot be probed. */
   async roles(): Promise<Record<string, string>> {
-    const asked = this.machines
+    const probes = this.machines
       .filter((machine) => machine.on)
       .map(async (machine) => {
         const roles = await machine.mustExec('roles=$(drbdadm role r0) && echo "$roles" || echo none');
         return [machine.name, roles.trim().split('/')[0] ?? ''] as const;
       });
-    return Object.fromEntries(await Promise.all(asked));
+    return Object.fromEntries(await Promise.all(probes));
   }
 
   /** The running machines that can write the data: as Primary, or by an active volume group. */
@@ -230,32 +231,32 @@ export class VmCluster {
       const roles = Object.entries(await this.roles());
       return roles.filter(([, role]) => role === 'Primary').map(([name]) => name);
     }
-    const asked = this.machines
+    const probes = this.machines
       .filter((machine) => machine.on)
       .map(async (machine) => [machine.name, await machine.mustExec('ls -L /dev/mapper/shop-data || true')] as const);
-    return (await Promise.all(asked)).filter(([, device]) => device !== '').map(([name]) => name);
+    return (await Promise.all(probes)).filter(([, device]) => device !== '').map(([name]) => name);
   }
 
   /**
-   * Resolves when it is not Primary, or not any more. A Primary of DRBD 8.4 that is frozen without its peer is demoted by its agent, which the
-   * guard has ended and systemd starts anew; until then nothing that it has is acknowledged.
+   * Waits until the machine is not Primary. A DRBD 8.4 Primary that is frozen without its peer is demoted by its agent,
+   * which the guard has killed and systemd restarts. Until then it acknowledges no writes.
    */
   async demoted(machine: Machine): Promise<void> {
     await until(async () => (await this.roles())[machine.name] !== 'Primary', {
       ...AGENT_START_WAIT,
-      what: `${machine.name} to be Primary no more`,
+      what: `${machine.name} to be demoted`,
     });
   }
 
   /** The running machines that have the virtual address on a card. */
   async holders(): Promise<string[]> {
-    const asked = this.machines
+    const probes = this.machines
       .filter((machine) => machine.on)
       .map(async (machine) => [machine.name, await machine.mustExec(`ip -o addr show to ${VIP}`)] as const);
-    return (await Promise.all(asked)).filter(([, said]) => said !== '').map(([name]) => name);
+    return (await Promise.all(probes)).filter(([, output]) => output !== '').map(([name]) => name);
   }
 
-  /** Switches on, mends and thaws whatever a scenario has left broken, and waits until the cluster is healthy again. */
+  /** Powers on, reconnects and thaws all machines, and waits until the cluster is healthy. */
   async repair(): Promise<void> {
     await Promise.all(
       this.machines.map(async (machine) => {

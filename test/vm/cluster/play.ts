@@ -1,4 +1,4 @@
-/** What all scenarios have in common: a healthy cluster and a busy writer before, and the same checks of data, roles and address after. */
+/** The frame of every scenario: a healthy cluster and a busy writer before; checks of data, roles and address after. */
 import { deepEqual, ok } from 'node:assert/strict';
 import { monotonicMs } from '../../lab/index.ts';
 import type { Machine } from '../machines/machine.ts';
@@ -6,16 +6,16 @@ import { GROUP, VIP, type VmCluster } from './cluster.ts';
 import { Writer } from './writer.ts';
 
 export interface Stage {
-  /** Tells a figure. */
+  /** Logs a measurement. */
   readonly say: (text: string) => void;
   readonly cluster: VmCluster;
   readonly writer: Writer;
-  /** Where the group runs, and the other one. */
+  /** The group's owner, and the other machine. */
   readonly owner: Machine;
   readonly other: Machine;
   /** When the scenario began, on CLOCK_MONOTONIC. */
   readonly sinceMs: number;
-  /** Of the group's grant then. */
+  /** The group's epoch when the scenario began. */
   readonly epoch: number;
 }
 
@@ -23,16 +23,24 @@ export interface Stage {
 export async function playOn(
   cluster: VmCluster,
   play: (stage: Stage) => Promise<void>,
-  say: (text: string) => void,
+  log: (text: string) => void,
 ): Promise<void> {
   const owner = await cluster.owner();
   const writer = await Writer.start(cluster.network, VIP, owner);
   try {
     const epoch = (await cluster.product.status()).groups[GROUP]?.epoch ?? 0;
-    const stage = { say, cluster, writer, owner, other: cluster.other(owner), sinceMs: monotonicMs(), epoch };
+    const stage: Stage = {
+      say: log,
+      cluster,
+      writer,
+      owner,
+      other: cluster.other(owner),
+      sinceMs: monotonicMs(),
+      epoch,
+    };
     await play(stage);
     await verify(stage);
-    await verifyStory(stage);
+    await verifyIncident(stage);
     await cluster.repair();
     deepEqual(await writer.missing(await cluster.owner()), [], 'rows that were acknowledged, after the repair');
   } finally {
@@ -40,26 +48,26 @@ export async function playOn(
   }
 }
 
-async function verify({ say, cluster, writer, sinceMs }: Stage): Promise<void> {
+async function verify({ say: log, cluster, writer, sinceMs }: Stage): Promise<void> {
   const owner = await cluster.owner();
-  // one that is just booting is asked when it is up
+  // wait for machines that are still booting
   await Promise.all(cluster.machines.filter(({ on }) => on).map(async (machine) => await machine.ready()));
   await writer.acknowledgedAfter(monotonicMs(), 60_000);
   deepEqual(await writer.missing(owner), [], 'rows that were acknowledged');
-  deepEqual(await cluster.writers(), [owner.name], 'who can write the data');
-  deepEqual(await cluster.holders(), [owner.name], 'who has the address');
-  const turns = cluster.addresses.turns(sinceMs).map((mac) => cluster.nameOf(mac));
-  deepEqual(turns, [...new Set(turns)], 'nobody answers for the address again after another one has');
-  deepEqual(await cluster.product.page(VIP), owner.name, 'who serves the page');
+  deepEqual(await cluster.writers(), [owner.name], 'the machines that can write the data');
+  deepEqual(await cluster.holders(), [owner.name], 'the holders of the address');
+  const holders = cluster.addresses.turns(sinceMs).map((mac) => cluster.nameOf(mac));
+  deepEqual(holders, [...new Set(holders)], 'nobody answers for the address again after another one has');
+  deepEqual(await cluster.product.page(VIP), owner.name, 'the machine that serves the page');
   const { lastGrant } = await cluster.product.why(GROUP);
   const gap = writer.longestGap(sinceMs);
-  say(
+  log(
     `${writer.acknowledged.length} rows acknowledged, none lost; longest pause ${(gap.ms / 1000).toFixed(1)} s; ${owner.name} has it, epoch ${lastGrant?.epoch}, by ${lastGrant?.cause}`,
   );
 }
 
 /** Asserts that a failover is reported as an incident from its first sign to its end, and a planned move is not. */
-async function verifyStory({ say, cluster, epoch }: Stage): Promise<void> {
+async function verifyIncident({ say: log, cluster, epoch }: Stage): Promise<void> {
   const { lastGrant } = await cluster.product.why(GROUP);
   if (lastGrant?.cause !== 'lease-expired' || lastGrant.epoch === epoch) return;
   const { incident, grants, timeline } = await cluster.product.incident();
@@ -67,16 +75,16 @@ async function verifyStory({ say, cluster, epoch }: Stage): Promise<void> {
     { group: incident.group, to: incident.to, cause: incident.cause, state: incident.state },
     { group: GROUP, to: (await cluster.owner()).name, cause: 'lease-expired', state: 'over' },
   );
-  ok((incident.outageMs ?? 0) > 0, 'it says how long nobody was served');
+  ok((incident.outageMs ?? 0) > 0, 'the incident has the length of the outage');
   ok(
     grants.some((grant) => grant.epoch === lastGrant.epoch),
     'the grant with its candidates',
   );
   ok(
     timeline.some((event) => event.kind === 'group.running' && event.epoch === lastGrant.epoch),
-    'its end',
+    'the end of the incident',
   );
-  say(
+  log(
     `incident ${incident.id}: ${incident.trigger}; outage ${((incident.outageMs ?? 0) / 1_000).toFixed(1)} s at most`,
   );
 }

@@ -21,7 +21,7 @@ const POLL_MS = 1_500;
 
 export class Product {
   readonly url = `http://${LISTEN}`;
-  /** What the coordinator wrote. */
+  /** The coordinator's log. */
   readonly logFile: string;
   readonly #network: Network;
   readonly #dataDir: string;
@@ -58,7 +58,7 @@ export class Product {
       throw new Error(`the coordinator ended (${code}): ${this.logFile}`);
     });
     ended.catch(() => {
-      // it is stopped in the end; before that, the race below tells
+      // an exit is expected at the end; the race below reports an early one
     });
     await within(Promise.race([ready, ended]), { deadlineMs, what: 'the coordinator to be ready' });
     coordinator.unref();
@@ -86,7 +86,7 @@ export class Product {
     return await run(this.#network.inside([this.#binary, ...args]), { env });
   }
 
-  /** As `cli`, but anything other than exit code 0 throws, with what the command said. Returns its standard output. */
+  /** Like `cli`, but throws with the command's error output unless it exits with 0. @returns its standard output. */
   async mustCli(args: readonly string[]): Promise<string> {
     const done = await this.cli(args);
     if (done.code !== 0)
@@ -126,7 +126,7 @@ export class Product {
     return JSON.parse(await this.mustCli(['why', group, '--json'])) as Why;
   }
 
-  /** The newest story. */
+  /** The latest incident. */
   async incident(): Promise<IncidentStory> {
     return JSON.parse(await this.mustCli(['incident', 'show', 'last', '--json'])) as IncidentStory;
   }
@@ -170,16 +170,16 @@ export class Product {
     try {
       await until(able, { deadlineMs, everyMs: POLL_MS, what: `every node to be able to take ${group}` });
     } catch (error) {
-      const said = `it is ${last?.state}: ${JSON.stringify(last?.candidates)}`;
-      throw new Error(`${error instanceof Error ? error.message : error}; ${said}`, { cause: error });
+      const details = `it is ${last?.state}: ${JSON.stringify(last?.candidates)}`;
+      throw new Error(`${error instanceof Error ? error.message : error}; ${details}`, { cause: error });
     }
   }
 
   /** Status and events of the coordinator, to understand a failed scenario. */
   async story(): Promise<string> {
     const parts = [['status'], ['why', 'db'], ['events', '--since', '1970-01-01T00:00:00Z']];
-    const said = await Promise.all(parts.map(async (args) => await this.cli(args)));
-    return said
+    const details = await Promise.all(parts.map(async (args) => await this.cli(args)));
+    return details
       .map(({ stdout, stderr }, index) => `=== holdfast ${parts[index]?.join(' ')}\n${stdout}${stderr}`)
       .join('\n');
   }

@@ -19,7 +19,7 @@ interface SharedScenario {
 interface OwnScenario {
   readonly name: string;
   /** Makes its own machines, and switches them off at its end or when the signal comes. */
-  readonly alone: (say: (text: string) => void, signal: AbortSignal) => Promise<void>;
+  readonly alone: (log: (text: string) => void, signal: AbortSignal) => Promise<void>;
 }
 
 /** One cluster for all scenarios: a boot takes longer than most of them. One that failed is not used again. */
@@ -61,7 +61,7 @@ function playAsTest(one: SharedScenario | OwnScenario): void {
       if (shared === own) shared = undefined;
     };
     let ended = false;
-    // When its time is up the runner ends the test, but not its work. So its cluster is closed, and the next test gets another one.
+    // A timeout ends the test, but not its work, so close its cluster. The next test gets a new one.
     t.signal.addEventListener('abort', () => {
       if (ended) return;
       giveUp();
@@ -76,7 +76,7 @@ function playAsTest(one: SharedScenario | OwnScenario): void {
       const cluster = await own.catch(() => undefined);
       const failure =
         (await cluster?.failed(name, error)) ?? (error instanceof Error ? error : new Error(String(error)));
-      // the reporter has it at its end, which may be far
+      // the reporter prints failures only at the end of the run
       process.stderr.write(`vm: ${name}: ${failure.message}\n`);
       throw failure;
     } finally {

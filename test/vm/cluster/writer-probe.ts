@@ -13,7 +13,7 @@ const CLIENT = { longPassword: 1, withDatabase: 8, protocol41: 0x200, secureConn
 const capabilities = Object.values(CLIENT).reduce((sum, flag) => sum | flag, 0);
 const [OK, SWITCH, ERROR, QUERY] = [0x00, 0xfe, 0xff, 0x03];
 
-/** One connection; packets are asked for one at a time. */
+/** One connection; packets are read one at a time. */
 class Connection {
   readonly #socket: Socket;
   #received = Buffer.alloc(0);
@@ -48,7 +48,7 @@ class Connection {
     this.#socket.write(Buffer.concat([header, payload]));
   }
 
-  /** The next packet. Throws, and closes the connection, when that ends or the time is up. */
+  /** The next packet. Throws, and closes the connection, on a disconnect or timeout. */
   async packet(deadlineMs: number): Promise<Buffer> {
     const timer = setTimeout(() => this.fail(new Error('no answer in time')), deadlineMs);
     try {
@@ -95,7 +95,7 @@ async function open(deadlineMs: number): Promise<Connection> {
   return connection;
 }
 
-function tell(outcome: { number?: number; sentMs: number; atMs: number; error?: string }): void {
+function report(outcome: { number?: number; sentMs: number; atMs: number; error?: string }): void {
   process.stdout.write(`${JSON.stringify(outcome)}\n`);
 }
 
@@ -112,12 +112,12 @@ async function write(): Promise<never> {
       connection.send(0, Buffer.concat([Buffer.from([QUERY]), Buffer.from(`INSERT INTO written VALUES (${number})`)]));
       sent = true;
       mustBeOk(await connection.packet(Number(timeout)));
-      tell({ number, sentMs, atMs: monotonicMs() });
+      report({ number, sentMs, atMs: monotonicMs() });
     } catch (error) {
       connection?.fail(new Error('given up'));
       connection = undefined;
       const reason = error instanceof Error ? error.message : String(error);
-      tell({ ...(sent ? { number } : {}), sentMs, atMs: monotonicMs(), error: reason });
+      report({ ...(sent ? { number } : {}), sentMs, atMs: monotonicMs(), error: reason });
     }
     if (sent) number++;
     await pause();

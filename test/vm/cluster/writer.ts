@@ -12,11 +12,11 @@ CREATE USER IF NOT EXISTS writer@'%' IDENTIFIED BY '';
 GRANT INSERT ON app.written TO writer@'%';`;
 
 interface Outcome {
-  /** Left out: it could not even be sent. */
+  /** Absent if the row could not be sent. */
   readonly number?: number;
   readonly sentMs: number;
   readonly atMs: number;
-  /** Left out: acknowledged. */
+  /** Absent if the row was acknowledged. */
   readonly error?: string;
 }
 
@@ -42,7 +42,7 @@ export class Writer {
     createInterface(stdout).on('line', (line) => this.#outcomes.push(JSON.parse(line)));
   }
 
-  /** Creates the table in the database of this machine, unless it exists, and goes on after its last row. */
+  /** Creates the table in the database of this machine, unless it exists, and continues after its last row. */
   static async start(network: Network, address: string, owner: Machine): Promise<Writer> {
     await owner.mustExec('mariadb', { input: SCHEMA });
     const last = await owner.mustExec(
@@ -58,14 +58,14 @@ export class Writer {
     return this.#outcomes.flatMap(({ number, error }) => (number === undefined || error !== undefined ? [] : [number]));
   }
 
-  /** Waits for the acknowledgement of a row that was sent after that. */
+  /** Waits for the acknowledgement of a row that was sent after `sinceMs`. */
   async acknowledgedAfter(sinceMs: number, deadlineMs: number): Promise<void> {
     const there = () => this.#outcomes.some(({ sentMs, error }) => error === undefined && sentMs >= sinceMs);
     const last = () => this.#outcomes.findLast(({ error }) => error !== undefined)?.error ?? 'nothing';
     try {
       await until(there, { deadlineMs, everyMs: 20, what: 'a row to be acknowledged' });
     } catch (error) {
-      throw new Error(`${error instanceof Error ? error.message : error}; the writer was told: ${last()}`, {
+      throw new Error(`${error instanceof Error ? error.message : error}; the writer's last error: ${last()}`, {
         cause: error,
       });
     }
@@ -73,8 +73,8 @@ export class Writer {
 
   /** Those of the acknowledged rows that the database on this machine does not have, with the age of their acknowledgement. */
   async missing(owner: Machine): Promise<string[]> {
-    const askedMs = monotonicMs();
-    // writing goes on: a row that is acknowledged during the query need not be in its answer
+    const queriedMs = monotonicMs();
+    // writes continue: a row acknowledged during the query may be missing from its result
     const acknowledged = this.#outcomes.filter(({ error }) => error === undefined);
     const rows = await owner.mustExec('mariadb --batch --skip-column-names -e "SELECT number FROM app.written"');
     const there = new Set(rows.split('\n').map(Number));
@@ -82,11 +82,11 @@ export class Writer {
       .filter(({ number }) => number === undefined || !there.has(number))
       .map(
         ({ number, atMs }) =>
-          `row ${number}, acknowledged ${Math.round(askedMs - atMs)} ms before the database was asked`,
+          `row ${number}, acknowledged ${Math.round(queriedMs - atMs)} ms before the database was asked`,
       );
   }
 
-  /** The longest time without an acknowledgement that ended after that. */
+  /** The longest time without an acknowledgement that ended after `sinceMs`. */
   longestGap(sinceMs: number): Gap {
     let longest: Gap = { ms: 0, fromMs: sinceMs, toMs: sinceMs };
     let fromMs = this.startedMs;

@@ -1,8 +1,9 @@
 /**
- * The disk and the kernel that all test machines start from: Debian 12 with its cloud kernel, made out of packages by mmdebstrap.
+ * The disk and the kernel that all test machines start from: Debian 12 with its cloud kernel, made out of packages by
+ * mmdebstrap.
  *
- * Two steps, each kept until what it is made of changes: the Debian tree (a minute), and the image (seconds). The image has a second
- * disk with the file system of a fresh database, which the machines replicate by DRBD.
+ * Two steps, each kept until its inputs change: the Debian tree (a minute), and the image (seconds). The image has a
+ * second disk with the file system of a fresh database, which the machines replicate by DRBD.
  */
 import { createHash } from 'node:crypto';
 import { access, mkdir, readdir, readFile, rename, rm } from 'node:fs/promises';
@@ -18,7 +19,7 @@ const PACKAGES: readonly string[] = [
   ...['drbd-utils', 'lvm2', 'resource-agents', 'mariadb-server', 'nginx', 'libstdc++6', 'libgcc-s1', 'ca-certificates'],
 ];
 /** No program reads these; they are a third of the tree. */
-const LEFT_OUT = ['/usr/share/man/*', '/usr/share/doc/*', '/usr/share/locale/*'];
+const EXCLUDED = ['/usr/share/man/*', '/usr/share/doc/*', '/usr/share/locale/*'];
 const ROOT_SIZE = '1600M';
 export const DATA_SIZE = '192M';
 /** DRBD keeps its own data at the end of the disk. */
@@ -47,7 +48,7 @@ export interface Image {
 /** Takes no time when nothing has changed. Reports progress on standard error. */
 export async function prepareImage(tools: Tools): Promise<Image> {
   await mkdir(cacheDir, { recursive: true });
-  const tree = `debian-${await digest([JSON.stringify([SUITE, PACKAGES, LEFT_OUT])], ['kernel.sh'])}.tar`;
+  const tree = `debian-${await digest([JSON.stringify([SUITE, PACKAGES, EXCLUDED])], ['kernel.sh'])}.tar`;
   const sizes = JSON.stringify([tree, ROOT_SIZE, DATA_SIZE, DATA_FILES_SIZE]);
   const name = `image-${await digest([sizes], ['customise.sh', 'initramfs.sh', 'init', ...(await listed('root'))])}`;
   const dir = join(cacheDir, name);
@@ -72,9 +73,9 @@ export async function prepareImage(tools: Tools): Promise<Image> {
 
 async function makeTree(tools: Tools, file: string): Promise<void> {
   progress(`installing Debian ${SUITE} with ${PACKAGES.length} packages into ${file}`);
-  // its name says the format, so the ending stays
+  // mmdebstrap derives the format from the suffix, so keep it
   const building = file.replace(/\.tar$/, `.${process.pid}.tar`);
-  const options = LEFT_OUT.map((path) => `--dpkgopt=path-exclude=${path}`);
+  const options = EXCLUDED.map((path) => `--dpkgopt=path-exclude=${path}`);
   options.push('--quiet', '--mode=root', '--variant=minbase', '--aptopt=APT::Install-Recommends "false"');
   options.push(`--include=${PACKAGES.join(',')}`, `--customize-hook=${join(sourceDir, 'kernel.sh')}`);
   await mustRun([tools.path('mmdebstrap'), ...options, SUITE, building], { env: tools.env });

@@ -27,7 +27,9 @@ export interface MachineOptions {
   readonly emptyDisk?: boolean;
   /** A file that is a disk of other machines too. */
   readonly sharedDisk?: string;
-  /** It has an i6300esb, which switches it off in place of resetting it, so that the instant is known; and the kernel with its driver. */
+  /**
+   * Adds an i6300esb watchdog and a kernel with its driver. It powers off instead of resetting, to show the instant.
+   */
   readonly hardwareWatchdog?: boolean;
 }
 
@@ -36,7 +38,7 @@ export class Machine {
   readonly number: number;
   /** Everything that kernel and journal wrote, of all boots. */
   readonly consoleFile: string;
-  /** What came from its second serial line, see `data-watch.ts`. */
+  /** The output of the second serial line, see `data-watch.ts`. */
   readonly witnessFile: string;
   readonly #options: MachineOptions;
   readonly #cut = new Set<LinkName>();
@@ -61,7 +63,7 @@ export class Machine {
     this.#shells = { lan: shell('lan'), replication: shell('replication') };
   }
 
-  /** Makes its disks and lays its cables. It is off. */
+  /** Creates the disks and cables of a machine that is off. */
   static async create(options: MachineOptions): Promise<Machine> {
     await mkdir(options.dir, { recursive: true });
     const { image, dir, emptyDisk = false } = options;
@@ -81,13 +83,13 @@ export class Machine {
     return `${networks[link].ipv4}${this.number}`;
   }
 
-  /** Switches it on. Resolves when it takes commands. */
+  /** Powers the machine on, and waits until it accepts commands. */
   async start(): Promise<void> {
     this.switchOn();
     await this.ready();
   }
 
-  /** Switches it on and returns at once. */
+  /** Powers the machine on without waiting. */
   switchOn(): void {
     if (this.#qemu !== undefined) throw new Error(`${this.name} is on already`);
     const { dir, tools, network } = this.#options;
@@ -109,8 +111,8 @@ export class Machine {
   #arguments(): string[] {
     const { dir, image, network, name, number, sharedDisk, hardwareWatchdog = false } = this.#options;
     const kernel = image.kernels[hardwareWatchdog ? 'hardware' : 'cloud'];
-    // Writes go to the file at once and a flush does nothing: what the machine has written survives its process, what it only
-    // remembers does not. A power cut of the real machine does not matter here.
+    // Writes reach the file at once and a flush does nothing: written data survives QEMU's exit, the guest's cache does
+    // not. A power cut of the real machine does not matter here.
     const disk = (file: string) => `file=${resolve(dir, file)},format=raw,if=virtio,cache=unsafe`;
     const hex = number.toString(16).padStart(2, '0');
     const cards = linkNames.flatMap((link) => [
@@ -119,23 +121,23 @@ export class Machine {
       '-device',
       `virtio-net-pci,netdev=${link},mac=${networks[link].mac}${hex},romfile=`,
     ]);
-    const kernelWords = ['console=ttyS0', 'quiet', 'panic=-1', 'net.ifnames=0', 'mitigations=off', 'tsc=reliable'];
-    kernelWords.push('no_timer_check', `vm.name=${name}`, `vm.number=${number}`);
+    const kernelArgs = ['console=ttyS0', 'quiet', 'panic=-1', 'net.ifnames=0', 'mitigations=off', 'tsc=reliable'];
+    kernelArgs.push('no_timer_check', `vm.name=${name}`, `vm.number=${number}`);
     return [
       ...['-nodefaults', '-no-user-config', '-display', 'none', '-machine', 'q35', '-cpu', 'max', '-smp', '1'],
       ...['-accel', 'tcg,thread=multi,tb-size=256', '-m', String(MEMORY_MIB)],
-      ...['-kernel', kernel.image, '-initrd', kernel.initramfs, '-append', kernelWords.join(' ')],
+      ...['-kernel', kernel.image, '-initrd', kernel.initramfs, '-append', kernelArgs.join(' ')],
       ...['-chardev', `file,id=console,path=${this.consoleFile},append=on`, '-serial', 'chardev:console'],
       ...['-chardev', `file,id=witness,path=${this.witnessFile},append=on`, '-serial', 'chardev:witness'],
       ...['-drive', disk('root.ext4'), '-drive', disk('data.ext4')],
-      // QEMU would lock it for one machine; both go through one page cache
+      // QEMU would lock the file for one machine; both share one page cache
       ...(sharedDisk === undefined ? [] : ['-drive', `${disk(sharedDisk)},file.locking=off`]),
       ...cards,
       ...(hardwareWatchdog ? ['-device', 'i6300esb', '-action', 'watchdog=reset,reboot=shutdown'] : []),
     ];
   }
 
-  /** Pulls the plug: nothing that it has in memory gets to a disk or a cable any more. */
+  /** Cuts the power: no buffered data reaches a disk or the network. */
   async powerCut(): Promise<void> {
     const qemu = this.#qemu;
     if (qemu === undefined) return;
@@ -144,12 +146,12 @@ export class Machine {
     await within(gone, { deadlineMs: 10_000, what: `${this.name} to lose power` });
   }
 
-  /** Resolves when it has switched itself off. */
+  /** Resolves when the machine has powered itself off. */
   async off(deadlineMs: number): Promise<void> {
     await until(() => !this.on, { deadlineMs, everyMs: 5, what: `${this.name} to be off` });
   }
 
-  /** Switches it off in order, as `systemctl poweroff` does. */
+  /** Shuts down cleanly with `systemctl poweroff`. */
   async stop(deadlineMs = BOOT_MS): Promise<void> {
     const qemu = this.#qemu;
     if (qemu === undefined) return;
@@ -158,7 +160,7 @@ export class Machine {
     await within(gone, { deadlineMs, what: `${this.name} to switch itself off` });
   }
 
-  /** `systemctl reboot`. Resolves when it takes commands again. */
+  /** `systemctl reboot`. Resolves when the machine accepts commands again. */
   async reboot(): Promise<void> {
     const before = await this.bootId();
     await this.exec('systemctl reboot');
@@ -178,7 +180,7 @@ export class Machine {
     this.#qemu?.kill('SIGCONT');
   }
 
-  /** Pulls a cable, out here. */
+  /** Pulls a cable at the bridge. */
   async cut(link: LinkName): Promise<void> {
     this.#cut.add(link);
     await this.#options.network.cut(link, this.number);
@@ -194,7 +196,7 @@ export class Machine {
     await this.mustExec('echo 1 > "$(dirname "$(readlink -f /sys/block/vdb/device)")/remove"');
   }
 
-  /** Makes what leaves the machine late and lossy, by its own kernel (netem). */
+  /** Adds delay and loss to outgoing traffic, in the machine's own kernel (netem). */
   async impair(link: LinkName, { delayMs, lossPercent }: { delayMs: number; lossPercent: number }): Promise<void> {
     const { interface: card } = networks[link];
     await this.mustExec(`tc qdisc replace dev ${card} root netem delay ${delayMs}ms loss ${lossPercent}%`);
@@ -204,10 +206,10 @@ export class Machine {
     await this.mustExec(`tc qdisc del dev ${networks[link].interface} root`);
   }
 
-  /** How many packets that has cost since. */
+  /** The number of packets dropped since `impair`. */
   async dropped(link: LinkName): Promise<number> {
-    const said = await this.mustExec(`tc -s qdisc show dev ${networks[link].interface} root`);
-    return Number(/dropped (\d+)/.exec(said)?.[1]);
+    const output = await this.mustExec(`tc -s qdisc show dev ${networks[link].interface} root`);
+    return Number(/dropped (\d+)/.exec(output)?.[1]);
   }
 
   async bootId(): Promise<string> {
@@ -215,12 +217,12 @@ export class Machine {
   }
 
   async #bootIdIfThere(): Promise<string> {
-    const asked = await this.exec('cat /proc/sys/kernel/random/boot_id', { deadlineMs: 5_000 });
-    if (asked.code !== 0) throw new Error(asked.stderr.trim());
-    return asked.stdout.trim();
+    const result = await this.exec('cat /proc/sys/kernel/random/boot_id', { deadlineMs: 5_000 });
+    if (result.code !== 0) throw new Error(result.stderr.trim());
+    return result.stdout.trim();
   }
 
-  /** Resolves when it takes commands. */
+  /** Resolves when the machine accepts commands. */
   async ready(deadlineMs = BOOT_MS): Promise<void> {
     await until(
       async () => {
@@ -237,7 +239,7 @@ export class Machine {
     return await this.#shells[this.#cut.has('lan') ? 'replication' : 'lan'].exec(command, options);
   }
 
-  /** As `exec`, but anything other than exit code 0 throws, with what the command said. Returns its standard output. */
+  /** Like `exec`, but throws with the command's output unless it exits with 0. @returns its standard output. */
   async mustExec(command: string, options: ExecOptions = {}): Promise<string> {
     const done = await this.exec(command, options);
     if (done.code !== 0)
@@ -247,7 +249,7 @@ export class Machine {
     return done.stdout;
   }
 
-  /** Copies a file of this machine into it; its directory has to be there. */
+  /** Copies a local file into the virtual machine. The target directory must exist. */
   async copyIn(file: string, path: string): Promise<void> {
     await this.write(path, await readFile(file));
   }
@@ -256,7 +258,7 @@ export class Machine {
     await this.mustExec(`cat > ${path}`, { input: content, deadlineMs: 120_000 });
   }
 
-  /** What it wrote on its console since it was first switched on. */
+  /** The console output of all boots. */
   async console(): Promise<string> {
     return await readFile(this.consoleFile, 'utf8').catch(() => '');
   }

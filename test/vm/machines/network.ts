@@ -42,7 +42,7 @@ export class Network {
     return network;
   }
 
-  /** The words that run a program in the namespace, so that it ends with this process. */
+  /** The command line that runs a program in the namespace, so that it ends with this process. */
   inside(argv: readonly string[]): string[] {
     return ['setpriv', '--pdeathsig', 'KILL', 'nsenter', `--net=/proc/${this.#holder.pid}/ns/net`, '--', ...argv];
   }

@@ -10,12 +10,12 @@ import { runNode } from '../../runner.ts';
 import { distDir } from './paths.ts';
 import { vmUnavailable } from './tools.ts';
 
-/** Builds and packages, unless they are given or nothing can run. @returns what failed; undefined when they are there. */
+/** Builds and packages, unless they are given or nothing can run. @returns the failed step, if any. */
 export async function packagesBuilt(): Promise<string | undefined> {
   if (process.env.HOLDFAST_VM_DIST !== undefined || (await vmUnavailable()) !== undefined) return undefined;
   const dist = join(repoRoot, 'dist');
   if ((await runNode([join(repoRoot, 'scripts/build.ts')])) !== 0) return 'the build';
-  // one of another version would be there beside the new one
+  // a package of another version would remain beside the new one
   for (const old of globSync('holdfast*.deb', { cwd: dist })) rmSync(join(dist, old));
   if ((await runNode([join(repoRoot, 'scripts/package.ts')])) !== 0) return 'making the packages';
   return undefined;

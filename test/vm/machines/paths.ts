@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { repoRoot } from '../../lab/index.ts';
 
-/** Kept between runs: images, Debian trees, what a failed scenario left to look at. */
+/** Kept between runs: images, Debian trees, and the logs of failed scenarios. */
 export const cacheDir = resolve(process.env.HOLDFAST_VM_CACHE ?? resolve(repoRoot, '.cache/vm'));
 
 /** Where the packages are that the machines get; `npm run test:vm` makes them there. */

@@ -24,9 +24,9 @@ export interface RackOptions {
   readonly names: readonly string[];
   /** Their second disks are empty, not copies of the image's. */
   readonly emptyDisks?: boolean;
-  /** They have a third disk, which is one for all. */
+  /** Adds a third disk, shared by all machines. */
   readonly sharedDisk?: boolean;
-  /** They have a watchdog that is a device, see `MachineOptions`. */
+  /** Adds an emulated hardware watchdog, see `MachineOptions`. */
   readonly hardwareWatchdogs?: boolean;
 }
 
@@ -85,15 +85,15 @@ export class Rack {
     return found;
   }
 
-  /** Keeps what the machines have said, to understand what went wrong. @returns the directory where it is. */
+  /** Saves the machines' consoles and diagnostics after a failure. @returns the directory. */
   async keep(what: string): Promise<string> {
     const place = join(cacheDir, 'failed', `${what.replaceAll(/[^a-z0-9]+/gi, '-').slice(0, 60)}-${Date.now()}`);
     await mkdir(place, { recursive: true });
     for (const machine of this.machines) {
       if (existsSync(machine.consoleFile)) await copyFile(machine.consoleFile, join(place, `${machine.name}.console`));
       if (!machine.on) continue;
-      const said = await machine.exec(FACTS, { deadlineMs: 30_000 }).catch((cause) => ({ stdout: String(cause) }));
-      await writeFile(join(place, `${machine.name}.facts`), said.stdout);
+      const facts = await machine.exec(FACTS, { deadlineMs: 30_000 }).catch((cause) => ({ stdout: String(cause) }));
+      await writeFile(join(place, `${machine.name}.facts`), facts.stdout);
     }
     return place;
   }

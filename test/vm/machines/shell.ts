@@ -1,6 +1,6 @@
 /**
- * Commands for a virtual machine, by ssh. One connection carries them all: a handshake takes an emulated processor half a second, which
- * would be taken from what is measured.
+ * Commands for a virtual machine, by ssh. One connection carries them all: a handshake takes an emulated processor half
+ * a second, which would distort the measurements.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,12 +10,12 @@ import { type Finished, until, within } from '../../lab/index.ts';
 
 export interface ExecOptions {
   input?: string | Buffer;
-  /** After this the command is given up and a `DeadlineError` thrown; 60 s when left out. It may still run in the machine. */
+  /** After this a `DeadlineError` is thrown, though the command may keep running in the machine. Default: 60 s. */
   deadlineMs?: number;
 }
 
 export interface ShellOptions {
-  /** The ssh program, with what stands before it to run it in the right namespace. */
+  /** The ssh program, with the prefix that runs it in the right namespace. */
   readonly argv: readonly string[];
   readonly env: NodeJS.ProcessEnv;
   readonly key: string;
@@ -52,7 +52,7 @@ export class Shell {
       stderr += text;
     });
     child.stdin?.on('error', () => {
-      // The command does not read its input, or the machine is gone; its exit code tells.
+      // The command does not read its input, or the machine is gone; its exit code reports any failure.
     });
     child.stdin?.end(options.input ?? '');
     const ended = once(child, 'close').then(([code, signal]): Finished => ({ code, signal, stdout, stderr }));

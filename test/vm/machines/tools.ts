@@ -15,7 +15,7 @@ const packages: readonly string[] = [
   'zstd',
 ];
 const systemDirs = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin', '/sbin', '/bin'];
-/** What the networks are made of; every Debian has them. */
+/** Programs needed to build the networks; every Debian has them. */
 const required = ['ip', 'nsenter', 'unshare', 'setpriv', 'apt-get', 'dpkg', 'chroot', 'tar', 'cc'];
 
 export type ToolName = 'qemu-system-x86_64' | 'mmdebstrap' | 'mke2fs' | 'ssh' | 'ssh-keygen' | 'arping';
@@ -29,7 +29,7 @@ export interface Tools {
   readonly qemuEnv: NodeJS.ProcessEnv;
 }
 
-/** Downloads what is missing, the first time. Throws with the reason when it cannot. */
+/** Downloads the missing packages, the first time. Throws with the reason when it cannot. */
 export async function prepareTools(): Promise<Tools> {
   const root = await preparePackages(packages);
   const unpacked = ['usr/sbin', 'usr/bin'].map((dir) => join(root, dir));
@@ -48,7 +48,7 @@ export async function prepareTools(): Promise<Tools> {
 
 let answer: Promise<string | undefined> | undefined;
 
-/** Why no virtual machine can run here, in words for a skipped test; undefined when it can. */
+/** The skip reason if no virtual machine can run here, else undefined. */
 export function vmUnavailable(): Promise<string | undefined> {
   answer ??= findReason();
   return answer;

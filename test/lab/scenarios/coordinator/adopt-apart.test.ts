@@ -8,18 +8,18 @@ import { adopt, freshCoordinator, keepSpares, lookAt, replaced, unnoticed, urlOf
 import { SETTLED_MS, safe } from '../outage-steps.ts';
 import { clusterTest, lasting, runningOnAlice } from '../steps.ts';
 
-/** An agent asks its peers for 10 s after its start, and follows them although it hears the first coordinator. */
-const ASKS_MS = 12_000;
+/** An agent queries its peers for 10 s after its start, and follows them even if it reaches the first coordinator. */
+const PEER_QUERY_MS = 12_000;
 
 clusterTest(
-  'two nodes are given another coordinator while the third still hears the first: neither grants what somebody runs, and when the first ends all are together',
+  'two nodes adopt a new coordinator while the third stays with the old one: neither grants a running group, and all reunite when the old one stops',
   replaced,
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);
     await cluster.settled('running', { group: 'mail', on: 'bob' });
     await safe(cluster);
     await keepSpares(cluster);
-    await lasting(ASKS_MS, 'bob to ask no more for a later coordinator');
+    await lasting(PEER_QUERY_MS, 'bob to stop querying its peers for a newer coordinator');
     const first = cluster.lab.arbiter.address('uplink');
     await unnoticed(cluster, t, async () => {
       for (const name of ['alice', 'carol'])
@@ -32,14 +32,14 @@ clusterTest(
         deadlineMs: 30_000,
         what: 'carol to follow alice',
       });
-      // the first one takes both groups for bob's to have
+      // the old coordinator considers both groups available to bob
       await lasting(2 * SETTLED_MS, 'four takeovers');
       deepEqual(cluster.observer.holders('192.0.2.99'), ['bob']);
       await cluster.product.stopCoordinator();
       await lookAt(cluster, url);
       await until(async () => (await cluster.status()).restored === undefined, {
         deadlineMs: 60_000,
-        what: 'bob to come, and the new coordinator to grant again',
+        what: 'bob to follow, and the new coordinator to grant again',
       });
       await cluster.healthy();
       const { web, mail } = (await cluster.status()).groups;

@@ -78,7 +78,7 @@ clusterTest(
         deadlineMs: 40_000,
         what: 'the new coordinator to grant again',
       });
-      // it knows nothing of what has happened, and believes that nobody has the groups
+      // the old coordinator has missed the changes, and considers the groups unowned
       await cluster.product.startCoordinator();
       ok(old !== url);
       await cluster.host('carol').boot();
@@ -92,7 +92,7 @@ clusterTest(
 );
 
 clusterTest(
-  'it comes back empty at its own address; a node with an agent of the first release follows when it is upgraded',
+  'the coordinator returns empty at its own address; a node with an agent of the first release follows when it is upgraded',
   { ...replaced, skip: labUnavailable() ?? releaseUnavailable() },
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);
@@ -133,7 +133,7 @@ clusterTest(
       deadlineMs: 20_000,
       what: 'the guard to forget the lease',
     });
-    // the release that it could not deliver goes with it
+    // the undelivered release is lost with the agent
     await cluster.product.agent(alice).stop('SIGKILL');
     await cluster.product.agent(alice).start();
     await until(() => localStatus(alice), { deadlineMs: 20_000, what: 'the agent to answer' });

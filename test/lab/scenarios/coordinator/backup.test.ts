@@ -50,7 +50,7 @@ async function failsOver(cluster: Cluster): Promise<void> {
   await cluster.healthy('web', 40_000);
 }
 
-/** What a backup cannot know: another owner, other keys, a revoked token. */
+/** Makes changes that the backup lacks: a new owner, new keys, a revoked token. */
 async function changeMuch(cluster: Cluster): Promise<void> {
   const { product } = cluster;
   await product.mustCli(['move', 'web', '--to', 'carol']);
@@ -123,25 +123,29 @@ clusterTest('the coordinator loses its disk, and a backup is restored at its URL
     await failsOver(cluster);
   });
 
-  await step(t, 'keys and tokens have changed since: `coordinator adopt` brings what the nodes know', async (inner) => {
-    if ((await cluster.settled('running')) !== 'alice') await product.mustCli(['move', 'web', '--to', 'alice']);
-    await backUp(cluster);
-    await changeMuch(cluster);
-    await keepSpares(cluster);
-    await unnoticed(cluster, inner, async () => {
-      await replaceDisk();
-      const { code, stderr } = await restore(cluster, '--wait', '5s');
-      equal(code, 75, stderr);
-      match(stderr, /another URL or a later key, on one of them: holdfast coordinator adopt/);
-      const alice = cluster.host('alice');
-      await alice.writeFile(tokenFile, await lab.arbiter.readFile(`${product.dataDir}/admin.token`), 0o600);
-      await succeeds(adopt(cluster, alice, product.url));
-      await grantsAgain(cluster);
-    });
-    equal(await cluster.settled('running'), 'carol');
-    deepEqual(await tokensOf(cluster), []);
-    await failsOver(cluster);
-  });
+  await step(
+    t,
+    'keys and tokens have changed since: `coordinator adopt` recovers them from the nodes',
+    async (inner) => {
+      if ((await cluster.settled('running')) !== 'alice') await product.mustCli(['move', 'web', '--to', 'alice']);
+      await backUp(cluster);
+      await changeMuch(cluster);
+      await keepSpares(cluster);
+      await unnoticed(cluster, inner, async () => {
+        await replaceDisk();
+        const { code, stderr } = await restore(cluster, '--wait', '5s');
+        equal(code, 75, stderr);
+        match(stderr, /another URL or a later key, on one of them: holdfast coordinator adopt/);
+        const alice = cluster.host('alice');
+        await alice.writeFile(tokenFile, await lab.arbiter.readFile(`${product.dataDir}/admin.token`), 0o600);
+        await succeeds(adopt(cluster, alice, product.url));
+        await grantsAgain(cluster);
+      });
+      equal(await cluster.settled('running'), 'carol');
+      deepEqual(await tokensOf(cluster), []);
+      await failsOver(cluster);
+    },
+  );
 });
 
 clusterTest(
@@ -154,14 +158,14 @@ clusterTest(
     const url = await freshCoordinator(cluster);
     const there = ['--url', url, '--token-file', tokenFile];
 
-    await step(t, 'the restored one grants nothing, and the old one still fails over', async () => {
+    await step(t, 'the restored coordinator grants nothing, and the old one still fails over', async () => {
       await succeeds(restore(cluster, ...there, '--wait', '0s'));
       await failsOver(cluster);
       const { restored } = JSON.parse(await product.mustCli(['status', '--json', ...there]));
       deepEqual(restored.waitingFor, names);
     });
 
-    await step(t, 'the old one is stopped, and the nodes go over unnoticed', async (inner) => {
+    await step(t, 'the old coordinator is stopped, and the nodes switch without downtime', async (inner) => {
       await grantsAgain(cluster);
       await unnoticed(cluster, inner, async () => {
         await lose(cluster);
@@ -172,25 +176,29 @@ clusterTest(
       await failsOver(cluster);
     });
 
-    await step(t, 'it is deleted only when nothing runs; its nodes are strangers to the next of its name', async () => {
-      const remove = ['cluster', 'delete', 'lab', '--confirm', 'lab'];
-      match((await product.cli(remove)).stderr, /groups run or may run: web \(on \w+\)\. Stop them first/);
-      await product.apply(`cluster: lab\nnodes: [${names.join(', ')}]\ngroups: {}\n`);
-      await until(async () => (await product.cli(remove)).code === 0, { deadlineMs: 30_000, what: 'the deletion' });
-      deepEqual(cluster.observer.holders(VIP), []);
-      await product.createCluster();
-      await product.apply(document);
-      await lasting(8_000, 'two leases');
-      deepEqual(cluster.observer.holders(VIP), []);
-      ok(Object.values((await cluster.status()).nodes).every(({ joined }) => !joined));
-      const doctor = await cluster.host('alice').exec([product.binary, 'doctor', '--node-only']);
-      match(doctor.stdout, /is not the cluster lab that this machine has joined/);
-    });
+    await step(
+      t,
+      'the cluster is deleted only when no group runs, and a new cluster of that name rejects its nodes',
+      async () => {
+        const remove = ['cluster', 'delete', 'lab', '--confirm', 'lab'];
+        match((await product.cli(remove)).stderr, /groups run or may run: web \(on \w+\)\. Stop them first/);
+        await product.apply(`cluster: lab\nnodes: [${names.join(', ')}]\ngroups: {}\n`);
+        await until(async () => (await product.cli(remove)).code === 0, { deadlineMs: 30_000, what: 'the deletion' });
+        deepEqual(cluster.observer.holders(VIP), []);
+        await product.createCluster();
+        await product.apply(document);
+        await lasting(8_000, 'two leases');
+        deepEqual(cluster.observer.holders(VIP), []);
+        ok(Object.values((await cluster.status()).nodes).every(({ joined }) => !joined));
+        const doctor = await cluster.host('alice').exec([product.binary, 'doctor', '--node-only']);
+        match(doctor.stdout, /is not the cluster lab that this machine has joined/);
+      },
+    );
   },
 );
 
 clusterTest(
-  'a standby follows a restore, keeps its copy after a deletion, and copies the next cluster when that copy is deleted',
+  'a standby follows a restore, keeps its snapshot after a deletion, and replicates the next cluster once that snapshot is deleted',
   { hosts: ['alice'], services: [], document: null, spare: ['dave'], check: assertNeverTwo },
   async (cluster) => {
     const { product, lab } = cluster;
@@ -202,7 +210,7 @@ clusterTest(
     await dave.unit('holdfast-coordinator', [...serve, '--standby-of', product.url, '--token-file', tokenFile]).start();
     const follows = (what: string) =>
       until(async () => (await cluster.status()).standbys?.[0]?.behindMs === 0, { deadlineMs: 60_000, what });
-    await follows('the first copy');
+    await follows('the first snapshot');
     await backUp(cluster);
     const { parts } = JSON.parse(await product.mustCli(['upgrade', '--json']));
     equal(parts.find(({ kind }: { kind: string }) => kind === 'standby').state, 'current');
@@ -217,16 +225,20 @@ clusterTest(
     match((await product.cli(remove)).stderr, /the standby at .* keeps its copy/);
     await product.createCluster();
     const refuses = async () => (await lab.logs()).includes('another cluster of this name');
-    await until(refuses, { deadlineMs: 60_000, what: 'the standby to keep its copy' });
+    await until(refuses, { deadlineMs: 60_000, what: 'the standby to keep its snapshot' });
     match(await product.mustCli([...remove, ...there]), /the copy of cluster lab is deleted/);
-    const hasCopy = async () => /it has a copy of the cluster/.test((await product.cli(['status', ...there])).stderr);
-    await until(hasCopy, { deadlineMs: 60_000, what: 'a copy of the new cluster' });
+    const hasSnapshot = async () =>
+      /it has a copy of the cluster/.test((await product.cli(['status', ...there])).stderr);
+    await until(hasSnapshot, { deadlineMs: 60_000, what: 'a snapshot of the new cluster' });
   },
 );
 
 const skip = labUnavailable() ?? releaseUnavailable() ?? false;
 
-test('agents of the first release go on through both kinds of restore', { skip, timeout: 240_000 }, async (t) => {
+test('agents of the first release keep running through both kinds of restore', {
+  skip,
+  timeout: 240_000,
+}, async (t) => {
   await using cluster = await Cluster.start({ binary: await releasedBinary(), services: ['server'], document });
   const { product, lab } = cluster;
   const binary = join(repoRoot, 'dist/holdfast');
@@ -243,7 +255,7 @@ test('agents of the first release go on through both kinds of restore', { skip, 
     await grantsAgain(cluster);
     await lose(cluster);
     await product.startCoordinator();
-    equal((await cli('restore', FILE, '--wait', '10s')).code, 75, 'they cannot say that they have gone over');
+    equal((await cli('restore', FILE, '--wait', '10s')).code, 75, 'these agents cannot report that they have switched');
     await succeeds(cli('confirm-history'));
     await grantsAgain(cluster);
   });

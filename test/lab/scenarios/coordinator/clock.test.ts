@@ -1,5 +1,5 @@
 /**
- * What a coordinator's clock that jumps, and a change of the lease's timing, do to leases: nothing is ever granted early.
+ * Neither a step of the coordinator's clock nor a change of lease timing causes an early grant.
  * Covers: worker/cluster/clock worker/decide/reconcile/clock
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
@@ -52,7 +52,7 @@ clusterTest(
     for (const offsetMs of [10 * MINUTES, -5 * MINUTES, 0]) {
       await cluster.product.shiftClock(offsetMs);
       const steppedMs = monotonicMs();
-      // longer than T_C, so that whatever the step sets in motion has ended
+      // longer than T_C, so that all effects of the step are over
       await until(() => monotonicMs() - steppedMs > LEASE_PROFILES.default.takeoverMs + 500, {
         deadlineMs: 10_000,
         what: 'the length of a lease',
@@ -62,7 +62,7 @@ clusterTest(
     deepEqual(
       client.failures.filter((failure) => failure.sentMs >= sinceMs),
       [],
-      'every question was answered',
+      'no request failed',
     );
     const { groups } = await cluster.status();
     deepEqual([groups.web?.owner, groups.web?.epoch], ['alice', before.epochs.web], 'the same owner in the same epoch');
@@ -71,7 +71,7 @@ clusterTest(
     const steps = since.filter((event) => event.kind === 'coordinator.clock-stepped');
     ok(
       steps.some((event) => /back by (89[89]|900)\d{3} ms/.test(event.detail)),
-      'the step back of 15 minutes is told',
+      'the step back of 15 minutes is reported',
     );
     equal(since.filter((event) => event.kind === 'group.granted').length, 0, 'nothing was granted');
     await assertNeverTwo(cluster);
@@ -105,7 +105,7 @@ clusterTest(
 );
 
 clusterTest(
-  'the document changes the lease: no client notices, and the next takeover goes by the new times',
+  'the document changes the lease: no client notices, and the next takeover uses the new timing',
   { document: documentWith('default'), timeoutMs: 180_000 },
   async (cluster, t) => {
     await cluster.settled('running');
@@ -117,14 +117,14 @@ clusterTest(
       const changedMs = monotonicMs();
       await cluster.product.apply(documentWith(profile));
       await cluster.healthy('web', 30_000);
-      // a lease that became shorter is counted only when the longer one that was given has ended
+      // a shorter lease applies only after the longer one already granted has expired
       await until(() => monotonicMs() - changedMs > longerMs + 1_000, {
         deadlineMs: 30_000,
         what: 'the lease of the old timing to have ended',
       });
       longerMs = LEASE_PROFILES[profile].leaseMs;
       const unanswered = client.failures.filter((failure) => failure.sentMs >= changedMs);
-      deepEqual(unanswered, [], `${profile}: every question was answered`);
+      deepEqual(unanswered, [], `${profile}: no request failed`);
       const owner = (await cluster.status()).groups.web?.owner ?? '';
       const cutMs = monotonicMs();
       await cluster.host(owner).powerCut();
@@ -159,7 +159,7 @@ clusterTest(
       const before = await memoryOf(cluster);
       const applied = cluster.product.apply(documentWith(to));
       const cutMs = monotonicMs();
-      // the owner hears of it, or does not: both must be safe
+      // the owner may or may not receive the change: both must be safe
       await cluster.host(owner).powerCut();
       await applied;
       const tookMs = await takenOver(cluster, owner, cutMs, 40_000);

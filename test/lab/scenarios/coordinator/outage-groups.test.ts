@@ -1,6 +1,6 @@
 /**
- * Two nodes that both own groups, many of them, while the coordinator is away: each keeps out of what the other has, and what is lost waits for its node
- * alone. What requires the uplink stops, and comes back by itself.
+ * Two nodes own many groups each during a coordinator outage. Each abstains from the other's groups, and a lost node's
+ * groups wait for that node alone. A group that requires the uplink stops, and restarts automatically.
  * Covers: node-agent/leases/keeper/abstentions worker/decide/leases/abstentions schemas/wire/peer
  */
 import { deepEqual, equal } from 'node:assert/strict';
@@ -36,7 +36,7 @@ async function allRun(cluster: Cluster): Promise<void> {
 }
 
 clusterTest(
-  'both nodes own many groups: one dies while the coordinator is away; the other’s go on, and its own wait for it alone',
+  'both nodes own many groups and one dies during an outage: the survivor’s groups keep running, and the others wait for their owner',
   { ...served(two), document, timeoutMs: 400_000 },
   async (cluster, t) => {
     const [alice, bob] = [cluster.host('alice'), cluster.host('bob')];
@@ -44,7 +44,7 @@ clusterTest(
     for (const { name } of mine) await safe(cluster, name);
     await safe(cluster);
     const watch = await Watch.start(cluster);
-    await lasting(5_000, 'what the client sees while the coordinator is there');
+    await lasting(5_000, 'the client’s baseline');
 
     await step(t, 'one node dies during the outage', async (t) => {
       await watch.unnoticed(t, 'half of the cluster gone', 'alice', async () => {
@@ -52,7 +52,7 @@ clusterTest(
         await livesOnPromises(alice);
         for (const { name } of owned('alice')) await goesOnWithout(alice, ['bob'], name);
         for (const { name } of owned('bob')) await goesOnWithout(bob, ['alice'], name);
-        deepEqual(cluster.observer.holders(UP), [], 'what requires the uplink has stopped');
+        deepEqual(cluster.observer.holders(UP), [], 'the group that requires the uplink has stopped');
         await bob.powerCut();
         await lasting(SETTLED_MS, 'two takeovers');
         heldBy(cluster, owned('alice'), 'alice');
@@ -75,8 +75,8 @@ clusterTest(
       },
     );
 
-    await step(t, 'one word frees them all, and the node returns empty', async (t) => {
-      await watch.unnoticed(t, 'the word and the return of the node', 'alice', async () => {
+    await step(t, 'one confirm-dead frees all its groups, and the node returns idle', async (t) => {
+      await watch.unnoticed(t, 'confirm-dead and the return of the node', 'alice', async () => {
         await cluster.product.mustCli(['confirm-dead', 'bob', '--accept-risk=not-really-off']);
         await allRun(cluster);
         heldBy(cluster, mine, 'alice');

@@ -1,5 +1,5 @@
 /**
- * The bar of an outage: the coordinator is away for ten minutes, each standby is rebooted in turn, one is gone for good, and no client notices.
+ * A long coordinator outage: each standby reboots in turn, one stays off, and no client notices.
  * Covers: node-agent/leases/keeper/abstentions
  */
 import { equal } from 'node:assert/strict';
@@ -10,14 +10,14 @@ import { clusterTest, lasting, names, runningOnAlice } from '../steps.ts';
 const OUTAGE_MS = 60_000 * Number(process.env.HOLDFAST_OUTAGE_MINUTES ?? '2');
 
 clusterTest(
-  `the coordinator is away for ${OUTAGE_MS / 60_000} minutes, each standby is rebooted in turn, one stays off: not one question of a client is unanswered`,
+  `the coordinator is away for ${OUTAGE_MS / 60_000} minutes, each standby is rebooted in turn, one stays off: no client request fails`,
   { ...served(), timeoutMs: OUTAGE_MS + 200_000 },
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);
     const [bob, carol] = [cluster.host('bob'), cluster.host('carol')];
     await safe(cluster);
     const watch = await Watch.start(cluster);
-    await lasting(5_000, 'what the client sees while the coordinator is there');
+    await lasting(5_000, 'the client’s baseline');
     await watch.unnoticed(t, 'the outage', 'alice', async () => {
       await cluster.product.stopCoordinator('SIGKILL');
       const sinceMs = monotonicMs();

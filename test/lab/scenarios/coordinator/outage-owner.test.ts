@@ -1,6 +1,6 @@
 /**
- * The owner dies while the coordinator is away and the others keep out: the group waits, everybody says for what, and its boot or one word of an
- * operator brings it back (A3, A5).
+ * The owner dies during a coordinator outage while the other nodes abstain. The group waits and reports why, until the
+ * owner boots or an operator runs confirm-dead (A3, A5).
  * Covers: node-agent/leases/keeper/abstentions worker/decide/leases/abstentions worker/decide/status node-agent/agent/local-status messages
  */
 import { equal, match, ok } from 'node:assert/strict';
@@ -19,7 +19,7 @@ import {
 } from '../outage-steps.ts';
 import { backAndReady, checked, clusterTest, lasting, names, runningOnAlice, stateDir, step } from '../steps.ts';
 
-/** Everybody is well; then the coordinator goes, and the others write down that they keep out. @returns the owner and the epoch. */
+/** Kills the coordinator of a healthy cluster, and waits until the voters abstain. @returns the owner and the epoch. */
 async function aloneInOutage(cluster: Cluster): Promise<{ owner: Host; others: readonly string[]; epoch: number }> {
   await cluster.healthy();
   await safe(cluster);
@@ -32,17 +32,17 @@ async function aloneInOutage(cluster: Cluster): Promise<{ owner: Host; others: r
   return { owner, others, epoch };
 }
 
-/** What `holdfast status` says on a node that no coordinator answers. */
-async function saidOn(cluster: Cluster, host: Host): Promise<string> {
+/** The output of `holdfast status` on a node that reaches no coordinator. */
+async function localStatusText(cluster: Cluster, host: Host): Promise<string> {
   const { binary, url } = cluster.product;
   const env = { HOLDFAST_URL: url, HOLDFAST_CLUSTER: 'lab', HOLDFAST_TOKEN: 'nobody-is-asked-for-it' };
-  const told = await host.exec([binary, 'status', '--state-dir', stateDir], { env });
-  equal(told.code, 69, told.stderr);
-  return told.stdout;
+  const result = await host.exec([binary, 'status', '--state-dir', stateDir], { env });
+  equal(result.code, 69, result.stderr);
+  return result.stdout;
 }
 
-/** Waits until the command says this; @returns all that it said. */
-async function says(cluster: Cluster, args: readonly string[], what: RegExp): Promise<string> {
+/** Waits until the command's output matches. @returns the output. */
+async function waitForOutput(cluster: Cluster, args: readonly string[], what: RegExp): Promise<string> {
   let text = '';
   const there = async () => {
     text = (await cluster.product.cli(args)).stdout;
@@ -55,27 +55,27 @@ async function says(cluster: Cluster, args: readonly string[], what: RegExp): Pr
   return text;
 }
 
-/** The coordinator is back and the owner is not: nobody takes it, and `status` and `why` say what would help. */
+/** Restarts the coordinator without the owner: no node takes over, and `status` and `why` name the remedy. */
 async function waitsFor(cluster: Cluster, owner: string, others: readonly string[]): Promise<void> {
   await cluster.product.startCoordinator();
   for (const name of others) await backAndReady(cluster, name);
   await cluster.settled('waiting');
   await nobodyStarts(cluster);
-  await says(cluster, ['why', 'web'], new RegExp(`boot ${owner}.*\`?holdfast confirm-dead ${owner}`, 'is'));
-  await says(cluster, ['status'], new RegExp(`web .*${owner}`));
-  equal((await checked(cluster)).code, 2, 'a monitor is told');
+  await waitForOutput(cluster, ['why', 'web'], new RegExp(`boot ${owner}.*\`?holdfast confirm-dead ${owner}`, 'is'));
+  await waitForOutput(cluster, ['status'], new RegExp(`web .*${owner}`));
+  equal((await checked(cluster)).code, 2, '`status --check` is critical');
 }
 
 for (const hosts of [['alice', 'bob'], names])
   clusterTest(
-    `${hosts.length} nodes: the owner dies while the coordinator is away; the group waits and says for what; its boot or confirm-dead brings it back`,
+    `${hosts.length} nodes: the owner dies while the coordinator is away; the group waits and reports why; its boot or confirm-dead brings it back`,
     { ...served(hosts, NO_DELAY), timeoutMs: 400_000 },
     async (cluster, t) => {
       await runningOnAlice(cluster);
       const watch = await Watch.start(cluster);
       const { product } = cluster;
 
-      await step(t, 'it waits during the outage and after it; then the owner boots', async (t) => {
+      await step(t, 'the group waits during the outage and after it; then the owner boots', async (t) => {
         const { owner, others, epoch } = await aloneInOutage(cluster);
         await owner.powerCut();
         await nobodyStarts(cluster);
@@ -88,15 +88,15 @@ for (const hosts of [['alice', 'bob'], names])
         await runsOnlyOn(cluster, next);
       });
 
-      await step(t, 'an operator says that it is off: another node takes over', async (t) => {
+      await step(t, 'an operator confirms that the owner is off: another node takes over', async (t) => {
         const { owner, others, epoch } = await aloneInOutage(cluster);
         await owner.powerCut();
         await waitsFor(cluster, owner.name, others);
-        const saidMs = monotonicMs();
+        const confirmedMs = monotonicMs();
         await product.mustCli(['confirm-dead', owner.name, '--accept-risk=not-really-off']);
         const next = await runsAbove(cluster, epoch);
         ok(others.includes(next));
-        t.diagnostic(`${next} runs it ${(monotonicMs() - saidMs).toFixed(0)} ms after the word`);
+        t.diagnostic(`${next} runs it ${(monotonicMs() - confirmedMs).toFixed(0)} ms after confirm-dead`);
         equal((await cluster.why()).lastGrant?.cause, 'declared-dead');
         equal((await watch.client.nextAnswer(10_000)).text, next);
         await owner.boot();
@@ -127,7 +127,7 @@ for (const hosts of [['alice', 'bob'], names])
 
       await step(
         t,
-        'the whole site loses power during the outage, and returns in another order: it runs again by itself',
+        'the whole site loses power during the outage, and returns in another order: the group runs again by itself',
         async () => {
           const { owner, others, epoch } = await aloneInOutage(cluster);
           for (const name of cluster.names) await cluster.host(name).powerCut();
@@ -142,11 +142,12 @@ for (const hosts of [['alice', 'bob'], names])
         },
       );
 
-      await step(t, 'the other nodes say for what it waits, while the coordinator is away', async () => {
+      await step(t, 'during the outage, the other nodes report which node the group waits for', async () => {
         const { owner, others } = await aloneInOutage(cluster);
         await owner.powerCut();
         await lasting(takeoverMs, 'a takeover');
-        for (const name of others) match(await saidOn(cluster, cluster.host(name)), new RegExp(`web .*${owner.name}`));
+        for (const name of others)
+          match(await localStatusText(cluster, cluster.host(name)), new RegExp(`web .*${owner.name}`));
         await owner.boot();
         await product.startCoordinator();
         await cluster.settled('running');

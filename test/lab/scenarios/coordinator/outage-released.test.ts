@@ -1,6 +1,7 @@
 /**
- * Agents of the first release among new ones, while the coordinator is away: they promise as ever and abstain from nothing, so their loss costs what it
- * did; nobody owns the group twice, also when a node that keeps out goes back to the old version. Agents of the second release abstain without a delay.
+ * Mixed versions during a coordinator outage. Agents of the first release promise but never abstain, so losing one
+ * stops the group. The group never has two owners, even if an abstaining node is downgraded. Agents of the second
+ * release abstain without a delay.
  * Covers: node-agent/leases/keeper/abstentions worker/decide/leases/abstentions schemas/wire node-agent/state
  */
 import { deepEqual, equal, ok } from 'node:assert/strict';
@@ -52,7 +53,7 @@ async function mixed(upgraded: readonly string[], release: Release = FIRST_RELEA
   return cluster;
 }
 
-test('one standby is of the first release: the loss of a new one costs nothing, that of the old one what it did', {
+test('one standby runs the first release: in an outage, losing a new standby is harmless, and losing the old one stops the group', {
   skip,
   timeout: 300_000,
 }, async (t) => {
@@ -85,7 +86,7 @@ test('one standby is of the first release: the loss of a new one costs nothing, 
     await cluster.healthy();
   });
 
-  await step(t, 'then it is upgraded: an outage without any standby costs nothing', async (t) => {
+  await step(t, 'the old standby is upgraded: an outage without any standby costs nothing', async (t) => {
     await cluster.product.upgrade(cluster.product.agent(carol), binary);
     await cluster.healthy();
     await safe(cluster);
@@ -103,7 +104,7 @@ test('one standby is of the first release: the loss of a new one costs nothing, 
   await assertNeverTwo(cluster);
 });
 
-test('a node that keeps out goes back to the first release: it takes nothing from an owner that runs on alone', {
+test('an abstaining node is downgraded to the first release: it does not take the group from an isolated owner', {
   skip,
   timeout: 300_000,
 }, async (t) => {
@@ -117,12 +118,12 @@ test('a node that keeps out goes back to the first release: it takes nothing fro
     await cluster.host('carol').powerCut();
     await cluster.product.upgrade(cluster.product.agent(bob), await releasedBinary());
     await lasting(takeoverMs + 1_000, 'more than a takeover');
-    // now the old agent hears the coordinator, and nobody there has heard the owner for long
+    // now the old agent reaches the coordinator, and neither has had contact with the owner for a long time
     for (const link of ['uplink', 'lan'] as const) await bob.cut(link, 'both');
     await alice.cut('uplink');
     await bob.mend();
     await cluster.product.startCoordinator();
-    await lasting(3 * takeoverMs, 'everything that a coordinator waits for');
+    await lasting(3 * takeoverMs, 'all of the coordinator’s timeouts');
     await runsOnlyOn(cluster, 'alice');
     await alice.mend('uplink');
     await cluster.settled('running', { on: 'alice', deadlineMs: 30_000 });

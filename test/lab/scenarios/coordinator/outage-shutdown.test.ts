@@ -1,5 +1,5 @@
 /**
- * Machines with systemd that are switched off in order while the coordinator is away: a standby, which says so before it goes, and the owner.
+ * Clean systemd shutdowns during a coordinator outage: of a standby, which announces its shutdown, and of the owner.
  * Covers: node-agent/leases/keeper/abstentions node-agent/leases/keeper/shutdown node-agent/agent/shutdown
  */
 import { deepEqual, equal } from 'node:assert/strict';
@@ -33,7 +33,7 @@ async function switchedOn(host: Host): Promise<void> {
   await host.mustExec(['systemctl', 'start', 'holdfast.service']);
 }
 
-test('without the coordinator a standby is switched off in order, also right after the coordinator; then the owner is, and waits for its boot', {
+test('during an outage a standby shuts down without downtime, even at its start; after the owner shuts down, the group waits for its boot', {
   skip: labUnavailable() ?? false,
   timeout: 400_000,
 }, async (t) => {
@@ -48,7 +48,7 @@ test('without the coordinator a standby is switched off in order, also right aft
   const alice = await runningOnAlice(cluster);
   const bob = cluster.host('bob');
   const watch = await Watch.start(cluster);
-  await lasting(5_000, 'what the client sees while the coordinator is there');
+  await lasting(5_000, 'the client’s baseline');
 
   await step(t, 'the standby is switched off, is away, and boots', async (t) => {
     await safe(cluster);
@@ -68,7 +68,7 @@ test('without the coordinator a standby is switched off in order, also right aft
 
   await step(
     t,
-    'it is being switched off while the coordinator goes: it waits until the owner can do without it',
+    'the standby shuts down as the outage begins: it waits until the owner no longer needs it',
     async (t) => {
       await safe(cluster);
       await watch.unnoticed(t, 'both at once', 'alice', async () => {

@@ -1,6 +1,6 @@
 /**
- * While the coordinator is away, whatever happens to the standbys costs the owner's clients nothing: the others have written down that they keep out
- * (A1, A2). With the coordinator everything is as before (A4), also the next failover and the next outage.
+ * During a coordinator outage no fault of a standby affects clients, because the standbys have recorded their
+ * abstentions (A1, A2). When the coordinator returns, normal operation resumes (A4), including failovers and outages.
  * Covers: node-agent/leases/keeper/abstentions worker/decide/leases/abstentions node-agent/leases/keeper/promises node-agent/peers
  */
 import { deepEqual, equal } from 'node:assert/strict';
@@ -21,18 +21,22 @@ import {
 } from '../outage-steps.ts';
 import { backAndReady, clusterTest, guardPid, lasting, names, runningOnAlice, step } from '../steps.ts';
 
-/** Waits for an agent that hears the owner of the group. */
-async function heardAgain(host: Host, owner = 'alice'): Promise<void> {
-  const heard = async () => {
-    const heardMs = (await localStatus(host))?.peersHeardMs[owner];
-    return heardMs !== undefined && heardMs !== null && heardMs < 5_000;
+/** Waits until this host's agent has contact with the group's owner. */
+async function waitForContact(host: Host, owner = 'alice'): Promise<void> {
+  const hasContact = async () => {
+    const contactAgeMs = (await localStatus(host))?.peersHeardMs[owner];
+    return contactAgeMs !== undefined && contactAgeMs !== null && contactAgeMs < 5_000;
   };
-  await until(heard, { deadlineMs: 30_000, everyMs: 100, what: `the agent of ${host.name} to hear ${owner}` });
+  await until(hasContact, {
+    deadlineMs: 30_000,
+    everyMs: 100,
+    what: `the agent of ${host.name} to have contact with ${owner}`,
+  });
 }
 
-/** What an administrator does to a machine that runs nothing, and what happens to it by itself. */
+/** Maintenance actions and faults on an idle node. */
 const faults: Readonly<Record<string, (cluster: Cluster, host: Host) => Promise<void>>> = {
-  'is rebooted in order': async (_, host) => await host.reboot(),
+  'is rebooted cleanly': async (_, host) => await host.reboot(),
   'loses power, and is off for longer than a takeover takes': async (_, host) => {
     await host.powerCut();
     await lasting(takeoverMs + 1_000, 'more than a takeover');
@@ -68,7 +72,7 @@ for (const hosts of [['alice', 'bob'], names])
       const others = hosts.filter((name) => name !== 'alice');
       await safe(cluster);
       const watch = await Watch.start(cluster);
-      await lasting(5_000, 'what the client sees while the coordinator is there');
+      await lasting(5_000, 'the client’s baseline');
       await watch.unnoticed(t, 'the loss of the coordinator', 'alice', async () => {
         await product.stopCoordinator('SIGKILL');
         await livesOnPromises(alice);
@@ -80,7 +84,7 @@ for (const hosts of [['alice', 'bob'], names])
         await step(t, `${name} ${what}`, async (t) => {
           await watch.unnoticed(t, `${name} ${what}`, 'alice', async () => {
             await fault(cluster, cluster.host(name));
-            await heardAgain(cluster.host(name));
+            await waitForContact(cluster.host(name));
             await lasting(takeoverMs + 1_000, 'more than a takeover, with everybody there');
           });
           await runsOnlyOn(cluster, 'alice');
@@ -96,7 +100,7 @@ for (const hosts of [['alice', 'bob'], names])
           await goesOnWithout(alice, others);
           for (const name of others) await cluster.host(name).powerCut();
           await lasting(SETTLED_MS, 'two takeovers');
-          // nobody is left who could tell the next agent anything
+          // no peer is left to inform the new agent
           agent.kill('SIGKILL');
           await livesOnPromises(alice);
           await lasting(SETTLED_MS, 'two takeovers');
@@ -104,18 +108,22 @@ for (const hosts of [['alice', 'bob'], names])
         await runsOnlyOn(cluster, 'alice');
       });
 
-      await step(t, 'the coordinator is back, then the others: renewed, and all are taken back', async (t) => {
-        await watch.unnoticed(t, 'the return', 'alice', async () => {
-          await backAsBefore(cluster, 'alice', 1);
-          for (const name of others) await cluster.host(name).boot();
-          for (const name of others) await backAndReady(cluster, name);
-          await cluster.healthy();
-          const { voters } = await safe(cluster);
-          deepEqual(voters.toSorted(), hosts.toSorted(), 'everybody votes again');
-        });
-      });
+      await step(
+        t,
+        'the coordinator returns, then the other nodes: the lease is renewed, and all vote again',
+        async (t) => {
+          await watch.unnoticed(t, 'the return', 'alice', async () => {
+            await backAsBefore(cluster, 'alice', 1);
+            for (const name of others) await cluster.host(name).boot();
+            for (const name of others) await backAndReady(cluster, name);
+            await cluster.healthy();
+            const { voters } = await safe(cluster);
+            deepEqual(voters.toSorted(), hosts.toSorted(), 'everybody votes again');
+          });
+        },
+      );
 
-      await step(t, 'the owner dies: taken over as ever', async (t) => {
+      await step(t, 'the owner dies: normal failover', async (t) => {
         const cutMs = monotonicMs();
         await alice.powerCut();
         const next = await runsAbove(cluster, 1);
@@ -131,7 +139,7 @@ for (const hosts of [['alice', 'bob'], names])
       await step(t, 'the next outage, with another owner: the first one is rebooted', async (t) => {
         await safe(cluster);
         const { owner = '', epoch = 0 } = (await cluster.status()).groups.web ?? {};
-        if (owner === null) throw new Error('nobody has it');
+        if (owner === null) throw new Error('the group has no owner');
         await watch.unnoticed(t, 'the second outage', owner, async () => {
           await product.stopCoordinator('SIGKILL');
           await livesOnPromises(cluster.host(owner));
@@ -140,7 +148,7 @@ for (const hosts of [['alice', 'bob'], names])
             hosts.filter((name) => name !== owner),
           );
           await alice.reboot();
-          await heardAgain(alice, owner);
+          await waitForContact(alice, owner);
           await lasting(takeoverMs + 1_000, 'more than a takeover');
           await backAsBefore(cluster, owner, epoch);
           await cluster.healthy();

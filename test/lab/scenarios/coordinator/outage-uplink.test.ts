@@ -1,6 +1,7 @@
 /**
- * Uplinks that come and go, an owner that alone has lost the coordinator, and a voter that is lost together with it: what costs nothing, what
- * costs a takeover, and that it is never two owners (A1, A4, I7). Voters abstain without a delay, so that every short outage begins and ends abstentions.
+ * Flapping uplinks, an owner that alone loses the coordinator, and a voter lost together with it. Some cases are
+ * harmless and some cost a takeover, but none causes two owners (A1, A4, I7). Voters abstain without a delay, so that
+ * every short outage begins and ends abstentions.
  * Covers: node-agent/leases/keeper/abstentions worker/decide/leases/abstentions node-agent/leases/keeper/promises node-agent/link/transport
  */
 import { deepEqual, equal, ok } from 'node:assert/strict';
@@ -22,32 +23,32 @@ import {
 } from '../outage-steps.ts';
 import { backAndReady, clusterTest, lasting, names, pidsOf, runningOnAlice, step } from '../steps.ts';
 
-/** How long an uplink is there, and how long it is away. */
+/** How long a flapping uplink stays up, and then down. */
 const FLAP_MS = 1_000 * Number(process.env.HOLDFAST_FLAP_SECONDS ?? '8');
 const FLAPS = 2;
 
-const whose: Readonly<Record<string, readonly string[]>> = {
-  'that of the owner': ['alice'],
-  'those of the standbys': ['bob', 'carol'],
-  'all of them': names,
+const flappingNodes: Readonly<Record<string, readonly string[]>> = {
+  'the owner’s uplink': ['alice'],
+  'the standbys’ uplinks': ['bob', 'carol'],
+  'all uplinks': names,
 };
 
 clusterTest(
-  'uplinks come and go: nobody notices, whoever has them, and a standby that is rebooted while they are away costs nothing',
+  'uplinks flap on any node without downtime, even if a standby reboots while they are down',
   { ...served(names, NO_DELAY), timeoutMs: 500_000 },
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);
     const watch = await Watch.start(cluster);
-    await lasting(5_000, 'what the client sees while nothing happens');
-    for (const [words, flapping] of Object.entries(whose))
-      await step(t, words, async (t) => {
+    await lasting(5_000, 'the client’s baseline');
+    for (const [title, flapping] of Object.entries(flappingNodes))
+      await step(t, title, async (t) => {
         await safe(cluster);
-        await watch.unnoticed(t, `uplinks, ${words}`, 'alice', async () => {
+        await watch.unnoticed(t, `uplinks, ${title}`, 'alice', async () => {
           for (let round = 1; round <= FLAPS; round++) {
             for (const name of flapping) await cluster.host(name).cut('uplink');
-            await lasting(FLAP_MS, 'uplinks away');
+            await lasting(FLAP_MS, 'the uplinks to stay down');
             for (const name of flapping) await cluster.host(name).mend('uplink');
-            await lasting(FLAP_MS, 'uplinks there');
+            await lasting(FLAP_MS, 'the uplinks to stay up');
           }
           await cluster.settled('running', { on: 'alice' });
           await cluster.healthy();
@@ -57,7 +58,7 @@ clusterTest(
         await runsOnlyOn(cluster, 'alice');
       });
 
-    await step(t, 'all of them, and each time a standby is away when they are back', async (t) => {
+    await step(t, 'all uplinks, with a standby off each time they return', async (t) => {
       await safe(cluster);
       await watch.unnoticed(t, 'a standby rebooted in each outage', 'alice', async () => {
         for (const name of ['bob', 'carol', 'bob']) {
@@ -81,25 +82,25 @@ clusterTest(
 );
 
 clusterTest(
-  'the owner alone has lost the coordinator: nobody abstains, so its death is a takeover as ever; a standby whose agent is upgraded then costs nothing',
+  'only the owner loses the coordinator: no voter abstains, so its death causes a normal failover, and upgrading a standby’s agent is harmless',
   { ...served(names, NO_DELAY), timeoutMs: 300_000 },
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);
     await safe(cluster);
     const watch = await Watch.start(cluster);
-    await lasting(5_000, 'what the client sees while nothing happens');
+    await lasting(5_000, 'the client’s baseline');
 
-    await step(t, 'it goes on by promises, and nobody keeps out for good', async (t) => {
+    await step(t, 'the owner continues on promises, and no voter abstains', async (t) => {
       await watch.unnoticed(t, 'uplink of the owner', 'alice', async () => {
         await alice.cut('uplink');
         await livesOnPromises(alice);
         await lasting(3 * leaseMs, 'time for abstentions');
-        equal(/^group web .*~/m.test(await guardState(alice)), false, 'it counts on promises alone');
+        equal(/^group web .*~/m.test(await guardState(alice)), false, 'the owner relies on promises alone');
       });
     });
 
     await step(t, 'the agent of a standby is upgraded', async (t) => {
-      await watch.unnoticed(t, 'an agent that leaves in order', 'alice', async () => {
+      await watch.unnoticed(t, 'an agent that exits cleanly', 'alice', async () => {
         const agent = cluster.product.agent(cluster.host('bob'));
         await agent.stop('SIGTERM');
         await lasting(takeoverMs + 1_000, 'an upgrade that takes its time');
@@ -110,7 +111,7 @@ clusterTest(
       await runsOnlyOn(cluster, 'alice');
     });
 
-    await step(t, 'it dies: taken over without a word of anybody', async (t) => {
+    await step(t, 'the owner dies: failover without an operator', async (t) => {
       const cutMs = monotonicMs();
       await alice.powerCut();
       const next = await runsAbove(cluster, 1);
@@ -124,7 +125,10 @@ clusterTest(
   },
 );
 
-/** The owner did not notice, or it stopped by its deadline and nobody took it: never something between. @returns how long it took, or undefined. */
+/**
+ * Asserts that the owner either kept serving, or stopped by its deadline with no takeover. @returns the time until the
+ * stop, or undefined.
+ */
 async function outlivedOrStopped(
   cluster: Cluster,
   watch: Watch,
@@ -133,7 +137,7 @@ async function outlivedOrStopped(
 ): Promise<number | undefined> {
   await lasting(SETTLED_MS, 'two takeovers');
   const holdings = (await cluster.observer.holdings(VIP)).filter(({ toMs }) => toMs > faultMs);
-  deepEqual([...new Set(holdings.map(({ host }) => host))], [owner], 'nobody else had it');
+  deepEqual([...new Set(holdings.map(({ host }) => host))], [owner], 'no other node held the address');
   const endMs = holdings.at(-1)?.toMs ?? Number.NaN;
   if (endMs === Number.POSITIVE_INFINITY) {
     deepEqual(watch.client.failures.filter(({ sentMs }) => sentMs >= faultMs).slice(0, 3), []);
@@ -146,7 +150,7 @@ async function outlivedOrStopped(
 }
 
 clusterTest(
-  'a voter is lost within the first seconds of an outage: its owner goes on, or stops in time; later it goes on',
+  'a voter is lost in the first seconds of an outage: the owner keeps running or stops in time; after abstentions it keeps running',
   { ...served(names, NO_DELAY), timeoutMs: 400_000 },
   async (cluster, t) => {
     await runningOnAlice(cluster);
@@ -154,7 +158,7 @@ clusterTest(
     for (const afterMs of [0, 700, 1_400, undefined])
       await step(
         t,
-        afterMs === undefined ? 'when the others keep out' : `${afterMs} ms after the coordinator`,
+        afterMs === undefined ? 'after the voters abstain' : `${afterMs} ms after the coordinator`,
         async (t) => {
           await cluster.healthy();
           const { voters } = await safe(cluster);
@@ -192,7 +196,7 @@ clusterTest(
 );
 
 clusterTest(
-  'the coordinator is back for a moment only, and a voter is lost in it: its owner goes on, or stops in time, and nobody else starts',
+  'the coordinator is back for a moment only, and a voter is lost in it: the owner keeps running, or stops in time, and nobody else starts',
   { ...served(names, NO_DELAY), timeoutMs: 400_000 },
   async (cluster, t) => {
     await runningOnAlice(cluster);

@@ -44,7 +44,7 @@ clusterTest(
     await step(t, 'just after a restart of the coordinator', async () => {
       await product.stopCoordinator();
       await livesOnPromises(alice);
-      // alice must not hear the restarted coordinator, which would end any abstention
+      // alice must not reach the restarted coordinator, which would end any abstention
       await alice.cut('uplink');
       await product.startCoordinator();
       await alice.powerCut();

@@ -1,12 +1,12 @@
 /**
- * A coordinator on the machine of a node: the cluster does not fail over when that dies, and everybody who looks is told.
+ * A coordinator on the machine of a node: the cluster does not fail over when that node dies, and commands warn of it.
  * Covers: worker/decide/status/coordinator-place messages/warnings cli/machine/serve cli/commands/join
  */
 import { deepEqual, doesNotMatch, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { Lab, labUnavailable, Product, until } from '../../index.ts';
 
-test('a node that joins on the coordinator’s own machine is told so, and status, its check and doctor say it first', {
+test('a node joins on the coordinator’s own machine: join, status, its check and doctor warn of it', {
   skip: labUnavailable() ?? false,
 }, async () => {
   await using lab = await Lab.create({ hosts: ['alice'] });

@@ -1,6 +1,6 @@
 /**
- * Promises and what can go wrong on one machine: an agent that is stopped between deciding and starting, another program on the port for
- * the other nodes, and somebody on the LAN who repeats what agents have said.
+ * Promises under local faults: an agent frozen between grant and start, another program on the peer port, and peer
+ * messages replayed on the LAN.
  * Covers: node-agent/leases/keeper/promises node-agent/peers
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
@@ -11,18 +11,18 @@ import { nativeProgram } from '../../tools/native.ts';
 import { foretold, livesOnPromises, nobodyStarts, safe, served, stopsInTime, Watch } from '../outage-steps.ts';
 import { checked, clusterTest, lasting, names, rememberedEpochs, runningOnAlice } from '../steps.ts';
 
-/** Holders of the address on this host so far. */
+/** How often this host has held the address. */
 const holdings = async (cluster: Cluster, name: string) =>
   (await cluster.observer.history(VIP)).filter((line) => line.startsWith(`${name}:`)).length;
 
 clusterTest(
-  'an agent is stopped for longer than its lease, just before it starts the group: another node takes over, and the agent starts nothing when it goes on',
+  'an agent is frozen for longer than its lease, just before it starts the group: another node takes over, and the agent starts nothing when it resumes',
   { ...served(names, { lease: 'fast' }), timeoutMs: 200_000 },
   async (cluster, t) => {
     let owner = await cluster.settled('running');
     const { takeoverMs } = LEASE_PROFILES.fast;
     let fired = 0;
-    // from the moment in which the epoch is on disk: before the fuse is armed, while it is, and while the group starts
+    // from the moment in which the epoch is on disk: before the guard is armed, while it is, and while the group starts
     for (const afterMs of [0, 2, 60, 250]) {
       await cluster.healthy();
       const to = names.find((name) => name !== owner) ?? '';
@@ -51,9 +51,9 @@ clusterTest(
       const held = (await holdings(cluster, to)) - before;
       ok(held <= 1);
       agent.kill('SIGCONT');
-      await lasting(takeoverMs, 'what it would do');
+      await lasting(takeoverMs, 'any action of the resumed agent');
       deepEqual(cluster.observer.holders(VIP), [next]);
-      equal((await holdings(cluster, to)) - before, held, 'nothing was started when it went on');
+      equal((await holdings(cluster, to)) - before, held, 'nothing was started when the agent resumed');
       const killed = agent.exits.length > ends;
       if (killed) equal(agent.exits.at(-1)?.signal, 'SIGKILL', 'by its guard');
       agent.restart = 'always';
@@ -107,9 +107,9 @@ clusterTest(
     equal(warned.code, 1);
     match(warned.line, /not safe from an outage of the coordinator/);
 
-    // it runs groups, gives them back and takes them over
+    // bob can still run, release and take over groups
     await cluster.product.mustCli(['move', 'web', '--to', 'bob', '--wait', '30s']);
-    await foretold(cluster, ({ survives }) => !survives, 'bob as an owner to be no better');
+    await foretold(cluster, ({ survives }) => !survives, 'the same warning with bob as owner');
     await cluster.product.mustCli(['move', 'web', '--to', 'alice', '--wait', '30s']);
     await cluster.healthy();
     const watch = await Watch.start(cluster);
@@ -156,23 +156,23 @@ clusterTest(
     const voters = ['bob', 'carol'].map((name) => cluster.host(name));
     await safe(cluster);
     const capture = await nativeProgram('lab-capture');
-    const heard: string[] = [];
+    const captured: string[] = [];
     for (const voter of voters) {
       let ready = false;
       await voter.spawn([capture, String(PEER_PORT)], {
         onLine: (line) => {
           if (line === 'ready') ready = true;
-          else heard.push(line);
+          else captured.push(line);
         },
       });
       await until(() => ready, { deadlineMs: 20_000, what: 'the recording to begin' });
     }
-    await lasting(10_000, 'many questions');
-    ok(heard.length > 10, `${heard.length} datagrams recorded`);
+    await lasting(10_000, 'many promise requests');
+    ok(captured.length > 10, `${captured.length} datagrams recorded`);
     const { client } = cluster.lab;
     await alice.powerCut();
     const cutMs = monotonicMs();
-    const recorded = heard.slice();
+    const recorded = captured.slice();
     await client.writeFile('/srv/recorded', `${recorded.join('\n')}\n`);
     const addresses = voters.map((voter) => voter.address('lan'));
     const argv = [
@@ -188,11 +188,11 @@ clusterTest(
       what: 'a takeover',
     });
     const tookMs = monotonicMs() - cutMs;
-    const repeated = heard.length - recorded.length;
+    const repeated = captured.length - recorded.length;
     t.diagnostic(
-      `taken over ${tookMs.toFixed(0)} ms after the cut, while ${recorded.length} recorded datagrams were heard ${repeated} times again`,
+      `taken over ${tookMs.toFixed(0)} ms after the cut, while ${recorded.length} recorded datagrams were received ${repeated} times again`,
     );
-    ok(repeated > recorded.length, 'they arrived');
+    ok(repeated > recorded.length, 'the replayed datagrams arrived');
     ok(tookMs < LEASE_PROFILES.default.takeoverMs + 2_500, `taken over only after ${tookMs.toFixed(0)} ms`);
     await cluster.settled('running');
     match(

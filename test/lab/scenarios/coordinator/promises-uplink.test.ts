@@ -1,6 +1,6 @@
 /**
- * The owner alone loses the coordinator: its group stays where its clients reach it, by the promises of the other voters (protocol.md O2), and
- * nobody else starts it, whatever an operator says. A group with `requires: uplink` stops and is taken over, as every group did once.
+ * Only the owner loses the coordinator. Its group keeps running on the other voters' promises (protocol.md O2), and no
+ * other node starts it, even after confirm-dead. A group with `requires: uplink` stops and fails over.
  * Covers: node-agent/leases/keeper/promises worker/decide/leases/voters worker/decide/status/outage node-agent/peers/lan node-agent/link/transport
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
@@ -41,8 +41,8 @@ const gapOf = async (cluster: Cluster, address: string) =>
 
 const cuts = [
   ['both ways', 'both'],
-  ['outwards only (the coordinator hears nothing)', 'out'],
-  ['inwards only (the coordinator’s answers are lost)', 'in'],
+  ['outwards only (the coordinator receives nothing)', 'out'],
+  ['inwards only (the coordinator’s replies are lost)', 'in'],
 ] as const;
 
 clusterTest(
@@ -55,17 +55,20 @@ clusterTest(
     const watch = await Watch.start(cluster);
     const { product } = cluster;
 
-    for (const [words, direction] of cuts)
-      await step(t, `cut ${words}`, async (t) => {
+    for (const [title, direction] of cuts)
+      await step(t, `cut ${title}`, async (t) => {
         const { epoch } = (await cluster.status()).groups.web ?? {};
         const before = (await cluster.events()).at(-1)?.seq ?? 0;
-        await watch.unnoticed(t, `uplink cut ${words}`, 'alice', async () => {
+        await watch.unnoticed(t, `uplink cut ${title}`, 'alice', async () => {
           const cutMs = monotonicMs();
           await alice.cut('uplink', direction);
           await cluster.settled('running', { group: 'up', on: 'bob', deadlineMs: 20_000 });
           const lost = (await cluster.observer.history(UP)).findLast((line) => line.startsWith('alice')) ?? '';
           const heldMs = Number(/ to ([\d.]+)$/.exec(lost)?.[1] ?? Number.NaN) - cutMs;
-          ok(heldMs <= leaseMs + 100, `what requires the uplink was down by its deadline, after ${heldMs} ms`);
+          ok(
+            heldMs <= leaseMs + 100,
+            `the group that requires the uplink was down by its deadline, after ${heldMs} ms`,
+          );
           await cluster.settled('degraded', { on: 'alice', deadlineMs: 20_000 });
           await livesOnPromises(alice);
           await lasting(leaseMs + cutMs - monotonicMs() + 2 * leaseMs, 'three leases since the cut');
@@ -102,32 +105,32 @@ clusterTest(
         }
       const shown = (list: readonly number[]) => list.map((ms) => ms.toFixed(0)).join(', ');
       t.diagnostic(`nobody had the address for ${shown(gaps.web)} ms; without promises ${shown(gaps.up)} ms`);
-      ok(Math.max(...gaps.web) < takeoverMs / 2, `a promise would keep it out for ${takeoverMs} ms`);
+      ok(Math.max(...gaps.web) < takeoverMs / 2, `a promise would delay the move for ${takeoverMs} ms`);
       equal((await cluster.why()).lastGrant?.cause, 'released');
       await allSafeOnAlice(cluster);
     });
 
     await step(
       t,
-      'declared dead while it lives on promises: nobody starts it until its uplink is mended',
+      'the owner is declared dead while it runs on promises: no node starts the group until its uplink is repaired',
       async (t) => {
         await watch.unnoticed(t, 'declared dead', 'alice', async () => {
           await alice.cut('uplink');
           await livesOnPromises(alice);
           await until(
             async () => (await product.cli(['confirm-dead', 'alice', '--accept-risk=not-really-off'])).code === 0,
-            { deadlineMs: 10_000, what: 'the word of the operator to be taken' },
+            { deadlineMs: 10_000, what: 'confirm-dead to be accepted' },
           );
           await lasting(3 * takeoverMs, 'three times the wait for a lease');
           deepEqual(cluster.observer.holders(VIP), ['alice'], 'nobody started it');
         });
         for (const node of ['bob', 'carol']) deepEqual(pidsOf(cluster.host(node), 'nginx'), []);
         t.diagnostic(`meanwhile: ${JSON.stringify((await cluster.status()).groups.web?.reason)}`);
-        const mendedMs = monotonicMs();
+        const repairedMs = monotonicMs();
         await alice.mend('uplink');
         await cluster.settled('running', { on: 'bob', deadlineMs: 20_000 });
-        t.diagnostic(`bob runs it ${Math.round(monotonicMs() - mendedMs)} ms after the uplink was mended`);
-        deepEqual(pidsOf(alice, 'nginx'), [], 'alice has heard that it is dead, and stopped');
+        t.diagnostic(`bob runs it ${Math.round(monotonicMs() - repairedMs)} ms after the uplink was repaired`);
+        deepEqual(pidsOf(alice, 'nginx'), [], 'alice has learned of confirm-dead, and stopped');
         await alice.powerCut();
         await alice.boot();
         await backAndReady(cluster, 'alice');

@@ -1,6 +1,6 @@
 /**
- * Voters that die, that were away, that are cut off one way: what an outage of the coordinator then costs, and who may take over afterwards
- * (protocol.md O2, C3, C6, proof of death). Safety is the same in all of them: nobody starts what nobody granted.
+ * Voters that die, were absent, or are cut off in one direction: the cost of a coordinator outage, and which nodes may
+ * take over afterwards (protocol.md O2, C3, C6, proof of death). In every case no node starts a group without a grant.
  * Covers: node-agent/leases/keeper/promises node-agent/peers worker/decide/leases/voters worker/decide/status/outage node-agent/peers/lan
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
@@ -27,7 +27,7 @@ import { backAndReady, checked, clusterTest, lasting, names, pidsOf, runningOnAl
 
 const DROPPED_MS = VOTER_LOST_MS + 30_000;
 
-/** The voters are these, and an outage that begins now would cost the group nothing. */
+/** Waits until these are the voters, and the group would survive an outage. */
 async function safeWith(cluster: Cluster, voters: readonly string[], deadlineMs = 30_000) {
   const same = (found: readonly string[]) => found.toSorted().join() === voters.toSorted().join();
   const what = `${voters.join(', ')} to be the voters`;
@@ -36,14 +36,14 @@ async function safeWith(cluster: Cluster, voters: readonly string[], deadlineMs 
 
 const textOf = (cluster: Cluster) => cluster.product.mustCli(['status']);
 
-/** Waits until `status` says this to a person. */
-async function said(cluster: Cluster, what: RegExp): Promise<void> {
+/** Waits until the text of `status` matches. */
+async function waitForStatus(cluster: Cluster, what: RegExp): Promise<void> {
   let text = '';
-  const says = async () => {
+  const matches = async () => {
     text = await textOf(cluster);
     return what.test(text);
   };
-  await until(says, { deadlineMs: 15_000, everyMs: 200, what: `the status to say ${what}` }).catch(() => undefined);
+  await until(matches, { deadlineMs: 15_000, everyMs: 200, what: `the status to say ${what}` }).catch(() => undefined);
   match(text, what);
 }
 
@@ -56,7 +56,7 @@ clusterTest(
     await safeWith(cluster, names);
     const watch = await Watch.start(cluster);
 
-    await step(t, 'a voter loses power, and the coordinator is gone before it could be done without', async (t) => {
+    await step(t, 'a voter loses power, and the coordinator is gone before that voter is dropped', async (t) => {
       await carol.powerCut();
       const cutMs = monotonicMs();
       await cluster.product.stopCoordinator('SIGKILL');
@@ -73,16 +73,16 @@ clusterTest(
       await saidOnLoss(cluster, alice, /no renewal was answered for \d+ ms, and carol did not promise to keep out/);
       equal((await cluster.status()).groups.web?.epoch, 2);
       const { incident } = JSON.parse(await cluster.product.mustCli(['incident', 'show', 'last', '--json']));
-      const [told, seen] = [incident.outageMs as number, watch.client.longestGap(cutMs)];
-      t.diagnostic(`the incident tells of ${told} ms at most, a client saw ${seen.toFixed(0)} ms`);
-      // both ends are told by reports, which are on their way for some time
-      ok(Math.abs(told - seen) < 500, 'what began while the coordinator was away is counted whole');
+      const [reported, seen] = [incident.outageMs as number, watch.client.longestGap(cutMs)];
+      t.diagnostic(`the incident reports ${reported} ms at most, a client saw ${seen.toFixed(0)} ms`);
+      // both ends are taken from reports, which arrive with a delay
+      ok(Math.abs(reported - seen) < 500, 'downtime that began during the coordinator outage is counted in full');
     });
 
-    await step(t, 'until it is dropped the status warns; then an outage costs nothing', async (t) => {
+    await step(t, 'until the voter is dropped the status warns; then an outage costs nothing', async (t) => {
       const lostMs = monotonicMs();
       await foretold(cluster, ({ reason = '' }) => /carol is lost \(after 30s /.test(reason), 'the warning');
-      await said(cluster, /an outage of the coordinator would stop web: .*carol is lost/);
+      await waitForStatus(cluster, /an outage of the coordinator would stop web: .*carol is lost/);
       equal((await checked(cluster)).code, 1);
       await safeWith(cluster, ['alice', 'bob'], DROPPED_MS);
       t.diagnostic(`dropped ${((monotonicMs() - lostMs) / 1_000).toFixed(0)} s after the coordinator was back`);
@@ -95,7 +95,7 @@ clusterTest(
       });
     });
 
-    await step(t, 'back again, it votes again', async () => {
+    await step(t, 'the voter returns and votes again', async () => {
       await carol.boot();
       await safeWith(cluster, names);
     });
@@ -127,7 +127,7 @@ clusterTest(
 
     await step(
       t,
-      'once the other is dropped, it is its only voter: the status says so, and an outage costs nothing',
+      'once the other is dropped, the owner is the only voter: the status says so, and an outage costs nothing',
       async (t) => {
         const outage = await safeWith(cluster, ['alice'], DROPPED_MS);
         equal(outage.takeover, false);
@@ -145,28 +145,35 @@ clusterTest(
       },
     );
 
-    await step(t, 'it dies during the outage: the other is back, and takes nothing over by itself', async (t) => {
-      const cutMs = monotonicMs();
-      await alice.powerCut();
-      await product.startCoordinator();
-      await backAndReady(cluster, 'bob');
-      await cluster.settled('waiting');
-      const rules = async () =>
-        (await cluster.why()).candidates.find(({ node }) => node === 'bob')?.reasons.map(({ rule }) => rule) ?? [];
-      await until(async () => (await rules()).includes('not-voter'), { deadlineMs: 15_000, what: '`why` to say so' });
-      await nobodyStarts(cluster);
-      await lasting(takeoverMs, 'more than the wait since the start of the coordinator');
-      match(await product.mustCli(['why', 'web']), /was no voter .*`holdfast confirm-dead`/);
-      match(await textOf(cluster), /web is waiting.*(confirm-dead|voter)/);
-      equal((await checked(cluster)).code, 2);
-      t.diagnostic(`still nobody ${((monotonicMs() - cutMs) / 1_000).toFixed(0)} s after its power was cut`);
-    });
+    await step(
+      t,
+      'the owner dies during the outage: the other is back, and takes nothing over by itself',
+      async (t) => {
+        const cutMs = monotonicMs();
+        await alice.powerCut();
+        await product.startCoordinator();
+        await backAndReady(cluster, 'bob');
+        await cluster.settled('waiting');
+        const rules = async () =>
+          (await cluster.why()).candidates.find(({ node }) => node === 'bob')?.reasons.map(({ rule }) => rule) ?? [];
+        await until(async () => (await rules()).includes('not-voter'), {
+          deadlineMs: 15_000,
+          what: '`why` to report not-voter',
+        });
+        await nobodyStarts(cluster);
+        await lasting(takeoverMs, 'more than the wait since the start of the coordinator');
+        match(await product.mustCli(['why', 'web']), /was no voter .*`holdfast confirm-dead`/);
+        match(await textOf(cluster), /web is waiting.*(confirm-dead|voter)/);
+        equal((await checked(cluster)).code, 2);
+        t.diagnostic(`still nobody ${((monotonicMs() - cutMs) / 1_000).toFixed(0)} s after its power was cut`);
+      },
+    );
 
-    await step(t, 'an operator confirms that it is dead: the other takes over', async (t) => {
-      const saidMs = monotonicMs();
+    await step(t, 'an operator confirms that the owner is dead: the other takes over', async (t) => {
+      const confirmedMs = monotonicMs();
       await product.mustCli(['confirm-dead', 'alice', '--accept-risk=not-really-off']);
       await cluster.settled('running', { on: 'bob', deadlineMs: 15_000 });
-      t.diagnostic(`bob runs it ${(monotonicMs() - saidMs).toFixed(0)} ms after the word`);
+      t.diagnostic(`bob runs it ${(monotonicMs() - confirmedMs).toFixed(0)} ms after confirm-dead`);
       equal((await cluster.why()).lastGrant?.cause, 'declared-dead');
       equal((await watch.client.nextAnswer(10_000)).text, 'bob');
       await alice.boot();
@@ -180,18 +187,18 @@ clusterTest(
 );
 
 clusterTest(
-  'all nodes lose their uplink: no client notices, in whatever order they come back; a node that hears only one way does not count as a voter',
+  'all nodes lose their uplink: no client notices, in whatever order they come back; a node with a one-way link does not count as a voter',
   { ...served(), timeoutMs: 240_000 },
   async (cluster, t) => {
     await runningOnAlice(cluster);
     await safe(cluster);
     const watch = await Watch.start(cluster);
-    await lasting(5_000, 'what the client sees with the coordinator there');
+    await lasting(5_000, 'the client’s baseline');
     const cutAll = async () => {
       for (const name of names) await cluster.host(name).cut('uplink');
     };
 
-    await step(t, 'the voters are back before the owner: they keep out until it is', async (t) => {
+    await step(t, 'the voters are back before the owner: they do not take over', async (t) => {
       await watch.unnoticed(t, 'all uplinks cut', 'alice', async () => {
         await cutAll();
         await livesOnPromises(cluster.host('alice'));
@@ -218,19 +225,19 @@ clusterTest(
         await lasting(leaseMs, 'a lease');
         await backAsBefore(cluster, 'alice', 1);
       });
-      // a node looks at its own addresses every ten seconds, and the coordinator tells the others of them
-      await lasting(12_000, 'carol to have told its address on the LAN again');
+      // a node polls its own addresses every ten seconds, and the coordinator passes them on
+      await lasting(12_000, 'carol to report its LAN address again');
       await cluster.healthy();
     });
 
-    for (const [words, direction] of [
-      ['hears nobody', 'in'],
-      ['is heard by nobody', 'out'],
+    for (const [title, direction] of [
+      ['cannot receive', 'in'],
+      ['cannot send', 'out'],
     ] as const)
-      await step(t, `a voter ${words} from the first moment on: the owner stops in time, nobody starts`, async (t) => {
+      await step(t, `a voter ${title} from the first moment on: the owner stops in time, nobody starts`, async (t) => {
         const { owner } = await safeByAnother(cluster);
         const { epoch = 0 } = (await cluster.status()).groups.web ?? {};
-        // by its own word: the voters may have changed since the status was asked for
+        // query the owner itself: the voters may have changed since the status was read
         const voter = await anotherVoter(cluster.host(owner));
         await cluster.host(voter).cut('lan', direction);
         await cutAll();

@@ -1,6 +1,6 @@
 /**
- * Outages of the coordinator, of any length: while the voters of a group see each other it runs on, by their promises (protocol.md O2, P1, P3),
- * and afterwards it is where it was, in the same epoch. What restarts meanwhile, an agent or a voter's machine, promises on.
+ * Coordinator outages of any length. While a group's voters reach each other, it keeps running on their promises
+ * (protocol.md O2, P1, P3), with the same owner and epoch. Promises continue across restarts of agents and voters.
  * Covers: node-agent/leases/keeper/promises node-agent/peers worker/decide/leases/voters worker/decide/status/outage node-agent/peers/lan
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
@@ -18,34 +18,38 @@ import {
 } from '../outage-steps.ts';
 import { clusterTest, lasting, runningOnAlice, stateDir, step } from '../steps.ts';
 
-/** How long the coordinator stays away in the first story. */
+/** How long the coordinator stays away in the first scenario. */
 const AWAY_MS = 60_000;
 
-/** What happened from one event on, apart from starts of agents. */
-async function sinceThen(cluster: Cluster, seq: number): Promise<string[]> {
+/** The distinct kinds of events after `seq`, sorted. */
+async function kindsSince(cluster: Cluster, seq: number): Promise<string[]> {
   const kinds = (await cluster.events()).filter((event) => event.seq > seq).map(({ kind }) => kind);
   return [...new Set(kinds)].toSorted();
 }
 
 const lastSeq = async (cluster: Cluster) => (await cluster.events()).at(-1)?.seq ?? 0;
 
-/** What the guard of a host holds of promises to others, as `web epoch owner`. */
+/** The promises that a host's guard holds, as `web epoch owner`. */
 async function promisesOf(host: Host): Promise<string[]> {
   const state = await guardState(host);
   return [...state.matchAll(/^promise (\S+) (\d+) \d+ (\S+)$/gm)].map((found) => found.slice(1).join(' '));
 }
 
-/** Its unit starts the agent again; waits until the next one has heard this peer. */
-async function heardAnew(cluster: Cluster, host: Host, peer: string, end: () => void): Promise<void> {
+/** Ends the agent, which its unit restarts, and waits until the new agent has contact with this peer. */
+async function restartUntilContact(cluster: Cluster, host: Host, peer: string, end: () => void): Promise<void> {
   const { exits } = cluster.product.agent(host);
   const before = exits.length;
   end();
-  const anew = async () => {
+  const hasContact = async () => {
     if (exits.length === before) return false;
-    const heardMs = (await localStatus(host))?.peersHeardMs[peer];
-    return heardMs !== undefined && heardMs !== null && heardMs < 5_000;
+    const contactAgeMs = (await localStatus(host))?.peersHeardMs[peer];
+    return contactAgeMs !== undefined && contactAgeMs !== null && contactAgeMs < 5_000;
   };
-  await until(anew, { deadlineMs: 20_000, everyMs: 50, what: `the next agent of ${host.name} to hear ${peer}` });
+  await until(hasContact, {
+    deadlineMs: 20_000,
+    everyMs: 50,
+    what: `the next agent of ${host.name} to have contact with ${peer}`,
+  });
 }
 
 clusterTest(
@@ -57,7 +61,7 @@ clusterTest(
     const { arbiter } = cluster.lab;
     await safe(cluster);
     const watch = await Watch.start(cluster);
-    await lasting(15_000, 'what the client sees while the coordinator is there');
+    await lasting(15_000, 'the client’s baseline');
 
     await step(t, 'killed, and away for a minute', async (t) => {
       const since = await lastSeq(cluster);
@@ -65,11 +69,11 @@ clusterTest(
         await product.stopCoordinator('SIGKILL');
         await livesOnPromises(alice);
         await goesOnWithout(alice, ['bob', 'carol']);
-        const told = await alice.exec([product.binary, 'status', '--state-dir', stateDir], {
+        const reported = await alice.exec([product.binary, 'status', '--state-dir', stateDir], {
           env: { HOLDFAST_URL: product.url, HOLDFAST_CLUSTER: 'lab', HOLDFAST_TOKEN: 'nobody-is-asked-for-it' },
         });
-        equal(told.code, 69, told.stderr);
-        match(told.stdout, /web goes on alone, whatever becomes of bob, carol/);
+        equal(reported.code, 69, reported.stderr);
+        match(reported.stdout, /web goes on alone, whatever becomes of bob, carol/);
         await lasting(AWAY_MS - ABSTAIN_AFTER_MS, 'the rest of the outage');
         await backAsBefore(cluster, 'alice', 1);
         await cluster.healthy();
@@ -81,13 +85,13 @@ clusterTest(
           'longer than a lease',
         );
       match((await cluster.event('agent.lives-on-promises', { node: 'alice', group: 'web' })).detail, /bob, carol/);
-      // nodes that report one after the other may have it shown as degraded for a moment
-      const told = (await sinceThen(cluster, since)).filter((kind) => !/^group\.(degraded|running)$/.test(kind));
-      deepEqual(told, ['agent.coordinator-reachable', 'agent.lives-on-promises', 'coordinator.started']);
+      // nodes that report one after the other may make the group appear degraded for a moment
+      const reported = (await kindsSince(cluster, since)).filter((kind) => !/^group\.(degraded|running)$/.test(kind));
+      deepEqual(reported, ['agent.coordinator-reachable', 'agent.lives-on-promises', 'coordinator.started']);
       await safe(cluster);
     });
 
-    await step(t, 'it hangs: connections are taken, and nothing is answered', async (t) => {
+    await step(t, 'the coordinator hangs: it accepts connections and never replies', async (t) => {
       const since = await lastSeq(cluster);
       await watch.unnoticed(t, 'the hang', 'alice', async () => {
         const pids = arbiter.processes().filter((pid) => pid !== arbiter.initPid);
@@ -99,12 +103,12 @@ clusterTest(
         await cluster.healthy();
       });
       equal((await cluster.status()).groups.web?.epoch, 1);
-      const kinds = await sinceThen(cluster, since);
+      const kinds = await kindsSince(cluster, since);
       for (const kind of ['group.granted', 'group.released', 'agent.lease-lost'] as const) ok(!kinds.includes(kind));
       await safe(cluster);
     });
 
-    await step(t, 'its machine loses power', async (t) => {
+    await step(t, 'the coordinator’s machine loses power', async (t) => {
       const since = await lastSeq(cluster);
       await watch.unnoticed(t, 'the loss of the machine', 'alice', async () => {
         await arbiter.powerCut();
@@ -114,7 +118,7 @@ clusterTest(
         await backAsBefore(cluster, 'alice', 1);
         await cluster.healthy();
       });
-      const kinds = await sinceThen(cluster, since);
+      const kinds = await kindsSince(cluster, since);
       for (const kind of ['group.granted', 'group.released', 'agent.lease-lost'] as const) ok(!kinds.includes(kind));
     });
     await watch.stop();
@@ -122,7 +126,7 @@ clusterTest(
 );
 
 clusterTest(
-  'during an outage agents are upgraded under load: services go on, and nobody starts a second one',
+  'during an outage agents are upgraded under load: services keep running, and nobody starts a second instance',
   { ...served(), timeoutMs: 240_000 },
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);
@@ -130,24 +134,24 @@ clusterTest(
     const { product } = cluster;
     await safe(cluster);
     const watch = await Watch.start(cluster);
-    await lasting(5_000, 'what the client sees while the coordinator is there');
+    await lasting(5_000, 'the client’s baseline');
     const incarnation = (await localStatus(alice))?.incarnation;
     await product.stopCoordinator('SIGKILL');
     await livesOnPromises(alice);
 
-    await step(t, 'the owner’s agent is restarted under load, in order and by SIGKILL', async (t) => {
-      // many more users; not a machine so busy that an agent takes longer to start than its lease has left (2.5 s)
+    await step(t, 'the owner’s agent is restarted under load, by SIGTERM and by SIGKILL', async (t) => {
+      // adds load, but not so much that an agent's start outlasts its remaining lease (2.5 s)
       const load = await Client.start(cluster.lab.client, { kind: 'http', address: VIP, everyMs: 4 });
       await watch.unnoticed(t, 'two restarts of the owner’s agent', 'alice', async () => {
         for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
-          await heardAnew(cluster, alice, 'bob', () => product.agent(alice).kill(signal));
+          await restartUntilContact(cluster, alice, 'bob', () => product.agent(alice).kill(signal));
           await livesOnPromises(alice);
           await lasting(5_000, 'more than a lease');
         }
       });
       await load.stop();
       deepEqual(load.failures.slice(0, 3), []);
-      equal((await localStatus(alice))?.incarnation, incarnation, 'the same incarnation goes on');
+      equal((await localStatus(alice))?.incarnation, incarnation, 'the same incarnation continues');
     });
 
     await step(

@@ -1,5 +1,5 @@
 /**
- * What becomes of a running cluster when its coordinator dies, restarts or stays away, and which coordinators do not start at all.
+ * A running cluster whose coordinator dies, restarts or stays down, and coordinators that refuse to start.
  * Covers: worker/cluster/storage worker/cluster/migrations cli/machine/serve node-agent/link/transport
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
@@ -18,7 +18,7 @@ import {
 } from '../../index.ts';
 import { clusterTest, names, runningOnAlice, webClient } from '../steps.ts';
 
-/** Waits for an instant; what happens then must not depend on having waited. */
+/** Waits until an instant. The correctness of the next step must not depend on the wait. */
 async function reached(instantMs: number): Promise<void> {
   await until(() => monotonicMs() >= instantMs, { deadlineMs: 30_000, everyMs: 2, what: 'an instant' });
 }
@@ -47,7 +47,7 @@ clusterTest(
       takeoverMs,
       takeoverMs + 120,
     ];
-    const told: string[] = [];
+    const timings: string[] = [];
     for (const offsetMs of offsets) {
       await cluster.healthy();
       const before = await memoryOf(cluster);
@@ -56,18 +56,18 @@ clusterTest(
       await reached(cutMs + offsetMs);
       await crashCoordinator(cluster);
       const dead = owner;
-      // until it has heard of them, a coordinator that started anew shows groups as they were
+      // until the nodes have reported, a restarted coordinator shows the groups' previous state
       owner = await until(
         async () => {
           const { groups } = await cluster.status();
           return groups.web?.state === 'running' && groups.web.owner !== dead && groups.web.owner;
         },
-        { deadlineMs: 30_000, what: 'a living node to run it' },
+        { deadlineMs: 30_000, what: 'a surviving node to run the group' },
       );
       const upMs = monotonicMs() - cutMs;
       const since = (await everyEvent(cluster)).slice(before.events.length).map((event) => event.kind);
       const order = since.indexOf('group.granted') < since.indexOf('coordinator.started') ? 'after' : 'before';
-      told.push(`${Math.round(offsetMs)} ms (${order} the grant): up after ${Math.round(upMs)} ms`);
+      timings.push(`${Math.round(offsetMs)} ms (${order} the grant): up after ${Math.round(upMs)} ms`);
       ok(((await cluster.status()).groups.web?.epoch ?? 0) > (before.epochs.web ?? 0), 'an epoch above');
       await assertNothingForgotten(cluster, before);
       await cluster.host(dead).boot();
@@ -82,12 +82,12 @@ clusterTest(
     );
     equal((await everyEvent(cluster)).filter((event) => event.kind === 'coordinator.started').length, offsets.length);
     await assertNeverTwo(cluster);
-    t.diagnostic(`killed after ${told.join('; ')}`);
+    t.diagnostic(`killed after ${timings.join('; ')}`);
   },
 );
 
 clusterTest(
-  'the coordinator restarts, in order or by SIGKILL: no client notices',
+  'the coordinator restarts, by SIGTERM or by SIGKILL: no client notices',
   { timeoutMs: 90_000 },
   async (cluster, t) => {
     await runningOnAlice(cluster);
@@ -108,7 +108,7 @@ clusterTest(
     deepEqual(
       client.failures.filter((failure) => failure.sentMs >= sinceMs),
       [],
-      'every question was answered',
+      'no request failed',
     );
     t.diagnostic(`longest pause between two answers ${Math.round(client.longestGap(sinceMs))} ms`);
     equal(await cluster.host('alice').readFile('/run/nginx.pid'), server, 'the same nginx still runs');
@@ -134,7 +134,10 @@ clusterTest(
     const before = await memoryOf(cluster);
     const stoppedMs = monotonicMs();
     await cluster.product.stopCoordinator('SIGKILL');
-    await until(() => cluster.observer.holders(VIP).length === 0, { deadlineMs: 15_000, what: 'the address to go' });
+    await until(() => cluster.observer.holders(VIP).length === 0, {
+      deadlineMs: 15_000,
+      what: 'the address to be removed',
+    });
     const heldMs = monotonicMs() - stoppedMs;
     t.diagnostic(`the address was given up ${Math.round(heldMs)} ms after the coordinator went away`);
     ok(
@@ -143,7 +146,7 @@ clusterTest(
     );
     await until(() => cluster.observer.runners('nginx').length === 0, { deadlineMs: 20_000, what: 'nginx to end' });
     await reached(stoppedMs + 3 * LEASE_PROFILES.default.leaseMs);
-    deepEqual(cluster.observer.holders(VIP), [], 'nobody takes what nobody granted');
+    deepEqual(cluster.observer.holders(VIP), [], 'no node starts the group without a grant');
 
     const startedMs = monotonicMs();
     await cluster.product.startCoordinator();

@@ -1,6 +1,6 @@
 /**
- * A coordinator that comes back with older data than the nodes have seen (protocol C7): what runs goes on, nothing else is granted before every node
- * has told what it has seen, and then above that.
+ * A coordinator returns with older data than the nodes have seen (protocol C7). Running groups continue. Nothing is
+ * granted until every node has reported its epochs, and new grants are above those.
  * Covers: worker/decide/leases/history worker/cluster/storage
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
@@ -19,7 +19,7 @@ import { safe } from '../outage-steps.ts';
 import { clusterTest, lasting, names, runningOnAlice, webClient } from '../steps.ts';
 
 const document = documentOf(names, [resources.vip, resources.nginx], { lease: 'fast' });
-const copy = '/srv/copy';
+const snapshot = '/srv/copy';
 
 /** Stops the coordinator for as long as `cp -a` takes, and starts it again. */
 async function withStopped(cluster: Cluster, argv: readonly string[]): Promise<void> {
@@ -28,9 +28,13 @@ async function withStopped(cluster: Cluster, argv: readonly string[]): Promise<v
   await cluster.product.startCoordinator();
 }
 
-const takeCopy = (cluster: Cluster) => withStopped(cluster, ['cp', '-a', cluster.product.dataDir, copy]);
-const restoreCopy = (cluster: Cluster) =>
-  withStopped(cluster, ['sh', '-c', `rm -rf ${cluster.product.dataDir} && cp -a ${copy} ${cluster.product.dataDir}`]);
+const takeSnapshot = (cluster: Cluster) => withStopped(cluster, ['cp', '-a', cluster.product.dataDir, snapshot]);
+const restoreSnapshot = (cluster: Cluster) =>
+  withStopped(cluster, [
+    'sh',
+    '-c',
+    `rm -rf ${cluster.product.dataDir} && cp -a ${snapshot} ${cluster.product.dataDir}`,
+  ]);
 
 /** The owner loses power, another node takes the group, and the first one comes back. */
 async function failOver(cluster: Cluster): Promise<void> {
@@ -50,13 +54,13 @@ async function epoch(cluster: Cluster): Promise<number> {
   return (await cluster.status()).groups.web?.epoch ?? 0;
 }
 
-/** The group is to run on here by the epoch that it has, and its clients are to notice nothing. */
-async function goingOn(cluster: Cluster, owner: string) {
+/** Starts checking that the group keeps running on this owner, in the same epoch and without downtime. */
+async function watchService(cluster: Cluster, owner: string) {
   const epochBefore = await epoch(cluster);
   const client = await webClient(cluster);
   const sinceMs = monotonicMs();
   return {
-    /** Has it, up to now? */
+    /** Asserts that the group has kept running so far. */
     assert() {
       deepEqual(cluster.observer.holders(VIP), [owner]);
       deepEqual(client.failures.filter(({ sentMs }) => sentMs >= sinceMs).slice(0, 3), [], 'no client noticed');
@@ -74,24 +78,24 @@ async function goingOn(cluster: Cluster, owner: string) {
 const isComplete = (cluster: Cluster) => async () => (await cluster.status()).restored === undefined;
 
 clusterTest(
-  'a copy from before two moves is restored: the service goes on, and the next failover has a higher epoch than any node has seen',
+  'a snapshot from before two moves is restored: the service keeps running, and the next failover has a higher epoch than any node has seen',
   { document, timeoutMs: 180_000 },
   async (cluster, t) => {
     await runningOnAlice(cluster);
     const copied = await everyEvent(cluster);
-    await takeCopy(cluster);
+    await takeSnapshot(cluster);
     await cluster.healthy();
     await cluster.product.mustCli(['move', 'web', '--to', 'bob']);
     await cluster.product.mustCli(['move', 'web', '--to', 'carol']);
     await cluster.healthy();
     await safe(cluster);
     const highest = await epoch(cluster);
-    const service = await goingOn(cluster, 'carol');
-    await restoreCopy(cluster);
+    const service = await watchService(cluster, 'carol');
+    await restoreSnapshot(cluster);
     const restoredMs = monotonicMs();
     await service.entered();
-    deepEqual((await everyEvent(cluster)).slice(0, copied.length), copied, 'what the copy held is there');
-    await until(isComplete(cluster), { deadlineMs: 30_000, what: 'every node to have told what it has seen' });
+    deepEqual((await everyEvent(cluster)).slice(0, copied.length), copied, 'the snapshot’s events are present');
+    await until(isComplete(cluster), { deadlineMs: 30_000, what: 'every node to report its epochs' });
     t.diagnostic(`complete ${Math.round(monotonicMs() - restoredMs)} ms after the restore`);
     await safe(cluster);
     service.assert();
@@ -102,12 +106,12 @@ clusterTest(
 );
 
 clusterTest(
-  'a copy with an older document is restored while a node is away: nothing is granted before that node has reported and the newest document is applied',
+  'a snapshot with an older document is restored while a node is away: nothing is granted before that node has reported and the newest document is applied',
   { document, timeoutMs: 240_000 },
   async (cluster) => {
     await cluster.settled('running');
     await cluster.healthy();
-    await takeCopy(cluster);
+    await takeSnapshot(cluster);
     await failOver(cluster);
     const newest = `${document}# the newest revision\n`;
     await cluster.product.apply(newest);
@@ -116,21 +120,21 @@ clusterTest(
     const highest = await epoch(cluster);
     const owner = (await cluster.status()).groups.web?.owner ?? '';
     const [absent = '', other = ''] = names.filter((name) => name !== owner);
-    const service = await goingOn(cluster, owner);
+    const service = await watchService(cluster, owner);
     await cluster.product.stopCoordinator();
-    await restoreCopy(cluster);
+    await restoreSnapshot(cluster);
     await cluster.host(absent).powerCut();
     await service.entered();
     service.assert();
     await service.stop();
     await until(async () => (await cluster.status()).restored?.waitingFor.join() === absent, {
       deadlineMs: 20_000,
-      what: `everyone but ${absent} to have told`,
+      what: `all nodes but ${absent} to report`,
     });
 
     await cluster.host(owner).powerCut();
     await until(() => cluster.observer.holders(VIP).length === 0, { deadlineMs: 10_000, what: 'the group to be down' });
-    // much longer than any wait for a lease: only the absent node's word, or an operator's, ends this
+    // much longer than any lease: only the absent node's report or an operator's confirmation ends the wait
     await lasting(3 * LEASE_PROFILES.fast.takeoverMs, 'three times the wait for a lease');
     deepEqual(cluster.observer.holders(VIP), [], `nothing was granted to ${other}`);
     const { groups, revision } = await cluster.status();
@@ -148,21 +152,21 @@ clusterTest(
 );
 
 clusterTest(
-  'a copy is restored while a node is gone for good: after confirm-history the others go on, with higher epochs than any node has seen',
+  'a snapshot is restored while a node is gone for good: after confirm-history the others continue, with higher epochs than any node has seen',
   { document, timeoutMs: 120_000 },
   async (cluster) => {
     await runningOnAlice(cluster);
     const early = await cluster.product.cli(['cluster', 'confirm-history']);
     equal(early.code, 1, 'refused while nothing is in doubt');
     match(early.stderr, /not in doubt/);
-    await takeCopy(cluster);
+    await takeSnapshot(cluster);
     await cluster.healthy();
     await cluster.product.mustCli(['move', 'web', '--to', 'bob']);
     await cluster.product.mustCli(['move', 'web', '--to', 'alice']);
     const highest = await epoch(cluster);
     await cluster.host('carol').powerCut();
     await cluster.host('alice').powerCut();
-    await restoreCopy(cluster);
+    await restoreSnapshot(cluster);
     await cluster.event('coordinator.restored');
     await cluster.host('alice').boot();
     const explained = async () => /restored; waiting for carol,/.test(await cluster.product.mustCli(['why', 'web']));
@@ -177,21 +181,21 @@ clusterTest(
 );
 
 clusterTest(
-  'a copy from when the group was stopped is restored: it is granted to nobody while its owner may still run it (requires: uplink)',
+  'a snapshot from when the group was stopped is restored: the group is granted to nobody while its owner may still run it (requires: uplink)',
   { document: documentOf(names, [resources.vip, resources.nginx], { requires: 'uplink' }), timeoutMs: 120_000 },
   async (cluster) => {
     await runningOnAlice(cluster);
     await cluster.product.mustCli(['group', 'stop', 'web']);
     await cluster.product.mustCli(['group', 'start', 'web', '--wait', '0s']);
-    await takeCopy(cluster);
+    await takeSnapshot(cluster);
     await cluster.settled('running');
     await cluster.healthy();
     await cluster.product.mustCli(['move', 'web', '--to', 'carol']);
-    // carol runs it and cannot be heard when the copy is back: only time can tell that its lease has ended
+    // carol runs the group and is unreachable after the restore: only elapsed time shows that its lease has expired
     await cluster.product.stopCoordinator();
     await cluster.host('carol').cut('uplink');
-    await restoreCopy(cluster);
-    // the others have heard a later start of the coordinator: only carol, or a person, can say what the copy does not know
+    await restoreSnapshot(cluster);
+    // the others have seen a later start of the coordinator: only carol or an operator can fill the snapshot's gap
     await until(async () => (await cluster.status()).restored?.waitingFor.join() === 'carol', {
       deadlineMs: 30_000,
       what: 'the coordinator to wait for carol',
@@ -204,27 +208,27 @@ clusterTest(
 );
 
 clusterTest(
-  'a copy is restored while the owner cannot reach the coordinator: the owner goes on by promises that the copy does not know, until it reports',
+  'a snapshot is restored while the owner cannot reach the coordinator: the owner continues on promises that the snapshot does not know, until it reports',
   { document: documentOf(names, [resources.vip, resources.nginx]), timeoutMs: 150_000, check: assertNeverTwo },
   async (cluster, t) => {
     await runningOnAlice(cluster);
     await cluster.product.mustCli(['group', 'stop', 'web']);
     await cluster.product.mustCli(['group', 'start', 'web', '--wait', '0s']);
-    await takeCopy(cluster);
+    await takeSnapshot(cluster);
     await cluster.settled('running');
     await cluster.healthy();
     await cluster.product.mustCli(['move', 'web', '--to', 'carol']);
     await cluster.healthy();
     await safe(cluster);
     const carol = cluster.host('carol');
-    const service = await goingOn(cluster, 'carol');
+    const service = await watchService(cluster, 'carol');
     await cluster.product.stopCoordinator();
     await carol.cut('uplink');
-    await restoreCopy(cluster);
+    await restoreSnapshot(cluster);
     await cluster.event('coordinator.restored');
     await lasting(2 * LEASE_PROFILES.default.takeoverMs, 'more than a takeover');
     service.assert();
-    // an operator who says that carol need not be waited for is no better informed than the data: the voters keep their word
+    // an operator who skips the wait for carol knows no more than the data: the voters keep their promises
     await cluster.product.mustCli(['cluster', 'confirm-history']);
     await lasting(3 * LEASE_PROFILES.default.takeoverMs, 'more than a takeover');
     service.assert();

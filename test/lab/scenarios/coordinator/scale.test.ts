@@ -50,7 +50,7 @@ test('thirty groups on one node that loses power all come up on the others, each
   const nodes = ['alice', 'bob', 'carol'];
   const addresses = addressesOf(30);
   await using cluster = await Cluster.start({ hosts: nodes, services: [], document: null });
-  // whoever has the document first may start a group: the others are let in when all of them run on alice
+  // the first node to receive the document may start a group, so the others stay in standby until alice runs all
   for (const other of ['bob', 'carol']) await cluster.product.mustCli(['node', 'standby', other]);
   await cluster.product.apply(documentOfAddresses(nodes, addresses));
   await allRunning(cluster, addresses.length);
@@ -71,7 +71,7 @@ test('thirty groups on one node that loses power all come up on the others, each
   await assertNeverTwo(cluster);
 });
 
-test('a cluster of as many nodes as there may be: a group moves on and on as its owners lose power', {
+test('a cluster of the maximum size: groups fail over repeatedly as their owners lose power', {
   skip,
   timeout: 180_000,
 }, async (t) => {

@@ -78,11 +78,12 @@ clusterTest(
         await safe(cluster);
       });
 
-      await step(t, 'the old URL is gone: one node is told, and the others follow it', async () => {
+      await step(t, 'the old URL is gone: one node is given the new one, and the others follow it', async () => {
         const url = await serveTls(cluster, 8444);
         equal((await setUrl(url, '--url', url, '--wait', '0s')).code, 75);
-        const told = async () => (await alice.exec([product.binary, 'node', 'set-url', url, '--here'])).code === 0;
-        await until(told, { deadlineMs: 40_000, what: 'alice to go over' });
+        const hasSwitched = async () =>
+          (await alice.exec([product.binary, 'node', 'set-url', url, '--here'])).code === 0;
+        await until(hasSwitched, { deadlineMs: 40_000, what: 'alice to switch' });
         for (const name of names) await follows(cluster, name, url);
         await cluster.healthy();
       });
@@ -94,7 +95,7 @@ clusterTest(
 );
 
 clusterTest(
-  'a node that is off and a released agent are named, go on by HTTP, and follow later; a released join takes a long token',
+  'a node that is off and a released agent are named, stay on HTTP, and follow later; a released join takes a long token',
   { ...scenario, skip: labUnavailable() ?? releaseUnavailable() },
   async (cluster) => {
     const { product, lab } = cluster;
@@ -128,7 +129,7 @@ clusterTest(
 );
 
 clusterTest(
-  'a standby copies by the pin, and nodes follow to its own certificate when it takes over',
+  'a standby replicates with a pinned key, and nodes follow to its own certificate when it takes over',
   scenario,
   async (cluster, t) => {
     const { product, lab } = cluster;
@@ -152,7 +153,7 @@ clusterTest(
     await dave.unit('holdfast-coordinator', [product.binary, ...serve], { env }).start();
     await until(async () => (await cluster.status()).standbys?.[0]?.behindMs === 0, {
       deadlineMs: 30_000,
-      what: 'the standby to have everything',
+      what: 'the standby to catch up',
     });
     await keepSpares(cluster);
     await safe(cluster);
@@ -163,7 +164,7 @@ clusterTest(
       equal(done.code, 0, done.stderr);
       await lookAt(cluster, url);
       await cluster.healthy();
-      // the order that named the first coordinator is not in the copy
+      // the order that named the first coordinator is not in the snapshot
       for (const name of names) equal(await urlOf(lab.host(name)), url);
     });
   },

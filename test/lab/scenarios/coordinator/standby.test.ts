@@ -11,7 +11,7 @@ import { clusterTest, lasting, runningOnAlice, step } from '../steps.ts';
 
 const tokenFile = '/srv/admin.token';
 
-/** Starts a coordinator on another machine that stands by for that of the cluster, and waits until it has a copy. */
+/** Starts a standby coordinator on another machine. */
 async function startStandby({ product, lab }: Cluster, host: Host) {
   const url = `http://${host.address('uplink')}:8443`;
   await host.writeFile(tokenFile, await lab.arbiter.readFile(`${product.dataDir}/admin.token`), 0o600);
@@ -21,16 +21,16 @@ async function startStandby({ product, lab }: Cluster, host: Host) {
   return { url, unit };
 }
 
-/** What the webhook of the cluster calls on the machine of its coordinator. */
+/** Starts a webhook receiver on a coordinator's machine. @returns the calls that it receives. */
 async function receiverOn(host: Host): Promise<readonly Call[]> {
   const calls: Call[] = [];
   let listens = false;
   const script = join(repoRoot, 'test/lab/services/webhook-receiver.ts');
   await host.spawn([process.execPath, script, '9000', '127.0.0.1'], {
     onLine: (line) => {
-      const said = JSON.parse(line) as Call | string;
-      if (typeof said === 'string') listens = true;
-      else calls.push(said);
+      const message = JSON.parse(line) as Call | string;
+      if (typeof message === 'string') listens = true;
+      else calls.push(message);
     },
   });
   await until(() => listens, { deadlineMs: 10_000, what: 'the receiver to listen' });
@@ -38,7 +38,7 @@ async function receiverOn(host: Host): Promise<readonly Call[]> {
 }
 
 clusterTest(
-  'the coordinator is lost with its disk: nobody notices, and by one command the standby goes on with events, audit, tokens and webhooks',
+  'the coordinator is lost with its disk: nobody notices, and by one command the standby takes over with events, audit, tokens and webhooks',
   { ...served(), spare: ['spare'], timeoutMs: 240_000 },
   async (cluster, t) => {
     const { product, lab } = cluster;
@@ -46,13 +46,13 @@ clusterTest(
     await runningOnAlice(cluster);
     const standby = await startStandby(cluster, spare);
     await receiverOn(lab.arbiter);
-    const told = await receiverOn(spare);
+    const deliveries = await receiverOn(spare);
     await product.mustCli(['webhook', 'create', 'http://127.0.0.1:9000/', '--allow-private', '--events', '*']);
     const viewer = await product.mustCli(['token', 'create', 'grafana', '--role', 'viewer']);
     await safe(cluster);
     await until(async () => (await cluster.status()).standbys?.[0]?.behindMs === 0, {
       deadlineMs: 30_000,
-      what: 'the standby to have everything',
+      what: 'the standby to catch up',
     });
     const watch = await Watch.start(cluster);
     const events = await everyEvent(cluster);
@@ -74,24 +74,24 @@ clusterTest(
       });
     });
 
-    await step(t, 'what the lost one knew is there, and the webhook tells of the change', async () => {
+    await step(t, 'the lost coordinator’s data is present, and the webhook reports the change', async () => {
       deepEqual((await everyEvent(cluster)).slice(0, events.length), events);
-      ok((await product.mustCli(['audit', 'export'])).startsWith(audit.trimEnd()), 'the audit goes on');
+      ok((await product.mustCli(['audit', 'export'])).startsWith(audit.trimEnd()), 'the audit log continues');
       await product.mustCli(['audit', 'verify']);
       await lab.arbiter.writeFile('/srv/viewer', viewer, 0o600);
       match(await product.mustCli(['whoami', '--token-file', '/srv/viewer']), /^grafana \(viewer\)/);
-      await until(() => told.some(({ data }) => data.kind === 'coordinator.restored'), {
+      await until(() => deliveries.some(({ data }) => data.kind === 'coordinator.restored'), {
         deadlineMs: 30_000,
-        what: 'the webhook to be told',
+        what: 'the webhook to be called',
       });
     });
 
-    await step(t, 'it stays the coordinator when it is restarted, and fails over', async () => {
+    await step(t, 'the standby stays the coordinator when it is restarted, and fails over', async () => {
       await standby.unit.stop();
       await standby.unit.start();
       await until(async () => (await cluster.status()).restored === undefined, {
         deadlineMs: 60_000,
-        what: 'every node to have told the new coordinator what it has seen',
+        what: 'every node to report its epochs to the new coordinator',
       });
       // the restart was a short outage: alice has to take its voters back
       await safe(cluster);

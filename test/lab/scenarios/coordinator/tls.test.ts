@@ -10,7 +10,7 @@ import { clusterTest, step } from '../steps.ts';
 const hosts = ['alice', 'bob'];
 const document = documentOf(hosts, [resources.vip, resources.server]);
 
-/** `holdfast join` on a machine that is no member, and what it says. */
+/** Runs `holdfast join` on a machine that is not a member. */
 async function joinCarol({ lab, product }: Cluster, url: string, env: Readonly<Record<string, string>>) {
   const carol = lab.host('carol');
   await carol.writeFile('/run/token', await product.mustCli(['node', 'token', 'create', '--node', 'carol']), 0o600);
@@ -22,8 +22,8 @@ async function joinCarol({ lab, product }: Cluster, url: string, env: Readonly<R
 const reportsByHttp = async ({ lab }: Cluster) =>
   (await passedOn(lab)).filter((line) => line.startsWith('POST /v1/clusters/lab/agent/report'));
 
-/** Waits until every node was heard after this moment. */
-async function allHeard(cluster: Cluster, sinceMs: number): Promise<void> {
+/** Waits until every node has reported after this moment. */
+async function allReported(cluster: Cluster, sinceMs: number): Promise<void> {
   for (const name of hosts) await cluster.heard(name, sinceMs);
 }
 
@@ -56,11 +56,11 @@ clusterTest(
       const proxy = lab.arbiter.units.find(({ name }) => name === proxyUnit);
       await proxy?.stop();
       await proxy?.start();
-      await allHeard(cluster, monotonicMs());
+      await allReported(cluster, monotonicMs());
       await cluster.healthy();
-      // what goes by WebSocket is no request to the proxy
+      // the proxy does not log WebSocket messages as requests
       const before = (await reportsByHttp(cluster)).length;
-      await allHeard(cluster, monotonicMs() + 3_000);
+      await allReported(cluster, monotonicMs() + 3_000);
       equal((await reportsByHttp(cluster)).length, before);
       equal((await cluster.why()).epoch, 1);
       deepEqual(web.downtimes(sinceMs), []);

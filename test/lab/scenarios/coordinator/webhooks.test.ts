@@ -17,9 +17,9 @@ async function receiverOf({ lab }: Cluster, port = '9000', address = '127.0.0.1'
   const script = join(repoRoot, 'test/lab/services/webhook-receiver.ts');
   const receiver = await lab.arbiter.spawn([process.execPath, script, port, address], {
     onLine: (line) => {
-      const said = JSON.parse(line) as Call | string;
-      if (typeof said === 'string') listens = true;
-      else calls.push(said);
+      const message = JSON.parse(line) as Call | string;
+      if (typeof message === 'string') listens = true;
+      else calls.push(message);
     },
   });
   await until(() => listens, { deadlineMs: 10_000, what: 'the receiver to listen' });
@@ -43,7 +43,7 @@ clusterTest(
     const forPeople = 'http://127.0.0.1:9000/people';
     const people = await createWebhook(cluster, forPeople, '--allow-private', '--events', 'failover,attention');
     const taken = () => receiver.calls.filter((call) => call.taken && call.path === '/' && call.data.seq > 0);
-    const told = (kind: string, epoch?: number) =>
+    const delivered = (kind: string, epoch?: number) =>
       taken().find(({ data }) => data.kind === kind && (epoch === undefined || data.epoch === epoch));
 
     await step(t, 'a test is answered', async () => {
@@ -52,24 +52,24 @@ clusterTest(
 
     await step(
       t,
-      'the owner loses power: granted and running are told, with cause, owners and outage',
+      'the owner loses power: granted and running are delivered, with cause, owners and outage',
       async (inner) => {
         await lab.host('alice').powerCut();
         await cluster.settled('running', { on: 'bob' });
-        await until(() => told('group.running', 2) !== undefined, { deadlineMs: 10_000, what: 'the webhook' });
-        const granted = told('group.granted', 2);
+        await until(() => delivered('group.running', 2) !== undefined, { deadlineMs: 10_000, what: 'the webhook' });
+        const granted = delivered('group.granted', 2);
         ok(granted);
         const { cause, from, to } = granted.data;
         deepEqual({ cause, from, to }, { cause: 'lease-expired', from: 'alice', to: 'bob' });
-        const { outageMs } = told('group.running', 2)?.data ?? {};
+        const { outageMs } = delivered('group.running', 2)?.data ?? {};
         ok(outageMs > 0 && outageMs < 30_000, `outage ${outageMs} ms`);
         inner.diagnostic(
-          `told ${granted.atMs - Date.parse(granted.data.at)} ms after the grant; outage ${outageMs} ms`,
+          `delivered ${granted.atMs - Date.parse(granted.data.at)} ms after the grant; outage ${outageMs} ms`,
         );
       },
     );
 
-    await step(t, 'the incident tells it as one story, with the outage and who was told', async () => {
+    await step(t, 'one incident covers the failover, with its outage and notifications', async () => {
       const { incident, grants, timeline, alerts } = JSON.parse(
         await product.mustCli(['incident', 'show', 'last', '--json']),
       ) as IncidentStory;
@@ -77,7 +77,7 @@ clusterTest(
         [incident.from, incident.to, incident.cause, incident.state],
         ['alice', 'bob', 'lease-expired', 'over'],
       );
-      equal(incident.outageMs, told('group.running', 2)?.data.outageMs);
+      equal(incident.outageMs, delivered('group.running', 2)?.data.outageMs);
       ok(grants[0]?.candidates.some(({ node, eligible }) => node === 'alice' && !eligible));
       const kinds = timeline.map(({ kind }) => kind);
       for (const kind of ['node.lost', 'group.lease-expired', 'group.granted', 'group.running'] as const)
@@ -97,11 +97,11 @@ clusterTest(
       receiver.kill('SIGUSR2');
       await product.mustCli(['webhook', 'enable', id]);
       const since = (await cluster.events()).find(({ kind }) => kind === 'webhook.created')?.seq ?? 0;
-      // what has come to pass by now is told; more may follow
+      // all events so far must be delivered; more may follow
       const expected = (await cluster.events()).map(({ seq }) => seq).filter((seq) => seq > since);
       await until(() => (taken().at(-1)?.data.seq ?? 0) >= (expected.at(-1) ?? 0), {
         deadlineMs: 60_000,
-        what: 'the newest event to be told',
+        what: 'the newest event to be delivered',
       });
       const seqs = taken().map(({ data }) => data.seq as number);
       deepEqual(
@@ -147,21 +147,21 @@ clusterTest(
       match(refused.stderr, /url: 127\.0\.0\.1 is no public address \(loopback\)/);
     });
 
-    await step(t, 'while the coordinator is away the node itself tells its own receiver', async (inner) => {
+    await step(t, 'while the coordinator is away the node itself notifies its own receiver', async (inner) => {
       const own = await receiverOf(cluster, '9001', lab.arbiter.address('uplink'));
       const file = `url: http://${lab.arbiter.address('uplink')}:9001/\n`;
       await lab.host('bob').writeFile('/var/lib/holdfast/notify.yaml', file);
       await product.stopCoordinator();
       const stoppedMs = Date.now();
-      // alone it goes on, or gives up: it depends on whether the other voter has been dropped yet
+      // the node continues or gives up, depending on whether the other voter has been dropped yet
       const kinds = ['agent.lives-on-promises', 'agent.lease-lost'];
       const call = await until(() => own.calls.find(({ data }) => kinds.includes(data.kind)), {
         deadlineMs: 40_000,
-        what: 'the node to tell',
+        what: 'the node’s notification',
       });
       deepEqual([call.data.schema, call.data.node, call.data.group], ['holdfast/node-notice/v1', 'bob', 'web']);
       inner.diagnostic(
-        `${call.data.kind} told by the node ${call.atMs - stoppedMs} ms after the coordinator was stopped`,
+        `${call.data.kind} sent by the node ${call.atMs - stoppedMs} ms after the coordinator was stopped`,
       );
       await product.startCoordinator();
       await cluster.event(call.data.kind, { node: 'bob' }, 30_000);

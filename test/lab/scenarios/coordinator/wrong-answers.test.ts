@@ -1,5 +1,5 @@
 /**
- * Something between the nodes and the coordinator gives wrong answers, each for longer than a lease. None of them is a reason to stop anything.
+ * A proxy in front of the coordinator sends bad responses, each kind for longer than a lease. None may stop a group.
  * Covers: node-agent/link/transport node-agent/link/signed-http worker/decide/operations/recall worker/cluster/authentication
  */
 import { deepEqual, equal } from 'node:assert/strict';
@@ -25,7 +25,7 @@ async function proxy(lab: Lab) {
 }
 
 clusterTest(
-  'errors, web pages, halves, silence, old and late answers: no client notices, and afterwards everything is as before',
+  'errors, web pages, silence, and truncated, stale or late responses: no client notices, and afterwards everything is as before',
   { ...served(), front: proxy, timeoutMs: 600_000 },
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);
@@ -52,10 +52,10 @@ clusterTest(
   },
 );
 
-const copy = '/srv/copy';
+const snapshot = '/srv/copy';
 
 clusterTest(
-  'a coordinator with an older copy of the data answers, which lacks that the owner joined again and that a voter has another key: no client notices',
+  'a coordinator responds from an older snapshot, which lacks the owner’s rejoin and a voter’s new key: no client notices',
   { ...served(), front: proxy, timeoutMs: 400_000, check: assertNeverTwo },
   async (cluster, t) => {
     const { lab, product } = cluster;
@@ -64,7 +64,7 @@ clusterTest(
     await runningOnAlice(cluster);
     await product.mustCli(['node', 'remove', 'carol']);
     await product.stopCoordinator();
-    await arbiter.mustExec(['cp', '-a', product.dataDir, copy]);
+    await arbiter.mustExec(['cp', '-a', product.dataDir, snapshot]);
     await product.startCoordinator();
     await product.enrol(carol);
     await cluster.host('bob').mustExec([product.binary, 'rekey', '--state-dir', stateDir]);
@@ -77,7 +77,7 @@ clusterTest(
     const asBefore = async () => {
       await until(async () => (await cluster.status()).restored === undefined, {
         deadlineMs: 40_000,
-        what: 'every node to have told what it has seen',
+        what: 'every node to report its epochs',
       });
       await cluster.healthy('web', 40_000);
       await safe(cluster);
@@ -87,7 +87,7 @@ clusterTest(
     await step(t, 'another coordinator answers for a while', async (inner) => {
       await watch.unnoticed(inner, 'a coordinator with older data', 'carol', async () => {
         const data = '/srv/older';
-        await arbiter.mustExec(['cp', '-a', copy, data]);
+        await arbiter.mustExec(['cp', '-a', snapshot, data]);
         const other = arbiter.unit('older', [product.binary, 'serve', '--listen', '127.0.0.1:8444', '--data', data]);
         await other.start();
         await until(async () => (await arbiter.exec(['ss', '-Hltn', 'sport = :8444'])).stdout !== '', {
@@ -103,10 +103,10 @@ clusterTest(
       });
     });
 
-    await step(t, 'the copy takes the place of the data', async (inner) => {
-      await watch.unnoticed(inner, 'a restored copy', 'carol', async () => {
+    await step(t, 'the snapshot replaces the data', async (inner) => {
+      await watch.unnoticed(inner, 'a restored snapshot', 'carol', async () => {
         await product.stopCoordinator();
-        await arbiter.mustExec(['sh', '-c', `rm -rf ${product.dataDir} && cp -a ${copy} ${product.dataDir}`]);
+        await arbiter.mustExec(['sh', '-c', `rm -rf ${product.dataDir} && cp -a ${snapshot} ${product.dataDir}`]);
         await product.startCoordinator();
         await asBefore();
       });

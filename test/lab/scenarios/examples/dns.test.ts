@@ -1,5 +1,5 @@
 /**
- * A DNS pair, asked a real question by a script of the nodes' policy.
+ * A DNS pair, probed with a real query by a script of the nodes' policy.
  * Covers: docs/examples.md node-agent/conditions node-agent/policy worker/decide/placement/needs
  */
 import { equal, match } from 'node:assert/strict';
@@ -7,7 +7,7 @@ import { type Host, signalAll, until, VIP } from '../../index.ts';
 import { pidsOf, step } from '../steps.ts';
 import { addressOn, playExample, unmet } from './example.ts';
 
-/** The zone is a file of each node. Another server that it would ask is not there: what it does not know ends in SERVFAIL. */
+/** Each node has the zone in a file. The forwarder does not exist, so unknown names give SERVFAIL. */
 const zone = (known: boolean) => `server:
   ${known ? 'local-data: "health.example.org. A 192.0.2.80"' : ''}
   module-config: "iterator"
@@ -27,21 +27,21 @@ async function knows(host: Host, known: boolean): Promise<void> {
 }
 
 playExample(
-  'a DNS pair: the address is where a question is answered, and the answer comes from it',
+  'a DNS pair: the address follows a server that resolves, and answers come from that address',
   { example: 'DNS pair', setUp: unbound },
   async (cluster, t) => {
     const [alice, bob] = [cluster.host('alice'), cluster.host('bob')];
-    /** dig takes no answer from another address than it has asked. */
+    /** dig rejects an answer from any address but the one queried. */
     const answered = async () => {
-      const asked = ['dig', '+short', '+time=1', '+tries=1', `@${VIP}`, 'health.example.org'];
-      const said = async () => (await cluster.lab.client.exec(asked)).stdout.trim() === '192.0.2.80';
-      await until(said, { deadlineMs: 10_000, what: 'an answer from the address' });
+      const query = ['dig', '+short', '+time=1', '+tries=1', `@${VIP}`, 'health.example.org'];
+      const resolves = async () => (await cluster.lab.client.exec(query)).stdout.trim() === '192.0.2.80';
+      await until(resolves, { deadlineMs: 10_000, what: 'an answer from the address' });
     };
     await addressOn(cluster, VIP, 'alice');
     await cluster.healthy('dns');
     await answered();
 
-    await step(t, 'it hangs, which systemd does not see', async () => {
+    await step(t, 'the server hangs, which systemd does not detect', async () => {
       signalAll(pidsOf(alice, 'unbound'), 'SIGSTOP');
       await addressOn(cluster, VIP, 'bob');
       match(await unmet(cluster, 'dns', 'alice'), /script resolves/);
@@ -50,7 +50,7 @@ playExample(
       await cluster.healthy('dns');
     });
 
-    await step(t, 'it answers SERVFAIL', async () => {
+    await step(t, 'the server answers SERVFAIL', async () => {
       await knows(bob, false);
       await bob.mustExec(['systemctl', 'restart', 'unbound']);
       match(await bob.mustExec(['dig', '+time=1', '+tries=1', '@127.0.0.1', 'health.example.org']), /SERVFAIL/);

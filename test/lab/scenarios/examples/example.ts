@@ -1,6 +1,6 @@
 /**
- * An example of docs/examples.md or of another page, played: its document, its policy and the settings that it shows are those of the page, and
- * the programs are Debian's, run by their own units.
+ * Runs an example from docs/examples.md or another page. The document, policy and settings come from the page; the
+ * programs are Debian's, run by their own units.
  */
 import { deepEqual } from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -15,28 +15,28 @@ import { repoRoot } from '../../tools/paths.ts';
 import { until } from '../../tools/until.ts';
 import { type Step, stepsOf } from '../walk.ts';
 
-/** The machine on which the pages type commands of people. */
+/** The machine on which the pages run operator commands. */
 const COORDINATOR = 'coordinator';
 
-/** Debian's, beside those that every host has: one list, so that they are unpacked once. */
+/** Extra Debian packages: one list, so that they are unpacked once. */
 const packages = [
   ...['keepalived', 'haproxy', 'unbound', 'bind9-dnsutils', 'freeradius', 'freeradius-utils'],
   ...['patroni', 'etcd-server', 'postgresql'],
 ];
 
 export interface ExampleOptions {
-  /** The page; that of the examples when left out. */
+  /** Default: docs/examples.md. */
   readonly page?: string;
-  /** The heading of its section; the whole page when left out. */
+  /** The section heading. Default: the whole page. */
   readonly example?: string;
-  /** What the packages' scripts and the people of the example have done on a node before the page begins. */
+  /** Prepares a node as the package scripts and the administrator would have before the example starts. */
   readonly setUp: (host: Host, cluster: Cluster) => Promise<void>;
-  /** The same for the other machines, before that. */
+  /** Prepares the other machines; runs before `setUp`. */
   readonly before?: (cluster: Cluster) => Promise<void>;
   readonly timeoutMs?: number;
 }
 
-/** A test with the cluster of an example, its document in force. Skipped, with the reason, where its packages are not to be had. */
+/** A test on an example's cluster, with its document applied. Skipped if the packages are unavailable. */
 export function playExample(
   name: string,
   options: ExampleOptions,
@@ -64,7 +64,7 @@ export function playExample(
 
 const NODES = { hosts: ['alice', 'bob'], init: 'systemd' } as const;
 
-/** Writes and types what the section says; its document is applied at the end, unless it says so itself. */
+/** Runs the section's steps. Applies its document at the end, unless a step has done so. */
 async function follow(cluster: Cluster, steps: readonly Step[]): Promise<void> {
   const { lab, product } = cluster;
   let document: string | undefined;
@@ -98,7 +98,7 @@ async function follow(cluster: Cluster, steps: readonly Step[]): Promise<void> {
   if (document !== undefined) await product.apply(document);
 }
 
-/** What a section of a page says to do. */
+/** The steps in a section of a page. */
 function stepsIn(page: string, heading: string | undefined): readonly Step[] {
   const text = readFileSync(join(repoRoot, page), 'utf8');
   const section = heading === undefined ? text : text.split(/^## /m).find((one) => one.startsWith(`${heading}\n`));
@@ -106,13 +106,13 @@ function stepsIn(page: string, heading: string | undefined): readonly Step[] {
   return stepsOf(section);
 }
 
-/** Waits until the address is there and nowhere else. */
+/** Waits until only this node holds the address. */
 export async function addressOn(cluster: Cluster, address: string, node: string, deadlineMs = 20_000): Promise<void> {
   const what = `${address} to be on ${node} alone`;
   await until(() => cluster.observer.holders(address).join() === node, { deadlineMs, what });
 }
 
-/** Waits until the node does not meet a need of the group; @returns what `why` says of it. */
+/** Waits until the node does not meet a need of the group; @returns the reason that `why` gives. */
 export async function unmet(cluster: Cluster, group: string, node: string): Promise<string> {
   return await until(
     async () => {

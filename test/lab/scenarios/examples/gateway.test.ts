@@ -38,7 +38,7 @@ async function router(host: Host): Promise<void> {
 }
 
 playExample(
-  'a gateway with two uplinks: the address is where the way out is open, and stays when none is',
+  'a gateway with two uplinks: the address follows a working uplink, and stays when none works',
   {
     example: 'Gateway with two uplinks',
     setUp: router,
@@ -48,20 +48,20 @@ playExample(
   },
   async (cluster, t) => {
     const uplink = async (node: string, ...words: string[]) => providers.get(node)?.(...words);
-    const wayOut = async () => {
-      const asked = async () =>
+    const reachesProvider = async () => {
+      const pings = async () =>
         (await cluster.lab.client.exec(['ping', '-n', '-c', '1', '-W', '1', PROVIDER])).code === 0;
-      await until(asked, { deadlineMs: 10_000, what: 'a client to reach the provider by its gateway' });
+      await until(pings, { deadlineMs: 10_000, what: 'a client to reach the provider by its gateway' });
     };
     await addressOn(cluster, GATEWAY, 'alice');
     await cluster.healthy('gateway');
-    await wayOut();
+    await reachesProvider();
 
     await step(t, 'the cable of an uplink is pulled', async () => {
       await uplink('alice', 'link', 'set', 'isp0', 'down');
       await addressOn(cluster, GATEWAY, 'bob');
       match(await unmet(cluster, 'gateway', 'alice'), /wan0/);
-      await wayOut();
+      await reachesProvider();
       await uplink('alice', 'link', 'set', 'isp0', 'up');
       await uplink('alice', 'route', 'replace', '192.0.2.0/24', 'via', `203.0.113.${cluster.host('alice').number}`);
       await cluster.healthy('gateway');
@@ -71,14 +71,14 @@ playExample(
       await uplink('bob', 'address', 'del', `${PROVIDER}/24`, 'dev', 'isp0');
       await addressOn(cluster, GATEWAY, 'alice');
       match(await unmet(cluster, 'gateway', 'bob'), /ping 203\.0\.113\.1/);
-      await wayOut();
+      await reachesProvider();
     });
 
     await step(t, 'both uplinks are away', async () => {
       const { epoch } = (await cluster.status()).groups.gateway ?? {};
       await uplink('alice', 'link', 'set', 'isp0', 'down');
       for (const node of ['alice', 'bob']) await unmet(cluster, 'gateway', node);
-      await lasting(5_000, 'a way out that nobody has');
+      await lasting(5_000, 'a period without any uplink');
       equal((await cluster.status()).groups.gateway?.epoch, epoch);
       equal(cluster.observer.holders(GATEWAY).join(), 'alice');
     });

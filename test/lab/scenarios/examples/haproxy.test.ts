@@ -7,7 +7,7 @@ import { Client, type Cluster, type Host, installNginx, signalAll, VIP } from '.
 import { lasting, pidsOf, step } from '../steps.ts';
 import { addressOn, playExample, unmet } from './example.ts';
 
-/** What Debian's file has, and the part that is not about Holdfast. The back end is the client's machine, by an address of its own. */
+/** The back end of the site that is appended to Debian's configuration: a second address of the client's machine. */
 const BACK_END = '192.0.2.80';
 const site = `
 frontend www
@@ -25,9 +25,9 @@ async function haproxy(host: Host): Promise<void> {
   await host.mustExec(['systemctl', 'start', 'haproxy']);
 }
 
-/** Whether the node has a way to the back end. */
-async function reaches(host: Host, way: boolean): Promise<void> {
-  await host.mustExec(['ip', 'route', way ? 'del' : 'add', 'unreachable', `${BACK_END}/32`]);
+/** Makes the back end reachable or unreachable from the node. */
+async function setReachable(host: Host, isReachable: boolean): Promise<void> {
+  await host.mustExec(['ip', 'route', isReachable ? 'del' : 'add', 'unreachable', `${BACK_END}/32`]);
 }
 
 async function backEnd({ lab: { client } }: Cluster): Promise<void> {
@@ -47,10 +47,10 @@ playExample(
     await clients.nextAnswer(10_000);
 
     await step(t, 'the owner loses its back ends', async () => {
-      await reaches(alice, false);
+      await setReachable(alice, false);
       await addressOn(cluster, VIP, 'bob');
       match(await unmet(cluster, 'entry', 'alice'), /healthz.*503/);
-      await reaches(alice, true);
+      await setReachable(alice, true);
       await cluster.healthy('entry');
       equal(cluster.observer.holders(VIP).join(), 'bob', 'nothing moves back by itself');
     });
@@ -71,19 +71,19 @@ playExample(
       await cluster.healthy('entry');
     });
 
-    await step(t, 'no node has a back end: the address does not go to and fro', async () => {
+    await step(t, 'no node has a back end: the address does not flap', async () => {
       const { epoch } = (await cluster.status()).groups.entry ?? {};
-      for (const host of [alice, bob]) await reaches(host, false);
+      for (const host of [alice, bob]) await setReachable(host, false);
       for (const node of ['alice', 'bob']) await unmet(cluster, 'entry', node);
       await lasting(5_000, 'a condition that nobody meets');
       const { groups } = await cluster.status();
       equal(groups.entry?.epoch, epoch);
       equal(groups.entry?.owner, 'bob');
-      for (const host of [alice, bob]) await reaches(host, true);
+      for (const host of [alice, bob]) await setReachable(host, true);
       await cluster.healthy('entry');
       await clients.nextAnswer(10_000);
     });
-    await step(t, 'a restart is sat out where the document says so', async () => {
+    await step(t, '`fall` tolerates a restart', async () => {
       const { product } = cluster;
       const document = await product.mustCli(['config', 'get']);
       await product.apply(document.replace('- service: haproxy', '- { service: haproxy, fall: 3 }'));

@@ -1,5 +1,5 @@
 /**
- * What an import of keepalived and Heartbeat generates runs under systemd, after the steps of its report.
+ * The output of a keepalived or Heartbeat import runs under systemd, after the steps of its report.
  * Covers: importer/keepalived importer/heartbeat importer/commands.ts importer/output/steps.ts
  */
 import { deepEqual, equal, match } from 'node:assert/strict';

@@ -30,10 +30,10 @@ frontend healthz
 `;
 
 let web: Client | undefined;
-let askedMs = 0;
+let firstRequestMs = 0;
 
 playExample(
-  'a keepalived pair changes over while clients ask, and its address goes where HAProxy runs',
+  'a keepalived pair changes over under load, and its address goes where HAProxy runs',
   {
     page: 'docs/keepalived.md',
     setUp: async (host: Host, cluster) => {
@@ -46,7 +46,7 @@ playExample(
       if (first) await addressOn(cluster, VIP, 'alice');
       else {
         web = await Client.start(cluster.lab.client, { kind: 'http', address: VIP });
-        askedMs = (await web.nextAnswer(10_000)).sentMs;
+        firstRequestMs = (await web.nextAnswer(10_000)).sentMs;
       }
     },
   },
@@ -55,8 +55,8 @@ playExample(
     await cluster.healthy('entry');
     await cluster.event('resource.adopted', { node: 'alice' });
     await web?.nextAnswer(10_000);
-    equal(web?.missed(askedMs).unanswered, 0, 'no client has noticed');
-    t.diagnostic(`longest pause between answers: ${Math.round(web?.longestGap(askedMs) ?? 0)} ms`);
+    equal(web?.missed(firstRequestMs).unanswered, 0, 'no client has noticed');
+    t.diagnostic(`longest pause between answers: ${Math.round(web?.longestGap(firstRequestMs) ?? 0)} ms`);
 
     await step(t, 'HAProxy is stopped on alice', async () => {
       const stoppedMs = monotonicMs();

@@ -36,10 +36,10 @@ postgresql:
     rewind: { username: rewind, password: lab }
 `;
 
-/** What Patroni's REST API of a node says. */
-async function patroni(host: Host, question: string): Promise<boolean> {
-  const asked = await host.exec(['curl', '-sf', '-m', '1', '-o', '/dev/null', `http://127.0.0.1:8008/${question}`]);
-  return asked.code === 0;
+/** True if this endpoint of the node's Patroni REST API succeeds. */
+async function patroni(host: Host, endpoint: string): Promise<boolean> {
+  const result = await host.exec(['curl', '-sf', '-m', '1', '-o', '/dev/null', `http://127.0.0.1:8008/${endpoint}`]);
+  return result.code === 0;
 }
 
 async function is(host: Host, role: 'primary' | 'synchronous', deadlineMs = 60_000): Promise<void> {
@@ -112,7 +112,7 @@ playExample(
     const writer = await Writer.start(cluster);
     await writer.writes();
 
-    /** Something happens, and the address is with the new leader. */
+    /** Injects a change, and waits until the address follows the new leader. */
     async function followed(what: string, leader: Host, happens: () => Promise<unknown>): Promise<void> {
       const sinceMs = monotonicMs();
       await happens();

@@ -1,5 +1,5 @@
 /**
- * A RADIUS pair whose servers Holdfast runs, and checks by asking them for access.
+ * A RADIUS pair whose servers Holdfast runs, and probes with access requests.
  * Covers: docs/examples.md node-agent/conditions node-agent/policy node-agent/groups worker/decide/instances worker/decide/reconcile/turns worker/decide/reconcile/instance-orders worker/decide/placement/needs
  */
 import { deepEqual, match } from 'node:assert/strict';
@@ -11,7 +11,7 @@ const CONFIG = '/etc/freeradius/3.0/radiusd.conf';
 const USERS = '/etc/freeradius/users';
 const PROBE = 'probe Cleartext-Password := "probe"\n';
 
-/** As little of FreeRADIUS as answers: Debian's own configuration needs certificates that its package makes. */
+/** A minimal FreeRADIUS: Debian's own configuration needs certificates that its package makes. */
 const config = `
 prefix = /usr
 libdir = /usr/lib/freeradius
@@ -59,22 +59,22 @@ async function freeradius(host: Host): Promise<void> {
 }
 
 playExample(
-  'a RADIUS pair: a server that hangs is restarted, and the address is where one gives access',
+  'a RADIUS pair: a server that hangs is restarted, and the address follows a server that grants access',
   { example: 'RADIUS pair', setUp: freeradius },
   async (cluster, t) => {
     const alice = cluster.host('alice');
-    /** radclient takes no answer from another address than it has asked. */
+    /** radclient rejects a reply from any address but the one queried. */
     const accepted = async () => {
       const input = 'User-Name=probe,User-Password=probe\n';
-      const asked = ['radclient', '-t', '1', '-r', '1', VIP, 'auth', 'lab'];
-      const said = async () => (await cluster.lab.client.exec(asked, { input })).code === 0;
-      await until(said, { deadlineMs: 20_000, what: 'access' });
+      const request = ['radclient', '-t', '1', '-r', '1', VIP, 'auth', 'lab'];
+      const isAccepted = async () => (await cluster.lab.client.exec(request, { input })).code === 0;
+      await until(isAccepted, { deadlineMs: 20_000, what: 'access' });
     };
     await addressOn(cluster, VIP, 'alice');
     await cluster.healthy('address');
     await accepted();
 
-    await step(t, 'it hangs, which systemd does not see', async () => {
+    await step(t, 'the server hangs, which systemd does not detect', async () => {
       const hanging = pidsOf(alice, 'freeradius');
       signalAll(hanging, 'SIGSTOP');
       await addressOn(cluster, VIP, 'bob', 30_000);
@@ -88,7 +88,7 @@ playExample(
       );
     });
 
-    await step(t, 'it refuses everybody, also after a restart', async () => {
+    await step(t, 'the server rejects all users, also after a restart', async () => {
       const bob = cluster.host('bob');
       await bob.writeFile(USERS, '');
       await bob.mustExec(['systemctl', 'restart', 'freeradius']);
@@ -97,7 +97,7 @@ playExample(
       match(await unmet(cluster, 'address', 'bob'), /^with: radius: radius waits there/);
       await until(async () => /Access-Reject/.test((await cluster.status()).groups.radius?.reason ?? ''), {
         deadlineMs: 20_000,
-        what: 'the answer to the script to be told',
+        what: 'the status to show the script’s output',
       });
     });
   },

@@ -21,26 +21,26 @@ import {
 } from '../steps.ts';
 
 /** Its lease outlasts the restart of an agent on a busy machine. */
-const patient = documentOf(names, [resources.vip, resources.nginx], { lease: 'wan' });
+const longLease = documentOf(names, [resources.vip, resources.nginx], { lease: 'wan' });
 
-/** Incarnation of the agent on a host, as the agent itself says on its socket. */
+/** Incarnation of the agent on a host, as the agent itself reports on its socket. */
 async function incarnation(cluster: Parameters<typeof runningOnAlice>[0], node: string): Promise<string> {
   const script = `const s=require('net').connect('${stateDir}/agent.sock',()=>s.write('{"query":"status"}\\n'));s.pipe(process.stdout)`;
   let found = '';
   await until(
     async () => {
-      const asked = await cluster.host(node).exec([process.execPath, '-e', script]);
-      if (asked.code !== 0) return false;
-      found = (JSON.parse(asked.stdout) as { incarnation?: string }).incarnation ?? '';
+      const result = await cluster.host(node).exec([process.execPath, '-e', script]);
+      if (result.code !== 0) return false;
+      found = (JSON.parse(result.stdout) as { incarnation?: string }).incarnation ?? '';
       return found !== '';
     },
-    { deadlineMs: 10_000, what: `the agent on ${node} to say who it is` },
+    { deadlineMs: 10_000, what: `the agent on ${node} to report its incarnation` },
   );
   return found;
 }
 
 clusterTest(
-  'a second agent on the same state directory ends with 75 and says so; the first one goes on',
+  'a second agent on the same state directory exits with 75 and a message; the first keeps running',
   {},
   async (cluster) => {
     const alice = await runningOnAlice(cluster);
@@ -55,7 +55,7 @@ clusterTest(
 );
 
 clusterTest(
-  'a state directory cloned to another machine: the clone is held off, the owner goes on unharmed, an event names the conflict',
+  'a state directory cloned to another machine: the clone is held off, the owner keeps running, an event names the conflict',
   {},
   async (cluster) => {
     const alice = await runningOnAlice(cluster);
@@ -80,9 +80,9 @@ clusterTest(
     equal(
       (await cluster.events()).filter(({ kind }) => kind === 'node.identity-conflict').length,
       1,
-      'told once, not with every report',
+      'the event is emitted once, not with every report',
     );
-    // the rightful owner loses power: what takes over is one node, clone or not
+    // the real owner loses power: exactly one node takes over, clone or not
     await clone.stop('SIGKILL');
     await alice.powerCut();
     await cluster.settled('running', { on: 'bob', deadlineMs: 30_000 });
@@ -92,7 +92,7 @@ clusterTest(
 
 clusterTest(
   'the agent is killed and restarted within the lease, three times: same incarnation, services untouched, the address never gone',
-  { document: patient },
+  { document: longLease },
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);
     const nginx = pidsOf(alice, 'nginx');
@@ -122,8 +122,8 @@ clusterTest(
 );
 
 clusterTest(
-  'SIGTERM, as in an upgrade, leaves the services as they are; the next agent goes on with them',
-  { document: patient },
+  'SIGTERM, as in an upgrade, leaves the services as they are; the next agent adopts them',
+  { document: longLease },
   async (cluster) => {
     const alice = await runningOnAlice(cluster);
     const nginx = pidsOf(alice, 'nginx');
@@ -138,13 +138,13 @@ clusterTest(
     doesNotMatch(
       await cluster.lab.logs(),
       /brought no answer/,
-      'the news of a start are no reason to give a WebSocket up',
+      'startup events do not make the agent abandon its WebSocket',
     );
   },
 );
 
 clusterTest(
-  'agents stopped for 30 s: the owner’s guard kills it and takes everything away, a bystander goes on; nobody runs twice',
+  'agents frozen for 30 s: the owner’s guard kills its agent and fences the group, an idle node’s agent resumes, and nothing runs twice',
   {},
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);
@@ -162,7 +162,7 @@ clusterTest(
     unit.kill('SIGCONT');
     carol.kill('SIGCONT');
     await until(() => unit.process === undefined, { deadlineMs: 20_000, what: 'the stopped agent to be dead' });
-    equal(unit.exits.at(-1)?.signal, 'SIGKILL', 'its guard killed it, so that it can put nothing back');
+    equal(unit.exits.at(-1)?.signal, 'SIGKILL', 'its guard killed it, so that it can restart nothing');
     unit.restart = 'always';
     await unit.start();
     await cluster.event('agent.fuse-fired', { node: 'alice', group: 'web' });
@@ -177,10 +177,10 @@ clusterTest(
 
 clusterTest(
   'the owner’s event loop is blocked: its guard acts, the group runs again in a new epoch, the agent returns',
-  { document: patient },
+  { document: longLease },
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);
-    // The executable listens for no debugger, so the same agent is run by Node, in one file, which starts as fast: it takes over within the lease.
+    // The executable has no inspector, so Node runs the same agent from a bundle, which starts within the lease too.
     const bundle = await agentOfVersion(PROTOCOL_MAJOR, PROTOCOL_MINOR);
     const argv = [process.execPath, bundle, 'agent', '--state-dir', '/var/lib/holdfast'];
     await cluster.product.agent(alice).stop();
@@ -203,7 +203,7 @@ clusterTest(
     await until(() => unit.exits.length > 0, { deadlineMs: 20_000, what: 'the blocked agent to be killed' });
     equal(unit.exits[0]?.signal, 'SIGKILL');
     await cluster.event('agent.fuse-fired', { node: 'alice', group: 'web' });
-    // by bob, or by alice itself, whose agent is back at once: whoever claims first when the lease has been given back
+    // granted to bob or to alice's restarted agent, whichever claims first after the release
     await until(async () => ((await cluster.status()).groups.web?.epoch ?? 0) > 1, {
       deadlineMs: 20_000,
       what: 'the next epoch',
@@ -216,7 +216,7 @@ clusterTest('no signal opens a debugger in the agent', {}, async (cluster) => {
   const alice = await runningOnAlice(cluster);
   const unit = cluster.product.agent(alice);
   unit.kill('SIGUSR1');
-  // two more reports of the agent: whatever the signal brought about has happened by then
+  // after two more reports, any effect of the signal has happened
   for (let n = 0; n < 2; n++) await cluster.heard('alice', monotonicMs());
   deepEqual(unit.exits, []);
   notEqual((await alice.exec(['/bin/sh', '-c', 'ss -ltn | grep :9229'])).code, 0);
@@ -244,7 +244,7 @@ clusterTest(
 
 clusterTest(
   'the guard is killed: the agent stops everything, releases, and comes back as a new incarnation',
-  // by an agent that takes no time: a forced stop of heartbeat:nginx that finds no room in its budget keeps the lease, and is another story
+  // a fast OCF agent: a forced stop of heartbeat:nginx may exceed its budget and keep the lease, a different case
   { services: ['server'], document: documentOf(names, [resources.vip, resources.server]) },
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);
@@ -270,7 +270,7 @@ clusterTest(
 );
 
 clusterTest(
-  'guard and agent killed together: what is left running is stopped before the node may act again',
+  'guard and agent killed together: orphans are stopped before the node may act again',
   {},
   async (cluster) => {
     const alice = await runningOnAlice(cluster);
@@ -309,14 +309,14 @@ clusterTest(
       0,
       'a restart is no conflict of identities',
     );
-    // and it is of use again
+    // the node can run the group again
     await cluster.product.mustCli(['move', 'web', '--to', 'alice', '--wait', '30s']);
     await cluster.settled('running', { on: 'alice' });
     deepEqual(await rememberedEpochs(alice), { web: 3 });
   },
 );
 
-clusterTest('a machine is rebooted in order: the group runs elsewhere before it is back', {}, async (cluster) => {
+clusterTest('a machine is rebooted cleanly: the group runs elsewhere before it is back', {}, async (cluster) => {
   const alice = await runningOnAlice(cluster);
   await within(alice.reboot(), { deadlineMs: 40_000, what: 'the reboot' });
   await cluster.settled('running', { on: 'bob', deadlineMs: 30_000 });
@@ -326,7 +326,7 @@ clusterTest('a machine is rebooted in order: the group runs elsewhere before it 
 });
 
 clusterTest(
-  'guard and agent killed for good: the kernel itself takes the address away when its lifetime ends, before anybody else may have it',
+  'guard and agent killed for good: the kernel itself removes the address when its lifetime ends, before anybody else may have it',
   { document: documentOf(names, [resources.vip]) },
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);

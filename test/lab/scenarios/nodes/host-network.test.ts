@@ -1,5 +1,5 @@
 /**
- * A host keeps what is its own: its addresses, routes and rules are as they were before the cluster had touched it, whatever it has run since.
+ * A host's own addresses, routes and rules are unchanged after it has run any groups.
  * Covers: node-agent/resources/vip node-agent/system/address node-agent/guard packaging/holdfast
  */
 import { match } from 'node:assert/strict';
@@ -32,7 +32,7 @@ import {
 const SPARE = 'spare';
 const groupsOf = (name: KindName) => [`${name}-one`, `${name}-two`] as const;
 
-/** A service that does not end when it is told to, while a file is there; it writes that down in the file. */
+/** A service that ignores SIGTERM while a file exists, and logs the signal in that file. */
 const STUBBORN = `[Service]
 ExecStart=/bin/sh -c 'trap "[ -e /run/stubborn ] || exit 0; echo told >>/run/stubborn" TERM; while :; do sleep 1000 & wait $!; done'
 KillMode=mixed
@@ -63,7 +63,7 @@ function documentOf(names: readonly KindName[]): string {
 class Stage {
   readonly cluster: Cluster;
   readonly #before: Map<string, NetworkState>;
-  #asked: Promise<Status> | undefined;
+  #cachedStatus: Promise<Status> | undefined;
 
   private constructor(cluster: Cluster, before: Map<string, NetworkState>) {
     this.cluster = cluster;
@@ -102,14 +102,14 @@ class Stage {
     return this.cluster.host(name);
   }
 
-  /** Of the last moment: many ask at once, and each answer takes a program of its own. */
+  /** Briefly cached, because many subtests poll at once and each query starts a process. */
   status(): Promise<Status> {
-    this.#asked ??= this.cluster.status().finally(() => {
+    this.#cachedStatus ??= this.cluster.status().finally(() => {
       setTimeout(() => {
-        this.#asked = undefined;
+        this.#cachedStatus = undefined;
       }, 300).unref();
     });
-    return this.#asked;
+    return this.#cachedStatus;
   }
 
   async runs(group: string, on: string): Promise<void> {
@@ -131,7 +131,7 @@ class Stage {
     if (done.code !== 0) throw new Error(`${done.stderr}${(await product.cli(['why', group])).stdout}`);
   }
 
-  /** Has the host run both of its groups. */
+  /** Moves both of the host's groups to it. */
   async home(name: KindName): Promise<void> {
     for (const group of groupsOf(name)) {
       const at = await until(
@@ -155,7 +155,7 @@ class Stage {
     await this.move(two, SPARE);
   }
 
-  /** Does a client reach each of these addresses? */
+  /** Waits until a client reaches each of these addresses. */
   async answers(addresses: readonly string[]): Promise<void> {
     for (const address of addresses)
       await until(async () => (await this.cluster.lab.client.exec(['ping', '-n', '-c1', '-W1', address])).code === 0, {
@@ -164,7 +164,7 @@ class Stage {
       });
   }
 
-  /** What the cluster has there may be there, but nothing of the host's own is missing. */
+  /** Asserts that none of the host's own entries is missing. The cluster's may be present. */
   async nothingMissing(name: string, after: string, except?: RegExp): Promise<void> {
     const counts = (line: string) => line.startsWith('- ') && except?.test(line) !== true;
     await assertAsBefore(this.host(name), this.#before.get(name) ?? [], { after, counts });
@@ -174,14 +174,14 @@ class Stage {
     const host = this.host(name);
     const before = this.#before.get(name) ?? [];
     await assertAsBefore(host, before, { after }).catch(async (error: unknown) => {
-      // what comes next is judged by itself
+      // reset the baseline, so that later steps are judged independently
       this.#before.set(name, await networkState(host));
       throw error;
     });
   }
 }
 
-/** What happens to a host that runs both of its groups. Afterwards it runs none. */
+/** The events applied to a host that runs both of its groups. Afterwards it runs none. */
 const events: Readonly<Record<string, (stage: Stage, name: KindName) => Promise<void>>> = {
   'a move': async (stage, name) => {
     const { later } = kindOf(name);
@@ -189,7 +189,7 @@ const events: Readonly<Record<string, (stage: Stage, name: KindName) => Promise<
     const own = (what: string) => ['ip', 'address', what, later.address, 'dev', later.interface];
     await stage.host(name).mustExec(own('add'));
     await stage.leave(name);
-    // fails where it is gone
+    // fails if the address is gone
     await stage.host(name).mustExec(own('delete'));
   },
 
@@ -203,7 +203,7 @@ const events: Readonly<Record<string, (stage: Stage, name: KindName) => Promise<
       await host.mustExec(['ip', 'address', 'delete', full, 'dev', link]);
     }
     await stage.answers([...virtualAddresses(name, 'one'), ...virtualAddresses(name, 'two')]);
-    const counts = (line: string) => /^[-+] /.test(line); // what comes back comes last
+    const counts = (line: string) => /^[-+] /.test(line); // restored entries are listed last, so the order is ignored
     await assertAsBefore(host, running, { after: 'the repair', counts, deadlineMs: 20_000 });
     await stage.leave(name);
   },
@@ -213,14 +213,14 @@ const events: Readonly<Record<string, (stage: Stage, name: KindName) => Promise<
     await host.writeFile('/run/stubborn', '');
     try {
       await stage.leave(name);
-      match(await host.readFile('/run/stubborn'), /told/, 'the service was told to end, and did not');
+      match(await host.readFile('/run/stubborn'), /told/, 'the service received SIGTERM and ignored it');
     } finally {
       await host.mustExec(['rm', '/run/stubborn']);
     }
   },
 
   'the end of a lease that the node could not renew': async (stage, name) => {
-    // it goes on hearing the others, so that its cables and what it has from routers stay as they are
+    // the host still receives, so it keeps its carrier and its routes from routers
     await stage.host(name).cut(undefined, 'out');
     try {
       for (const group of groupsOf(name)) await stage.runs(group, SPARE);
@@ -247,7 +247,7 @@ const events: Readonly<Record<string, (stage: Stage, name: KindName) => Promise<
   },
 };
 
-/** The same with every host at once; each is a test of its own. */
+/** Runs `act` on all hosts concurrently, each as a subtest. */
 async function withEach(t: TestContext, what: string, act: (name: KindName) => Promise<void>): Promise<void> {
   await t.test(what, { concurrency: true }, async (inner) => {
     await Promise.all(kindNames.map((name) => inner.test(`${name}: ${kindOf(name).has}`, () => act(name))));
@@ -262,7 +262,7 @@ test('addresses, routes and rules of a host are as before the cluster', {
   t.after(() => stage.cluster.close());
   for (const [after, act] of Object.entries(events)) {
     await withEach(t, `each host runs its groups, before ${after}`, (name) => stage.home(name));
-    await t.test(`${SPARE}, which has given all of them back`, () => stage.asBefore(SPARE, 'it gave all groups back'));
+    await t.test(`${SPARE}, which has released all groups`, () => stage.asBefore(SPARE, 'it released all groups'));
     await withEach(t, `after ${after}`, async (name) => {
       await act(stage, name);
       await stage.asBefore(name, after);

@@ -24,7 +24,7 @@ async function scan(from: Host, address: string): Promise<number[]> {
   return JSON.parse(await from.mustExec([process.execPath, '-e', script], { deadlineMs: 120_000 })) as number[];
 }
 
-/** What listens on a host, and who: `udp 7480 holdfast`. */
+/** A host's listening sockets and their programs: `udp 7480 holdfast`. */
 async function listeners(host: Host): Promise<string[]> {
   const lines = (await host.mustExec(['ss', '-Hlntup'])).trim().split('\n');
   return lines

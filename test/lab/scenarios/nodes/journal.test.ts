@@ -1,5 +1,5 @@
 /**
- * The journal of a node finds what its agent says by fields, also after the journal was restarted; and a journal that hangs holds up no agent.
+ * The agent's log can be queried by journal fields, even after journald restarts. A hung journald blocks no agent.
  * Covers: node-agent/journal-socket node-agent/system/journal-log packaging/holdfast
  */
 import { equal } from 'node:assert/strict';
@@ -12,7 +12,7 @@ import { step } from '../steps.ts';
 const ROUNDS = 6;
 const DOCUMENT = `cluster: lab\nnodes: [alice]\ngroups:\n  web:\n    resources:\n      - vip: ${VIP}/24\n`;
 
-/** The hosts of the laboratory have none that runs. */
+/** Laboratory hosts run no journald by default. */
 async function startJournal(host: Host): Promise<void> {
   await host.mustExec(['sh', '-c', 'rm -f /etc/systemd/system/systemd-journald*']);
   await host.mustExec(['rm', '/etc/systemd/system/holdfast.service.d/log.conf']);
@@ -21,13 +21,13 @@ async function startJournal(host: Host): Promise<void> {
   await host.mustExec(['systemctl', 'restart', 'holdfast.service']);
 }
 
-/** @returns what the journal has of the group, by the agent's unit. */
+/** @returns the group's journal lines from the agent's unit. */
 async function linesOf(host: Host, group: string): Promise<string[]> {
   const { stdout } = await host.exec(['journalctl', '-u', 'holdfast', `HOLDFAST_GROUP=${group}`, '-o', 'cat']);
   return stdout.split('\n').filter((line) => line !== '');
 }
 
-test('the journal finds what the agent says of a group, and holds up no agent', {
+test('the journal indexes the agent’s log by group, and never blocks the agent', {
   skip: labUnavailable() ?? false,
   timeout: 300_000,
 }, async (t) => {
@@ -44,18 +44,18 @@ test('the journal finds what the agent says of a group, and holds up no agent', 
   await startJournal(alice);
   await product.apply(DOCUMENT);
   await cluster.settled('running', { group: 'web', on: 'alice', deadlineMs: 60_000 });
-  const says = (line: RegExp) =>
+  const waitForLine = (line: RegExp) =>
     until(async () => (await linesOf(alice, 'web')).some((one) => line.test(one)), {
       deadlineMs: 20_000,
       what: `the journal to say ${line}`,
     });
 
-  await step(t, 'a start is found by its group', () => says(/^web: running \(epoch \d+\)$/));
+  await step(t, 'a start is found by its group', () => waitForLine(/^web: running \(epoch \d+\)$/));
 
-  await step(t, 'also what is said after the journal was restarted', async () => {
+  await step(t, 'lines logged after a restart of journald are found too', async () => {
     await alice.mustExec(['systemctl', 'restart', 'systemd-journald.service']);
     await product.mustCli(['group', 'stop', 'web']);
-    await says(/^web: stopped \(epoch \d+\)$/);
+    await waitForLine(/^web: stopped \(epoch \d+\)$/);
   });
 
   await step(t, 'while the journal hangs, groups start and leases are renewed', async () => {
@@ -71,7 +71,7 @@ test('the journal finds what the agent says of a group, and holds up no agent', 
     const all = async () => (await alice.exec(['journalctl', '-u', 'holdfast', '-o', 'cat'])).stdout;
     await until(async () => [...(await all()).matchAll(/^web: stopped /gm)].length > ROUNDS, {
       deadlineMs: 20_000,
-      what: 'everything that was said meanwhile to be there',
+      what: 'all lines logged meanwhile to arrive',
     });
   });
 });

@@ -1,5 +1,5 @@
 /**
- * What makes nodes and coordinator sure of each other, on whole machines: a machine in between that lies, and keys that are changed.
+ * Mutual authentication of nodes and coordinator on whole machines: a tampering proxy, and key rotation.
  * Covers: schemas/wire/session worker/cluster/cluster-keys worker/cluster/sessions node-agent/link/rekey node-agent/link/signed-http cli/commands/rekey
  */
 import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict';
@@ -10,7 +10,7 @@ import { clusterTest, lasting, names, restartAgent, runningOnAlice, stateDir } f
 const MODE = '/run/inspector-mode';
 const PORT = 8444;
 
-/** Stands between a node and the coordinator, as whoever can end the TLS may. It does as the file MODE says with what comes down. */
+/** A proxy in the position of a TLS terminator. The file MODE selects how it tampers with the coordinator's replies. */
 const INSPECTOR = `
   const { createServer, connect } = require('node:net');
   const { readFileSync } = require('node:fs');
@@ -34,7 +34,7 @@ const INSPECTOR = `
 `;
 
 /** Lets the agent of a host reach the coordinator by way of the inspector alone. */
-async function lieInBetween(cluster: Cluster, host: Host): Promise<(mode: string) => Promise<void>> {
+async function insertProxy(cluster: Cluster, host: Host): Promise<(mode: string) => Promise<void>> {
   const { arbiter } = cluster.lab;
   const { hostname, port } = new URL(cluster.product.url);
   const mode = (word: string) => arbiter.writeFile(MODE, `${word}\n`);
@@ -48,16 +48,16 @@ async function lieInBetween(cluster: Cluster, host: Host): Promise<(mode: string
 }
 
 clusterTest(
-  'answers of the coordinator that a proxy edits, repeats or drops are not accepted: no client is interrupted, and nobody takes over',
+  'replies of the coordinator that a proxy edits, repeats or drops are not accepted: no client is interrupted, and nobody takes over',
   { timeoutMs: 180_000 },
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);
     const watch = await Watch.start(cluster);
-    const mode = await lieInBetween(cluster, alice);
+    const mode = await insertProxy(cluster, alice);
     await cluster.settled('running', { on: 'alice' });
     await cluster.healthy();
     for (const what of ['edit', 'repeat', 'drop']) {
-      await watch.unnoticed(t, `answers treated so: ${what}`, 'alice', async () => {
+      await watch.unnoticed(t, `tampered replies: ${what}`, 'alice', async () => {
         await mode(what);
         await lasting(8_000, 'more than two leases');
         await mode('pass');

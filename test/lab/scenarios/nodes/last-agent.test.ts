@@ -1,6 +1,6 @@
 /**
- * A node by its package is upgraded, rebooted, and loses the package, while it runs what needs no lease and what has scripts: each thing is stopped once, in
- * order, by whoever can, and nothing is started twice.
+ * A packaged node is upgraded, rebooted and uninstalled while it runs `everywhere` groups and groups with scripts. Each
+ * resource is stopped once, in order, by the agent or by systemd, and none is started twice.
  * Covers: node-agent/agent/shutdown node-agent/groups/everywhere packaging/holdfast
  */
 import { deepEqual, equal } from 'node:assert/strict';
@@ -48,7 +48,7 @@ groups:
     resources: [{ vip: ${VIP}/24 }, { service: noted@entry }]
 `;
 
-/** What has happened on the host since the last time. */
+/** Reads and clears the host's log of starts and stops. */
 async function notes(host: Host): Promise<string[]> {
   const text = await host.readFile(NOTES).catch(() => '');
   await host.writeFile(NOTES, '');
@@ -71,7 +71,7 @@ async function served(cluster: Cluster, node: string): Promise<void> {
     const { groups } = await cluster.status();
     return ['plain', 'proxy'].every((group) => groups[group]?.everywhere?.nodes[node]?.served === true);
   };
-  await until(isServed, { deadlineMs: 60_000, what: `${node} to serve what runs everywhere` }).catch(
+  await until(isServed, { deadlineMs: 60_000, what: `${node} to serve the everywhere groups` }).catch(
     async (error: unknown) => {
       throw new Error(`${String(error)}\n${await agentLog(cluster.host(node))}`);
     },
@@ -117,16 +117,16 @@ test('an upgrade, a reboot and the removal of the package lose nothing, leave no
 
   await step(
     t,
-    'a reboot stops what has a lease, then what it needs, and the next boot starts the rest again',
+    'a reboot stops the leased group before its dependency, and the next boot restarts the everywhere groups',
     async () => {
       await alice.exec(['systemctl', 'poweroff', '--no-block']);
       await until(() => alice.state.is === 'off', { deadlineMs: 90_000, what: 'alice to power off' });
-      const said = await notes(alice);
+      const logged = await notes(alice);
       deepEqual(
-        said.filter((line) => !line.startsWith('plain')),
+        logged.filter((line) => !line.startsWith('plain')),
         [...ENTRY_STOPPED, ...PROXY_STOPPED],
       );
-      deepEqual(only(said, 'plain'), ['plain down']);
+      deepEqual(only(logged, 'plain'), ['plain down']);
       await cluster.settled('running', { group: 'entry', on: 'bob', deadlineMs: 60_000 });
       deepEqual(await notes(bob), STARTED.entry);
       await alice.boot();
@@ -139,15 +139,19 @@ test('an upgrade, a reboot and the removal of the package lose nothing, leave no
     },
   );
 
-  await step(t, 'without the package units go on, and what only Holdfast could stop is stopped', async () => {
-    await removeNode(bob);
-    deepEqual(await notes(bob), [...ENTRY_STOPPED, ...PROXY_STOPPED]);
-    equal((await bob.exec(['systemctl', 'is-active', 'noted@plain'])).stdout.trim(), 'active');
-    await cluster.settled('running', { group: 'entry', on: 'alice', deadlineMs: 60_000 });
-    deepEqual(await notes(alice), STARTED.entry);
-  });
+  await step(
+    t,
+    'removing the package leaves plain units running, and stops the groups that only Holdfast can stop',
+    async () => {
+      await removeNode(bob);
+      deepEqual(await notes(bob), [...ENTRY_STOPPED, ...PROXY_STOPPED]);
+      equal((await bob.exec(['systemctl', 'is-active', 'noted@plain'])).stdout.trim(), 'active');
+      await cluster.settled('running', { group: 'entry', on: 'alice', deadlineMs: 60_000 });
+      deepEqual(await notes(alice), STARTED.entry);
+    },
+  );
 
-  await step(t, 'and installed again it takes up what runs', async () => {
+  await step(t, 'a reinstalled agent adopts the running units', async () => {
     await installNode(bob, deb, product, allow);
     await served(cluster, 'bob');
     deepEqual(await notes(bob), STARTED.proxy);

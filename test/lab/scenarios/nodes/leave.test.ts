@@ -56,7 +56,7 @@ clusterTest('without the coordinator leave is refused, and the node stays a memb
 });
 
 clusterTest(
-  'a node leaves with its group running: nobody starts a second copy when the pause ends',
+  'a node leaves with its group running: nobody starts a second instance when the pause ends',
   options,
   async (cluster, t) => {
     const { product } = cluster;
@@ -64,7 +64,7 @@ clusterTest(
     const watch = await serve(cluster);
 
     // Only the coordinator's clock can be shifted. The simulator also lets the pause pass on the clocks of the nodes.
-    await step(t, 'the pause ends after it has left, and after a restart of the coordinator', async (t) => {
+    await step(t, 'the pause ends after the node has left, and after a restart of the coordinator', async (t) => {
       await watch.unnoticed(t, 'the end of the pause', 'alice', async () => {
         await pause(cluster);
         const { code, stderr } = await leave(alice);
@@ -83,7 +83,7 @@ clusterTest(
       });
     });
 
-    await step(t, 'it is switched off and confirmed dead: the other node takes over', async () => {
+    await step(t, 'the node is switched off and confirmed dead: the other node takes over', async () => {
       await alice.powerCut();
       await product.mustCli(['confirm-dead', 'alice', '--accept-risk=not-really-off']);
       await cluster.settled('running', { on: 'bob', deadlineMs: 30_000 });

@@ -1,5 +1,5 @@
 /**
- * Who may be a node: tokens that do not fit, joins repeated, nodes added before and after they are named, nodes removed.
+ * Membership: invalid tokens, joins repeated, nodes added before and after they are named, nodes removed.
  * Covers: worker/cluster/enrolment worker/cluster/tokens cli/commands/join cli/commands/node node-agent/link/identity node-agent/link/membership
  */
 import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict';
@@ -34,7 +34,7 @@ const allow = [
   ...Object.entries(nginx.params).map(([name, value]) => `ocf=${nginx.agent}:${name}=${value}`),
 ].flatMap((value) => ['--allow', value]);
 
-/** `holdfast join` on a host, as whoever sits there would type it. */
+/** `holdfast join` on a host, as its administrator would type it. */
 async function join(cluster: Cluster, host: Host, token: string, name = host.name): Promise<Finished> {
   const { binary, url } = cluster.product;
   await host.writeFile(tokenFile, token, 0o600);
@@ -65,10 +65,10 @@ test('a join token that is wrong, used, expired or another node’s admits nobod
   await using cluster = await clusterBeside(['carol', 'dora'], { testHooks: true });
   await cluster.settled('running');
   const [carol, dora] = [cluster.host('carol'), cluster.host('dora')];
-  const refused = async (host: Host, token: string, name: string, says: RegExp, code: number) => {
+  const refused = async (host: Host, token: string, name: string, expected: RegExp, code: number) => {
     const done = await join(cluster, host, token, name);
     equal(done.code, code, done.stderr);
-    match(done.stderr, says);
+    match(done.stderr, expected);
     equal((await cluster.status()).nodes[name], undefined, `${name} is no node`);
     const files = await host.exec(['ls', stateDir]);
     ok(!files.stdout.includes('node.json'), `nothing of an identity is written: ${files.stdout}`);
@@ -92,7 +92,7 @@ test('a join token that is wrong, used, expired or another node’s admits nobod
   await assertNeverTwo(cluster);
 });
 
-test('joining twice changes nothing; joining as another node is refused; a lost answer may be asked for again', {
+test('joining twice changes nothing; joining as another node is refused; a join whose response was lost can be retried', {
   skip,
   timeout: 90_000,
 }, async () => {
@@ -118,7 +118,7 @@ test('joining twice changes nothing; joining as another node is refused; a lost 
   equal(repeated.code, 0, repeated.stderr);
   deepEqual(await identityNow(), identity);
   const alive = await join(cluster, carol, 'x', 'carol');
-  equal(alive.code, 0, 'what is joined needs no token');
+  equal(alive.code, 0, 'a joined node needs no token');
   await assertNeverTwo(cluster);
 });
 
@@ -187,13 +187,13 @@ clusterTest(
     const log = product.agent(cluster.host('alice')).logFile ?? '';
     await until(async () => /no member of this cluster|removed/.test(await readFile(log, 'utf8')), {
       deadlineMs: 10_000,
-      what: 'the agent to say why it is refused',
+      what: 'the agent to log why it is refused',
     });
-    const told = (await everyEvent(cluster)).filter(
+    const reported = (await everyEvent(cluster)).filter(
       ({ seq, kind, node }) => seq > event.seq && node === 'alice' && /^(agent|resource)\./.test(kind),
     );
-    deepEqual(told, [], 'nothing that it has to tell is taken any more');
-    // its key is worth nothing any more, nor is a second removal; a new token brings the name back
+    deepEqual(reported, [], 'the removed node’s events are no longer accepted');
+    // its key is invalid, and a second removal fails; a new token lets it rejoin
     const twice = await product.cli(['node', 'remove', 'alice']);
     equal(twice.code, 1);
     match(twice.stderr, /no node alice has joined/);
@@ -213,7 +213,7 @@ clusterTest(
   },
 );
 
-/** What a text says behind these words, typed there. */
+/** Extracts the arguments of a command suggested in this output. */
 function commandIn(text: string, pattern: RegExp): string[] {
   const command = pattern.exec(text)?.[1];
   ok(command !== undefined, `${pattern} is not in: ${text}`);
@@ -221,24 +221,24 @@ function commandIn(text: string, pattern: RegExp): string[] {
 }
 
 clusterTest(
-  'a removed machine says itself how it joins again, and can join another cluster',
+  'a removed machine shows how to rejoin, and can join another cluster',
   { timeoutMs: 180_000, check: assertNeverTwo },
   async (cluster) => {
     await cluster.healthy();
     const { product } = cluster;
     const { binary, url } = product;
     const on = (host: Host, args: readonly string[], input = '') => host.exec([binary, ...args], { input });
-    /** Until the agent there has heard that it was removed. */
+    /** Waits until the host's agent has learned of its removal. */
     const status = async (host: Host) => {
-      let said = '';
+      let output = '';
       await until(
         async () => {
-          said = (await on(host, ['status'])).stdout;
-          return said.includes('this machine was removed from cluster lab');
+          output = (await on(host, ['status'])).stdout;
+          return output.includes('this machine was removed from cluster lab');
         },
         { deadlineMs: 20_000, what: `${host.name} to say that it was removed` },
       );
-      return said;
+      return output;
     };
     const isBack = async (host: Host) => {
       await until(
@@ -246,12 +246,12 @@ clusterTest(
           const { state, listens } = (await cluster.status()).nodes[host.name] ?? {};
           return state === 'ready' && listens !== null;
         },
-        { deadlineMs: 20_000, what: `${host.name} to be back, and to have told all again` },
+        { deadlineMs: 20_000, what: `${host.name} to be back, and to have sent a full report` },
       );
       ok(!(await on(host, ['doctor', '--node-only'])).stdout.includes('was removed'));
     };
 
-    // while it ran a group: by `status`, and by what the token says
+    // removed while it ran a group: follow the output of `status` and of `node token create`
     const alice = cluster.host('alice');
     await product.mustCli(['node', 'remove', 'alice', '--force']);
     const made = await product.cli(commandIn(await status(alice), /holdfast (node token create --node alice)$/m));
@@ -259,7 +259,7 @@ clusterTest(
     deepEqual([joined.code, /^joined: /.test(joined.stdout)], [0, true], joined.stderr);
     await isBack(alice);
 
-    // while it was off: by `doctor`
+    // removed while it was off: follow `doctor`
     const carol = cluster.host('carol');
     await carol.powerCut();
     await product.mustCli(['node', 'remove', carol.name, '--force']);
@@ -289,8 +289,12 @@ clusterTest(
     equal(moved.code, 0, moved.stderr);
     await until(async () => (await product.cli([...other, 'node', 'list'])).stdout.includes('ready'), {
       deadlineMs: 20_000,
-      what: 'the other cluster to hear of it',
+      what: 'the node to report to the other cluster',
     });
-    match(await product.mustCli([...other, 'status']), /^other {2}OK/, 'nobody takes its data for restored');
+    match(
+      await product.mustCli([...other, 'status']),
+      /^other {2}OK/,
+      'the other cluster’s data is not mistaken for a restore',
+    );
   },
 );

@@ -1,5 +1,5 @@
 /**
- * haproxy runs on both nodes by its own unit, and the address is where it works: what the `needs` of a group see, and what clients notice.
+ * haproxy runs on both nodes as its own unit, and the group's `needs` keep the address on a node where it is healthy.
  * Covers: node-agent/groups/needs node-agent/conditions worker/decide/placement
  */
 import { equal, match } from 'node:assert/strict';
@@ -47,7 +47,7 @@ groups:
       - vip: ${VIP}/24
 `;
 
-/** What `why` says first against a node. */
+/** The first reason that `why` gives against a node. */
 async function against(cluster: Cluster, node: string): Promise<string> {
   const { candidates } = await cluster.why('entry');
   return reasonsText((candidates.find((one) => one.node === node)?.reasons ?? []).slice(0, 1), {
@@ -92,11 +92,14 @@ test('the address leaves a node where haproxy does not work', {
     await product.restartCoordinator();
     await cluster.healthy('entry');
     const sinceMs = monotonicMs();
-    await until(() => monotonicMs() > sinceMs + NEEDS_STEADY_MS, { deadlineMs: 10_000, what: 'that time to pass' });
+    await until(() => monotonicMs() > sinceMs + NEEDS_STEADY_MS, {
+      deadlineMs: 10_000,
+      what: 'the needs to be steady',
+    });
     return await cluster.settled('running', { group: 'entry' });
   };
 
-  /** Breaks something for the owner, and waits until clients are served by the other node. */
+  /** Injects a fault on the owner, and waits until clients are served by the other node. */
   const leaves = async (t: TestContext, harm: (owner: string) => Promise<unknown>, reason: RegExp): Promise<string> => {
     const owner = await steady();
     const brokenMs = monotonicMs();

@@ -1,6 +1,6 @@
 /**
- * Faults of the network, and of what is spoken on it: a lease ends by the owner's own clock, whoever can still hear whom. (What lives on by the
- * promises of other nodes when its owner loses the coordinator is in promises-uplink.test.ts; here the groups require the uplink.)
+ * Network and protocol faults: a lease expires by the owner's own clock, under any partition. The groups here require
+ * the uplink; promises-uplink.test.ts covers those that continue on promises.
  * Covers: node-agent/link/transport node-agent/system/websocket worker/cluster/sockets schemas/wire/session
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
@@ -31,14 +31,14 @@ import {
   stateDir,
 } from '../steps.ts';
 
-/** The same nginx, by an agent that takes no time: what is judged is the lease, not how long heartbeat:nginx takes to look around. */
+/** Runs nginx with a fast OCF agent, so that the tests measure the lease and not heartbeat:nginx's probes. */
 const requiringUplink = documentOf(names, [resources.vip, resources.server], { requires: 'uplink' });
 
 /** The owner is cut off from the coordinator by `cut`: it stops by its deadline, bob takes over after that, alice returns and stays idle. */
 async function ownerIsCutOff(
   cluster: Cluster,
   cut: (alice: Host) => Promise<void>,
-  mend: (alice: Host) => Promise<void>,
+  repair: (alice: Host) => Promise<void>,
   why: { readonly kind: 'agent.lease-lost' | 'resource.failed'; readonly detail: RegExp } = {
     kind: 'agent.lease-lost',
     detail: /no renewal was answered for \d+ ms \(requires: uplink\)/,
@@ -53,8 +53,12 @@ async function ownerIsCutOff(
   await cluster.settled('running', { on: 'bob', deadlineMs: 20_000 });
   await cluster.event('node.lost', { node: 'alice' });
   await cluster.event('group.lease-expired', { node: 'alice', group: 'web' });
-  equal(cluster.product.agent(alice).exits.length, 0, 'the agent stopped everything itself; its guard had not to act');
-  await mend(alice);
+  equal(
+    cluster.product.agent(alice).exits.length,
+    0,
+    'the agent stopped everything itself; its guard did not have to act',
+  );
+  await repair(alice);
   const lost = await cluster.event(why.kind, { node: 'alice', group: 'web' });
   match(lost.detail, why.detail);
   await cluster.event('agent.coordinator-reachable', { node: 'alice' });
@@ -66,12 +70,12 @@ async function ownerIsCutOff(
 
 const cuts = [
   ['both ways', 'both'],
-  ['outwards only (the coordinator hears nothing)', 'out'],
-  ['inwards only (the coordinator hears it, its answers are lost)', 'in'],
+  ['outwards only (the coordinator receives nothing)', 'out'],
+  ['inwards only (reports arrive, replies are lost)', 'in'],
 ] as const;
-for (const [words, direction] of cuts) {
+for (const [title, direction] of cuts) {
   clusterTest(
-    `the owner of a group that requires the uplink loses the coordinator ${words}: it stops by its deadline, another node takes over after that`,
+    `the owner of a group that requires the uplink loses the coordinator ${title}: it stops by its deadline, another node takes over after that`,
     { services: ['server'], document: requiringUplink },
     async (cluster, t) => {
       t.diagnostic(
@@ -90,14 +94,14 @@ clusterTest(
   {},
   async (cluster, t) => {
     const web = await Client.start(cluster.lab.client, { kind: 'http', address: VIP });
-    const told = await ownerIsCutOff(
+    const summary = await ownerIsCutOff(
       cluster,
       (alice) => alice.cut(),
       (alice) => alice.mend(),
       { kind: 'agent.lease-lost', detail: /did not promise to keep out/ },
     );
     await until(() => web.lastAnswer?.text === 'bob', { deadlineMs: 10_000, what: 'the web server on bob' });
-    t.diagnostic(`${told}; web outage ${Math.round(web.longestGap())} ms`);
+    t.diagnostic(`${summary}; web outage ${Math.round(web.longestGap())} ms`);
     await web.stop();
   },
 );
@@ -203,7 +207,7 @@ clusterTest(
       (await cluster.events()).filter(({ kind }) => kind === 'node.lost' || kind === 'agent.lease-lost'),
       [],
     );
-    // an order travels with a reply or a nudge: both ways are left by HTTP
+    // an order arrives with a reply or after a wake-up; both must work over HTTP
     const movedMs = monotonicMs();
     await cluster.product.mustCli(['move', 'web', '--to', 'carol', '--wait', '30s']);
     await cluster.settled('running', { on: 'carol' });
@@ -217,7 +221,7 @@ const withUplinkGroup = (lease?: string) =>
 
 clusterTest(
   'an agent of the next minor version is served; one of another major version is refused with the reason, and loses only groups that require the uplink',
-  // two agents start anew within a lease, on a machine that may be busy
+  // two agents restart within a lease, on a machine that may be busy
   { document: withUplinkGroup('{ ttl: 10s, renew: 2s }') },
   async (cluster) => {
     // built before anything is stopped: a lease does not wait for a compiler
@@ -241,14 +245,14 @@ clusterTest(
     await cluster.event('node.lost', { node: 'alice' }, 30_000);
     await cluster.settled('running', { group: 'up', deadlineMs: 30_000 });
     deepEqual(await cluster.observer.overlaps({ sinceMs: 0 }), []);
-    ok(!cluster.observer.holders('192.0.2.20').includes('alice'), 'what requires the uplink is elsewhere');
-    deepEqual(cluster.observer.holders(VIP), ['alice'], 'the voters of web promise on');
+    ok(!cluster.observer.holders('192.0.2.20').includes('alice'), 'the group that requires the uplink is elsewhere');
+    deepEqual(cluster.observer.holders(VIP), ['alice'], 'the voters of web keep promising');
     match(
       await cluster.lab.logs(),
       /version-unsupported.*protocol 2\.0 is not served by 1\.0: upgrade the coordinator/,
     );
     const tries = (await readFile(foreign.logFile ?? '', 'utf8')).split('\n').length;
-    ok(tries < 30, `it is told once, and does not knock faster and faster (${tries} lines)`);
+    ok(tries < 30, `the refusal is logged once, and retries do not speed up (${tries} lines)`);
     await foreign.stop('SIGTERM');
     await cluster.product.agent(alice).start();
     await cluster.healthy('web', 30_000);
@@ -296,12 +300,12 @@ clusterTest(
     });
     await until(() => cluster.observer.holders('192.0.2.20').length === 0, {
       deadlineMs: 10_000,
-      what: 'what requires the coordinator to be stopped',
+      what: 'the group that requires the uplink to be stopped',
     });
     match(await cluster.lab.logs(), /protocol 1\.0 is not served by 1\.2: upgrade the agent/);
     await lasting(10_000, 'more than two leases');
-    deepEqual(cluster.observer.holders('192.0.2.20'), [], 'nobody takes what nobody granted');
-    deepEqual(pidsOf(alice, 'nginx'), nginx, 'the voters of web promise on');
+    deepEqual(cluster.observer.holders('192.0.2.20'), [], 'no node starts the group without a grant');
+    deepEqual(pidsOf(alice, 'nginx'), nginx, 'the voters of web keep promising');
     await afterNext.stop('SIGTERM');
     await cluster.product.startCoordinator();
     await cluster.healthy('web', 30_000);

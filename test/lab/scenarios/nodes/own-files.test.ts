@@ -1,5 +1,5 @@
 /**
- * Faults of the node's own files: what its administrator does not allow, and a disk that takes no more.
+ * Faults of the node's own files: a policy that forbids a resource, and a full disk.
  * Covers: node-agent/policy node-agent/leases/seen-epochs node-agent/state/state-file
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
@@ -55,7 +55,7 @@ clusterTest(
 );
 
 clusterTest(
-  'the owner’s policy forbids what it runs: the group moves; when all nodes forbid it, it waits with the reason until one allows it again',
+  'the owner’s policy forbids a running resource: the group moves; when all nodes forbid it, it waits with the reason until one allows it again',
   {},
   async (cluster) => {
     const alice = await runningOnAlice(cluster);
@@ -66,7 +66,7 @@ clusterTest(
     await cluster.event('group.released', { node: 'alice', group: 'web' });
     await setPolicy(cluster, cluster.host('carol'), () => withoutNginx);
     await setPolicy(cluster, cluster.host('bob'), (text) => text.replace('192.0.2.0/24', '203.0.113.0/24'));
-    // what nobody has a plan for any more is found by the guard and taken away all the same
+    // the guard finds and removes resources that are no longer in any plan
     await nothingLeft(cluster, cluster.host('bob'));
     await until(async () => ['failed', 'waiting'].includes((await cluster.status()).groups.web?.state ?? ''), {
       deadlineMs: 20_000,
@@ -80,7 +80,7 @@ clusterTest(
 );
 
 clusterTest(
-  'a mistake in the policy files of all nodes stops nothing, also after a restart of the agent, and is reported until it is corrected',
+  'an error in the policy files of all nodes stops nothing, also after a restart of the agent, and is reported until it is corrected',
   {},
   async (cluster) => {
     const alice = await runningOnAlice(cluster);
@@ -88,8 +88,8 @@ clusterTest(
     const before = await alice.readFile(policyPath);
     for (const name of names)
       await cluster.host(name).writeFile(policyPath, `${before}  servise: [mariadb.service]\n`, 0o644);
-    const told = await cluster.event('node.refuses', { node: 'alice' });
-    match(told.detail, /unknown key servise; did you mean service\?.*the last policy that could be read holds/);
+    const reported = await cluster.event('node.refuses', { node: 'alice' });
+    match(reported.detail, /unknown key servise; did you mean service\?.*the last policy that could be read holds/);
     const { code, line } = await checked(cluster);
     equal(code, 1, line);
     match(line, /3 of 3 nodes with a policy that has a mistake/);
@@ -113,7 +113,7 @@ async function onSmallDisk(cluster: Cluster, host: Host): Promise<void> {
   const script = `mkdir /run/small && mount -t tmpfs -o size=1m,mode=0700 tmpfs /run/small && cp -a ${stateDir}/*.* /run/small/ && rm -f /run/small/*.sock && mount --move /run/small ${stateDir}`;
   await host.mustExec(['sh', '-c', script]);
   await unit.start();
-  // its guard is new, so it is a new incarnation: not heard until the old one can hold no lease any more
+  // its guard is new, so it is a new incarnation: not accepted until the old one can hold no lease any more
   await cluster.event('node.new-incarnation', { node: host.name });
 }
 
@@ -137,9 +137,9 @@ clusterTest(
     await cluster.settled('running', { on: 'carol', deadlineMs: 30_000 });
     const event = await cluster.event('agent.state-not-writable', { node: 'bob' });
     match(event.detail, /epochs\.json: no space left on the device.*free space in \/var\/lib\/holdfast/);
-    deepEqual(await rememberedEpochs(bob), remembered, 'the old content is whole');
-    const told = (await cluster.events()).filter(({ kind }) => kind === 'agent.state-not-writable');
-    equal(told.length, 1, 'told once, though its neighbours ask it for promises all the time');
+    deepEqual(await rememberedEpochs(bob), remembered, 'the old content is intact');
+    const reported = (await cluster.events()).filter(({ kind }) => kind === 'agent.state-not-writable');
+    equal(reported.length, 1, 'reported once, though its neighbours ask it for promises all the time');
     ok(
       !(await cluster.observer.history(VIP)).some((line) => line.startsWith('bob')),
       'nothing was started without a durable epoch',
@@ -153,7 +153,7 @@ clusterTest(
 );
 
 clusterTest(
-  'the owner’s disk fills up: the group goes on, also after a restart of the agent and with a new document, and the full disk is reported',
+  'the owner’s disk fills up: the group keeps running, also after a restart of the agent and with a new document, and the full disk is reported',
   { document: null },
   async (cluster) => {
     const alice = cluster.host('alice');
@@ -175,7 +175,7 @@ clusterTest(
     const refusals = async () => (await cluster.status()).nodes.alice?.refusals;
     await until(async () => (await refusals())?.length === 0, {
       deadlineMs: 15_000,
-      what: 'alice to see that there is room',
+      what: 'alice to detect the free space',
     });
     await nothingLeft(cluster, cluster.host('bob'));
   },

@@ -1,5 +1,5 @@
 /**
- * Who takes over can take over, and what was away is used as soon as it is back.
+ * Only a node that can run a group takes it over, and a recovered node is used as soon as it is back.
  * Covers: node-agent/groups/obstacles node-agent/groups/runner node-agent/system/uplinks node-agent/system/address node-agent/resources/vip worker/decide/placement
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
@@ -7,7 +7,7 @@ import { setTimeout } from 'node:timers/promises';
 import { documentOf, type Host, monotonicMs, resources, until } from '../../index.ts';
 import { clusterTest, lasting, pidsOf, webClient } from '../steps.ts';
 
-/** Far above what it takes, and below the first pause after a failure. */
+/** Far above the normal duration, and below the first backoff after a failure. */
 const deadlineMs = 20_000;
 
 const servedBy = (...hosts: readonly string[]) => ({
@@ -42,8 +42,8 @@ clusterTest(
     await cluster.healthy();
     const bob = cluster.host('bob');
     await bob.cut('lan');
-    const told = await cluster.event('node.refuses', { node: 'bob' });
-    match(told.detail, /the link of eth0 is down/);
+    const refusal = await cluster.event('node.refuses', { node: 'bob' });
+    match(refusal.detail, /the link of eth0 is down/);
     const check = await cluster.product.cli(['status', '--check']);
     ok(check.code !== 0);
     match(check.stdout, /bob/);
@@ -52,23 +52,25 @@ clusterTest(
     const agent = cluster.product.agent(bob);
     await agent.stop('SIGTERM');
     await agent.start();
-    await lasting(5_000, 'longer than an obstacle takes to be told');
+    await lasting(5_000, 'longer than a blocker takes to be reported');
     const { refusals } = (await cluster.status()).nodes.bob ?? {};
     equal(refusals?.length, 1);
     await bob.mend('lan');
     await cluster.healthy();
     await cluster.event('node.accepts', { node: 'bob' });
-    const said = (await cluster.events()).filter(({ kind, node }) => /refuses|accepts/.test(kind) && node === 'bob');
+    const reported = (await cluster.events()).filter(
+      ({ kind, node }) => /refuses|accepts/.test(kind) && node === 'bob',
+    );
     deepEqual(
-      said.map(({ kind }) => kind),
+      reported.map(({ kind }) => kind),
       ['node.refuses', 'node.accepts'],
-      'an agent that starts anew neither takes it back nor says it again',
+      'a restarted agent neither clears nor repeats the refusal',
     );
   },
 );
 
 clusterTest(
-  'while no node has its cable, a document is refused for a mistake in it, and for nothing else',
+  'while no node has its cable, a document is refused for an error in it, and for nothing else',
   servedBy('alice', 'bob'),
   async (cluster) => {
     const hosts = cluster.names;
@@ -80,9 +82,9 @@ clusterTest(
       await cluster.lab.arbiter.writeFile(file, documentOf(hosts, [`      - vip: ${address}`, resources.server]));
       return await cluster.product.cli(['apply', file, '--yes']);
     };
-    const mistaken = await apply('{ address: 192.0.2.50/24, interface: eht0 }');
-    equal(mistaken.code, 65);
-    match(mistaken.stderr, /there is no interface eht0.*did you mean `eth0`/);
+    const invalid = await apply('{ address: 192.0.2.50/24, interface: eht0 }');
+    equal(invalid.code, 65);
+    match(invalid.stderr, /there is no interface eht0.*did you mean `eth0`/);
     const corrected = await apply('192.0.2.50/24');
     equal(corrected.code, 0, corrected.stderr);
     match(

@@ -64,7 +64,7 @@ for (const { release, how, parts } of upgrades)
     const client = await Client.start(lab.client, { kind: 'http', address: VIP });
     for (const part of parts) {
       const unit = part === 'coordinator' ? product.coordinator : product.agent(cluster.host(part));
-      await t.test(`${part} is upgraded: what runs goes on`, async () => {
+      await t.test(`${part} is upgraded: the group keeps running`, async () => {
         await client.nextAnswer(10_000);
         const sinceMs = monotonicMs();
         const before = await runs(cluster);
@@ -83,7 +83,7 @@ for (const { release, how, parts } of upgrades)
         deepEqual(client.failures.filter(({ sentMs }) => sentMs >= sinceMs).slice(0, 3), []);
       });
       if (part === (await cluster.why()).owner)
-        await t.test('the guard that took over takes the group away from an agent that is gone', async () => {
+        await t.test('the guard that took over fences the group when its agent dies', async () => {
           await unit.stop('SIGKILL');
           await nothingLeft(cluster, cluster.host(part));
           while ((await cluster.settled('running', { deadlineMs: 30_000 })) === part);
@@ -106,7 +106,7 @@ for (const { release, how, parts } of upgrades)
         await cluster.healthy();
       });
     }
-    await t.test('everything is of this version: a group gets another name and goes on', async () => {
+    await t.test('everything is of this version: a group is renamed without downtime', async () => {
       const renamed = documentOf(names, [resources.vip, resources.server], { group: 'shop' });
       await client.nextAnswer(10_000);
       const sinceMs = monotonicMs();

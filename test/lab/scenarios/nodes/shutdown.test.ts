@@ -41,7 +41,7 @@ async function allOn(cluster: Cluster, node: string): Promise<void> {
   for (const group of ['db', 'web']) await cluster.settled('running', { group, on: node, deadlineMs: 30_000 });
 }
 
-/** What happened to the groups after `since`, in order. */
+/** The group events after `since`, in order. */
 const steps = (events: readonly ClusterEvent[], since: number, kinds: readonly ClusterEvent['kind'][]) =>
   events
     .filter(({ seq, kind }) => seq > since && kinds.includes(kind))
@@ -103,7 +103,7 @@ test('a host that is shut down hands over the web server, then the database it c
   );
   match(await alice.readFile('/srv/database.log'), /^up\ndown \d+\n$/, 'it was stopped gracefully');
 
-  // nobody is left to take over: it stops all the same, in order and before the host is gone
+  // no node is left to take over: bob still stops the groups in order before it powers off
   since = (await everyEvent(cluster)).at(-1)?.seq ?? 0;
   await bob.exec(['systemctl', 'poweroff', '--no-block']);
   await off(bob);
@@ -157,7 +157,7 @@ test('a host that is shut down also stops paused groups and those on hold in ord
   await cluster.product.mustCli(['group', 'resume', '--all']);
   await allOn(cluster, 'bob');
 
-  // a database on hold, and a web server that is not: it does not lose its address first
+  // the database is on hold and the web server is not; the database still keeps its address until the web server stops
   await cluster.product.apply(document.replace('service: database', 'service: database, onFail: hold'));
   await allOn(cluster, 'bob');
   await bob.mustExec(['systemctl', 'kill', '--signal=SIGKILL', 'database.service']);
@@ -174,7 +174,7 @@ test('a host that is shut down also stops paused groups and those on hold in ord
   await assertNeverTwo(cluster);
 });
 
-test('what runs everywhere goes on without the agent: systemd restarts it as its unit says, until an agent does again', {
+test('an everywhere group keeps running without the agent: systemd applies its Restart= until an agent manages it again', {
   skip,
   timeout: 240_000,
 }, async () => {
@@ -193,19 +193,22 @@ test('what runs everywhere goes on without the agent: systemd restarts it as its
   await cluster.product.apply(`cluster: lab\nnodes: [alice]\ngroups:\n  ${everywhere}\n`);
   const shown = async (what: string) =>
     (await alice.mustExec(['systemctl', 'show', '--value', '-p', what, 'steady.service'])).trim();
-  const isUp = { deadlineMs: 30_000, what: 'it to run' };
+  const isUp = { deadlineMs: 30_000, what: 'the service to run' };
   await until(async () => (await shown('MainPID')) !== '0', isUp);
   const first = await shown('MainPID');
   const sinceMs = monotonicMs();
   await alice.mustExec(['systemctl', 'restart', 'holdfast.service']);
   await cluster.heard('alice', sinceMs);
-  deepEqual([await shown('MainPID'), await shown('Restart')], [first, 'no'], 'the next agent looks after it');
+  deepEqual([await shown('MainPID'), await shown('Restart')], [first, 'no'], 'the new agent manages the service');
   await alice.mustExec(['systemctl', 'stop', 'holdfast.service']);
   deepEqual([await shown('MainPID'), await shown('Restart')], [first, 'always']);
   await alice.mustExec(['systemctl', 'kill', '--signal=SIGKILL', 'steady.service']);
   await until(async () => !['0', first].includes(await shown('MainPID')), isUp);
   const second = await shown('MainPID');
   await alice.mustExec(['systemctl', 'start', 'holdfast.service']);
-  await until(async () => (await shown('Restart')) === 'no', { deadlineMs: 30_000, what: 'an agent to look after it' });
+  await until(async () => (await shown('Restart')) === 'no', {
+    deadlineMs: 30_000,
+    what: 'an agent to manage the service',
+  });
   equal(await shown('MainPID'), second);
 });

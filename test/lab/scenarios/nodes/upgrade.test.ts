@@ -27,19 +27,19 @@ import { nothingLeft, pidsOf, runningOnAlice, webClient } from '../steps.ts';
 const names = ['alice', 'bob'];
 const UNITS = ['holdfast', 'holdfast-guard'];
 
-/** As dpkg does it, but for its database: every file is another one, and then the package's own script runs. */
+/** Installs like dpkg, without its database: replaces every file, then runs postinst. */
 async function install(host: Host, { entries, scripts }: PackageSpec, before: string): Promise<void> {
   for (const entry of entries) {
     if ('directory' in entry || entry.path.startsWith('/usr/share/')) continue;
     await host.mustExec(['mkdir', '-p', dirname(entry.path)]);
-    // the directory's, not that of what a link there leads to
+    // resolve only the directory, so that a symlink is replaced and not followed
     const target = join(await host.path(dirname(entry.path)), basename(entry.path));
     if ('link' in entry) await symlink(entry.link, `${target}.new`);
     else if ('from' in entry) await host.mustExec(['cp', entry.from, `${entry.path}.new`]);
     else await writeFile(`${target}.new`, entry.content);
     await rename(`${target}.new`, target);
   }
-  // of this machine, which starts nothing that is installed
+  // this machine's policy-rc.d forbids starting installed services
   await host.writeFile('/usr/sbin/policy-rc.d', '#!/bin/sh\nexit 0\n', 0o755);
   await host.writeFile('/srv/postinst', scripts.postinst ?? '', 0o755);
   await host.mustExec(['/srv/postinst', 'configure', before], { deadlineMs: 60_000 });
@@ -59,7 +59,7 @@ async function state(cluster: Cluster, host: Host) {
     epoch,
     web: pidsOf(host, 'nginx'),
     mounts: await host.readFile('/proc/1/mounts'),
-    // the agents of today mark an address that goes with a lease
+    // current agents mark a leased address with these attributes
     addresses: addresses.replaceAll(/(?:valid_lft|preferred_lft|metric) \S+ */g, ''),
   };
 }
@@ -119,7 +119,7 @@ async function upgradeUnderLoad(earlier: Release): Promise<void> {
   const [, upgraded] = await upgradeTo(newer, '0.0.1');
   equal(upgraded === downgraded, keepsGuard, 'a guard is replaced unless it has the installed build');
 
-  // the new guard is one, when no agent comes after this
+  // the new guard fences the group when the agent hangs and is not restarted
   await alice.writeFile('/etc/systemd/system/holdfast.service.d/stay-down.conf', '[Service]\nRestart=no\n');
   await alice.mustExec(['systemctl', 'daemon-reload']);
   await alice.mustExec(['systemctl', 'kill', '--kill-whom=main', '--signal=SIGSTOP', 'holdfast.service']);

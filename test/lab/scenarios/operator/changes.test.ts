@@ -1,5 +1,5 @@
 /**
- * What an operator asks for while groups run: changes that interrupt, actions repeated, moves that cannot be, looking on.
+ * Operator commands on running groups: disruptive changes, repeated actions, impossible moves, and watching.
  * Covers: worker/decide/operations/actions worker/decide/documents/plan worker/decide/documents/members node-agent/groups/runner/declare schemas/wire/restarts worker/decide/operations cli/client/operation cli/commands/watch cli/commands/events cli/client/local
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
@@ -65,14 +65,17 @@ clusterTest(
     match(
       await cluster.product.mustCli(['apply', file]),
       /applied: lab is at revision 4/,
-      'what interrupts nothing needs no --yes',
+      'a non-disruptive change needs no --yes',
     );
     match((await cluster.product.cli(['apply', file])).stderr, /nothing changes/);
 
     await change(documentOf(names, lines), /web +settings +bob stops vip-192\.0\.2\.20; no restart/);
-    await until(() => cluster.observer.holders('192.0.2.20').length === 0, { deadlineMs: 15_000, what: 'it to go' });
+    await until(() => cluster.observer.holders('192.0.2.20').length === 0, {
+      deadlineMs: 15_000,
+      what: 'the address to be removed',
+    });
     await cluster.settled('running', { on: 'bob' });
-    deepEqual(pidsOf(cluster.host('bob'), 'nginx'), nginx, 'what stands after it was not restarted');
+    deepEqual(pidsOf(cluster.host('bob'), 'nginx'), nginx, 'the later resources were not restarted');
 
     await change(`cluster: lab\nnodes: [alice, bob, carol]\n`, /web +removed +bob stops it/);
     for (const address of [VIP, '192.0.2.20'])
@@ -84,7 +87,7 @@ clusterTest(
       deadlineMs: 10_000,
       what: 'the group to go',
     });
-    // a group of the same name goes on above the epochs of the one that was removed
+    // a group of the same name continues above the epochs of the one that was removed
     await cluster.product.apply(documentOf(names, lines));
     await cluster.settled('running');
     ok(((await cluster.status()).groups.web?.epoch ?? 0) > (before.epochs.web ?? 0) + 1);
@@ -153,10 +156,10 @@ test('a move to a node that cannot take the group is refused with every reason, 
   });
   await runningOnAlice(cluster);
   const before = await memoryOf(cluster);
-  const refused = async (to: string, ...says: RegExp[]) => {
+  const refused = async (to: string, ...expected: RegExp[]) => {
     const { code, stderr } = await cluster.product.cli(['move', 'web', '--to', to]);
     equal(code, 1, stderr);
-    for (const text of says) match(stderr, text);
+    for (const text of expected) match(stderr, text);
   };
   await refused('alice', /web already runs on alice/);
   await refused('dora', /no node dora in the configuration; there are: alice, bob, carol/);
@@ -201,21 +204,21 @@ clusterTest(
       await follow(['events', '--follow', '--json'], (line) => events.push(JSON.parse(line) as ClusterEvent)),
       await follow(['watch'], (line) => changes.push(line)),
     ];
-    const told = (what: string, condition: () => boolean) => until(condition, { deadlineMs: 20_000, what });
-    await told('the first status', () => seen.length > 0 && changes.length > 0);
+    const waitFor = (what: string, condition: () => boolean) => until(condition, { deadlineMs: 20_000, what });
+    await waitFor('the first status', () => seen.length > 0 && changes.length > 0);
     await cluster.product.mustCli(['move', 'web', '--to', 'bob']);
     const runsOn = (node: string) => () =>
       seen.at(-1)?.groups.web?.owner === node && seen.at(-1)?.groups.web?.state === 'running';
-    await told('the move in the stream of statuses', runsOn('bob'));
-    await told('the move among the events', () =>
+    await waitFor('the move in the stream of statuses', runsOn('bob'));
+    await waitFor('the move among the events', () =>
       events.some((event) => event.kind === 'group.granted' && event.node === 'bob'),
     );
-    await told('the move as a line', () => changes.some((line) => /group web: .*running on bob/.test(line)));
+    await waitFor('the move as a line', () => changes.some((line) => /group web: .*running on bob/.test(line)));
     await cluster.product.restartCoordinator('SIGKILL');
     await cluster.healthy();
     await cluster.product.mustCli(['move', 'web', '--to', 'carol']);
-    await told('the second move in the stream of statuses', runsOn('carol'));
-    await told(
+    await waitFor('the second move in the stream of statuses', runsOn('carol'));
+    await waitFor(
       'the restart and the second move among the events',
       () =>
         ['coordinator.started', 'group.granted'].every((kind) => events.some((event) => event.kind === kind)) &&
@@ -230,18 +233,18 @@ clusterTest(
     const stored = (await everyEvent(cluster))
       .map((event) => event.seq)
       .filter((seq) => seq >= (seqs[0] ?? 0) && seq <= (seqs.at(-1) ?? 0));
-    deepEqual(seqs, stored, 'no event is left out');
+    deepEqual(seqs, stored, 'no event is missing');
     for (const object of [...seen, ...events]) ok(/^holdfast\/(status|event)\/v1$/.test(Reflect.get(object, 'schema')));
     for (const stream of streams) {
-      ok(stream.running, `${stream.argv.join(' ')} goes on`);
+      ok(stream.running, `${stream.argv.join(' ')} keeps running`);
       stream.kill('SIGINT');
-      equal((await stream.exited).code, 0, `${stream.argv.join(' ')} ends in order when interrupted`);
+      equal((await stream.exited).code, 0, `${stream.argv.join(' ')} exits cleanly when interrupted`);
     }
   },
 );
 
 clusterTest(
-  'while the coordinator is away, status and why on a node show what its agent knows, and say so',
+  'while the coordinator is away, status and why on a node show its agent’s local view, and say so',
   { timeoutMs: 60_000 },
   async (cluster) => {
     const owner = cluster.host(await cluster.settled('running'));

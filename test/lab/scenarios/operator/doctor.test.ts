@@ -1,5 +1,5 @@
 /**
- * The doctor on real hosts: what is broken is named with its fix, the fix is carried out as it stands, and the doctor is content.
+ * `doctor` on real hosts: it reports each fault with a fix, the fix is run verbatim, and the finding clears.
  * Covers: cli/doctor cli/commands/doctor docs/units.md
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
@@ -35,8 +35,8 @@ interface Report {
   readonly findings: readonly Finding[];
 }
 
-/** Runs the doctor on a host; with the administrator's token unless it is to look at the node alone. */
-async function examine(cluster: Cluster, host: Host, args: readonly string[] = [], alone = false): Promise<Report> {
+/** Runs the doctor on a host; with the administrator's token unless it is to check the node alone. */
+async function runDoctor(cluster: Cluster, host: Host, args: readonly string[] = [], alone = false): Promise<Report> {
   const { product, lab } = cluster;
   const token = (await lab.arbiter.readFile(`${product.dataDir}/admin.token`)).trim();
   const env = alone ? {} : { HOLDFAST_TOKEN: token };
@@ -47,10 +47,10 @@ async function examine(cluster: Cluster, host: Host, args: readonly string[] = [
   return { exit: done.code, findings };
 }
 
-/** Of the machine that the laboratory runs on, not of its hosts; and the laboratory starts agents without a unit. */
+/** Ignored checks: they concern the underlying machine, or fail because the laboratory runs agents without a unit. */
 const OF_THE_MACHINE: readonly Finding['check'][] = ['virtual-machine', 'clock', 'guard', 'agent'];
 
-function wrong({ findings }: Report): Finding[] {
+function problems({ findings }: Report): Finding[] {
   return findings.filter(({ level, check }) => level !== 'ok' && !OF_THE_MACHINE.includes(check));
 }
 
@@ -58,7 +58,7 @@ const shown = (findings: readonly Finding[]) =>
   findings.map(({ check, subject, detail }) => `${check} ${subject}: ${detail}`);
 
 clusterTest(
-  'things are broken one by one: the doctor names each with its fix, and finds nothing more once that is done',
+  'faults are injected one by one: doctor reports each with its fix, and the fix clears the finding',
   {
     hosts: names,
     init: 'systemd',
@@ -76,56 +76,58 @@ clusterTest(
     await cluster.settled('running', { on: 'alice', deadlineMs: 60_000 });
     await cluster.healthy('web', 40_000);
 
-    /** A node looks again within seconds at what it has refused. */
-    const content = async (host: Host) => {
+    /** Waits until there are no findings. A node rechecks its refusals within seconds. */
+    const waitForNoFindings = async (host: Host) => {
       let left: string[] = [];
-      const isContent = async () => {
-        left = shown(wrong(await examine(cluster, host)));
+      const hasNoFindings = async () => {
+        left = shown(problems(await runDoctor(cluster, host)));
         return left.length === 0;
       };
-      await until(isContent, { deadlineMs: 20_000, what: 'the doctor to be content' }).catch(() => deepEqual(left, []));
+      await until(hasNoFindings, { deadlineMs: 20_000, what: 'doctor to report no findings' }).catch(() =>
+        deepEqual(left, []),
+      );
     };
-    /** Breaks it, has it found, mends it. */
-    const ailment = async (
+    /** Injects a fault, asserts the finding, and applies the fix. */
+    const faultTest = async (
       what: string,
       options: {
         host?: Host;
         breaks: () => Promise<unknown>;
         finding: { check: Finding['check']; subject: string; detail: RegExp; fix: RegExp; level?: Finding['level'] };
-        /** How the fix is carried out; left out: as a command on the host. */
-        mends?: (fix: string) => Promise<unknown>;
+        /** Applies the fix. Default: runs it as a command on the host. */
+        repairs?: (fix: string) => Promise<unknown>;
       },
     ) =>
       t.test(what, async () => {
         const { host = bob, finding } = options;
         await options.breaks();
-        const report = await examine(cluster, host);
+        const report = await runDoctor(cluster, host);
         const found = report.findings.find(
           ({ check, detail }) => check === finding.check && finding.detail.test(detail),
         );
-        ok(found !== undefined, `${finding.detail} among ${shown(wrong(report)).join('\n')}`);
+        ok(found !== undefined, `${finding.detail} among ${shown(problems(report)).join('\n')}`);
         equal(found.subject, finding.subject);
         equal(found.level, finding.level ?? 'error');
         match(found.fix ?? '', finding.fix);
         ok(report.exit === 2 || finding.level === 'warning', `exit code ${report.exit}`);
-        await (options.mends ?? ((fix) => host.mustExec(['sh', '-c', fix])))(found.fix ?? '');
-        await content(host);
+        await (options.repairs ?? ((fix) => host.mustExec(['sh', '-c', fix])))(found.fix ?? '');
+        await waitForNoFindings(host);
       });
 
-    await t.test('nothing is broken: nothing is named, on the owner and on the other', async () => {
-      await content(alice);
-      await content(bob);
-      const here = (await examine(cluster, alice)).findings.find(({ check }) => check === 'addresses');
+    await t.test('a healthy cluster has no findings on the owner or the standby', async () => {
+      await waitForNoFindings(alice);
+      await waitForNoFindings(bob);
+      const here = (await runDoctor(cluster, alice)).findings.find(({ check }) => check === 'addresses');
       match(here?.detail ?? '', /is on eth0 here, and nobody else answers for it/);
-      const there = (await examine(cluster, bob)).findings.find(({ check }) => check === 'addresses');
+      const there = (await runDoctor(cluster, bob)).findings.find(({ check }) => check === 'addresses');
       match(there?.detail ?? '', new RegExp(`${lanMac(alice)} answers for ${VIP} on eth0, while alice runs the group`));
-      equal((await cluster.status()).groups.web?.epoch, 1, 'looking has disturbed nothing');
+      equal((await cluster.status()).groups.web?.epoch, 1, 'doctor has disturbed nothing');
     });
 
     await t.test(
-      'without a token the node is looked at alone, and what only the coordinator knows is unknown',
+      'without a token only the node is checked, and checks that need the coordinator are unknown',
       async () => {
-        const report = await examine(cluster, bob, [], true);
+        const report = await runDoctor(cluster, bob, [], true);
         const address = report.findings.find(({ check }) => check === 'addresses');
         equal(address?.level, 'unknown');
         match(address?.detail ?? '', /cannot be told: the coordinator was not asked/);
@@ -134,7 +136,7 @@ clusterTest(
     );
 
     const policy = `${stateDir}/policy.yaml`;
-    await ailment('a line of the policy is missing', {
+    await faultTest('a line of the policy is missing', {
       breaks: async () => {
         const text = await bob.readFile(policy);
         await bob.writeFile(policy, text.replace(/^ {2}service:.*$/m, '  service: [other.service]'), 0o644);
@@ -145,13 +147,13 @@ clusterTest(
         detail: /policy\.yaml:\d+: unit "nginx\.service" is not allowed/,
         fix: /^holdfast policy allow service=nginx\.service$/,
       },
-      mends: async (fix) => {
+      repairs: async (fix) => {
         await bob.mustExec(['sh', '-c', `PATH=${dirname(cluster.product.binary)}:$PATH; ${fix}`]);
         await cluster.healthy('web', 30_000);
       },
     });
 
-    await ailment('the package with an OCF agent is missing', {
+    await faultTest('the package with an OCF agent is missing', {
       breaks: () => bob.mustExec(['mv', '/usr/lib/ocf/resource.d/heartbeat/Dummy', '/srv/Dummy']),
       finding: {
         check: 'packages',
@@ -159,16 +161,16 @@ clusterTest(
         detail: /not installed/,
         fix: /^apt-get install resource-agents$/,
       },
-      mends: () => bob.mustExec(['mv', '/srv/Dummy', '/usr/lib/ocf/resource.d/heartbeat/Dummy']),
+      repairs: () => bob.mustExec(['mv', '/srv/Dummy', '/usr/lib/ocf/resource.d/heartbeat/Dummy']),
     });
 
-    await ailment('a program for file systems is missing', {
+    await faultTest('a program for file systems is missing', {
       breaks: () => bob.mustExec(['mv', '/usr/sbin/blkid', '/srv/blkid']),
       finding: { check: 'packages', subject: 'blkid', detail: /is not installed/, fix: /^apt-get install util-linux$/ },
-      mends: () => bob.mustExec(['mv', '/srv/blkid', '/usr/sbin/blkid']),
+      repairs: () => bob.mustExec(['mv', '/srv/blkid', '/usr/sbin/blkid']),
     });
 
-    await ailment('the unit is enabled at boot', {
+    await faultTest('the unit is enabled at boot', {
       breaks: () => bob.mustExec(['systemctl', 'enable', 'nginx.service']),
       finding: {
         check: 'units',
@@ -178,12 +180,12 @@ clusterTest(
       },
     });
 
-    await ailment('the unit is masked', {
+    await faultTest('the unit is masked', {
       breaks: () => bob.mustExec(['systemctl', 'mask', 'nginx.service']),
       finding: { check: 'units', subject: 'web/nginx', detail: /is masked/, fix: /^systemctl unmask nginx\.service$/ },
     });
 
-    await ailment('a line of /etc/fstab mounts it at boot', {
+    await faultTest('a line of /etc/fstab mounts the file system at boot', {
       breaks: async () => {
         await bob.writeFile('/etc/fstab', `# of the machine\n/dev/shared0 ${place} ext4 defaults 0 2\n`);
         await bob.mustExec(['systemctl', 'daemon-reload']);
@@ -196,7 +198,7 @@ clusterTest(
       },
     });
 
-    await ailment('a mount unit mounts it at boot', {
+    await faultTest('a mount unit mounts the file system at boot', {
       breaks: async () => {
         await bob.writeFile(
           '/etc/systemd/system/srv-www.mount',
@@ -214,7 +216,7 @@ clusterTest(
     });
 
     const number = (await bob.mustExec(['stat', '-c', '%Hr %Lr', '/dev/shared0'])).trim().split(' ');
-    await ailment('the device is not there', {
+    await faultTest('the device is not there', {
       breaks: () => bob.mustExec(['rm', '/dev/shared0']),
       finding: {
         check: 'mounts',
@@ -222,10 +224,10 @@ clusterTest(
         detail: /the device \/dev\/shared0 is not there/,
         fix: /lsblk/,
       },
-      mends: () => bob.mustExec(['mknod', '/dev/shared0', 'b', ...number]),
+      repairs: () => bob.mustExec(['mknod', '/dev/shared0', 'b', ...number]),
     });
 
-    await ailment('announcements of others are dropped', {
+    await faultTest('announcements of others are dropped', {
       breaks: () => bob.mustExec(['sysctl', '-w', `net.ipv4.conf.${lanInterface}.drop_gratuitous_arp=1`]),
       finding: {
         check: 'network-settings',
@@ -236,7 +238,7 @@ clusterTest(
       },
     });
 
-    await ailment('the state directory can be written by others', {
+    await faultTest('the state directory can be written by others', {
       breaks: () => bob.mustExec(['chmod', '777', stateDir]),
       finding: {
         check: 'state-directory',
@@ -244,7 +246,7 @@ clusterTest(
         detail: /can be written by group or others/,
         fix: /^chmod go-w /,
       },
-      mends: async (fix) => {
+      repairs: async (fix) => {
         await bob.mustExec(['sh', '-c', fix]);
         await cluster.healthy('web', 30_000);
       },
@@ -254,7 +256,7 @@ clusterTest(
       await client.mustExec(['ip', 'address', 'delete', `${VIP}/24`, 'dev', lanInterface]);
     };
     const arrives = () => client.mustExec(['ip', 'address', 'add', `${VIP}/24`, 'dev', lanInterface]);
-    await ailment('a stranger has the address too', {
+    await faultTest('a foreign host has the address too', {
       host: alice,
       breaks: arrives,
       finding: {
@@ -263,10 +265,10 @@ clusterTest(
         detail: new RegExp(`is on eth0 here, and ${lanMac(client)} answers for it too`),
         fix: new RegExp(`on the machine with the hardware address ${lanMac(client)}: ip address delete ${VIP}`),
       },
-      mends: leaves,
+      repairs: leaves,
     });
     await cluster.product.mustCli(['group', 'stop', 'web', '--wait', '60s']);
-    await ailment('a stranger has the address, and no node', {
+    await faultTest('a foreign host has the address, and no node', {
       breaks: arrives,
       finding: {
         check: 'addresses',
@@ -274,13 +276,13 @@ clusterTest(
         detail: /in use on the segment of eth0 by .*no node runs the group/,
         fix: /^on the machine/,
       },
-      mends: leaves,
+      repairs: leaves,
     });
     await t.test(
       'an agent that does not run is named on its node and in the cluster, and runs as the documented unit',
       async () => {
         await cluster.product.agent(bob).stop('SIGTERM');
-        const report = await examine(cluster, bob);
+        const report = await runDoctor(cluster, bob);
         ok(
           report.findings.some(
             ({ check, level, detail }) => check === 'agent' && level === 'error' && /takes no group/.test(detail),
@@ -288,7 +290,7 @@ clusterTest(
         );
         await until(
           async () => {
-            const { findings } = await examine(cluster, cluster.host('alice'), [
+            const { findings } = await runDoctor(cluster, cluster.host('alice'), [
               '--cluster-only',
               '--url',
               cluster.product.url,
@@ -313,13 +315,13 @@ clusterTest(
           await bob.mustExec(['systemctl', 'start', name]);
           await cluster.event('agent.started', { node: 'bob' });
           await until(
-            async () => !(await examine(cluster, bob)).findings.some(({ detail }) => /takes no group/.test(detail)),
+            async () => !(await runDoctor(cluster, bob)).findings.some(({ detail }) => /takes no group/.test(detail)),
             {
               deadlineMs: 20_000,
               what: 'the agent to answer',
             },
           );
-          return (await examine(cluster, bob)).findings.filter(({ check }) => check === 'agent');
+          return (await runDoctor(cluster, bob)).findings.filter(({ check }) => check === 'agent');
         };
         const bad = await run(
           'ha.service',
@@ -327,7 +329,7 @@ clusterTest(
             .replace(/^(KillMode|Delegate|RestartSec)=.*$/gm, '')
             .replace('Restart=always', 'Restart=on-failure\nRestartSec=5s'),
         );
-        const said = shown(bad).join('\n');
+        const output = shown(bad).join('\n');
         for (const part of [
           /KillMode=control-group/,
           /Delegate= is off/,
@@ -336,12 +338,12 @@ clusterTest(
           /does not start at boot/,
           /is not called holdfast\.service/,
         ])
-          match(said, part);
+          match(output, part);
         for (const { fix = '', detail } of bad)
           if (!/is not called/.test(detail)) await bob.mustExec(['sh', '-c', fix]);
         await until(
           async () => {
-            const { findings } = await examine(cluster, bob);
+            const { findings } = await runDoctor(cluster, bob);
             const left = shown(findings.filter(({ check, level }) => check === 'agent' && level !== 'ok'));
             return left.length === 1 && /is not called/.test(left[0] ?? '');
           },
@@ -356,9 +358,9 @@ clusterTest(
         deepEqual(shown(await run('holdfast.service', own)), [
           'agent agent: runs as holdfast.service, and is started again whenever it ends',
         ]);
-        await until(async () => wrong(await examine(cluster, bob)).length === 0, {
+        await until(async () => problems(await runDoctor(cluster, bob)).length === 0, {
           deadlineMs: 30_000,
-          what: 'the doctor to be content',
+          what: 'doctor to report no findings',
         });
       },
     );

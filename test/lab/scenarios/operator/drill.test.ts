@@ -1,5 +1,6 @@
 /**
- * A drill tells what an outage of the coordinator would cost, and costs nothing itself: a client asks every 20 ms, while a voter's LAN is cut.
+ * A drill predicts the effect of a coordinator outage without downtime: a client polls every 20 ms while a voter's LAN
+ * is cut.
  * Covers: worker/decide/operations/drill node-agent/leases/keeper/drill node-agent/agent/drills cli/commands/drill cli/text/drill
  */
 import { deepEqual, equal, match } from 'node:assert/strict';
@@ -35,7 +36,7 @@ async function drill(cluster: Cluster, meanwhile: (begun: Operation) => Promise<
   return { code, operation: JSON.parse(stdout) as Operation };
 }
 
-/** The node takes questions of others on its LAN alone, so that a cut cable there keeps its promises away. */
+/** Makes the node accept promise requests only on its LAN, so that cutting that cable blocks its promises. */
 async function onlyByLan(cluster: Cluster, host: Host): Promise<void> {
   const file = `${stateDir}/node.json`;
   const node = JSON.parse(await host.readFile(file)) as object;
@@ -48,7 +49,7 @@ async function onlyByLan(cluster: Cluster, host: Host): Promise<void> {
 }
 
 clusterTest(
-  'a drill finds what an outage of the coordinator would stop, no client notices it, and then a real outage does just that',
+  'a drill finds the groups that an outage of the coordinator would stop, no client notices it, and then a real outage does just that',
   { ...served(), timeoutMs: 400_000 },
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);

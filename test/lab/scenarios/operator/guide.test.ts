@@ -12,11 +12,11 @@ import { pattern, plain, type Step, stepsOf } from '../walk.ts';
 
 const HOSTS = ['coordinator', 'alice', 'bob'];
 const env = { HOME: '/root', PATH: '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin', NO_COLOR: '1', LC_ALL: 'C.UTF-8' };
-/** What only looks may be looked at again until it shows what it should. */
-const LOOKS = /^(?:holdfast (?:status|why|events|version|doctor)|curl)\b/;
+/** Read-only commands, which may be retried until their output matches. */
+const READ_ONLY = /^(?:holdfast (?:status|why|events|version|doctor)|curl)\b/;
 
 for (const document of ['README.md', 'docs/guide.md'])
-  test(`${document} leads where it says, step by step`, {
+  test(`${document} works as written, step by step`, {
     skip: labUnavailable() ?? false,
     timeout: 300_000,
   }, async (t) => {
@@ -30,7 +30,7 @@ for (const document of ['README.md', 'docs/guide.md'])
       await installNginx(lab.host(host));
     }
 
-    /** By node, as `cluster create` printed them: the reader pastes them in place of TOKEN. */
+    /** Join tokens by node, as `cluster create` printed them: the reader pastes them in place of TOKEN. */
     const tokens = new Map<string, string>();
 
     async function attempt(host: string, script: string): Promise<Finished> {
@@ -45,14 +45,14 @@ for (const document of ['README.md', 'docs/guide.md'])
       return done.stdout;
     }
 
-    /** Looks again and again, until it is as it should be or the time is up. @returns what was seen last. */
-    async function look(host: string, script: string, expected: RegExp): Promise<string> {
+    /** Polls until the output matches or the deadline passes. @returns the last output. */
+    async function poll(host: string, script: string, expected: RegExp): Promise<string> {
       let seen = '';
-      const looked = async () => {
+      const matches = async () => {
         seen = (await attempt(host, script)).stdout;
         return expected.test(`${plain(seen)}\n`);
       };
-      await until(looked, { deadlineMs: 30_000, what: 'what the document shows' }).catch((error: unknown) => {
+      await until(matches, { deadlineMs: 30_000, what: 'the documented output' }).catch((error: unknown) => {
         if (!(error instanceof DeadlineError)) throw error;
       });
       return seen;
@@ -87,7 +87,7 @@ for (const document of ['README.md', 'docs/guide.md'])
           );
           return;
         case 'runs':
-          await look('coordinator', 'holdfast status', new RegExp(`^${first} running ${second} `, 'm'));
+          await poll('coordinator', 'holdfast status', new RegExp(`^${first} running ${second} `, 'm'));
           match(plain(await type('coordinator', 'holdfast status')), new RegExp(`^${first} running ${second} `, 'm'));
           return;
         default:
@@ -107,13 +107,13 @@ for (const document of ['README.md', 'docs/guide.md'])
           return;
         case 'commands': {
           const { hosts, script, shown } = step;
-          const looksOnly = script
+          const isReadOnly = script
             .trim()
             .split('\n')
-            .every((line) => LOOKS.test(line));
+            .every((line) => READ_ONLY.test(line));
           const expected = pattern(shown ?? '…');
           for (const host of hosts) {
-            const seen = looksOnly ? await look(host, script, expected) : await type(host, script);
+            const seen = isReadOnly ? await poll(host, script, expected) : await type(host, script);
             match(`${plain(seen)}\n`, expected, `on ${host}:\n${script}\nshows\n${seen}`);
           }
           return;

@@ -1,5 +1,5 @@
 /**
- * Hands off: what people paused or put into maintenance is left exactly as it is, shown as it is, and mended when that ends.
+ * Paused groups and nodes in maintenance are unmanaged: their state is reported, but repaired only afterwards.
  * Covers: worker/decide/operations/pause-actions worker/decide/leases/maintenance node-agent/groups/runner/unmanaged node-agent/groups/runner cli/commands/pause
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
@@ -30,7 +30,7 @@ import {
 } from '../steps.ts';
 
 const { leaseMs, renewMs } = LEASE_PROFILES.default;
-/** A lease and two renewals: whatever was going to happen by itself has happened. */
+/** A lease and two renewals: long enough for any automatic reaction to finish. */
 const SETTLED_MS = leaseMs + 2 * renewMs;
 const OTHER = '192.0.2.20';
 
@@ -47,7 +47,7 @@ async function breakEverything(cluster: Cluster, alice: Host): Promise<void> {
   await alice.mustExec(['ip', 'address', 'delete', `${VIP}/32`, 'dev', 'eth0']);
   await until(async () => (await statesOf(cluster))?.every((state) => state === 'failed'), {
     deadlineMs: 15_000,
-    what: 'the status to show what is down',
+    what: 'the status to show the failed resources',
   });
 }
 
@@ -61,7 +61,7 @@ async function leftBroken(cluster: Cluster, alice: Host): Promise<void> {
 }
 
 /** @returns how long it took until a client was answered, ms. */
-async function mended(cluster: Cluster, client: Client): Promise<number> {
+async function repaired(cluster: Cluster, client: Client): Promise<number> {
   const fromMs = monotonicMs();
   const { answeredMs, text } = await client.nextAnswer(10_000, fromMs);
   equal(text, 'alice');
@@ -81,9 +81,9 @@ clusterTest(
     const { product } = cluster;
     equal((await checked(cluster)).code, 0);
 
-    const unsaid = await product.cli(['group', 'pause', 'web']);
-    equal(unsaid.code, 64);
-    match(unsaid.stderr, /say why with --reason/);
+    const withoutReason = await product.cli(['group', 'pause', 'web']);
+    equal(withoutReason.code, 64);
+    match(withoutReason.stderr, /say why with --reason/);
     await product.mustCli(['group', 'pause', 'web', '--reason', 'a new disk', '--for', '10m']);
     equal((await cluster.status()).groups.web?.paused?.reason, 'a new disk');
     const warned = await checked(cluster);
@@ -91,12 +91,12 @@ clusterTest(
     match(warned.line, /paused/);
     await cluster.settled('running', { on: 'alice' });
 
-    // what runs is left alone by the next agent, too
+    // a restarted agent leaves the running resources alone too
     const nginx = pidsOf(alice, 'nginx');
     await restartAgent(cluster, alice);
     await until(async () => (await statesOf(cluster))?.every((state) => state === 'running'), {
       deadlineMs: 10_000,
-      what: 'the next agent to see what runs',
+      what: 'the next agent to probe the running resources',
     });
     deepEqual(pidsOf(alice, 'nginx'), nginx);
 
@@ -110,19 +110,19 @@ clusterTest(
     equal(refused.code !== 0, true);
     match(refused.stderr, /holdfast group resume web/);
     await product.mustCli(['group', 'resume', 'web']);
-    t.diagnostic(`answered ${await mended(cluster, client)} ms after the resume`);
+    t.diagnostic(`answered ${await repaired(cluster, client)} ms after the resume`);
 
-    // it ends by itself
+    // a pause expires
     await product.mustCli(['group', 'pause', 'web', '--reason', 'short', '--for', '9s']);
     const pausedMs = monotonicMs();
     await breakEverything(cluster, alice);
     const { answeredMs } = await client.nextAnswer(20_000);
     const afterMs = answeredMs - pausedMs;
-    ok(afterMs >= 8_500 && afterMs < 13_000, `mended ${afterMs} ms after a pause of 9 s began`);
+    ok(afterMs >= 8_500 && afterMs < 13_000, `repaired ${afterMs} ms after a pause of 9 s began`);
     match((await cluster.event('group.resumed', { group: 'web' })).detail, /ended by itself \(short\)/);
-    await mended(cluster, client);
+    await repaired(cluster, client);
 
-    // all of them at once
+    // all groups at once
     await product.mustCli(['group', 'pause', '--all', '--reason', 'the switch']);
     const { groups } = await cluster.status();
     deepEqual(
@@ -155,7 +155,7 @@ clusterTest(
     await cluster.product.apply(`${web}  other:\n    on: [alice, bob]\n    resources:\n      - vip: ${OTHER}/24\n`);
     await cluster.settled('running', { group: 'other', on: 'bob' });
     await cluster.settled('running', { group: 'web', on: 'alice' });
-    deepEqual(pidsOf(alice, 'nginx'), nginx, 'what runs was left running');
+    deepEqual(pidsOf(alice, 'nginx'), nginx, 'nginx was left running');
     match(await cluster.product.mustCli(['status']), /alice is in maintenance .*new memory/);
     equal((await checked(cluster)).code, 1);
     await breakEverything(cluster, alice);
@@ -164,7 +164,7 @@ clusterTest(
     ok(refused.code !== 0);
     match(refused.stderr, /maintenance/);
     await cluster.product.mustCli(['node', 'ready', 'alice']);
-    await mended(cluster, client);
+    await repaired(cluster, client);
     await cluster.product.mustCli(['move', 'other', '--to', 'alice', '--wait', '30s']);
     await cluster.settled('running', { group: 'other', on: 'alice' });
     await client.stop();
@@ -186,7 +186,7 @@ clusterTest(
     await nothingLeft(cluster, alice, 15_000);
     const goneMs = monotonicMs() - pausedMs;
     ok(goneMs > 10_000, `it was stopped at the end of the pause, ${goneMs} ms after it began`);
-    equal((await checked(cluster)).code, 3, 'a monitor is told that nothing is known');
+    equal((await checked(cluster)).code, 3, '`status --check` reports unknown');
     const backMs = monotonicMs();
     await cluster.product.startCoordinator();
     await client.nextAnswer(40_000, backMs);
@@ -199,7 +199,7 @@ clusterTest(
 );
 
 clusterTest(
-  'all groups are paused, then all networks and the owner’s agent go down: the same processes go on',
+  'all groups are paused, then all networks and the owner’s agent go down: the same processes keep running',
   { document: requiringUplink, timeoutMs: 180_000 },
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);
@@ -209,7 +209,7 @@ clusterTest(
       deepEqual([pidsOf(alice, 'nginx'), cluster.observer.holders(VIP)], [nginx, ['alice']], what);
     };
     const cutAll = () => Promise.all(names.map((name) => cluster.host(name).cut()));
-    const mendAll = () => Promise.all(names.map((name) => cluster.host(name).mend()));
+    const repairAll = () => Promise.all(names.map((name) => cluster.host(name).mend()));
 
     await step(t, 'a new switch', async () => {
       await product.mustCli(['group', 'pause', '--all', '--reason', 'new switch']);
@@ -217,7 +217,7 @@ clusterTest(
       await cutAll();
       await lasting(SETTLED_MS, 'a lease and two renewals');
       runsOn('while every cable is out');
-      await mendAll();
+      await repairAll();
       await backAndReady(cluster, 'alice');
       await cluster.settled('running', { on: 'alice' });
     });
@@ -226,14 +226,14 @@ clusterTest(
       await alice.cut();
       await product.mustCli(['group', 'resume', '--all']);
       await lasting(SETTLED_MS, 'a lease and two renewals');
-      runsOn('it has not heard that the pause is over');
+      runsOn('the owner has not learned that the pause is over');
       match(
         (await cluster.status()).groups.web?.reason ?? '',
         /alice is lost and may still run it, as it has not heard that the pause is over/,
       );
       await alice.mend();
       await cluster.settled('running', { on: 'alice', deadlineMs: 20_000 });
-      runsOn('nobody has taken it');
+      runsOn('no other node has taken the group');
       equal((await cluster.status()).groups.web?.epoch, 1);
     });
 
@@ -247,11 +247,15 @@ clusterTest(
       await product.agent(alice).start();
       await cluster.settled('running', { on: 'alice', deadlineMs: 30_000 });
       await product.mustCli(['node', 'ready', 'alice']);
-      runsOn('the next agent goes on with it');
+      runsOn('the new agent adopts the group');
     });
 
-    await step(t, 'afterwards it is taken over as ever', async () => {
-      equal((await cluster.status()).groups.web?.cutOff, undefined, 'the owner has heard that the maintenance is over');
+    await step(t, 'afterwards the group fails over normally', async () => {
+      equal(
+        (await cluster.status()).groups.web?.cutOff,
+        undefined,
+        'the owner has learned that the maintenance is over',
+      );
       await alice.cut();
       await cluster.settled('running', { on: 'bob', deadlineMs: 30_000 });
       await alice.mend();
@@ -260,7 +264,7 @@ clusterTest(
 );
 
 clusterTest(
-  'a paused group goes on by promises through an outage: it is repaired when the coordinator is back, not when the pause ends',
+  'a paused group continues on promises through an outage: it is repaired when the coordinator is back, not when the pause ends',
   { document: web, timeoutMs: 120_000 },
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);
@@ -275,9 +279,9 @@ clusterTest(
       deadlineMs: 30_000,
       what: 'the pause to be over, and a lease',
     });
-    deepEqual([pidsOf(alice, 'nginx'), cluster.observer.holders(VIP)], [[], []], 'only looked at');
+    deepEqual([pidsOf(alice, 'nginx'), cluster.observer.holders(VIP)], [[], []], 'the resources are only monitored');
     await cluster.product.startCoordinator();
-    t.diagnostic(`answered ${await mended(cluster, client)} ms after the coordinator was back`);
+    t.diagnostic(`answered ${await repaired(cluster, client)} ms after the coordinator was back`);
     match((await cluster.event('group.resumed', { group: 'web' })).detail, /ended by itself \(short\)/);
     await cluster.event('agent.lives-on-promises', { node: 'alice', group: 'web' });
     await client.stop();
@@ -302,9 +306,9 @@ clusterTest(
     const critical = await checked(cluster);
     equal(critical.code, 2, critical.line);
     match(critical.line, /CRITICAL.*not served/);
-    const said = await cluster.product.mustCli(['status']);
-    match(said, /web is waiting: .*paused until .*careful/);
-    match(said, /nobody takes it over meanwhile -> holdfast group resume web/);
+    const output = await cluster.product.mustCli(['status']);
+    match(output, /web is waiting: .*paused until .*careful/);
+    match(output, /nobody takes it over meanwhile -> holdfast group resume web/);
     ok(monotonicMs() - pausedMs < 15_500, 'the pause still lasted');
     const { answeredMs, text } = await client.nextAnswer(20_000);
     const afterMs = answeredMs - pausedMs;

@@ -1,5 +1,5 @@
 /**
- * What is wrong in a document or on a command line is refused with its place and its reason, and nothing that runs is touched.
+ * An invalid document or command line is refused with the location and the reason, and running groups are untouched.
  * Covers: schemas/document cli/commands/config
  */
 import { deepEqual, doesNotMatch, equal, match, ok } from 'node:assert/strict';
@@ -24,7 +24,7 @@ const names = ['alice', 'bob', 'carol'];
 const good = documentOf(names, [resources.vip, resources.nginx]);
 const file = '/srv/another.yaml';
 
-/** A document of which one line is wrong: what is wrong, the document, the line, and what the message says. */
+/** A document with one invalid line: the title, the document, the line number, and the expected message. */
 type Wrong = readonly [what: string, document: string, line: number, says: RegExp];
 
 const withLine = (search: string, replacement: string) => {
@@ -33,7 +33,7 @@ const withLine = (search: string, replacement: string) => {
 };
 const resource = (line: string) => documentOf(names, [resources.vip, `      - ${line}`]);
 
-/** A second group that names what the first one has. */
+/** A document in which a second group names a resource of the first. */
 const twoGroups = (first: string, second = first) =>
   `${documentOf(names, [`      - ${first}`])}  other:\n    resources:\n      - ${second}\n`;
 
@@ -61,7 +61,7 @@ const wrong: readonly Wrong[] = [
     7,
     /has no prefix length.*did you mean `192\.0\.2\.10\/24`\?/,
   ],
-  ['an address that is none', withLine(VIP, '192.0.2.300'), 7, /“192\.0\.2\.300” is not an IPv4 address/],
+  ['an invalid address', withLine(VIP, '192.0.2.300'), 7, /“192\.0\.2\.300” is not an IPv4 address/],
   ['the address of the network', withLine(`${VIP}/24`, '192.0.2.0/24'), 7, /is the network itself/],
   [
     'an address used twice',
@@ -100,7 +100,7 @@ const wrong: readonly Wrong[] = [
     /the unit nginx\.service is already that of groups\.web\.resources\[0\]/,
   ],
   [
-    'a circle of groups that come after each other',
+    'a cycle of `after` rules',
     `${good}    after: other\n  other: { after: web, resources: [{ vip: 192.0.2.11/24 }] }\n`,
     10,
     /these wait for each other for ever: other after web after other/,
@@ -127,7 +127,7 @@ const wrong: readonly Wrong[] = [
     3,
     /renew 1000 \+ 2 retries × 500 \+ stop 700 = 2700 ms does not fit into ttl 2000 ms.*did you mean `fast`\?/,
   ],
-  ['a name that is none', withLine('  web:', '  Web Shop:'), 4, /“Web Shop” is no name here/],
+  ['an invalid name', withLine('  web:', '  Web Shop:'), 4, /“Web Shop” is no name here/],
   ['no nodes at all', withLine('nodes: [alice, bob, carol]', '#'), 1, /the document has no `nodes`, which it needs/],
   [
     'another cluster’s document',
@@ -135,7 +135,7 @@ const wrong: readonly Wrong[] = [
     1,
     /for cluster shop, this is cluster lab.*did you mean `lab`\?/,
   ],
-  ['a key that stands twice', withLine('groups:', 'cluster: lab\ngroups:'), 3, /this key stands twice/],
+  ['a duplicate key', withLine('groups:', 'cluster: lab\ngroups:'), 3, /this key stands twice/],
   ['a tab for an indent', withLine('    on:', '\ton:'), 5, /a tab cannot indent YAML/],
   ['a bracket that is not closed', withLine('carol]\ngroups', 'carol\ngroups'), 3, /not YAML/],
   [
@@ -146,7 +146,7 @@ const wrong: readonly Wrong[] = [
   ],
   ['a tag', withLine('cluster: lab', 'cluster: !!js/function lab'), 1, /tags .* are not used here/],
   ['two documents in one file', `${good}---\n${good}`, 9, /a second document begins here/],
-  ['a text that is no mapping', 'just words\n', 1, /must be a mapping/],
+  ['a document that is not a mapping', 'just words\n', 1, /must be a mapping/],
   ['nothing at all', '\n', 1, /the document is empty/],
 ];
 
@@ -171,18 +171,18 @@ describe('a document that is refused leaves the one in force, and everything tha
     return await cluster.product.cli(['apply', file, '--yes']);
   };
 
-  for (const [what, document, line, says] of wrong) {
+  for (const [what, document, line, expected] of wrong) {
     test(`${what}: exit code 65, with the line and the reason`, async () => {
       const { code, stdout, stderr } = await apply(document);
       equal(code, 65, stderr);
       equal(stdout, '');
       match(stderr, /is refused; the configuration in force stays as it is/);
-      const [place] = stderr.split('\n').filter((text) => text.startsWith(`${file}:${line}:`) && says.test(text));
-      ok(place !== undefined, `no line of this begins with ${file}:${line}: and matches ${says}:\n${stderr}`);
+      const [place] = stderr.split('\n').filter((text) => text.startsWith(`${file}:${line}:`) && expected.test(text));
+      ok(place !== undefined, `no line of this begins with ${file}:${line}: and matches ${expected}:\n${stderr}`);
     });
   }
 
-  test('several mistakes are reported at once, in the order of their lines', async () => {
+  test('several errors are reported at once, in the order of their lines', async () => {
     const { code, stderr } = await apply(good.replace('cluster:', 'clutser:').replace('- vip:', '- vpi:'));
     equal(code, 65);
     const lines = [...stderr.matchAll(/^\/srv\/another\.yaml:(\d+):/gm)].map(([, line]) => Number(line));
@@ -258,17 +258,17 @@ describe('a document that is refused leaves the one in force, and everything tha
     ['--cluster', /argument missing/],
   ];
   test('an unknown flag, command or value ends with 64 and does nothing', async () => {
-    for (const [args, says] of misused) {
+    for (const [args, expected] of misused) {
       const { code, stdout, stderr } = await cluster.product.cli(args.split(' '));
       equal(code, 64, `${args}: ${stderr}`);
       equal(stdout, '', args);
-      match(stderr, says);
+      match(stderr, expected);
       match(stderr, /^Next: /m, args);
       doesNotMatch(stderr, /^\s+at /m, args);
     }
   });
 
-  test('after all of this the same document is in force, and every question of the client was answered', async () => {
+  test('after all of this the same document is in force, and no client request has failed', async () => {
     await until(() => client.answers.length > 0, { deadlineMs: 20_000, what: 'answers' });
     deepEqual(client.failures, []);
     equal(await cluster.product.mustCli(['config', 'get']), `${good.trimEnd()}\n`);

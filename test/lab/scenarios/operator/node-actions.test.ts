@@ -1,5 +1,5 @@
 /**
- * What an operator does with a group that runs: move it, drain its node, say that its node is dead.
+ * Operator actions on a running group: a move, a drain of its node, and confirm-dead.
  * Covers: worker/decide/operations/node-actions worker/decide/operations cli/client/operation
  */
 import { deepEqual, equal, notEqual, ok } from 'node:assert/strict';
@@ -47,7 +47,7 @@ clusterTest(
 );
 
 clusterTest(
-  'confirm-dead is refused while the node lives; of a node that is off it frees the groups, as soon as all promises to it have passed',
+  'confirm-dead is refused for a live node; for a node that is off, it frees the groups once all promises to it have expired',
   {
     hosts: ['alice', 'bob'],
     document: documentOf(['alice', 'bob'], [resources.vip, resources.nginx], { lease: 'wan' }),
@@ -72,9 +72,9 @@ clusterTest(
     await cluster.settled('running', { on: 'bob', deadlineMs: 25_000 });
     const { lastGrant } = await cluster.why();
     equal(lastGrant?.cause, 'declared-dead');
-    // the word may be wrong: what bob has promised to alice, it keeps
+    // the confirmation may be wrong, so bob keeps its promise to alice
     const afterMs = Date.parse(lastGrant?.at ?? '') - Date.parse(lastGrant?.lastRenewalAt ?? '');
-    ok(afterMs > 0, `granted ${afterMs} ms after the word`);
+    ok(afterMs > 0, `granted ${afterMs} ms after confirm-dead`);
     equal((await cluster.why()).epoch, 2);
   },
 );

@@ -36,7 +36,7 @@ async function killGuardInPause(cluster: Cluster, t: TestContext, freeze: () => 
 }
 
 clusterTest(
-  'the guard is killed during a pause: the service goes on with the same PIDs, and afterwards the next guard fences it',
+  'the guard is killed during a pause: the service keeps running with the same PIDs, and afterwards the next guard fences it',
   served(two),
   (cluster, t) => killGuardInPause(cluster, t, () => cluster.product.agent(cluster.host('alice')).stop('SIGKILL')),
 );

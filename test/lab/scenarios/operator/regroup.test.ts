@@ -1,6 +1,6 @@
 /**
- * Groups get other names, are split and merged, and resources move between them, while clients use what they run. Whatever stays on its node goes on
- * as the same process, mount and address; whatever changes its node never has two owners.
+ * Groups are renamed, split and merged, and resources move between them while running. A resource that stays on its
+ * node keeps its process, mount or address; one that changes nodes never has two owners.
  * Covers: node-agent/groups/regroup node-agent/groups/runner node-agent/guard worker/decide/leases/things worker/decide/documents/successors
  */
 import { deepEqual, equal, match } from 'node:assert/strict';
@@ -9,7 +9,7 @@ import { SharedDisk, until, VIP } from '../../index.ts';
 import { clusterTest, step } from '../steps.ts';
 
 const hosts = ['alice', 'bob'];
-/** Says in a file of the node each time that it starts or stops its daemon. */
+/** An OCF agent that logs each start and stop of its daemon to a file on the node. */
 const AGENT = `#!/bin/sh
 pid=/run/lab-db.pid
 alive() { kill -0 "$(cat $pid 2>/dev/null)" 2>/dev/null; }
@@ -39,7 +39,7 @@ function documentOf(groups: Groups): string {
 }
 
 clusterTest(
-  'a resource goes on when only its name or its group changes',
+  'a resource keeps running when only its name or its group changes',
   { hosts, services: [], document: null, allow: ['ocf=lab:db', 'mount=/srv/*'], timeoutMs: 240_000 },
   async (cluster, t) => {
     const shared = await SharedDisk.create(cluster.lab, { sizeMb: 64 });
@@ -51,25 +51,25 @@ clusterTest(
     const becomes = async (groups: Groups) => {
       await cluster.product.apply(documentOf(groups));
       for (const name of Object.keys(groups)) await cluster.settled('running', { group: name, on: 'alice' });
-      const goneOn = async () => {
+      const isRegrouped = async () => {
         const { groups: shown } = await cluster.status();
         return Object.entries(groups).every(
           ([name, [, resources]]) => shown[name]?.resources?.length === resources.length,
         );
       };
-      await until(goneOn, { deadlineMs: 20_000, what: 'each group to have its resources and no others' });
+      await until(isRegrouped, { deadlineMs: 20_000, what: 'each group to have its resources and no others' });
     };
 
     await becomes({ app: ['alice, bob', [vip, second, disk, db]] });
     const before = { pid: await alice.readFile('/run/lab-db.pid'), mount: await mounted() };
-    const wentOn = async () => {
+    const assertUninterrupted = async () => {
       equal(await log(), 'start\n');
       deepEqual({ pid: await alice.readFile('/run/lab-db.pid'), mount: await mounted() }, before);
       deepEqual(shared.users().length, 1);
     };
     const steps: Record<string, Groups> = {
-      'a group gets another name': { shop: ['alice, bob', [vip, second, disk, db]] },
-      'it is split, and the new group would rather run elsewhere': {
+      'a group is renamed': { shop: ['alice, bob', [vip, second, disk, db]] },
+      'the group is split, and the new group prefers another node': {
         shop: ['alice, bob', [vip, second]],
         sql: ['bob, alice', [disk, db]],
       },
@@ -77,31 +77,31 @@ clusterTest(
         shop: ['alice, bob', [second]],
         sql: ['bob, alice', [vip, disk, db]],
       },
-      'two are merged': { all: ['alice, bob', [second, vip, disk, db]] },
+      'two groups are merged': { all: ['alice, bob', [second, vip, disk, db]] },
       'a group keeps its name, and part of it goes to a new one': {
         all: ['alice, bob', [second, vip]],
         store: ['alice, bob', [disk, db]],
       },
-      'that comes back, and its group is no more': { all: ['alice, bob', [second, vip, disk, db]] },
+      'that part moves back, and its group is removed': { all: ['alice, bob', [second, vip, disk, db]] },
     };
     for (const [name, groups] of Object.entries(steps))
       await step(t, name, async () => {
         await becomes(groups);
-        await wentOn();
+        await assertUninterrupted();
       });
 
-    await step(t, 'its agent dies at any moment of such a change', async () => {
+    await step(t, 'the agent dies at any moment of such a change', async () => {
       const split: Groups = { all: ['alice, bob', [second, vip]], store: ['alice, bob', [disk, db]] };
       const merged: Groups = { all: ['alice, bob', [second, vip, disk, db]] };
       for (const [index, afterMs] of [0, 20, 50, 100, 200, 400].entries()) {
         const dies = setTimeout(afterMs).then(() => cluster.product.agent(alice).kill('SIGKILL'));
         await becomes(index % 2 === 0 ? split : merged);
         await dies;
-        await wentOn();
+        await assertUninterrupted();
       }
     });
 
-    await step(t, 'what went on ends with the lease of its new group', async () => {
+    await step(t, 'a regrouped resource stops with the lease of its new group', async () => {
       await cluster.product.mustCli(['move', 'all', '--to', 'bob']);
       await cluster.settled('running', { group: 'all', on: 'bob' });
       match(await log(), /^start\nstop\n$/);

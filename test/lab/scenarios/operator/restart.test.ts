@@ -1,5 +1,5 @@
 /**
- * A restart by order, and the scripts of a group: what clients notice, and what the scripts are told.
+ * `group restart`, and a group's scripts: the clients' downtime, and the scripts' environment.
  * Covers: worker/decide/operations/restart node-agent/groups/runner/restart
  */
 import { deepEqual, equal, match, notDeepEqual } from 'node:assert/strict';
@@ -51,7 +51,7 @@ clusterTest(
 );
 
 const NOTES = '/var/tmp/told';
-/** What the administrator of each node has in its policy. */
+/** The scripts in each node's policy. */
 const scripts = ['announce', 'withdraw'].map(
   (name) => `script=${name}=echo ${name} $HOLDFAST_GROUP $HOLDFAST_NODE $HOLDFAST_REASON >> ${NOTES}`,
 );
@@ -60,7 +60,7 @@ const document = documentOf(names, [resources.vip, resources.nginx], { lease: 'w
   '    resources:',
   '    onStart: announce\n    onStop: { script: withdraw, acceptRisk: may-run-twice }\n    resources:',
 );
-const toldOn = async (host: Host): Promise<string[]> => {
+const scriptLog = async (host: Host): Promise<string[]> => {
   const text = await host.readFile(NOTES).catch(() => '');
   return text.split('\n').filter((line) => line !== '');
 };
@@ -72,29 +72,29 @@ clusterTest(
     const alice = await runningOnAlice(cluster);
     const bob = cluster.host('bob');
     const { product } = cluster;
-    deepEqual(await toldOn(alice), ['announce web alice start']);
+    deepEqual(await scriptLog(alice), ['announce web alice start']);
 
     await restartAgent(cluster, alice);
     await cluster.settled('running', { on: 'alice' });
-    deepEqual(await toldOn(alice), ['announce web alice start'], 'nothing runs again for the next agent');
+    deepEqual(await scriptLog(alice), ['announce web alice start'], 'nothing runs again for the next agent');
 
     await product.mustCli(['group', 'restart', 'web']);
-    deepEqual(await toldOn(alice), [
+    deepEqual(await scriptLog(alice), [
       'announce web alice start',
       'withdraw web alice restart',
       'announce web alice restart',
     ]);
 
     await product.mustCli(['move', 'web', '--to', 'bob']);
-    equal((await toldOn(alice)).at(-1), 'withdraw web alice stop');
-    deepEqual(await toldOn(bob), ['announce web bob start']);
+    equal((await scriptLog(alice)).at(-1), 'withdraw web alice stop');
+    deepEqual(await scriptLog(bob), ['announce web bob start']);
 
     await bob.powerCut();
     await cluster.settled('running', { on: 'alice', deadlineMs: 60_000 });
-    equal((await toldOn(alice)).at(-1), 'announce web alice start');
+    equal((await scriptLog(alice)).at(-1), 'announce web alice start');
     await bob.boot();
     await backAndReady(cluster, 'bob', 60_000);
-    deepEqual(await toldOn(bob), ['announce web bob start'], 'nothing was withdrawn');
+    deepEqual(await scriptLog(bob), ['announce web bob start'], 'nothing was withdrawn');
   },
 );
 
@@ -108,15 +108,15 @@ clusterTest(
   async (cluster) => {
     const alice = await runningOnAlice(cluster);
     await cluster.product.mustCli(['move', 'web', '--to', 'bob']);
-    deepEqual(await toldOn(cluster.host('bob')), ['announce web bob start']);
+    deepEqual(await scriptLog(cluster.host('bob')), ['announce web bob start']);
     await cluster.host('bob').powerCut();
     await cluster.settled('running', { on: 'alice', deadlineMs: 60_000 });
-    deepEqual(await toldOn(alice), ['announce web alice start', 'announce web alice start']);
+    deepEqual(await scriptLog(alice), ['announce web alice start', 'announce web alice start']);
   },
 );
 
 clusterTest(
-  'a node whose policy does not name a script is passed over, with the line and the command that mends it; a script that fails moves the group',
+  'a node whose policy does not name a script is passed over, with the line and the command that fixes it; a script that fails moves the group',
   { document: null, allow: [scripts[1] ?? ''], timeoutMs: 180_000 },
   async (cluster) => {
     const { product } = cluster;
@@ -132,9 +132,9 @@ clusterTest(
     await alice.mustExec([product.binary, ...hold]);
     const failed = await cluster.event('group.failed-on-node', { node: 'alice', group: 'web' });
     match(failed.detail, /onStart: announce ended with 3: no route/);
-    equal((await toldOn(alice)).at(-1), 'withdraw web alice failure', 'what it had done is taken back');
+    equal((await scriptLog(alice)).at(-1), 'withdraw web alice failure', 'onStop undoes the failed onStart');
     await bob.mustExec([product.binary, 'policy', 'allow', scripts[0] ?? '']);
     await cluster.settled('running', { on: 'bob', deadlineMs: 60_000 });
-    deepEqual(await toldOn(bob), ['announce web bob start']);
+    deepEqual(await scriptLog(bob), ['announce web bob start']);
   },
 );

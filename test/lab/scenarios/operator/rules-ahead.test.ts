@@ -1,5 +1,6 @@
 /**
- * The rules that go by where another group is going, on real agents: `givesWay`, `near`, and `after` of a group that runs everywhere.
+ * The rules that depend on another group's planned placement, on real agents: `givesWay`, `near`, and `after` of a
+ * group that runs everywhere.
  * Covers: worker/decide/placement/displacement worker/decide/placement/near worker/decide/placement/outlook worker/decide/placement/instance-order
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
@@ -28,14 +29,14 @@ const withProxy = `${document}  proxy:
     resources: [{ ocf: { agent: "holdfast-test:dummy" } }]
 `;
 
-/** Waits until what the status says is as wanted. */
+/** Waits until `read` returns the wanted value. */
 async function reaches<T>(read: () => Promise<T>, wanted: T): Promise<void> {
   let last: T | undefined;
-  const isSo = async () => {
+  const matches = async () => {
     last = await read();
     return JSON.stringify(last) === JSON.stringify(wanted);
   };
-  await until(isSo, { deadlineMs: 40_000, what: JSON.stringify(wanted), everyMs: 100 }).catch((error: unknown) => {
+  await until(matches, { deadlineMs: 40_000, what: JSON.stringify(wanted), everyMs: 100 }).catch((error: unknown) => {
     throw new Error(`${String(error)}; last: ${JSON.stringify(last)}`);
   });
 }
@@ -46,14 +47,14 @@ const places = (cluster: Cluster) => async () => {
   return ['db', 'batch', 'replica'].map((name) => (groups[name]?.state === 'running' ? groups[name].owner : null));
 };
 
-/** What each node says of the one resource of proxy. */
+/** The state that each node reports for proxy's only resource. */
 const instances = (cluster: Cluster) => async () => {
   const { nodes = {} } = (await cluster.status()).groups.proxy?.everywhere ?? {};
   return Object.values(nodes).map(({ served, resources }) => `${resources[0]?.state}${served ? ', served' : ''}`);
 };
 
 clusterTest(
-  'a group gives way, another avoids a node, and instances wait for a group',
+  'a group yields, another avoids a node, and instances wait for a group',
   { services: ['test-agents'], allow: ['ocf=holdfast-test:dummy'], document, timeoutMs: 240_000 },
   async (cluster, t) => {
     await step(t, 'on a cold start db chooses first', () => reaches(places(cluster), ['alice', 'bob', 'bob']));
@@ -63,13 +64,13 @@ clusterTest(
       await cluster.host('alice').powerCut();
       await reaches(places(cluster), ['bob', null, 'carol']);
       const events = (await everyEvent(cluster)).slice(since);
-      const story = ['released batch', 'granted db', 'running db', 'released replica', 'granted replica'];
-      const told = events.map(({ kind, group }) => `${kind.replace('group.', '')} ${group}`);
+      const expected = ['released batch', 'granted db', 'running db', 'released replica', 'granted replica'];
+      const reported = events.map(({ kind, group }) => `${kind.replace('group.', '')} ${group}`);
       deepEqual(
-        told.filter((one) => story.includes(one)),
-        story,
+        reported.filter((one) => expected.includes(one)),
+        expected,
       );
-      match(events[told.indexOf('released batch')]?.detail ?? '', /it gave way to db, which needs bob/);
+      match(events[reported.indexOf('released batch')]?.detail ?? '', /it gave way to db, which needs bob/);
       match(await cluster.product.mustCli(['why', 'batch']), /runs db, to which it gives way/);
     });
 
@@ -80,7 +81,7 @@ clusterTest(
       await reaches(places(cluster), ['alice', 'bob', 'bob']);
     });
 
-    await step(t, 'instances wait for db, and run on when it stops', async () => {
+    await step(t, 'instances wait for db, and keep running when it stops', async () => {
       await cluster.product.mustCli(['group', 'stop', 'db', '--wait', '30s']);
       await cluster.product.apply(withProxy);
       await reaches(instances(cluster), ['stopped', 'stopped', 'stopped']);

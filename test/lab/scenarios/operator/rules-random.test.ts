@@ -32,7 +32,7 @@ const RULES: readonly ((other: string) => readonly [word: string, entry: unknown
 ];
 const [aGroup, aNode] = [fc.constantFrom(...GROUPS), fc.constantFrom(...NODES)];
 
-/** `e` runs everywhere. A rule that the document refuses is left out. */
+/** `e` runs everywhere. A rule that the document refuses is dropped. */
 const documents = fc
   .tuple(
     fc.array(fc.shuffledSubarray(NODES, { minLength: 2 }), { minLength: GROUPS.length, maxLength: GROUPS.length }),
@@ -55,7 +55,7 @@ const documents = fc
     return text(groups);
   });
 
-const happenings = fc.array(
+const actions = fc.array(
   fc.tuple(
     fc.constantFrom('power', 'drain', 'stop', 'move', 'fail', 'pause'),
     aGroup,
@@ -88,9 +88,9 @@ function run(cluster: ClusterWithAgents, rounds: number): void {
 }
 
 /** Runs until nothing has started or stopped for longer than a takeover and a failback take. */
-function comeToRest(cluster: ClusterWithAgents): void {
+function settle(cluster: ClusterWithAgents): void {
   for (let tries = 0, seen = -1; seen !== cluster.log.length; tries++) {
-    ok(tries < 8, `it does not come to rest: ${cluster.log.slice(-12).join(', ')}`);
+    ok(tries < 8, `the cluster does not settle: ${cluster.log.slice(-12).join(', ')}`);
     seen = cluster.log.length;
     run(cluster, 20);
   }
@@ -99,8 +99,8 @@ function comeToRest(cluster: ClusterWithAgents): void {
 function assertNobodyWaitsInVain(cluster: ClusterWithAgents): void {
   const { state, now } = cluster;
   for (const [name, { state: shown, reason }] of Object.entries(statusOf(state, now).groups)) {
-    const isAtRest = !['starting', 'stopping', 'moving'].includes(shown) || reason?.includes('confirm-dead') === true;
-    ok(name === 'e' || isAtRest, `${name} is still ${shown}: ${reason}`);
+    const isSettled = !['starting', 'stopping', 'moving'].includes(shown) || reason?.includes('confirm-dead') === true;
+    ok(name === 'e' || isSettled, `${name} is still ${shown}: ${reason}`);
     const firm = relationsOf(state, name).startsAfter.flatMap(({ group, optional }) => (optional ? [] : [group]));
     const needed = [...firm, ...(state.durable.config?.groups[name]?.with ?? [])];
     const awaited =
@@ -112,7 +112,7 @@ function assertNobodyWaitsInVain(cluster: ClusterWithAgents): void {
   }
 }
 
-/** Of two that are plainly `apart`, or whose `near` closes a circle, the one that claims first has the choice. */
+/** True if placement is independent of claim order. With a plain `apart` or a `near` cycle, the first claim wins. */
 function hasOneOrder(config: Config): boolean {
   const { state } = new ClusterWithAgents(config);
   return Object.values(config.groups).every(({ name, apart, near = [] }) =>
@@ -126,8 +126,8 @@ function hasOneOrder(config: Config): boolean {
 
 const numRuns = Number(process.env.RULES_SEEDS ?? 200);
 
-test('under any rules groups that are kept apart never share a node, all come to rest, and none waits in vain', () => {
-  const holds = fc.property(documents, happenings, (text, steps) => {
+test('under any rules groups that are kept apart never share a node, all settle, and none waits in vain', () => {
+  const holds = fc.property(documents, actions, (text, steps) => {
     const read = parseDocument(text);
     ok(read.ok);
     const cluster = started(read.config);
@@ -149,13 +149,13 @@ test('under any rules groups that are kept apart never share a node, all come to
       else cluster.handle({ type: 'node-ready', node });
       run(cluster, rounds);
     });
-    comeToRest(cluster);
+    settle(cluster);
     assertNobodyWaitsInVain(cluster);
   });
   fc.assert(holds, { seed: 21, numRuns });
 });
 
-test('a cold start gives the same places in whatever order the nodes report', () => {
+test('a cold start gives the same placement in whatever order the nodes report', () => {
   const holds = fc.property(documents, (text) => {
     const read = parseDocument(text);
     ok(read.ok);
@@ -163,7 +163,7 @@ test('a cold start gives the same places in whatever order the nodes report', ()
     const [one, other] = [NODES, NODES.toReversed()].map((nodes) => {
       const cluster = started(read.config, nodes);
       for (const [node, { told }] of cluster.agents) cluster.report(node, told);
-      comeToRest(cluster);
+      settle(cluster);
       return cluster.places;
     });
     deepEqual(one, other);

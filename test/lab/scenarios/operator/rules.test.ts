@@ -1,5 +1,5 @@
 /**
- * Rules between groups on real processes: who starts after whom, beside whom, never beside whom, and who waits for a person.
+ * Constraints between groups on real processes: ordering, colocation, anti-colocation and manual failover.
  * Covers: schemas/document/rules worker/decide/placement/rules worker/decide/reconcile/failback worker/decide/reconcile/release node-agent/leases/keeper/pace
  */
 import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict';
@@ -20,24 +20,24 @@ async function allRun(cluster: Cluster, groups: readonly string[], deadlineMs = 
   for (const group of groups) await cluster.settled('running', { group, deadlineMs });
 }
 
-/** Where in the story something first happened after `since`; -1 if it did not. */
+/** The sequence number of the first matching event after `since`; -1 if there is none. */
 function first(events: readonly ClusterEvent[], since: number, kind: ClusterEvent['kind'], group: string): number {
   return events.find((event) => event.seq > since && event.kind === kind && event.group === group)?.seq ?? -1;
 }
 
-/** These happened, in this order. */
+/** Asserts that these events happened in this order. */
 function inOrder(
   events: readonly ClusterEvent[],
   since: number,
   steps: readonly (readonly [ClusterEvent['kind'], string])[],
 ): void {
   const found = steps.map(([kind, group]) => first(events, since, kind, group));
-  const told = steps.map(([kind, group], index) => `${kind} ${group}: ${found[index]}`).join(', ');
-  ok(!found.includes(-1), `not all of it happened: ${told}`);
+  const summary = steps.map(([kind, group], index) => `${kind} ${group}: ${found[index]}`).join(', ');
+  ok(!found.includes(-1), `events are missing: ${summary}`);
   deepEqual(
     found,
     found.toSorted((a, b) => a - b),
-    told,
+    summary,
   );
 }
 
@@ -68,8 +68,8 @@ test('groups with `after` wait for the other group and report that, start after 
   await cluster.settled('running', { group: 'batch' });
   const { reason = '' } = await cluster.why('web');
   match(reason, /waits for app, which is waiting \(for db, which has failed \(/);
-  const said = await cluster.product.mustCli(['why', 'app']);
-  match(said, /app is waiting and runs nowhere\n {2}because waits for db, which has failed/);
+  const output = await cluster.product.mustCli(['why', 'app']);
+  match(output, /app is waiting and runs nowhere\n {2}because waits for db, which has failed/);
   deepEqual([(await owners(cluster)).app, (await owners(cluster)).web], [null, null]);
 
   const cold = await lastSeq(cluster);
@@ -160,8 +160,10 @@ groups:
   const readyMs = monotonicMs();
   await cluster.settled('running', { group: 'db', on: 'carol' });
   ok(monotonicMs() - readyMs >= 3_000, 'not before the time is over');
-  const asked = (await everyEvent(cluster)).find((event) => event.seq > since && event.kind === 'group.move-requested');
-  match(asked?.detail ?? '', /could run it for 3s \(failback\)$/);
+  const requested = (await everyEvent(cluster)).find(
+    (event) => event.seq > since && event.kind === 'group.move-requested',
+  );
+  match(requested?.detail ?? '', /could run it for 3s \(failback\)$/);
   match(
     (await cluster.product.mustCli(['why', 'db'])).replaceAll(/ +/g, ' '),
     /carol runs it 1114 .*preferred \(disk=ssd\) \+100/,
@@ -189,11 +191,11 @@ groups:
   await assertNeverTwo(cluster);
 });
 
-test('as many groups as there may be, in chains, on slow disks, start in order on two nodes, and all move at a standby', {
+test('the maximum number of groups, in chains, on slow disks, start in order on two nodes, and all move at a standby', {
   skip,
   timeout: 1_200_000,
 }, async (t) => {
-  // ten seconds each on two idle processors: a machine with others on it is slower by the whole factor
+  // each phase takes ten seconds on two idle processors, and many times that on a shared machine
   const deadlineMs = 300_000;
   const chain = 5;
   const addresses = Array.from({ length: MAX_GROUPS }, (_, index) => `192.0.2.${index < 70 ? 30 + index : 31 + index}`);

@@ -1,5 +1,5 @@
 /**
- * `simulate` is asked first, then the same is really done: what it foretold is compared with what came, group by group.
+ * Each action is first simulated, then performed, and the prediction is compared with the result for every group.
  * Covers: worker/decide/forecast worker/cluster/simulations cli/commands/simulate
  */
 import { deepEqual, equal, ok } from 'node:assert/strict';
@@ -36,7 +36,7 @@ const first = documentOf({
   second: { on: 'bob, carol', lines: [vip(SECOND)] },
   alone: { on: 'alice', lines: [vip(ALONE)] },
 });
-/** Moves web, restarts second, removes alone, makes more. */
+/** Moves `web`, restarts `second`, removes `alone`, adds `more` and `strict`. */
 const next = documentOf({
   web: { ...web, on: 'carol, bob' },
   second: { on: 'bob, carol', lines: [vip('192.0.2.21')] },
@@ -61,48 +61,48 @@ function placesOf(
 
 async function simulate(cluster: Cluster, args: readonly string[]): Promise<Simulation> {
   const before = await cluster.status();
-  const asked = await cluster.product.cli(['simulate', ...args, '--json']);
-  const simulation = JSON.parse(asked.stdout) as Simulation;
-  equal(asked.code, simulation.down.length === 0 ? 0 : 3, asked.stderr);
+  const result = await cluster.product.cli(['simulate', ...args, '--json']);
+  const simulation = JSON.parse(result.stdout) as Simulation;
+  equal(result.code, simulation.down.length === 0 ? 0 : 3, result.stderr);
   ok(simulation.settled, simulation.warnings.join('; '));
   const after = await cluster.status();
   deepEqual(
     [after.revision, placesOf(after.groups, Object.keys(after.groups))],
     [before.revision, placesOf(before.groups, Object.keys(before.groups))],
-    'asking changes nothing',
+    'a simulation changes nothing',
   );
   return simulation;
 }
 
 async function eachFailure(cluster: Cluster): Promise<Failures> {
-  const asked = await cluster.product.cli(['simulate', '--json']);
-  equal(asked.code, 3, 'nobody else can run one of them');
-  return JSON.parse(asked.stdout) as Failures;
+  const result = await cluster.product.cli(['simulate', '--json']);
+  equal(result.code, 3, 'nobody else can run one of them');
+  return JSON.parse(result.stdout) as Failures;
 }
 
-/** Waits until it is as foretold, and looks again a lease later: what is foretold is where it ends. */
+/** Waits for the predicted placement, and checks again a lease later: the prediction is the final state. */
 async function comesTrue(cluster: Cluster, simulation: Simulation, what: string): Promise<void> {
   const names = Object.keys(simulation.groups);
-  const foretold = Object.fromEntries(
+  const predicted = Object.fromEntries(
     names.map((name) => {
       const after = simulation.groups[name]?.after ?? null;
       return [name, after === null ? null : { state: after.state, owner: after.owner }];
     }),
   );
-  let came: Record<string, Place> = {};
-  const asForetold = async () => {
-    came = placesOf((await cluster.status()).groups, names);
-    return names.every((name) => JSON.stringify(came[name]) === JSON.stringify(foretold[name]));
+  let actual: Record<string, Place> = {};
+  const asPredicted = async () => {
+    actual = placesOf((await cluster.status()).groups, names);
+    return names.every((name) => JSON.stringify(actual[name]) === JSON.stringify(predicted[name]));
   };
   try {
-    await until(asForetold, { deadlineMs: 30_000, everyMs: 100, what });
+    await until(asPredicted, { deadlineMs: 30_000, everyMs: 100, what });
   } catch (error) {
     if (!(error instanceof DeadlineError)) throw error;
   }
-  deepEqual(came, foretold, `${what}: what came, and what was foretold`);
+  deepEqual(actual, predicted, `${what}: the result matches the prediction`);
   await lasting(leaseMs + 2 * renewMs, 'a lease and two renewals');
-  await asForetold();
-  deepEqual(came, foretold, `${what}: still so a lease later`);
+  await asPredicted();
+  deepEqual(actual, predicted, `${what}: still so a lease later`);
 }
 
 /** Everything runs, on these nodes, and every node is ready. */
@@ -111,11 +111,11 @@ async function everythingRuns(cluster: Cluster, owners: Readonly<Record<string, 
   for (const node of cluster.names) await backAndReady(cluster, node);
 }
 
-/** No verdict, only a report: a machine that runs other tests as well takes its own time. */
+/** Only reports the times, because they vary on a machine that runs other tests. */
 function reportFigures(t: TestContext, what: string, simulation: Simulation, measuredMs: number): void {
   const { interruptedMs, interruption } = simulation.groups.web ?? {};
   t.diagnostic(
-    `${what}: web foretold ${interruptedMs} ms (${interruption}), a client saw ${Math.round(measuredMs)} ms`,
+    `${what}: web predicted ${interruptedMs} ms (${interruption}), a client saw ${Math.round(measuredMs)} ms`,
   );
 }
 
@@ -142,7 +142,7 @@ clusterTest(
       ],
     );
     await lasting(3 * renewMs, 'some renewals');
-    equal((await eachFailure(cluster)).at, known.at, 'it is not worked out again while nothing changes');
+    equal((await eachFailure(cluster)).at, known.at, 'the result is cached while nothing changes');
     let sinceMs = monotonicMs();
     await cluster.host('alice').powerCut();
     await comesTrue(cluster, simulation, 'alice loses power');
@@ -161,7 +161,7 @@ clusterTest(
     await cluster.product.mustCli(['move', 'web', '--to', 'bob']);
     await everythingRuns(cluster, { web: 'bob', second: 'bob', alone: 'alice' });
 
-    // a drain, also of what a client does not see
+    // a drain, including a group that the client does not use
     simulation = await simulate(cluster, ['--standby', 'bob']);
     deepEqual([simulation.groups.web?.how, simulation.groups.second?.how], ['moves', 'moves']);
     sinceMs = monotonicMs();
@@ -169,7 +169,7 @@ clusterTest(
     await comesTrue(cluster, simulation, 'bob is drained');
     reportFigures(t, 'bob is drained', simulation, client.longestGap(sinceMs));
 
-    // while it is drained: two fall away at once, by different causes
+    // while bob is drained: two nodes are unavailable for different reasons
     simulation = await simulate(cluster, ['--down', 'carol']);
     deepEqual(simulation.down, ['second'], 'bob is drained, carol dead');
     await cluster.host('carol').powerCut();
@@ -197,7 +197,7 @@ clusterTest(
     await comesTrue(cluster, simulation, 'a new document');
     reportFigures(t, 'a new document', simulation, client.longestGap(sinceMs));
 
-    // the coordinator goes away: nothing is there to ask, so the addresses themselves are looked at
+    // without a coordinator there is no status, so the addresses are observed directly
     const addresses = { web: VIP, second: '192.0.2.21', more: '192.0.2.40', strict: '192.0.2.41' };
     const allRun = async () => {
       for (const group of Object.keys(addresses)) {
@@ -210,26 +210,26 @@ clusterTest(
       Object.entries(addresses).flatMap(([group, address]) =>
         cluster.observer.holders(address).length > 0 ? [group] : [],
       );
-    /** Those that are down and those that go on are what was foretold, within the time that was foretold. */
+    /** Asserts that the predicted groups stop within the predicted time, and that the others keep running. */
     const goesAway = async (what: string, away: Simulation, nowDown: () => Promise<void>) => {
       const owners = Object.entries(addresses).map(([, address]) => cluster.observer.holders(address));
       sinceMs = monotonicMs();
       await nowDown();
       const stay = Object.keys(addresses).filter((group) => !away.down.includes(group));
-      deepEqual(away.absence?.goesOn?.toSorted(), stay.toSorted(), 'what is said of the absence');
+      deepEqual(away.absence?.goesOn?.toSorted(), stay.toSorted(), 'the groups predicted to survive the outage');
       await until(() => away.down.every((group) => !held().includes(group)), {
         deadlineMs: 20_000,
         what: `${away.down.join(', ')} to be given up`,
       });
       const gaveUpMs = monotonicMs() - sinceMs;
       await lasting(2 * leaseMs, 'two leases');
-      deepEqual(held().toSorted(), stay.toSorted(), 'nobody takes what nobody granted, and the rest goes on');
+      deepEqual(held().toSorted(), stay.toSorted(), 'no group starts without a grant, and the others keep running');
       for (const [index, [group, address]] of Object.entries(addresses).entries())
         if (stay.includes(group)) deepEqual(cluster.observer.holders(address), owners[index]);
       const { unnoticedMs, stoppedMs } = away.absence ?? { unnoticedMs: 0, stoppedMs: 0 };
       ok(gaveUpMs < stoppedMs + 2_000, `only after ${gaveUpMs} ms`);
       t.diagnostic(
-        `${what}: foretold between ${unnoticedMs} and ${stoppedMs} ms, all given up after ${Math.round(gaveUpMs)} ms`,
+        `${what}: predicted between ${unnoticedMs} and ${stoppedMs} ms, all given up after ${Math.round(gaveUpMs)} ms`,
       );
     };
     await allRun();

@@ -1,5 +1,6 @@
 /**
- * What the coordinator does by the clock, seen by a client and by the addresses of the hosts: rollbacks, scheduled moves and drains, the drill of a group.
+ * The coordinator's timed actions, seen by a client and by the addresses of the hosts: rollbacks, scheduled moves and
+ * drains, the drill of a group.
  * Covers: worker/decide/operations/trial worker/decide/operations/schedule worker/decide/operations/group-drill cli/moment cli/commands/drill cli/commands/apply cli/client/operation
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
@@ -27,50 +28,46 @@ async function restartCoordinator({ product }: Cluster): Promise<void> {
   await product.startCoordinator();
 }
 
-clusterTest(
-  'apply --confirm takes a mistyped address back by itself, and keeps a confirmed one',
-  options,
-  async (cluster, t) => {
-    const { product } = cluster;
-    await runningOnAlice(cluster);
-    const client = await webClient(cluster);
-    await cluster.lab.arbiter.writeFile(FILE, options.document.replace(VIP, MISTYPED));
+clusterTest('apply --confirm rolls back a mistyped address, and keeps a confirmed one', options, async (cluster, t) => {
+  const { product } = cluster;
+  await runningOnAlice(cluster);
+  const client = await webClient(cluster);
+  await cluster.lab.arbiter.writeFile(FILE, options.document.replace(VIP, MISTYPED));
 
-    await step(t, 'nobody confirms, and the coordinator crashes meanwhile', async () => {
-      const { stderr } = await product.cli(['apply', FILE, '--yes', '--confirm', '10s']);
-      match(
-        stderr,
-        /NOT CONFIRMED: the document of revision 1 returns at .*\nto keep this one: holdfast config confirm 2/,
-      );
-      await hasAddress(cluster, 'alice', MISTYPED);
-      match(await product.mustCli(['status']), /revision 2 is not confirmed/);
-      await restartCoordinator(cluster);
-      await hasAddress(cluster, 'alice');
-      await client.nextAnswer(10_000);
-      deepEqual(cluster.observer.holders(MISTYPED), []);
-      equal((await product.mustCli(['config', 'get'])).trim(), options.document.trim());
-      const late = await product.cli(['config', 'confirm']);
-      equal(late.code, 1);
-      match(late.stderr, /nobody confirmed revision 2/);
-    });
+  await step(t, 'nobody confirms, and the coordinator crashes meanwhile', async () => {
+    const { stderr } = await product.cli(['apply', FILE, '--yes', '--confirm', '10s']);
+    match(
+      stderr,
+      /NOT CONFIRMED: the document of revision 1 returns at .*\nto keep this one: holdfast config confirm 2/,
+    );
+    await hasAddress(cluster, 'alice', MISTYPED);
+    match(await product.mustCli(['status']), /revision 2 is not confirmed/);
+    await restartCoordinator(cluster);
+    await hasAddress(cluster, 'alice');
+    await client.nextAnswer(10_000);
+    deepEqual(cluster.observer.holders(MISTYPED), []);
+    equal((await product.mustCli(['config', 'get'])).trim(), options.document.trim());
+    const late = await product.cli(['config', 'confirm']);
+    equal(late.code, 1);
+    match(late.stderr, /nobody confirmed revision 2/);
+  });
 
-    await step(t, 'somebody confirms', async () => {
-      const applied = await json<{ unconfirmed: { revision: number } }>(
-        cluster,
-        'apply',
-        FILE,
-        '--yes',
-        '--confirm',
-        '8s',
-      );
-      equal(applied.unconfirmed.revision, 4);
-      equal((await json(cluster, 'config', 'confirm', '4')).state, 'succeeded');
-      await lasting(10_000, 'the time of the trial');
-      deepEqual([cluster.observer.holders(MISTYPED), (await cluster.status()).revision], [['alice'], 4]);
-    });
-    await client.stop();
-  },
-);
+  await step(t, 'somebody confirms', async () => {
+    const applied = await json<{ unconfirmed: { revision: number } }>(
+      cluster,
+      'apply',
+      FILE,
+      '--yes',
+      '--confirm',
+      '8s',
+    );
+    equal(applied.unconfirmed.revision, 4);
+    equal((await json(cluster, 'config', 'confirm', '4')).state, 'succeeded');
+    await lasting(10_000, 'the time of the trial');
+    deepEqual([cluster.observer.holders(MISTYPED), (await cluster.status()).revision], [['alice'], 4]);
+  });
+  await client.stop();
+});
 
 clusterTest('moves and drains happen at their time, and not at all once cancelled', options, async (cluster, t) => {
   const { product } = cluster;
@@ -87,8 +84,8 @@ clusterTest('moves and drains happen at their time, and not at all once cancelle
   });
 
   await step(t, 'a drain that is cancelled, and one that is not', async () => {
-    const said = await product.mustCli(['node', 'drain', 'alice', '--at', 'Sun 04:00 Europe/Berlin']);
-    const [, id = ''] = /^drain of alice: scheduled for Sun .* \((op_\w+)\)/.exec(said) ?? [];
+    const output = await product.mustCli(['node', 'drain', 'alice', '--at', 'Sun 04:00 Europe/Berlin']);
+    const [, id = ''] = /^drain of alice: scheduled for Sun .* \((op_\w+)\)/.exec(output) ?? [];
     match(await product.mustCli(['op', 'list']), /drain of alice +scheduled/);
     await product.mustCli(['op', 'cancel', id]);
     await json(cluster, 'node', 'drain', 'bob', '--at', '+2s');
@@ -98,11 +95,11 @@ clusterTest('moves and drains happen at their time, and not at all once cancelle
   });
 });
 
-clusterTest('the drill of a group moves it away and back, and files what it found', options, async (cluster, t) => {
+clusterTest('the drill of a group moves it away and back, and stores the result', options, async (cluster, t) => {
   const { product } = cluster;
   await runningOnAlice(cluster);
 
-  await step(t, 'all is well', async () => {
+  await step(t, 'on a healthy cluster', async () => {
     const { id, state, roundTrip } = await json(cluster, 'drill', 'web', '--stay', '2s');
     equal(state, 'succeeded');
     await runsOnlyOn(cluster, 'alice');

@@ -45,7 +45,7 @@ export class Changeover {
     }
   }
 
-  /** Does what these sections of the page say. */
+  /** Runs the steps in these sections of the page. */
   async follow(...headings: readonly string[]): Promise<void> {
     for (const step of headings.flatMap(stepsUnder)) await this.do(step);
   }
@@ -99,7 +99,7 @@ export async function installHoldfast(host: Host, lab: Lab): Promise<void> {
   await host.mustExec(['systemctl', 'daemon-reload']);
 }
 
-/** What the watchdog of a host has seen since its boot, each kind once: `open`, `pet`, `magic`; `left` would be a reset. */
+/** The distinct actions on a host's watchdog since boot: `open`, `pet`, `magic`; `left` would be a reset. */
 export async function watchdogSaw(host: Host): Promise<Set<string>> {
   return new Set((await host.readFile(WATCHDOG_LOG)).match(/^\w+/gm));
 }
@@ -129,15 +129,15 @@ export function changeoverTest<T extends Changeover>(
       started = await start(t, lab);
       await play(started, t);
     } catch (error) {
-      const said = [error instanceof Error ? error.message : String(error)];
-      for (const command of ['status', 'events']) said.push((await started?.product.cli([command]))?.stdout ?? '');
+      const details = [error instanceof Error ? error.message : String(error)];
+      for (const command of ['status', 'events']) details.push((await started?.product.cli([command]))?.stdout ?? '');
       for (const host of lab.hosts.values()) {
-        const asked =
+        const script =
           'crm_mon -1rfA; systemctl --failed; grep -E "error|warning" /var/log/pacemaker/pacemaker.log | tail';
-        const state = host.state.is === 'on' ? (await host.exec(['sh', '-c', asked])).stdout : 'is off';
-        said.push(`=== ${host.name}`, state, await agentLog(host));
+        const state = host.state.is === 'on' ? (await host.exec(['sh', '-c', script])).stdout : 'is off';
+        details.push(`=== ${host.name}`, state, await agentLog(host));
       }
-      throw new Error(said.join('\n'), { cause: error });
+      throw new Error(details.join('\n'), { cause: error });
     }
   });
 }

@@ -1,5 +1,5 @@
 /**
- * A changeover from Pacemaker that does not go straight: a person turns back, forgets a step, or a node reboots.
+ * A changeover from Pacemaker with interruptions: the operator turns back, forgets a step, or a node reboots.
  * Covers: docs/pacemaker.md node-agent/agent/leave.ts node-agent/resources/ocf/found.ts node-agent/resources/vip
  */
 import { deepEqual, doesNotMatch, equal, match, ok } from 'node:assert/strict';
@@ -13,7 +13,7 @@ import { GROUP, pacemakerRunsOn, shopTest } from './shop.ts';
 
 const cgroupOf = (host: Host, comm: string) => readFileSync(`/proc/${pidsOf(host, comm)[0]}/cgroup`, 'utf8');
 
-/** With a watchdog a reset would end what the guard cannot, and nobody would have to be warned. */
+/** With a watchdog there would be no warning, because a reset stops the processes that the guard cannot. */
 function withoutWatchdog(text: string): string {
   const document = parseDocument(text);
   document.deleteIn(['groups', GROUP, 'fence']);
@@ -49,8 +49,8 @@ shopTest('a changeover is broken off, begun again, and undone', 'agent', async (
       const document = await alice.readFile('/root/new/cluster.yaml');
       const unmarked = await product.applyWaiting(document, '10s');
       ok(unmarked.code !== 0, 'the group does not run yet');
-      const said = `${unmarked.stdout}${unmarked.stderr}${(await product.cli(['why', GROUP])).stdout}`;
-      match(said, /ip address change 192\.0\.2\.10\/24 dev eth0 metric 7480/);
+      const output = `${unmarked.stdout}${unmarked.stderr}${(await product.cli(['why', GROUP])).stdout}`;
+      match(output, /ip address change 192\.0\.2\.10\/24 dev eth0 metric 7480/);
       await shop.do(mark);
       await shop.do(apply);
       await shop.runsOn('bob');
@@ -58,7 +58,7 @@ shopTest('a changeover is broken off, begun again, and undone', 'agent', async (
     });
   });
 
-  await step(t, 'nginx cannot be recognised: that is said until the group is restarted', async () => {
+  await step(t, 'nginx cannot be recognised: the status warns until the group is restarted', async () => {
     match((await bob.exec(['systemctl', 'status', 'pacemaker'])).stdout, /nginx: master process/);
     await product.apply(withoutWatchdog(await product.mustCli(['config', 'get'])));
     const isWarned = async () => /may run twice.*restart it once/.test(await product.mustCli(['status']));

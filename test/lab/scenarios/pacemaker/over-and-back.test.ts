@@ -12,7 +12,7 @@ import { pidsOf, step } from '../steps.ts';
 import { watchdogSaw } from './changeover.ts';
 import { GROUP, pacemakerRunsOn, RESOURCES, shopTest } from './shop.ts';
 
-/** The levels of what the doctor says about other cluster managers. */
+/** The levels of the doctor's findings about other cluster managers. */
 async function managers(host: Host, ...options: readonly string[]): Promise<string[]> {
   const { stdout } = await host.exec(['holdfast', 'doctor', '--node-only', '--json', ...options]);
   const { findings } = JSON.parse(stdout) as { findings: Finding[] };
@@ -42,7 +42,7 @@ shopTest('a Pacemaker cluster changes over and back, and its clients notice neit
     match(readFileSync(`/proc/${database}/cgroup`, 'utf8'), /holdfast-groups/);
   });
 
-  await step(t, 'the guard takes away what Pacemaker had started, without a reset', async () => {
+  await step(t, 'the guard fences the resources that Pacemaker had started, without a reset', async () => {
     await shop.measured('the agent hangs', async () => {
       await freezeAgent(bob);
       await shop.runsOn('alice');
@@ -50,7 +50,10 @@ shopTest('a Pacemaker cluster changes over and back, and its clients notice neit
     deepEqual([pidsOf(bob, 'mariadbd'), pidsOf(bob, 'nginx')], [[], []]);
     const lastPet = async () => (await bob.readFile('/dev/watchdog.log')).length;
     const before = await lastPet();
-    await until(async () => (await lastPet()) > before, { deadlineMs: 10_000, what: 'the watchdog to be petted on' });
+    await until(async () => (await lastPet()) > before, {
+      deadlineMs: 10_000,
+      what: 'the next keep-alive ping of the watchdog',
+    });
     await startAgentAgain(bob);
   });
 
@@ -85,10 +88,10 @@ shopTest('a Pacemaker cluster changes over and back, and its clients notice neit
     doesNotMatch(await pacemakerState(alice), /<failure |managed="false"/);
     deepEqual([pidsOf(alice, 'holdfast-guard'), pidsOf(bob, 'holdfast-guard')], [[], []]);
     const saw = await watchdogSaw(alice);
-    ok(saw.has('open') && !saw.has('left'), `the watchdog was stopped in order: ${[...saw].join()}`);
+    ok(saw.has('open') && !saw.has('left'), `the watchdog was disarmed cleanly: ${[...saw].join()}`);
   });
 
-  await step(t, 'Pacemaker stops what Holdfast had started, and fails over by itself', async () => {
+  await step(t, 'Pacemaker stops the resources that Holdfast had started, and fails over by itself', async () => {
     await shop.measured('move by Pacemaker', async () => {
       await alice.mustExec(['crm_resource', '--move', '--resource', GROUP, '--node', 'bob']);
       await pacemakerRunsOn(alice, 'bob');

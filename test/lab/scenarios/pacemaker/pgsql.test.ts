@@ -13,7 +13,7 @@ import { step } from '../steps.ts';
 import { Changeover, CLUSTER, changeoverTest, installHoldfast } from './changeover.ts';
 
 const TMP = '/srv/postgresql/tmp';
-/** What the import calls the group that promotes. */
+/** The name that the import gives to the promoting group. */
 const GROUP = 'master-group';
 
 const PARAMS = {

@@ -131,7 +131,7 @@ export class Shop extends Changeover {
     equal(writer.failedAtMs.filter((atMs) => atMs > sinceMs).length, 0, `${what}: every row was written`);
   }
 
-  /** Reports what the clients notice until they are served again, and asserts that no row is lost. @returns when it began. */
+  /** Reports the clients' downtime during `work`, and asserts that no row is lost. @returns the start time. */
   async measured(what: string, work: () => Promise<void>): Promise<number> {
     const { web, writer } = this.#clients;
     await writer.nextRow(60_000);
@@ -158,7 +158,7 @@ export class Shop extends Changeover {
   }
 }
 
-/** @param host whom to ask. */
+/** @param host the host to query. */
 export async function pacemakerRunsOn(host: Host, node: string): Promise<void> {
   const there = async () => {
     const started = await startedOn(host);

@@ -42,7 +42,7 @@ replicatedTest(
       await writer.assertNoneLost(rows);
     });
 
-    await step(t, 'all nodes lose power: the one with the newest data begins the cluster anew', async () => {
+    await step(t, 'all nodes lose power: the one with the newest data bootstraps the cluster', async () => {
       await Promise.all(hosts.map((host) => host.powerCut()));
       for (const host of hosts) await host.boot();
       await writer.writes(3 * DEADLINE_MS);

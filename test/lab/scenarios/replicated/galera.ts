@@ -28,7 +28,7 @@ export async function start(cluster: Cluster, document: string): Promise<Host> {
   return owner;
 }
 
-/** Waits until so many instances take writes. @returns the host with the address. */
+/** Waits until `count` instances accept writes. @returns the host with the address. */
 export async function servedBy(cluster: Cluster, count: number): Promise<Host> {
   const isServed = async () => {
     const nodes = Object.values((await cluster.status()).groups.galera?.everywhere?.nodes ?? {});

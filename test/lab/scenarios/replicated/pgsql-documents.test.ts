@@ -25,15 +25,19 @@ replicatedTest(
       });
     const renamed = document.replace('  primary:', '  leader:').replaceAll(/\bpostgres\b/g, 'db');
 
-    await step(t, 'both groups are renamed: the primary stays where it is, and its standby runs on', async (t) => {
-      const before = await standby();
-      await writer.through(t, async () => {
-        await product.apply(renamed);
-        await says(cluster, ['status', 'leader'], /promote-db running/);
-        await primaryOn(cluster, 'alice', 2, 'leader');
-      });
-      equal(await standby(), before);
-    });
+    await step(
+      t,
+      'both groups are renamed: the primary stays where it is, and its standby keeps running',
+      async (t) => {
+        const before = await standby();
+        await writer.through(t, async () => {
+          await product.apply(renamed);
+          await says(cluster, ['status', 'leader'], /promote-db running/);
+          await primaryOn(cluster, 'alice', 2, 'leader');
+        });
+        equal(await standby(), before);
+      },
+    );
 
     await step(
       t,
@@ -54,7 +58,7 @@ replicatedTest(
     );
 
     await step(t, '`promote` moves to a new group, which has the primary under its own lease', async (t) => {
-      // by this address `leader` stays the group that it is
+      // this address preserves the identity of the group `leader`
       const own = '{ vip: 192.0.2.21/24 }';
       await product.apply(`${renamed.trimEnd()}\n      - ${own}\n`);
       await says(cluster, ['status', 'leader'], /21 running/);
@@ -80,7 +84,7 @@ replicatedTest(
     });
 
     await writer.assertNoneLost(rowsIn(cluster));
-    ok(primaries.length <= 3, `two primaries at once would take turns: ${primaries.join()}`);
+    ok(primaries.length <= 3, `two primaries at once would alternate: ${primaries.join()}`);
     deepEqual(
       (await cluster.events()).filter(({ kind }) => kind === 'resource.failed'),
       [],

@@ -1,5 +1,5 @@
 /**
- * What people do on purpose with PostgreSQL by heartbeat:pgsql: none of it fails a resource, or leaves something to mend.
+ * Planned operations on PostgreSQL with heartbeat:pgsql: none fails a resource or needs a repair.
  * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
  */
 import { deepEqual, match } from 'node:assert/strict';
@@ -39,7 +39,7 @@ async function runAsAgentLeftIt(primary: Host, standby: Host): Promise<void> {
 }
 
 replicatedTest(
-  'heartbeat:pgsql is taken over as it runs, and goes through planned changes',
+  'heartbeat:pgsql is adopted while running, and goes through planned changes',
   'PostgreSQL with pgsql',
   async (cluster, document, t) => {
     const { product } = cluster;

@@ -12,7 +12,7 @@ import { holdfast, primaryOn, replicatedTest, says, withDefaultLease } from './r
 const BULK = 'CREATE TABLE bulk AS SELECT generate_series(1, 1000000)';
 
 replicatedTest(
-  'heartbeat:pgsql takes writes again without a person',
+  'heartbeat:pgsql accepts writes again without an operator',
   'PostgreSQL with pgsql',
   async (cluster, document, t) => {
     const { product } = cluster;

@@ -20,7 +20,7 @@ replicatedTest(
     const writer = await writerOf(cluster);
     await says(cluster, ['status', 'postgres'], /alice running promoted .*1000 .* bob running unpromoted .*100 /);
 
-    /** What docs/replicated.md says to do with a primary that has failed. */
+    /** Rebuilds a failed primary as docs/replicated.md describes. */
     async function rebuild(host: Host, primary: Host): Promise<void> {
       await says(cluster, ['status'], /You have to remove \S+PGSQL.lock/);
       await copy(host, primary);
@@ -76,11 +76,11 @@ replicatedTest(
       await rebuild(bob, alice);
     });
 
-    await step(t, 'without the coordinator the primary does not go on without its standby', async () => {
+    await step(t, 'without the coordinator the primary does not accept writes without its standby', async () => {
       const server = await serverOf(alice);
       await product.stopCoordinator();
       await writer.writes();
-      // the agents still reach each other, so the lease goes on
+      // the agents still reach each other, so the lease continues
       signalAll(pidsOf(bob, 'postgres'), 'SIGSTOP');
       await lasting(3_000, 'the last answers of the standby to arrive');
       const { length } = writer.rows;
@@ -102,7 +102,7 @@ replicatedTest(
       await alice.powerCut();
       await bob.mend();
       await says(cluster, ['why', 'primary'], /--to bob --accept-risk=lose-newer-writes/);
-      await lasting(15_000, 'the agent of the standby to have its say');
+      await lasting(15_000, 'any attempt to promote the standby');
       notEqual((await cluster.status()).groups.primary?.owner, 'bob');
       await alice.boot();
       await says(cluster, ['status'], /You have to remove \S+PGSQL.lock/);

@@ -30,7 +30,7 @@ replicatedTest(
       await paste(cluster, cleanup);
     }
 
-    await step(t, 'the standby is drained: the primary is promoted when the two copies can be compared', async () => {
+    await step(t, 'the standby is drained: the primary is promoted when the two replicas can be compared', async () => {
       await holdfast(cluster, 'node', 'drain', 'bob');
       await crashAndRepair(alice);
       await says(cluster, ['status'], /not shown to have all that the copy on bob has/);
@@ -39,7 +39,7 @@ replicatedTest(
       await writer.assertNoneLost(rowsIn(cluster));
     });
 
-    await step(t, 'the only copy crashes: the former primary is not rebuilt yet', async () => {
+    await step(t, 'the only replica crashes: the former primary is not rebuilt yet', async () => {
       await alice.powerCut();
       await primaryOn(cluster, 'bob');
       await alice.boot();

@@ -19,7 +19,7 @@ import {
 import { DEADLINE_MS, primaryOn, replicatedTest, says } from './replicated.ts';
 
 replicatedTest(
-  'pgsqlms is taken over as it runs, loses no acknowledged row, and never has two primaries',
+  'pgsqlms is adopted while running, loses no acknowledged row, and never has two primaries',
   'PostgreSQL with pgsqlms',
   async (cluster, document, t) => {
     const { product } = cluster;
@@ -33,7 +33,7 @@ replicatedTest(
     deepEqual(await servers(), before, 'no server was restarted');
     const writer = await writerOf(cluster);
 
-    /** What docs/replicated.md says to do with a primary that has failed. */
+    /** Rebuilds a failed primary as docs/replicated.md describes. */
     async function rebuild(host: Host, primary: Host): Promise<void> {
       await says(cluster, ['status'], /probably crashed/);
       await copy(host, primary);

@@ -10,7 +10,7 @@ import { assertMoveFails, move, primaryOn, replicatedTest, says, type Writer, wh
 
 /** Leaves the primary where it was. */
 async function moves(t: TestContext, cluster: Cluster, writer: Writer, primary: Host, standby: Host): Promise<void> {
-  await step(t, 'a move to a frozen standby fails, and the primary goes on', async () => {
+  await step(t, 'a move to a frozen standby fails, and the primary keeps running', async () => {
     await whileFrozen(standby, 'postgres', () =>
       assertMoveFails(cluster, writer, standby, /did not catch up|may lack writes/),
     );

@@ -1,5 +1,6 @@
 /**
- * Redis keeps its newest copy: a replica that lacks it is not promoted, and a primary that has lost it does not wipe the replica.
+ * Redis keeps its newest data: a replica that lacks it is not promoted, and a primary that has lost it does not wipe
+ * the replica.
  * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
  */
 import { equal, notEqual } from 'node:assert/strict';
@@ -18,7 +19,7 @@ replicatedTest('a Redis replica that has never replicated is no successor', 'Red
     await assertMoveFails(cluster, writer, replica, /not seen to replicate/);
   });
 
-  await step(t, 'it can take over once it replicates', async () => {
+  await step(t, 'the replica can take over once it replicates', async () => {
     for (const host of [primary, replica]) await host.mustExec(['redis-cli', 'config', 'set', 'masterauth', '']);
     await replicates(cluster, replica, primary);
     await move(cluster, replica);
@@ -32,8 +33,8 @@ replicatedTest(
   async (cluster, document, t) => {
     await start(cluster, document);
     const faults = {
-      'its server crashes': async (host: Host) => signalAll(pidsOf(host, 'redis-server'), 'SIGKILL'),
-      'it loses power and boots': (host: Host) => host.powerCut().then(() => host.boot()),
+      'the primary’s server crashes': async (host: Host) => signalAll(pidsOf(host, 'redis-server'), 'SIGKILL'),
+      'the primary loses power and boots': (host: Host) => host.powerCut().then(() => host.boot()),
     };
     for (const [name, fail] of Object.entries(faults))
       await step(t, name, async () => {

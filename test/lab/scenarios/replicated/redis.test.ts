@@ -16,7 +16,7 @@ replicatedTest(
     const writer = await writerOf(cluster, 10);
     const rows = rowsIn(cluster);
 
-    await step(t, 'a move to a frozen replica fails, and the primary goes on', async () => {
+    await step(t, 'a move to a frozen replica fails, and the primary keeps running', async () => {
       await whileFrozen(second, 'redis-server', () =>
         assertMoveFails(cluster, writer, second, /did not catch up|may lack writes/),
       );

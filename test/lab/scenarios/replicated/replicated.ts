@@ -1,4 +1,4 @@
-/** What the scenarios of promotable agents share: the documents of docs/replicated.md, a client that writes, and a witness of who takes writes. */
+/** Shared by the scenarios of promotable agents: the documents of docs/replicated.md, a writer, and a primary probe. */
 import { deepEqual, match, notEqual } from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -36,7 +36,7 @@ function postgresBin(unpacked: string): string {
 }
 
 export interface ReplicatedOptions {
-  /** The OCF agents of the hosts, from `debian13Agents`; those of this machine's Debian when left out. */
+  /** The OCF agents of the hosts, from `debian13Agents`. Default: those of this machine's Debian. */
   readonly agents?: OcfAgents;
   /** Other host and node names, by the names in the document. */
   readonly names?: Readonly<Record<string, string>>;
@@ -93,7 +93,10 @@ export function replicatedTest(
   });
 }
 
-/** The page promises that nodes need none of its programs. The machine may have them, and a host has its own layer above the machine's files. */
+/**
+ * The page promises that nodes need none of Pacemaker's programs. The machine may have them, and a host has its own
+ * layer above the machine's files.
+ */
 async function removePacemaker(host: Host): Promise<void> {
   await host.mustExec(['bash', '-c', 'rm -f /usr/sbin/{crm*,attrd_updater,cibadmin,pacemakerd,stonith_admin,pcs}']);
 }
@@ -121,7 +124,7 @@ export async function runningOwner(cluster: Cluster, group = 'primary'): Promise
   return cluster.host(owner);
 }
 
-/** Waits until this node has the group and so many nodes could take it. */
+/** Waits until this node runs the group and `able` nodes are eligible. */
 export async function primaryOn(cluster: Cluster, node: string, able?: number, group = 'primary'): Promise<void> {
   await eventually(`${group} to run on ${node}`, async () => (await runningOwner(cluster, group)).name === node);
   if (able === undefined) return;
@@ -129,7 +132,7 @@ export async function primaryOn(cluster: Cluster, node: string, able?: number, g
   await eventually(`${able} nodes to be able to take ${group}`, isAble);
 }
 
-/** Waits until the command's output has these words. @returns the groups of the match. */
+/** Waits until the command's output matches. @returns the groups of the match. */
 export async function says(cluster: Cluster, command: readonly string[], words: RegExp): Promise<string[]> {
   const find = async () => words.exec((await cluster.product.cli(command)).stdout.replaceAll(/\s+/g, ' '));
   return (await eventually(`holdfast ${command.join(' ')} to say ${words}`, find)).slice(1);
@@ -216,17 +219,17 @@ export class Writer {
 }
 
 /**
- * Asks the server on each host all the time, from the host itself, whether it is a primary.
- * @param question a command that succeeds on a primary.
- * @returns the hosts that said so, one entry for each change: two primaries at once take turns in it.
+ * Continuously probes the server on each host, locally, for the primary role.
+ * @param probe a command that succeeds on a primary.
+ * @returns the hosts found primary, one entry per change: two simultaneous primaries alternate in the list.
  */
-export async function witness(cluster: Pick<Cluster, 'lab' | 'names'>, question: string): Promise<readonly string[]> {
+export async function witness(cluster: Pick<Cluster, 'lab' | 'names'>, probe: string): Promise<readonly string[]> {
   const primaries: string[] = [];
-  const ask = async (host: Host) => {
-    await host.spawn(['bash', '-c', `while sleep 0.2; do ${question} && echo yes; done 2>/dev/null`], {
+  const startProbe = async (host: Host) => {
+    await host.spawn(['bash', '-c', `while sleep 0.2; do ${probe} && echo yes; done 2>/dev/null`], {
       onLine: () => primaries.at(-1) === host.name || primaries.push(host.name),
     });
   };
-  for (const name of cluster.names) await cluster.lab.host(name).onBoot(ask);
+  for (const name of cluster.names) await cluster.lab.host(name).onBoot(startProbe);
   return primaries;
 }

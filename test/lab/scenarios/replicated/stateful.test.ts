@@ -41,14 +41,14 @@ clusterTest(
     if (owner !== 'alice') await cluster.product.mustCli(['move', 'primary', '--to', 'alice']);
     await become('master slave');
 
-    await step(t, 'an owner that is cut off demotes it', async () => {
+    await step(t, 'an owner that is cut off demotes its instance', async () => {
       await alice.cut();
       await become('slave master');
       await alice.mend();
       await cluster.healthy('primary', 40_000);
     });
 
-    await step(t, 'one that is promoted by hand is demoted', async () => {
+    await step(t, 'an instance that is promoted by hand is demoted', async () => {
       await alice.writeFile(STATE, 'master\n');
       await cluster.event('resource.stopped-without-lease', { node: 'alice' });
       await become('slave master');

@@ -21,7 +21,7 @@ groups:
 `;
 
 clusterTest(
-  'thirty addresses move together, with their route, in order and when the guard takes them away',
+  'thirty addresses move together, with their route, in a planned move and when the guard removes them',
   { hosts: ['alice', 'bob'], services: [], document: null },
   async (cluster, t) => {
     const [alice, bob] = [cluster.host('alice'), cluster.host('bob')];
@@ -31,10 +31,10 @@ clusterTest(
     const all = [VIP, ...addresses];
     const held = (name: string) => all.filter((one) => cluster.observer.holders(one).includes(name)).length;
     equal(held('alice'), all.length);
-    const ways = async (host: typeof alice) =>
+    const routesAndRules = async (host: typeof alice) =>
       `${await host.mustExec(['ip', 'rule'])}${(await host.exec(['ip', 'route', 'show', 'table', '100'])).stdout}`;
-    match(await ways(alice), /from 192\.0\.2\.10 lookup 100/);
-    match(await ways(alice), /default via 192\.0\.2\.1 /);
+    match(await routesAndRules(alice), /from 192\.0\.2\.10 lookup 100/);
+    match(await routesAndRules(alice), /default via 192\.0\.2\.1 /);
     t.diagnostic(await cluster.product.mustCli(['status']));
     await cluster.healthy();
 
@@ -42,17 +42,17 @@ clusterTest(
     await cluster.product.mustCli(['move', 'web', '--to', 'bob']);
     await until(() => held('bob') === all.length, { deadlineMs: 20_000, what: 'all addresses on bob', everyMs: 2 });
     t.diagnostic(`moved in ${Math.round(monotonicMs() - movedMs)} ms, the command included`);
-    equal(/lookup 100|default via/.test(await ways(alice)), false, 'nothing of them is left');
+    equal(/lookup 100|default via/.test(await routesAndRules(alice)), false, 'no route or rule is left');
     await cluster.settled('running', { on: 'bob' });
     await cluster.healthy();
 
     cluster.product.agent(bob).kill('SIGSTOP');
-    await until(() => held('bob') === 0, { deadlineMs: 20_000, what: 'the guard to take them away', everyMs: 2 });
+    await until(() => held('bob') === 0, { deadlineMs: 20_000, what: 'the guard to remove the addresses', everyMs: 2 });
     // the next agent on bob may be quicker than alice, and takes the group again
     const owner = () => ['alice', 'bob'].find((name) => held(name) === all.length);
     await until(() => owner() !== undefined, { deadlineMs: 30_000, what: 'all addresses on one node again' });
     const other = owner() === 'bob' ? alice : bob;
-    await until(async () => !/lookup 100/.test(await ways(other)), {
+    await until(async () => !/lookup 100/.test(await routesAndRules(other)), {
       deadlineMs: 30_000,
       what: 'the rule to be gone where the group is not',
     });

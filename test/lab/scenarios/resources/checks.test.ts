@@ -15,7 +15,7 @@ const nginxWith = (check: string, more = '') =>
 const start = (document: string, allow: readonly string[] = []) =>
   Cluster.start({ hosts, init: 'systemd', document, allow: ['service=nginx.service', ...allow] });
 
-/** What a person sees who looks. */
+/** Logs and returns the output of `status` and `why`. */
 async function shown(t: TestContext, cluster: Cluster, what: string): Promise<string> {
   const text = await cluster.product.cli(['status']);
   const why = await cluster.product.cli(['why', 'web']);
@@ -24,15 +24,15 @@ async function shown(t: TestContext, cluster: Cluster, what: string): Promise<st
   return both;
 }
 
-/** Waits until a person who looks sees this. */
+/** Waits until the output of `status` or `why` matches. */
 async function seen(t: TestContext, cluster: Cluster, pattern: RegExp, deadlineMs = 30_000): Promise<void> {
   let last = '';
-  const look = async () => {
+  const matches = async () => {
     last = `${(await cluster.product.cli(['status'])).stdout}\n${(await cluster.product.cli(['why', 'web'])).stdout}`;
     return pattern.test(last);
   };
   try {
-    await until(look, { deadlineMs, what: `status or why to say ${pattern}` });
+    await until(matches, { deadlineMs, what: `status or why to say ${pattern}` });
   } finally {
     t.diagnostic(last);
   }
@@ -49,8 +49,8 @@ test('a web server that hangs is not called OK, and is restarted with its reason
     nginxWith(`http: "http://${VIP}/", contains: alice, every: 1s, timeout: 500ms, fall: 20`),
   );
   const alice = await runningOnAlice(cluster);
-  await until(async () => (await checkOf(cluster)) === 'well', { deadlineMs: 20_000, what: 'the check to be well' });
-  match(await shown(t, cluster, 'all is well'), /OK/);
+  await until(async () => (await checkOf(cluster)) === 'well', { deadlineMs: 20_000, what: 'the check to be healthy' });
+  match(await shown(t, cluster, 'all is healthy'), /OK/);
   const web = await Client.start(cluster.lab.client, { kind: 'http', address: VIP });
   await web.nextAnswer(10_000);
   const hungMs = monotonicMs();
@@ -68,7 +68,7 @@ test('a web server that hangs is not called OK, and is restarted with its reason
   await web.stop();
 });
 
-/** Each run of `flaps` ends otherwise than the one before. */
+/** `flaps` alternates between success and failure. */
 const SCRIPTS = `scripts:
   answers: "test -e /srv/answers || { echo nothing answers; exit 1; }"
   flaps: "n=$(cat /srv/runs 2> /dev/null || echo 0); echo $((n + 1)) > /srv/runs; test $((n % 2)) = 0"
@@ -98,7 +98,7 @@ test('scripts of the node’s policy: not named, warming up, flapping, hanging, 
     await host.writeFile(path, `${await host.readFile(path)}${SCRIPTS}`, 0o644);
   }
 
-  // a service that has just got its check has the time of one that has just started
+  // a newly added check gets the same grace period as after a start
   await cluster.product.apply(nginxWith(`script: answers, ${EAGER}`));
   await seen(t, cluster, /the check of nginx has not passed yet: script answers ended with 1: nothing answers/);
   for (const name of hosts) await cluster.host(name).writeFile('/srv/answers', '');

@@ -57,14 +57,14 @@ clusterTest(
     await until(
       async () =>
         (await sql(alice, 'SELECT COUNT(*) FROM information_schema.innodb_trx WHERE trx_rows_modified > 0')) === '1',
-      // InnoDB makes this table anew only when nobody has read it for 0.1 s
+      // InnoDB refreshes this table only when nobody has read it for 0.1 s
       { deadlineMs: 20_000, everyMs: 300, what: 'a transaction to be open' },
     );
 
     const recoveries = async () =>
       (await alice.readFile(mariadb.params.log)).split('Starting crash recovery').length - 1;
     let before = await recoveries();
-    ok(kill(alice), 'it ran');
+    ok(kill(alice), 'the server was running');
     for (let round = 1; round <= KILLS; round++) {
       await until(async () => (await recoveries()) > before, {
         deadlineMs: 30_000,
@@ -79,10 +79,10 @@ clusterTest(
     await database.nextAnswer(20_000);
     equal(pidsOf(alice, 'mariadbd').length, 1);
     equal(await sql(alice, 'SELECT COUNT(*) FROM t'), String(ROWS));
-    equal(await sql(alice, 'CHECK TABLE t').then((said) => said.split('\t').at(-1)), 'OK');
+    equal(await sql(alice, 'CHECK TABLE t').then((output) => output.split('\t').at(-1)), 'OK');
     equal((await cluster.status()).groups.web?.epoch, 1, 'in place');
     const failed = (await cluster.events()).filter(({ kind }) => kind === 'resource.failed');
-    ok(failed.length > KILLS, 'each of them was told');
+    ok(failed.length > KILLS, 'each failure was reported');
     deepEqual(new Set(failed.map(({ resource }) => resource)), new Set(['mysql']));
     t.diagnostic(failed.map(({ detail }) => detail.split('\n')[0]).join('; '));
     await database.stop();

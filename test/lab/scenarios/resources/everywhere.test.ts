@@ -19,7 +19,7 @@ Restart=always
 WantedBy=multi-user.target
 `;
 
-/** By its name it starts, and ends a moment later. */
+/** A drop-in for `proxy@brief`, which starts and fails a moment later. */
 const BRIEF = `[Service]
 Type=exec
 ExecStart=
@@ -55,7 +55,7 @@ async function install(host: Host): Promise<void> {
   await host.mustExec(['systemctl', 'daemon-reload']);
 }
 
-/** What each node runs, as it says. */
+/** The resources that each node reports. */
 async function shown(cluster: Cluster): Promise<string[]> {
   const { everywhere } = (await cluster.status()).groups.proxy ?? {};
   return names.map((name) => {
@@ -76,7 +76,7 @@ async function all(cluster: Cluster, what: string): Promise<void> {
   });
 }
 
-/** No question was lost but while the address went from one node to another, once. */
+/** Asserts that requests failed only during a single move of the address. */
 function onlyMoved(client: Client, sinceMs: number, t: TestContext): void {
   const times = client.downtimes(sinceMs);
   t.diagnostic(
@@ -90,7 +90,7 @@ function onlyMoved(client: Client, sinceMs: number, t: TestContext): void {
 const pids = (cluster: Cluster) => names.map((name) => pidsOf(cluster.host(name), 'haproxy').join());
 
 clusterTest(
-  'a group that runs everywhere changes on one node after the other, while clients ask an address that goes with it',
+  'an everywhere group is rolled out node by node, while clients use an address colocated with it',
   {
     init: 'systemd',
     services: [],
@@ -102,7 +102,7 @@ clusterTest(
   },
   async (cluster, t) => {
     for (const name of names) await install(cluster.host(name));
-    // for other groups that is refused
+    // an enabled unit is refused in other groups
     await cluster.host('alice').mustExec(['systemctl', 'enable', 'proxy@one']);
     await cluster.product.apply(document('proxy@one'));
     await all(cluster, 'proxy-one running, served');
@@ -134,17 +134,17 @@ clusterTest(
     await step(t, 'a service that ends a moment after its start takes down one node, and no other', async () => {
       await cluster.product.apply(document('proxy@brief'));
       await cluster.event('resource.failed', { resource: 'proxy-brief' });
-      await lasting(8_000, 'the others to leave it alone');
+      await lasting(8_000, 'the other nodes to keep the old version');
       equal((await shown(cluster)).filter((one) => one.endsWith('proxy-two running, served')).length, 2);
     });
 
-    await step(t, 'a document that does not work stops at the first node, and a later one mends it', async () => {
+    await step(t, 'a document that does not work stops at the first node, and a later one repairs it', async () => {
       const sinceMs = monotonicMs();
       await cluster.product.apply(document('proxy@broken'));
       const downs = async () => (await shown(cluster)).filter((one) => !one.endsWith(', served')).length;
-      await until(async () => (await downs()) === 1, { deadlineMs: 30_000, what: 'one node to have taken it up' });
+      await until(async () => (await downs()) === 1, { deadlineMs: 30_000, what: 'one node to apply the change' });
       await cluster.event('resource.failed');
-      await lasting(5_000, 'the others to leave it alone');
+      await lasting(5_000, 'the other nodes to keep the old version');
       equal(await downs(), 1);
       match(
         await cluster.product.mustCli(['why', 'proxy']),
@@ -153,7 +153,7 @@ clusterTest(
       equal(client.missed(sinceMs).unanswered, 0, 'the address was on another node');
     });
 
-    await step(t, 'a node that is silent in its turn keeps it, until it is back', async () => {
+    await step(t, 'a node that loses contact keeps its rollout slot until it is back', async () => {
       const [first = ''] = (await shown(cluster)).filter((one) => !one.endsWith(', served'));
       const silent = cluster.host(first.split(':')[0] ?? '');
       await silent.cut('uplink');
@@ -178,32 +178,32 @@ clusterTest(
       onlyMoved(client, sinceMs, t);
     });
 
-    await step(t, 'without a coordinator it is restarted in place, and started after a reboot', async () => {
+    await step(t, 'without a coordinator an instance is restarted in place, and started after a reboot', async () => {
       await cluster.product.stopCoordinator('SIGKILL');
       const alice = cluster.host('alice');
       const killed = pidsOf(alice, 'haproxy');
       await alice.mustExec(['systemctl', 'kill', '--signal=SIGKILL', 'proxy@two']);
       const isBack = (host: Host) => () => pidsOf(host, 'haproxy').some((pid) => !killed.includes(pid));
-      await until(isBack(alice), { deadlineMs: 20_000, what: 'it to be restarted' });
+      await until(isBack(alice), { deadlineMs: 20_000, what: 'HAProxy to be restarted' });
       const bob = cluster.host('bob');
       await bob.powerCut();
       await bob.boot();
-      await until(isBack(bob), { deadlineMs: 20_000, what: 'it to run after the boot' });
+      await until(isBack(bob), { deadlineMs: 20_000, what: 'HAProxy to run after the boot' });
       await cluster.product.startCoordinator();
       await all(cluster, 'proxy-two running, served');
     });
 
-    await step(t, 'a node in standby stops it, and starts it again', async () => {
+    await step(t, 'a node in standby stops its instance, and starts it again', async () => {
       await cluster.product.mustCli(['node', 'standby', 'bob']);
       await until(() => pidsOf(cluster.host('bob'), 'haproxy').length === 0, {
         deadlineMs: 20_000,
-        what: 'bob to stop it',
+        what: 'bob to stop HAProxy',
       });
       await cluster.product.mustCli(['node', 'ready', 'bob']);
       await all(cluster, 'proxy-two running, served');
     });
 
-    await step(t, 'from everywhere to one node: every other has stopped it before one may have it', async () => {
+    await step(t, 'from everywhere to one node: all other nodes stop the group before one is granted it', async () => {
       const on = () => names.filter((name) => pidsOf(cluster.host(name), 'haproxy').length > 0);
       await cluster.product.apply(document('proxy@two', `on: [${names.join(', ')}]`));
       const owner = await cluster.settled('running', { group: 'proxy', deadlineMs: 40_000 });

@@ -1,5 +1,5 @@
 /**
- * What follows a failure is what the document says: fall and rise, ignore, hold, move, and resources that are not critical.
+ * The document's failure policy: fall and rise, ignore, hold, move, and resources that are not critical.
  * Covers: schemas/document/policy worker/decide/placement/failure
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
@@ -22,7 +22,7 @@ import { safe } from '../outage-steps.ts';
 import { checked, clusterTest, lasting, names, nothingLeft, pidsOf, restartAgent } from '../steps.ts';
 
 /** The address, a test agent under test, and nginx after it. */
-function around(agent: TestAgent, policy: string, options: { requires?: 'uplink' } = {}) {
+function optionsWith(agent: TestAgent, policy: string, options: { requires?: 'uplink' } = {}) {
   const line = `      - { ocf: { agent: "holdfast-test:${agent}" }, interval: 500ms, ${policy} }`;
   return {
     services: ['test-agents', 'nginx'] as const,
@@ -44,7 +44,7 @@ const daemonsOf = (host: Host) =>
   pidsOf(host, 'sleep').filter((pid) => readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('2147483647'));
 
 function untouched(alice: Host, nginx: readonly number[]): void {
-  deepEqual(pidsOf(alice, 'nginx'), nginx, 'what comes after it was not touched');
+  deepEqual(pidsOf(alice, 'nginx'), nginx, 'the later resource was not touched');
 }
 
 async function started(cluster: Cluster): Promise<{ alice: Host; nginx: number[] }> {
@@ -55,8 +55,8 @@ async function started(cluster: Cluster): Promise<{ alice: Host; nginx: number[]
 }
 
 clusterTest(
-  '`fall`: fewer failed monitors are shown and forgotten, so many are a failure',
-  around('liar', 'fall: 6, rise: 2'),
+  '`fall`: failed monitors below the threshold are shown and cleared; at the threshold they are a failure',
+  optionsWith('liar', 'fall: 6, rise: 2'),
   async (cluster) => {
     const { alice, nginx } = await started(cluster);
     await setFault(alice, 'liar', 'liar', 'failed');
@@ -68,7 +68,7 @@ clusterTest(
     equal((await seen(cluster, 'liar')).state, 'running');
     await until(async () => (await seen(cluster, 'liar')).reason === undefined, {
       deadlineMs: 10_000,
-      what: 'it to be well again',
+      what: 'the resource to be healthy again',
     });
     deepEqual(
       (await kindsOf(cluster, 'liar')).filter((kind) => kind === 'resource.failed'),
@@ -87,8 +87,8 @@ clusterTest(
 );
 
 clusterTest(
-  '`onFail: ignore`: the resource stays down and the group goes on degraded, until somebody starts the resource by hand',
-  around('daemon', 'onFail: ignore, rise: 4'),
+  '`onFail: ignore`: the resource stays down and the group runs degraded, until somebody starts the resource by hand',
+  optionsWith('daemon', 'onFail: ignore, rise: 4'),
   async (cluster) => {
     const { alice, nginx } = await started(cluster);
     const [daemon] = pidsOf(alice, 'sleep');
@@ -118,7 +118,7 @@ clusterTest(
 
 clusterTest(
   '`onFail: hold`: the agent changes nothing of the group any more, also after further failures and a restart, and cleanup repairs it',
-  around('daemon', 'onFail: hold'),
+  optionsWith('daemon', 'onFail: hold'),
   async (cluster) => {
     const { alice, nginx } = await started(cluster);
     const [daemon] = pidsOf(alice, 'sleep');
@@ -163,7 +163,7 @@ clusterTest(
 
 clusterTest(
   '`onFail: stop`: the group stops in order, and stays down everywhere until cleanup, also after restarts',
-  { ...around('daemon', 'onFail: stop'), timeoutMs: 150_000 },
+  { ...optionsWith('daemon', 'onFail: stop'), timeoutMs: 150_000 },
   async (cluster) => {
     const { alice } = await started(cluster);
     const [daemon] = pidsOf(alice, 'sleep');
@@ -197,8 +197,8 @@ clusterTest(
 );
 
 clusterTest(
-  '`failures`: so many within the window move the group; older ones do not count',
-  { ...around('daemon', 'failures: { count: 2, window: 4s }'), timeoutMs: 120_000 },
+  '`failures`: reaching the count within the window moves the group; older failures do not count',
+  { ...optionsWith('daemon', 'failures: { count: 2, window: 4s }'), timeoutMs: 120_000 },
   async (cluster) => {
     const { alice } = await started(cluster);
     const fails = async () => {
@@ -207,11 +207,11 @@ clusterTest(
       process.kill(daemon, 'SIGKILL');
       await until(() => daemonsOf(alice).every((pid) => pid !== daemon), {
         deadlineMs: 20_000,
-        what: 'its end',
+        what: 'the daemon to exit',
       });
     };
     const runsAgain = async () => {
-      await until(() => daemonsOf(alice).length === 1, { deadlineMs: 10_000, what: 'it to run again in place' });
+      await until(() => daemonsOf(alice).length === 1, { deadlineMs: 10_000, what: 'the daemon to restart in place' });
     };
     for (let round = 1; round <= 3; round += 1) {
       await fails();
@@ -264,12 +264,12 @@ clusterTest(
     match(critical.line, /2 of 2 groups not served/);
     for (const node of names) await setFault(cluster.host(node), 'failstart', 'failstart', undefined);
     for (const node of names) await cluster.host(node).mend('lan');
-    const mendedMs = monotonicMs();
+    const repairedMs = monotonicMs();
     await cluster.settled('running', { group: 'db', deadlineMs: 60_000 });
     t.diagnostic(`db runs ${Math.round(monotonicMs() - failedMs)} ms after it had failed everywhere`);
     await cluster.settled('running', { group: 'web', deadlineMs: 60_000 });
     t.diagnostic(
-      `web runs ${Math.round(monotonicMs() - cutMs)} ms after the LAN was lost, ${Math.round(monotonicMs() - mendedMs)} ms after it was back`,
+      `web runs ${Math.round(monotonicMs() - cutMs)} ms after the LAN was lost, ${Math.round(monotonicMs() - repairedMs)} ms after it was back`,
     );
     match((await cluster.event('group.retried', { group: 'db' })).detail, /may try again; it gave it up once/);
     equal((await cluster.events()).filter(({ kind, group }) => kind === 'group.retried' && group === 'web').length, 0);
@@ -278,8 +278,8 @@ clusterTest(
 );
 
 clusterTest(
-  '`onFail: hold` does not keep the guard from taking the group away when its lease ends',
-  around('daemon', 'onFail: hold'),
+  '`onFail: hold` does not keep the guard from fencing the group when its lease expires',
+  optionsWith('daemon', 'onFail: hold'),
   async (cluster) => {
     const { alice } = await started(cluster);
     const [daemon] = pidsOf(alice, 'sleep');
@@ -289,35 +289,39 @@ clusterTest(
     await alice.cut();
     await until(() => pidsOf(alice, 'nginx').length === 0 && !cluster.observer.holders(VIP).includes('alice'), {
       deadlineMs: 15_000,
-      what: 'alice to let go of everything',
+      what: 'alice to stop all resources',
     });
     await alice.mend();
   },
 );
 
-clusterTest('`onFail: move`: the first failure moves the group', around('daemon', 'onFail: move'), async (cluster) => {
-  const { alice } = await started(cluster);
-  const [daemon] = pidsOf(alice, 'sleep');
-  ok(daemon !== undefined);
-  process.kill(daemon, 'SIGKILL');
-  await cluster.settled('running', { on: 'bob', deadlineMs: 30_000 });
-  deepEqual(
-    (await kindsOf(cluster, 'daemon')).filter((kind) => kind === 'resource.restarting'),
-    [],
-  );
-});
+clusterTest(
+  '`onFail: move`: the first failure moves the group',
+  optionsWith('daemon', 'onFail: move'),
+  async (cluster) => {
+    const { alice } = await started(cluster);
+    const [daemon] = pidsOf(alice, 'sleep');
+    ok(daemon !== undefined);
+    process.kill(daemon, 'SIGKILL');
+    await cluster.settled('running', { on: 'bob', deadlineMs: 30_000 });
+    deepEqual(
+      (await kindsOf(cluster, 'daemon')).filter((kind) => kind === 'resource.restarting'),
+      [],
+    );
+  },
+);
 
 clusterTest(
-  '`critical: false`: the group runs without a resource that does not start, and goes on trying to start it',
-  { ...around('failstart', 'critical: false'), document: null },
+  '`critical: false`: the group runs without a resource that does not start, and keeps trying to start it',
+  { ...optionsWith('failstart', 'critical: false'), document: null },
   async (cluster) => {
     for (const node of names) await setFault(cluster.host(node), 'failstart', 'failstart', 'on');
-    const { document } = around('failstart', 'critical: false');
+    const { document } = optionsWith('failstart', 'critical: false');
     await cluster.product.apply(document);
     equal(await cluster.settled('degraded'), 'alice');
     const alice = cluster.host('alice');
     const nginx = pidsOf(alice, 'nginx');
-    ok(nginx.length > 0, 'what comes after it does not wait for it');
+    ok(nginx.length > 0, 'the later resource does not wait for the failed one');
     match((await cluster.status()).groups.web?.reason ?? '', /^failstart: start: error/);
     match((await cluster.event('resource.failed', { resource: 'failstart' })).detail, /told to fail by/);
     const warned = await checked(cluster);
@@ -330,8 +334,8 @@ clusterTest(
       .map(Number);
     const pauses = tries.slice(1).map((at, index) => at - (tries[index] ?? 0));
     ok(pauses.length >= 2 && (pauses[0] ?? 0) >= 2_000 && (pauses[1] ?? 0) >= 4_000, `growing pauses: ${pauses}`);
-    const told = await kindsOf(cluster, 'failstart');
-    deepEqual(told, ['resource.failed', 'resource.restarting'], 'the same failure is told once');
+    const reported = await kindsOf(cluster, 'failstart');
+    deepEqual(reported, ['resource.failed', 'resource.restarting'], 'the same failure is reported once');
     await setFault(alice, 'failstart', 'failstart', undefined);
     await cluster.event('resource.recovered', { resource: 'failstart' }, 30_000);
     await cluster.settled('running', { on: 'alice' });
@@ -341,8 +345,8 @@ clusterTest(
 );
 
 clusterTest(
-  'what died while no agent ran is started again in place, once the coordinator has answered the next agent',
-  around('daemon', 'onFail: restart'),
+  'a resource that died while no agent ran is restarted in place, once the coordinator has replied to the new agent',
+  optionsWith('daemon', 'onFail: restart'),
   async (cluster, t) => {
     const { alice, nginx } = await started(cluster);
     const agent = cluster.product.agent(alice);
@@ -359,8 +363,8 @@ clusterTest(
 );
 
 clusterTest(
-  'without an answer of the coordinator the next agent starts nothing, and a group that requires the uplink stops with its lease',
-  around('daemon', 'onFail: restart', { requires: 'uplink' }),
+  'without a reply from the coordinator the next agent starts nothing, and a group that requires the uplink stops with its lease',
+  optionsWith('daemon', 'onFail: restart', { requires: 'uplink' }),
   async (cluster) => {
     const { alice, nginx } = await started(cluster);
     const agent = cluster.product.agent(alice);
@@ -378,7 +382,7 @@ clusterTest(
     deepEqual(
       web.answers.filter(({ sentMs }) => sentMs > killedMs),
       [],
-      'it was not started without an answer',
+      'nginx was not started without a reply',
     );
     await cluster.product.startCoordinator();
     await cluster.settled('running', { deadlineMs: 30_000 });
@@ -388,7 +392,7 @@ clusterTest(
 
 clusterTest(
   'during an outage the next agent starts nothing: the group keeps its lease by promises, and is repaired when the coordinator answers',
-  around('daemon', 'onFail: restart'),
+  optionsWith('daemon', 'onFail: restart'),
   async (cluster, t) => {
     const { alice, nginx } = await started(cluster);
     await safe(cluster);
@@ -396,7 +400,7 @@ clusterTest(
     const web = await Client.start(cluster.lab.client, { kind: 'http', address: VIP });
     await web.nextAnswer(10_000);
     await cluster.product.stopCoordinator();
-    // the agent that has run the group all the time mends it also now
+    // an agent that has run the group all along repairs it even during an outage
     signalAll(nginx, 'SIGKILL');
     await web.nextAnswer(10_000, monotonicMs() + 50);
     await agent.stop('SIGTERM');
@@ -407,9 +411,9 @@ clusterTest(
     deepEqual(
       web.answers.filter(({ sentMs }) => sentMs > killedMs),
       [],
-      'it was not started without an answer',
+      'nginx was not started without a reply',
     );
-    deepEqual(cluster.observer.holders(VIP), ['alice'], 'the lease goes on');
+    deepEqual(cluster.observer.holders(VIP), ['alice'], 'the lease continues');
     const backMs = monotonicMs();
     await cluster.product.startCoordinator();
     const { answeredMs, text } = await web.nextAnswer(20_000, backMs);

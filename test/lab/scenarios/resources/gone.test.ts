@@ -1,5 +1,6 @@
 /**
- * What is no process and only a stop command takes away: it goes on after the lease, nobody kills it, and what is left is told and keeps others out.
+ * Resources without a process, which only a stop command removes. The stop continues after the lease and is not killed;
+ * orphans are reported and block other nodes.
  * Covers: node-agent/resources/ocf node-agent/resources/service node-agent/groups node-agent/agent/effects node-agent/leases/guarded-leases node-agent/groups/runner/stop worker/decide/placement/strays
  */
 import { equal, match, notEqual } from 'node:assert/strict';
@@ -7,7 +8,7 @@ import { type Cluster, type Host, until } from '../../index.ts';
 import { clusterTest, pidsOf, step } from '../steps.ts';
 
 const hosts = ['alice', 'bob'];
-/** What the resources set up; longer to take away than what a lost lease leaves for it. */
+/** The files that the resources create. Removing them takes longer than a lost lease allows. */
 const MADE = { ocf: '/run/made-by-ocf', unit: '/run/made-by-unit' } as const;
 const STOP_S = 3;
 
@@ -62,7 +63,7 @@ const both = async (cluster: Cluster, on: string) => {
 };
 
 const gone = (host: Host, group: (typeof groups)[number]) =>
-  until(async () => !(await has(host, group)), { deadlineMs: 30_000, what: `${host.name} to let go of ${group}` });
+  until(async () => !(await has(host, group)), { deadlineMs: 30_000, what: `${host.name} to stop ${group}` });
 
 const options = {
   hosts,
@@ -83,7 +84,7 @@ clusterTest(
       await both(cluster, 'bob');
       for (const group of groups) {
         await gone(alice, group);
-        // its agent has told so as well
+        // wait until the agent has reported the stop too
         await cluster.healthy(group);
         await cluster.product.mustCli(['move', group, '--to', 'alice', '--wait', '60s'], { deadlineMs: 70_000 });
         equal(await has(cluster.host('bob'), group), false, 'a move waits for the stop');
@@ -92,7 +93,7 @@ clusterTest(
     await both(cluster, 'alice');
     for (const group of groups) await cluster.healthy(group);
 
-    await step(t, 'the lease is lost: the agent goes on without it, and is not killed', async () => {
+    await step(t, 'the lease is lost: the agent finishes the stop, and is not killed', async () => {
       await alice.cut();
       for (const group of groups) await gone(alice, group);
       equal(cluster.product.agent(alice).exits.length, 0, 'the guard let it finish');
@@ -100,7 +101,7 @@ clusterTest(
       await toAlice();
     });
 
-    await step(t, 'the agent is restarted in the middle: its successor goes on', async () => {
+    await step(t, 'the agent is restarted in the middle: its successor finishes the stop', async () => {
       for (const group of groups) await cluster.healthy(group);
       await alice.cut();
       await until(() => pidsOf(alice, 'sleep').length === groups.length, {
@@ -109,17 +110,17 @@ clusterTest(
         everyMs: 5,
       });
       await cluster.product.agent(alice).stop();
-      notEqual(pidsOf(alice, 'sleep').length, 0, 'it does not wait for them');
+      notEqual(pidsOf(alice, 'sleep').length, 0, 'the agent exits without waiting for the stops');
       await cluster.product.agent(alice).start();
       for (const group of groups) await gone(alice, group);
       await alice.mend();
       await toAlice();
     });
 
-    await step(t, 'the agent hangs: the guard ends it, and its successor has the rest taken away', async () => {
+    await step(t, 'the agent hangs: the guard kills it, and its successor stops the orphans', async () => {
       for (const group of groups) await cluster.healthy(group);
       const agent = cluster.product.agent(alice);
-      // or it would be back soon enough to go on itself
+      // otherwise the agent would restart in time to keep the groups
       agent.restart = 'no';
       agent.kill('SIGSTOP');
       await both(cluster, 'bob');
@@ -131,7 +132,7 @@ clusterTest(
 
     await step(
       t,
-      'the agent is stopped for longer than the lease: it is told what both have, until the agent has taken it away',
+      'the agent is stopped for longer than the lease: the duplicate is reported until the agent has stopped it',
       async () => {
         for (const group of groups) await cluster.healthy(group);
         await cluster.product.agent(alice).stop();

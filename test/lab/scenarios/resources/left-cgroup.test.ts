@@ -1,6 +1,6 @@
 /**
- * What an OCF agent starts and what then leaves the group's control group: by `su -`, whose session logind puts into a scope of its own, and as
- * `podman run` does. It never runs on two nodes, as a process list from outside tells.
+ * Processes that an OCF agent starts and that leave the group's cgroup: through `su -`, whose session logind moves to
+ * its own scope, or as with `podman run`. A process list taken from outside never shows them on two nodes.
  * Covers: node-agent/guard node-agent/resources/ocf node-agent/system/cgroup node-agent/system/process
  */
 import { deepEqual, doesNotMatch, match } from 'node:assert/strict';
@@ -14,7 +14,7 @@ const missing = ['/usr/lib/systemd/systemd-logind', '/{usr/,}lib/*/security/pam_
 const skip = labUnavailable() ?? (missing ? 'needs logind and its PAM module (apt-get install libpam-systemd)' : false);
 const hosts = ['alice', 'bob'];
 const programs = ['lab-session', 'lab-container', 'lab-unit'];
-/** As vendors write them. It opens a session a moment after it was started, and leaves a process there that its end does not end. */
+/** A typical vendor unit: it opens a session shortly after its start, with a process that outlives the unit. */
 const UNIT = `[Service]
 ExecStart=/bin/su - app -c "/usr/local/bin/lab-unit 86400 & wait"
 `;
@@ -38,7 +38,7 @@ case "$1" in
 esac
 `;
 
-/** What a test host has masked: the bus, and logind on it. */
+/** Unmasks and starts D-Bus and logind. */
 const LOGIND = `cd /etc/systemd/system && rm -f dbus.service dbus.socket systemd-logind.service dbus-org.freedesktop.login1.service
 systemctl daemon-reload && systemctl start dbus.socket dbus.service systemd-logind`;
 const USER = `echo 'app:x:4321:4321::/home/app:/bin/sh' >> /etc/passwd; echo 'app:x:4321:' >> /etc/group
@@ -84,7 +84,7 @@ groups:
   match(await cgroupOf(cluster.host('alice'), 'lab-session'), /^0::.*\/session-.*\.scope$/m, 'logind has it');
   doesNotMatch(await cgroupOf(cluster.host('alice'), 'lab-container'), /holdfast-groups/);
 
-  /** Until the guard of the node knows of so many sessions of the unit: what it is not told in time, it cannot take away. */
+  /** Waits until the node's guard knows this many sessions of the unit. It cannot kill a session it does not know. */
   const known = async (node: string, sessions: number) => {
     const ask = `const s = require('node:net').connect('/var/lib/holdfast/guard.sock', () => s.write('state\\n'));
       let text = ''; s.on('data', (d) => { text += d; if (text.endsWith('end\\n')) { process.stdout.write(text); s.end(); } });`;

@@ -1,5 +1,5 @@
 /**
- * File systems on real ext4, on a disk that all hosts reach: moved, lost with a host, taken away by the guard.
+ * File systems on real ext4, on a disk that all hosts reach: moved, lost with a host, unmounted by the guard.
  * Covers: node-agent/resources/mount node-agent/system/mount node-agent/guard/mount.c
  */
 import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict';
@@ -91,7 +91,7 @@ test('the classic stack on one document: after a power cut address, file system,
   const { cluster, disk, seen } = await stage(t, [resources.vip, mount, resources.mariadb, resources.nginx], {
     services: ['nginx', 'mariadb'],
     fill: async (host, place) => {
-      // what the hosts have below the mount point themselves is hidden by the mount
+      // the mount hides the hosts' own files below the mount point
       await host.mustExec(['cp', '-a', `${directory}/.`, place]);
     },
   });
@@ -139,7 +139,7 @@ test('the classic stack on one document: after a power cut address, file system,
   notEqual(
     (await bob.exec(['test', '-s', `${directory}/unsynced`])).code,
     0,
-    'the power cut was one: nobody had synced this',
+    'the power cut lost unsynced data, as a real one does',
   );
   deepEqual(await cluster.observer.overlaps({ sinceMs: 0 }), [], 'never two holders of the address');
   const status = await cluster.status();
@@ -159,7 +159,7 @@ test('the classic stack on one document: after a power cut address, file system,
   neverTwo(seen);
 });
 
-test('a member in the middle fails: what comes before it is not touched, what comes after it waits; where it cannot start, the next node takes all three', {
+test('a member in the middle fails: earlier members are untouched, later ones wait; where it cannot start, the next node takes all three', {
   skip,
   timeout: 240_000,
 }, async (t) => {
@@ -189,11 +189,11 @@ test('a member in the middle fails: what comes before it is not touched, what co
   deepEqual(
     pidsOf(alice, 'nginx').filter((pid) => nginx.includes(pid)),
     [],
-    'the web server made way for it',
+    'the web server was restarted with the database',
   );
   equal((await cluster.status()).groups.web?.epoch, 1);
 
-  // it cannot start here any more, and bob has all that it needs
+  // the database can no longer start on alice, but can on bob
   await alice.mustExec(['mv', '/etc/mysql/my.cnf', '/etc/mysql/away.cnf']);
   const brokenMs = monotonicMs();
   killDatabase();
@@ -213,7 +213,7 @@ test('a member in the middle fails: what comes before it is not touched, what co
   for (const comm of ['nginx', 'mariadbd']) deepEqual(await cluster.observer.processOverlaps(comm), []);
 });
 
-test('a planned move unmounts whoever uses the file system, and nobody else has to end', {
+test('a planned move kills the users of the file system and unmounts it; other processes survive', {
   skip,
   timeout: 150_000,
 }, async (t) => {
@@ -238,11 +238,11 @@ test('a planned move unmounts whoever uses the file system, and nobody else has 
   deepEqual(disk.users(), ['bob']);
   neverTwo(seen);
   for (const user of users) ok(!isAlive(user.pid), user.argv.join(' '));
-  ok(isAlive(stranger.pid), 'who does not use it is left alone');
-  equal((await cluster.host('bob').exec(['test', '-f', `${directory}/open`])).code, 0, 'what was written is there');
+  ok(isAlive(stranger.pid), 'a process that does not use the file system survives');
+  equal((await cluster.host('bob').exec(['test', '-f', `${directory}/open`])).code, 0, 'the written file is there');
 });
 
-test('the guard unmounts while the agent is stopped, and another host goes on', {
+test('the guard unmounts while the agent is stopped, and another host takes over', {
   skip,
   timeout: 150_000,
 }, async (t) => {

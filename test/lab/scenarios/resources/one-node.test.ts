@@ -1,6 +1,6 @@
 /**
- * Whatever a group consists of, it runs on one node: seen from outside by its address, its mounts, its processes and what it leaves behind without
- * any, while leases are lost, agents hang or end, groups get other names and resources other groups.
+ * A group of any resource types runs on one node only. Its address, mounts, processes and files are observed from
+ * outside while leases are lost, agents hang or exit, groups are renamed and resources change groups.
  * Covers: node-agent/guard node-agent/resources node-agent/agent node-agent/groups node-agent/leases node-agent/link node-agent/peers node-agent/policy node-agent/state worker/decide/leases/things worker/decide/documents/successors
  */
 import { deepEqual } from 'node:assert/strict';
@@ -23,7 +23,7 @@ RuntimeDirectory=pg
 ExecStart=${postgres} -D ${DATA}/pg -k /run/pg
 KillMode=mixed
 `;
-/** What these two set up needs no process to be there. */
+/** The files created by two resources that have no process. */
 const MADE = { service: '/run/made-by-unit', ocf: '/run/made-by-agent' } as const;
 const MADE_UNIT = `[Service]
 Type=oneshot
@@ -86,7 +86,7 @@ test('whatever a group consists of, it runs on one node', { skip, timeout: 400_0
     await alice.mustExec(['setpriv', '--reuid', '4321', '--regid', '4321', '--clear-groups', initdb, '-D', data, '-N']);
   });
 
-  /** What is there without a process is looked at all the time, on both. */
+  /** The files of the resources without a process are polled on both nodes. */
   const twice: string[] = [];
   let watched = true;
   const watching = (async () => {
@@ -125,7 +125,7 @@ test('whatever a group consists of, it runs on one node', { skip, timeout: 400_0
     await cluster.product.apply(documentOf(groups));
 
   await becomes(
-    'it starts',
+    'the groups start',
     'alice',
     ['app', 'bare'],
     apply({ app: ['alice, bob', stack], bare: ['alice, bob', bare] }),
@@ -143,7 +143,7 @@ test('whatever a group consists of, it runs on one node', { skip, timeout: 400_0
     apply({ one: ['alice', stack.slice(0, 3)], two: ['alice', [...stack.slice(3), ...bare]] }),
   );
   await becomes(
-    'they come together again, and go on where they are',
+    'the resources are regrouped again, and keep running in place',
     'alice',
     ['app', 'bare'],
     apply({ app: ['alice, bob', stack], bare: ['alice, bob', bare] }),

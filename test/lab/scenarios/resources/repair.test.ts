@@ -1,5 +1,5 @@
 /**
- * Faults of what a group is made of, and of the node's own files: repaired in place, then elsewhere, then said.
+ * Faults of a group's resources: repaired in place, then on another node, and finally reported as failed.
  * Covers: node-agent/resources/vip node-agent/resources/ocf node-agent/groups/runner/stop worker/decide/placement/failure
  */
 import { deepEqual, equal, match, notDeepEqual, ok } from 'node:assert/strict';
@@ -48,13 +48,13 @@ clusterTest(
       gaps.push(Number(/: ([\d.]+) to/.exec(after ?? '')?.[1]) - Number(/to ([\d.]+)$/.exec(before ?? '')?.[1]));
       await until(
         async () => (await cluster.events()).filter(({ kind }) => kind === 'resource.repaired').length === round,
-        { deadlineMs: 10_000, what: 'the repair to be told' },
+        { deadlineMs: 10_000, what: 'the repair to be reported' },
       );
     }
     t.diagnostic(`address absent for ${gaps.map((gap) => gap.toFixed(1)).join(', ')} ms`);
     await cluster.settled('running', { on: 'alice' });
     equal((await cluster.status()).groups.web?.epoch, 1);
-    deepEqual(pidsOf(alice, 'nginx'), nginx, 'what comes after it was not restarted');
+    deepEqual(pidsOf(alice, 'nginx'), nginx, 'the later resource was not restarted');
   },
 );
 
@@ -94,7 +94,7 @@ clusterTest(
 );
 
 clusterTest(
-  'an IPv6 address fails over, and neighbours that knew its old place are told the new one',
+  'an IPv6 address fails over, and neighbours with a stale cache entry learn the new hardware address',
   {
     document: documentOf(names, [`      - vip: ${VIP6}/64`, resources.nginx]),
   },
@@ -115,7 +115,7 @@ clusterTest(
     const tookMs = monotonicMs();
     await until(async () => (await neighbour()).includes(lanMac(cluster.host('bob'))), {
       deadlineMs: 20_000,
-      what: 'the client to know the new place',
+      what: 'the client to learn the new hardware address',
       everyMs: 5,
     });
     const learnedMs = monotonicMs() - tookMs;
@@ -165,13 +165,13 @@ clusterTest(
       },
     );
     equal((await cluster.status()).groups.web?.epoch, 1);
-    equal((await cluster.observer.history(VIP)).length, 1, 'what comes before it was left alone');
+    equal((await cluster.observer.history(VIP)).length, 1, 'the earlier resource was not touched');
     await web.stop();
   },
 );
 
 clusterTest(
-  'MariaDB is killed with its supervisor: restarted in place, what depends on it as well',
+  'MariaDB is killed with its supervisor: restarted in place, with its dependents',
   {
     services: ['nginx', 'mariadb'],
     document: documentOf(names, [resources.vip, resources.mariadb, resources.nginx]),
@@ -222,7 +222,7 @@ clusterTest(
 );
 
 clusterTest(
-  'a stop that hangs is forced: its processes are killed, and the move goes on',
+  'a stop that hangs is forced: its processes are killed, and the move continues',
   {
     ...testAgent('stubborn'),
   },
@@ -238,7 +238,7 @@ clusterTest(
     const event = await cluster.event('resource.stop-failed', { node: 'alice', resource: 'stubborn' });
     match(event.detail, /did not end within 2 s.*by force/);
     equal((await cluster.why()).lastGrant?.cause, 'released');
-    equal(cluster.product.agent(alice).exits.length, 0, 'the fuse had not to act');
+    equal(cluster.product.agent(alice).exits.length, 0, 'the guard did not have to fence');
     deepEqual(pidsOf(alice, 'sleep'), []);
   },
 );
@@ -250,7 +250,7 @@ clusterTest(
   },
   async (cluster) => {
     const alice = cluster.host('alice');
-    // no process to kill, and its monitor goes on saying that it runs
+    // there is no process to kill, and the monitor keeps reporting the resource as running
     await cluster.product.apply(withTestAgent('hangstop', { more: 'timeouts: { stop: 2s }' }));
     equal(await cluster.settled('running'), 'alice');
     await cluster.healthy();
@@ -294,7 +294,7 @@ clusterTest(
     await cluster.product.apply(withTestAgent('liar', { more: 'interval: 1s' }));
     equal(await cluster.settled('running'), 'alice');
     await cluster.healthy();
-    // an agent looks at everything when it starts
+    // an agent probes all resources when it starts
     await setFault(bob, 'liar', 'liar', 'running');
     cluster.product.agent(bob).kill('SIGKILL');
     await cluster.event('resource.stopped-without-lease', { node: 'bob', resource: 'liar' });
@@ -311,7 +311,7 @@ clusterTest(
     });
     await setFault(bob, 'liar', 'liar', undefined);
     await cluster.event('node.accepts', { node: 'bob' });
-    // carol, where bob had been no voter again yet when alice was last heard of
+    // carol takes over if bob was not yet a voter again at alice's last report
     const taker = cluster.host(await cluster.settled('running', { deadlineMs: 20_000 }));
     ok((await taker.readFile('/run/resource-agents/liar-liar.state')) === '', 'it was really started there');
   },

@@ -106,13 +106,13 @@ test('a slow daemon-reload or daemon-reexec on the owner restarts nothing, and i
   await cluster.product.mustCli(['move', 'web', '--to', 'alice', '--wait', '30s']);
 });
 
-test('the agent is frozen: the guard kills what the unit runs before another node starts it, and systemd does not start it again', {
+test('the agent is frozen: the guard kills the unit’s processes before another node starts it, and systemd does not start it again', {
   skip,
   timeout: 120_000,
 }, async (t) => {
   await using cluster = await start();
   const alice = await runningOnAlice(cluster);
-  // nobody but the guard: systemd would start it again by itself, were it not told otherwise
+  // only the guard acts; without Holdfast's drop-in systemd would restart the unit
   ok(pidsOf(alice, 'nginx').length > 0);
   const agent = cluster.product.agent(alice);
   agent.restart = 'no';
@@ -144,20 +144,20 @@ test('a unit that is enabled, masked or runs without a lease is reported, and th
     await cluster.product.agent(host).start();
   };
   const refused = async (reason: RegExp) => {
-    let said = '';
+    let detail = '';
     await until(
       async () => {
         const found = (await cluster.why()).candidates.find(({ node }) => node === 'bob')?.reasons;
         const refusal = found?.find(({ rule }) => rule === 'refuses');
-        said = refusal?.rule === 'refuses' ? refusal.detail : '';
-        return reason.test(said);
+        detail = refusal?.rule === 'refuses' ? refusal.detail : '';
+        return reason.test(detail);
       },
       { deadlineMs: 20_000, what: `bob to refuse with ${reason}` },
     );
   };
   await restart(bob, () => bob.mustExec(['systemctl', 'start', 'nginx.service']));
   await cluster.event('resource.stopped-without-lease', { node: 'bob', resource: 'nginx' });
-  await until(async () => (await show(bob, 'MainPID')) === '0', { deadlineMs: 10_000, what: 'it to stop' });
+  await until(async () => (await show(bob, 'MainPID')) === '0', { deadlineMs: 10_000, what: 'nginx to stop' });
 
   await restart(bob, () => bob.mustExec(['systemctl', 'enable', 'nginx.service']));
   await refused(/nginx\.service is enabled at boot.*; systemctl disable nginx\.service/);
@@ -167,8 +167,8 @@ test('a unit that is enabled, masked or runs without a lease is reported, and th
 
   await restart(bob, () => bob.mustExec(['systemctl', 'mask', 'nginx.service']));
   await refused(/nginx\.service is masked on this node; systemctl unmask nginx\.service/);
-  const looked = documentOf(hosts, [resources.vip, '      - { service: nginx, interval: 7s }']);
-  const applied = await cluster.product.applyWaiting(looked, '30s');
+  const withInterval = documentOf(hosts, [resources.vip, '      - { service: nginx, interval: 7s }']);
+  const applied = await cluster.product.applyWaiting(withInterval, '30s');
   equal(applied.code, 0, `it is served by alice: ${applied.stderr}`);
   match(
     applied.stderr,
@@ -188,7 +188,7 @@ test('a unit that is enabled, masked or runs without a lease is reported, and th
   await bob.mustExec(['systemctl', 'unmask', 'nginx.service']);
   await cluster.healthy('web', 30_000);
 
-  // given back when the configuration does not name it any more
+  // the unit is released when the configuration no longer names it
   await cluster.product.apply(documentOf(hosts, [resources.vip]));
   await until(async () => (await show(alice, 'DropInPaths')) === '' && (await show(bob, 'DropInPaths')) === '', {
     deadlineMs: 20_000,
@@ -225,7 +225,7 @@ test('a unit on hold ends: nobody starts it; started by hand it belongs to the g
   await alice.cut();
   await until(() => pidsOf(alice, 'nginx').length === 0 && !cluster.observer.holders(VIP).includes('alice'), {
     deadlineMs: 15_000,
-    what: 'the lease to take it along',
+    what: 'nginx to stop with the lease',
   });
   await alice.mend();
 });
@@ -259,9 +259,9 @@ test('units that do not start are reported with the reason, tried on every node,
   const groups = units.map((unit) => `  ${unit}: { resources: [{ service: ${unit}, ${policy} }] }\n`);
   groups.push('  half: { resources: [{ service: good }, { service: extra, critical: false }] }\n');
   await cluster.product.apply(`cluster: lab\nnodes: [alice, bob]\ngroups:\n${groups.join('')}`);
-  for (const [unit, [, says]] of Object.entries(bad)) {
+  for (const [unit, [, expected]] of Object.entries(bad)) {
     for (const node of hosts)
-      match((await cluster.event('group.failed-on-node', { group: unit, node }, 30_000)).detail, says);
+      match((await cluster.event('group.failed-on-node', { group: unit, node }, 30_000)).detail, expected);
     for (const host of hosts)
       match(
         await cluster
@@ -271,13 +271,13 @@ test('units that do not start are reported with the reason, tried on every node,
         'nothing of it is left',
       );
   }
-  // what a group goes on without does not wait out its pause either
+  // a repaired non-critical resource skips its backoff too
   await cluster.settled('degraded', { group: 'half' });
   await install('extra', 'ExecStart=/bin/sleep 1000');
   await cluster.settled('running', { group: 'half', deadlineMs: 20_000 });
   for (const unit of units) {
     await cluster.settled('failed', { group: unit });
-    // a file that was mended is enough: nobody has to forgive anything
+    // repairing the unit file is enough: no cleanup is needed
     await install(unit, 'ExecStart=/bin/sleep 1000');
     await cluster.settled('running', { group: unit, deadlineMs: 20_000 });
   }
@@ -312,7 +312,7 @@ test('a host that is shut down hands its group over before it is gone, in order 
   const log = await poweredOff(alice);
   match(log, /the host is being shut down: what runs here is handed over/);
   match(log, /the agent ends: the host is being shut down, and nothing of it is held here any more/);
-  equal((await cluster.why()).lastGrant?.cause, 'released', 'no lease had to run out');
+  equal((await cluster.why()).lastGrant?.cause, 'released', 'no lease had to expire');
   await cluster.settled('running', { on: 'bob' });
   deepEqual(await cluster.observer.overlaps({ sinceMs: 0 }), []);
   deepEqual(await cluster.observer.processOverlaps('nginx', 0), []);
@@ -331,7 +331,10 @@ test('a host that is shut down while the coordinator is away stops its group by 
   await cluster.product.stopCoordinator();
   const downMs = monotonicMs();
   await alice.exec(['systemctl', 'poweroff', '--no-block']);
-  await until(() => !cluster.observer.holders(VIP).includes('alice'), { deadlineMs: 15_000, what: 'its stop' });
+  await until(() => !cluster.observer.holders(VIP).includes('alice'), {
+    deadlineMs: 15_000,
+    what: 'alice to release the address',
+  });
   t.diagnostic(`address gone ${Math.round(monotonicMs() - downMs)} ms after poweroff`);
   const log = await poweredOff(alice);
   match(log, /the agent ends: the host is being shut down, and nothing of it is held here any more/);

@@ -1,6 +1,6 @@
 /**
- * What runs on a node without a lease: started by a person, pulled in by another unit, an address added by hand; and what ran before the group
- * had an owner at all, which is taken over as it is.
+ * Orphans, which run on a node without a lease: started by hand, pulled in by another unit, or a manually added
+ * address. Also resources that ran before their group had an owner, which are adopted.
  * Covers: node-agent/groups/runner/stray node-agent/leases/keeper/strays node-agent/groups/idle-look worker/decide/placement/first-owner worker/decide/placement/already-running node-agent/resources/vip
  */
 import { deepEqual, doesNotMatch, equal, match, notEqual } from 'node:assert/strict';
@@ -13,9 +13,9 @@ const allow = ['service=site.service', 'service=nginx.service'];
 const site = documentOf(hosts, ['      - service: site']);
 const web = documentOf(hosts, [resources.vip, '      - service: nginx']);
 /** A lease that outlasts the restart of an agent, however busy the machine is. */
-const patient = documentOf(hosts, [resources.vip, '      - service: nginx'], { lease: 'wan' });
+const longLease = documentOf(hosts, [resources.vip, '      - service: nginx'], { lease: 'wan' });
 
-/** It writes down that it was told to end, which takes it a moment. */
+/** A service that takes a moment to stop, and logs each graceful stop. */
 const SITE = `[Service]
 ExecStart=/bin/sh -c 'trap "sleep 0.3; echo in order >>/run/site.end; exit 0" TERM; while :; do sleep 1 & wait $!; done'
 KillMode=mixed
@@ -56,14 +56,14 @@ test('a unit that somebody starts on the wrong node is stopped there, but not wh
   const ends = async () => (await bob.exec(['cat', '/run/site.end'])).stdout.split('\n').length - 1;
 
   await bob.mustExec(['systemctl', 'start', 'site.service']);
-  await until(() => isDown(bob, 'site.service'), { deadlineMs: 15_000, what: 'bob to stop it' });
-  equal(await ends(), 1, 'it was told to end, and had the time');
-  const told = await cluster.event('resource.stopped-without-lease', { node: 'bob', resource: 'site' });
-  match(told.detail, /runs here without a lease, started by something other than Holdfast/);
+  await until(() => isDown(bob, 'site.service'), { deadlineMs: 15_000, what: 'bob to stop the unit' });
+  equal(await ends(), 1, 'the unit was stopped gracefully');
+  const reported = await cluster.event('resource.stopped-without-lease', { node: 'bob', resource: 'site' });
+  match(reported.detail, /runs here without a lease, started by something other than Holdfast/);
 
   await bob.mustExec(['systemctl', 'start', 'app.service']);
-  await until(async () => (await ends()) === 2, { deadlineMs: 15_000, what: 'it to be stopped again' });
-  await until(() => isDown(bob, 'site.service'), { deadlineMs: 15_000, what: 'it to be down' });
+  await until(async () => (await ends()) === 2, { deadlineMs: 15_000, what: 'the unit to be stopped again' });
+  await until(() => isDown(bob, 'site.service'), { deadlineMs: 15_000, what: 'the unit to be down' });
   equal(await show(bob, 'app.service', 'ActiveState'), 'active', 'nothing else is touched');
 
   await cluster.product.mustCli(['group', 'pause', 'web', '--for', '10m', '--reason', 'a test']);
@@ -76,18 +76,18 @@ test('a unit that somebody starts on the wrong node is stopped there, but not wh
       /^!.*bob refuses web\/site: runs here without a lease/m.test((await cluster.product.cli(['status'])).stdout),
     {
       deadlineMs: 15_000,
-      what: 'the status to tell of it',
+      what: 'the status to report the orphan',
     },
   );
   const doctor = await bob.exec([cluster.product.binary, 'doctor', '--node-only']);
   match(doctor.stdout, /WARNING +web\/site.*\n?.*runs here without a lease/);
-  // an agent that starts anew has heard nothing yet, and does not take it for what an earlier lease has left
-  const strays = await pid(bob, 'site.service');
+  // a restarted agent has no reply yet, and must not mistake the unit for an orphan of an earlier lease
+  const orphanPid = await pid(bob, 'site.service');
   await cluster.product.agent(bob).process?.kill('SIGTERM');
   await cluster.heard('bob', monotonicMs() + 1_000);
-  equal(await pid(bob, 'site.service'), strays, 'nothing is touched');
+  equal(await pid(bob, 'site.service'), orphanPid, 'nothing is touched');
   await cluster.product.mustCli(['group', 'resume', 'web']);
-  await until(() => isDown(bob, 'site.service'), { deadlineMs: 15_000, what: 'bob to stop it after the pause' });
+  await until(() => isDown(bob, 'site.service'), { deadlineMs: 15_000, what: 'bob to stop the unit after the pause' });
   equal(await ends(), 3);
   equal(await pid(alice, 'site.service'), owners, 'the owner has not noticed');
   await cluster.healthy();
@@ -97,7 +97,7 @@ test('an address that is added by hand is deleted, on the wrong node and beside 
   skip,
   timeout: 180_000,
 }, async () => {
-  await using cluster = await start(patient);
+  await using cluster = await start(longLease);
   await cluster.settled('running', { on: 'alice' });
   await cluster.healthy();
   const [alice, bob] = [cluster.host('alice'), cluster.host('bob')];
@@ -105,7 +105,10 @@ test('an address that is added by hand is deleted, on the wrong node and beside 
   const own = await addresses(alice);
 
   await bob.mustExec(['ip', 'address', 'add', `${VIP}/24`, 'dev', 'eth0']);
-  await until(async () => (await addresses(bob)).length === 0, { deadlineMs: 10_000, what: 'bob to take it away' });
+  await until(async () => (await addresses(bob)).length === 0, {
+    deadlineMs: 10_000,
+    what: 'bob to remove the address',
+  });
   await cluster.event('resource.stopped-without-lease', { node: 'bob', resource: `vip-${VIP}` });
 
   await alice.mustExec(['ip', 'address', 'add', `${VIP}/24`, 'dev', 'eth0']);
@@ -121,7 +124,7 @@ test('an address that is added by hand is deleted, on the wrong node and beside 
   doesNotMatch(JSON.stringify(await cluster.events()), /node\.refuses|agent\.lease-lost/);
 });
 
-test('a service that runs before its group has an owner goes on there, also where another node is preferred', {
+test('a service that runs before its group has an owner keeps running there, also where another node is preferred', {
   skip,
   timeout: 180_000,
 }, async () => {
@@ -129,13 +132,13 @@ test('a service that runs before its group has an owner goes on there, also wher
   const [alice, bob] = [cluster.host('alice'), cluster.host('bob')];
   await bob.mustExec(['systemctl', 'start', 'nginx.service']);
   const before = await pid(bob, 'nginx.service');
-  // as Pacemaker leaves it: it is taken for the node's own, until somebody says otherwise
+  // as Pacemaker leaves it: the address counts as the node's own until it is marked
   await bob.mustExec(['ip', 'address', 'add', `${VIP}/24`, 'dev', 'eth0']);
   const addedMs = monotonicMs();
   await cluster.product.apply(web);
   await until(async () => /nginx of it runs on bob already/.test((await cluster.status()).groups.web?.reason ?? ''), {
     deadlineMs: 15_000,
-    what: 'the reason to be told',
+    what: 'the reason to be reported',
   });
   const end = ['metric', '7480', 'valid_lft', '3600', 'preferred_lft', '3600'];
   await bob.mustExec(['ip', 'address', 'change', `${VIP}/24`, 'dev', 'eth0', ...end]);
@@ -151,7 +154,7 @@ test('a service that runs before its group has an owner goes on there, also wher
   equal(await pid(alice, 'nginx.service'), '0');
   deepEqual(await cluster.observer.processOverlaps('nginx', 0), []);
 
-  // the guard knows of it: without its agent it goes with the lease
+  // the guard knows the adopted service, and stops it at lease expiry without the agent
   const agent = cluster.product.agent(bob);
   agent.restart = 'no';
   agent.kill('SIGSTOP');
@@ -160,7 +163,7 @@ test('a service that runs before its group has an owner goes on there, also wher
   deepEqual(await cluster.observer.processOverlaps('nginx', 0), []);
 });
 
-test('a service that runs on two nodes goes on at the preferred one, and stops in order at the other once the first has the lease', {
+test('a service that runs on two nodes keeps running on the preferred one, and stops gracefully on the other once the first has the lease', {
   skip,
   timeout: 180_000,
 }, async () => {
@@ -171,14 +174,14 @@ test('a service that runs on two nodes goes on at the preferred one, and stops i
   notEqual(before, '0');
   await cluster.product.apply(site);
   await cluster.settled('running', { on: 'alice' });
-  await until(() => isDown(bob, 'site.service'), { deadlineMs: 15_000, what: 'the second copy to stop' });
+  await until(() => isDown(bob, 'site.service'), { deadlineMs: 15_000, what: 'the second instance to stop' });
   equal((await bob.mustExec(['cat', '/run/site.end'])).trim(), 'in order');
   await cluster.event('resource.stopped-without-lease', { node: 'bob', resource: 'site' });
   equal(await pid(alice, 'site.service'), before);
   await cluster.healthy();
 });
 
-test('a running service whose node refuses the group goes on, and nobody else starts it before that is corrected', {
+test('a running service whose node refuses the group keeps running, and nobody else starts it before that is corrected', {
   skip,
   timeout: 180_000,
 }, async () => {
@@ -189,7 +192,7 @@ test('a running service whose node refuses the group goes on, and nobody else st
   await cluster.product.apply(site);
   await until(async () => /site of it runs on bob already/.test((await cluster.status()).groups.web?.reason ?? ''), {
     deadlineMs: 15_000,
-    what: 'the reason to be told',
+    what: 'the reason to be reported',
   });
   equal(await pid(alice, 'site.service'), '0');
   await bob.mustExec(['systemctl', 'disable', 'site.service']);
