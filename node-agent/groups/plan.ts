@@ -7,6 +7,7 @@ import {
   type ResourceDeclaration,
   thingNames,
 } from '../../schemas/resources/index.ts';
+import { definedFields } from '../../schemas/resources/kind.ts';
 import type { NodeGroup } from '../../schemas/wire/reply.ts';
 import type { Refusal } from '../../schemas/wire/report.ts';
 import type { Policy } from '../policy/index.ts';
@@ -127,9 +128,7 @@ export async function planGroup(
         times: resource.times,
         policy: declared.policy,
         repairable: resource.repair !== undefined,
-        ...(resource.patienceMs === undefined ? {} : { patienceMs: resource.patienceMs }),
-        ...(harm === undefined ? {} : { secondHarms: harm }),
-        ...(dependence === undefined ? {} : { dependence }),
+        ...definedFields({ patienceMs: resource.patienceMs, secondHarms: harm, dependence }),
         ...(declared.type === 'promote' ? { keepsAddresses: true } : {}),
       },
     });

@@ -8,7 +8,7 @@ export type Target = Extract<Condition, { kind: 'http' | 'tcp' }>;
 /** Whole entries, which stand for every port and path. As the host of another entry they mean the same addresses. */
 const LOOPBACK = 'localhost';
 const OF_THE_GROUP = 'vip';
-export const ASKED_BY_DEFAULT = [LOOPBACK, OF_THE_GROUP];
+const ASKED_BY_DEFAULT = [LOOPBACK, OF_THE_GROUP];
 
 interface Place {
   readonly scheme: string;

@@ -4,6 +4,7 @@ import { parseAgentName } from '../resources/index.ts';
 import { isNothing, PolicyError, type PolicyRules, parsePolicy, rulesIn } from './file.ts';
 import type { Allowed } from './option.ts';
 import { scalar } from './text.ts';
+import { LISTS } from './types.ts';
 
 /** What stands behind the last key: entries of a list, or one value that replaces another. */
 type Values = readonly string[] | string;
@@ -15,13 +16,16 @@ type Values = readonly string[] | string;
  */
 export function withAllowed(text: string, allowed: Allowed, path: string, defaults: readonly string[] = []): string {
   const before = parsePolicy(text, path);
-  if (isListed(before, allowed)) return text;
+  if (listsAll(before, [allowed])) return text;
   const { contents } = parseDocument(text);
   const steps = stepsOf(allowed);
   const values = valuesOf(allowed, 'list' in allowed && before.lists[allowed.list] === undefined ? defaults : []);
   const edited = addTo(text, contents, steps, values);
   const after = edited === undefined ? undefined : rulesIn(edited, path);
-  if (edited === undefined || after === undefined || !isListed(after, allowed) || lacks(after, before, allowed))
+  // everything that was allowed must stay so, except the old command of a script that is replaced
+  const isKept = (one: Allowed) => !('script' in one && 'script' in allowed && one.script === allowed.script);
+  const expected = [...entriesOf(before)].filter(isKept).concat(allowed);
+  if (edited === undefined || after === undefined || !listsAll(after, expected))
     throw new PolicyError(
       path,
       `nothing can be added to it as it is written; put this below \`${steps[0]}:\`: ${flow(steps.slice(1), values)}`,
@@ -41,29 +45,21 @@ function stepsOf(allowed: Allowed): string[] {
   return ['allow', 'ocf', allowed.agent, ...(allowed.parameter === undefined ? [] : [allowed.parameter.name])];
 }
 
-function isListed({ lists, agents, scripts }: PolicyRules, allowed: Allowed): boolean {
-  if ('script' in allowed) return scripts.get(allowed.script)?.value === allowed.command;
-  if ('list' in allowed) return lists[allowed.list]?.some(({ value }) => value === allowed.value) === true;
-  const { agent, parameter } = allowed;
-  const params = agents.get(agent)?.params;
-  if (params === undefined || parameter === undefined) return params !== undefined;
-  return params.get(parameter.name)?.values.some(({ value }) => value === parameter.value) === true;
+/** Everything that a policy allows, entry by entry. */
+function* entriesOf({ lists, agents, scripts }: PolicyRules): Generator<Allowed> {
+  for (const list of LISTS) for (const { value } of lists[list] ?? []) yield { list, value };
+  for (const [script, { value: command }] of scripts) yield { script, command };
+  for (const [agent, { params }] of agents) {
+    yield { agent };
+    for (const [name, { values }] of params)
+      for (const { value } of values) yield { agent, parameter: { name, value } };
+  }
 }
 
-/** Whether something that was allowed is not any more, beside a script that has another command now. */
-function lacks(after: PolicyRules, before: PolicyRules, allowed: Allowed): boolean {
-  const lists = Object.entries(before.lists) as ['vip', PolicyRules['lists']['vip']][];
-  const listed = lists.every(([list, entries = []]) => entries.every(({ value }) => isListed(after, { list, value })));
-  const agents = [...before.agents].every(([agent, { params }]) =>
-    [...params].every(([name, { values }]) =>
-      values.every(({ value }) => isListed(after, { agent, parameter: { name, value } })),
-    ),
-  );
-  const scripts = [...before.scripts].every(
-    ([script, { value: command }]) =>
-      ('script' in allowed && allowed.script === script) || isListed(after, { script, command }),
-  );
-  return !listed || !agents || !scripts;
+function listsAll(rules: PolicyRules, entries: readonly Allowed[]): boolean {
+  const keyOf = (entry: Allowed) => JSON.stringify([stepsOf(entry), valuesOf(entry, [])]);
+  const listed = new Set([...entriesOf(rules)].map(keyOf));
+  return entries.every((entry) => listed.has(keyOf(entry)));
 }
 
 /** YAML on one line. */

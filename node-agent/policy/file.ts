@@ -4,10 +4,10 @@ import { dirname } from 'node:path';
 import {
   isAlias,
   isMap,
+  isNode,
   isScalar,
   isSeq,
   LineCounter,
-  type Node,
   type Pair,
   parseDocument,
   type YAMLMap,
@@ -108,6 +108,16 @@ export function rulesIn(text: string, path: string): PolicyRules | undefined {
   }
 }
 
+/** @throws {PolicyError} for the first syntax error. */
+export function readYaml(text: string, path: string, problemOf = ({ message }: YAMLParseError) => message) {
+  const lineCounter = new LineCounter();
+  const document = parseDocument(withPlainStructure(text), { lineCounter, uniqueKeys: true, prettyErrors: false });
+  const [error] = document.errors;
+  if (error !== undefined) throw new PolicyError(path, problemOf(error), lineCounter.linePos(error.pos[0]).line);
+  const lineOf = (node: unknown) => (isNode(node) && node.range ? lineCounter.linePos(node.range[0]).line : undefined);
+  return { document, lineOf };
+}
+
 function yamlProblem({ code, message }: YAMLParseError): string {
   return code === 'DUPLICATE_KEY' ? 'this key is there already; put what it holds below the first one' : message;
 }
@@ -118,17 +128,10 @@ function yamlProblem({ code, message }: YAMLParseError): string {
  * @throws {PolicyError} with the line.
  */
 export function parsePolicy(text: string, path: string): PolicyRules {
-  const lineCounter = new LineCounter();
-  const document = parseDocument(withPlainStructure(text), { lineCounter, uniqueKeys: true, prettyErrors: false });
-  const lineOf = (node: unknown) => {
-    const range = (node as Partial<Node> | null | undefined)?.range;
-    return range === undefined || range === null ? undefined : lineCounter.linePos(range[0]).line;
-  };
+  const { document, lineOf } = readYaml(text, path, yamlProblem);
   const fail = (problem: string, node: unknown): never => {
     throw new PolicyError(path, problem, lineOf(node));
   };
-  const [error] = document.errors;
-  if (error !== undefined) throw new PolicyError(path, yamlProblem(error), lineCounter.linePos(error.pos[0]).line);
 
   /** A scalar as it is written, so that `1` or `true` in a parameter's values means just these characters. */
   const textOf = (node: unknown): string => {

@@ -1,11 +1,10 @@
 /** `STATE_DIR/notify.yaml`: where this node sends events by itself while the coordinator cannot be reached. Only the node's administrator writes it. */
 import { join } from 'node:path';
-import { isNode, isScalar, LineCounter, parseDocument, visit } from 'yaml';
+import { isScalar, visit } from 'yaml';
 import * as z from 'zod';
-import { withPlainStructure } from '../../schemas/document/lenient-yaml.ts';
 import { nearest } from '../../schemas/spelling.ts';
 import { plainValue, slipOfPair } from '../../schemas/text.ts';
-import { NO_ALIAS, PolicyError, readPolicyFile } from './file.ts';
+import { NO_ALIAS, PolicyError, readPolicyFile, readYaml } from './file.ts';
 
 const fileSchema = z.strictObject({
   /** Http as well: it is the administrator of this machine who names it. */
@@ -36,13 +35,10 @@ export async function readNotify(stateDir: string): Promise<Notify | undefined> 
 }
 
 function parseNotify(text: string, path: string): Notify {
-  const lineCounter = new LineCounter();
-  const document = parseDocument(withPlainStructure(text), { lineCounter, uniqueKeys: true, prettyErrors: false });
-  const [error] = document.errors;
-  if (error !== undefined) throw new PolicyError(path, error.message, lineCounter.linePos(error.pos[0]).line);
+  const { document, lineOf } = readYaml(text, path);
   visit(document, {
-    Alias(_, { range }) {
-      throw new PolicyError(path, NO_ALIAS, range ? lineCounter.linePos(range[0]).line : undefined);
+    Alias(_, alias) {
+      throw new PolicyError(path, NO_ALIAS, lineOf(alias));
     },
     Scalar(_, scalar) {
       if (typeof scalar.value === 'string') scalar.value = plainValue(scalar.value);
@@ -64,8 +60,6 @@ function parseNotify(text: string, path: string): Notify {
     throw new PolicyError(path, `unknown key ${key}; ${known}`);
   }
   const node = issue === undefined ? undefined : document.getIn(issue.path, true);
-  const start = isNode(node) ? node.range?.[0] : undefined;
-  const line = start === undefined ? undefined : lineCounter.linePos(start).line;
   const problem = isScalar(node) && node.value === null ? 'is empty' : issue?.message;
-  throw new PolicyError(path, `${issue?.path.join('.') || 'the file'}: ${problem}`, line);
+  throw new PolicyError(path, `${issue?.path.join('.') || 'the file'}: ${problem}`, lineOf(node));
 }

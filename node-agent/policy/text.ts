@@ -12,7 +12,7 @@ import {
 } from '../resources/index.ts';
 import { conditionPermissions } from './asked.ts';
 import { PolicyError, type PolicyRules, parsePolicy } from './file.ts';
-import { parameterWord, readAllowed } from './option.ts';
+import { type Allowed, parameterWord, readAllowed } from './option.ts';
 import { LIST_TYPES, LISTS } from './types.ts';
 
 /** Collects entries for a policy file, in order and without duplicates. */
@@ -21,18 +21,14 @@ export class PolicyText {
   readonly #agents = new Map<string, Map<string, Set<string>>>();
   readonly #scripts = new Map<string, string>();
 
-  addEntry(list: ListName, value: string): void {
-    this.#lists.set(list, (this.#lists.get(list) ?? new Set()).add(value));
-  }
-
-  addAgent(agent: string): void {
-    if (!this.#agents.has(agent)) this.#agents.set(agent, new Map());
-  }
-
-  addParameter(agent: string, name: string, values: readonly string[]): void {
-    this.addAgent(agent);
-    const params = this.#agents.get(agent);
-    params?.set(name, new Set([...(params.get(name) ?? []), ...values]));
+  add(allowed: Allowed): undefined {
+    if ('script' in allowed) this.addScript(allowed.script, allowed.command);
+    else if ('list' in allowed) addValue(this.#lists, allowed.list, allowed.value);
+    else {
+      const params = this.#agents.get(allowed.agent) ?? new Map();
+      this.#agents.set(allowed.agent, params);
+      if (allowed.parameter !== undefined) addValue(params, allowed.parameter.name, allowed.parameter.value);
+    }
   }
 
   addScript(name: string, command: string): void {
@@ -50,29 +46,28 @@ export class PolicyText {
   }
 
   addPermissions(permissions: readonly Permission[]): string | undefined {
-    return permissions.map((permission) => this.#add(permission)).find((problem) => problem !== undefined);
+    return permissions.map((permission) => this.#addPermission(permission)).find((problem) => problem !== undefined);
   }
 
-  #add(permission: Permission): string | undefined {
+  #addPermission(permission: Permission): string | undefined {
     if ('agent' in permission) return this.#addAgentOf(permission);
-    if ('script' in permission) return void this.addScript(permission.script, COMMAND);
+    if ('script' in permission) return this.add({ ...permission, command: COMMAND });
     const { list, entry } = permission;
     const type = LIST_TYPES[list];
     const problem = entry.includes('*') ? `${JSON.stringify(entry)} has a * in it` : type.entryProblem(entry);
-    if (problem === undefined) this.addEntry(list, entry);
-    return problem === undefined ? undefined : `${list}: ${problem}`;
+    return problem === undefined ? this.add({ list, value: entry }) : `${list}: ${problem}`;
   }
 
   #addAgentOf({ agent: written, params }: AgentPermission): string | undefined {
     const name = parseAgentName(written);
     if (name === undefined) return `ocf: ${JSON.stringify(written)} is not an agent name`;
     const agent = `${name.provider}:${name.type}`;
-    this.addAgent(agent);
+    this.add({ agent });
     for (const [parameter, value] of Object.entries(params)) {
       const problem = patternProblem(literalEntry(value));
       if (!isParameterName(parameter)) return `ocf: ${JSON.stringify(parameter)} cannot be the name of a parameter`;
       if (problem !== undefined) return `ocf: ${parameter}=${JSON.stringify(value)}: ${problem}`;
-      this.addParameter(agent, parameter, [literalEntry(value)]);
+      this.add({ agent, parameter: { name: parameter, value: literalEntry(value) } });
     }
     return undefined;
   }
@@ -80,10 +75,6 @@ export class PolicyText {
   /** The rules that a node reads from this text. */
   rules(): PolicyRules {
     return parsePolicy(['allow:', ...this.lines(), ...this.scriptLines()].join('\n'), 'policy.yaml');
-  }
-
-  has(list: ListName | 'ocf'): boolean {
-    return list === 'ocf' ? this.#agents.size > 0 : this.#lists.has(list);
   }
 
   /** What `--allow` of `join` and `holdfast policy allow` take. */
@@ -114,7 +105,7 @@ export class PolicyText {
 
   linesOf(list: ListName | 'ocf'): string[] {
     const flow = (values: Iterable<string>) => `[${[...values].map(scalar).join(', ')}]`;
-    if (!this.has(list)) return [];
+    if (list === 'ocf' ? this.#agents.size === 0 : !this.#lists.has(list)) return [];
     if (list !== 'ocf') return [`  ${list}: ${flow(this.#lists.get(list) ?? [])}`];
     const agents = [...this.#agents].map(([agent, params]) => {
       const values = [...params].map(([name, allowed]) => `${name}: ${flow(allowed)}`);
@@ -123,6 +114,9 @@ export class PolicyText {
     return ['  ocf:', ...agents];
   }
 }
+
+const addValue = <Key>(map: Map<Key, Set<string>>, key: Key, value: string) =>
+  map.set(key, (map.get(key) ?? new Set<string>()).add(value));
 
 /** Stands where only the administrator knows what to write. */
 const COMMAND = 'COMMAND';
@@ -149,8 +143,12 @@ const OCF: Described = {
 export function renderPolicy(allow: readonly string[]): string {
   const text = new PolicyText();
   for (const option of allow) {
-    const problem = addOption(text, option);
-    if (problem !== undefined) throw new PolicyError(`--allow ${option}`, problem);
+    const allowed = readAllowed(option);
+    if ('problem' in allowed) throw new PolicyError(`--allow ${option}`, allowed.problem);
+    // an entry adds to the fixed defaults
+    if ('list' in allowed)
+      for (const value of LIST_TYPES[allowed.list].defaults?.fixed ?? []) text.add({ ...allowed, value });
+    text.add(allowed);
   }
   const body = ([...LISTS, 'ocf'] as const).flatMap((list) => {
     const { meaning, example, defaults }: Described = list === 'ocf' ? OCF : LIST_TYPES[list];
@@ -168,17 +166,4 @@ export function renderPolicy(allow: readonly string[]): string {
     ...(scripts.length === 0 ? ['# scripts: { replication: "/usr/local/sbin/replicates" }'] : scripts),
     '',
   ].join('\n');
-}
-
-function addOption(text: PolicyText, option: string): string | undefined {
-  const allowed = readAllowed(option);
-  if ('problem' in allowed) return allowed.problem;
-  if ('script' in allowed) text.addScript(allowed.script, allowed.command);
-  else if ('list' in allowed) {
-    // an entry adds to the fixed defaults
-    for (const usual of LIST_TYPES[allowed.list].defaults?.fixed ?? []) text.addEntry(allowed.list, usual);
-    text.addEntry(allowed.list, allowed.value);
-  } else if (allowed.parameter === undefined) text.addAgent(allowed.agent);
-  else text.addParameter(allowed.agent, allowed.parameter.name, [allowed.parameter.value]);
-  return undefined;
 }

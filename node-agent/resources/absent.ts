@@ -6,7 +6,7 @@ import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
 import { kindOf } from '../../schemas/resources/index.ts';
 import type { Cgroup } from '../system/index.ts';
 import type { Created, Holding, LetGo, Obstacle, OperationTimes, Outcome, Probe, Resource } from './resource.ts';
-import { couldNotLook, fail, failedProbe, timesWith } from './resource.ts';
+import { couldNotLook, fail, failedProbe, type ProbeOptions, timesWith } from './resource.ts';
 
 export interface AbsentOptions {
   readonly problem: string;
@@ -53,7 +53,7 @@ export class AbsentResource implements Resource {
     return cgroup?.populated() === true ? [{ kind: 'cgroup', path: cgroup.path }] : [];
   }
 
-  async probe(options: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
+  async probe(options: ProbeOptions): Promise<Probe> {
     try {
       const present = await this.#look();
       if (present !== undefined) return await present.probe(options);

@@ -21,6 +21,7 @@
 
 import type { OperationTimes } from '../../schemas/limits.ts';
 import type { common, DeclaredTimes, ResourceDeclaration } from '../../schemas/resources/index.ts';
+import { kindOf } from '../../schemas/resources/index.ts';
 import type { Copy } from '../../schemas/wire/copies.ts';
 import { type Addresses, type Cgroups, type Log, textOf } from '../system/index.ts';
 import type { Diagnosed, Diagnosis, DiagnosisContext } from './diagnosis.ts';
@@ -139,6 +140,8 @@ export interface Obstacle {
   readonly passes?: true;
 }
 
+export type ProbeOptions = { readonly recurring: boolean; readonly signal: AbortSignal };
+
 export type Probe =
   | {
       readonly state: 'running';
@@ -203,7 +206,7 @@ export interface Resource {
   /** What `start` will make exclusive to this node. Registered with the guard before `start` is called. */
   holdings(): Promise<readonly Holding[]>;
   /** Whether it runs. Called before anything else, after every action, and as the recurring monitor (`recurring: true`). */
-  probe(options: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe>;
+  probe(options: ProbeOptions): Promise<Probe>;
   /** This node may start it in a moment: does ahead what takes time and changes nothing. Absent: there is no such thing. */
   prepare?(): void;
   start(signal: AbortSignal): Promise<Outcome>;
@@ -270,4 +273,29 @@ export function fail(reason: string, severity: Severity = 'soft', output = ''): 
 /** `fail` for something that was thrown. */
 export function failure(error: unknown): Outcome {
   return fail(textOf(error));
+}
+
+/** The base of a driver whose actions may throw: an exception becomes a failed probe or a soft failure. */
+export abstract class BaseResource<Declaration extends ResourceDeclaration> {
+  readonly id: string;
+  readonly type: string;
+  readonly times: OperationTimes;
+  protected readonly declared: Declaration;
+
+  constructor(declared: Declaration, defaults = kindOf(declared.type).times) {
+    this.id = declared.id;
+    this.type = declared.type;
+    this.times = timesWith(defaults, declared.times);
+    this.declared = declared;
+  }
+
+  protected abstract runProbe(options: ProbeOptions): Promise<Probe>;
+  protected abstract runStart(signal: AbortSignal): Promise<Outcome>;
+  protected abstract runStop(signal: AbortSignal, why?: StopReason): Promise<Outcome>;
+  protected abstract runForceStop(signal: AbortSignal, letGo?: LetGo): Promise<Outcome>;
+
+  readonly probe: Resource['probe'] = (options) => this.runProbe(options).catch(couldNotLook);
+  readonly start: Resource['start'] = (signal) => this.runStart(signal).catch(failure);
+  readonly stop: Resource['stop'] = (signal, _letGo, why) => this.runStop(signal, why).catch(failure);
+  readonly forceStop: Resource['forceStop'] = (signal, letGo) => this.runForceStop(signal, letGo).catch(failure);
 }

@@ -16,18 +16,17 @@ import {
 } from '../limits.ts';
 import { addressAsked, readNeed } from '../resources/conditions.ts';
 import type { ResourceDeclaration } from '../resources/index.ts';
+import { belongsToOne, TWICE_RISK } from '../resources/index.ts';
 import { nearest } from '../spelling.ts';
 import { fencingProblem } from '../wire/fencing.ts';
 import type { Config, GroupConfig } from './config.ts';
-import { everywhereOf } from './everywhere.ts';
-import { fenceOf } from './fence.ts';
-import { scriptsOf } from './group-scripts.ts';
+import { acceptedRisks, fenceOf } from './fence.ts';
 import type { InParts } from './in-parts.ts';
 import { problem } from './issues.ts';
 import type { Parts, PartsOfGroup, Report, WrittenLease, WrittenOutage } from './parts.ts';
 import { withPromotion } from './promotion.ts';
 import { rulesOf } from './relations.ts';
-import { checkResources, type Taken } from './resources.ts';
+import { checkResources, scriptsOf, type Taken } from './resources.ts';
 import { checkRules } from './rules.ts';
 import type { Source } from './source.ts';
 
@@ -162,4 +161,45 @@ function checkOn(group: PartsOfGroup, nodes: readonly string[], report: Report):
       report.atValue(path, `there is no node \`${node}\`; nodes: ${nodes.join(', ')}`, nearest(node, nodes));
     else if (group.on?.indexOf(node) !== index) report.atValue(path, `\`${node}\` stands twice in \`on\``);
   });
+}
+
+/** Rules that choose a node, or say what has to end the group there. */
+const OF_ONE_NODE = ['with', 'apart', 'near', 'prefer', 'failback', 'failover', 'requires', 'fence'] as const;
+
+/**
+ * A group with `everywhere: true` can have nothing that belongs to one node at a time, nor rules that choose a node.
+ * @param declared the group's resources; where one could not be read, what is returned counts for nothing.
+ * @returns what holds for the group; what cannot run everywhere is reported.
+ */
+function everywhereOf(
+  { name, rules, needs, resources }: PartsOfGroup,
+  declared: readonly ResourceDeclaration[],
+  report: Report,
+): Pick<GroupConfig, 'everywhere'> {
+  if (rules.everywhere !== true) return {};
+  declared.forEach((resource, index) => {
+    const what = belongsToOne(resource);
+    if (what === undefined) return;
+    const path = ['groups', name, 'resources', index, resource.type];
+    report.atKey(
+      path,
+      `${what} belongs to one node at a time, and this group runs everywhere: put it into a group of its own with \`with: ${name}\``,
+    );
+  });
+  const used: string[] = OF_ONE_NODE.filter((word) => rules[word] !== undefined);
+  if (needs.length > 0) used.push('needs');
+  resources.forEach((resource, index) => {
+    for (const { kind, risk } of acceptedRisks(resource))
+      if (risk === TWICE_RISK)
+        report.atKey(
+          ['groups', name, 'resources', index, kind, 'acceptRisk'],
+          'the group runs on several nodes on purpose (`everywhere`), so there is no risk to accept: leave it out',
+        );
+  });
+  for (const word of used)
+    report.atKey(
+      ['groups', name, word],
+      `the group runs on each node of \`on\` (\`everywhere\`), so \`${word}\` decides nothing here; leave it out`,
+    );
+  return { everywhere: true };
 }

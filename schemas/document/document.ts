@@ -113,31 +113,17 @@ function partsOf(value: unknown): Parts {
   };
 }
 
+const RULES = Object.entries(groupSchema.shape).filter(([key]) => !['on', 'resources', 'needs'].includes(key));
+
 function partsOfGroup(name: string, group: unknown): PartsOfGroup {
   const resources = property(group, 'resources');
   const needs = property(group, 'needs');
-  const { shape } = groupSchema;
   return {
     name,
     on: names(property(group, 'on')),
     resources: Array.isArray(resources) ? resources.map((resource) => resourceSchema.safeParse(resource).data) : [],
     needs: Array.isArray(needs) ? needs.map((need) => needSchema.safeParse(need).data) : [],
-    scripts: {
-      onStart: shape.onStart.safeParse(property(group, 'onStart')).data,
-      onStop: shape.onStop.safeParse(property(group, 'onStop')).data,
-    },
-    rules: {
-      after: shape.after.safeParse(property(group, 'after')).data,
-      with: shape.with.safeParse(property(group, 'with')).data,
-      apart: shape.apart.safeParse(property(group, 'apart')).data,
-      near: shape.near.safeParse(property(group, 'near')).data,
-      prefer: shape.prefer.safeParse(property(group, 'prefer')).data,
-      failback: shape.failback.safeParse(property(group, 'failback')).data,
-      failover: shape.failover.safeParse(property(group, 'failover')).data,
-      requires: shape.requires.safeParse(property(group, 'requires')).data,
-      fence: shape.fence.safeParse(property(group, 'fence')).data,
-      everywhere: shape.everywhere.safeParse(property(group, 'everywhere')).data,
-    },
+    rules: Object.fromEntries(RULES.map(([key, schema]) => [key, schema.safeParse(property(group, key)).data])),
   };
 }
 

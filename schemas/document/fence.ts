@@ -9,7 +9,7 @@ import { type Path, pathText, property } from './source.ts';
  * @returns the demand with the default filled in; words that contradict each other are reported.
  */
 export function fenceOf(
-  { name, rules, resources, scripts }: PartsOfGroup,
+  { name, rules, resources }: PartsOfGroup,
   declared: readonly ResourceDeclaration[],
   report: Report,
 ): Pick<GroupConfig, 'fence' | 'resetAlways' | 'mayRunTwice'> {
@@ -44,8 +44,8 @@ export function fenceOf(
     if (accepted !== undefined && (accepted.risk !== SHARED_DISK_RISK || hasSharedDisk(resource)))
       accept(accepted.risk, [...pathOf(index), accepted.kind, 'acceptRisk'], declared[index]?.id);
   });
-  if (typeof scripts.onStop === 'object' && scripts.onStop.acceptRisk !== undefined)
-    accept(scripts.onStop.acceptRisk, ['groups', name, 'onStop', 'acceptRisk'], declared.at(-1)?.id);
+  if (typeof rules.onStop === 'object' && rules.onStop.acceptRisk !== undefined)
+    accept(rules.onStop.acceptRisk, ['groups', name, 'onStop', 'acceptRisk'], declared.at(-1)?.id);
   return {
     fence: fence === 'guard' ? 'guard' : 'watchdog',
     ...(fence === 'always' ? { resetAlways: true } : {}),

@@ -9,13 +9,8 @@ export type WrittenOutage = z.output<typeof documentSchema>['outage'];
 type WrittenGroup = z.output<typeof groupSchema>;
 type WrittenNeed = NonNullable<WrittenGroup['needs']>[number];
 
-/** What a group says of its place beside other groups. */
-export type WrittenRules = Partial<
-  Pick<
-    WrittenGroup,
-    'after' | 'with' | 'apart' | 'near' | 'prefer' | 'failback' | 'failover' | 'requires' | 'fence' | 'everywhere'
-  >
->;
+/** The keys of a group other than its lists. */
+export type WrittenRules = Omit<WrittenGroup, 'on' | 'resources' | 'needs'>;
 
 /** A document, or as much of it as is well formed; undefined stands for a part that is not. */
 export interface Parts {
@@ -32,8 +27,6 @@ export interface PartsOfGroup {
   readonly on: readonly (string | undefined)[] | undefined;
   readonly resources: readonly (WrittenResource | undefined)[];
   readonly needs: readonly (WrittenNeed | undefined)[];
-  /** `onStart` and `onStop`. */
-  readonly scripts: Pick<WrittenGroup, 'onStart' | 'onStop'>;
   /** A part that is not well formed is left out. */
   readonly rules: WrittenRules;
 }

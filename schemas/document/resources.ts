@@ -1,25 +1,31 @@
 /**
- * The resources of a group: what each of them is, under which name, and that no two of the document claim the same address, device,
- * directory or unit.
+ * The resources of a group: what each of them is, its name, timeouts and failure policy, and that no two of the
+ * document claim the same address, device, directory or unit.
  */
-import { MAX_COPIES, MAX_NAME_LENGTH, MAX_RESOURCES_PER_GROUP } from '../limits.ts';
+
+import { formatDuration } from '../duration.ts';
+import { MAX_COPIES, MAX_NAME_LENGTH, MAX_OPERATION_MS, MAX_RESOURCES_PER_GROUP, MIN_INTERVAL_MS } from '../limits.ts';
 import { namesText } from '../phrases.ts';
 import { readCheck } from '../resources/conditions.ts';
 import {
   type BareDeclaration,
+  DEFAULT_POLICY,
+  type DeclaredTimes,
   declare,
   defaultId,
+  type FailurePolicy,
   isBelow,
   kindOf,
   type Problem,
   type ProblemAt,
   RESOURCE_KINDS,
   type ResourceDeclaration,
+  readScripts,
   type Thing,
   thingsOf,
 } from '../resources/index.ts';
+import { definedFields } from '../resources/kind.ts';
 import type { PartsOfGroup, Report, WrittenResource } from './parts.ts';
-import { checkPolicy, checkTimes, policyOf, timesOf } from './policy.ts';
 import { type Path, pathText, property } from './source.ts';
 
 interface Place {
@@ -160,8 +166,102 @@ function checkNesting(
   }
 }
 
-function freeId(wanted: string, taken: ReadonlyMap<string, string>): string {
+function freeId(wanted: string, taken: { has(id: string): boolean }): string {
   let id = wanted;
   for (let number = 2; taken.has(id); number++) id = `${wanted}-${number}`;
   return id;
+}
+
+const MIN_WINDOW_MS = 1_000;
+const ACTIONS = ['start', 'stop', 'monitor', 'promote', 'demote'] as const;
+
+/** Reports a time outside of its range. */
+export function checkRange(at: Path, ms: number | undefined, least: number, report: Report): void {
+  if (ms === undefined || (ms >= least && ms <= MAX_OPERATION_MS)) return;
+  const range = `from ${formatDuration(least)} to ${formatDuration(MAX_OPERATION_MS)}`;
+  report.atValue(at, `must be ${range}, not ${formatDuration(ms)}`);
+}
+
+function checkTimes(resource: WrittenResource, path: Path, report: Report): void {
+  for (const action of ACTIONS) checkRange([...path, 'timeouts', action], resource.timeouts?.[action], 1, report);
+  checkRange([...path, 'interval'], resource.interval, MIN_INTERVAL_MS, report);
+  checkRange([...path, 'failures', 'window'], resource.failures?.window, MIN_WINDOW_MS, report);
+}
+
+/** Words that contradict each other, or that would be read and then ignored. */
+function checkPolicy(
+  { onFail = DEFAULT_POLICY.onFail, failures, critical }: WrittenResource,
+  path: Path,
+  report: Report,
+): void {
+  const failuresPath = [...path, 'failures'];
+  if (critical === false && onFail !== 'restart' && onFail !== 'ignore') {
+    const at = [...path, 'onFail'];
+    report.atValue(
+      at,
+      `\`critical: false\` lets the group run on without it, \`onFail: ${onFail}\` does not; with \`critical: false\` it can be restart or ignore`,
+      'restart',
+    );
+  }
+  if (failures === undefined) return;
+  if (onFail !== 'restart')
+    report.atKey(
+      failuresPath,
+      `\`failures\` says how many restarts are enough; with \`onFail: ${onFail}\` nothing is restarted: leave it out`,
+    );
+  else if (critical === false)
+    report.atKey(
+      failuresPath,
+      '`failures` says when the group moves; with `critical: false` it never does, and the resource is tried again for ever: leave it out',
+    );
+}
+
+function timesOf(resource: WrittenResource): DeclaredTimes {
+  const times: DeclaredTimes = {};
+  for (const action of ACTIONS) {
+    const ms = resource.timeouts?.[action];
+    if (ms !== undefined) times[`${action}Ms`] = ms;
+  }
+  if (resource.interval !== undefined) times.monitorIntervalMs = resource.interval;
+  return times;
+}
+
+/** The failure policy with every default filled in. */
+function policyOf({ onFail, failures, fall, rise, critical }: WrittenResource): FailurePolicy {
+  return {
+    onFail: onFail ?? DEFAULT_POLICY.onFail,
+    failureCount: failures?.count ?? DEFAULT_POLICY.failureCount,
+    failureWindowMs: failures?.window ?? DEFAULT_POLICY.failureWindowMs,
+    fall: fall ?? DEFAULT_POLICY.fall,
+    rise: rise ?? DEFAULT_POLICY.rise,
+    critical: critical ?? DEFAULT_POLICY.critical,
+  };
+}
+
+const WORDS = ['onStart', 'onStop'] as const;
+
+/** `onStart` and `onStop` as the last resource of a group, after the `others`. @returns none, or one. */
+export function scriptsOf(
+  { name, rules: scripts }: PartsOfGroup,
+  others: readonly ResourceDeclaration[],
+  report: Report,
+): ResourceDeclaration[] {
+  const [first] = WORDS.filter((word) => scripts[word] !== undefined);
+  if (first === undefined) return [];
+  const path = ['groups', name];
+  if (others.length >= MAX_RESOURCES_PER_GROUP)
+    report.atKey([...path, first], `it counts as a resource, and a group has at most ${MAX_RESOURCES_PER_GROUP}`);
+  const timeoutOf = (word: (typeof WORDS)[number]) => {
+    const written = scripts[word];
+    const ms = typeof written === 'object' ? written.timeout : undefined;
+    if (ms !== undefined && (ms === 0 || ms > MAX_OPERATION_MS))
+      report.atValue(
+        [...path, word, 'timeout'],
+        `must be more than 0s and at most ${formatDuration(MAX_OPERATION_MS)}, not ${formatDuration(ms)}`,
+      );
+    return ms;
+  };
+  const times = definedFields({ startMs: timeoutOf('onStart'), stopMs: timeoutOf('onStop') });
+  const id = freeId('scripts', new Set(others.map((other) => other.id)));
+  return [declare({ ...readScripts(scripts), id, times })];
 }

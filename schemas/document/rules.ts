@@ -5,11 +5,10 @@
 import { MAX_PREFERENCES, MAX_RELATED_GROUPS } from '../limits.ts';
 import { namesText } from '../phrases.ts';
 import { nearest } from '../spelling.ts';
-import { findCircles } from './circles.ts';
 import { type GroupConfig, labelSchema, type Nearness, type Order } from './config.ts';
 import type { Parts, PartsOfGroup, Report, WrittenRules } from './parts.ts';
-import { checkRange } from './policy.ts';
 import { holdsFor, waitedFor, writtenEntries } from './relations.ts';
+import { checkRange } from './resources.ts';
 import { type Path, property, type Source } from './source.ts';
 
 const RELATIONS = ['after', 'with', 'apart', 'near'] as const;
@@ -313,4 +312,27 @@ function neverApart(group: string, other: string, groups: Context['groups']): st
   const [otherOnly, ...otherMore] = sharedNodes(other, groups);
   if (only === undefined || only !== otherOnly || more.length > 0 || otherMore.length > 0) return undefined;
   return `\`${group}\` and \`${other}\` can run on ${only} only: one of them would wait for ever; give one of them another node in \`on\``;
+}
+
+type Circle<Step> = readonly [Step & { from: string }, ...(Step & { from: string })[]];
+
+/** @returns each circle that a depth-first walk meets, beginning with the step that closes it. */
+function findCircles<Step extends { readonly to: string }>(
+  names: Iterable<string>,
+  stepsFrom: (name: string) => readonly Step[],
+): Circle<Step>[] {
+  const state = new Map<string, 'open' | 'done'>();
+  const circles: Circle<Step>[] = [];
+  const visit = (name: string, way: readonly (Step & { from: string })[]): void => {
+    state.set(name, 'open');
+    for (const step of stepsFrom(name)) {
+      const taken = { ...step, from: name };
+      if (state.get(step.to) === undefined) visit(step.to, [...way, taken]);
+      else if (state.get(step.to) === 'open')
+        circles.push([taken, ...way.slice(way.findIndex(({ from }) => from === step.to))]);
+    }
+    state.set(name, 'done');
+  };
+  for (const name of names) if (state.get(name) === undefined) visit(name, []);
+  return circles;
 }

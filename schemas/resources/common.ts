@@ -6,7 +6,6 @@ import { checkDeclaration } from './conditions.ts';
 
 /** What follows when a resource has failed. */
 export const ON_FAIL = ['restart', 'move', 'stop', 'ignore', 'hold'] as const;
-export type OnFail = (typeof ON_FAIL)[number];
 
 const operationMs = z.int().positive().max(MAX_OPERATION_MS).optional();
 /** Those that the document gives; the others are of the type, the unit or the agent. */

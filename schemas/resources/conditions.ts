@@ -8,7 +8,7 @@ import { formatDuration } from '../duration.ts';
 import { CHECK_PACE, MAX_MONITORS_IN_A_ROW, MAX_OPERATION_MS, MIN_INTERVAL_MS, NEED_PACE } from '../limits.ts';
 import { nameSchema, scriptNameSchema } from '../names.ts';
 import { checkInterface, checkInterfaces, interfaceSchema } from './interfaces.ts';
-import { durationSchema, hasAll, line, type ProblemAt } from './kind.ts';
+import { definedFields, durationSchema, hasAll, line, type ProblemAt } from './kind.ts';
 import { readUnitName } from './unit-name.ts';
 
 const inARow = z.int().min(1).max(MAX_MONITORS_IN_A_ROW);
@@ -166,8 +166,8 @@ type WrittenCheck = z.output<typeof checkSchema>;
 type WrittenNeed = z.output<typeof needSchema>;
 type Written = WrittenNeed & Pick<Exclude<WrittenCheck, string>, 'grace'>;
 
-export const CHECK_KINDS = ['http', 'tcp', 'script'] as const;
-export const NEED_KINDS = ['service', 'http', 'tcp', 'ping', 'interface', 'script'] as const;
+const CHECK_KINDS = ['http', 'tcp', 'script'] as const;
+const NEED_KINDS = ['service', 'http', 'tcp', 'ping', 'interface', 'script'] as const;
 
 /** @returns what the key `check` declares; undefined when something is wrong with it, which is reported. */
 export function readCheck(written: WrittenCheck, problem: ProblemAt): Check | undefined {
@@ -374,13 +374,7 @@ function readHttp({ http: written = '', host, status, contains }: Written, probl
     return undefined;
   }
   url.hash = '';
-  return {
-    kind: 'http' as const,
-    url: url.href,
-    status: codes,
-    ...(host === undefined ? {} : { host }),
-    ...(contains === undefined ? {} : { contains }),
-  };
+  return { kind: 'http', url: url.href, status: codes, ...definedFields({ host, contains }) };
 }
 
 function readStatus(text: string): [number, number][] | undefined {

@@ -19,7 +19,7 @@ export const drbdSchema = z
     'A DRBD resource: Primary on the node that has the group, Secondary and connected on the others. Its configuration stays in /etc/drbd.d on each node. A node whose copy misses writes is not granted the group.',
   );
 
-export const drbdDeclaration = z.strictObject({ type: z.literal('drbd'), ...common, resource: z.string() });
+const drbdDeclaration = z.strictObject({ type: z.literal('drbd'), ...common, resource: z.string() });
 
 export const drbd: Kind<typeof drbdSchema, typeof drbdDeclaration> = {
   schema: drbdSchema,

@@ -145,3 +145,9 @@ export function nameFrom(text: string, otherwise: string): string {
     .replaceAll(/^[^a-z0-9]+|[^a-z0-9]+$/g, '');
   return nameSchema.safeParse(name).success ? name : otherwise;
 }
+
+/** The fields whose value is not undefined, in their order: a declaration has no key without a value. */
+export function definedFields<const Fields extends object>(fields: Fields) {
+  const entries = Object.entries(fields).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(entries) as { -readonly [Key in keyof Fields]?: Exclude<Fields[Key], undefined> };
+}

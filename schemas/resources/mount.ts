@@ -9,7 +9,7 @@ export const FSCK_POLICIES = ['auto', 'never'] as const;
 export const SHARED_DISK_RISK = 'shared-disk-without-watchdog';
 const DEFAULTS = { fsck: 'auto', disk: 'local' } as const;
 
-export const mountSchema = z
+const mountSchema = z
   .union([
     line('the mount').describe('`device directory fstype [options]`, as in /etc/fstab'),
     z.strictObject({
@@ -41,7 +41,7 @@ export const mountSchema = z
   ])
   .describe('A file system on a block device, mounted on the node that has the group.');
 
-export const mountDeclaration = z.strictObject({
+const mountDeclaration = z.strictObject({
   type: z.literal('mount'),
   ...common,
   device: z.string(),

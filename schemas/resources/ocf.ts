@@ -9,7 +9,7 @@ import { PROMOTION } from './promote.ts';
 /** Value of an OCF parameter: YAML numbers and booleans are taken as they are written. */
 const parameterValue = z.union([line('the value'), z.number().transform(String), z.boolean().transform(String)]);
 
-export const ocfSchema = z
+const ocfSchema = z
   .strictObject({
     agent: z
       .string()
@@ -47,7 +47,7 @@ export const ocfSchema = z
   })
   .describe('A resource run by an OCF agent (1.0 or 1.1), as Pacemaker runs them.');
 
-export const ocfDeclaration = z.strictObject({
+const ocfDeclaration = z.strictObject({
   type: z.literal('ocf'),
   ...common,
   agent: z.string(),

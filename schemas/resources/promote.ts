@@ -5,12 +5,12 @@ import { nameSchema } from '../names.ts';
 import { common } from './common.ts';
 import { type Capability, type Kind, nameFrom } from './kind.ts';
 
-export const promoteSchema = nameSchema.describe(
+const promoteSchema = nameSchema.describe(
   'A group that runs everywhere and has an `ocf` with `promotable: true`. Its instance is promoted on the node that runs this group, and demoted when this group stops. See replicated.md.',
 );
 
 /** `group`: the one that runs the instances, by its name in the document. */
-export const promoteDeclaration = z.strictObject({ type: z.literal('promote'), ...common, group: nameSchema });
+const promoteDeclaration = z.strictObject({ type: z.literal('promote'), ...common, group: nameSchema });
 
 /** The agent runs promotable OCF agents, and `promote`. */
 export const PROMOTES = 'promotes';

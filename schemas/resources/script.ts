@@ -7,7 +7,7 @@ import { formatDuration } from '../duration.ts';
 import { OPERATION_TIMES } from '../limits.ts';
 import { nameSchema, scriptNameSchema } from '../names.ts';
 import { common } from './common.ts';
-import { type Bare, BY_RESET, durationSchema, type Kind, TWICE_RISK } from './kind.ts';
+import { type Bare, BY_RESET, definedFields, durationSchema, type Kind, TWICE_RISK } from './kind.ts';
 
 const script = scriptNameSchema.describe('Its name in the `scripts` of the node’s policy.');
 const timeout = (limitMs: number) =>
@@ -44,7 +44,7 @@ const scriptSchema = z.object({ onStart: onStartSchema.optional(), onStop: onSto
 export type WrittenScripts = z.output<typeof scriptSchema>;
 
 /** `onStart`, `onStop`: names of scripts. */
-export const scriptDeclaration = z.strictObject({
+const scriptDeclaration = z.strictObject({
   type: z.literal('script'),
   ...common,
   onStart: nameSchema.optional(),
@@ -55,12 +55,7 @@ const nameOf = (written: WrittenScripts['onStart']) => (typeof written === 'obje
 
 /** What the two keys of a group declare. */
 export function readScripts(written: WrittenScripts): Bare<typeof scriptDeclaration> {
-  const [onStart, onStop] = [nameOf(written.onStart), nameOf(written.onStop)];
-  return {
-    type: 'script',
-    ...(onStart === undefined ? {} : { onStart }),
-    ...(onStop === undefined ? {} : { onStop }),
-  };
+  return { type: 'script', ...definedFields({ onStart: nameOf(written.onStart), onStop: nameOf(written.onStop) }) };
 }
 
 /** The agent runs `onStart` and `onStop` of a group. */

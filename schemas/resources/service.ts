@@ -4,7 +4,7 @@ import { common } from './common.ts';
 import { BY_RESET, type Kind, line, nameFrom, TWICE_RISK } from './kind.ts';
 import { readUnitName } from './unit-name.ts';
 
-export const serviceSchema = z
+const serviceSchema = z
   .union([
     line('the unit').describe('name of the unit'),
     z.strictObject({
@@ -20,7 +20,7 @@ export const serviceSchema = z
   .describe('A systemd service unit, started and stopped by systemd. It must not be enabled at boot.');
 
 /** `unit`: its full name. */
-export const serviceDeclaration = z.strictObject({ type: z.literal('service'), ...common, unit: z.string() });
+const serviceDeclaration = z.strictObject({ type: z.literal('service'), ...common, unit: z.string() });
 
 export const service: Kind<typeof serviceSchema, typeof serviceDeclaration> = {
   schema: serviceSchema,

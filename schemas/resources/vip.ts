@@ -5,7 +5,7 @@ import { nameSchema } from '../names.ts';
 import { readVirtualAddress } from './address.ts';
 import { common } from './common.ts';
 import { checkInterface, checkInterfaces, interfaceSchema } from './interfaces.ts';
-import { type Bare, durationSchema, type Kind, line, type ProblemAt } from './kind.ts';
+import { type Bare, definedFields, durationSchema, type Kind, line, type ProblemAt } from './kind.ts';
 import { type Read, readRoute, readRule, routeDeclaration, ruleDeclaration } from './ways.ts';
 
 const addressLine = line('the address').describe('`address/prefix`');
@@ -15,7 +15,7 @@ const wayLine = (what: string) => {
   return z.union([one.transform((text) => [text]), z.array(one).max(MAX_WAYS, `at most ${MAX_WAYS}`)]).optional();
 };
 
-export const vipSchema = z
+const vipSchema = z
   .union([
     addressLine,
     several.describe('Several addresses, which come and go together.'),
@@ -47,7 +47,7 @@ export const vipSchema = z
     'A virtual IP, or several. Added as /32 or /128, with a route to its subnet where the interface has no other address of that, looked after, and announced for as long as it is owned. An address that a stranger answers for is not taken.',
   );
 
-export const vipDeclaration = z.strictObject({
+const vipDeclaration = z.strictObject({
   type: z.literal('vip'),
   ...common,
   /** With its prefix length: `192.0.2.10/24`, `2001:db8::10/64`. */
@@ -144,9 +144,7 @@ export const vip: Kind<typeof vipSchema, typeof vipDeclaration> = {
         type: 'vip',
         address: `${ip}/${prefix}`,
         ...(typeof where === 'string' ? { interface: where } : where === undefined ? {} : { interfaces: where }),
-        ...(patience === undefined ? {} : { patienceMs: patience }),
-        ...(ownRoutes === undefined ? {} : { routes: ownRoutes }),
-        ...(ownRules === undefined ? {} : { rules: ownRules }),
+        ...definedFields({ patienceMs: patience, routes: ownRoutes, rules: ownRules }),
       };
     });
   },

@@ -4,7 +4,7 @@
  */
 import ipaddr from 'ipaddr.js';
 import * as z from 'zod';
-import { hasAll, type Refused, refused } from './kind.ts';
+import { definedFields, hasAll, type Refused, refused } from './kind.ts';
 
 const table = z.union([z.int().min(1).max(0xffff_ffff), z.string()]);
 const number = z.int().nonnegative().max(0xffff_ffff);
@@ -174,10 +174,7 @@ export function readRoute(written: string, ips: readonly string[]): Read<Route> 
     source,
     fields: {
       to: target?.name ?? 'default',
-      ...(gateway === undefined ? {} : { via: gateway.name }),
-      ...(dev === undefined ? {} : { dev }),
-      ...(where === undefined ? {} : { table: where }),
-      ...(cost === undefined ? {} : { metric: cost }),
+      ...definedFields({ via: gateway?.name, dev, table: where, metric: cost }),
       ...(told === plain ? {} : { onlink: true }),
     },
   };
@@ -222,10 +219,7 @@ export function readRule(written: string, ips: readonly string[]): Read<Rule> {
     fields: {
       ...(hasCondition ? (isSome(source) ? { from: source?.name } : {}) : { from: own }),
       ...(isSome(target) ? { to: target?.name } : {}),
-      ...(iif === undefined ? {} : { iif }),
-      ...(oif === undefined ? {} : { oif }),
-      ...(fwmark === undefined ? {} : { fwmark }),
-      ...(order === undefined ? {} : { priority: order }),
+      ...definedFields({ iif, oif, fwmark, priority: order }),
       table: where,
     },
   };

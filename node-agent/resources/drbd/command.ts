@@ -129,7 +129,7 @@ export class Drbd {
   }
 }
 
-export const NO_MODULE =
+const NO_MODULE =
   'the kernel has no drbd module loaded (modprobe drbd; at boot by /etc/modules-load.d; Debian’s kernels bring it, cloud kernels too)';
 
 /** Explains why a command failed; with its own words where they are not known. */

@@ -1,18 +1,9 @@
 import { hostname } from 'node:os';
-import { COPY_CONNECT_MS, OPERATION_TIMES } from '../../../schemas/limits.ts';
+import { COPY_CONNECT_MS } from '../../../schemas/limits.ts';
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
 import { anySignal, type GroupCgroup, pause, type RunResult } from '../../system/index.ts';
-import type {
-  Attendance,
-  CopyFacts,
-  Holding,
-  OperationTimes,
-  Outcome,
-  Probe,
-  Resource,
-  ResourceContext,
-} from '../resource.ts';
-import { couldNotLook, fail, failedProbe, failure, timesWith } from '../resource.ts';
+import type { Attendance, CopyFacts, Holding, Outcome, Probe, Resource, ResourceContext } from '../resource.ts';
+import { BaseResource, fail, failedProbe, type ProbeOptions } from '../resource.ts';
 import { DrbdAttendance } from './attend.ts';
 import { type Bounds, Drbd, drbdTrouble, type Trouble, unfenced } from './command.ts';
 import type { DrbdConfig } from './config.ts';
@@ -42,10 +33,7 @@ export async function drbdResources(drbd = sharedDrbd): Promise<string[]> {
  * A DRBD resource: Primary under the lease, Secondary without. DRBD itself refuses a second Primary among connected peers. With `fencing
  * resource-and-stonith` it freezes a Primary that has lost its peer, until the coordinator knows of that.
  */
-export class DrbdResource implements Resource {
-  readonly id: string;
-  readonly type = 'drbd';
-  readonly times: OperationTimes;
+export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements Resource {
   readonly #name: string;
   readonly #host: string;
   readonly #config: DrbdConfig;
@@ -63,8 +51,7 @@ export class DrbdResource implements Resource {
     config: DrbdConfig,
     options: Required<DrbdOptions>,
   ) {
-    this.id = declaration.id;
-    this.times = timesWith(OPERATION_TIMES.drbd, declaration.times);
+    super(declaration);
     this.#name = declaration.resource;
     this.#context = context;
     this.#group = group;
@@ -106,11 +93,7 @@ export class DrbdResource implements Resource {
     return Promise.resolve([{ kind: 'drbd', resource: this.#name }]); // mutant: fuse/role-told
   }
 
-  probe({ signal }: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
-    return this.#probe(signal).catch(couldNotLook);
-  }
-
-  async #probe(signal: AbortSignal): Promise<Probe> {
+  protected async runProbe({ signal }: ProbeOptions): Promise<Probe> {
     const seen = await this.#see({ signal });
     if ('problem' in seen) return failedProbe(seen.problem);
     const { resource } = seen;
@@ -134,13 +117,11 @@ export class DrbdResource implements Resource {
     return `writes of ${this.#name} are frozen (${suspended}): ${why}`;
   }
 
-  async start(signal: AbortSignal): Promise<Outcome> {
+  protected async runStart(signal: AbortSignal): Promise<Outcome> {
     const bounded = anySignal([signal, AbortSignal.timeout(this.times.startMs)]);
     this.#promoting = true;
     try {
       return await this.#start(bounded);
-    } catch (error) {
-      return failure(error);
     } finally {
       this.#promoting = false;
       void this.#attendance?.look();
@@ -220,12 +201,10 @@ export class DrbdResource implements Resource {
     return fail(drbdTrouble(this.#name, result).reason, 'soft', result.output);
   }
 
-  async stop(signal: AbortSignal): Promise<Outcome> {
+  protected async runStop(signal: AbortSignal): Promise<Outcome> {
     const bounded = anySignal([signal, AbortSignal.timeout(this.times.stopMs)]);
     try {
       return await this.#demote(() => this.#adm(['secondary', this.#name], bounded), bounded);
-    } catch (error) {
-      return failure(error);
     } finally {
       void this.#attendance?.look();
     }
@@ -251,7 +230,7 @@ export class DrbdResource implements Resource {
    * the disk is detached by force: with neither peer nor disk, all waiting writes fail, none of which was acknowledged. Then it is demoted and
    * taken down, because it has to attach again.
    */
-  async forceStop(signal: AbortSignal): Promise<Outcome> {
+  protected async runForceStop(signal: AbortSignal): Promise<Outcome> {
     try {
       const seen = await this.#see({});
       if ('problem' in seen) return fail(seen.problem);
@@ -264,8 +243,6 @@ export class DrbdResource implements Resource {
       const kept = resource.suspended === 'no' ? undefined : await this.#detach(resource, signal);
       if (kept !== undefined) return kept;
       return await this.#demote(() => this.#setupEach(minors, (minor) => ['secondary', minor], signal), signal);
-    } catch (error) {
-      return failure(error);
     } finally {
       void this.#attendance?.look();
     }

@@ -1,6 +1,6 @@
 import { mkdir, readdir, realpath, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { MOUNT_TERM_MS, OPERATION_TIMES } from '../../../schemas/limits.ts';
+import { MOUNT_TERM_MS } from '../../../schemas/limits.ts';
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
 import {
   deviceClaim,
@@ -18,8 +18,8 @@ import {
   topAt,
   watchMounts,
 } from '../../system/index.ts';
-import type { Holding, Obstacle, OperationTimes, Outcome, Probe, Resource, ResourceContext } from '../resource.ts';
-import { couldNotLook, fail, failedProbe, failure, timesWith } from '../resource.ts';
+import type { Holding, Obstacle, Outcome, Probe, Resource, ResourceContext } from '../resource.ts';
+import { BaseResource, fail, failedProbe, failure, type ProbeOptions } from '../resource.ts';
 import {
   blkidArguments,
   deviceFault,
@@ -42,11 +42,7 @@ interface KnownDevice {
 }
 
 /** A file system that moves between nodes. */
-export class MountResource implements Resource {
-  readonly id: string;
-  readonly type = 'mount';
-  readonly times: OperationTimes;
-  readonly #declared: DeclarationOf<'mount'>;
+export class MountResource extends BaseResource<DeclarationOf<'mount'>> implements Resource {
   readonly #context: ResourceContext;
   readonly #group: GroupCgroup;
   #device: KnownDevice | undefined;
@@ -56,9 +52,7 @@ export class MountResource implements Resource {
   #owned = false;
 
   private constructor(declaration: DeclarationOf<'mount'>, context: ResourceContext, group: GroupCgroup) {
-    this.id = declaration.id;
-    this.times = timesWith(OPERATION_TIMES.mount, declaration.times);
-    this.#declared = declaration;
+    super(declaration);
     this.#context = context;
     this.#group = group;
   }
@@ -88,15 +82,11 @@ export class MountResource implements Resource {
     if (!this.#owned && this.#at(mounts, device.number) === undefined && mountedAt(device.number) !== undefined)
       return [];
     this.#planned = device.number;
-    return [{ kind: 'mount', path: this.#declared.directory, device: device.number }];
+    return [{ kind: 'mount', path: this.declared.directory, device: device.number }];
   }
 
-  probe(options: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
-    return this.#probe(options).catch(couldNotLook);
-  }
-
-  async #probe({ recurring }: { readonly recurring: boolean }): Promise<Probe> {
-    const { directory, fstype, device: name } = this.#declared;
+  protected async runProbe({ recurring }: ProbeOptions): Promise<Probe> {
+    const { directory, fstype, device: name } = this.declared;
     const mounts = readMounts();
     const here = topAt(mounts, directory);
     if (here === undefined) {
@@ -131,7 +121,7 @@ export class MountResource implements Resource {
    * writable; one that was shut down shows `shutdown`.
    */
   #broken({ options, superOptions }: MountEntry): string | undefined {
-    const { directory } = this.#declared;
+    const { directory } = this.declared;
     if (superOptions.includes('shutdown')) return `${directory} was shut down by the kernel after errors; see dmesg`;
     if (superOptions.includes('emergency_ro'))
       return `${directory} was made read-only by the kernel after errors; see dmesg`;
@@ -141,7 +131,7 @@ export class MountResource implements Resource {
     return undefined;
   }
 
-  start(signal: AbortSignal): Promise<Outcome> {
+  protected runStart(signal: AbortSignal): Promise<Outcome> {
     return this.#start(signal).catch(failure);
   }
 
@@ -151,12 +141,12 @@ export class MountResource implements Resource {
     if ('ok' in found) return isHopeless ? { reason: found.reason } : undefined;
     const taken = this.#taken(readMounts(), found);
     if (taken !== undefined) return { reason: taken.reason, passes: true };
-    const nearest = await nearestDirectory(this.#declared.directory);
+    const nearest = await nearestDirectory(this.declared.directory);
     return 'problem' in nearest ? { reason: nearest.problem } : undefined;
   }
 
   #present(): KnownDevice | (Outcome & { readonly ok: false }) {
-    const { device: name } = this.#declared;
+    const { device: name } = this.declared;
     const found = findDevice(name);
     return found.is === 'device'
       ? found
@@ -165,7 +155,7 @@ export class MountResource implements Resource {
 
   /** Fails if something else is mounted at its mount point. */
   #taken(mounts: readonly MountEntry[], { number }: KnownDevice): (Outcome & { readonly ok: false }) | undefined {
-    const { directory } = this.#declared;
+    const { directory } = this.declared;
     const here = topAt(mounts, directory);
     if (here === undefined || here.device === number) return undefined;
     return fail(
@@ -175,7 +165,7 @@ export class MountResource implements Resource {
   }
 
   async #start(signal: AbortSignal): Promise<Outcome> {
-    const { device: name, directory, fstype } = this.#declared;
+    const { device: name, directory, fstype } = this.declared;
     const found = this.#present();
     if ('ok' in found) return found;
     if (this.#planned !== undefined && this.#planned !== found.number)
@@ -202,7 +192,7 @@ export class MountResource implements Resource {
     if (content !== undefined) return content;
     if (signal.aborted) return fail(`${directory} was not mounted: the start was called off`);
 
-    const options = this.#declared.options === undefined ? [] : ['-o', this.#declared.options];
+    const options = this.declared.options === undefined ? [] : ['-o', this.declared.options];
     // -i: no helper programs. -w: a device that cannot be written to is an error, not a reason to mount it read-only.
     const access = this.#readOnly() ? [] : ['-w'];
     const args = ['-i', ...access, '-t', fstype, ...options, '--', found.path, directory];
@@ -215,7 +205,7 @@ export class MountResource implements Resource {
 
   /** Checks that it is mounted as declared. */
   async #verified(number: string): Promise<Outcome> {
-    const { directory, fstype } = this.#declared;
+    const { directory, fstype } = this.declared;
     const here = topAt(readMounts(), directory);
     if (here?.device !== number) return fail(`${directory} is not mounted after the mount`);
     this.#owned = true;
@@ -226,7 +216,7 @@ export class MountResource implements Resource {
 
   /** Creates a missing mount point, as heartbeat:Filesystem does. Refuses links in its path, which could lead to any directory. */
   async #preparePlace(): Promise<Outcome | undefined> {
-    const { directory } = this.#declared;
+    const { directory } = this.declared;
     const nearest = await nearestDirectory(directory);
     if ('problem' in nearest) return fail(nearest.problem, 'hard');
     if (nearest.path !== directory) {
@@ -242,7 +232,7 @@ export class MountResource implements Resource {
 
   /** Refuses another file system than the declared one, and checks it if `fsck` allows that. */
   async #checkContent(path: string, signal: AbortSignal): Promise<Outcome | undefined> {
-    const { device: name, fstype } = this.#declared;
+    const { device: name, fstype } = this.declared;
     let start: Buffer;
     try {
       start = await readDevice(path, SUPERBLOCK_BYTES);
@@ -257,14 +247,14 @@ export class MountResource implements Resource {
     if (probed.code === 0 && !typeFits(fstype, found))
       return fail(`${name} has ${found === '' ? 'something else' : `a ${found}`} on it (blkid), not ${fstype}`, 'hard');
     const state = extState(start);
-    if (this.#declared.fsck === 'never' || this.#readOnly() || state === undefined || !needsCheck(state))
+    if (this.declared.fsck === 'never' || this.#readOnly() || state === undefined || !needsCheck(state))
       return undefined;
     return this.#check(path, signal);
   }
 
   /** Repairs what needs no decision, as at boot (e2fsck -p). */
   async #check(path: string, signal: AbortSignal): Promise<Outcome | undefined> {
-    const { device: name } = this.#declared;
+    const { device: name } = this.declared;
     if (mountToolPath('e2fsck') === undefined)
       return fail(`${name} is not clean and e2fsck is not installed to check it (apt-get install e2fsprogs)`, 'hard');
     this.#context.log.warn(`${this.id}: ${name} is not clean; it is checked before the mount (e2fsck -p)`);
@@ -284,36 +274,32 @@ export class MountResource implements Resource {
     );
   }
 
-  stop(signal: AbortSignal): Promise<Outcome> {
+  protected runStop(signal: AbortSignal): Promise<Outcome> {
     return this.#release(Math.min(MOUNT_TERM_MS, this.times.stopMs / 2), signal);
   }
 
   /** Kills its users at once. A file system that cannot be unmounted then is reported: a lazy unmount would only hide its writers. */
-  forceStop(signal: AbortSignal): Promise<Outcome> {
+  protected runForceStop(signal: AbortSignal): Promise<Outcome> {
     return this.#release(0, signal);
   }
 
   async #release(termMs: number, signal: AbortSignal): Promise<Outcome> {
-    try {
-      const mounts = readMounts();
-      const device = this.#find(mounts);
-      // a device that was never here, or that somebody else has mounted elsewhere, is left alone
-      if (device === undefined || (!this.#owned && this.#at(mounts, device.number) === undefined)) return { ok: true };
-      const { log } = this.#context;
-      const released = await releaseMount({
-        number: device.number,
-        device: device.path,
-        termMs,
-        group: this.#group,
-        log,
-        id: this.id,
-        signal,
-      });
-      if (released.ok) this.#owned = false;
-      return released;
-    } catch (error) {
-      return failure(error);
-    }
+    const mounts = readMounts();
+    const device = this.#find(mounts);
+    // a device that was never here, or that somebody else has mounted elsewhere, is left alone
+    if (device === undefined || (!this.#owned && this.#at(mounts, device.number) === undefined)) return { ok: true };
+    const { log } = this.#context;
+    const released = await releaseMount({
+      number: device.number,
+      device: device.path,
+      termMs,
+      group: this.#group,
+      log,
+      id: this.id,
+      signal,
+    });
+    if (released.ok) this.#owned = false;
+    return released;
   }
 
   /**
@@ -322,7 +308,7 @@ export class MountResource implements Resource {
    */
   watch(changed: (what: string) => void, should: 'run' | 'be down' = 'run'): () => void {
     if (should === 'run') return () => undefined;
-    const { directory } = this.#declared;
+    const { directory } = this.declared;
     let well = true;
     return watchMounts((mounts) => {
       const was = well;
@@ -332,12 +318,12 @@ export class MountResource implements Resource {
   }
 
   #readOnly(): boolean {
-    return this.#declared.options?.split(',').includes('ro') ?? false;
+    return this.declared.options?.split(',').includes('ro') ?? false;
   }
 
   /** The device as it is, else as last seen. For a mount of an earlier agent: what is mounted under its name. */
   #find(mounts: readonly MountEntry[]): KnownDevice | undefined {
-    const { device: name, directory } = this.#declared;
+    const { device: name, directory } = this.declared;
     const found = findDevice(name);
     if (found.is === 'device' && !(this.#owned && this.#device !== undefined)) this.#device = found;
     if (this.#device !== undefined) return this.#device;
@@ -346,7 +332,7 @@ export class MountResource implements Resource {
   }
 
   #at(mounts: readonly MountEntry[], number: string): MountEntry | undefined {
-    return mounts.find((entry) => entry.device === number && entry.mountPoint === this.#declared.directory);
+    return mounts.find((entry) => entry.device === number && entry.mountPoint === this.declared.directory);
   }
 
   #run(tool: MountTool, args: readonly string[], signal: AbortSignal) {

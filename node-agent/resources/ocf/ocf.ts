@@ -4,20 +4,19 @@ import type { DeclarationOf } from '../../../schemas/resources/index.ts';
 import { nearest } from '../../../schemas/spelling.ts';
 import { aborted, anySignal, type Cgroup, type GroupCgroup, textOf } from '../../system/index.ts';
 import {
-  couldNotLook,
+  BaseResource,
   fail,
   failedProbe,
-  failure,
   type Holding,
   type LetGo,
   type Obstacle,
   type OperationTimes,
   type Outcome,
   type Probe,
+  type ProbeOptions,
   type Refused,
   type Resource,
   type ResourceContext,
-  timesWith,
 } from '../resource.ts';
 import { type Action, type Answer, runAction, STATE_DIRECTORY } from './action.ts';
 import { agentFault, findAgent, isParameterName, MetadataCache, OCF_ROOT, type OcfAgent } from './agents.ts';
@@ -74,12 +73,8 @@ function unsafeParameter(params: Readonly<Record<string, string>>): string | und
 }
 
 /** A resource run by an OCF resource agent: a program on this node that gets its action as first argument and its parameters in the environment. */
-export class OcfResource implements Resource {
-  readonly id: string;
-  readonly type = 'ocf';
-  readonly times: OperationTimes;
+export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements Resource {
   readonly #agent: OcfAgent;
-  readonly #params: Readonly<Record<string, string>>;
   readonly #context: ResourceContext;
   readonly #stateDirectory: string;
   readonly #metadata: MetadataCache;
@@ -104,10 +99,8 @@ export class OcfResource implements Resource {
     times: OperationTimes,
     options: OcfOptions,
   ) {
-    this.id = declaration.id;
-    this.times = timesWith(times, declaration.times);
+    super(declaration, times);
     this.#agent = agent;
-    this.#params = declaration.params;
     this.#context = context;
     this.#stateDirectory = options.stateDirectory ?? STATE_DIRECTORY;
     this.#metadata = options.metadata ?? sharedMetadata;
@@ -148,17 +141,13 @@ export class OcfResource implements Resource {
   /** The cgroup of its daemons. */
   async holdings(): Promise<readonly Holding[]> {
     this.#cgroup.create();
-    if (this.#found && takeProcesses({ ...this.#agent, id: this.id, params: this.#params }, this.#cgroup))
+    if (this.#found && takeProcesses({ ...this.#agent, id: this.id, params: this.declared.params }, this.#cgroup))
       this.#consistsOf(true);
     this.#found = false;
     return [{ kind: 'cgroup', path: this.#cgroup.path }];
   }
 
-  probe(options: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
-    return this.#probe(options).catch(couldNotLook);
-  }
-
-  async #probe({ recurring, signal }: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
+  protected async runProbe({ recurring, signal }: ProbeOptions): Promise<Probe> {
     const { monitorMs, monitorIntervalMs } = this.times;
     const ended = await this.#group.operate((cgroup) =>
       this.#run('monitor', cgroup, monitorMs, signal, recurring ? monitorIntervalMs : 0),
@@ -205,11 +194,7 @@ export class OcfResource implements Resource {
     return reason === undefined ? undefined : { reason };
   }
 
-  start(signal: AbortSignal): Promise<Outcome> {
-    return this.#start(signal).catch(failure);
-  }
-
-  async #start(signal: AbortSignal): Promise<Outcome> {
+  protected async runStart(signal: AbortSignal): Promise<Outcome> {
     const problem = agentFault(this.#agent)?.problem ?? (await this.#metadataProblem());
     if (problem !== undefined) return fail(problem, 'hard');
     await this.#stopping?.answer;
@@ -228,11 +213,7 @@ export class OcfResource implements Resource {
   /**
    * Runs the agent's stop, then kills the processes that it left. Whether something without a process is gone, only the monitor can tell.
    */
-  stop(signal: AbortSignal): Promise<Outcome> {
-    return this.#stop(signal).catch(failure);
-  }
-
-  async #stop(signal: AbortSignal): Promise<Outcome> {
+  protected async runStop(signal: AbortSignal): Promise<Outcome> {
     this.#hasProcesses = false;
     const ended = await this.#stopOnce(signal);
     if (ended === undefined) return UNFINISHED;
@@ -251,11 +232,7 @@ export class OcfResource implements Resource {
   }
 
   /** Kills its processes, then runs the agent's stop. Succeeds only if a monitor then says that it is stopped. */
-  forceStop(signal: AbortSignal, letGo?: LetGo): Promise<Outcome> {
-    return this.#forceStop(signal, letGo).catch(failure);
-  }
-
-  async #forceStop(signal: AbortSignal, letGo?: LetGo): Promise<Outcome> {
+  protected async runForceStop(signal: AbortSignal, letGo?: LetGo): Promise<Outcome> {
     this.#hasProcesses = false;
     if (this.#cgroup.populated()) this.#consistsOf(true);
     const empty = await this.#cgroup.kill();
@@ -292,7 +269,7 @@ export class OcfResource implements Resource {
   async #stopOnce(signal: AbortSignal): Promise<Answer | undefined> {
     if (this.#stopping === undefined) {
       const end = new AbortController();
-      const answer = this.#runStop(end.signal)
+      const answer = this.#stopAgent(end.signal)
         .catch((error: unknown): Answer => ({ reason: textOf(error) }))
         .finally(() => {
           this.#stopping = undefined;
@@ -302,7 +279,7 @@ export class OcfResource implements Resource {
     return Promise.race([this.#stopping.answer, aborted(signal)]);
   }
 
-  async #runStop(signal: AbortSignal): Promise<Answer> {
+  async #stopAgent(signal: AbortSignal): Promise<Answer> {
     const stops = this.#group.stops(this.id);
     // one that an agent before this one has begun has its time as well
     if (!(await stops.waitEmpty(this.times.stopMs, signal)) && !(await stops.kill()))
@@ -329,7 +306,7 @@ export class OcfResource implements Resource {
   /** Undefined also when the agent cannot answer: a start that can succeed is not refused for it. */
   async #metadataProblem(): Promise<string | undefined> {
     const metadata = await this.metadata();
-    return metadata === undefined ? undefined : parameterProblem(this.#params, metadata);
+    return metadata === undefined ? undefined : parameterProblem(this.declared.params, metadata);
   }
 
   /** @returns undefined when the agent cannot answer just now. */
@@ -351,7 +328,7 @@ export class OcfResource implements Resource {
   /** Runs one action of its agent, and concludes nothing from it. */
   act(action: Action): Promise<Answer> {
     const { id } = this;
-    const subject = { id, agent: this.#agent, params: this.#params, stateDirectory: this.#stateDirectory };
+    const subject = { id, agent: this.#agent, params: this.declared.params, stateDirectory: this.#stateDirectory };
     return runAction(
       subject,
       { ...action, environment: { ...this.#environment?.(), ...action.environment } },

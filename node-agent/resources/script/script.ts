@@ -5,34 +5,18 @@
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { formatDuration } from '../../../schemas/duration.ts';
-import { OPERATION_TIMES } from '../../../schemas/limits.ts';
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
 import { scriptNames } from '../../../schemas/resources/index.ts';
 import { type Cgroup, run, SCRIPT_ENVIRONMENT } from '../../system/index.ts';
-import type {
-  Created,
-  Holding,
-  LetGo,
-  OperationTimes,
-  Outcome,
-  Probe,
-  Resource,
-  ResourceContext,
-  Scripts,
-  StopReason,
-} from '../resource.ts';
-import { couldNotLook, fail, failedProbe, failure, type ResourceType, timesWith } from '../resource.ts';
+import type { Created, Holding, Outcome, Probe, Resource, ResourceContext, Scripts, StopReason } from '../resource.ts';
+import { BaseResource, fail, failedProbe, type ResourceType } from '../resource.ts';
 
 /** Empty after each boot. */
 const MARKS = '/run/holdfast/scripts';
 /** Characters of the last line that a script wrote, in a reason. */
 const MAX_SAID = 200;
 
-export class ScriptResource implements Resource {
-  readonly id: string;
-  readonly type = 'script';
-  readonly times: OperationTimes;
-  readonly #names: Pick<DeclarationOf<'script'>, 'onStart' | 'onStop'>;
+export class ScriptResource extends BaseResource<DeclarationOf<'script'>> implements Resource {
   readonly #scripts: Scripts;
   readonly #cgroup: Cgroup;
   readonly #keeper: string;
@@ -46,9 +30,7 @@ export class ScriptResource implements Resource {
     { scripts, cgroup, keeper }: { readonly scripts: Scripts; readonly cgroup: Cgroup; readonly keeper: string },
     mark: string,
   ) {
-    this.id = declaration.id;
-    this.times = timesWith(OPERATION_TIMES.script, declaration.times);
-    this.#names = declaration;
+    super(declaration);
     this.#scripts = scripts;
     this.#cgroup = cgroup;
     this.#keeper = keeper;
@@ -73,51 +55,39 @@ export class ScriptResource implements Resource {
     return [{ kind: 'cgroup', path: this.#cgroup.path }];
   }
 
-  async probe(): Promise<Probe> {
-    try {
-      if (existsSync(this.#marks.done)) return { state: 'running' };
-      if (existsSync(this.#marks.begun)) return failedProbe('onStart was not brought to its end');
-      return { state: 'stopped' };
-    } catch (error) {
-      return couldNotLook(error);
-    }
+  protected async runProbe(): Promise<Probe> {
+    if (existsSync(this.#marks.done)) return { state: 'running' };
+    if (existsSync(this.#marks.begun)) return failedProbe('onStart was not brought to its end');
+    return { state: 'stopped' };
   }
 
-  async start(signal: AbortSignal): Promise<Outcome> {
-    try {
-      if (existsSync(this.#marks.done)) return { ok: true };
-      mkdirSync(join(this.#marks.begun, '..'), { recursive: true, mode: 0o700 });
-      writeFileSync(this.#marks.begun, '');
-      const reason = this.#restarts ? 'restart' : 'start';
-      const { onStart } = this.#names;
-      const problem = onStart && (await this.#run('onStart', onStart, reason, this.times.startMs, signal));
-      if (problem !== undefined) return fail(problem);
-      writeFileSync(this.#marks.done, '');
-      return { ok: true };
-    } catch (error) {
-      return failure(error);
-    }
+  protected async runStart(signal: AbortSignal): Promise<Outcome> {
+    if (existsSync(this.#marks.done)) return { ok: true };
+    mkdirSync(join(this.#marks.begun, '..'), { recursive: true, mode: 0o700 });
+    writeFileSync(this.#marks.begun, '');
+    const reason = this.#restarts ? 'restart' : 'start';
+    const { onStart } = this.declared;
+    const problem = onStart && (await this.#run('onStart', onStart, reason, this.times.startMs, signal));
+    if (problem !== undefined) return fail(problem);
+    writeFileSync(this.#marks.done, '');
+    return { ok: true };
   }
 
   /** Also after a start that has failed: it may have done some of its work. What `onStop` cannot do keeps nothing from stopping. */
-  async stop(signal: AbortSignal, _letGo?: LetGo, reason: StopReason = 'stop'): Promise<Outcome> {
-    try {
-      const { onStop } = this.#names;
-      this.#restarts = reason === 'restart';
-      const hasRun = existsSync(this.#marks.begun);
-      const problem = hasRun && onStop && (await this.#run('onStop', onStop, reason, this.times.stopMs, signal));
-      if (signal.aborted) return fail('onStop was called off');
-      const ended = await this.#end();
-      return ended.ok && typeof problem === 'string' && problem !== '' ? { ok: true, warning: problem } : ended;
-    } catch (error) {
-      return failure(error);
-    }
+  protected async runStop(signal: AbortSignal, reason: StopReason = 'stop'): Promise<Outcome> {
+    const { onStop } = this.declared;
+    this.#restarts = reason === 'restart';
+    const hasRun = existsSync(this.#marks.begun);
+    const problem = hasRun && onStop && (await this.#run('onStop', onStop, reason, this.times.stopMs, signal));
+    if (signal.aborted) return fail('onStop was called off');
+    const ended = await this.#end();
+    return ended.ok && typeof problem === 'string' && problem !== '' ? { ok: true, warning: problem } : ended;
   }
 
   /** Another node may have the group at any moment: what `onStop` would take back may be that node's by then, so it does not run. */
-  async forceStop(): Promise<Outcome> {
+  protected async runForceStop(): Promise<Outcome> {
     this.#restarts = false;
-    return this.#end().catch(failure);
+    return this.#end();
   }
 
   async #end(): Promise<Outcome> {

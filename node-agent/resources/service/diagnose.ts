@@ -3,7 +3,7 @@
 import { type Finding, sayer } from '../../../schemas/doctor.ts';
 import { type Systemd, shellWord, textOf, type UnitState } from '../../system/index.ts';
 import { aptGet, type Diagnosis, type DiagnosisContext, NO_SYSTEMD, type Wanted } from '../diagnosis.ts';
-import { type Starters, serviceTrouble, startersOf } from './starters.ts';
+import { type Starters, serviceTrouble, startersOf } from './state.ts';
 
 export function diagnose(resources: readonly Wanted<'service'>[], { systemd }: DiagnosisContext): Diagnosis {
   return { units: async () => unitFindings(await Promise.all(resources.map((one) => readUnit(one, systemd)))) };

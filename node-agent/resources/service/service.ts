@@ -11,7 +11,6 @@ import {
   textOf,
   type UnitState,
 } from '../../system/index.ts';
-import { runsOutside } from '../outside.ts';
 import type {
   Holding,
   LetGo,
@@ -23,15 +22,22 @@ import type {
   Resource,
   ResourceContext,
 } from '../resource.ts';
-import { couldNotLook, fail, failedProbe, failure, timesWith } from '../resource.ts';
+import { couldNotLook, fail, failedProbe, failure, type ProbeOptions, timesWith } from '../resource.ts';
 import { dropInInForce, dropInText, giveUnitsBack, hasDropIn, writeDropIn } from './drop-in.ts';
 import { type Failure, mayHaveSaidWhy, progressOf, whyDown, whyNotActive } from './end.ts';
-import { type Patience, patienceOf, patiently } from './patience.ts';
-import { isAloneIn } from './session.ts';
-import { probableStarter, serviceTrouble, startersOf } from './starters.ts';
-import { isDown, isEndingByItself, isSettled, isUp, lastsWithoutProcesses, leftBehind } from './state.ts';
-import { UnitCgroups } from './unit-cgroups.ts';
-import { killAll, namesOf, UnitControl } from './unit-control.ts';
+import {
+  isDown,
+  isEndingByItself,
+  isSettled,
+  isUp,
+  lastsWithoutProcesses,
+  leftBehind,
+  probableStarter,
+  serviceTrouble,
+  startersOf,
+} from './state.ts';
+import { isAloneIn, runsOutside, UnitCgroups } from './unit-cgroups.ts';
+import { killAll, namesOf, type Patience, patienceOf, patiently, UnitControl } from './unit-control.ts';
 import { printedBy, wordsOf } from './words.ts';
 
 export interface ServiceOptions {
@@ -162,7 +168,7 @@ export class ServiceResource implements Resource {
     return this.#cgroups.handToGuard(state).map((path) => ({ kind: 'cgroup', path }));
   }
 
-  async probe(options: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
+  async probe(options: ProbeOptions): Promise<Probe> {
     try {
       this.#lastProbe = await this.#probe(options);
       return this.#lastProbe;
@@ -177,7 +183,7 @@ export class ServiceResource implements Resource {
     }
   }
 
-  async #probe({ recurring, signal }: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
+  async #probe({ recurring, signal }: ProbeOptions): Promise<Probe> {
     // a unit that nobody has stopped has ended with its main process, not with the last helper
     const isKnown = (now: Activity) => isSettled(now) || isEndingByItself(now);
     const known = recurring ? await this.#control.until(isKnown, signal) : undefined;

@@ -6,8 +6,7 @@ import { test } from 'node:test';
 import type { UnitState } from '../../system/index.ts';
 import { unitState } from '../../system/testing/system.ts';
 import { dropInText, removeDropIn, unitsWithDropIn, writeDropIn } from './drop-in.ts';
-import { serviceTrouble } from './starters.ts';
-import { isEndingByItself, isSettled, lastsWithoutProcesses, leftBehind } from './state.ts';
+import { isEndingByItself, isSettled, lastsWithoutProcesses, leftBehind, serviceTrouble } from './state.ts';
 
 const healthy = unitState('a.service', { active: 'active', sub: 'running', mainPid: 1 });
 

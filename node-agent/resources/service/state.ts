@@ -1,5 +1,8 @@
 /** What the words of systemd mean for a service that Holdfast runs. Pure. Source: org.freedesktop.systemd1(5), systemd.service(5). */
-import { shellWord, type UnitOrigin, type UnitState } from '../../system/index.ts';
+
+import { readdir, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { type Systemd, shellWord, type UnitOrigin, type UnitState } from '../../system/index.ts';
 
 /** Up, whatever it is busy with. */
 export function isUp(active: string): boolean {
@@ -40,7 +43,7 @@ export interface UnitTrouble {
   readonly fix: string;
 }
 
-export function unitTrouble(unit: string, state: UnitState): UnitTrouble | undefined {
+function unitTrouble(unit: string, state: UnitState): UnitTrouble | undefined {
   switch (state.load) {
     case 'loaded':
       break;
@@ -67,7 +70,7 @@ export function unitTrouble(unit: string, state: UnitState): UnitTrouble | undef
 }
 
 /** Why it would come up with the machine, and nobody may then have a lease. */
-export function bootTrouble(unit: string, state: UnitState): UnitTrouble | undefined {
+function bootTrouble(unit: string, state: UnitState): UnitTrouble | undefined {
   const starts = 'it would run without a lease after a reboot';
   const disable = `systemctl disable ${shellWord(unit)}`;
   if (state.file === 'enabled') return { what: `${unit} is enabled at boot: ${starts}`, fix: disable };
@@ -90,12 +93,12 @@ function isTarget(name: string): boolean {
 }
 
 /** Does it come up with the machine? */
-export function startsAtBoot({ file, wantedBy }: Pick<UnitOrigin, 'file' | 'wantedBy'>): boolean {
+function startsAtBoot({ file, wantedBy }: Pick<UnitOrigin, 'file' | 'wantedBy'>): boolean {
   return file === 'enabled' || wantedBy.some(isTarget);
 }
 
 /** Other services that pull the unit in when they start; only news when they start at boot. */
-export function pullersOf(state: UnitState): readonly string[] {
+function pullersOf(state: UnitState): readonly string[] {
   return state.wantedBy.filter((name) => name.endsWith('.service'));
 }
 
@@ -103,7 +106,7 @@ export function pullersOf(state: UnitState): readonly string[] {
  * `refused`: a generator has made that of a setting for the unit itself, which says that it is to start at boot. What another service only asks for is
  * stopped again where it has no lease.
  */
-export function pullerTrouble(unit: string, state: UnitState, by: string): UnitTrouble & { readonly refused: boolean } {
+function pullerTrouble(unit: string, state: UnitState, by: string): UnitTrouble & { readonly refused: boolean } {
   const what = `${unit} is started by ${by}, which starts at boot: it would run without a lease`;
   if (state.file !== 'enabled-runtime')
     return {
@@ -120,13 +123,64 @@ export function pullerTrouble(unit: string, state: UnitState, by: string): UnitT
 }
 
 /** What else starts the unit whenever it likes; only news when it is active. */
-export function activatorsOf(state: UnitState): readonly string[] {
+function activatorsOf(state: UnitState): readonly string[] {
   return state.triggeredBy.filter((name) => /\.(socket|timer|path|automount)$/.test(name));
 }
 
-export function activatorTrouble(unit: string, activator: string): UnitTrouble {
+function activatorTrouble(unit: string, activator: string): UnitTrouble {
   return {
     what: `${unit} is started by ${activator} whenever that sees fit, without a lease`,
     fix: `systemctl disable --now ${shellWord(activator)}`,
   };
+}
+
+export interface Starters {
+  /** Sockets, timers and the like that start it and are active. */
+  readonly activators: readonly string[];
+  /** Services that start at boot and pull it in. */
+  readonly pullers: readonly string[];
+}
+
+export async function startersOf(state: UnitState, systemd: Systemd): Promise<Starters> {
+  const activators: string[] = [];
+  for (const name of activatorsOf(state)) if (!isDown((await systemd.activity(name)).active)) activators.push(name);
+  const pullers: string[] = [];
+  for (const name of pullersOf(state)) if (startsAtBoot(await systemd.origin(name))) pullers.push(name);
+  return { activators, pullers };
+}
+
+/**
+ * `refused`: the node does not run the unit before that is mended.
+ * @param everywhere its group needs no lease, so anything may start it.
+ */
+export function serviceTrouble(
+  unit: string,
+  state: UnitState,
+  { activators, pullers }: Starters,
+  everywhere = false,
+): (UnitTrouble & { readonly refused: boolean }) | undefined {
+  const own = unitTrouble(unit, state) ?? (everywhere ? undefined : bootTrouble(unit, state));
+  if (own !== undefined) return { ...own, refused: true };
+  if (everywhere) return undefined;
+  const [activator] = activators;
+  if (activator !== undefined) return { ...activatorTrouble(unit, activator), refused: true };
+  const [puller] = pullers;
+  return puller === undefined ? undefined : pullerTrouble(unit, state, puller);
+}
+
+const CRONTAB = '/etc/crontab';
+const CRON = ['/etc/cron.d', '/etc/cron.hourly', '/etc/cron.daily', '/etc/cron.weekly', '/var/spool/cron/crontabs'];
+
+/** What has most likely started a unit that nobody should have: a line of cron that names it, or a service that is up and asks for it. */
+export async function probableStarter(unit: string, state: UnitState, systemd: Systemd): Promise<string | undefined> {
+  const stem = unit.replace(/\.service$/, '').replaceAll(/[^\w@-]/g, '\\$&');
+  const starts = new RegExp(`^(?!\\s*#).*\\b(?:systemctl|service)\\b.*\\s${stem}(?:\\.service)?(?![\\w@.-])`, 'm');
+  for (const path of [CRONTAB, ...(await Promise.all(CRON.map(filesIn))).flat()])
+    if (starts.test(await readFile(path, 'utf8').catch(() => ''))) return path;
+  for (const name of pullersOf(state)) if (!isDown((await systemd.activity(name)).active)) return name;
+  return undefined;
+}
+
+async function filesIn(directory: string): Promise<string[]> {
+  return (await readdir(directory).catch(() => [])).map((name) => join(directory, name));
 }

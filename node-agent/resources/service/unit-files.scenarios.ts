@@ -21,7 +21,7 @@ import {
   systemctl,
 } from '../testing/service.ts';
 import { releaseUnits, ServiceResource } from './service.ts';
-import { serviceTrouble, startersOf } from './starters.ts';
+import { serviceTrouble, startersOf } from './state.ts';
 
 /** Run by service.scenarios.ts. */
 export const unitFileScenarios: Readonly<Record<string, () => Promise<string | undefined>>> = {

@@ -8,6 +8,7 @@ import {
   type Obstacle,
   type Outcome,
   type Probe,
+  type ProbeOptions,
   type Resource,
   type ResourceContext,
 } from '../resource.ts';
@@ -109,7 +110,7 @@ export class RoutedVip implements Resource {
     return this.#vip.holdings();
   }
 
-  async probe(options: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
+  async probe(options: ProbeOptions): Promise<Probe> {
     const { recurring, signal } = options;
     const found = await this.#vip.probe(options);
     try {

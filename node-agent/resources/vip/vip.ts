@@ -1,11 +1,10 @@
-import { LINK_PATIENCE_MS, OPERATION_TIMES, PREPARE_MS } from '../../../schemas/limits.ts';
+import { LINK_PATIENCE_MS, PREPARE_MS } from '../../../schemas/limits.ts';
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
 import { linkNamed, type NetworkInterface } from '../../system/index.ts';
-import type { Holding, Obstacle, OperationTimes, Outcome, Probe, Resource, ResourceContext } from '../resource.ts';
-import { couldNotLook, fail, failedProbe, failure, timesWith } from '../resource.ts';
-import { Announcements } from './announcements.ts';
-import { ConflictProbe } from './conflict.ts';
+import type { Holding, Obstacle, Outcome, Probe, Resource, ResourceContext } from '../resource.ts';
+import { BaseResource, fail, failedProbe, failure, type ProbeOptions } from '../resource.ts';
 import { type AddressEvent, AddressEvents } from './events.ts';
+import { Neighbours } from './neighbours.ts';
 import {
   choosePlace,
   duplicateFound,
@@ -36,10 +35,7 @@ const GLANCE_MS = 2 * PREPARE_MS;
  * An address that moves between nodes. It has a finite lifetime, which the guard refreshes, so that the kernel removes it if agent and guard are both gone.
  * It is announced again and again while this node owns it, because switches forget it and others may announce it too.
  */
-export class VipResource implements Resource {
-  readonly id: string;
-  readonly type = 'vip';
-  readonly times: OperationTimes;
+export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements Resource {
   readonly patienceMs: number;
   readonly #vip: VipAddress;
   /** The name or alternative name that is declared, and what the interface is called now. */
@@ -59,19 +55,17 @@ export class VipResource implements Resource {
   #wasOwned = false;
   /** `found`: a duplicate can be removed. `failed`: removing it has failed, so it is only reported. `shape`: the address needs another prefix length. */
   #surplus: 'none' | 'found' | 'failed' | 'shape' = 'none';
-  readonly #announcements: Announcements;
-  readonly #conflict: ConflictProbe;
+  readonly #neighbours: Neighbours;
   /** All interfaces, as they were read for a start. */
   #glance: { readonly links: readonly NetworkInterface[]; readonly atMs: number } | undefined;
 
   private constructor(declaration: DeclarationOf<'vip'>, vip: VipAddress, context: ResourceContext) {
-    this.id = declaration.id;
-    this.times = timesWith(OPERATION_TIMES.vip, declaration.times);
+    super(declaration);
     this.patienceMs = declaration.patienceMs ?? LINK_PATIENCE_MS;
     this.#vip = vip;
     this.#named = this.#wanted = declaration.interface;
     this.#context = context;
-    this.#announcements = new Announcements(vip.address, context);
+    this.#neighbours = new Neighbours(vip.address, context);
     const interfaceName = () => this.#place?.interface ?? this.#wanted ?? '';
     this.#events = new AddressEvents({
       addresses: context.addresses,
@@ -81,7 +75,6 @@ export class VipResource implements Resource {
       index: () => (this.#link?.name === interfaceName() ? this.#link.index : undefined),
       meaning: (event, prefixLength) => this.#meaningOf(event, prefixLength),
     });
-    this.#conflict = new ConflictProbe(vip.address, context);
   }
 
   /**
@@ -150,11 +143,7 @@ export class VipResource implements Resource {
     return [{ kind: 'vip', interface: name, address: `${this.#vip.address}/${prefixLength}` }];
   }
 
-  probe(options: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
-    return this.#probe(options).catch(couldNotLook);
-  }
-
-  async #probe({ recurring, signal }: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
+  protected async runProbe({ recurring, signal }: ProbeOptions): Promise<Probe> {
     // all interfaces: the host's other addresses tell whether this one needs a route of its own
     const links = recurring ? await this.#read({ signal }) : [];
     const all = recurring ? this.#holders(links) : await this.#find(signal);
@@ -223,12 +212,12 @@ export class VipResource implements Resource {
 
   async stranger(): Promise<string | undefined> {
     const links = await this.#read();
-    return this.#holders(links).length > 0 ? undefined : this.#conflict.stranger(linked(this.#plan(links), links));
+    return this.#holders(links).length > 0 ? undefined : this.#neighbours.stranger(linked(this.#plan(links), links));
   }
 
   prepare(): void {
     this.#lookToStart().then(
-      (links) => this.#conflict.ahead(linked(this.#plan(links), links)),
+      (links) => this.#neighbours.probeAhead(linked(this.#plan(links), links)),
       () => undefined, // the start says why
     );
   }
@@ -242,11 +231,7 @@ export class VipResource implements Resource {
     return links;
   }
 
-  start(signal: AbortSignal): Promise<Outcome> {
-    return this.#start(signal).catch(failure);
-  }
-
-  async #start(signal: AbortSignal): Promise<Outcome> {
+  protected async runStart(signal: AbortSignal): Promise<Outcome> {
     const { addresses } = this.#context;
     const interfaces = await this.#lookToStart(signal);
     this.#glance = undefined;
@@ -263,7 +248,7 @@ export class VipResource implements Resource {
       return routed.ok ? routed : fail(routed.reason);
     }
 
-    const stranger = await this.#conflict.stranger(place);
+    const stranger = await this.#neighbours.stranger(place);
     if (stranger !== undefined) return fail(`${stranger}; it was not added`);
     // the lease may have ended meanwhile
     if (signal.aborted) return fail(`${this.#vip.address} was not added: the start was called off`);
@@ -295,15 +280,15 @@ export class VipResource implements Resource {
     return { ok: true };
   }
 
-  stop(signal: AbortSignal): Promise<Outcome> {
+  protected runStop(signal: AbortSignal): Promise<Outcome> {
     this.#disown();
-    return this.#remove(signal, false).catch(failure);
+    return this.#remove(signal, false);
   }
 
   /** As `stop`, but on every interface where the address belongs to a lease. */
-  forceStop(signal: AbortSignal): Promise<Outcome> {
+  protected runForceStop(signal: AbortSignal): Promise<Outcome> {
     this.#disown();
-    return this.#remove(signal, true).catch(failure);
+    return this.#remove(signal, true);
   }
 
   async #remove(signal: AbortSignal, everywhere: boolean): Promise<Outcome> {
@@ -461,7 +446,7 @@ export class VipResource implements Resource {
 
   #disown(): void {
     this.#owned = false;
-    this.#announcements.end();
+    this.#neighbours.endAnnouncing();
     this.#events.listen();
   }
 
@@ -469,7 +454,7 @@ export class VipResource implements Resource {
     this.#owned = true;
     this.#wasOwned = true;
     this.#events.listen();
-    this.#announcements.begin(() => this.#place);
+    this.#neighbours.beginAnnouncing(() => this.#place);
   }
 
   async #placeOf({ interface: name, entry, neighbours }: Holder, signal: AbortSignal): Promise<Place> {

@@ -12,7 +12,7 @@ import { anySignal } from '../../../system/index.ts';
 import { fail, failedProbe, type Outcome } from '../../resource.ts';
 import type { Remembered } from './memory.ts';
 import { listsOf } from './notices.ts';
-import type { Parts } from './parts.ts';
+import type { Parts } from './transitions.ts';
 
 export class Demoter {
   readonly #parts: Parts;

@@ -20,15 +20,13 @@ import type { InstanceMachine } from './machine.ts';
 import { Memory, type Remembered } from './memory.ts';
 import { listsOf } from './notices.ts';
 import { Notifier } from './notifier.ts';
-import type { Parts } from './parts.ts';
 import type { Processes } from './processes.ts';
-import { join, promoteAlone } from './promotion.ts';
 import { Prober } from './replication/prober.ts';
 import { Runner } from './runner.ts';
-import { start } from './start.ts';
-import { forceStop, stop } from './stop.ts';
 import { isAnotherPromoted, type Wait } from './succession.ts';
 import { ToolAnswers } from './tool-answers.ts';
+import type { Parts } from './transitions.ts';
+import { forceStop, join, promoteAlone, start, stop } from './transitions.ts';
 
 const OK: Outcome = { ok: true };
 const NOT_RUNNING = fail('its instance does not run here', 'hard');
@@ -66,12 +64,10 @@ export class Instance {
     // mutant: promotion/was-primary
     const memory = new Memory(files.runtime, { session: machine.newId(), wasPromoted: durable.found.wasPromoted });
     const actions = new Actions(clock);
-    const notifier = new Notifier({ node, memory, log, agent, actions });
+    const shared = { node, clock, log, memory, actions, agent, onChange };
+    const notifier = new Notifier(shared);
     const runner: Runner = new Runner({
-      memory,
-      actions,
-      clock,
-      agent,
+      ...shared,
       cgroupAt,
       prober: () => prober,
       onFailure: () => this.#notifyWatchers(),
@@ -79,9 +75,7 @@ export class Instance {
     this.#group = group;
     this.#attributes = new Attributes(memory, node);
     this.#answers = new ToolAnswers({
-      node,
-      memory,
-      log,
+      ...shared,
       tools,
       calls,
       attributes: this.#attributes,
@@ -102,18 +96,13 @@ export class Instance {
     // an earlier agent ended in the middle of it
     if (memory.now.role === 'promoting') memory.change({ role: 'unpromoted' });
     const prober = new Prober({
-      node,
-      memory,
-      clock,
-      log,
-      agent,
-      onChange,
+      ...shared,
       notifier,
       transition: () => runner.transition,
       hasProcesses: () => runner.processes.exist,
     });
     const instances = () => this.#answers.instances;
-    this.#parts = { node, clock, memory, durable, actions, runner, notifier, prober, agent, instances, onChange };
+    this.#parts = { ...shared, durable, runner, notifier, prober, instances };
     this.#demoter = new Demoter(this.#parts);
   }
 

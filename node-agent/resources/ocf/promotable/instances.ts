@@ -1,18 +1,11 @@
 /** The instances of promotable agents on this node, by the groups that run them, with their reports and the coordinator's views. */
 import type { RoleReport, RoleView } from '../../../../schemas/wire/roles.ts';
-import { type Log, logAbout, textOf } from '../../../system/index.ts';
+import { logAbout, textOf } from '../../../system/index.ts';
 import type { ResourceContext } from '../../resource.ts';
 import type { Agent } from './agent.ts';
-import { Instance } from './instance.ts';
-import type { InstanceMachine } from './machine.ts';
+import { Instance, type InstanceOptions } from './instance.ts';
 
-export interface InstancesOptions {
-  readonly node: string;
-  readonly machine: InstanceMachine;
-  readonly log: Log;
-  /** What `reports` says has changed. */
-  readonly onChange: () => void;
-}
+type InstancesOptions = Omit<InstanceOptions, 'group' | 'agent'>;
 
 /** What promotable resources and `promote` are given beside their context. */
 export interface Promotion {

@@ -16,6 +16,7 @@ import {
   type OperationTimes,
   type Outcome,
   type Probe,
+  type ProbeOptions,
   type Refused,
   type Resource,
   type StopReason,
@@ -90,11 +91,11 @@ export class PromotableResource implements Resource {
     return this.#agent.ocf.obstacle();
   }
 
-  probe(options: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
+  probe(options: ProbeOptions): Promise<Probe> {
     return this.#probe(options).catch(couldNotLook);
   }
 
-  async #probe({ recurring, signal }: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
+  async #probe({ recurring, signal }: ProbeOptions): Promise<Probe> {
     const instance = this.#instance;
     const found = await instance.probe(signal);
     if (found.state !== 'running') return found;

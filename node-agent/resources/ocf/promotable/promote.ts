@@ -16,6 +16,7 @@ import {
   type OperationTimes,
   type Outcome,
   type Probe,
+  type ProbeOptions,
   type Refused,
   type Resource,
   type ResourceType,
@@ -66,11 +67,11 @@ export class PromoteResource implements Resource {
     return [{ kind: 'cgroup', path: this.#cgroup.path }];
   }
 
-  probe(options: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
+  probe(options: ProbeOptions): Promise<Probe> {
     return this.#probe(options).catch(couldNotLook);
   }
 
-  async #probe({ recurring, signal }: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
+  async #probe({ recurring, signal }: ProbeOptions): Promise<Probe> {
     const instance = this.#instance;
     if (instance !== undefined && (await instance.isPromoted(signal))) {
       // only under a lease is a probe recurring: this takes over an instance that was promoted before

@@ -1,11 +1,14 @@
 /** Runs the agent's actions on an instance, within the turn of the caller, and keeps the result of the last monitor. */
+
+import type { Role } from '../../../../schemas/wire/roles.ts';
 import type { Cgroup, Clock } from '../../../system/index.ts';
+import { anySignal } from '../../../system/index.ts';
 import { fail, failedProbe, type Outcome, type Probe } from '../../resource.ts';
 import type { Action, Answer } from '../action.ts';
+import { monitorResult } from '../codes.ts';
 import type { Actions } from './actions.ts';
 import type { Agent } from './agent.ts';
 import type { Memory } from './memory.ts';
-import { monitor } from './monitor.ts';
 import { Processes } from './processes.ts';
 import type { Prober, Transition } from './replication/prober.ts';
 
@@ -64,12 +67,10 @@ export class Runner {
 
   /** @param isDemoted just now; some agents stop the instance for that, and a start follows. */
   async monitor(signal: AbortSignal, isDemoted = false): Promise<Probe> {
-    const { agent, memory, actions, prober, clock } = this.#options;
+    const { agent, prober } = this.#options;
     const subject = {
+      ...this.#options,
       agent: agent(),
-      memory,
-      actions,
-      clock,
       prober: prober(),
       processes: this.processes,
       isDemoting: this.#transition === 'demote',
@@ -101,4 +102,125 @@ export class Runner {
     this.#failure = undefined;
     this.#unanswered.count = 0;
   }
+}
+
+/** How long a monitor waits for the first view of a session. */
+const FIRST_VIEW_MS = 2_000;
+/** Monitors in a row that may end without an exit code on a standby with data in memory. They also time out when this agent is stalled. */
+const TOLERATED_UNANSWERED = 2;
+
+const ROLE_BY_CODE: Readonly<Record<number, Role>> = {
+  0: 'unpromoted',
+  190: 'unpromoted',
+  8: 'promoted',
+  191: 'promoted',
+};
+
+interface Subject extends Pick<RunnerOptions, 'memory' | 'actions' | 'clock'> {
+  readonly agent: Agent;
+  readonly processes: Processes;
+  readonly prober: Prober;
+  /** The monitor is part of a demote. */
+  readonly isDemoting: boolean;
+  /** Counts the monitors in a row that have ended without an exit code. */
+  readonly unanswered: { count: number };
+}
+
+/**
+ * Runs it within the turn of the caller, and notes the role. A monitor that fails leaves the role as it was, unless no process is left.
+ * @param mayLinger processes of a server that was just stopped may still be ending.
+ */
+async function monitor(subject: Subject, signal: AbortSignal, mayLinger: boolean): Promise<Probe> {
+  const { agent, memory, processes, clock, unanswered } = subject;
+  const patienceMs = Math.ceil(agent.ocf.times.monitorMs / 4);
+  if (memory.now.view === null)
+    await memory.until(({ view }) => view !== null, clock.limit(Math.min(FIRST_VIEW_MS, patienceMs)));
+  const { role: was, view, probed } = memory.now;
+  const life = view?.life ?? null;
+  const begunAt = clock.bootMs();
+  // in a probe agents set their first scores, which would take a good one from a standby
+  const isProbe = was === 'stopped' || probed !== life;
+  let { result, cut } = await run(subject, isProbe, patienceMs, signal);
+  const hasFailed = cut === undefined && 'code' in result && probeBy(result, !isProbe).state === 'failed';
+  if (hasFailed && was !== 'stopped' && !mayLinger && agent.driver !== undefined && processes.exist) {
+    const note = await excuse(subject);
+    if (note !== undefined && processes.exist) return { state: 'running', note };
+    // the server may have recovered between the two
+    ({ result, cut } = await run(subject, isProbe, patienceMs, signal));
+  }
+  if ('code' in result) unanswered.count = 0;
+  else if (cut === undefined && ++unanswered.count <= TOLERATED_UNANSWERED && (await isStandbyInMemory(subject)))
+    return { state: 'running', note: `${result.reason}, but the server answers` };
+  // among instances with a lease only a promoted one writes about the others
+  const role = cut === undefined ? roleBy(result) : agent.all ? was : 'promoted';
+  // heartbeat:redis starts its server as a primary
+  if (role === 'promoted' && memory.now.isStarting) return failedProbe('its start was interrupted');
+  const note = cut === 'unheard' ? { note: 'its agent waits for the coordinator' } : {};
+  const said: Probe = cut === undefined ? probeBy(result, !isProbe) : { state: 'running', ...note };
+  if (said.state === 'running' && agent.pidFile !== undefined && !processes.exist) processes.capture(agent.pidFile);
+  const found = withProcesses(said, processes, mayLinger);
+  if (found.state === 'running' && role === 'promoted' && was === 'promoted') subject.prober.monitored(begunAt);
+  if (found.state === 'running')
+    memory.change({
+      role: role ?? (was === 'stopped' ? 'unpromoted' : was),
+      hadProcesses: processes.exist,
+      ...(was === 'stopped' ? { run: memory.now.run + 1, lastSample: null, isStarting: false } : {}),
+      ...(role === 'promoted' && !agent.all ? { wasPromoted: true } : {}),
+      ...(role === 'promoted' && !subject.isDemoting ? { demotion: null } : {}),
+      ...(cut === undefined ? { probed: life } : {}),
+      ...(cut === undefined && role === 'promoted' ? { monitored: life } : {}),
+    });
+  else if (found.state === 'stopped' || found.ended === true) memory.change({ role: 'stopped' });
+  return found;
+}
+
+/** @returns why a restart would only delay the server's own recovery. */
+async function excuse({ agent, memory, prober }: Subject): Promise<string | undefined> {
+  await prober.probe();
+  const kind = prober.reading.condition?.kind;
+  if (kind === 'recovering' && prober.conditionMs < agent.ocf.times.startMs) return 'it is recovering from a crash';
+  // an older coordinator would count it as taking writes
+  const order = memory.now.view?.replication;
+  return kind === 'partitioned' && order !== undefined && order.restart !== true ? 'it has no quorum' : undefined;
+}
+
+/** True if the server itself reports that it is a standby, and a restart would end its data. */
+async function isStandbyInMemory({ agent, memory, processes, prober }: Subject): Promise<boolean> {
+  const { role, leased, wasPromoted } = memory.now;
+  const mayPromoteTakeEffect = leased !== null && wasPromoted;
+  if (agent.driver === undefined || role !== 'unpromoted' || mayPromoteTakeEffect || !processes.exist) return false;
+  await prober.probe();
+  const { sample, follows } = prober.reading;
+  return follows !== undefined && sample?.persistence === 'none' && sample.isEmpty !== true;
+}
+
+function run({ agent, memory, actions }: Subject, isProbe: boolean, patienceMs: number, signal: AbortSignal) {
+  const { ocf, group, all } = agent;
+  const { monitorMs: timeoutMs, monitorIntervalMs } = ocf.times;
+  const intervalMs = isProbe ? 0 : monitorIntervalMs;
+  const act = (killed: AbortSignal) =>
+    group.operate((cgroup) =>
+      ocf.act({ action: 'monitor', cgroup, timeoutMs, intervalMs, signal: anySignal([signal, killed]) }),
+    );
+  const isRoleUnknown = all && memory.now.role === 'stopped';
+  return actions.impatient(isRoleUnknown ? [] : ['unheard', 'refused'], !isProbe, act, patienceMs);
+}
+
+function withProcesses(said: Probe, processes: Processes, mayLinger: boolean): Probe {
+  if (said.state === 'stopped')
+    return processes.exist && !mayLinger
+      ? failedProbe(
+          `its monitor says that it does not run, but it has processes: ${processes.cgroup.processNames().join(', ')}`,
+        )
+      : said;
+  if (!processes.haveEnded) return said;
+  // they may have been killed while the monitor ran
+  return { ...(said.state === 'failed' ? said : failedProbe('its last process ended')), ended: true };
+}
+
+const roleBy = (answer: Answer) => ('code' in answer ? ROLE_BY_CODE[answer.code] : undefined);
+
+function probeBy(answer: Answer, recurring: boolean): Probe {
+  if (!('code' in answer)) return { state: 'failed', severity: 'soft', ...answer };
+  return answer.code === 8 ? { state: 'running' } : monitorResult(answer, recurring);
 }
