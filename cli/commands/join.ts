@@ -2,7 +2,7 @@
 
 import { ANOTHER_PLACE, placeWarnings } from '../../messages/warnings.ts';
 import { IdentityError, joinCluster, membership, type NodeFile } from '../../node-agent/link/index.ts';
-import { allowCommand } from '../../node-agent/policy/index.ts';
+import { allowCommand, renderPolicy, TYPE_FORMS } from '../../node-agent/policy/index.ts';
 import { DEFAULT_STATE_DIR, identityFiles, resetFile } from '../../node-agent/state/index.ts';
 import {
   errnoOf,
@@ -161,7 +161,6 @@ function sameLan(asked: LanAddress, has: NodeFile['lan']): boolean {
 }
 
 async function policyText(allow: readonly string[]): Promise<string> {
-  const { renderPolicy } = await import('../../node-agent/policy/policy.ts');
   try {
     return renderPolicy(allow);
   } catch (error) {
@@ -196,7 +195,7 @@ export const registerJoin: Register = (program, action) => {
     .option('--name <node>', 'name of this node (default: the token’s; with a URL, the host name)')
     .option(
       '--allow <what>',
-      'what this node may be asked to run: vip=CIDR, drbd=NAME, mount=DIRECTORY, service=UNIT, ocf=provider:type[:parameter=value]; repeatable (default: addresses of its own subnets and the DRBD resources of its own /etc/drbd.d)',
+      `what this node may be asked to run: ${TYPE_FORMS}, ocf=provider:type[:parameter=value]; repeatable (default: addresses of its own subnets and the DRBD resources of its own /etc/drbd.d)`,
       (one: string, all: string[]) => [...all, one],
       [],
     )

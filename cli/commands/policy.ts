@@ -1,18 +1,24 @@
 /** `policy`: shows and extends policy.yaml, which limits what this node may run. Needs no coordinator. */
 import { stat } from 'node:fs/promises';
-import type { Allowed } from '../../node-agent/policy/index.ts';
+import {
+  type Allowed,
+  LIST_TYPES,
+  LISTS,
+  PolicyError,
+  policyInForce,
+  readAllowed,
+  renderPolicy,
+  TYPE_FORMS,
+} from '../../node-agent/policy/index.ts';
 import { DEFAULT_STATE_DIR, identityFiles } from '../../node-agent/state/index.ts';
 import { errnoOf, FileWriteError, textOf } from '../../node-agent/system/index.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { print, type Register, type Setting } from '../setting.ts';
 import { table } from '../text/format.ts';
 
-export const ALLOW_FORMS =
-  'vip=CIDR, drbd=NAME, mount=DIRECTORY, service=UNIT, ocf=provider:type, ocf=provider:type:parameter=value, check=URL, route=own|default|rules, script=NAME=COMMAND';
+export const ALLOW_FORMS = `${TYPE_FORMS}, ocf=provider:type, ocf=provider:type:parameter=value, check=${LIST_TYPES.check.option.value}, route=${LIST_TYPES.route.option.value}, script=NAME=COMMAND`;
 
 async function inForce(path: string) {
-  const { policyInForce } = await import('../../node-agent/policy/in-force.ts');
-  const { PolicyError } = await import('../../node-agent/policy/file.ts');
   return await policyInForce(path).catch((error: unknown) => {
     if (!(error instanceof PolicyError)) throw error;
     throw new CliError(EXIT.refused, error.message, { next: `mend ${path}; until then this node runs nothing` });
@@ -22,7 +28,6 @@ async function inForce(path: string) {
 async function show(setting: Setting, { stateDir }: { readonly stateDir: string }): Promise<void> {
   const { policy: path } = identityFiles(stateDir);
   const { rules, mistake, path: from } = await inForce(path);
-  const { LIST_TYPES, LISTS } = await import('../../node-agent/policy/types.ts');
   const lists = await Promise.all(
     LISTS.map(async (list) => {
       const listed = rules.lists[list];
@@ -63,7 +68,6 @@ async function allow(
   options: readonly string[],
   { stateDir }: { readonly stateDir: string },
 ): Promise<void> {
-  const { readAllowed } = await import('../../node-agent/policy/option.ts');
   const wanted = options.map((option): Allowed => {
     const allowed = readAllowed(option);
     if ('problem' in allowed)
@@ -79,7 +83,6 @@ async function allow(
   // a missing file is recreated from the active policy; an invalid one must be repaired by its administrator
   if (mistake !== undefined && mode !== undefined)
     throw new CliError(EXIT.refused, mistake.message, { next: `mend ${path}, then run the same command again` });
-  const { renderPolicy } = await import('../../node-agent/policy/text.ts');
   const text = await added(before ?? renderPolicy([]), wanted, path);
   const changed = text !== before || mode === undefined;
   if (changed) await write(path, text, mode ?? 0o644);
@@ -89,8 +92,6 @@ async function allow(
 
 async function added(before: string, wanted: readonly Allowed[], path: string): Promise<string> {
   const { withAllowed } = await import('../../node-agent/policy/edit.ts');
-  const { PolicyError } = await import('../../node-agent/policy/file.ts');
-  const { LIST_TYPES } = await import('../../node-agent/policy/types.ts');
   let text = before;
   for (const one of wanted) {
     const own = 'list' in one ? await LIST_TYPES[one.list].defaults?.read() : undefined;

@@ -1,5 +1,6 @@
 /** Completions for arguments and option values: by command and option, else by their placeholder in the help. */
 import type { Argument, Command, Option } from 'commander';
+import { TYPE_OPTIONS } from '../../node-agent/policy/index.ts';
 import { flagOf, lineage } from './line.ts';
 
 /** Names that only the coordinator knows. */
@@ -64,13 +65,10 @@ const resetMethods = fixed(
 );
 
 /** What a node may be allowed to run. */
-const allowances = fixed(
-  ['vip=', 'addresses of a subnet: vip=192.0.2.0/24'],
-  ['drbd=', 'DRBD resources: drbd=r0'],
-  ['mount=', 'mount points: mount=/srv/*'],
-  ['service=', 'a systemd unit: service=mariadb.service'],
-  ['ocf=', 'an OCF agent: ocf=heartbeat:nginx:configfile=/etc/nginx/*'],
-);
+const allowances = fixed(...TYPE_OPTIONS.map(({ key, value, hint = value }) => [`${key}=`, hint] as const), [
+  'ocf=',
+  'an OCF agent: ocf=heartbeat:nginx:configfile=/etc/nginx/*',
+]);
 
 /** By command and option, where the placeholder is not enough. */
 const BY_PLACE: Readonly<Record<string, Source>> = {

@@ -1,10 +1,10 @@
 /** The files of this machine's administrator: what may run here, and where the node sends events by itself. */
 
 export { PolicyError } from './file.ts';
-export { mayFollowCoordinator } from './in-force.ts';
+export { mayFollowCoordinator, policyInForce } from './in-force.ts';
 export { PolicyKeeper } from './in-use.ts';
 export { type Notify, notifyPath, readNotify } from './notify-file.ts';
-export { type Allowed, allowCommand } from './option.ts';
+export { type Allowed, allowCommand, readAllowed } from './option.ts';
 export { type Checked, Policy, type Script } from './policy.ts';
-export { PolicyText } from './text.ts';
-export { LIST_TYPES, listsUsedBy, TYPE_OPTIONS } from './types.ts';
+export { PolicyText, renderPolicy } from './text.ts';
+export { LIST_TYPES, LISTS, listsUsedBy, TYPE_FORMS, TYPE_OPTIONS } from './types.ts';

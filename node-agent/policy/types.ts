@@ -16,6 +16,7 @@ export const LISTS = Object.keys(LIST_TYPES) as readonly ListName[];
 
 /** For the help and the completion of `policy allow` and `join --allow`. */
 export const TYPE_OPTIONS = OF_TYPES.map(([key, { option }]) => ({ key, ...option }));
+export const TYPE_FORMS = TYPE_OPTIONS.map(({ key, value }) => `${key}=${value}`).join(', ');
 
 /** The lists whose defaults these groups need read from the machine. The node's subnets (`vip`) are always read. */
 export function listsUsedBy(groups: readonly Pick<NodeGroup, 'resources'>[]): ListName[] {

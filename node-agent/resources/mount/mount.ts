@@ -19,7 +19,7 @@ import {
   watchMounts,
 } from '../../system/index.ts';
 import type { Holding, Obstacle, Outcome, Probe, Resource, ResourceContext } from '../resource.ts';
-import { BaseResource, fail, failedProbe, failure, type ProbeOptions } from '../resource.ts';
+import { BaseResource, fail, failedProbe, type ProbeOptions } from '../resource.ts';
 import {
   blkidArguments,
   deviceFault,
@@ -131,10 +131,6 @@ export class MountResource extends BaseResource<DeclarationOf<'mount'>> implemen
     return undefined;
   }
 
-  protected runStart(signal: AbortSignal): Promise<Outcome> {
-    return this.#start(signal).catch(failure);
-  }
-
   async obstacle(): Promise<Obstacle | undefined> {
     const found = this.#present();
     const isHopeless = 'ok' in found && (found.severity === 'hard' || this.#context.comesLate?.(this.id) === false);
@@ -164,7 +160,7 @@ export class MountResource extends BaseResource<DeclarationOf<'mount'>> implemen
     );
   }
 
-  async #start(signal: AbortSignal): Promise<Outcome> {
+  protected async runStart(signal: AbortSignal): Promise<Outcome> {
     const { device: name, directory, fstype } = this.declared;
     const found = this.#present();
     if ('ok' in found) return found;
