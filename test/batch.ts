@@ -4,5 +4,9 @@
  */
 import { resolve } from 'node:path';
 import { describe } from 'node:test';
+import { fileTimeout } from './file-limit.ts';
 
-for (const file of process.argv.slice(2)) await describe(file, () => import(resolve(file)));
+for (const file of process.argv.slice(2)) {
+  fileTimeout.refresh();
+  await describe(file, () => import(resolve(file)));
+}
