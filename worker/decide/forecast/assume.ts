@@ -1,43 +1,50 @@
-/** The assumptions of a forecast: checks them, and puts them into the state. */
+/** Validates the assumptions of a forecast and applies them to the state. */
 
 import { isUpcoming } from '../../../messages/operations.ts';
-import type { ProblemCode } from '../../../schemas/api/api.ts';
+import type { ProblemCode, Status } from '../../../schemas/api/api.ts';
 import type { Config } from '../../../schemas/document/config.ts';
 import { nearest } from '../../../schemas/spelling.ts';
+import { statusOf } from '../cluster-status.ts';
 import { decide } from '../decide.ts';
 import type { Foretold } from '../documents/examine.ts';
+import { objectionToPromotion } from '../instances/eligibility.ts';
+import { needsDecision } from '../instances/words.ts';
 import { timingOf } from '../leases/lease.ts';
-import { withDurable, withoutKeys } from '../model/records.ts';
+import { isDatabase, isMultiPrimary, promoterOf } from '../model/databases.ts';
+import { memoized } from '../model/memo.ts';
+import { withDurable, withGroup, withoutKeys } from '../model/records.ts';
+import type { Member } from '../model/role-state.ts';
 import type { ClusterState } from '../model/state.ts';
-import { presentStatus } from './present.ts';
 
 export interface WhatIf {
   /** These nodes lose power. */
   readonly down: readonly string[];
-  /** These are drained. */
+  /** These nodes are drained. */
   readonly standby: readonly string[];
-  /** These groups are moved; without `to` to the next in line. */
+  /** These groups are moved; without `to`, to the best candidate. */
   readonly move: readonly { readonly group: string; readonly to?: string | undefined }[];
-  /** These are stopped. */
+  /** These groups are stopped. */
   readonly stop: readonly string[];
   /** The coordinator goes away and stays away. */
   readonly coordinatorDown: boolean;
-  /** This is applied. */
+  /** This configuration is applied. */
   readonly config: Config | null;
-  /** What nodes have answered about it. Left out: none was asked. */
+  /** The nodes' preflight results for `config`. Absent if no node was asked. */
   readonly foretold?: Foretold;
 }
 
-export interface NotAssumed {
+export interface Rejection {
   readonly code: ProblemCode;
   readonly detail: string;
 }
 
-/** @returns why this cannot be assumed; undefined if it can. */
-export function assumptionProblem(
-  { durable }: ClusterState,
-  { down, standby, config }: WhatIf,
-): NotAssumed | undefined {
+const cachedStatus = memoized((state, _all, now) => statusOf(state, now));
+
+/** The status at the start of a forecast. Cached, because in the largest cluster it takes a whole time slice. */
+export const presentStatus = (state: ClusterState, now: number): Status => cachedStatus(state, '', now);
+
+/** Rejects assumptions that name an unknown node. */
+export function unknownNode({ durable }: ClusterState, { down, standby, config }: WhatIf): Rejection | undefined {
   const joined = Object.values(durable.nodes).filter((node) => !node.removed);
   const names = [
     ...new Set([...joined.map(({ name }) => name), ...(durable.config?.nodes ?? []), ...(config?.nodes ?? [])]),
@@ -51,27 +58,21 @@ export function assumptionProblem(
   return undefined;
 }
 
-/** A forecast answers for its assumptions alone: it leaves out what the coordinator would do later by the clock. */
+/** Removes timed operations, so that the forecast shows the effect of its assumptions alone. */
 export function withoutPlans(state: ClusterState): ClusterState {
   const { operations } = state.durable;
-  const timed = Object.values(operations).filter(
-    (one) => isUpcoming(one) || (one.trial ?? one.roundTrip) !== undefined,
-  );
-  if (timed.length === 0) return state;
-  return withDurable(state, {
-    operations: withoutKeys(
-      operations,
-      timed.map(({ id }) => id),
-    ),
-  });
+  const timed = Object.values(operations)
+    .filter((one) => isUpcoming(one) || (one.trial ?? one.roundTrip) !== undefined)
+    .map(({ id }) => id);
+  return timed.length === 0 ? state : withDurable(state, { operations: withoutKeys(operations, timed) });
 }
 
-/** Does what operators would do: applies the document, drains nodes, stops and moves groups. If one action is refused, all are. */
+/** Applies the document, drains nodes, and stops and moves groups. If one action is refused, all are. */
 export function assumed(
   state: ClusterState,
   { standby, stop, move, config }: WhatIf,
   now: number,
-): { readonly state: ClusterState; readonly refused?: NotAssumed } {
+): { readonly state: ClusterState; readonly refused?: Rejection } {
   const actions = [
     ...(config === null ? [] : [{ type: 'apply', config } as const]),
     ...standby.map((node) => ({ type: 'node-standby', node, operation: `forecast-${node}` }) as const),
@@ -87,23 +88,40 @@ export function assumed(
   return { state: next };
 }
 
-export type Liveliness =
-  /** It reports; or the coordinator has just started and cannot know better yet. */
+export type Liveness =
   | 'alive'
+  /** The coordinator has just started and has no report yet. The node is assumed to be alive. */
   | 'unheard'
-  /** It has missed all its retries, and does not count as lost yet. */
+  /** The node has missed all its retries, but does not count as lost yet. */
   | 'silent'
   | 'gone';
 
 /** Whether each node takes part in the forecast. */
-export function liveliness(state: ClusterState, now: number): ReadonlyMap<string, Liveliness> {
+export function liveness(state: ClusterState, now: number): ReadonlyMap<string, Liveness> {
   const { renewMs, retries, retryMs } = timingOf(state);
   const { nodes } = presentStatus(state, now);
-  const verdict = (name: string): Liveliness => {
+  const verdict = (name: string): Liveness => {
     const shown = nodes[name];
     if (shown === undefined || !shown.joined || shown.state === 'lost' || shown.state === 'removed') return 'gone';
     if (shown.lastSeenMs === null) return 'unheard';
     return shown.lastSeenMs > 1.25 * renewMs + retries * retryMs ? 'silent' : 'alive';
   };
   return new Map(Object.keys(nodes).map((name) => [name, verdict(name)]));
+}
+
+/** Model agents report no probes, so each database instance is assumed to stay as promotable as it is now. */
+export function withoutProbes(before: ClusterState, now: number): ClusterState {
+  let state = before;
+  for (const database of Object.values(before.durable.groups).filter(isDatabase)) {
+    const promoter = promoterOf(before, database.name);
+    if (isMultiPrimary(before, database.name) || promoter === undefined) continue;
+    const members = Object.entries(database.roles.members).map(([node, member]): [string, Member] => {
+      if (member.probe === undefined) return [node, member];
+      const objection = objectionToPromotion({ state: before, promoter, database, node, now });
+      const isFit = objection === undefined || !needsDecision(objection);
+      return [node, { ...member, probe: undefined, standing: isFit ? member.standing && 'current' : 'stale' }];
+    });
+    state = withGroup(state, { ...database, roles: { ...database.roles, members: Object.fromEntries(members) } });
+  }
+  return state;
 }

@@ -1,7 +1,4 @@
-/**
- * What each single failure would do now, one forecast for each. A forecast of the largest cluster takes long, and most groups have nothing to do with the node
- * that fails: only those that have are simulated.
- */
+/** Forecasts every single failure. To save time, only the groups that a failure can affect are simulated. */
 
 import { isServed } from '../../../messages/takeover.ts';
 import type { Failures, Simulation } from '../../../schemas/api/api.ts';
@@ -10,26 +7,24 @@ import type { InParts } from '../../../schemas/document/in-parts.ts';
 import { computedOnce } from '../model/memo.ts';
 import { iso } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import type { NotAssumed, WhatIf } from './assume.ts';
+import type { Rejection, WhatIf } from './assume.ts';
+import { presentStatus } from './assume.ts';
 import { beginForecast } from './forecast.ts';
-import { presentStatus } from './present.ts';
 
 /**
- * How much of a forecast makes one part: events × groups. Renewals wait for a part. Two events in the largest cluster, each a report decided and answered in 1
- * to 2 ms, and more in smaller ones.
+ * Events × groups in one time slice, which renewals have to wait for. In the largest cluster that is two events, each a
+ * report that takes 1 to 2 ms.
  */
-const WORK_IN_A_PART = 400;
+const WORK_PER_SLICE = 400;
 
-/** A forecast in parts. Renewals are answered between them. */
-export function* simulated(
-  state: ClusterState,
-  whatIf: WhatIf,
-  now: number,
-): InParts<{ readonly simulation: Simulation } | { readonly refused: NotAssumed }> {
+type Simulated = { readonly simulation: Simulation } | { readonly refused: Rejection };
+
+/** Runs a forecast in time slices. Renewals are answered between them. */
+export function* simulated(state: ClusterState, whatIf: WhatIf, now: number): InParts<Simulated> {
   const begun = beginForecast(state, whatIf, now);
   if ('refused' in begun) return begun;
   const groups = Object.keys((whatIf.config ?? state.durable.config)?.groups ?? {}).length;
-  const events = Math.ceil(WORK_IN_A_PART / Math.max(1, groups));
+  const events = Math.ceil(WORK_PER_SLICE / Math.max(1, groups));
   while (!begun.forecast.advance(events)) yield;
   return { simulation: begun.forecast.result() };
 }
@@ -60,27 +55,26 @@ export function* failures(state: ClusterState, now: number, place: string | unde
   };
 }
 
-/** Changes with every moment, and nothing follows from it. */
-const MOVING: readonly string[] = ['at', 'lastSeenMs', 'unheardMs', 'remainingMs', 'position', 'lag'];
+/** Status fields that change constantly and do not affect a forecast. */
+const VOLATILE_FIELDS: readonly string[] = ['at', 'lastSeenMs', 'unheardMs', 'remainingMs', 'position', 'lag'];
 
-/** What the failures depend on, as text: as long as it is the same, so are they. It is what `status` shows. */
+/** The cache key for {@link failures}, derived from the status. */
 export function basisOfFailures(state: ClusterState, now: number, place: string | undefined): string {
-  return JSON.stringify([place, presentStatus(state, now)], (key, value) => (MOVING.includes(key) ? undefined : value));
+  return JSON.stringify([place, presentStatus(state, now)], (key, value) =>
+    VOLATILE_FIELDS.includes(key) ? undefined : value,
+  );
 }
 
 type Interrupted = Failures['failures'][number]['groups'];
 
 /** @param failed the node; null: the coordinator alone. */
-function interruptedIn(
-  told: { readonly simulation: Simulation } | { readonly refused: NotAssumed },
-  failed: string | null,
-): Interrupted {
-  if ('refused' in told) return {};
+function interruptedIn(result: Simulated, failed: string | null): Interrupted {
+  if ('refused' in result) return {};
   return Object.fromEntries(
-    Object.entries(told.simulation.groups).flatMap(([name, group]) => {
+    Object.entries(result.simulation.groups).flatMap(([name, group]) => {
       const { before, after, candidates: _, ...fate } = group;
       const { how } = fate;
-      // what is not served now is no consequence of it
+      // a group that is already down is no consequence of the failure
       if (how === 'stays' || how === 'starts' || !isServed(before?.state)) return [];
       if (how !== 'down') return [[name, { ...fate, to: after?.owner ?? null }]];
       const reason = reasonWithout(failed, group);
@@ -89,13 +83,13 @@ function interruptedIn(
   );
 }
 
-/** That the failed node is lost explains nothing. */
+/** Why the group would be down, apart from the loss of the failed node itself. */
 function reasonWithout(failed: string | null, { after, candidates }: Simulation['groups'][string]): string | undefined {
   const isOnlyOne = candidates.length > 0 && candidates.every(({ node }) => node === failed);
   return isOnlyOne ? 'no other node is in its `on` list' : after?.reason;
 }
 
-/** The same cluster with those groups alone that the node has something to do with, and those that they depend on or that depend on them. */
+/** Reduces the cluster to the groups that involve the node, and the groups linked to those by constraints. */
 function concernedBy(state: ClusterState, node: string, now: number): ClusterState {
   const { durable, volatile } = state;
   const { config } = durable;
@@ -112,7 +106,7 @@ function concernedBy(state: ClusterState, node: string, now: number): ClusterSta
       .map(({ name }) => name),
   );
   const related = relatedIn(config);
-  // what is added is looked at too
+  // the iteration also visits the names that it adds
   for (const name of names) for (const other of related.get(name) ?? []) names.add(other);
   const these = <T>(groups: Readonly<Record<string, T>>) =>
     Object.fromEntries(Object.entries(groups).filter(([name]) => names.has(name)));
@@ -122,7 +116,7 @@ function concernedBy(state: ClusterState, node: string, now: number): ClusterSta
   };
 }
 
-/** May any group be kept waiting by any other, whatever the document says? By doubt about the data (C7), or by things that changed their group (C8). */
+/** True if unrelated groups can block each other: the data is in doubt (C7), or a resource has changed group (C8). */
 function areEntangled({ durable, volatile }: ClusterState, now: number): boolean {
   if (durable.restored !== null || volatile.doubtUntil > now) return true;
   return Object.values(durable.groups).some(
@@ -131,7 +125,7 @@ function areEntangled({ durable, volatile }: ClusterState, now: number): boolean
   );
 }
 
-/** By group: those in a rule with it, whichever has the rule. */
+/** By group, the groups that share a constraint with it, in either direction. */
 const relatedIn = computedOnce((config: Config): ReadonlyMap<string, ReadonlySet<string>> => {
   const related = new Map(Object.keys(config.groups).map((name) => [name, new Set<string>()]));
   for (const { name, after, looselyAfter = [], with: leaders, apart, near = [] } of Object.values(config.groups))

@@ -2,8 +2,8 @@
  * Runs the real decisions and replies (`decide`, `buildReply`) in virtual time, with a model agent for every living node, until nothing changes any more. No
  * rule of placement or of leases is repeated here.
  *
- * If the coordinator is to go away, what people do (drain, move, stop, apply) takes effect before that, and nodes lose their power at the same time. From then on nothing is
- * decided: an owner keeps its group if all voters promise to keep out, and stops it otherwise.
+ * In a coordinator outage, the operator's actions take effect first; then the coordinator and the nodes fail together.
+ * From then on, an owner keeps its group if all voters promise to keep out, and stops it otherwise.
  *
  * The state that it starts from is not changed, so a forecast may run in slices (`advance`) while the cluster goes on.
  *
@@ -21,39 +21,36 @@ import { decide } from '../decide.ts';
 import { calledAnew } from '../documents/successors.ts';
 import { runsEverywhere, servingNodes } from '../instances/instances.ts';
 import { restoredUntil } from '../leases/history.ts';
-import { currentOwner, freedom, timingOf } from '../leases/lease.ts';
+import { freedom, timingOf } from '../leases/lease.ts';
 import { startBlocker } from '../leases/maintenance.ts';
 import { abstentionDelayMs } from '../leases/outage-windows.ts';
-import { defersStarts } from '../leases/things.ts';
 import { promisingNodes } from '../leases/voters.ts';
-import type { Effect, Outcome, Verdicts } from '../model/events.ts';
+import type { CoordinatorEvent, Effect, Outcome, Verdicts } from '../model/events.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { lacksOf } from '../placement/lacks.ts';
 import { giveWayTimes } from '../reconcile/giving-way.ts';
 import { buildReply } from '../reply.ts';
 import { isLeftAlone, outageOf } from '../status/outage.ts';
 import {
   assumed,
-  assumptionProblem,
-  type Liveliness,
-  liveliness,
-  type NotAssumed,
+  type Liveness,
+  liveness,
+  presentStatus,
+  type Rejection,
+  unknownNode,
   type WhatIf,
   withoutPlans,
+  withoutProbes,
 } from './assume.ts';
-import { withoutProbes } from './databases.ts';
 import { ActionTimes, Interruptions } from './interruptions.ts';
 import { MOMENT_MS, ModelAgent } from './model-agent.ts';
-import { Obstacles } from './obstacles.ts';
-import { presentStatus } from './present.ts';
-import { type Ending, simulationOf } from './verdict.ts';
+import { type Ending, simulationOf } from './result.ts';
 
 /** Waits that end within this time are part of the forecast, with the leases and starts that follow. Later ones are only mentioned. */
 const HORIZON_MS = 60_000;
 const MAX_WORK = 200_000;
 /** The forecast ends when nothing has changed for so many renewal intervals, in which every node has reported twice. */
 const QUIET_RENEWALS = 2.5;
-/** A tick that concludes nothing is repeated with a growing pause, as the coordinator does. */
+/** A tick without effect is repeated with backoff, as in the coordinator. */
 const TICK_PAUSE_FIRST_MS = 5;
 const TICK_PAUSE_LAST_MS = 1_000;
 
@@ -63,26 +60,29 @@ export class Forecast {
   readonly #beganAt: number;
   readonly #ledger = new Interruptions();
   readonly #times: ActionTimes;
-  readonly #alive: ReadonlyMap<string, Liveliness>;
-  /** By group: whether these voters have promised to keep out, as its owner reported. */
-  readonly #said: ReadonlyMap<string, { readonly epoch: number; readonly voters: string; readonly backed: boolean }>;
-  /** Groups that live on promises now, unheard by the coordinator, and on which node. */
-  readonly #unheard: ReadonlyMap<string, string>;
-  /** Nodes that promise nothing any more. */
+  readonly #alive: ReadonlyMap<string, Liveness>;
+  /** By group, whether its owner has reported promises from these voters. */
+  readonly #reportedPromises = new Map<
+    string,
+    { readonly epoch: number; readonly voters: string; readonly backed: boolean }
+  >();
+  /** By group, the owner that has no contact with the coordinator and runs it on promises. */
+  readonly #isolatedOwners = new Map<string, string>();
+  /** Nodes that give no more promises. */
   #dead: ReadonlySet<string>;
   #horizon = 0;
   #agents: readonly ModelAgent[];
   #state: ClusterState;
   #now: number;
   #changedAt: number;
-  #lookAt: number;
+  #checkAt: number;
   #tickAt: number | null = null;
   #tickPauseMs = TICK_PAUSE_FIRST_MS;
   #reports = 0;
   /** Reports of this moment that are decided and not answered yet. */
   #unanswered: { readonly agent: ModelAgent; readonly report: Report; readonly verdicts: Verdicts }[] = [];
-  /** Nodes that are to report at once, when those are answered. */
-  readonly #nudged = new Set<string>();
+  /** Nodes to wake once those reports are answered. */
+  readonly #toWake = new Set<string>();
   #ended: Ending['how'] | undefined;
   /** The coordinator has gone away. */
   #outage: Ending['outage'];
@@ -93,26 +93,41 @@ export class Forecast {
     this.#whatIf = whatIf;
     this.#original = original;
     this.#state = withoutProbes(original, now);
-    this.#beganAt = this.#now = this.#changedAt = this.#lookAt = now;
+    this.#beganAt = this.#now = this.#changedAt = this.#checkAt = now;
     this.#times = new ActionTimes(original);
-    this.#alive = liveliness(original, now);
-    const here = (verdict: Liveliness | undefined) => verdict === 'alive' || verdict === 'unheard';
+    this.#alive = liveness(original, now);
+    const here = (verdict: Liveness | undefined) => verdict === 'alive' || verdict === 'unheard';
     const names = [...this.#alive].filter(([, verdict]) => here(verdict)).map(([name]) => name);
     this.#dead = new Set([...this.#alive].filter(([, verdict]) => verdict === 'silent').map(([name]) => name));
-    this.#said = saidOfPromises(original, now);
-    this.#unheard = new Map(
-      Object.values(original.durable.groups).flatMap((group) => {
-        const owner = group.lease?.owner;
-        const lives = owner !== undefined && !names.includes(owner) && promisingNodes(original, group, now).length > 0;
-        return lives ? [[group.name, owner]] : [];
-      }),
-    );
-    this.#agents = names.map((name) => this.#agentOf(name));
-    this.#noteWhatIsDown();
+    for (const group of Object.values(original.durable.groups)) {
+      const { name, lease } = group;
+      if (lease === null) continue;
+      if (!names.includes(lease.owner) && promisingNodes(original, group, now).length > 0)
+        this.#isolatedOwners.set(name, lease.owner);
+      if (lease.released) continue;
+      const { survives, settling } = outageOf(original, group, now);
+      // a negative report that is about to change does not count
+      if (survives || settling !== true)
+        this.#reportedPromises.set(name, {
+          epoch: lease.epoch,
+          voters: nodesText(lease.voters.names),
+          backed: survives,
+        });
+    }
+    const context = {
+      state: original,
+      preflight: whatIf.foretold,
+      isolatedOwners: this.#isolatedOwners,
+      backs: this.#backs.bind(this),
+      ledger: this.#ledger,
+      times: this.#times,
+    };
+    this.#agents = names.map((name) => new ModelAgent(name, context, now));
+    this.#recordInitialDowntime();
   }
 
-  /** Puts the assumptions into force. @returns why that is refused; undefined: it is not. */
-  assume(): NotAssumed | undefined {
+  /** Applies the assumptions. @returns the reason if they are refused. */
+  assume(): Rejection | undefined {
     const { standby, move, stop, config, coordinatorDown } = this.#whatIf;
     const ordersFirst = coordinatorDown && (standby.length + move.length + stop.length > 0 || config !== null);
     if (!ordersFirst) this.#losePower();
@@ -126,16 +141,13 @@ export class Forecast {
     return undefined;
   }
 
-  /**
-   * Goes on for at most so many events (a report or a tick each).
-   * @returns true when it is done.
-   */
+  /** Processes at most this many reports and ticks. @returns true when the forecast is complete. */
   advance(events: number): boolean {
     for (let left = events; left > 0 && this.#ended === undefined; left--) this.#step();
     return this.#ended !== undefined;
   }
 
-  /** By node, the groups that something of may be up there now. */
+  /** By node, the groups that may have active resources there. */
   holders(): ReadonlyMap<string, readonly string[]> {
     return new Map(this.#agents.map((agent) => [agent.node, agent.groups]));
   }
@@ -154,64 +166,9 @@ export class Forecast {
     });
   }
 
-  #agentOf(node: string): ModelAgent {
-    const original = this.#original;
-    const { durable, volatile } = original;
-    const live = volatile.nodes[node];
-    const leases = Object.values(durable.groups).filter(
-      (group) => currentOwner(this.#original, group, this.#now) === node,
-    );
-    const config = durable.config?.groups ?? {};
-    const incarnation = live?.incarnation ?? leases[0]?.lease?.incarnation ?? `forecast-${node}`;
-    const agent = new ModelAgent(
-      {
-        node,
-        incarnation,
-        agentVersion: durable.nodes[node]?.agentVersion ?? 'unknown',
-        abilities: durable.nodes[node]?.abilities,
-        history: durable.history,
-        revision: live?.revision ?? durable.revision,
-        timing: timingOf(this.#original),
-        readyAt: live?.readyAt ?? 0,
-        epochsKnown: live?.epochsKnown ?? false,
-        leaving: live?.leaving ?? false,
-        resources: new Map(Object.values(config).map(({ name, resources }) => [name, resources])),
-        promised: new Map(
-          (live?.promised ?? []).flatMap(({ group, epoch }) =>
-            this.#unheard.has(group) ? [[group, { epoch, until: Number.POSITIVE_INFINITY }]] : [],
-          ),
-        ),
-        found: live?.found,
-        instances: live?.instances,
-        obstacles: new Obstacles({
-          refusals: durable.nodes[node]?.refusals ?? [],
-          hindered: live?.hindered,
-          leftovers: live?.leftovers ?? [],
-          // of what it runs it has said nothing new since it was idle
-          lacks: (group) => (leases.some(({ name }) => name === group) ? [] : [...lacksOf(original, group, node)]),
-          unmet: (group) => live?.standings?.[group]?.unmet ?? [],
-          foretold: this.#whatIf.foretold?.get(node) ?? new Map(),
-        }),
-        backs: (group, epoch, voters) => this.#backs(node, group, epoch, voters),
-        // whoever is connected is told of each renewal when it is counted
-        told: new Map(live === undefined ? [] : Object.values(volatile.renewals).map(({ id, at }) => [id, at])),
-        ledger: this.#ledger,
-        times: this.#times,
-      },
-      this.#now,
-    );
-    for (const group of leases) {
-      const { name, lease, run } = group;
-      if (lease?.incarnation !== incarnation) continue;
-      agent.holds(name, lease, run?.epoch === lease.epoch ? run : null, this.#now);
-      if (defersStarts(group, lease.owner)) agent.deferStart(name);
-    }
-    return agent;
-  }
-
   /** Notes the groups that are not served when the forecast begins, or whose node does not report. */
-  #noteWhatIsDown(): void {
-    const held = new Set([...this.#unheard.keys(), ...this.#agents.flatMap((agent) => agent.groups)]);
+  #recordInitialDowntime(): void {
+    const held = new Set([...this.#isolatedOwners.keys(), ...this.#agents.flatMap((agent) => agent.groups)]);
     const names = new Set([
       ...Object.keys(this.#original.durable.groups),
       ...Object.keys(this.#whatIf.config?.groups ?? {}),
@@ -219,7 +176,7 @@ export class Forecast {
     const { groups } = presentStatus(this.#original, this.#now);
     for (const name of names) {
       const served = isServed(groups[name]?.state);
-      if (!served) this.#ledger.isDown(name, this.#now);
+      if (!served) this.#ledger.entry(name).downSince = this.#now;
       else if (runsEverywhere(this.#original, name)) continue;
       else if (!held.has(name)) this.#ledger.stops(name, this.#now);
     }
@@ -235,32 +192,32 @@ export class Forecast {
   #losePower(): void {
     const { down } = this.#whatIf;
     const dying = this.#agents.filter(({ node }) => down.includes(node));
-    // the worst moment: each of them dies when its renewal has just been counted, so the whole wait lies ahead
-    for (const agent of dying) this.#hear(agent, false);
-    for (const agent of dying) agent.cutOff(agent.groups, this.#now);
+    // worst case: each node fails right after a renewal, so the whole lease has to expire
+    for (const agent of dying) this.#receiveReport(agent, false);
+    for (const agent of dying) for (const group of agent.groups) agent.loseLease(group, this.#now);
     this.#agents = this.#agents.filter((agent) => !dying.includes(agent));
     this.#dead = new Set([...this.#dead, ...down]);
-    for (const [group, owner] of this.#unheard) {
+    for (const [group, owner] of this.#isolatedOwners) {
       if (!down.includes(owner)) continue;
       this.#ledger.stops(group, this.#now);
-      for (const agent of this.#agents) agent.askedNoMore(group, this.#now);
+      for (const agent of this.#agents) agent.expirePromise(group, this.#now);
     }
   }
 
-  /** O2: do the voters promise this owner to keep out? By its own report, if there is one. */
+  /** O2: true if the voters promise to keep out. The owner's own report takes precedence. */
   #backs(owner: string, group: string, epoch: number, voters: readonly string[]): boolean {
     const { durable } = this.#state;
     if (durable.config?.groups[group]?.requires === 'uplink') return false;
     const others = voters.filter((node) => node !== owner && !this.#abstains(owner, node));
     if (others.some((node) => this.#dead.has(node))) return false;
-    const said = this.#said.get(group);
-    if (said?.epoch === epoch && said.voters === nodesText(voters)) return said.backed;
+    const reported = this.#reportedPromises.get(group);
+    if (reported?.epoch === epoch && reported.voters === nodesText(voters)) return reported.backed;
     const listens = (node: string) => (durable.nodes[node]?.endpoint ?? null) !== null;
     const answers = (node: string) => listens(node) && this.#agents.some((agent) => agent.node === node);
     return others.length === 0 || (listens(owner) && others.every(answers));
   }
 
-  /** A1: a voter that dies with the coordinator away has abstained before, as it is taken to be lost after its delay. */
+  /** A1: a voter that fails during the outage is assumed to fail after its delay, so it has abstained by then. */
   #abstains(owner: string, voter: string): boolean {
     const { down, coordinatorDown } = this.#whatIf;
     if (!coordinatorDown || !down.includes(voter) || this.#alive.get(voter) !== 'alive') return false;
@@ -296,7 +253,7 @@ export class Forecast {
         const why = this.#whyItEnds(group, agent.node);
         if (why !== undefined) ends.set(group, why);
       }
-    for (const [group, owner] of this.#unheard) {
+    for (const [group, owner] of this.#isolatedOwners) {
       const why = this.#dead.has(owner) ? `${owner}, which had it, is down` : this.#whyItEnds(group, owner);
       if (why === undefined) continue;
       ends.set(group, why);
@@ -306,19 +263,15 @@ export class Forecast {
       if (lease !== null && !lease.released && this.#whatIf.down.includes(lease.owner) && !ends.has(name))
         ends.set(name, `${lease.owner}, which had it, is down`);
     for (const agent of this.#agents)
-      agent.cutOff(
-        agent.groups.filter((group) => ends.has(group)),
-        stoppedAt,
-      );
-    const standing = new Map(this.#agents.flatMap((agent) => [...agent.standing()]));
-    const endings = [...standing.values()].flatMap(({ endsAt }) => endsAt ?? []).toSorted((a, b) => a - b);
+      for (const group of agent.groups) if (ends.has(group)) agent.loseLease(group, stoppedAt);
+    const phases = new Map(this.#agents.flatMap((agent) => [...agent.held]));
+    const endings = [...phases.values()].flatMap(({ endsAt }) => endsAt ?? []).toSorted((a, b) => a - b);
     for (const at of endings) for (const agent of this.#agents) agent.endPhases(at);
-    const goesOn = new Map<string, { readonly starts: boolean }>(
-      this.#agents.flatMap((agent) => agent.groups.map((group) => [group, standing.get(group) ?? { starts: false }])),
-    );
-    // without a lease they need no coordinator
+    const leased = this.#agents.flatMap((agent) => agent.groups);
+    const goesOn = new Map(leased.map((group) => [group, { starts: phases.get(group)?.phase === 'starting' }]));
+    // groups without a lease need no coordinator
     for (const group of this.#agents.flatMap((agent) => agent.unleased)) goesOn.set(group, { starts: false });
-    for (const [group] of this.#unheard) if (!ends.has(group)) goesOn.set(group, { starts: false });
+    for (const [group] of this.#isolatedOwners) if (!ends.has(group)) goesOn.set(group, { starts: false });
     this.#outage = { shown: statusOf(this.#state, goneAt).groups, goesOn, ends };
     this.#now = Math.max(stoppedAt, ...endings);
     this.#ended = how;
@@ -333,37 +286,33 @@ export class Forecast {
     if (reportAt > this.#now && this.#answer()) return;
     const tickAt = this.#tickAt ?? Number.POSITIVE_INFINITY;
     const at = Math.max(this.#now, Math.min(reportAt, tickAt));
-    if (at >= this.#lookAt && this.#settled(at)) this.#ended = 'settled';
+    if (at >= this.#checkAt && this.#settled(at)) this.#ended = 'settled';
     else if (at > this.#horizon) this.#ended = this.#quiet(at) ? 'settled' : 'horizon';
     else if (this.#reports * Math.max(1, Object.keys(this.#state.durable.groups).length) > MAX_WORK)
       this.#ended = 'unfinished';
     if (this.#ended !== undefined) {
-      if (this.#whatIf.coordinatorDown) this.#goDark(this.#ended);
+      if (!this.#whatIf.coordinatorDown) return;
+      // every action of the operator has taken effect
+      this.#losePower();
+      this.#loseCoordinator(this.#ended);
       return;
     }
     this.#now = at;
-    if (agent !== undefined && reportAt <= tickAt) this.#hear(agent, true);
+    if (agent !== undefined && reportAt <= tickAt) this.#receiveReport(agent, true);
     else this.#tick();
     this.#schedule();
   }
 
-  /** Every order has taken effect. */
-  #goDark(how: Ending['how']): void {
-    this.#losePower();
-    this.#loseCoordinator(how);
-  }
-
-  #hear(agent: ModelAgent, answered: boolean): void {
+  #receiveReport(agent: ModelAgent, answered: boolean): void {
     this.#reports += 1;
     const report = agent.report(this.#now);
-    const outcome = this.#take(decide(this.#state, { type: 'report', report }, this.#now));
-    const { verdicts } = outcome;
+    const { verdicts } = this.#decide({ type: 'report', report });
     if (answered && verdicts !== undefined) this.#unanswered.push({ agent, report, verdicts });
   }
 
   /**
-   * Answers one report. All that come at the same moment are decided before, as in one commit of the coordinator, and nodes are nudged after it.
-   * @returns false: there was none.
+   * Answers one report, or returns false if none is pending. As in one commit of the coordinator, simultaneous reports
+   * are all decided first, and nodes are woken afterwards.
    */
   #answer(): boolean {
     const next = this.#unanswered.shift();
@@ -371,19 +320,20 @@ export class Forecast {
     const { agent, report, verdicts } = next;
     agent.answered(report, buildReply(this.#state, report, verdicts, this.#now), this.#now);
     if (this.#unanswered.length > 0) return true;
-    for (const one of this.#agents) if (this.#nudged.has(one.node)) one.nudge(this.#now + MOMENT_MS);
-    this.#nudged.clear();
+    for (const one of this.#agents) if (this.#toWake.has(one.node)) one.wake(this.#now + MOMENT_MS);
+    this.#toWake.clear();
     return true;
   }
 
   #tick(): void {
     const { durable } = this.#state;
-    const outcome = this.#take(decide(this.#state, { type: 'tick' }, this.#now));
+    const outcome = this.#decide({ type: 'tick' });
     const fruitful = outcome.state.durable !== durable || outcome.effects.length > 0;
     this.#tickPauseMs = fruitful ? TICK_PAUSE_FIRST_MS : Math.min(2 * this.#tickPauseMs, TICK_PAUSE_LAST_MS);
   }
 
-  #take(outcome: Outcome): Outcome {
+  #decide(event: CoordinatorEvent): Outcome {
+    const outcome = decide(this.#state, event, this.#now);
     if (outcome.state.durable !== this.#state.durable || outcome.effects.length > 0) this.#changedAt = this.#now;
     this.#state = outcome.state;
     for (const effect of outcome.effects) this.#follow(effect);
@@ -392,7 +342,7 @@ export class Forecast {
     return outcome;
   }
 
-  /** It is served while one node serves it. */
+  /** An everywhere group is available while at least one node serves it. */
   #followEverywhere(group: string): void {
     if (servingNodes(this.#state, group, this.#now).length > 0) this.#ledger.runs(group, this.#now, true);
     else this.#ledger.stops(group, this.#now, { ms: 0, known: false });
@@ -402,8 +352,8 @@ export class Forecast {
     if (effect.kind === 'decision' && effect.decision.kind === 'grant')
       this.#ledger.entry(effect.decision.group).lastGrant = effect.decision;
     if (effect.kind !== 'nudge') return;
-    if (this.#unanswered.length > 0) this.#nudged.add(effect.node);
-    else for (const agent of this.#agents) if (agent.node === effect.node) agent.nudge(this.#now + MOMENT_MS);
+    if (this.#unanswered.length > 0) this.#toWake.add(effect.node);
+    else for (const agent of this.#agents) if (agent.node === effect.node) agent.wake(this.#now + MOMENT_MS);
   }
 
   #schedule(): void {
@@ -411,21 +361,21 @@ export class Forecast {
     this.#tickAt = due === null ? null : Math.max(this.#now + this.#tickPauseMs, due);
   }
 
-  /** Has every node reported since the last change? Nothing happens between now and `at`. */
+  /** True if every node has reported since the last change. No event lies between now and `at`. */
   #quiet(at: number): boolean {
     const quietMs = QUIET_RENEWALS * timingOf(this.#state).renewMs;
     return at >= this.#changedAt + quietMs && !this.#agents.some((agent) => agent.busy);
   }
 
-  /** Is the forecast over? While something is pending, the quiet time begins anew. */
+  /** True if the forecast is complete. A pending timer restarts the quiet period. */
   #settled(at: number): boolean {
-    this.#lookAt = at + timingOf(this.#state).renewMs / 2;
+    this.#checkAt = at + timingOf(this.#state).renewMs / 2;
     if (!this.#pending()) return this.#quiet(at);
     this.#changedAt = this.#now;
     return false;
   }
 
-  /** Will something happen before the horizon because time passes? */
+  /** True if a timer expires before the horizon. */
   #pending(): boolean {
     const { durable, volatile } = this.#state;
     if (volatile.doubtUntil > this.#now || (durable.restored !== null && restoredUntil(this.#state) > this.#now))
@@ -446,13 +396,13 @@ export class Forecast {
     return open.some(waited) || (open.length > 0 && this.#retriedSoon(open));
   }
 
-  /** Will the lease, which nobody renews, run out before the horizon? */
+  /** True if the lease, which is no longer renewed, expires before the horizon. */
   #leaseRuns({ name, lease }: GroupRecord): boolean {
     const still = freedom(lease, this.#state.volatile.renewals[name], timingOf(this.#state), this.#now);
     return !still.free && still.until <= this.#horizon;
   }
 
-  /** Does a wait of one of these groups, or of a node for one, end soon? */
+  /** True if a backoff of one of these groups, or of a candidate for it, ends soon. */
   #retriedSoon(open: readonly GroupRecord[]): boolean {
     const { groups } = statusOf(this.#state, this.#now);
     const waits = open.flatMap((group) => [
@@ -468,29 +418,13 @@ export class Forecast {
 
 const nodesText = (nodes: readonly string[]) => nodes.toSorted().join(' ');
 
-/** What owners have reported of promises, but for answers that are about to change. */
-function saidOfPromises(
-  state: ClusterState,
-  now: number,
-): Map<string, { readonly epoch: number; readonly voters: string; readonly backed: boolean }> {
-  return new Map(
-    Object.values(state.durable.groups).flatMap((group) => {
-      const { name, lease } = group;
-      if (lease === null || lease.released) return [];
-      const { survives, settling } = outageOf(state, group, now);
-      if (settling === true && !survives) return [];
-      return [[name, { epoch: lease.epoch, voters: nodesText(lease.voters.names), backed: survives }] as const];
-    }),
-  );
-}
-
-/** @param now the coordinator's clock; of a state whose newest event is later, that. */
+/** @param now the coordinator's clock. The time of the state's newest event is used if that is later. */
 export function beginForecast(
   state: ClusterState,
   whatIf: WhatIf,
   now: number,
-): { readonly forecast: Forecast } | { readonly refused: NotAssumed } {
-  const problem = assumptionProblem(state, whatIf);
+): { readonly forecast: Forecast } | { readonly refused: Rejection } {
+  const problem = unknownNode(state, whatIf);
   if (problem !== undefined) return { refused: problem };
   const forecast = new Forecast(withoutPlans(state), whatIf, Math.max(now, state.volatile.lastEventAt));
   const refused = forecast.assume();

@@ -1,17 +1,17 @@
-/** For how long each group is not served in a forecast, and why. */
+/** Accounts for the downtime of each group in a forecast. */
 import type { ResourceDeclaration } from '../../../schemas/resources/index.ts';
 import type { ResourceReport } from '../../../schemas/wire/report.ts';
 import { resourcesOf } from '../model/durations.ts';
 import type { NewDecision } from '../model/events.ts';
 import type { ClusterState } from '../model/state.ts';
 
-/** How long something takes. `known`: all of it was measured; what was not counts 0. */
-export interface Lasting {
+/** `known` is true if every part was measured. Other parts count as 0. */
+export interface Duration {
   readonly ms: number;
   readonly known: boolean;
 }
 
-const NOTHING: Lasting = { ms: 0, known: true };
+const NOTHING: Duration = { ms: 0, known: true };
 
 /** The times of starts and stops, as nodes last measured them. */
 export class ActionTimes {
@@ -26,16 +26,16 @@ export class ActionTimes {
   }
 
   /** The time to start these resources one after the other. */
-  starts(group: string, resources: readonly ResourceDeclaration[]): Lasting {
+  starts(group: string, resources: readonly ResourceDeclaration[]): Duration {
     return this.#sum('startMs', group, resources);
   }
 
-  /** The same to stop them. */
-  stops(group: string, resources: readonly ResourceDeclaration[]): Lasting {
+  /** The time to stop these resources one after the other. */
+  stops(group: string, resources: readonly ResourceDeclaration[]): Duration {
     return this.#sum('stopMs', group, resources);
   }
 
-  #sum(of: 'startMs' | 'stopMs', group: string, resources: readonly ResourceDeclaration[]): Lasting {
+  #sum(of: 'startMs' | 'stopMs', group: string, resources: readonly ResourceDeclaration[]): Duration {
     const each = resources.map(({ id }) => this.#measured.get(`${group}/${id}`)?.[of]);
     return { ms: each.reduce<number>((sum, ms) => sum + (ms ?? 0), 0), known: !each.includes(undefined) };
   }
@@ -49,52 +49,35 @@ export class ActionTimes {
   }
 }
 
-export interface Entry {
-  /** Since when it is not served. Null: it is served. */
-  downSince: number | null;
-  /** Sums over its interruptions: the time until a node began to start it, and from then until it ran. */
-  waitedMs: number;
-  startedMs: number;
-  /** How much of `waitedMs` its planned stops took. */
-  stoppedMs: number;
-  /** All these stops and starts were measured before. */
-  stopsKnown: boolean;
-  startsKnown: boolean;
-  /** It was served, and then was not. */
-  interrupted: boolean;
-  /** When a node begins to start it: the one that has stopped it, unless another is granted it. */
-  startsAt: number | null;
-  lastGrant: NewDecision | null;
+export class Downtime {
+  /** Null while the group is available. */
+  downSince: number | null = null;
+  /** Summed over all interruptions: the time until the start began, and the time of the start. */
+  waitedMs = 0;
+  startedMs = 0;
+  /** The part of `waitedMs` spent on planned stops. */
+  stoppedMs = 0;
+  /** True if all these stops and starts have been measured. */
+  stopsKnown = true;
+  startsKnown = true;
+  /** The group went down during the forecast. */
+  interrupted = false;
+  /** When the next start begins: right after the stop, or at the grant to another node. */
+  startsAt: number | null = null;
+  lastGrant: NewDecision | null = null;
 }
 
 export class Interruptions {
-  readonly #entries = new Map<string, Entry>();
+  readonly #entries = new Map<string, Downtime>();
 
-  entry(group: string): Entry {
-    const known = this.#entries.get(group);
-    if (known !== undefined) return known;
-    const entry: Entry = {
-      downSince: null,
-      waitedMs: 0,
-      startedMs: 0,
-      stoppedMs: 0,
-      stopsKnown: true,
-      startsKnown: true,
-      interrupted: false,
-      startsAt: null,
-      lastGrant: null,
-    };
+  entry(group: string): Downtime {
+    const entry = this.#entries.get(group) ?? new Downtime();
     this.#entries.set(group, entry);
     return entry;
   }
 
-  /** It is not served when the forecast begins. */
-  isDown(group: string, at: number): void {
-    this.entry(group).downSince = at;
-  }
-
-  /** @param stop what its node needs to stop it. Left out: nothing is stopped, as when the node dies. */
-  stops(group: string, at: number, stop: Lasting = NOTHING): void {
+  /** @param stop the duration of the stop. Absent if there is none, as when the node fails. */
+  stops(group: string, at: number, stop: Duration = NOTHING): void {
     const entry = this.entry(group);
     if (entry.downSince !== null) return;
     entry.downSince = at;
@@ -102,10 +85,6 @@ export class Interruptions {
     entry.stoppedMs += stop.ms;
     entry.stopsKnown &&= stop.known;
     entry.interrupted = true;
-  }
-
-  granted(group: string, at: number): void {
-    this.entry(group).startsAt = at;
   }
 
   runs(group: string, at: number, startsKnown: boolean): void {

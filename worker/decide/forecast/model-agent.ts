@@ -1,6 +1,6 @@
 /**
- * The agent of a node in a forecast. It reports as a real one does: it renews its leases, claims what it is told to claim, and obeys orders. Every start
- * and stop succeeds, and takes as long as it was last measured; one that nobody has measured takes a moment.
+ * The agent of a node in a forecast. Like a real agent it renews and claims leases and obeys orders. Every start and
+ * stop succeeds, in its last measured time or else in MOMENT_MS.
  */
 import { type LeaseTiming, PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../../schemas/limits.ts';
 import { type ResourceDeclaration, thingNames } from '../../../schemas/resources/index.ts';
@@ -8,10 +8,13 @@ import { PASSES_THINGS } from '../../../schemas/wire/abilities.ts';
 import type { LeaseAnswer, NodeConfig, Observation, Reply } from '../../../schemas/wire/reply.ts';
 import type { Claim, GroupReport, HeldLease, Release, Report, Voters } from '../../../schemas/wire/report.ts';
 import { isSame, memberChange } from '../documents/members.ts';
-import type { GroupRun, NodeLive } from '../model/state.ts';
+import { currentOwner, timingOf } from '../leases/lease.ts';
+import { defersStarts } from '../leases/things.ts';
+import type { ClusterState, GroupRun, NodeLive } from '../model/state.ts';
+import type { WhatIf } from './assume.ts';
 import type { ActionTimes, Interruptions } from './interruptions.ts';
 import { ModelInstances } from './model-instances.ts';
-import type { Obstacles } from './obstacles.ts';
+import { Preconditions } from './preconditions.ts';
 
 /** The time of a message or of the shortest action. */
 export const MOMENT_MS = 5;
@@ -19,22 +22,22 @@ export const MOMENT_MS = 5;
 /** A lease that the node holds. */
 interface Term {
   readonly epoch: number;
-  /** By whose promises it would live. */
+  /** The nodes whose promises can extend the lease. */
   readonly voters: Voters;
 }
 
 /** A group that the node holds the lease of. */
 interface Held extends Term {
-  /** up: as the node reported it, running or not. */
+  /** `up`: in the state that the node reported, running or not. */
   readonly phase: 'starting' | 'up' | 'stopping';
-  /** When the phase ends by itself; null: it does not. */
+  /** When the phase ends; null if it waits for an order. */
   readonly endsAt: number | null;
   readonly state: GroupReport['state'];
-  /** Its resources that are being started, and whether it is known how long that takes. */
+  /** The resources that are starting. */
   readonly toStart: readonly ResourceDeclaration[];
-  /** It was paused while it started. */
+  /** The group was paused during its start. */
   readonly paused: boolean;
-  /** The node gives it up because of this. */
+  /** The failure for which the node releases the group. */
   readonly failure?: Release['failure'];
 }
 
@@ -42,80 +45,91 @@ interface Seen extends Observation {
   readonly since: number;
 }
 
-interface ModelAgentOptions {
-  readonly node: string;
-  readonly incarnation: string;
-  readonly agentVersion: string;
-  readonly abilities: readonly string[] | undefined;
-  readonly history: string;
-  readonly revision: number;
-  readonly timing: LeaseTiming;
-  readonly readyAt: number;
-  readonly epochsKnown: boolean;
-  readonly leaving: boolean;
-  /** Declarations of the groups as the node knows them. */
-  readonly resources: ReadonlyMap<string, readonly ResourceDeclaration[]>;
-  /** What it has promised another owner, in what epoch, and until when. */
-  readonly promised: ReadonlyMap<string, { readonly epoch: number; readonly until: number }>;
-  /** What it has told of groups that never had an owner; undefined: it does not look. */
-  readonly found: NodeLive['found'];
-  readonly obstacles: Obstacles;
-  /** What it has told of groups that run everywhere. */
-  readonly instances: NodeLive['instances'];
-  /** Have these voters promised it to keep out of the group? */
-  readonly backs: (group: string, epoch: number, voters: readonly string[]) => boolean;
-  /** Renewals, by their id, that it has been told of before the forecast begins, and when. */
-  readonly told: ReadonlyMap<string, number>;
+interface AgentContext {
+  /** The agent starts as this state describes its node. */
+  readonly state: ClusterState;
+  readonly preflight?: WhatIf['foretold'];
+  /** By group, the owner that runs it on promises alone. Promises to these owners stay in force. */
+  readonly isolatedOwners?: ReadonlyMap<string, string>;
+  /** True if these voters have promised the owner to keep out of the group. */
+  readonly backs: (owner: string, group: string, epoch: number, voters: readonly string[]) => boolean;
   readonly ledger: Interruptions;
   readonly times: ActionTimes;
 }
 
+type Identity = Pick<Report, 'incarnation' | 'agentVersion' | 'abilities' | 'leaving'>;
+
+/** Describes a node that the state does not know. */
+type NewNode = { readonly identity: Identity; readonly timing: LeaseTiming };
+
 export class ModelAgent {
   readonly node: string;
-  readonly #options: ModelAgentOptions;
+  readonly #context: AgentContext;
+  readonly #identity: Identity;
+  readonly #readyAt: number;
+  readonly #preconditions: Preconditions;
+  /** By id, when the node learned of each renewal before the forecast. */
+  readonly #knownRenewals: ReadonlyMap<string, number>;
   readonly #held = new Map<string, Held>();
   readonly #resources: Map<string, readonly ResourceDeclaration[]>;
-  readonly #promised: Map<string, { readonly epoch: number; readonly until: number }>;
-  /** O6: until when a group is paused, as it was told. */
+  readonly #promised = new Map<string, { readonly epoch: number; readonly until: number }>();
+  /** O6: by group, when its pause ends. */
   readonly #paused = new Map<string, number>();
-  /** Groups whose state the coordinator has yet to hear of. */
-  readonly #news = new Set<string>();
+  /** Groups whose state has not been reported yet. */
+  readonly #unreported = new Set<string>();
   readonly #deferred = new Set<string>();
   /** Groups that run everywhere. */
   readonly #instances: ModelInstances;
   #seen = new Map<string, Seen>();
+  /** Active resources of groups that never had an owner; undefined if the agent does not probe for them. */
   #found: NodeLive['found'];
   #releases: Release[] = [];
   #timing: LeaseTiming;
   #revision: number;
-  #epochsTold: boolean;
+  #epochsReported: boolean;
   #sentAt: number;
   #nextReportAt: number;
   #reports = 0;
 
-  constructor(options: ModelAgentOptions, now: number) {
-    this.#options = options;
-    this.node = options.node;
-    this.#resources = new Map(options.resources);
-    this.#instances = new ModelInstances(options.instances, options.resources, options);
-    this.#promised = new Map(options.promised);
-    this.#found = options.found;
-    this.#timing = options.timing;
-    this.#revision = options.revision;
-    this.#epochsTold = options.epochsKnown;
+  constructor(node: string, context: AgentContext, now: number, fresh?: NewNode) {
+    const { state, preflight, isolatedOwners, times } = context;
+    const { durable, volatile } = state;
+    const { agentVersion, abilities } = durable.nodes[node] ?? {};
+    const live = volatile.nodes[node];
+    const owned = Object.values(durable.groups).filter((group) => currentOwner(state, group, now) === node);
+    this.node = node;
+    this.#context = context;
+    this.#identity = fresh?.identity ?? {
+      incarnation: live?.incarnation ?? owned[0]?.lease?.incarnation ?? `forecast-${node}`,
+      agentVersion: agentVersion ?? 'unknown',
+      ...(abilities === undefined ? {} : { abilities: [...abilities] }),
+      ...(live?.leaving ? { leaving: true } : {}),
+    };
+    this.#readyAt = live?.readyAt ?? 0;
+    this.#preconditions = new Preconditions(state, node, owned, preflight?.get(node));
+    // a connected node learns of each renewal at once
+    this.#knownRenewals = new Map(live && Object.values(volatile.renewals).map(({ id, at }) => [id, at]));
+    this.#resources = new Map(Object.values(durable.config?.groups ?? {}).map((one) => [one.name, one.resources]));
+    this.#instances = new ModelInstances(live?.instances, this.#resources, times, this.#preconditions);
+    this.#found = fresh === undefined ? live?.found : {};
+    this.#timing = fresh?.timing ?? timingOf(state);
+    this.#revision = live?.revision ?? durable.revision;
+    this.#epochsReported = live?.epochsKnown ?? false;
     this.#sentAt = now - 1;
     this.#nextReportAt = now;
+    for (const { group, epoch } of live?.promised ?? [])
+      if (isolatedOwners?.has(group)) this.#promised.set(group, { epoch, until: Number.POSITIVE_INFINITY });
+    for (const group of owned) {
+      const { name, lease, run } = group;
+      if (lease?.incarnation !== this.#identity.incarnation) continue;
+      if (lease.rest !== undefined) this.#paused.set(name, now + lease.rest.forMs);
+      this.#resume(name, { epoch: lease.epoch, voters: lease.voters }, run?.epoch === lease.epoch ? run : null, now);
+      if (defersStarts(group, lease.owner)) this.#deferStart(name);
+    }
   }
 
-  /** A lease that it holds when the forecast begins. `run`: how the group fares there, as it reported it; null: it has not yet. */
-  holds(
-    group: string,
-    { epoch, voters, rest }: Term & Pick<HeldLease, 'rest'>,
-    run: GroupRun | null,
-    now: number,
-  ): void {
-    if (rest !== undefined) this.#paused.set(group, now + rest.forMs);
-    const term: Term = { epoch, voters };
+  /** Continues an existing lease. @param run the group's last reported state; null if there is none yet. */
+  #resume(group: string, term: Term, run: GroupRun | null, now: number): void {
     switch (run?.state) {
       case 'running':
       case 'degraded':
@@ -125,7 +139,7 @@ export class ModelAgent {
       case 'starting':
       case undefined:
         this.#start(group, term, this.#declared(group), now);
-        this.#news.delete(group);
+        this.#unreported.delete(group);
         return;
       case 'stopping':
       case 'stopped':
@@ -134,9 +148,7 @@ export class ModelAgent {
       case 'failed': {
         const failed = run.resources.find((resource) => resource.state === 'failed') ?? run.resources[0];
         const reason = failed?.reason ?? run.reason ?? 'failed';
-        const failure =
-          failed === undefined ? {} : { failure: { resource: failed.id, severity: 'soft', reason } as const };
-        this.#stop(group, term, now, failure);
+        this.#stop(group, term, now, failed && { resource: failed.id, severity: 'soft', reason });
         return;
       }
       default:
@@ -144,27 +156,27 @@ export class ModelAgent {
     }
   }
 
-  /** Groups that something of may be up here. */
+  /** Groups that may have active resources on this node. */
   get groups(): readonly string[] {
     return [...this.#held.keys()];
   }
 
-  /** Groups that it serves without a lease. */
+  /** Groups that this node serves without a lease. */
   get unleased(): readonly string[] {
     return this.#instances.serving;
   }
 
-  /** Something is being started or stopped here, or its end is yet to be told. */
+  /** True while a start or stop is running or unreported. */
   get busy(): boolean {
     return (
       this.#instances.busy ||
-      this.#news.size > 0 ||
+      this.#unreported.size > 0 ||
       this.#releases.length > 0 ||
       [...this.#held.values()].some((held) => held.endsAt !== null)
     );
   }
 
-  /** Will it be able to claim this group later, but before the horizon? */
+  /** True if the group becomes claimable between now and the horizon. */
   waitsFor(group: string, now: number, horizon: number): boolean {
     const seen = this.#seen.get(group);
     if (seen === undefined || seen.claim === 'never') return false;
@@ -172,24 +184,20 @@ export class ModelAgent {
     return from > now && from <= horizon;
   }
 
-  /** The owner of this group asks no more for promises, so the last one runs out. */
-  askedNoMore(group: string, now: number): void {
+  /** The group's owner has stopped asking for promises, so the last one expires. */
+  expirePromise(group: string, now: number): void {
     const promise = this.#promised.get(group);
     if (promise !== undefined) this.#promised.set(group, { ...promise, until: now + this.#timing.promiseMs });
   }
 
-  /** Groups that go on by promises when the coordinator is away. Starts under way come to their end. */
-  standing(): ReadonlyMap<string, { readonly starts: boolean; readonly endsAt: number | null }> {
-    return new Map(
-      [...this.#held].map(([group, { phase, endsAt }]) => [group, { starts: phase === 'starting', endsAt }]),
-    );
+  get held(): ReadonlyMap<string, Held> {
+    return this.#held;
   }
 
-  /** When it reports next. */
+  /** The time of the next report. */
   due(): number {
     let due = Math.min(this.#nextReportAt, this.#instances.due);
-    const { readyAt } = this.#options;
-    if (this.#sentAt < readyAt) due = Math.min(due, readyAt);
+    if (this.#sentAt < this.#readyAt) due = Math.min(due, this.#readyAt);
     for (const { endsAt } of this.#held.values()) if (endsAt !== null) due = Math.min(due, endsAt);
     for (const [group, seen] of this.#seen) {
       if (seen.claim === 'never' || this.#held.has(group)) continue;
@@ -199,20 +207,18 @@ export class ModelAgent {
     return due;
   }
 
-  /** When the wait for the lease and the promise that keeps this node out are both over (P4); 0: nothing has to be waited for. */
+  /** P4: when both the lease and this node's promise have expired; 0 if there is no wait. */
   #claimableFrom(group: string, { claim, since, waitMs, released }: Seen): number {
     const promise = this.#promised.get(group);
     const keptOut = promise === undefined || (released !== null && promise.epoch <= released) ? 0 : promise.until;
     return Math.max(claim === 'after' ? since + waitMs : 0, keptOut);
   }
 
-  nudge(at: number): void {
+  wake(at: number): void {
     this.#nextReportAt = Math.min(this.#nextReportAt, at);
   }
 
-  /** Its report of now. */
   report(now: number): Report {
-    const options = this.#options;
     this.endPhases(now);
     const groups = [...this.#groupReports(), ...this.#instances.reports(now)];
     this.#reports += 1;
@@ -223,16 +229,14 @@ export class ModelAgent {
       version: [PROTOCOL_MAJOR, PROTOCOL_MINOR],
       id: `forecast-${this.#reports}`,
       node: this.node,
-      incarnation: options.incarnation,
-      agentVersion: options.agentVersion,
-      ...(options.abilities === undefined ? {} : { abilities: [...options.abilities] }),
-      history: options.history,
+      ...this.#identity,
+      history: this.#context.state.durable.history,
       revision: this.#revision,
-      quarantineMs: Math.max(0, options.readyAt - now),
+      quarantineMs: Math.max(0, this.#readyAt - now),
       leaseMs: this.#timing.leaseMs,
       leases: [...this.#held].map(([group, { epoch, voters }]) => {
-        const backed = options.backs(group, epoch, voters.names);
-        return { group, epoch, voters: voters.version, backed, ...this.#rest(group, now) };
+        const backed = this.#context.backs(this.node, group, epoch, voters.names);
+        return { group, epoch, voters: voters.version, backed, ...this.#leaseExtension(group, now) };
       }),
       claims: this.#claims(now),
       releases: [...this.#releases],
@@ -240,40 +244,34 @@ export class ModelAgent {
       ...(this.#found === undefined
         ? {}
         : { found: Object.entries(this.#found).map(([group, resources]) => ({ group, resources: [...resources] })) }),
-      ...(this.#epochsTold ? {} : { epochs: {} }),
+      ...(this.#epochsReported ? {} : { epochs: {} }),
       ...(groups.length === 0 ? {} : { groups }),
-      ...(options.leaving ? { leaving: true } : {}),
-      ...options.obstacles.told,
+      ...this.#preconditions.fields,
     };
   }
 
-  /** The answer to the report that it has just sent. */
+  /** Handles the reply to the report that was just sent. */
   answered(report: Report, reply: Reply, now: number): void {
     this.#nextReportAt = now + reply.renewInMs;
     if (reply.problem !== undefined) {
-      for (const group of this.#held.keys()) this.#lose(group, now);
+      for (const group of this.#held.keys()) this.loseLease(group, now);
       return;
     }
-    this.#epochsTold = true;
-    this.#options.obstacles.answered();
+    this.#epochsReported = true;
+    this.#preconditions.answered();
     this.#releases = this.#releases.filter((release) => !report.releases.includes(release));
-    for (const told of report.groups ?? []) this.#news.delete(told.group);
+    for (const reported of report.groups ?? []) this.#unreported.delete(reported.group);
     for (const answer of reply.leases) this.#onLease(answer, now);
     for (const { group, epoch, voters } of reply.grants) {
       if (this.#held.has(group)) continue;
       this.#promised.delete(group);
-      this.#options.ledger.granted(group, now);
+      this.#context.ledger.entry(group).startsAt = now;
       this.#start(group, { epoch, voters }, this.#declared(group), now);
     }
     if (reply.config !== undefined) this.#configure(reply.config, now);
     this.#instances.answered(reply, report.groups ?? [], now);
-    if (this.#instances.busy) this.nudge(now + MOMENT_MS);
+    if (this.#instances.busy) this.wake(now + MOMENT_MS);
     this.#observe(reply.observed, report, now);
-  }
-
-  /** Nobody renews these leases any more: their groups are stopped at this time. */
-  cutOff(groups: readonly string[], at: number): void {
-    for (const group of groups) this.#lose(group, at);
   }
 
   #declared(group: string): readonly ResourceDeclaration[] {
@@ -282,23 +280,24 @@ export class ModelAgent {
 
   #start(group: string, { epoch, voters }: Term, toStart: readonly ResourceDeclaration[], now: number): void {
     this.#deferred.delete(group);
-    const { ms } = this.#options.times.starts(group, toStart);
+    const { ms } = this.#context.times.starts(group, toStart);
     const endsAt = now + Math.max(MOMENT_MS, ms);
     this.#held.set(group, { epoch, voters, phase: 'starting', endsAt, state: 'starting', toStart, paused: false });
-    this.#news.add(group);
+    this.#unreported.add(group);
   }
 
-  #stop(group: string, { epoch, voters }: Term, now: number, failure: Pick<Held, 'failure'> = {}): void {
-    const stop = this.#options.times.stops(group, this.#declared(group));
+  #stop(group: string, { epoch, voters }: Term, now: number, failure?: Held['failure']): void {
+    const stop = this.#context.times.stops(group, this.#declared(group));
     const ending = { phase: 'stopping', endsAt: now + Math.max(MOMENT_MS, stop.ms), state: 'stopping' } as const;
-    this.#held.set(group, { epoch, voters, ...ending, toStart: [], paused: false, ...failure });
-    this.#options.ledger.stops(group, now, stop);
+    this.#held.set(group, { epoch, voters, ...ending, toStart: [], paused: false, failure });
+    this.#context.ledger.stops(group, now, stop);
   }
 
-  #lose(group: string, now: number): void {
+  /** The lease is no longer renewed, so the group stops at this time. */
+  loseLease(group: string, now: number): void {
     this.#held.delete(group);
-    this.#news.delete(group);
-    this.#options.ledger.stops(group, now);
+    this.#unreported.delete(group);
+    this.#context.ledger.stops(group, now);
   }
 
   /** Ends the starts and stops that are over by now. */
@@ -307,34 +306,34 @@ export class ModelAgent {
       if (held.endsAt === null || held.endsAt > now) continue;
       if (held.phase === 'stopping') {
         this.#held.delete(group);
-        this.#news.delete(group);
+        this.#unreported.delete(group);
         const failure = held.failure === undefined ? {} : { failure: held.failure };
         this.#releases.push({ group, epoch: held.epoch, ...failure });
       } else {
-        const state = this.#options.obstacles.lacks(group).length === 0 ? 'running' : 'degraded';
+        const state = this.#preconditions.lacks(group).length === 0 ? 'running' : 'degraded';
         this.#held.set(group, { ...held, phase: 'up', endsAt: null, state, toStart: [] });
-        this.#news.add(group);
-        this.#options.ledger.runs(group, now, this.#options.times.starts(group, held.toStart).known);
+        this.#unreported.add(group);
+        this.#context.ledger.runs(group, now, this.#context.times.starts(group, held.toStart).known);
       }
     }
   }
 
-  #rest(group: string, now: number): Pick<HeldLease, 'rest'> {
+  #leaseExtension(group: string, now: number): Pick<HeldLease, 'rest'> {
     const forMs = (this.#paused.get(group) ?? 0) - now;
     return forMs <= 0 ? {} : { rest: { forMs, isKept: true } };
   }
 
   #claims(now: number): Claim[] {
-    if (now < this.#options.readyAt) return [];
+    if (now < this.#readyAt) return [];
     return [...this.#seen].flatMap(([group, seen]) => {
       const may = seen.claim !== 'never' && this.#claimableFrom(group, seen) <= now;
       return may && !this.#held.has(group) ? [{ group, renewal: seen.renewal, seenForMs: now - seen.since }] : [];
     });
   }
 
-  /** P4: groups that it would claim, but for its promise. */
+  /** P4: groups that only a promise keeps this node from claiming. */
   #keptOut(now: number): Pick<Report, 'promised'> {
-    if (this.#promised.size === 0 || now < this.#options.readyAt) return {};
+    if (this.#promised.size === 0 || now < this.#readyAt) return {};
     const promised = [...this.#promised].flatMap(([group, { epoch }]) =>
       this.#isKeptOut(group, now) ? [{ group, epoch }] : [],
     );
@@ -350,14 +349,14 @@ export class ModelAgent {
   }
 
   #groupReports(): GroupReport[] {
-    return [...this.#news].flatMap((group) => {
+    return [...this.#unreported].flatMap((group) => {
       const held = this.#held.get(group);
       if (held === undefined) return [];
       const each = held.phase === 'starting' ? 'starting' : 'running';
-      const resources = this.#options.times.reported(group, this.#declared(group), each);
-      const told = { group, epoch: held.epoch, state: held.state, forMs: 0, resources, revision: this.#revision };
-      const [first] = held.state === 'degraded' ? this.#options.obstacles.lacks(group) : [];
-      return [first === undefined ? told : { ...told, reason: `${first.resource}: ${first.reason}` }];
+      const resources = this.#context.times.reported(group, this.#declared(group), each);
+      const reported = { group, epoch: held.epoch, state: held.state, forMs: 0, resources, revision: this.#revision };
+      const [first] = held.state === 'degraded' ? this.#preconditions.lacks(group) : [];
+      return [first === undefined ? reported : { ...reported, reason: `${first.resource}: ${first.reason}` }];
     });
   }
 
@@ -365,13 +364,13 @@ export class ModelAgent {
     const before = this.#held.get(answer.group);
     if (before === undefined || before.epoch !== answer.epoch) return;
     if (answer.verdict === 'refused') {
-      this.#lose(answer.group, now);
+      this.loseLease(answer.group, now);
       this.#releases.push({ group: answer.group, epoch: answer.epoch, forced: true });
       return;
     }
     if (answer.pausedMs === undefined) this.#paused.delete(answer.group);
     else this.#paused.set(answer.group, now + answer.pausedMs);
-    // C3: the next report names them
+    // C3: the next report acknowledges the new voters
     const held = answer.voters === undefined ? before : { ...before, voters: answer.voters };
     this.#held.set(answer.group, held);
     switch (answer.order) {
@@ -389,14 +388,14 @@ export class ModelAgent {
     }
   }
 
-  /** A new configuration: what changes in it is stopped and started, with what rests on that. */
+  /** Applies a new configuration: restarts the changed resources and their dependents. */
   #configure(config: NodeConfig, now: number): void {
     this.#revision = config.revision;
     this.#timing = config.timing;
     this.#nextReportAt = now + MOMENT_MS;
-    this.#options.obstacles.follow(config);
+    this.#preconditions.follow(config);
     const known = this.#found;
-    // a new group does not run yet, as far as anybody knows
+    // a new group is assumed to be inactive
     if (known !== undefined)
       this.#found = Object.fromEntries(config.groups.map(({ name }) => [name, known[name] ?? []]));
     const passed = this.#passedOn(config);
@@ -404,30 +403,30 @@ export class ModelAgent {
     for (const { name, resources, startsDeferred } of config.groups) {
       const held = this.#held.get(name);
       const own = resources.filter(isLeft);
-      const change = memberChange(this.#declared(name).filter(isLeft), own, this.#options.abilities);
+      const change = memberChange(this.#declared(name).filter(isLeft), own, this.#identity.abilities);
       this.#resources.set(name, resources);
       if (held === undefined || held.phase === 'stopping') continue;
-      if (this.#options.obstacles.refuses(name)) {
+      if (this.#preconditions.refuses(name)) {
         this.#stop(name, held, now);
         continue;
       }
-      // others may wait for what it has let go of
-      this.#news.add(name);
+      // other groups may be waiting for a resource that this one has released
+      this.#unreported.add(name);
       const begins = own.filter((one) => change.starts.includes(one) || change.restarts.includes(one));
       if (startsDeferred !== true && this.#deferred.has(name) && !held.paused)
         this.#start(name, held, held.toStart, now);
       if (begins.length === 0) continue;
       const ends = [...change.stops, ...change.restarts];
-      const stop = this.#options.times.stops(name, ends);
-      // what is only added interrupts nothing
-      if (ends.length > 0) this.#options.ledger.stops(name, now, stop);
+      const stop = this.#context.times.stops(name, ends);
+      // adding a resource causes no downtime
+      if (ends.length > 0) this.#context.ledger.stops(name, now, stop);
       this.#start(name, held, held.phase === 'starting' ? own : begins, now + stop.ms);
-      if (startsDeferred === true) this.deferStart(name);
+      if (startsDeferred === true) this.#deferStart(name);
     }
   }
 
-  /** A start that is under way does not end before a configuration without `startsDeferred` comes. */
-  deferStart(group: string): void {
+  /** Holds a running start until a configuration without `startsDeferred` arrives. */
+  #deferStart(group: string): void {
     const held = this.#held.get(group);
     if (held?.phase !== 'starting') return;
     this.#held.set(group, { ...held, endsAt: null });
@@ -437,16 +436,16 @@ export class ModelAgent {
   /** C8: resources that change their group and go on running on this node. */
   #passedOn({ groups }: NodeConfig): ReadonlySet<ResourceDeclaration> {
     const passed = new Set<ResourceDeclaration>();
-    if (this.#options.abilities?.includes(PASSES_THINGS) !== true) return passed;
+    if (this.#identity.abilities?.includes(PASSES_THINGS) !== true) return passed;
     const homes = new Map(
       [...this.#held.keys()].flatMap((from) =>
-        this.#declared(from).flatMap((was) => thingNames(was).map((thing) => [thing, { from, was }] as const)),
+        this.#declared(from).flatMap((was) => thingNames(was).map((key) => [key, { from, was }] as const)),
       ),
     );
     for (const { name, resources } of groups) {
       if (!this.#held.has(name) && this.#resources.has(name)) continue;
       for (const is of resources) {
-        const home = thingNames(is).flatMap((thing) => homes.get(thing) ?? [])[0];
+        const home = thingNames(is).flatMap((key) => homes.get(key) ?? [])[0];
         if (home === undefined || home.from === name) continue;
         if (isSame(home.was, is)) passed.add(home.was).add(is);
       }
@@ -460,11 +459,11 @@ export class ModelAgent {
     this.#seen = new Map();
     for (const one of observed) {
       const known = before.get(one.group);
-      const since = known?.renewal === one.renewal ? known.since : (this.#options.told.get(one.renewal ?? '') ?? now);
+      const since = known?.renewal === one.renewal ? known.since : (this.#knownRenewals.get(one.renewal ?? '') ?? now);
       this.#seen.set(one.group, { ...one, since });
-      // a permission that is new is used at once, a claim that was just refused is repeated with the next renewal
-      const usable = one.claim === 'now' && now >= this.#options.readyAt && !this.#isKeptOut(one.group, now);
-      if (usable && !claimed.has(one.group) && !this.#held.has(one.group)) this.nudge(now + MOMENT_MS);
+      // a new permission is used at once; a refused claim is retried with the next renewal
+      const usable = one.claim === 'now' && now >= this.#readyAt && !this.#isKeptOut(one.group, now);
+      if (usable && !claimed.has(one.group) && !this.#held.has(one.group)) this.wake(now + MOMENT_MS);
     }
   }
 }

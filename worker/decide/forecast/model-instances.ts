@@ -1,4 +1,6 @@
-/** What a node of a forecast does with groups that run everywhere: it starts and stops them by its orders, and takes down what runs in its turn. */
+/**
+ * The everywhere groups of a model agent. It starts and stops them as ordered, and restarts them in its update slot.
+ */
 
 import { isServed } from '../../../messages/takeover.ts';
 import type { GroupConfig } from '../../../schemas/document/config.ts';
@@ -7,18 +9,18 @@ import type { GroupReport } from '../../../schemas/wire/report.ts';
 import { changedMembers } from '../documents/members.ts';
 import type { NodeLive } from '../model/state.ts';
 import type { ActionTimes } from './interruptions.ts';
-import type { Obstacles } from './obstacles.ts';
+import type { Preconditions } from './preconditions.ts';
 
 type Resources = GroupConfig['resources'];
 
 interface Instance {
   readonly state: GroupReport['state'];
-  /** What runs; undefined: by an earlier document than the one in force. */
+  /** The running declaration; undefined if it is from an earlier document. */
   readonly declared: Resources | undefined;
   readonly revision: number | undefined;
   readonly restarts: number;
   readonly waits: boolean;
-  /** When its start is over; null: it is. */
+  /** When the start ends; null if the instance is not starting. */
   readonly endsAt: number | null;
 }
 
@@ -26,20 +28,21 @@ export class ModelInstances {
   readonly #instances = new Map<string, Instance>();
   readonly #wanted: Map<string, Resources>;
   readonly #times: ActionTimes;
-  readonly #obstacles: Obstacles;
-  readonly #news = new Set<string>();
+  readonly #preconditions: Preconditions;
+  readonly #unreported = new Set<string>();
   #orders: readonly EverywhereOrder[] = [];
 
-  /** @param declared of each group, as the node knows it. */
+  /** @param declared the resources of each group, as the node knows them. */
   constructor(
-    told: NodeLive['instances'],
+    reported: NodeLive['instances'],
     declared: ReadonlyMap<string, Resources>,
-    { times, obstacles }: { readonly times: ActionTimes; readonly obstacles: Obstacles },
+    times: ActionTimes,
+    preconditions: Preconditions,
   ) {
     this.#times = times;
-    this.#obstacles = obstacles;
+    this.#preconditions = preconditions;
     this.#wanted = new Map(declared);
-    for (const [group, { state, revision, restarts = 0, waits = false }] of Object.entries(told ?? {})) {
+    for (const [group, { state, revision, restarts = 0, waits = false }] of Object.entries(reported ?? {})) {
       const isUp = state === 'starting' || isServed(state);
       this.#instances.set(group, {
         state: isUp ? 'running' : state,
@@ -53,7 +56,7 @@ export class ModelInstances {
   }
 
   get busy(): boolean {
-    return this.#news.size > 0 || [...this.#instances.values()].some(({ endsAt }) => endsAt !== null);
+    return this.#unreported.size > 0 || [...this.#instances.values()].some(({ endsAt }) => endsAt !== null);
   }
 
   /** When the next start is over. */
@@ -61,7 +64,7 @@ export class ModelInstances {
     return Math.min(...[...this.#instances.values()].map(({ endsAt }) => endsAt ?? Number.POSITIVE_INFINITY));
   }
 
-  /** The groups that it serves. */
+  /** The groups that this node serves. */
   get serving(): readonly string[] {
     return [...this.#instances].flatMap(([group, { state }]) => (isServed(state) ? [group] : []));
   }
@@ -69,17 +72,17 @@ export class ModelInstances {
   reports(now: number): GroupReport[] {
     for (const [group, one] of this.#instances)
       if (one.endsAt !== null && one.endsAt <= now) this.#set(group, { ...one, state: 'running', endsAt: null });
-    return [...this.#news].flatMap((group): GroupReport[] => {
+    return [...this.#unreported].flatMap((group): GroupReport[] => {
       const one = this.#instances.get(group);
       if (one === undefined) return [];
       const { state, revision, restarts, waits } = one;
-      const told = { group, epoch: 0, state, forMs: 0, resources: [], restarts };
-      return [{ ...told, ...(revision === undefined ? {} : { revision }), ...(waits ? { waits } : {}) }];
+      const reported = { group, epoch: 0, state, forMs: 0, resources: [], restarts };
+      return [{ ...reported, ...(revision === undefined ? {} : { revision }), ...(waits ? { waits } : {}) }];
     });
   }
 
-  answered({ config, everywhere }: Reply, told: readonly GroupReport[], now: number): void {
-    for (const { group, epoch } of told) if (epoch === 0) this.#news.delete(group);
+  answered({ config, everywhere }: Reply, reported: readonly GroupReport[], now: number): void {
+    for (const { group, epoch } of reported) if (epoch === 0) this.#unreported.delete(group);
     if (config !== undefined) {
       this.#wanted.clear();
       for (const group of config.groups) if (group.everywhere === true) this.#wanted.set(group.name, group.resources);
@@ -93,7 +96,7 @@ export class ModelInstances {
     const is = this.#instances.get(group);
     const revision = newest ?? is?.revision;
     if (order === 'pause') return;
-    if (order === 'stop' || wanted === undefined || this.#obstacles.refuses(group)) {
+    if (order === 'stop' || wanted === undefined || this.#preconditions.refuses(group)) {
       if (is?.state === 'stopped' && is.revision === revision) return;
       const restarts = is?.restarts ?? 0;
       this.#set(group, { state: 'stopped', declared: undefined, revision, restarts, waits: false, endsAt: null });
@@ -117,6 +120,6 @@ export class ModelInstances {
 
   #set(group: string, instance: Instance): void {
     this.#instances.set(group, instance);
-    this.#news.add(group);
+    this.#unreported.add(group);
   }
 }

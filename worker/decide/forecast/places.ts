@@ -4,6 +4,7 @@
  */
 import type { Config } from '../../../schemas/document/config.ts';
 import { NEEDS_STEADY_MS } from '../../../schemas/limits.ts';
+import { RESOURCE_ABILITIES } from '../../../schemas/resources/index.ts';
 import * as abilities from '../../../schemas/wire/abilities.ts';
 import type { Copy } from '../../../schemas/wire/copies.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
@@ -13,7 +14,6 @@ import type { ClusterState } from '../model/state.ts';
 import { buildReply } from '../reply.ts';
 import { ActionTimes, Interruptions } from './interruptions.ts';
 import { ModelAgent } from './model-agent.ts';
-import { Obstacles } from './obstacles.ts';
 
 /** By group, the nodes that run it: none, its owner, or several of a group that runs everywhere. */
 export type Places = Readonly<Record<string, readonly string[]>>;
@@ -21,7 +21,7 @@ export type Places = Readonly<Record<string, readonly string[]>>;
 /** `down`: the node loses power while everything runs. `back`: it returns after that, and every `failback` has passed. */
 export type Scenario = 'up' | `down ${string}` | `back ${string}`;
 
-/** What people have ordered before the first group starts. */
+/** The operator's orders before the first group starts. */
 export interface Ordered {
   /** Groups. */
   readonly stopped?: readonly string[];
@@ -29,10 +29,11 @@ export interface Ordered {
   readonly standby?: readonly string[];
 }
 
-const ABILITIES = Object.values(abilities).flatMap((one) =>
+const AGENT_ABILITIES = Object.values(abilities).flatMap((one) =>
   typeof one === 'string' && one !== abilities.OLD_GUARD ? [one] : [],
 );
-/** Stands for every `failback`: how long it takes does not change where it leads. */
+const ABILITIES = [...new Set([...AGENT_ABILITIES, ...RESOURCE_ABILITIES])];
+/** Replaces every `failback` delay, whose length does not affect the final placement. */
 const FAILBACK_MS = 1_000;
 /** The time between two rounds of reports while something changes. */
 const BUSY_ROUND_MS = 50;
@@ -57,7 +58,7 @@ export function placesOf(config: Config, ordered: Ordered = {}): ReadonlyMap<Sce
 class HealthyCluster {
   readonly #config: Config;
   readonly #agents = new Map<string, ModelAgent>();
-  /** What a node tells until it is answered once. */
+  /** By node, the additional fields of its first report. */
   readonly #introductions = new Map<string, Partial<Report>>();
   #state: ClusterState;
   #now = BEGINNING;
@@ -82,40 +83,11 @@ class HealthyCluster {
   }
 
   boot(node: string): void {
-    const { timing } = this.#config;
-    const none = () => [];
-    const agent = new ModelAgent(
-      {
-        node,
-        incarnation: `boot-${++this.#boots}`,
-        agentVersion: 'model',
-        abilities: ABILITIES,
-        history: this.#state.durable.history,
-        revision: 0,
-        timing,
-        readyAt: 0,
-        epochsKnown: false,
-        leaving: false,
-        resources: new Map(),
-        promised: new Map(),
-        found: {},
-        instances: undefined,
-        obstacles: new Obstacles({
-          refusals: [],
-          hindered: [],
-          leftovers: [],
-          lacks: none,
-          unmet: none,
-          foretold: new Map(),
-        }),
-        backs: () => true,
-        told: new Map(),
-        ledger: new Interruptions(),
-        times: new ActionTimes(this.#state),
-      },
-      this.#now,
-    );
-    this.#agents.set(node, agent);
+    const { cluster, timing } = this.#config;
+    const state = emptyState(cluster, this.#state.durable.history, 'instance', this.#now);
+    const context = { state, backs: () => true, ledger: new Interruptions(), times: new ActionTimes(this.#state) };
+    const identity = { incarnation: `boot-${++this.#boots}`, agentVersion: 'model', abilities: ABILITIES };
+    this.#agents.set(node, new ModelAgent(node, context, this.#now, { identity, timing }));
     this.#introductions.set(node, { fuse: { kind: 'watchdog', timeoutMs: 1_000 }, copies: this.#copiesOf(node) });
   }
 
@@ -136,14 +108,14 @@ class HealthyCluster {
     return Object.fromEntries(Object.keys(this.#config.groups).map((group) => [group, nodesOf(group)]));
   }
 
-  /** All reports are decided before any is answered, so that no node gets a group for having been heard first. */
+  /** All reports are decided before any is answered, so that the order of the nodes does not affect placement. */
   #round(): void {
-    const heard = [...this.#agents.values()].map((agent) => {
+    const received = [...this.#agents.values()].map((agent) => {
       const report = { ...agent.report(this.#now), ...this.#introductions.get(agent.node) };
       return { agent, report, verdicts: this.#decide({ type: 'report', report }).verdicts };
     });
     this.#introductions.clear();
-    for (const { agent, report, verdicts } of heard)
+    for (const { agent, report, verdicts } of received)
       if (verdicts !== undefined)
         agent.answered(report, buildReply(this.#state, report, verdicts, this.#now), this.#now);
     this.#decide({ type: 'tick' });

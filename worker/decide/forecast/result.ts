@@ -9,9 +9,9 @@ import { timingOf } from '../leases/lease.ts';
 import { abstentionDelayMs, windowsOfGroups } from '../leases/outage-windows.ts';
 import { iso } from '../model/records.ts';
 import type { ClusterState } from '../model/state.ts';
-import type { Liveliness, WhatIf } from './assume.ts';
-import type { Entry, Interruptions } from './interruptions.ts';
-import { presentStatus } from './present.ts';
+import type { Liveness, WhatIf } from './assume.ts';
+import { presentStatus } from './assume.ts';
+import type { Downtime, Interruptions } from './interruptions.ts';
 
 export interface Ending {
   readonly whatIf: WhatIf;
@@ -19,13 +19,11 @@ export interface Ending {
   readonly after: ClusterState;
   readonly beganAt: number;
   readonly endedAt: number;
-  /**
-   * `settled`: nothing changes any more. `horizon`, `unfinished`: something still does, but the time or the work that a forecast may take is over.
-   */
+  /** `horizon` and `unfinished`: the cluster was still changing when the forecast reached its time or work limit. */
   readonly how: 'settled' | 'horizon' | 'unfinished';
-  readonly alive: ReadonlyMap<string, Liveliness>;
+  readonly alive: ReadonlyMap<string, Liveness>;
   readonly ledger: Interruptions;
-  /** If the coordinator goes away: the groups at that time, which of them go on, and why others do not. */
+  /** In a coordinator outage: the groups at its start, those that keep running, and why the others stop. */
   readonly outage:
     | {
         readonly shown: Status['groups'];
@@ -86,7 +84,7 @@ function absenceOf(
   };
 }
 
-/** The groups when the leases have run out, without a coordinator that grants new ones. */
+/** The status of the groups after the leases have expired, with no coordinator to grant new ones. */
 function withoutCoordinator(
   { shown, goesOn, ends }: NonNullable<Ending['outage']>,
   { durable }: ClusterState,
@@ -111,7 +109,9 @@ function withoutCoordinator(
 
 function groupOf(ending: Ending, name: string, before: Shown | undefined, after: Shown | undefined): SimulatedGroup {
   const entry = ending.ledger.entry(name);
-  const how = endOf(ending, name, before, after, entry);
+  const { durable } = ending.after;
+  const wanted = durable.groups[name]?.desired === 'started' && durable.config?.groups[name] !== undefined;
+  const how = endOf(before, wanted ? after : undefined, entry);
   const reason = after?.reason === undefined ? {} : { reason: after.reason };
   return {
     before: before === undefined ? null : { state: before.state, owner: before.owner },
@@ -122,23 +122,13 @@ function groupOf(ending: Ending, name: string, before: Shown | undefined, after:
   };
 }
 
-function endOf(
-  { after: state }: Ending,
-  name: string,
-  before: Shown | undefined,
-  after: Shown | undefined,
-  entry: Entry,
-): SimulatedEnd {
-  const wanted = after !== undefined && state.durable.groups[name]?.desired === 'started' && isConfigured(state, name);
-  if (!wanted) return before?.owner == null ? 'stays' : 'stops';
+/** @param after undefined if the group is not meant to run at the end. */
+function endOf(before: Shown | undefined, after: Shown | undefined, entry: Downtime): SimulatedEnd {
+  if (after === undefined) return before?.owner == null ? 'stays' : 'stops';
   if (!isServed(after.state)) return 'down';
   if (before === undefined || !isServed(before.state)) return 'starts';
   if (before.owner === after.owner) return entry.interrupted ? 'restarts' : 'stays';
   return entry.lastGrant?.cause === 'released' ? 'moves' : 'fails-over';
-}
-
-function isConfigured(state: ClusterState, group: string): boolean {
-  return state.durable.config?.groups[group] !== undefined;
 }
 
 const LISTED = 8;
@@ -150,18 +140,18 @@ function listed(names: readonly string[]): string {
 
 const seconds = (ms: number) => `${(ms / 1_000).toFixed(1)} s`;
 
-function starts({ startsKnown, startedMs }: Entry): string {
+function starts({ startsKnown, startedMs }: Downtime): string {
   return startsKnown ? `its starts, ${seconds(startedMs)} when last measured` : 'its starts, whose time is not known';
 }
 
-/** Waits that are shorter are those for the next message. */
-const TOLD_WAIT_MS = 100;
+/** A shorter wait is message latency, and is not mentioned. */
+const MIN_SHOWN_WAIT_MS = 100;
 
-/** The interruption where a group is stopped and started in order. */
-function stopAndStarts(entry: Entry): Interruption {
+/** The downtime of an orderly stop and start. */
+function stopAndStarts(entry: Downtime): Interruption {
   const { waitedMs, stoppedMs, startedMs, stopsKnown, startsKnown } = entry;
   const besidesMs = waitedMs - stoppedMs;
-  const wait = besidesMs < TOLD_WAIT_MS ? '' : `${seconds(besidesMs)} until a node can take it, `;
+  const wait = besidesMs < MIN_SHOWN_WAIT_MS ? '' : `${seconds(besidesMs)} until a node can take it, `;
   if (stopsKnown && startsKnown)
     return {
       interruptedMs: waitedMs + startedMs,
@@ -179,7 +169,7 @@ function interruptionOf(
   { whatIf, before, after }: Ending,
   name: string,
   how: SimulatedEnd,
-  entry: Entry,
+  entry: Downtime,
 ): Interruption {
   const notKnown = (interruption: string) => ({ interruptedMs: null, interruption });
   switch (how) {
@@ -214,7 +204,7 @@ function interruptionOf(
 
 function warningsOf(ending: Ending, groups: Simulation['groups'], after: Status['groups']): string[] {
   const { whatIf, before, alive, how } = ending;
-  const of = (verdict: Liveliness) => [...alive].filter(([, found]) => found === verdict).map(([name]) => name);
+  const of = (verdict: Liveness) => [...alive].filter(([, found]) => found === verdict).map(([name]) => name);
   const assumedLost = of('silent').filter((name) => !whatIf.down.includes(name));
   const assumedAlive = of('unheard').filter((name) => !whatIf.down.includes(name));
   return [
@@ -265,7 +255,7 @@ function notYetJoined({ whatIf, before }: Ending): string[] {
   return missing.map((name) => `${name} is named in the document, but has not joined`);
 }
 
-/** Warns of new resources that not all nodes have judged. */
+/** Warns of new resources that have not passed a preflight on every node. */
 function unknownPolicies({ whatIf, before }: Ending): string[] {
   const known = before.durable.config?.groups ?? {};
   const changed = Object.values(whatIf.config?.groups ?? {}).filter(({ name, on, resources }) => {
