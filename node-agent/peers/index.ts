@@ -1,4 +1,4 @@
-/** What the nodes of a cluster say to each other on their LAN. */
+/** Messages between the nodes of a cluster, on their LAN. */
 export { loadPeerKey } from './key.ts';
 export { Lan, type PeerSocket, udpSocket } from './lan.ts';
 export type { PeersOptions } from './socket.ts';

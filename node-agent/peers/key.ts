@@ -1,6 +1,6 @@
 /**
- * STATE_DIR/peer.key: what this node is known by among the agents of its cluster (X25519, PKCS8 PEM, 0600). It is on disk so that an
- * agent that starts again while the coordinator is away is still the one that its peers know.
+ * STATE_DIR/peer.key identifies this node to its peers (X25519, PKCS8 PEM, 0600). It is persistent, so that they still
+ * accept an agent that restarts during a coordinator outage.
  */
 import { createPublicKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { join } from 'node:path';
@@ -23,7 +23,7 @@ export async function loadPeerKey(stateDir: string): Promise<KeyObject> {
   return made;
 }
 
-/** The public half, raw, base64url (43 characters): as the coordinator passes it on. */
+/** The raw public key in base64url (43 characters), as the coordinator distributes it. */
 export function publicPeerKey(key: KeyObject): string {
   const { x } = createPublicKey(key).export({ format: 'jwk' });
   if (x === undefined) throw new TypeError('not an X25519 key');

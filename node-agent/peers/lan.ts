@@ -1,42 +1,31 @@
 /**
- * The exchange with the other nodes, as the loop sees it: where this node is found, whom it knows, questions and answers. What is known
- * of the peers is on disk, so that an agent that starts during an outage of the coordinator goes on asking and answering.
+ * The agent loop's interface to the other nodes. The peer list is persistent, so that an agent that starts during a
+ * coordinator outage can still exchange promises.
  */
-import type { KeyObject } from 'node:crypto';
-import type { KnownCoordinator, Peer, PeerAnswer, PeerAsk, PeerEndpoint } from '../../schemas/wire/peer.ts';
+import type { KnownCoordinator, PeerAsk, PeerEndpoint } from '../../schemas/wire/peer.ts';
 import type { Reply } from '../../schemas/wire/reply.ts';
 import type { Question } from '../leases/index.ts';
 import type { StateFile } from '../state/index.ts';
-import { type Clock, type Log, systemClock, type Timer, textOf } from '../system/index.ts';
-import { Peers, type PeersOptions } from './socket.ts';
+import { type Clock, systemClock, type Timer, textOf } from '../system/index.ts';
+import { Peers, type PeersOptions, type Verdict } from './socket.ts';
 
-/** Its own addresses are looked up again after this time. */
+/** How long this node's addresses are cached. */
 const ADDRESSES_MS = 10_000;
 const LISTEN_AGAIN_MS = 5_000;
 
 type KnownPeers = NonNullable<Reply['peers']>;
-type Verdict = Pick<PeerAnswer, 'promised' | 'refused' | 'abstained' | 'hears'>;
 
-/** What carries messages to the other nodes and back. */
+/** The transport to the other nodes. */
 export type PeerSocket = Pick<Peers, 'start' | 'close' | 'setPeers' | 'ask' | 'where' | 'endpoint' | 'lastHeard'>;
 
 export const udpSocket = (options: PeersOptions): PeerSocket => new Peers(options);
 
-export interface LanOptions {
-  readonly node: string;
-  readonly cluster: string;
-  readonly incarnation: string;
-  readonly key: KeyObject;
-  readonly listen: { readonly address?: string | undefined; readonly port: number };
+export interface LanOptions extends Omit<PeersOptions, 'bootMs' | 'onAsk'> {
   readonly files: Pick<StateFile, 'peers' | 'savePeers'>;
-  readonly log: Log;
-  /** Addresses that wander with a group: nobody is found by them. */
+  /** Addresses that move with a group, and so cannot identify a node. */
   readonly virtualAddresses: () => ReadonlySet<string>;
   readonly onAsk: (ask: PeerAsk) => void;
-  readonly onAnswer: (answer: PeerAnswer) => void;
-  readonly onWhere: PeersOptions['onWhere'];
-  readonly onThere: PeersOptions['onThere'];
-  /** How long until it tries again to listen, ms; 5,000. */
+  /** The retry interval after a failed bind. */
   readonly listenAgainMs?: number;
   readonly clock?: Clock;
   readonly socket?: (options: PeersOptions) => PeerSocket;
@@ -46,7 +35,7 @@ export class Lan {
   readonly #options: LanOptions;
   readonly #clock: Clock;
   readonly #peers: PeerSocket;
-  /** Questions of peers that the keeper is about to answer. */
+  /** Requests of peers that wait for the lease keeper's answer. */
   readonly #open = new Map<string, (verdict: Verdict) => void>();
   #known: KnownPeers | undefined;
   #isSaving = false;
@@ -56,7 +45,7 @@ export class Lan {
   #closed = false;
   #again: Timer | undefined;
   #endpoint: PeerEndpoint | null = null;
-  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  #refreshedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: LanOptions) {
     this.#options = options;
@@ -72,17 +61,14 @@ export class Lan {
     });
   }
 
-  /**
-   * Listens, with the peers that are on disk. Where it cannot listen (its address is not there yet, the port is taken), the node runs without
-   * promises, says so, and tries again.
-   */
+  /** Loads the peers and listens. If the bind fails, the node logs a warning, runs without promises, and retries. */
   async start(): Promise<void> {
     const saved = await this.#options.files.peers();
     if (saved !== undefined) this.#use(saved);
     await this.#listen(undefined);
   }
 
-  /** @param before what it failed by the last time, which is not said again. */
+  /** @param before the previous error, which is not logged again. */
   async #listen(before: string | undefined): Promise<void> {
     if (this.#closed) return;
     try {
@@ -100,30 +86,30 @@ export class Lan {
     }
   }
 
-  /** Version of the list that is worked by. */
+  /** The version of the peer list in use. */
   get version(): string | null {
     return this.#known?.version ?? null;
   }
 
-  /** Every other node that the coordinator has told of. */
+  /** The other nodes, according to the coordinator. */
   members(): string[] {
     return (this.#known?.list ?? []).map(({ node }) => node);
   }
 
-  /** Where this node is found; null while it does not listen. */
+  /** Where peers reach this node; null while it does not listen. */
   endpoint(): PeerEndpoint | null {
     if (!this.#listens) return null;
-    if (this.#clock.bootMs() < this.#lookedAtMs + ADDRESSES_MS) return this.#endpoint;
-    this.#lookedAtMs = this.#clock.bootMs();
+    if (this.#clock.bootMs() < this.#refreshedAtMs + ADDRESSES_MS) return this.#endpoint;
+    this.#refreshedAtMs = this.#clock.bootMs();
     this.#endpoint = this.#peers.endpoint(this.#options.virtualAddresses());
     return this.#endpoint;
   }
 
-  /** How long ago each peer was last heard, ms; null: not since this agent started. */
+  /** The age of each peer's last message, ms; null if there was none since this agent started. */
   heard(): Record<string, number | null> {
     const nowMs = this.#clock.bootMs();
     return Object.fromEntries(
-      (this.#known?.list ?? []).map(({ node }) => {
+      this.members().map((node) => {
         const atMs = this.#peers.lastHeard(node);
         return [node, atMs === undefined ? null : nowMs - atMs];
       }),
@@ -135,7 +121,7 @@ export class Lan {
     return this.#known?.list.find((peer) => peer.host === host)?.node;
   }
 
-  /** C3: a list counts once it is on disk, so the next agent has no earlier one than was reported. The coordinator repeats it until then. */
+  /** C3: a list is saved before use, so a restart cannot revert a reported version. Until then it is sent again. */
   async learn(peers: KnownPeers): Promise<void> {
     if (peers.version === this.version || this.#isSaving) return;
     this.#isSaving = true;
@@ -154,12 +140,12 @@ export class Lan {
     this.#peers.ask(to, { ...body, leases: [...leases] });
   }
 
-  /** Asks every peer for a later coordinator than this. */
+  /** Asks every peer whether it knows a newer coordinator. */
   where(knows: KnownCoordinator): void {
     this.#peers.where(knows);
   }
 
-  /** @param verdict undefined: there is none, nothing is answered. */
+  /** @param verdict undefined drops the request without an answer. */
   answer(to: string, id: string, verdict: Verdict | undefined): void {
     const name = nameOf(to, id);
     const answer = this.#open.get(name);
@@ -175,10 +161,8 @@ export class Lan {
 
   #use(peers: KnownPeers): void {
     this.#known = peers;
-    this.#peers.setPeers(peers.list satisfies readonly Peer[]);
+    this.#peers.setPeers(peers.list);
   }
 }
 
-function nameOf(peer: string, id: string): string {
-  return `${peer} ${id}`;
-}
+const nameOf = (peer: string, id: string) => `${peer} ${id}`;

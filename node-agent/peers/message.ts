@@ -1,6 +1,6 @@
 /**
- * A message between agents as a datagram, and back (schemas/wire/peer.ts has the format). What comes in is the network's word until its MAC
- * is right: up to there only its length, its first bytes and the name of its sender are looked at.
+ * Encodes and decodes peer datagrams (schemas/wire/peer.ts has the format). Until its MAC is verified a datagram is
+ * untrusted: only its length, its first bytes and its sender's name are read.
  */
 import { createHmac, createSecretKey, hkdfSync, type KeyObject, timingSafeEqual } from 'node:crypto';
 import { MAX_NAME_LENGTH, MAX_PEER_MESSAGE_BYTES } from '../../schemas/limits.ts';
@@ -11,15 +11,15 @@ import { parseJson, textOf } from '../system/index.ts';
 const MAGIC = Buffer.from(PEER_MAGIC, 'latin1');
 const MAC_BYTES = 32;
 const BODY_AT = MAGIC.length + MAC_BYTES;
-/** How every body begins: the sender's name follows, and a quotation mark, since a name has no character that JSON escapes. */
+/** The prefix of every body. The sender's name follows verbatim, because JSON escapes no character of a name. */
 const BODY_BEGIN = Buffer.from('{"from":"', 'latin1');
 const NAME_AT = BODY_AT + BODY_BEGIN.length;
 const QUOTATION_MARK = 0x22;
 
-/** Why a datagram is worth nothing. */
+/** Why a datagram is rejected. */
 export type Undecodable =
   | 'too-long'
-  /** Not of this format; or authentic, and not of the schema. */
+  /** The format is wrong, or an authentic body violates the schema. */
   | 'malformed'
   /** Sent by this node itself: an address of a peer is one of its own. */
   | 'own'
@@ -29,20 +29,20 @@ export type Undecodable =
   /** Authentic, and not for this node. */
   | 'misdirected';
 
-/** The key that two nodes share cannot be had from what is said to be the other one's public key. */
+/** No shared key can be derived from the peer's public key. */
 export class PeerKeyError extends Error {
+  override name = 'PeerKeyError';
   constructor(node: string, why: string) {
     super(
       `the public key of ${node} cannot be used (${why}), so no promises are exchanged with it; remove peer.key in its state directory and start its agent again`,
     );
-    this.name = 'PeerKeyError';
   }
 }
 
 /**
- * The key that messages between two nodes of a cluster are authenticated with: the same for both, and no other pair's.
- * @param theirs raw X25519 public key, base64url.
- * @throws {PeerKeyError} for what is no public key, and for a point of low order, whose secret everybody knows.
+ * Derives the key that authenticates messages between two nodes. It is symmetric and unique to the pair.
+ * @param other its `key` is a raw X25519 public key in base64url.
+ * @throws {PeerKeyError} for an invalid key, and for a low-order point, which yields a known secret.
  */
 export function pairKey(
   own: { readonly key: KeyObject; readonly cluster: string; readonly node: string },
@@ -59,7 +59,7 @@ export function pairKey(
   return createSecretKey(Buffer.from(hkdfSync('sha256', secret, '', info, MAC_BYTES)));
 }
 
-/** @throws {RangeError} for a message longer than a datagram may be: with leases of the number that the schema allows there is none. */
+/** @throws {RangeError} if the message exceeds a datagram, which takes more leases than the schema allows. */
 export function encode(message: PeerMessage, key: KeyObject): Buffer {
   const { from, ...rest } = message;
   const body = Buffer.from(JSON.stringify({ from, ...rest }));
@@ -72,7 +72,7 @@ export function encode(message: PeerMessage, key: KeyObject): Buffer {
 }
 
 /**
- * @param keyOf the key shared with a peer; undefined for a name that is none of a peer.
+ * @param keyOf the key shared with a peer; undefined for an unknown name.
  * @returns a message that a peer wrote to this node; never throws.
  */
 export function decode(
@@ -90,12 +90,12 @@ export function decode(
   // mutant: mac
   if (!timingSafeEqual(datagram.subarray(MAGIC.length, BODY_AT), macOf(body, key))) return { problem: 'forged' };
   const parsed = peerMessageSchema.safeParse(parseJson(body.toString('utf8')));
-  // a JSON object may name a key twice: what counts is the name that the key belongs to
+  // JSON allows a second `from`; only the name that selected the key is authenticated
   if (!parsed.success || parsed.data.from !== sender) return { problem: 'malformed' }; // mutant: direction/sender
   return parsed.data.to === node ? { message: parsed.data } : { problem: 'misdirected' }; // mutant: direction
 }
 
-/** Whom the datagram says that it is from; undefined if it does not begin as one of this format does. */
+/** The claimed sender; undefined if the datagram's prefix is wrong. */
 function senderNamed(datagram: Buffer): string | undefined {
   if (datagram.length <= NAME_AT) return undefined;
   if (MAGIC.compare(datagram, 0, MAGIC.length) !== 0) return undefined;

@@ -1,4 +1,4 @@
-/** The sequences that were heard of one sender, as the anti-replay window of IPsec keeps them. */
+/** The sequence numbers received from one sender, like the anti-replay window of IPsec. */
 
 /**
  * How far a sequence may be behind the highest one: 100 ms of its sender's clock. An owner asks a voter for its leases in several messages at once, and
@@ -7,19 +7,19 @@
 export const REPLAY_WINDOW = 100_000;
 
 export class ReplayWindow {
-  /** Those within the window. */
-  readonly #heard = new Set<number>();
+  /** The received numbers within the window. */
+  readonly #received = new Set<number>();
   #highest = Number.NEGATIVE_INFINITY;
 
-  /** True if the sequence was heard before, or is too old to tell. */
+  /** True if the number was received before, or is older than the window. */
   has(sequence: number): boolean {
-    return this.#isTooOld(sequence) || this.#heard.has(sequence);
+    return this.#isTooOld(sequence) || this.#received.has(sequence);
   }
 
   add(sequence: number): void {
     this.#highest = Math.max(this.#highest, sequence);
-    this.#heard.add(sequence);
-    for (const one of this.#heard) if (this.#isTooOld(one)) this.#heard.delete(one);
+    this.#received.add(sequence);
+    for (const one of this.#received) if (this.#isTooOld(one)) this.#received.delete(one);
   }
 
   #isTooOld(sequence: number): boolean {

@@ -3,9 +3,9 @@ import { beforeEach, describe, it } from 'node:test';
 import { REPLAY_WINDOW } from './replay-window.ts';
 import {
   type AskBody,
-  HeardAsks,
   MAX_INCARNATIONS,
   MAX_OUTSTANDING,
+  RequestFilter,
   SESSION_MS,
   SentAsks,
   SILENT_MS,
@@ -14,78 +14,78 @@ import {
 const START = 1_000_000;
 
 describe('a question that is heard', () => {
-  let heard: HeardAsks;
+  let heard: RequestFilter;
   let now: number;
   beforeEach(() => {
     let drawn = 0;
-    heard = new HeardAsks(() => `s${++drawn}`, START);
+    heard = new RequestFilter(() => `s${++drawn}`, START);
     now = START;
   });
-  const hear = (sequence: number, changes: { session?: string | null; from?: string; incarnation?: string } = {}) =>
-    heard.hear({ from: 'alice', incarnation: 'alice-1', session: heard.session(now), ...changes, sequence }, now);
+  const receive = (sequence: number, changes: { session?: string | null; from?: string; incarnation?: string } = {}) =>
+    heard.receive({ from: 'alice', incarnation: 'alice-1', session: heard.session(now), ...changes, sequence }, now);
 
   it('is fresh once; then neither it nor what was sent long before it is', () => {
-    assert.equal(hear(5), 'fresh');
-    assert.equal(hear(5), 'replayed');
-    assert.equal(hear(6 + REPLAY_WINDOW), 'fresh');
-    assert.equal(hear(5), 'replayed');
-    assert.equal(hear(6), 'replayed');
+    assert.equal(receive(5), 'fresh');
+    assert.equal(receive(5), 'replayed');
+    assert.equal(receive(6 + REPLAY_WINDOW), 'fresh');
+    assert.equal(receive(5), 'replayed');
+    assert.equal(receive(6), 'replayed');
   });
 
   it('is fresh once also if another of the same moment has overtaken it', () => {
     assert.deepEqual(
-      [7, 5, 6, 5, 6, 7].map((sequence) => hear(sequence)),
+      [7, 5, 6, 5, 6, 7].map((sequence) => receive(sequence)),
       ['fresh', 'fresh', 'fresh', 'replayed', 'replayed', 'replayed'],
     );
   });
 
   it('is counted for each peer and each incarnation by itself', () => {
-    assert.equal(hear(5), 'fresh');
-    assert.equal(hear(1, { incarnation: 'alice-2' }), 'fresh');
-    assert.equal(hear(1, { from: 'carol' }), 'fresh');
-    assert.equal(hear(5), 'replayed');
+    assert.equal(receive(5), 'fresh');
+    assert.equal(receive(1, { incarnation: 'alice-2' }), 'fresh');
+    assert.equal(receive(1, { from: 'carol' }), 'fresh');
+    assert.equal(receive(5), 'replayed');
   });
 
   it('of no session or another one is unheard, and leaves no trace', () => {
-    assert.equal(hear(9, { session: null }), 'unheard');
-    assert.equal(hear(9, { session: 'other' }), 'unheard');
-    assert.equal(hear(1), 'fresh');
+    assert.equal(receive(9, { session: null }), 'unheard');
+    assert.equal(receive(9, { session: 'other' }), 'unheard');
+    assert.equal(receive(1), 'fresh');
   });
 
   it('that is no newer gets no answer in any session: what was recorded makes nobody speak', () => {
-    assert.equal(hear(5), 'fresh');
-    assert.equal(hear(5, { session: null }), 'replayed');
+    assert.equal(receive(5), 'fresh');
+    assert.equal(receive(5, { session: null }), 'replayed');
   });
 
   it('from one incarnation too many makes everything before it worthless', () => {
     const before = heard.session(now);
-    for (let n = 1; n <= MAX_INCARNATIONS; n++) assert.equal(hear(n, { incarnation: `alice-${n}` }), 'fresh');
-    assert.equal(hear(99, { incarnation: 'alice-17' }), 'unheard');
+    for (let n = 1; n <= MAX_INCARNATIONS; n++) assert.equal(receive(n, { incarnation: `alice-${n}` }), 'fresh');
+    assert.equal(receive(99, { incarnation: 'alice-17' }), 'unheard');
     assert.notEqual(heard.session(now), before);
-    assert.equal(hear(1, { incarnation: 'alice-1', session: before }), 'unheard');
-    assert.equal(hear(99, { incarnation: 'alice-17' }), 'fresh');
+    assert.equal(receive(1, { incarnation: 'alice-1', session: before }), 'unheard');
+    assert.equal(receive(99, { incarnation: 'alice-17' }), 'fresh');
   });
 
   it('from one incarnation too many ends also the session before, for those that were on their way', () => {
     const before = heard.session(now);
     now += SESSION_MS;
     heard.session(now);
-    for (let n = 1; n <= MAX_INCARNATIONS; n++) assert.equal(hear(n, { incarnation: `alice-${n}` }), 'fresh');
-    hear(99, { incarnation: 'alice-17' });
-    assert.equal(hear(100, { incarnation: 'alice-17', session: before }), 'unheard');
+    for (let n = 1; n <= MAX_INCARNATIONS; n++) assert.equal(receive(n, { incarnation: `alice-${n}` }), 'fresh');
+    receive(99, { incarnation: 'alice-17' });
+    assert.equal(receive(100, { incarnation: 'alice-17', session: before }), 'unheard');
   });
 
   it('from recordings of any number of incarnations does not end the session', () => {
     const session = heard.session(now);
-    for (let n = 0; n < 100; n++) hear(n, { incarnation: `old-${n}`, session: 'before' });
+    for (let n = 0; n < 100; n++) receive(n, { incarnation: `old-${n}`, session: 'before' });
     assert.equal(heard.session(now), session);
   });
 
   it('of a peer that was removed and came back has to name another session', () => {
     const before = heard.session(now);
-    assert.equal(hear(5), 'fresh');
+    assert.equal(receive(5), 'fresh');
     heard.forget('alice', now);
-    assert.equal(hear(5, { session: before }), 'unheard');
+    assert.equal(receive(5, { session: before }), 'unheard');
     const session = heard.session(now);
     heard.forget('carol', now);
     assert.equal(heard.session(now), session, 'nothing was known of carol');
@@ -95,23 +95,23 @@ describe('a question that is heard', () => {
     const session = heard.session(now);
     now = START + SESSION_MS;
     assert.notEqual(heard.session(now), session, 'another is told');
-    assert.equal(hear(1, { session }), 'fresh', 'a question may have been on its way');
+    assert.equal(receive(1, { session }), 'fresh', 'a question may have been on its way');
     now = START + 2 * SESSION_MS - 1;
-    assert.equal(hear(2, { session }), 'fresh');
+    assert.equal(receive(2, { session }), 'fresh');
     now += 1;
-    assert.equal(hear(3, { session }), 'unheard');
+    assert.equal(receive(3, { session }), 'unheard');
   });
 
   it('that was held back while nothing else was heard is worth nothing either', () => {
     const session = heard.session(now);
     now = START + 2 * SESSION_MS;
-    assert.equal(hear(1, { session }), 'unheard');
+    assert.equal(receive(1, { session }), 'unheard');
   });
 
   it('is a replay also in a later session', () => {
-    assert.equal(hear(5), 'fresh');
+    assert.equal(receive(5), 'fresh');
     now += SESSION_MS;
-    assert.equal(hear(5), 'replayed');
+    assert.equal(receive(5), 'replayed');
   });
 });
 

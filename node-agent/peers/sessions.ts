@@ -1,10 +1,10 @@
 /**
- * Which of the authentic messages between agents are new. Whoever has the LAN can record what is said on it, hold it back and say it
- * again; an old question must not bind a voter again, and an old answer must not extend a lease.
+ * Replay protection for peer messages. An attacker on the LAN can record, delay and repeat them. An old request must
+ * not bind a voter again, and an old answer must not extend a lease.
  *
- * A question counts if it names the session of the one asked and a sequence that is new and recent for that incarnation. An answer
- * counts if it names a question that waits for one, once. Whoever forgets what it has heard draws a new session, in which no question
- * was ever asked. Clocks of two hosts are not compared.
+ * A request is accepted if it names the receiver's session and a new, recent sequence number of its incarnation. An
+ * answer is accepted once, for a pending request. A receiver that discards its windows starts a new session. The clocks
+ * of two hosts are never compared.
  */
 import type { PeerAnswer, PeerAsk } from '../../schemas/wire/peer.ts';
 import { ReplayWindow } from './replay-window.ts';
@@ -12,39 +12,38 @@ import { ReplayWindow } from './replay-window.ts';
 /** Incarnations that are remembered of one peer. */
 export const MAX_INCARNATIONS = 16;
 /**
- * A session is told to those who ask for so long, and accepted for twice that: a question that somebody held back is worth nothing
- * afterwards, or it would keep a voter from taking over for a dead owner. Longer than the pause between two questions, so that they go on
- * without an extra message.
+ * A session is advertised for this long and accepted for twice as long. After that, a delayed request cannot keep a
+ * voter from replacing a dead owner. It exceeds the request interval, so that rotation costs no extra message.
  */
 export const SESSION_MS = 10_000;
-/** Questions to one peer that wait for an answer; beyond it the oldest is forgotten. 20 for all groups, every renewal, for several leases. */
+/** Pending requests per peer; the oldest is dropped. A renewal of all groups takes 20, each for several leases. */
 export const MAX_OUTSTANDING = 256;
-/** A peer that takes longer than this to answer is tried at all of its addresses: it may have gone from the one. */
+/** A peer that takes longer to answer is tried at all its addresses, because its last one may be gone. */
 export const SILENT_MS = 100;
 
-/** What an authentic question is worth: `unheard` ones are told the session, and nothing else. */
-export type Hearing = 'fresh' | 'unheard' | 'replayed';
+/** An `unheard` request names no open session. Its answer carries the current session and nothing else. */
+export type Freshness = 'fresh' | 'unheard' | 'replayed';
 
 interface Session {
   readonly id: string;
   readonly drawnMs: number;
 }
 
-/** Of the one who is asked. */
-export class HeardAsks {
+/** The replay filter for incoming requests. */
+export class RequestFilter {
   readonly #draw: () => string;
   /** By peer and incarnation. */
   readonly #windows = new Map<string, Map<string, ReplayWindow>>();
   #current: Session;
   #before: Session | undefined;
 
-  /** @param draw a session that nobody can guess and that never was before. */
+  /** @param draw returns a unique, unguessable session id. */
   constructor(draw: () => string, nowMs: number) {
     this.#draw = draw;
     this.#current = { id: draw(), drawnMs: nowMs };
   }
 
-  /** What is told to those who ask. */
+  /** The session to advertise in answers. */
   session(nowMs: number): string {
     if (nowMs >= this.#current.drawnMs + SESSION_MS) {
       this.#before = this.#current;
@@ -53,25 +52,25 @@ export class HeardAsks {
     return this.#current.id;
   }
 
-  /** Only a fresh question leaves a trace here: recordings from before cannot push out what is known. */
-  hear(ask: Pick<PeerAsk, 'from' | 'incarnation' | 'sequence' | 'session'>, nowMs: number): Hearing {
-    const heard = this.#windows.get(ask.from) ?? new Map<string, ReplayWindow>();
-    const window = heard.get(ask.incarnation) ?? new ReplayWindow();
+  /** Only a fresh request is recorded, so that replays cannot evict a window. */
+  receive(ask: Pick<PeerAsk, 'from' | 'incarnation' | 'sequence' | 'session'>, nowMs: number): Freshness {
+    const windows = this.#windows.get(ask.from) ?? new Map<string, ReplayWindow>();
+    const window = windows.get(ask.incarnation) ?? new ReplayWindow();
     if (window.has(ask.sequence)) return 'replayed'; // mutant: replayed-ask
     if (!this.#isOpen(ask.session, nowMs)) return 'unheard'; // mutant: replayed-ask/session
-    if (!heard.has(ask.incarnation) && heard.size >= MAX_INCARNATIONS) {
-      this.#startAnew(nowMs);
+    if (!windows.has(ask.incarnation) && windows.size >= MAX_INCARNATIONS) {
+      this.#reset(nowMs);
       return 'unheard';
     }
     window.add(ask.sequence);
-    heard.set(ask.incarnation, window);
-    this.#windows.set(ask.from, heard);
+    windows.set(ask.incarnation, window);
+    this.#windows.set(ask.from, windows);
     return 'fresh';
   }
 
-  /** A node that is no peer any more. Should it be one again, what was recorded of it is worth nothing. */
+  /** Removes a peer. If it rejoins, recordings of its old requests stay invalid. */
   forget(peer: string, nowMs: number): void {
-    if (this.#windows.has(peer)) this.#startAnew(nowMs); // mutant: replayed-ask/forgotten
+    if (this.#windows.has(peer)) this.#reset(nowMs); // mutant: replayed-ask/forgotten
   }
 
   #isOpen(session: string | null, nowMs: number): boolean {
@@ -79,46 +78,46 @@ export class HeardAsks {
     return [this.#current, this.#before].some((one) => one?.id === session && nowMs < one.drawnMs + 2 * SESSION_MS);
   }
 
-  #startAnew(nowMs: number): void {
+  #reset(nowMs: number): void {
     this.#windows.clear();
     this.#before = undefined; // mutant: replayed-ask/incarnations
     this.#current = { id: this.#draw(), drawnMs: nowMs }; // mutant: replayed-ask/incarnations#2
   }
 }
 
-/** What is asked; who asks whom, and what makes it new, is added for every message. */
+/** A request without the addressing and the replay stamp, which are added to each message. */
 export type AskBody = Pick<PeerAsk, 'id' | 'leaseMs' | 'leases' | 'abstain' | 'free'>;
 
 interface Outstanding {
   readonly body: AskBody;
   readonly sentMs: number;
-  /** `repeated`: with the right session, once; `answered`: only so that further answers to its copies are known for what they are. */
+  /** `repeated`: sent once more, with the right session. `answered`: kept to recognise duplicate answers. */
   state: 'waiting' | 'repeated' | 'answered';
 }
 
-/** What an authentic answer is worth. */
-export type Worth =
+/** The classification of an authentic answer. */
+export type AnswerKind =
   | { readonly is: 'answer' }
-  /** The question was not heard: it is to be asked again, in the session that is known now. */
+  /** The request had the wrong session. It has to be sent again with the one just learned. */
   | { readonly is: 'again'; readonly body: AskBody }
-  /** To a question that has been answered, or asked again, already. */
+  /** A duplicate: the request has already been answered or repeated. */
   | { readonly is: 'spare' }
   | { readonly is: 'unasked' };
 
-interface Asked {
-  /** As it last told. */
+interface PeerRequests {
+  /** The session that the peer last advertised. */
   session: string | null;
   readonly outstanding: Map<string, Outstanding>;
-  /** When it was asked first since it last answered. */
+  /** The time of the first request since the peer's last answer. */
   unansweredMs: number | undefined;
 }
 
-/** Of the one who asks. */
+/** Matches answers to outgoing requests. */
 export class SentAsks {
-  readonly #peers = new Map<string, Asked>();
+  readonly #peers = new Map<string, PeerRequests>();
   #sequence = 0;
 
-  /** A question is about to leave. */
+  /** Records a request before it is sent. */
   sent(to: string, body: AskBody, nowMs: number): void {
     const asked = this.#peers.get(to) ?? { session: null, outstanding: new Map(), unansweredMs: undefined };
     this.#peers.set(to, asked);
@@ -131,21 +130,21 @@ export class SentAsks {
   }
 
   /**
-   * What makes the next message to a peer new: every copy of a question needs its own. The sequence grows also over a restart of the
-   * agent within an incarnation, since the clock has moved on by more microseconds than messages were sent.
+   * The replay stamp of the next message; each copy of a request needs its own. The sequence also grows across an agent
+   * restart within an incarnation, because more microseconds pass than messages are sent.
    */
   stamp(to: string, nowMs: number): Pick<PeerAsk, 'sequence' | 'session'> {
     this.#sequence = Math.max(this.#sequence + 1, nowMs * 1_000); // mutant: replayed-ask/sequence
     return { sequence: this.#sequence, session: this.#peers.get(to)?.session ?? null };
   }
 
-  /** Has the peer left a question unanswered for longer than an answer takes? */
+  /** True if an answer of the peer is overdue. */
   isSilent(peer: string, nowMs: number): boolean {
     const sinceMs = this.#peers.get(peer)?.unansweredMs;
     return sinceMs !== undefined && nowMs - sinceMs >= SILENT_MS;
   }
 
-  onAnswer(answer: Pick<PeerAnswer, 'id' | 'from' | 'session' | 'unheard'>, nowMs: number): Worth {
+  onAnswer(answer: Pick<PeerAnswer, 'id' | 'from' | 'session' | 'unheard'>, nowMs: number): AnswerKind {
     const asked = this.#peers.get(answer.from);
     const question = asked?.outstanding.get(answer.id); // mutant: replayed-answer/peer
     if (asked === undefined || question === undefined) return { is: 'unasked' };

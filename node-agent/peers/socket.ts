@@ -1,12 +1,13 @@
 /**
- * How agents reach each other: one UDP socket that delivers authentic, new messages and does nothing else. What a message asks for or is
- * worth, the lease keeper knows (protocol.md O2, P1).
+ * The UDP socket between agents. It only delivers authentic, fresh messages; the lease keeper interprets them
+ * (protocol.md O2, P1).
  *
- * What cannot be authenticated is dropped without an answer, and nobody can make this node send more than was sent to it.
+ * Unauthenticated datagrams get no answer, and the socket cannot be used for traffic amplification.
  */
 import { type KeyObject, randomBytes, randomUUID } from 'node:crypto';
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram';
-import { isIP, SocketAddress } from 'node:net';
+import { once } from 'node:events';
+import { isIP } from 'node:net';
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
 import type {
   KnownCoordinator,
@@ -18,37 +19,37 @@ import type {
   PeerThere,
   PeerWhere,
 } from '../../schemas/wire/peer.ts';
-import { errnoOf, type Log, textAt, textOf } from '../system/index.ts';
+import { canonicalAddress, errnoOf, isLinkLocal, type Log, textAt, textOf } from '../system/index.ts';
 import { publicPeerKey } from './key.ts';
 import { decode, encode, pairKey, type Undecodable } from './message.ts';
-import { type AskBody, HeardAsks, SentAsks } from './sessions.ts';
+import { type AskBody, RequestFilter, SentAsks } from './sessions.ts';
 
 /** As many as schemas/wire/peer.ts allows. */
 const MAX_ADDRESSES = 8;
-/** Between two lines about the same trouble. */
-const SAY_AGAIN_MS = 60_000;
+/** The minimum time between two warnings of one kind. */
+const WARN_INTERVAL_MS = 60_000;
 
 export type Verdict = Pick<PeerAnswer, 'promised' | 'refused' | 'abstained' | 'hears'>;
 
 export interface PeersOptions {
   readonly node: string;
   readonly cluster: string;
-  /** Of this agent: a message of its own incarnation never has the sequence of an earlier one. */
+  /** This agent's incarnation, within which no sequence number repeats. */
   readonly incarnation: string;
   /** X25519 private key. */
   readonly key: KeyObject;
-  /** No address: every one that this host has. Port 0: any free one. */
+  /** Without an address, listens on all. Port 0 picks a free port. */
   readonly listen: { readonly address?: string | undefined; readonly port: number };
   /** CLOCK_BOOTTIME, whole ms. */
   readonly bootMs: () => number;
   readonly log: Log;
-  /** An authentic and new question. Answered now or later, or not at all; the answer goes where the question came from. */
+  /** An authentic, fresh request. `answer` replies to its source address, and may be called later or never. */
   readonly onAsk: (ask: PeerAsk, answer: (verdict: Verdict) => void) => void;
-  /** The first authentic answer to a question of this agent that is no older than its lease. */
+  /** The first authentic answer to a request, if it arrives within the lease time. */
   readonly onAnswer: (answer: PeerAnswer) => void;
-  /** A peer asks for a later coordinator than this. @returns the one that this node hears, if it is. */
+  /** A peer asks for a newer coordinator. @returns the one that this node is in contact with, if it is newer. */
   readonly onWhere: (knows: KnownCoordinator) => KnownCoordinator | undefined;
-  /** A peer has heard a later coordinator than this node: its first answer to the last question. */
+  /** A peer's first answer to the last `where` request: it knows a newer coordinator. */
   readonly onThere: (from: string, knows: KnownCoordinator) => void;
 }
 
@@ -78,11 +79,11 @@ function explain(code: string, port: number, cause: unknown): string {
   }
 }
 
-/** Why something that arrived was not delivered. */
+/** Why a datagram was not delivered. */
 export type Dropped = Undecodable | 'replayed' | 'spare' | 'unasked';
 
-/** Those left out happen where nothing is wrong: copies of one message that went to several addresses. */
-const WORDS: Readonly<Partial<Record<Dropped, string>>> = {
+/** The other reasons are not logged: they are normal when a message goes to several addresses. */
+const DROP_MESSAGES: Readonly<Partial<Record<Dropped, string>>> = {
   'too-long': 'longer than a message may be',
   malformed: 'no message of this format',
   'unknown-sender': 'from no node that this one knows as a peer',
@@ -99,12 +100,12 @@ interface Source {
 
 interface KnownPeer {
   readonly peer: Peer;
-  /** Undefined: its public key cannot be used, so that it can say nothing and is not asked. */
+  /** Undefined if the peer's public key is unusable. No messages are exchanged with it then. */
   readonly key: KeyObject | undefined;
-  /** Where its last message that was authentic and new came from, and when. */
-  heard: (Source & { readonly atMs: number }) | undefined;
-  /** How often all of its addresses were tried: each time another is the first. */
-  turns: number;
+  /** The source and time of the last authentic, fresh message. */
+  lastContact: (Source & { readonly atMs: number }) | undefined;
+  /** Counts the sends to all addresses, to rotate which is first. */
+  rotation: number;
 }
 
 type Family = 'IPv4' | 'IPv6' | 'both';
@@ -112,11 +113,11 @@ type Family = 'IPv4' | 'IPv6' | 'both';
 export class Peers {
   readonly #options: PeersOptions;
   readonly #known = new Map<string, KnownPeer>();
-  readonly #heardAsks: HeardAsks;
+  readonly #requestFilter: RequestFilter;
   readonly #sentAsks = new SentAsks();
   readonly #dropped = new Map<Dropped, number>();
-  readonly #said = new Map<string, { readonly atMs: number; count: number }>();
-  /** The last question for a later coordinator, and who has not answered it. */
+  readonly #warned = new Map<string, { readonly atMs: number; count: number }>();
+  /** The last `where` request, and the peers that have not answered it. */
   #where: { readonly id: string; readonly open: Set<string> } | undefined;
   #socket: Socket | undefined;
   #closed = false;
@@ -124,10 +125,10 @@ export class Peers {
 
   constructor(options: PeersOptions) {
     this.#options = options;
-    this.#heardAsks = new HeardAsks(() => randomBytes(16).toString('base64url'), options.bootMs());
+    this.#requestFilter = new RequestFilter(() => randomBytes(16).toString('base64url'), options.bootMs());
   }
 
-  /** Listens. @throws {PeerListenError} when that is not possible; it may be tried again, and until then nothing is heard and nothing sent. */
+  /** Binds the socket. @throws {PeerListenError}; nothing is sent or received until a retry succeeds. */
   async start(): Promise<void> {
     const { listen } = this.#options;
     try {
@@ -137,10 +138,10 @@ export class Peers {
     }
     if (this.#closed) return this.close();
     this.#socket.on('message', (datagram, source) => this.#onDatagram(datagram, source));
-    this.#socket.on('error', (error) => this.#say('socket', `the socket to the other nodes: ${textOf(error)}`));
+    this.#socket.on('error', (error) => this.#warn('socket', `the socket to the other nodes: ${textOf(error)}`));
   }
 
-  /** For good. */
+  /** Closes the socket permanently. */
   close(): void {
     this.#closed = true;
     const socket = this.#socket;
@@ -148,20 +149,20 @@ export class Peers {
     socket?.close();
   }
 
-  /** Whom this node speaks with from now on; everybody else is not heard. What is known of those that stay is kept. */
+  /** Replaces the accepted peers. Those that remain keep their state. */
   setPeers(peers: readonly Peer[]): void {
     const { node } = this.#options;
     const others = new Map(peers.filter((peer) => peer.node !== node).map((peer) => [peer.node, peer]));
     for (const [name, { peer }] of this.#known) {
       if (others.get(name)?.key === peer.key) continue;
       this.#known.delete(name); // mutant: peers-only
-      this.#heardAsks.forget(name, this.#options.bootMs());
+      this.#requestFilter.forget(name, this.#options.bootMs());
       this.#sentAsks.forget(name);
-      this.#said.delete(`send ${name}`);
+      this.#warned.delete(`send ${name}`);
     }
     for (const [name, peer] of others) {
-      const { key = this.#keyOf(peer), heard, turns = 0 } = this.#known.get(name) ?? {};
-      this.#known.set(name, { peer, key, heard, turns });
+      const { key = this.#keyOf(peer), lastContact, rotation = 0 } = this.#known.get(name) ?? {};
+      this.#known.set(name, { peer, key, lastContact, rotation });
     }
   }
 
@@ -178,7 +179,7 @@ export class Peers {
     for (const target of targets) this.#sendAsk(to, body, target, nowMs);
   }
 
-  /** Asks every peer for a later coordinator than this. */
+  /** Asks every peer whether it knows a newer coordinator. */
   where(knows: KnownCoordinator): void {
     const { node: from } = this.#options;
     const id = randomUUID();
@@ -190,7 +191,7 @@ export class Peers {
         this.#send({ type: 'where', id, from, to: known.peer.node, knows }, target);
   }
 
-  /** Where this node is found: at the address that it was told to listen on, or at those of this host. @param exclude virtual addresses. */
+  /** The configured listen address, or else the addresses of this host. @param exclude virtual addresses. */
   endpoint(exclude: ReadonlySet<string>): PeerEndpoint {
     const { key, listen } = this.#options;
     const own = this.#address;
@@ -203,7 +204,7 @@ export class Peers {
 
   /** When an authentic, new message of this peer was received last, on this host's CLOCK_BOOTTIME, ms. */
   lastHeard(node: string): number | undefined {
-    return this.#known.get(node)?.heard?.atMs;
+    return this.#known.get(node)?.lastContact?.atMs;
   }
 
   /** How many datagrams were not delivered, and why. */
@@ -226,19 +227,22 @@ export class Peers {
     }
   }
 
-  /** Where the peer was last heard; if it does not answer there, or was never heard, everywhere. */
+  /** The peer's last source address; all its addresses if it has none or does not answer there. */
   #targets(known: KnownPeer, nowMs: number): Source[] {
-    const { heard, peer } = known;
-    if (heard !== undefined && !this.#sentAsks.isSilent(peer.node, nowMs)) return [heard];
+    const { lastContact, peer } = known;
+    if (lastContact !== undefined && !this.#sentAsks.isSilent(peer.node, nowMs)) return [lastContact];
     const all: Source[] = peer.addresses.map((address) => ({ address: unmapped(address), port: peer.port }));
-    if (heard !== undefined && !all.some(({ address, port }) => address === heard.address && port === heard.port))
-      all.push(heard);
-    // Of several copies it may be the first alone that is answered, and the way back from there may be cut.
-    const first = all.length === 0 ? 0 : known.turns++ % all.length;
+    if (
+      lastContact !== undefined &&
+      !all.some(({ address, port }) => address === lastContact.address && port === lastContact.port)
+    )
+      all.push(lastContact);
+    // Rotate: the peer may answer only the first copy, and that return path may be broken.
+    const first = all.length === 0 ? 0 : known.rotation++ % all.length;
     return [...all.slice(first), ...all.slice(0, first)];
   }
 
-  /** Every copy is a message of its own: one that overtakes the others does not make replays of them. */
+  /** Each copy gets its own stamp, so that the first to arrive does not turn the others into replays. */
   #sendAsk(to: string, body: AskBody, target: Source, nowMs: number): void {
     const { node, incarnation } = this.#options;
     const stamp = this.#sentAsks.stamp(to, nowMs);
@@ -251,11 +255,11 @@ export class Peers {
     if (key === undefined || destination === undefined) return;
     this.#socket?.send(encode(message, key), port, destination, (error) => {
       if (error === null) return;
-      this.#say(`send ${message.to}`, `cannot send to ${message.to}: ${textOf(error)}`);
+      this.#warn(`send ${message.to}`, `cannot send to ${message.to}: ${textOf(error)}`);
     });
   }
 
-  /** The address as the socket takes it; undefined if it cannot reach any such. Names are never looked up. */
+  /** The address in the socket's family; undefined if that cannot reach it. Names are never resolved. */
   #destination(address: string): string | undefined {
     switch (isIP(address)) {
       case 4:
@@ -293,7 +297,7 @@ export class Peers {
     }
   }
 
-  /** Repeated, it brings the same answer to the same peer: there is nothing in it that this peer may not know. */
+  /** Needs no replay check: a replay gives the same peer the same answer, which that peer may know. */
   #onWhere({ id, from: to, knows: asked }: PeerWhere, source: Source): void {
     const knows = this.#options.onWhere(asked);
     if (knows !== undefined) this.#send({ type: 'there', id, from: this.#options.node, to, knows }, source);
@@ -307,8 +311,8 @@ export class Peers {
 
   #onAsk(ask: PeerAsk, source: Source): void {
     const nowMs = this.#options.bootMs();
-    const hearing = this.#heardAsks.hear(ask, nowMs);
-    switch (hearing) {
+    const freshness = this.#requestFilter.receive(ask, nowMs);
+    switch (freshness) {
       case 'replayed':
         this.#drop('replayed', source);
         break;
@@ -316,63 +320,54 @@ export class Peers {
         this.#answer(ask, { unheard: true, promised: [], refused: [] }, source); // mutant: replayed-ask/unheard
         break;
       case 'fresh':
-        this.#heard(ask.from, source, nowMs);
+        this.#recordContact(ask.from, source, nowMs);
         this.#options.onAsk(ask, (verdict) => this.#answer(ask, { unheard: false, ...verdict }, source));
         break;
       default:
-        hearing satisfies never;
+        freshness satisfies never;
     }
   }
 
-  #answer(ask: PeerAsk, said: Verdict & Pick<PeerAnswer, 'unheard'>, target: Source): void {
-    const session = this.#heardAsks.session(this.#options.bootMs());
-    this.#send({ type: 'answer', id: ask.id, from: this.#options.node, to: ask.from, session, ...said }, target);
+  #answer(ask: PeerAsk, verdict: Verdict & Pick<PeerAnswer, 'unheard'>, target: Source): void {
+    const session = this.#requestFilter.session(this.#options.bootMs());
+    this.#send({ type: 'answer', id: ask.id, from: this.#options.node, to: ask.from, session, ...verdict }, target);
   }
 
   #onAnswer(answer: PeerAnswer, source: Source): void {
     const nowMs = this.#options.bootMs();
-    const worth = this.#sentAsks.onAnswer(answer, nowMs);
-    switch (worth.is) {
-      case 'spare':
-      case 'unasked':
-        this.#drop(worth.is, source);
-        break;
-      case 'again':
-        this.#heard(answer.from, source, nowMs);
-        this.#sendAsk(answer.from, worth.body, source, nowMs);
-        break;
-      case 'answer':
-        this.#heard(answer.from, source, nowMs);
-        this.#options.onAnswer(answer);
-        break;
-      default:
-        worth satisfies never;
+    const kind = this.#sentAsks.onAnswer(answer, nowMs);
+    if (kind.is === 'spare' || kind.is === 'unasked') {
+      this.#drop(kind.is, source);
+      return;
     }
+    this.#recordContact(answer.from, source, nowMs);
+    if (kind.is === 'answer') this.#options.onAnswer(answer);
+    else this.#sendAsk(answer.from, kind.body, source, nowMs);
   }
 
-  #heard(node: string, { address, port }: Source, atMs: number): void {
+  #recordContact(node: string, { address, port }: Source, atMs: number): void {
     const known = this.#known.get(node);
-    if (known !== undefined) known.heard = { address, port, atMs };
+    if (known !== undefined) known.lastContact = { address, port, atMs };
   }
 
   #drop(reason: Dropped, { address }: Source): void {
     this.#dropped.set(reason, (this.#dropped.get(reason) ?? 0) + 1);
-    const words = WORDS[reason];
-    if (words !== undefined)
-      this.#say(reason, `dropped what ${address} sent to the port for the other nodes: ${words}`);
+    const message = DROP_MESSAGES[reason];
+    if (message !== undefined)
+      this.#warn(reason, `dropped what ${address} sent to the port for the other nodes: ${message}`);
   }
 
-  /** One line a minute about each trouble, whoever makes it. */
-  #say(trouble: string, text: string): void {
+  /** Logs each kind of problem at most once a minute, whatever its source. */
+  #warn(kind: string, text: string): void {
     const nowMs = this.#options.bootMs();
-    const said = this.#said.get(trouble);
-    if (said !== undefined && nowMs < said.atMs + SAY_AGAIN_MS) {
-      said.count += 1;
+    const last = this.#warned.get(kind);
+    if (last !== undefined && nowMs < last.atMs + WARN_INTERVAL_MS) {
+      last.count += 1;
       return;
     }
     const more =
-      said === undefined || said.count === 0 ? '' : ` (and ${said.count} times more since this was last said)`;
-    this.#said.set(trouble, { atMs: nowMs, count: 0 });
+      last === undefined || last.count === 0 ? '' : ` (and ${last.count} times more since this was last said)`;
+    this.#warned.set(kind, { atMs: nowMs, count: 0 });
     this.#options.log.warn(`${text}${more}`);
   }
 }
@@ -383,7 +378,7 @@ async function listenOn(address: string | undefined, port: number): Promise<[Soc
     return isIP(address) === 6
       ? [await bound('udp6', address, port), 'IPv6']
       : [await bound('udp4', address, port), 'IPv4'];
-  // not there without IPv6; 1 makes its sockets deaf to IPv4
+  // the file is missing without IPv6; with 1, an IPv6 socket receives no IPv4
   if (textAt('/proc/sys/net/ipv6/bindv6only') === '0') {
     try {
       return [await bound('udp6', '::', port), 'both'];
@@ -394,19 +389,15 @@ async function listenOn(address: string | undefined, port: number): Promise<[Soc
   return [await bound('udp4', '0.0.0.0', port), 'IPv4'];
 }
 
-function bound(type: 'udp4' | 'udp6', address: string, port: number): Promise<Socket> {
+async function bound(type: 'udp4' | 'udp6', address: string, port: number): Promise<Socket> {
   const socket = createSocket(type);
-  return new Promise((resolve, reject) => {
-    const failed = (error: Error) => {
-      socket.close();
-      reject(error);
-    };
-    socket.once('error', failed);
-    socket.bind({ address, port, exclusive: true }, () => {
-      socket.off('error', failed);
-      resolve(socket);
-    });
+  const listening = once(socket, 'listening');
+  socket.bind({ address, port, exclusive: true });
+  await listening.catch((error: unknown) => {
+    socket.close();
+    throw error;
   });
+  return socket;
 }
 
 /**
@@ -418,32 +409,20 @@ export function reachableAt(
   exclude: ReadonlySet<string>,
   family: Family = 'both',
 ): string[] {
-  const excluded = new Set([...exclude].map(canonical));
+  const excluded = new Set([...exclude].map(canonicalAddress));
   const found = Object.values(interfaces)
     .flatMap((infos) => infos ?? [])
-    .filter(({ internal, address }) => !internal && !isLinkLocal(address) && !excluded.has(canonical(address)))
+    .filter(({ internal, address }) => !internal && !isLinkLocal(address) && !excluded.has(canonicalAddress(address)))
     .filter((info) => family === 'both' || info.family === family);
-  const inOrder = [
-    ...found.filter((info) => info.family === 'IPv4'),
-    ...found.filter((info) => info.family === 'IPv6'),
-  ];
+  const inOrder = ['IPv4', 'IPv6'].flatMap((wanted) => found.filter((info) => info.family === wanted));
   return [...new Set(inOrder.map(({ address }) => address))].slice(0, MAX_ADDRESSES);
 }
 
-function isLinkLocal(address: string): boolean {
-  return address.startsWith('169.254.') || /^fe[89ab]/i.test(address);
-}
-
 function isWildcard(address: string): boolean {
-  return address === '0.0.0.0' || canonical(address) === '::';
+  return address === '0.0.0.0' || canonicalAddress(address) === '::';
 }
 
-/** One spelling for every address. */
-function canonical(address: string): string {
-  return isIP(address) === 6 ? new SocketAddress({ address, family: 'ipv6' }).address : address;
-}
-
-/** An IPv4 address as a socket for both families shows it, without what that adds. */
+/** Strips the prefix that a dual-stack socket adds to an IPv4 address. */
 function unmapped(address: string): string {
   return address.startsWith('::ffff:') && isIP(address.slice(7)) === 4 ? address.slice(7) : address;
 }

@@ -3,21 +3,13 @@ import { join } from 'node:path';
 
 export const DEFAULT_STATE_DIR = '/var/lib/holdfast';
 
-export interface IdentityFiles {
-  readonly node: string;
-  readonly key: string;
-  /** Only while the key is being changed. */
-  readonly nextKey: string;
-  /** Only while a removed node joins again, because the coordinator no longer accepts its old key. */
-  readonly joiningKey: string;
-  readonly policy: string;
-}
-
-export function identityFiles(stateDir: string): IdentityFiles {
+export function identityFiles(stateDir: string) {
   return {
     node: join(stateDir, 'node.json'),
     key: join(stateDir, 'node.key'),
+    /** Exists only during a key rotation. */
     nextKey: join(stateDir, 'node.key.next'),
+    /** Exists only while a removed node rejoins, because the coordinator no longer accepts its old key. */
     joiningKey: join(stateDir, 'node.key.joining'),
     policy: join(stateDir, 'policy.yaml'),
   };

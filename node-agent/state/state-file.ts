@@ -1,6 +1,6 @@
 /**
- * What must survive the agent and the host: the highest epochs it has seen, on disk before the agent acts on one; and its last configuration, so
- * that after a restart without a coordinator it can still verify that everything is stopped.
+ * The node's persistent state. The highest epochs are on disk before the agent acts on them. The last configuration
+ * lets an agent that restarts without a coordinator verify that all resources are stopped.
  */
 
 import { join } from 'node:path';
@@ -22,14 +22,14 @@ import { parseJson, readIfThere, writeFileDurably } from '../system/index.ts';
 
 const epochsSchema = z.object({
   history: z.string().nullable(),
-  /** The name under which this machine has seen them. Left out by older agents. */
+  /** The node name under which the epochs were seen. Older agents omit it. */
   node: z.string().optional(),
   epochs: z.record(z.string(), z.int().nonnegative()),
   /** The longest promise that this node has given and that may still run, ms (P3). */
   promiseMs: z.int().nonnegative().default(0),
   /** The newest start of the coordinator that has answered this node (C7). */
   coordinator: z.object({ generation: z.int().nonnegative(), instance: z.string() }).nullable().default(null),
-  /** It says when an abstention is over (A5). */
+  /** The coordinator announces the end of an abstention (A5). */
   frees: z.boolean().default(false),
   /** By group, the lease that this node abstains from (A1). */
   abstentions: z
@@ -45,12 +45,12 @@ const epochsSchema = z.object({
     .default({}),
 });
 type Stored = z.infer<typeof epochsSchema>;
-/** What a node has seen and given its word on. */
+/** The epochs that a node has seen, and its promises and abstentions. */
 export type Epochs = { readonly [Key in keyof Stored]: Readonly<Stored[Key]> };
 
 /**
- * While this node abstains, its epochs stand under another key. An agent that does not know abstentions would write the file without them, and could start a
- * group that runs elsewhere; so it is to call the file damaged, and not to start.
+ * During an abstention the epochs are stored under another key, so that an older agent rejects the file and does not
+ * start. It would otherwise drop the abstention, and could start a group that runs elsewhere.
  */
 const abstainingSchema = epochsSchema.omit({ epochs: true }).extend({ seen: epochsSchema.shape.epochs });
 const WHY_NO_EPOCHS =
@@ -71,35 +71,35 @@ export function epochsIn(text: string): Epochs | undefined {
 }
 
 /**
- * The configuration on disk. An older agent may follow this one, and would reject a group if a resource had a key that it does not know. So resources with newer
- * keys are stored a second time, complete, beside those that it can read; and resources of newer types there alone, with their place in the group (`at`).
+ * The stored configuration has to survive a downgrade, and an older agent rejects unknown resource keys. So `newer` has
+ * a complete copy of each resource with newer keys, and the only copy of each of a newer type, at index `at`.
  */
 const savedSchema = nodeConfigSchema.extend({
   newer: z
     .array(z.object({ group: nameSchema, resource: declarationSchema, at: z.int().nonnegative().optional() }))
     .optional(),
-  /** Groups that run everywhere, which an agent that does not know them would stop: they have no lease. */
+  /** Everywhere groups are stored apart: an older agent would stop them, because they have no lease. */
   everywhere: z.array(nodeGroupSchema).optional(),
-  /** All groups, where a change has them exceed the limits of a document or repeat an id for a while. The keys above then have the part that fits. */
+  /** All groups, while a change exceeds the document limits or repeats an id. The other keys hold what fits. */
   inChange: z.array(nodeGroupSchema.extend({ resources: z.array(declarationSchema) })).optional(),
 });
 type Saved = z.infer<typeof savedSchema>;
 
 const keptSchema = z.object({
-  /** As it runs here: by this declaration, of this revision, which need not be the newest. */
+  /** The running declaration and its revision, which need not be the newest. */
   group: nodeGroupSchema,
   revision: z.int().nonnegative(),
-  /** The last one. What was stopped stays stopped. */
+  /** The last order, so that a stopped group stays stopped. */
   order: z.enum(['run', 'pause', 'stop']),
-  /** The last restart by order that is done. */
+  /** The number of the last completed restart order. */
   restarts: z.int().nonnegative().optional(),
-  /** What it stays down for until somebody cleans up (`onFail: stop`). */
+  /** The failure that keeps the group down until a cleanup (`onFail: stop`). */
   failed: z.object({ resource: z.string(), reason: z.string() }).optional(),
 });
 /** A group that runs everywhere, for an agent that starts without a coordinator. */
 export type KeptGroup = z.infer<typeof keptSchema>;
 
-/** As agents of the first release know it. */
+/** Strips the keys that agents of the first release do not know. */
 const asFirstKnown = (resource: ResourceDeclaration) => asKnownBy([], resource);
 
 function toSave(config: NodeConfig): Saved {
@@ -146,56 +146,49 @@ function fromSaved({ newer = [], everywhere = [], inChange, ...config }: Saved):
 
 /** The file exists but cannot be used. Without its epochs this node must not run anything. */
 export class StateFileError extends Error {
-  constructor(path: string, why: string) {
+  override name = 'StateFileError';
+  constructor(path: string) {
     super(
-      `${path} ${why}; it holds the highest epochs this node has seen. Restore it, or remove the node from the cluster, delete the state directory and join again`,
+      `${path} is damaged; it holds the highest epochs this node has seen. Restore it, or remove the node from the cluster, delete the state directory and join again`,
     );
-    this.name = 'StateFileError';
   }
 }
 
-/** Where the files are. The simulator has disks that fail. */
+/** File access, which the simulator replaces with disks that fail. */
 export interface Disk {
-  /** @returns undefined where there is none. */
+  /** @returns undefined if the file does not exist. */
   read(path: string): Promise<string | undefined>;
-  /** Settles when it is certain to outlast this host's power. @throws {FileWriteError} */
+  /** Resolves when the content is durable. @throws {FileWriteError} */
   write(path: string, text: string): Promise<void>;
 }
 
 export class StateFile {
   readonly #disk: Disk;
-  readonly #epochsPath: string;
-  readonly #configPath: string;
-  readonly #peersPath: string;
-  readonly #everywherePath: string;
-  readonly #sparePath: string;
-  /** The next write of the epochs, which has not begun, and its end. */
+  readonly #directory: string;
+  /** The queued write of the epochs. */
   #next: { epochs: Epochs; readonly written: Promise<void> } | undefined;
   #writing: Promise<void> = Promise.resolve();
 
   constructor(stateDir: string, disk: Disk = { read: readIfThere, write: writeFileDurably }) {
     this.#disk = disk;
-    this.#epochsPath = join(stateDir, 'epochs.json');
-    this.#configPath = join(stateDir, 'config.json');
-    this.#peersPath = join(stateDir, 'peers.json');
-    this.#everywherePath = join(stateDir, 'everywhere.json');
-    this.#sparePath = join(stateDir, 'spare.json');
+    this.#directory = stateDir;
   }
 
   /** @throws {StateFileError} if the file is damaged. */
   async epochs(): Promise<Epochs> {
-    const text = await this.#disk.read(this.#epochsPath);
+    const path = join(this.#directory, 'epochs.json');
+    const text = await this.#disk.read(path);
     if (text === undefined)
       return { history: null, epochs: {}, promiseMs: 0, coordinator: null, frees: false, abstentions: {} };
     const epochs = epochsIn(text);
     // mutant: highest-durable/damaged
-    if (epochs === undefined) throw new StateFileError(this.#epochsPath, 'is damaged');
+    if (epochs === undefined) throw new StateFileError(path);
     return epochs;
   }
 
   /**
-   * Everything that is to be saved during one write shares the next one; epochs only rise, so the newest serve all callers. With a write for each, the last of many
-   * groups would wait for the disk longer than its lease lasts.
+   * Calls during a write share the next write; epochs only rise, so the newest value serves them all. With one write
+   * per call, the last of many groups would wait for the disk until its lease expired.
    */
   saveEpochs(epochs: Epochs): Promise<void> {
     if (this.#next !== undefined) {
@@ -205,7 +198,7 @@ export class StateFile {
     const write = async (): Promise<void> => {
       const { epochs: newest = epochs } = this.#next ?? {};
       this.#next = undefined;
-      await this.#disk.write(this.#epochsPath, `${JSON.stringify(toStore(newest))}\n`);
+      await this.#write('epochs.json', toStore(newest));
     };
     const written = this.#writing.then(write, write);
     this.#writing = written;
@@ -215,60 +208,64 @@ export class StateFile {
 
   /** @returns undefined if there is none, or it is damaged: the coordinator sends it again. */
   async config(): Promise<NodeConfig | undefined> {
-    const text = await this.#disk.read(this.#configPath);
-    if (text === undefined) return undefined;
-    const parsed = savedSchema.safeParse(parseJson(text));
-    return parsed.success ? fromSaved(parsed.data) : undefined;
+    const saved = await this.#read('config.json', savedSchema);
+    return saved && fromSaved(saved);
   }
 
   /** @returns undefined if there are none, or the file is damaged: the coordinator sends them again. */
-  async peers(): Promise<Reply['peers']> {
-    const text = await this.#disk.read(this.#peersPath);
-    return text === undefined ? undefined : replySchema.shape.peers.safeParse(parseJson(text)).data;
+  peers(): Promise<Reply['peers']> {
+    return this.#read('peers.json', replySchema.shape.peers);
   }
 
   async savePeers(peers: NonNullable<Reply['peers']>): Promise<void> {
-    await this.#disk.write(this.#peersPath, `${JSON.stringify(peers)}\n`);
+    await this.#write('peers.json', peers);
   }
 
-  /** What a new coordinator would need. @returns undefined if there is none, or the file is damaged: the coordinator sends it again. */
-  async spare(): Promise<Spare | undefined> {
-    const text = await this.#disk.read(this.#sparePath);
-    return text === undefined ? undefined : spareSchema.safeParse(parseJson(text)).data;
+  /** The recovery snapshot for a new coordinator. If it is missing or damaged, the coordinator sends it again. */
+  spare(): Promise<Spare | undefined> {
+    return this.#read('spare.json', spareSchema);
   }
 
   async saveSpare(spare: Spare): Promise<void> {
-    await this.#disk.write(this.#sparePath, `${JSON.stringify(spare)}\n`);
+    await this.#write('spare.json', spare);
   }
 
-  /** @returns none if the file is damaged: what runs is taken up by the configuration then. */
+  /** @returns none if the file is damaged. Running groups are then adopted according to the configuration. */
   async everywhere(): Promise<KeptGroup[]> {
-    const text = await this.#disk.read(this.#everywherePath);
-    return text === undefined ? [] : (z.array(keptSchema).safeParse(parseJson(text)).data ?? []);
+    return (await this.#read('everywhere.json', z.array(keptSchema))) ?? [];
   }
 
   async saveEverywhere(groups: readonly KeptGroup[]): Promise<void> {
-    await this.#disk.write(this.#everywherePath, `${JSON.stringify(groups)}\n`);
+    await this.#write('everywhere.json', groups);
   }
 
   /**
-   * This node joins a cluster with this history. Its last configuration still tells what may be left here, but loses its revision: a coordinator that hears of a later
-   * revision than its own would conclude that its data was restored.
+   * Prepares for joining the cluster with this history. The old configuration stays, to find orphans, but loses its
+   * revision: a coordinator that saw a revision above its own would conclude that its data was restored.
    */
   async enter(history: string): Promise<void> {
     const before = await this.epochs().catch(() => undefined);
     if (before?.history === history) return;
-    // by its members a coordinator would take its data for older, too
+    // an old peer list would lead the coordinator to the same conclusion
     if ((await this.peers()) !== undefined) await this.savePeers({ version: 'none', list: [] });
     const config = await this.config();
     if (config === undefined) return;
-    // what ran without a lease concerns no other node: it is left to whoever administers this one
+    // groups without a lease concern no other node, and are left to the administrator
     const groups = config.groups.filter(({ everywhere }) => everywhere !== true);
     await this.saveConfig({ ...config, revision: 0, groups });
     await this.saveEverywhere([]);
   }
 
   async saveConfig(config: NodeConfig): Promise<void> {
-    await this.#disk.write(this.#configPath, `${JSON.stringify(toSave(config))}\n`);
+    await this.#write('config.json', toSave(config));
+  }
+
+  async #read<T>(name: string, schema: z.ZodType<T>): Promise<T | undefined> {
+    const text = await this.#disk.read(join(this.#directory, name));
+    return text === undefined ? undefined : schema.safeParse(parseJson(text)).data;
+  }
+
+  #write(name: string, value: object): Promise<void> {
+    return this.#disk.write(join(this.#directory, name), `${JSON.stringify(value)}\n`);
   }
 }

@@ -1,9 +1,9 @@
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { isIPv6, SocketAddress } from 'node:net';
 import ipaddr from 'ipaddr.js';
 import { type AddressListener, AddressMonitor, LEASE_METRIC, linkIsUp } from './address-monitor.ts';
 import { IpBatch, type IpOutcome, type Within } from './ip-batch.ts';
 import { readIp } from './ip-read.ts';
-import { keepingLater } from './later-addresses.ts';
 import { type Log, silent } from './log.ts';
 import { aborted } from './timers.ts';
 import { type Link, linksUp } from './uplinks.ts';
@@ -14,21 +14,21 @@ export interface InterfaceAddress {
   /** As the kernel prints it: IPv6 in the short lower-case form of RFC 5952. */
   readonly address: string;
   readonly prefixLength: number;
-  /** Its lifetime is finite: the kernel takes it away by itself. */
+  /** The address has a finite lifetime, after which the kernel removes it. */
   readonly finite: boolean;
   /** It has the metric of a lease ({@link LEASE_METRIC}). Addresses from DHCP and routers are finite, too. */
   readonly marked?: true;
-  /** IPv4: another address of its subnet was added before it, and brings the route. */
+  /** IPv4: an earlier address in the same subnet provides the route. */
   readonly secondary?: true;
 }
 
 export interface NetworkInterface {
   readonly name: string;
-  /** Other names that it answers to (`ip link property add altname`). */
+  /** Alternative names (`ip link property add altname`). */
   readonly altnames?: readonly string[];
   /** Stays the same when it is renamed. */
   readonly index?: number;
-  /** Set up and with a carrier; a bridge or bond: with an uplink that has one (uplinks.ts). */
+  /** Administratively up, with a carrier. A bridge or bond needs an uplink with a carrier (uplinks.ts). */
   readonly up: boolean;
   readonly loopback: boolean;
   /** False where no neighbours are resolved (tun, dummy): nothing to probe or to announce. */
@@ -43,7 +43,7 @@ export interface AddedAddress extends Pick<Within, 'cgroup'> {
   readonly address: string;
   readonly prefixLength: number;
   readonly lifetimeSeconds: number;
-  /** Set where no other address brings the route to the subnet: then one is added that goes with this address. As in `192.0.2.0/24`. */
+  /** A subnet such as `192.0.2.0/24`, if no other address provides its route. The route is added with this address. */
   readonly subnet?: string | undefined;
 }
 
@@ -52,13 +52,13 @@ const IP_PLACES = ['/usr/sbin/ip', '/sbin/ip', '/usr/bin/ip', '/bin/ip'];
 /** The addresses and links of the network namespace that the agent runs in, through iproute2. */
 export class Addresses {
   readonly #ip: string;
-  /** What belongs to addresses. */
+  /** Routes and rules that belong to addresses. */
   readonly ways: Ways;
   readonly #changes: IpBatch;
   readonly #monitor: AddressMonitor;
   /** A read that has not started yet, so that more callers can share it. */
   #reading: Promise<readonly NetworkInterface[]> | undefined;
-  /** Settles when the one before it is over. */
+  /** Settles when the previous read has ended. */
   #lastRead: Promise<unknown> = Promise.resolve();
 
   /** @throws when iproute2 is not installed. */
@@ -71,9 +71,9 @@ export class Addresses {
     this.#monitor = new AddressMonitor(ip, log);
   }
 
-  /** Pid of the shared `ip monitor` child while somebody watches. */
+  /** The pid of the shared `ip monitor` process, while it runs. */
   get monitorPid(): number | undefined {
-    return this.#monitor.pid;
+    return this.#monitor.process.pid;
   }
 
   /**
@@ -84,7 +84,7 @@ export class Addresses {
     options: { readonly only?: string; readonly signal?: AbortSignal | undefined } = {},
   ): Promise<readonly NetworkInterface[]> {
     const { only, signal } = options;
-    // the answer is shared with others, so the abort of one only ends his wait
+    // the read is shared, so an abort only ends this caller's wait
     const links = await (signal === undefined ? this.#readAll() : Promise.race([aborted(signal), this.#readAll()]));
     if (links === undefined) throw new Error('ip address show: stopped before ip had ended');
     if (only === undefined) return links;
@@ -94,26 +94,21 @@ export class Addresses {
   }
 
   /**
-   * One process at a time: all who ask while it runs share the answer of the next. When a network daemon clears an interface, dozens of addresses are
-   * put back at once; a process for each would take too long.
+   * Runs one process at a time; calls during a read share the next one. When a network daemon flushes an interface,
+   * dozens of addresses are repaired at once, and a process for each would take too long.
    */
   #readAll(): Promise<readonly NetworkInterface[]> {
     if (this.#reading !== undefined) return this.#reading;
     const starting = () => {
       if (this.#reading === reading) this.#reading = undefined;
     };
-    const before = this.#lastRead;
-    const reading = (async () => {
-      await before;
+    const reading = this.#lastRead.then(async () => {
       const result = await readIp([this.#ip, '-d', '-j', 'address', 'show'], { starting }).finally(starting);
       if (!result.ok) throw new Error(`ip address show: ${result.reason}`);
       return parseAddresses(result.stdout);
-    })();
+    });
     this.#reading = reading;
-    this.#lastRead = reading.then(
-      () => undefined,
-      () => undefined,
-    );
+    this.#lastRead = Promise.allSettled([reading]).then(() => undefined);
     return reading;
   }
 
@@ -126,13 +121,13 @@ export class Addresses {
     return result.ok ? routed : result;
   }
 
-  /** Adds the route to the subnet that comes and goes with the address, if it brings one and that is not there. */
+  /** Adds the address's subnet route, if it needs one and that is missing. */
   async route(
     { subnet, interface: name, address, cgroup }: Omit<AddedAddress, 'lifetimeSeconds'>,
     signal?: AbortSignal,
   ): Promise<IpOutcome> {
     if (subnet === undefined) return { ok: true };
-    // as the kernel writes its own, so that no network daemon removes it as a foreign one; each address of a subnet has its own route
+    // Each address has its own route. `proto kernel` keeps network daemons from removing it as foreign.
     const route = ['route', 'append', subnet, 'dev', name, 'proto', 'kernel', 'scope', 'link'];
     const result = await this.#changes.run([...route, 'src', address, 'metric', `${LEASE_METRIC}`], { signal, cgroup });
     if (result.ok || / File exists/.test(result.reason)) return { ok: true };
@@ -144,7 +139,7 @@ export class Addresses {
     return this.#address('change', marked);
   }
 
-  /** Adds an address, or changes the one that is there, so that it stays: without a lifetime and without the metric of a lease. */
+  /** Adds or changes an address so that it is permanent: without a lifetime and without the lease metric. */
   keep(to: string, address: string, prefixLength: number): Promise<IpOutcome> {
     const command = ['address', 'replace', `${address}/${prefixLength}`, 'dev', to];
     const flags = ipaddr.IPv6.isValid(address) ? ['nodad'] : ['broadcast', '+'];
@@ -164,10 +159,10 @@ export class Addresses {
   /** Deletes this address only. `ok` says that the command succeeded; {@link read} shows whether the address is gone. */
   delete(from: string, address: string, prefixLength: number, signal?: AbortSignal): Promise<IpOutcome> {
     const command = ['address', 'delete', `${address}/${prefixLength}`, 'dev', from];
-    return keepingLater(from, () => this.#changes.run(command, { signal }));
+    return withPromoteSecondaries(from, () => this.#changes.run(command, { signal }));
   }
 
-  /** Addresses by which this machine has lately spoken with the one of that MAC, so that people know which it is. In doubt none. */
+  /** The addresses of a MAC in the neighbour table, to identify its machine in messages. Empty if `ip` fails. */
   async addressesOf(mac: string, interfaceName: string): Promise<readonly string[]> {
     const result = await readIp([this.#ip, '-j', 'neigh', 'show', 'dev', interfaceName]);
     if (!result.ok) return [];
@@ -178,12 +173,12 @@ export class Addresses {
     );
   }
 
-  /** Tells when an address is deleted or its link changes. @returns a function that ends the watch. */
+  /** Notifies when an address is deleted or its link changes. @returns a function that ends the watch. */
   watch(listener: AddressListener): () => void {
     return this.#monitor.listen(listener);
   }
 
-  /** Tells when links or the host's own addresses may have changed. @returns a function that ends it. */
+  /** Notifies when links or the host's own addresses may have changed. @returns a function that ends the watch. */
   watchHost(changed: () => void): () => void {
     return this.#monitor.listenToHost(changed);
   }
@@ -194,12 +189,18 @@ export function linkNamed(links: readonly NetworkInterface[], name: string): Net
   return links.find((link) => link.name === name) ?? links.find(({ altnames }) => altnames?.includes(name) === true);
 }
 
+/** Normalises the spelling of an address. */
+export const canonicalAddress = (address: string): string =>
+  isIPv6(address) ? new SocketAddress({ address, family: 'ipv6' }).address : address;
+
+export const isLinkLocal = (address: string): boolean => /^(fe[89ab]|169\.254\.)/i.test(address);
+
 /** 32 for IPv4, 128 for IPv6. */
 export function fullLength(address: string): number {
   return ipaddr.IPv6.isValid(address) ? 128 : 32;
 }
 
-/** Makes sense of `ip -j address show`. Interfaces that a filter left empty are dropped. */
+/** Parses `ip -j address show`. Interfaces that a filter left empty are dropped. */
 function parseAddresses(json: string): NetworkInterface[] {
   const parsed: unknown = JSON.parse(json === '' ? '[]' : json);
   if (!Array.isArray(parsed)) throw new Error('ip -j address show printed no list');
@@ -234,8 +235,7 @@ function linkOf(name: string, link: Record<string, unknown>): Link {
 }
 
 function parseAddress(info: Record<string, unknown>): InterfaceAddress[] {
-  const address = info.local;
-  const prefixLength = info.prefixlen;
+  const { local: address, prefixlen: prefixLength } = info;
   if (typeof address !== 'string' || typeof prefixLength !== 'number') return [];
   const marked = info.metric === LEASE_METRIC ? { marked: true as const } : {};
   const secondary = info.secondary === true ? { secondary: true as const } : {};
@@ -247,7 +247,7 @@ function isRecord(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** The subnets that a node is really part of: no single addresses, no loopback, no link-local ones. Shape `192.0.2.0/24`. */
+/** The node's subnets, as in `192.0.2.0/24`, without host, loopback and link-local addresses. */
 export function subnetsOf(interfaces: readonly NetworkInterface[]): string[] {
   const found = new Set<string>();
   for (const link of interfaces.filter((candidate) => !candidate.loopback)) {
@@ -259,4 +259,36 @@ export function subnetsOf(interfaces: readonly NetworkInterface[]): string[] {
     }
   }
   return [...found];
+}
+
+/** By interface, the number of running deletions for which `promote_secondaries` was enabled. */
+const deletions = new Map<string, number>();
+
+/**
+ * When the first IPv4 address of a subnet is deleted from an interface, the kernel deletes the later ones with it, which may be the host's own,
+ * unless `promote_secondaries` is set. Sets it while `work` runs, and then restores it.
+ */
+async function withPromoteSecondaries<T>(interfaceName: string, work: () => Promise<T>): Promise<T> {
+  const setting = `/proc/sys/net/ipv4/conf/${interfaceName}/promote_secondaries`;
+  const running = deletions.get(interfaceName) ?? 0;
+  if (running === 0 && !swapSysctl(setting, '0', '1')) return work();
+  deletions.set(interfaceName, running + 1);
+  try {
+    return await work();
+  } finally {
+    const left = (deletions.get(interfaceName) ?? 1) - 1;
+    deletions.set(interfaceName, left);
+    if (left === 0) swapSysctl(setting, '1', '0');
+  }
+}
+
+/** @returns whether the setting was changed. In a container it may be read-only. */
+function swapSysctl(setting: string, from: string, to: string): boolean {
+  try {
+    if (readFileSync(setting, 'latin1').trim() !== from) return false;
+    writeFileSync(setting, to);
+    return true;
+  } catch {
+    return false;
+  }
 }

@@ -1,6 +1,6 @@
 /**
- * Control groups: by them every process of a group is found and killed, also one that forked away, and also by the guard when the
- * agent is gone.
+ * Control groups track every process of a group, including daemons that forked away. The agent kills by cgroup, and so
+ * does the guard when the agent is gone.
  *
  *     <own cgroup>/holdfast-groups/<group>/<resource>     daemons that a resource's start left running
  *     <own cgroup>/holdfast-groups/<group>/.ops/<n>       one running operation (monitor, probe, ip) each
@@ -12,22 +12,24 @@
  *
  * Source: Documentation/admin-guide/cgroup-v2.rst (cgroup.events, cgroup.kill). Under systemd the unit needs Delegate=yes.
  */
+
+import { addAbortListener } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, watch, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { errnoOf, tolerating } from './errors.ts';
-import { type MountEntry, parseMountinfo } from './mounts.ts';
+import { type MountEntry, ownMountinfo, parseMountinfo } from './mounts.ts';
 
 const GROUPS = 'holdfast-groups';
 const KEEPERS = 'holdfast-keepers';
-/** Beside them: what goes on running after the node has left its cluster. */
+/** A sibling of those trees, for processes that keep running after the node has left its cluster. */
 export const LEFT_RUNNING = 'left-running';
-/** As the guard calls them (guard/keeper.c). */
+/** The process name that guard/keeper.c sets. */
 const KEEPER_NAME = 'holdfast-keeper';
 /** How long to wait for killed processes; one in uninterruptible sleep may never end. */
 const KILL_WAIT_MS = 1_000;
-/** How often to look for processes that were forked while the others were moved. */
+/** The maximum number of passes to move processes that keep forking. */
 const MOVES = 100;
-/** What reading a cgroup says that was removed. */
+/** The errors of reading a removed cgroup. */
 const GONE = ['ENOENT', 'ENODEV'];
 
 /** @returns where cgroup v2 is mounted: `/sys/fs/cgroup`, or `/sys/fs/cgroup/unified` on a hybrid system. */
@@ -53,11 +55,11 @@ export function ownCgroup(mountinfo: string, cgroup: string): string | undefined
 
 /** The cgroup that systemd names by its path below the root, e.g. `/system.slice/nginx.service`. @returns undefined without cgroup v2. */
 export function cgroupAt(controlGroup: string): Cgroup | undefined {
-  const path = ownCgroup(readFileSync('/proc/self/mountinfo', 'utf8'), `0::${controlGroup}`);
+  const path = ownCgroup(ownMountinfo(), `0::${controlGroup}`);
   return path === undefined ? undefined : new Cgroup(path);
 }
 
-/** Moves all that the agent of this cgroup has started out of its groups, where a later agent would kill it as unknown. */
+/** Moves all processes out of this agent's group cgroups, where the next agent would kill them as orphans. */
 export function leaveRunning(agent: Cgroup): void {
   const groups = new Cgroup(join(agent.path, GROUPS));
   if (groups.populated()) {
@@ -68,7 +70,7 @@ export function leaveRunning(agent: Cgroup): void {
   groups.remove();
 }
 
-/** A name as one directory that is neither an interface file of the kernel (`cgroup.procs`, `cpu.stat`) nor `.ops` nor `..`. */
+/** Escapes a name as a directory that cannot clash with a kernel file (`cgroup.procs`, `cpu.stat`), `.ops` or `..`. */
 export function cgroupName(name: string): string {
   const safe = name.replace(/[^A-Za-z0-9._:@-]/g, (character) =>
     [...Buffer.from(character)].map((byte) => `%${byte.toString(16).padStart(2, '0')}`).join(''),
@@ -85,14 +87,14 @@ export class Cgroups {
     this.root = root;
   }
 
-  /** Is there a hierarchy of cgroup v2? Makes nothing. */
+  /** True if cgroup v2 is mounted. Creates nothing. */
   static mounted(): boolean {
-    return findCgroup2Mount(readFileSync('/proc/self/mountinfo', 'utf8')) !== undefined;
+    return findCgroup2Mount(ownMountinfo()) !== undefined;
   }
 
-  /** The tree below the agent's own cgroup; or why there can be none. */
+  /** Creates the tree below the agent's own cgroup, or returns why that is impossible. */
   static locate(): Cgroups | { readonly problem: string } {
-    const own = ownCgroup(readFileSync('/proc/self/mountinfo', 'utf8'), readFileSync('/proc/self/cgroup', 'utf8'));
+    const own = ownCgroup(ownMountinfo(), readFileSync('/proc/self/cgroup', 'utf8'));
     if (own === undefined) return { problem: 'no cgroup v2 hierarchy is mounted (mount -t cgroup2)' };
     const root = join(own, GROUPS);
     try {
@@ -133,7 +135,7 @@ export class Cgroup {
     for (const place of placesOf(this.path)) mkdirSync(place, { recursive: true });
   }
 
-  /** Is there a process in it or below, or one that was started there and has left it? A cgroup that does not exist has none. */
+  /** True if the subtree has a process, or a process that escaped from it is alive. False if it does not exist. */
   populated(): boolean {
     return placesOf(this.path).some(hasProcesses);
   }
@@ -163,45 +165,43 @@ export class Cgroup {
     if (!this.populated()) return true;
     const { promise: over, resolve } = Promise.withResolvers<void>();
     const end = () => resolve();
-    const timer = setTimeout(end, timeoutMs);
-    signal?.addEventListener('abort', end);
+    using _timer = setTimeout(end, timeoutMs);
+    using _abort = signal && addAbortListener(signal, end);
     const unwatch = tolerating(GONE, () => this.watchEmpty(end), end);
     if (signal?.aborted !== true && this.populated()) await over;
-    clearTimeout(timer);
-    signal?.removeEventListener('abort', end);
     unwatch();
     return !this.populated();
   }
 
   /**
-   * Calls back when the last process of the cgroup is gone; now and then once too often: the kernel merges events less than 10 ms apart, so a short
-   * life shows as one event that finds the cgroup empty.
+   * Calls back when the cgroup's last process has exited. Spurious calls are possible: the kernel merges events less
+   * than 10 ms apart, so a short-lived process causes one event that finds the cgroup empty.
    * @returns a function that ends the watch.
    */
   watchEmpty(emptied: () => void): () => void {
     const populatedBefore = this.populated();
-    const look = () => {
+    const check = () => {
       if (!this.populated()) emptied();
     };
     const watchers = placesOf(this.path)
       .filter((place) => place === this.path || existsSync(place))
-      .map((place) => watch(join(place, 'cgroup.events'), { persistent: false }, look).on('error', look));
-    if (populatedBefore) look(); // Between the first look and the watch something may have happened.
+      .map((place) => watch(join(place, 'cgroup.events'), { persistent: false }, check).on('error', check));
+    if (populatedBefore) check(); // the cgroup may have emptied before the watch began
     return () => {
       for (const watcher of watchers) watcher.close();
     };
   }
 
   /**
-   * Moves its processes, and those that keep what has left it. What forks meanwhile is moved by the next pass.
+   * Moves the processes and their subreapers. Each pass catches the processes forked during the one before.
    * @throws when the kernel refuses.
    */
   moveTo(other: Cgroup): void {
     const [places, others] = [placesOf(this.path), placesOf(other.path)];
     for (let pass = 0; pass < MOVES && places.some(hasProcesses); pass++)
       places.forEach((place, index) => {
-        const procs = join(others[index] ?? other.path, 'cgroup.procs');
-        for (const pid of processesBelow(place)) tolerating(['ESRCH'], () => writeFileSync(procs, `${pid}`), undefined);
+        const target = new Cgroup(others[index] ?? other.path);
+        for (const pid of processesBelow(place)) target.take(pid);
       });
   }
 
@@ -210,7 +210,7 @@ export class Cgroup {
     tolerating(['ESRCH'], () => writeFileSync(join(this.path, 'cgroup.procs'), `${pid}`), undefined);
   }
 
-  /** Names of the processes in it, and of those that were started there and have left it, for messages. */
+  /** The names of the cgroup's processes, including escaped ones, for messages. */
   processNames(): string[] {
     const processes = processesBelow(this.path).map((pid) => ({ pid, name: nameOf(pid) }));
     const keepers = processes.filter(({ name }) => name === KEEPER_NAME);
@@ -221,7 +221,7 @@ export class Cgroup {
       .map(([pid, name]) => (name === undefined ? `${pid}` : `${name} (${pid})`));
   }
 
-  /** Has every process in it one of these names? */
+  /** True if every process has one of these names. */
   consistsOf(names: ReadonlySet<string>): boolean {
     return processesBelow(this.path).every((pid) => names.has(nameOf(pid) ?? ''));
   }
@@ -229,7 +229,7 @@ export class Cgroup {
   /** @returns whether it is gone; a cgroup with processes stays. */
   remove(): boolean {
     underWay.delete(this.path);
-    // the mirror first: it is found by the other one
+    // remove the mirror first, because it is only found through the main cgroup
     return placesOf(this.path).toReversed().every(removeIfEmpty);
   }
 }
@@ -241,9 +241,7 @@ export class GroupCgroup extends Cgroup {
     return new Cgroup(join(this.path, cgroupName(id)));
   }
 
-  /**
-   * Where a resource's stop command runs, and the monitor after it. Not killed with the group, because only that command may take the rest away.
-   */
+  /** The cgroup of a resource's stop and the monitor after it. It survives the group's kill, to finish the cleanup. */
   stops(id: string): GroupCgroup {
     return new GroupCgroup(join(dirname(this.path), '.stops', basename(this.path), cgroupName(id)));
   }
@@ -278,7 +276,7 @@ export class GroupCgroup extends Cgroup {
   }
 }
 
-/** A cgroup of the agent's with its mirror, where the keepers are; any other cgroup alone. */
+/** The cgroup, and its mirror for the subreapers if it belongs to the agent. */
 function placesOf(path: string): readonly string[] {
   const segments = path.split('/');
   const at = segments.indexOf(GROUPS);
@@ -304,7 +302,7 @@ function processesBelow(path: string): number[] {
   return [...own, ...subgroups(path).flatMap((name) => processesBelow(join(path, name)))];
 }
 
-/** Undefined when it has ended in the meantime. */
+/** Undefined if the process has exited. */
 function nameOf(pid: number): string | undefined {
   try {
     return readFileSync(`/proc/${pid}/comm`, 'utf8').trim();
@@ -313,7 +311,7 @@ function nameOf(pid: number): string | undefined {
   }
 }
 
-/** For messages: what they fork meanwhile may be missing. */
+/** Only for messages: a concurrent fork may be missed. */
 function descendantsOf(pid: number): number[] {
   try {
     const threads = readdirSync(`/proc/${pid}/task`);
@@ -328,7 +326,7 @@ function descendantsOf(pid: number): number[] {
   }
 }
 
-/** @returns false where the kernel does not know it (before 5.14). */
+/** @returns false if the kernel has no cgroup.kill (before 5.14). */
 function writeKill(path: string): boolean {
   if (!existsSync(join(path, 'cgroup.kill'))) return false;
   tolerating(GONE, () => writeFileSync(join(path, 'cgroup.kill'), '1'), undefined);

@@ -9,7 +9,7 @@ export type DbusValue = string | number | bigint | boolean | readonly DbusValue[
 export type DbusMessage = {
   readonly kind: 'call' | 'reply' | 'error' | 'signal';
   readonly serial: number;
-  /** Of a reply or an error: the call that it answers. */
+  /** In a reply or an error, the serial of the call. */
   readonly replySerial: number;
   readonly path: string;
   readonly interface: string;
@@ -58,22 +58,15 @@ const ALIGNMENT = new Map(
 );
 
 class Writer {
-  #bytes: Buffer = Buffer.alloc(256);
-  #length = 0;
+  readonly bytes: number[] = [];
 
   align(to: number): void {
-    while (this.#length % to !== 0) this.byte(0);
-  }
-
-  byte(value: number): void {
-    this.#reserve(1);
-    this.#length = this.#bytes.writeUInt8(value, this.#length);
+    while (this.bytes.length % to !== 0) this.bytes.push(0);
   }
 
   uint32(value: number): void {
     this.align(4);
-    this.#reserve(4);
-    this.#length = this.#bytes.writeUInt32LE(value >>> 0, this.#length);
+    for (const shift of [0, 8, 16, 24]) this.bytes.push((value >>> shift) & 0xff);
   }
 
   string(value: string): void {
@@ -83,7 +76,7 @@ class Writer {
   }
 
   signature(value: string): void {
-    this.byte(value.length);
+    this.bytes.push(value.length);
     this.#text(value);
   }
 
@@ -95,22 +88,8 @@ class Writer {
     else throw new TypeError(`${typeof value} cannot be sent as D-Bus type ${type}`);
   }
 
-  bytes(): Buffer {
-    return this.#bytes.subarray(0, this.#length);
-  }
-
   #text(value: string): void {
-    const size = Buffer.byteLength(value);
-    this.#reserve(size + 1);
-    this.#length += this.#bytes.write(value, this.#length);
-    this.byte(0);
-  }
-
-  #reserve(more: number): void {
-    if (this.#length + more <= this.#bytes.length) return;
-    const grown = Buffer.alloc((this.#length + more) * 2);
-    this.#bytes.copy(grown);
-    this.#bytes = grown;
+    for (const byte of Buffer.from(`${value}\0`)) this.bytes.push(byte);
   }
 }
 
@@ -125,7 +104,7 @@ export function encodeCall(call: DbusCall, serial: number): Buffer {
   const field = (code: number, type: string, value: string | undefined) => {
     if (value === undefined) return;
     fields.align(8);
-    fields.byte(code);
+    fields.bytes.push(code);
     fields.signature(type);
     fields.value(type, value);
   };
@@ -135,13 +114,13 @@ export function encodeCall(call: DbusCall, serial: number): Buffer {
   field(FIELD.destination, 's', call.destination);
   field(FIELD.signature, 'g', call.signature);
   const header = new Writer();
-  for (const byte of ['l'.charCodeAt(0), KINDS.indexOf('call') + 1, 0, 1]) header.byte(byte);
-  header.uint32(body.bytes().length);
+  header.bytes.push('l'.charCodeAt(0), KINDS.indexOf('call') + 1, 0, 1);
+  header.uint32(body.bytes.length);
   header.uint32(serial);
-  header.uint32(fields.bytes().length);
-  // The fields begin at offset 16, so that their own padding is right already.
-  const start = Buffer.concat([header.bytes(), fields.bytes()]);
-  return Buffer.concat([start, Buffer.alloc((8 - (start.length % 8)) % 8), body.bytes()]);
+  header.uint32(fields.bytes.length);
+  // The fields begin at offset 16, so their own alignment is that of the message.
+  fields.align(8);
+  return Buffer.from([...header.bytes, ...fields.bytes, ...body.bytes]);
 }
 
 class Reader {
@@ -153,10 +132,6 @@ class Reader {
     this.#data = data;
     this.#little = little;
     this.#at = at;
-  }
-
-  get at(): number {
-    return this.#at;
   }
 
   align(to: number): void {
@@ -269,7 +244,7 @@ function endOfType(signature: string, index: number): number {
 }
 
 /**
- * Takes one message off the front of what was received.
+ * Decodes the first message in the buffer.
  * @returns undefined while it is not complete. @throws {DbusFormatError}
  */
 export function decodeMessage(data: Buffer): { readonly message: DbusMessage; readonly size: number } | undefined {

@@ -15,7 +15,7 @@ import {
 
 /** The other side answered with an error, e.g. `org.freedesktop.systemd1.NoSuchUnit`. */
 export class DbusError extends Error {
-  /** `lost` and `timeout` are ours: nothing is known about what the call did. */
+  /** `lost` and `timeout` are local codes: the outcome of the call is unknown. */
   readonly code: string;
   constructor(code: string, message: string) {
     super(message);
@@ -25,16 +25,12 @@ export class DbusError extends Error {
 }
 
 export interface DbusOptions {
-  /** A socket that a bus daemon listens on: it wants a greeting first. */
+  /** True for the socket of a bus daemon, which requires a Hello. */
   readonly bus: boolean;
   readonly timeoutMs: number;
   readonly onSignal: (signal: DbusMessage) => void;
-  /** Once, whoever ended it, but not after `close()`. */
+  /** Called once when the connection ends, except by `close()`. */
   readonly onLost: (reason: DbusError) => void;
-}
-
-interface Pending extends PromiseWithResolvers<readonly DbusValue[]> {
-  readonly timer: NodeJS.Timeout;
 }
 
 const MAX_AUTH_BYTES = 4_096;
@@ -42,7 +38,7 @@ const MAX_AUTH_BYTES = 4_096;
 export class DbusConnection {
   readonly #socket: Socket;
   readonly #options: DbusOptions;
-  readonly #pending = new Map<number, Pending>();
+  readonly #pending = new Map<number, PromiseWithResolvers<readonly DbusValue[]>>();
   #unread: Buffer = Buffer.alloc(0);
   #serial = 0;
   #ended: DbusError | undefined;
@@ -53,7 +49,7 @@ export class DbusConnection {
     socket.on('data', (chunk: Buffer) => this.#read(chunk));
     socket.on('error', (error) => this.#end(new DbusError('lost', `D-Bus connection: ${error.message}`)));
     socket.on('close', () => this.#end(new DbusError('lost', 'the D-Bus connection was closed by the other side')));
-    // Whoever waits for an answer has a timer; an idle connection keeps no process alive.
+    // A pending call has a timer, so only an idle connection lets the process exit.
     socket.unref();
     if (rest.length > 0) this.#read(rest);
   }
@@ -74,7 +70,7 @@ export class DbusConnection {
     return this.#ended === undefined;
   }
 
-  /** @throws {DbusError} what the other side answered; `timeout` when it did not (a late answer is dropped); `lost`. */
+  /** @throws {DbusError} with the remote error, `lost` or `timeout`. A late reply is dropped. */
   call(call: DbusCall, timeoutMs: number): Promise<readonly DbusValue[]> {
     if (this.#ended !== undefined) return Promise.reject(this.#ended);
     this.#serial += 1;
@@ -85,12 +81,12 @@ export class DbusConnection {
       this.#pending.delete(serial);
       answer.reject(new DbusError('timeout', `${call.member} was not answered within ${timeoutMs / 1_000} s`));
     }, timeoutMs);
-    this.#pending.set(serial, { ...answer, timer });
+    this.#pending.set(serial, answer);
     this.#socket.write(bytes);
-    return answer.promise;
+    return answer.promise.finally(() => clearTimeout(timer));
   }
 
-  /** On a bus: asks for signals. Straight to a service all of them come anyway. */
+  /** Subscribes to signals on a bus. A direct connection receives all signals anyway. */
   async match(rule: string, timeoutMs: number): Promise<void> {
     if (this.#options.bus) await this.call({ ...BUS, member: 'AddMatch', signature: 's', body: [rule] }, timeoutMs);
   }
@@ -98,7 +94,8 @@ export class DbusConnection {
   close(): void {
     this.#ended ??= new DbusError('lost', 'the D-Bus connection was closed here');
     this.#socket.destroy();
-    this.#rejectAll(this.#ended);
+    for (const { reject } of this.#pending.values()) reject(this.#ended);
+    this.#pending.clear();
   }
 
   #read(chunk: Buffer): void {
@@ -120,9 +117,8 @@ export class DbusConnection {
       return;
     }
     const pending = this.#pending.get(message.replySerial);
-    if (pending === undefined || message.kind === 'call') return; // too late, or a question to us (a Ping)
+    if (pending === undefined || message.kind === 'call') return; // a late reply, or a call such as Ping
     this.#pending.delete(message.replySerial);
-    clearTimeout(pending.timer);
     const body = message.body();
     if (message.kind === 'reply') pending.resolve(body);
     else pending.reject(new DbusError(message.errorName, typeof body[0] === 'string' ? body[0] : message.errorName));
@@ -131,17 +127,8 @@ export class DbusConnection {
   #end(reason: DbusError): void {
     if (this.#ended !== undefined) return;
     this.#ended = reason;
-    this.#socket.destroy();
-    this.#rejectAll(reason);
+    this.close();
     this.#options.onLost(reason);
-  }
-
-  #rejectAll(reason: DbusError): void {
-    for (const { timer, reject } of this.#pending.values()) {
-      clearTimeout(timer);
-      reject(reason);
-    }
-    this.#pending.clear();
   }
 }
 
@@ -152,38 +139,29 @@ const BUS = {
 } as const;
 
 /**
- * All in one write, as systemd's own clients do. A BEGIN of its own may reach systemd together with the first call, of which it then
- * takes no notice until something else arrives: seen as a call without an answer on a machine that was shutting down.
- * @returns what came after the last line of the greeting.
+ * Sends AUTH and BEGIN in one write, as systemd's own clients do. If a separate BEGIN arrives together with the first
+ * call, systemd ignores that call until more data arrives. This was seen on a machine during shutdown.
+ * @returns the bytes received after the handshake.
  */
-function authenticate(socket: Socket, timeoutMs: number): Promise<Buffer> {
+async function authenticate(socket: Socket, timeoutMs: number): Promise<Buffer> {
   const uid = Buffer.from(String(process.geteuid?.() ?? 0)).toString('hex');
-  return new Promise((resolve, reject) => {
-    let received: Buffer = Buffer.alloc(0);
-    const done = (settle: () => void) => {
-      clearTimeout(timer);
-      socket.removeAllListeners();
-      settle();
-    };
-    const fail = (code: string, why: string) =>
-      done(() => reject(new DbusError(code, `cannot connect to D-Bus: ${why}`)));
-    const timer = setTimeout(() => fail('timeout', 'no answer'), timeoutMs);
-    socket.on('error', (error) => fail('lost', error.message));
-    socket.on('close', () => fail('lost', 'the connection was closed'));
-    socket.on('connect', () => socket.write(`\0AUTH EXTERNAL ${uid}\r\nBEGIN\r\n`));
-    socket.on('data', (chunk: Buffer) => {
-      received = Buffer.concat([received, chunk]);
-      const end = received.indexOf('\r\n');
-      if (end === -1) {
-        if (received.length > MAX_AUTH_BYTES) fail('lost', 'what answers does not speak D-Bus');
-        return;
-      }
-      const line = received.toString('latin1', 0, end);
-      if (!line.startsWith('OK ')) {
-        fail('lost', `not let in (${line.slice(0, 100)})`);
-        return;
-      }
-      done(() => resolve(received.subarray(end + 2)));
-    });
+  const { promise, resolve, reject } = Promise.withResolvers<Buffer>();
+  const fail = (code: string, why: string) => reject(new DbusError(code, `cannot connect to D-Bus: ${why}`));
+  using _timer = setTimeout(() => fail('timeout', 'no answer'), timeoutMs);
+  let received: Buffer = Buffer.alloc(0);
+  socket.on('error', (error) => fail('lost', error.message));
+  socket.on('close', () => fail('lost', 'the connection was closed'));
+  socket.on('connect', () => socket.write(`\0AUTH EXTERNAL ${uid}\r\nBEGIN\r\n`));
+  socket.on('data', (chunk: Buffer) => {
+    received = Buffer.concat([received, chunk]);
+    const end = received.indexOf('\r\n');
+    if (end === -1) {
+      if (received.length > MAX_AUTH_BYTES) fail('lost', 'what answers does not speak D-Bus');
+      return;
+    }
+    const line = received.toString('latin1', 0, end);
+    if (line.startsWith('OK ')) resolve(received.subarray(end + 2));
+    else fail('lost', `not let in (${line.slice(0, 100)})`);
   });
+  return await promise.finally(() => socket.removeAllListeners());
 }

@@ -15,29 +15,21 @@ const HEADER_BYTES = 2_048;
 export async function diskIds(device: string): Promise<string[]> {
   const found = findDevice(device);
   if (found.is !== 'device') return [];
-  const recorded = udevRecord(found.number);
+  const readRecord = () => readFileSync(`/run/udev/data/b${found.number}`, 'utf8');
+  const recorded = tolerating([...GONE, 'ENOTDIR'], readRecord, undefined);
   if (recorded !== undefined) return idsOf(recorded);
   const id = fileSystemId(await readDevice(found.path, HEADER_BYTES).catch(() => Buffer.alloc(0)));
   return id === undefined ? [] : [`fs:${id}`];
 }
 
-function udevRecord(number: string): string | undefined {
-  return tolerating([...GONE, 'ENOTDIR'], () => readFileSync(`/run/udev/data/b${number}`, 'utf8'), undefined);
-}
-
 /** @param record a file of /run/udev/data: `E:NAME=value` for each property. */
 export function idsOf(record: string): string[] {
-  const properties = new Map(
-    record.split('\n').flatMap((line) => {
-      const [, name, value] = /^E:([A-Z0-9_]+)=(.+)$/.exec(line) ?? [];
-      return name === undefined || value === undefined ? [] : [[name, value] as const];
-    }),
-  );
+  const properties = new Map([...record.matchAll(/^E:([A-Z0-9_]+)=(.+)$/gm)].map(([, name, value]) => [name, value]));
   const ids = Object.entries(PROPERTIES).flatMap(([name, called]) => {
     const value = properties.get(name);
     return value === undefined ? [] : [`${called}:${value.toLowerCase()}`];
   });
-  // of a partition, this is the number of the whole disk
+  // a partition has the WWN of its disk
   const wwn = properties.get('ID_WWN_WITH_EXTENSION') ?? properties.get('ID_WWN');
   if (wwn !== undefined) ids.push(`wwn:${wwn.toLowerCase()}/${properties.get('ID_PART_ENTRY_NUMBER') ?? 0}`);
   return ids;

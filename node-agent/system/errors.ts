@@ -13,7 +13,7 @@ export function tolerating<T, U>(codes: readonly string[], act: () => T, otherwi
   }
 }
 
-/** In words, for a person. Errors of several attempts to connect have no message of their own. */
+/** The message of an error, or else its code: the AggregateError of a failed connect has no message. */
 export function textOf(error: unknown): string {
   return error instanceof Error ? error.message || (errnoOf(error) ?? error.name) : String(error);
 }

@@ -26,20 +26,14 @@ export class FileWriteError extends Error {
   }
 }
 
-function explain(code: string, cause: unknown): string {
-  switch (code) {
-    case 'ENOSPC':
-      return 'no space left on the device; free some (df, df -i)';
-    case 'EDQUOT':
-      return 'the disk quota is used up';
-    case 'EROFS':
-      return 'the file system is read-only; look for disk errors in the kernel log';
-    case 'ENOENT':
-      return 'the directory does not exist';
-    default:
-      return textOf(cause);
-  }
-}
+const WRITE_ERRORS: Readonly<Record<string, string>> = {
+  ENOSPC: 'no space left on the device; free some (df, df -i)',
+  EDQUOT: 'the disk quota is used up',
+  EROFS: 'the file system is read-only; look for disk errors in the kernel log',
+  ENOENT: 'the directory does not exist',
+};
+
+const explain = (code: string, cause: unknown) => WRITE_ERRORS[code] ?? textOf(cause);
 
 /** @returns undefined if there is no such file. */
 export async function readIfThere(path: string): Promise<string | undefined> {
@@ -92,7 +86,7 @@ async function replace(path: string, content: string | Uint8Array, mode: number)
   }
 }
 
-/** @returns why a directory cannot be written to now; undefined: it can. Tries it only in doubt, because that costs a sync. */
+/** @returns why the directory is not writable, or undefined. A test write costs a sync, so it is made only in doubt. */
 export async function noRoomFor(directory: string): Promise<string | undefined> {
   const { bavail, bsize, files, ffree } = await statfs(directory);
   const writable = await access(directory, constants.W_OK).then(

@@ -5,20 +5,20 @@ import { createInterface } from 'node:readline';
 const FIRST_RESTART_MS = 100;
 const LAST_RESTART_MS = 10_000;
 /** A program that has run this long is restarted quickly again. */
-const SOUND_AFTER_MS = 10_000;
+const STABLE_AFTER_MS = 10_000;
 
-/** Ends the program with the agent, however that ends: one that has nothing to print would stay for ever. Of util-linux. */
+/** setpriv (util-linux) kills the program when the agent dies. A silent program would otherwise run forever. */
 const SETPRIV = '/usr/bin/setpriv';
 const WITH_THE_AGENT = [SETPRIV, '--pdeathsig', 'KILL', '--'];
 
 export interface FollowOptions {
   readonly env: Readonly<Record<string, string>>;
   readonly onLine: (line: string) => void;
-  /** It has written to standard error. */
+  /** The program has written to standard error. */
   readonly onError?: () => void;
-  /** It starts, or starts again: what it printed before may be outdated. */
+  /** Called at every start. Earlier output may be outdated. */
   readonly onStart: () => void;
-  /** It has ended, and is started again. `why`: its last message, or its exit code or signal. */
+  /** The program has exited and will be restarted. `why` is its last message, its exit code or the signal. */
   readonly onEnd: (why: string) => void;
 }
 
@@ -51,9 +51,9 @@ export function followLines(argv: readonly [string, ...string[]], options: Follo
     for (const stream of [mine.stdout, mine.stderr])
       if ('unref' in stream && typeof stream.unref === 'function') stream.unref();
     options.onStart();
-    let said = '';
+    let stderr = '';
     mine.stderr.on('data', (chunk: Buffer) => {
-      said = `${said}${chunk.toString('utf8')}`.slice(-500);
+      stderr = `${stderr}${chunk.toString('utf8')}`.slice(-500);
       options.onError?.();
     });
     createInterface({ input: mine.stdout }).on('line', (line) => {
@@ -62,8 +62,8 @@ export function followLines(argv: readonly [string, ...string[]], options: Follo
     const ended = (how: string) => {
       if (over || child !== mine) return;
       child = undefined;
-      if (performance.now() - startedAt > SOUND_AFTER_MS) pauseMs = FIRST_RESTART_MS;
-      options.onEnd(said.trim().split('\n').at(-1)?.trim() || how);
+      if (performance.now() - startedAt > STABLE_AFTER_MS) pauseMs = FIRST_RESTART_MS;
+      options.onEnd(stderr.trim().split('\n').at(-1)?.trim() || how);
       timer = setTimeout(start, pauseMs);
       timer.unref();
       pauseMs = Math.min(pauseMs * 2, LAST_RESTART_MS);

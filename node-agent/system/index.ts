@@ -1,11 +1,12 @@
-/** The only room that starts processes, reads /proc and talks to the kernel. */
+/** The agent's interface to processes, /proc, the kernel and systemd. */
 
 export { LEASE_METRIC } from './address-monitor.ts';
 export {
-  type AddedAddress,
   Addresses,
+  canonicalAddress,
   fullLength,
   type InterfaceAddress,
+  isLinkLocal,
   linkNamed,
   type NetworkInterface,
   subnetsOf,
@@ -17,8 +18,7 @@ export { diskIds } from './disk-identity.ts';
 export { errnoOf, textOf, tolerating } from './errors.ts';
 export { FileWriteError, noRoomFor, readIfThere, syncDirectory, watchForFile, writeFileDurably } from './files.ts';
 export { type Followed, followLines } from './follow.ts';
-export { readAnswer } from './http-answer.ts';
-export { connectInTime } from './http-connect.ts';
+export { connectInTime, readAnswer } from './http.ts';
 export { journalLog } from './journal-log.ts';
 export { parseJson } from './json.ts';
 export { type About, type Log, logAbout, logLine, silent } from './log.ts';
@@ -37,11 +37,11 @@ export {
   watchdogDevices,
   watchdogFlaw,
   watchdogHolder,
+  watchdogProcess,
   watchdogRuns,
 } from './machine.ts';
 export { type MountTool, mountToolPath, runMountTool } from './mount-tools.ts';
 export { describeUser, type MountUser, mountUsers, signalUser } from './mount-users.ts';
-export { watchMounts } from './mount-watch.ts';
 export {
   deviceClaim,
   deviceHolders,
@@ -57,6 +57,7 @@ export {
   swapsOn,
   topAt,
   unescapeOctal,
+  watchMounts,
 } from './mounts.ts';
 export { type RunResult, run } from './process.ts';
 export { type LivingProcess, livingProcesses, processIdentity } from './processes.ts';

@@ -1,4 +1,5 @@
 import type { GroupCgroup } from './cgroup.ts';
+import { textOf } from './errors.ts';
 import { type RunOptions, type RunResult, run } from './process.ts';
 
 /** The kernel's own answer to a command, e.g. `RTNETLINK answers: Operation not permitted`. */
@@ -10,116 +11,110 @@ export interface Within {
   readonly cgroup?: GroupCgroup | undefined;
 }
 
-/** Shorter than that of a read: a change that is delayed must not take effect long after its lease. */
+/** Shorter than the read timeout: a delayed change must not take effect long after its lease has expired. */
 const CHANGE_TIMEOUT_MS = 5_000;
-/** Complaints about some hundred commands. */
+/** Enough for the errors of several hundred commands. */
 const OUTPUT_LIMIT = 64 * 1024;
-/** What `ip` takes apart or leaves out when it reads commands from a text. */
-const NO_WORD = /[\s"'\\#\0]|^$/;
+/** Arguments that `ip -batch` would split or drop. */
+const UNSAFE_ARGUMENT = /[\s"'\\#\0]|^$/;
 const ABORTED = 'stopped before ip had ended';
 
-interface Asked {
+interface Queued {
   readonly command: readonly string[];
   readonly signal: AbortSignal | undefined;
-  readonly tell: (outcome: IpOutcome) => void;
+  readonly resolve: (outcome: IpOutcome) => void;
 }
 
 /**
- * Commands of `ip` that change something, by one process at a time. Those that are asked for while one runs share the next, in their order: dozens of
- * addresses come and go together, and a process for each would take too long.
+ * Runs modifying `ip` commands, one process at a time. Commands queued meanwhile share the next process, in order:
+ * dozens of addresses change together, and a process for each would take too long.
  */
 export class IpBatch {
   readonly #program: readonly [string, ...string[]];
-  /** By cgroup, those that wait for the next process; absent: none runs. */
-  readonly #waiting = new Map<string, Asked[]>();
+  /** By cgroup, the queue for the next process. Absent while no process runs. */
+  readonly #waiting = new Map<string, Queued[]>();
 
-  /** @param family `ip rule` takes every rule for one of IPv4 unless it is told; left out: by the addresses in the commands. */
+  /** @param family needed by `ip rule`, which assumes IPv4. Other commands infer it from their addresses. */
   constructor(ip: string, family?: '-4' | '-6') {
     this.#program = family === undefined ? [ip] : [ip, family];
   }
 
-  /** Settles when the command is over, so that nothing of it comes later; at the latest after the time-out of `ip`. */
+  /** Resolves when the command can have no further effect, at the latest after the timeout. */
   run(command: readonly string[], { signal, cgroup }: Within = {}): Promise<IpOutcome> {
-    const wrong = command.find((word) => NO_WORD.test(word));
+    const wrong = command.find((word) => UNSAFE_ARGUMENT.test(word));
     if (wrong !== undefined)
       return Promise.resolve({ ok: false, reason: `${JSON.stringify(wrong)} is no word for ip` });
-    return new Promise((tell) => {
+    return new Promise((resolve) => {
       const key = cgroup?.path ?? '';
       const waiting = this.#waiting.get(key);
-      this.#waiting.set(key, [...(waiting ?? []), { command, signal, tell }]);
+      this.#waiting.set(key, [...(waiting ?? []), { command, signal, resolve }]);
       if (waiting === undefined) void this.#work(key, cgroup);
     });
   }
 
   async #work(key: string, cgroup: GroupCgroup | undefined): Promise<void> {
-    // whoever is told of one event together asks in one turn
-    await new Promise((resolve) => setImmediate(resolve));
-    for (let asked = this.#waiting.get(key); asked !== undefined && asked.length > 0; asked = this.#waiting.get(key)) {
+    // wait one event loop iteration, to batch the commands that one event causes
+    await new Promise(setImmediate);
+    for (
+      let queued = this.#waiting.get(key);
+      queued !== undefined && queued.length > 0;
+      queued = this.#waiting.get(key)
+    ) {
       this.#waiting.set(key, []);
-      await this.#together(asked, cgroup);
+      await this.#runBatch(queued, cgroup);
     }
     this.#waiting.delete(key);
   }
 
-  async #together(asked: readonly Asked[], cgroup: GroupCgroup | undefined): Promise<void> {
-    const wanted = asked.filter(({ signal }) => signal?.aborted !== true);
-    for (const { tell } of asked.filter((one) => !wanted.includes(one))) tell({ ok: false, reason: ABORTED });
+  async #runBatch(queued: readonly Queued[], cgroup: GroupCgroup | undefined): Promise<void> {
+    const wanted = queued.filter(({ signal }) => signal?.aborted !== true);
+    for (const { resolve } of queued.filter((one) => !wanted.includes(one))) resolve({ ok: false, reason: ABORTED });
     if (wanted.length === 0) return;
-    const calledOff = endOfAll(wanted.map(({ signal }) => signal));
-    const work = (path?: string) => this.#start(wanted, { signal: calledOff.signal, cgroup: path });
+    // the process is killed only when every command is aborted
+    const all = new AbortController();
+    const onAbort = () => wanted.every(({ signal }) => signal?.aborted === true) && all.abort();
+    for (const { signal } of wanted) signal?.addEventListener('abort', onAbort);
+    const work = (path?: string) => this.#start(wanted, { signal: all.signal, cgroup: path });
     try {
       const outcomes = await (cgroup === undefined ? work() : cgroup.operate(({ path }) => work(path)));
-      for (const [n, { tell }] of wanted.entries()) tell(outcomes[n] ?? { ok: false, reason: 'ip was not started' });
+      for (const [n, { resolve }] of wanted.entries())
+        resolve(outcomes[n] ?? { ok: false, reason: 'ip was not started' });
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
-      for (const { tell } of wanted) tell({ ok: false, reason });
+      for (const { resolve } of wanted) resolve({ ok: false, reason: textOf(error) });
     } finally {
-      calledOff.end();
+      for (const { signal } of wanted) signal?.removeEventListener('abort', onAbort);
     }
   }
 
-  async #start(asked: readonly Asked[], where: Pick<RunOptions, 'signal' | 'cgroup'>): Promise<IpOutcome[]> {
+  async #start(queued: readonly Queued[], where: Pick<RunOptions, 'signal' | 'cgroup'>): Promise<IpOutcome[]> {
     const options = { env: { LC_ALL: 'C' }, timeoutMs: CHANGE_TIMEOUT_MS, outputLimit: OUTPUT_LIMIT, ...where };
-    const [only, second] = asked;
+    const [only, second] = queued;
     if (only !== undefined && second === undefined) {
       const result = await run([...this.#program, ...only.command], options);
       return [result.code === 0 ? { ok: true } : { ok: false, reason: ipProblem(result, CHANGE_TIMEOUT_MS) }];
     }
-    const input = asked.map(({ command }) => `${command.join(' ')}\n`).join('');
-    return outcomesOf(await run([...this.#program, '-force', '-batch', '-'], { ...options, input }), asked.length);
+    const input = queued.map(({ command }) => `${command.join(' ')}\n`).join('');
+    return outcomesOf(await run([...this.#program, '-force', '-batch', '-'], { ...options, input }), queued.length);
   }
 }
 
-/** Fires when every one of them has: one that is called off leaves the others alone. */
-function endOfAll(signals: readonly (AbortSignal | undefined)[]): { readonly signal: AbortSignal; end(): void } {
-  const all = new AbortController();
-  const look = () => {
-    if (signals.every((signal) => signal?.aborted === true)) all.abort();
-  };
-  for (const signal of signals) signal?.addEventListener('abort', look, { once: true });
-  const end = () => {
-    for (const signal of signals) signal?.removeEventListener('abort', look);
-  };
-  return { signal: all.signal, end };
-}
-
-/** What became of each command: after its complaint `ip` names the line. What it says last, without a line, has ended it. */
+/** The outcome of each command. `ip` prints the line number after each error; a last error without one was fatal. */
 export function outcomesOf(result: RunResult, count: number): IpOutcome[] {
   const failed = new Map<number, string>();
-  let said = '';
+  let lastError = '';
   for (const line of result.output.split('\n')) {
     const [, number] = /^Command failed -:(\d+)$/.exec(line) ?? [];
-    if (number !== undefined) failed.set(Number(number), said || 'ip gave no reason');
-    said = number === undefined && line.trim() !== '' ? line.trim() : number === undefined ? said : '';
+    if (number !== undefined) failed.set(Number(number), lastError || 'ip gave no reason');
+    lastError = number === undefined && line.trim() !== '' ? line.trim() : number === undefined ? lastError : '';
   }
-  const ended = result.code === 0 || (result.code !== null && failed.size > 0 && said === '');
+  const ended = result.code === 0 || (result.code !== null && failed.size > 0 && lastError === '');
   return Array.from({ length: count }, (_, n) => {
     const reason = failed.get(n + 1) ?? (ended ? undefined : ipProblem(result, CHANGE_TIMEOUT_MS));
     return reason === undefined ? { ok: true } : { ok: false, reason };
   });
 }
 
-/** Why `ip` has failed, in its words where it has any. */
+/** Why `ip` failed, preferably by its own message. */
 export function ipProblem(result: RunResult, timeoutMs: number): string {
   if (result.notStarted !== undefined) return result.notStarted;
   if (result.timedOut) return `no answer from ip within ${timeoutMs} ms`;

@@ -1,5 +1,7 @@
 import { OPERATION_TIMES } from '../../schemas/limits.ts';
+import { type Followed, followLines } from './follow.ts';
 import { ipProblem } from './ip-batch.ts';
+import type { Log } from './log.ts';
 import { type RunOptions, run } from './process.ts';
 
 /** A shorter time-out would fail the monitor of a healthy address on a busy node, and restart its group. */
@@ -18,4 +20,35 @@ export async function readIp(
   const result = await run(command, { env: { LC_ALL: 'C' }, ...limits, ...hooks });
   if (result.code === 0 && !result.truncated) return { ok: true, stdout: result.stdout };
   return { ok: false, reason: ipProblem(result, READ_TIMEOUT_MS) };
+}
+
+/** `onGap`: events may have been missed. */
+type MonitorHandlers = { readonly onLine: (line: string) => void; readonly onGap: () => void };
+
+/** An `ip monitor` process that runs on demand. */
+export class IpMonitor {
+  readonly #start: () => Followed;
+  #running: Followed | undefined;
+
+  constructor(ip: string, objects: readonly string[], log: Log, { onLine, onGap }: MonitorHandlers) {
+    this.#start = () =>
+      followLines([ip, '-o', 'monitor', ...objects], {
+        env: { LC_ALL: 'C' },
+        onLine,
+        // when the kernel's buffer overflows, `ip` prints an error and continues
+        onError: onGap,
+        onEnd: (why) => log.warn(`ip monitor ended (${why}); it is started again`),
+        // only a restart leaves a gap
+        onStart: () => this.#running !== undefined && onGap(),
+      });
+  }
+
+  get pid(): number | undefined {
+    return this.#running?.pid;
+  }
+
+  setRunning(wanted: boolean): void {
+    if (!wanted) this.#running?.end();
+    this.#running = wanted ? (this.#running ?? this.#start()) : undefined;
+  }
 }

@@ -13,7 +13,7 @@ const IDENTIFIER = 'holdfast';
 type Priority = 4 | 6;
 
 /**
- * Takes the variables away, as sd_listen_fds(3) does: programs that are started here have no such socket.
+ * Unsets the variables, as sd_listen_fds(3) does, because child processes do not inherit the socket.
  * @returns the number of the journal's socket; undefined if this process was given none.
  */
 function passedSocket(env: NodeJS.ProcessEnv): number | undefined {
@@ -23,10 +23,7 @@ function passedSocket(env: NodeJS.ProcessEnv): number | undefined {
   return at === -1 ? undefined : FIRST_PASSED + at;
 }
 
-/**
- * @param identity every entry names it.
- * @param called what people call a group.
- */
+/** Every entry names the node and the cluster. @param called returns a group's display name. */
 export function journalLog(
   { node, cluster }: { readonly node: string; readonly cluster: string },
   called: (group: string) => string,
@@ -35,17 +32,17 @@ export function journalLog(
   const isRead = journalReads(env);
   const passed = passedSocket(env);
   const socket = isRead ? passed : undefined;
-  const say = (priority: Priority, message: string, about: About = {}) => {
+  const write = (priority: Priority, message: string, about: About = {}) => {
     const line = logLine(message);
     const group = about.group === undefined ? undefined : called(about.group);
-    if (socket !== undefined && isTaken(socket, entryOf(priority, line, { node, cluster, ...about, group }))) return;
+    if (socket !== undefined && trySend(socket, entryOf(priority, line, { node, cluster, ...about, group }))) return;
     const prefix = isRead ? `<${priority}>` : priority === 4 ? 'warning: ' : '';
     process.stderr.write(`${prefix}${line}\n`);
   };
-  return { info: (message, about) => say(6, message, about), warn: (message, about) => say(4, message, about) };
+  return { info: (message, about) => write(6, message, about), warn: (message, about) => write(4, message, about) };
 }
 
-/** In the journal's native protocol. No value has a line end in it. */
+/** Encodes an entry in the journal's native protocol. No value contains a line break. */
 function entryOf(priority: Priority, line: string, about: Readonly<Record<string, string | undefined>>): string {
   const fields = Object.entries(about).flatMap(([name, value]) =>
     value === undefined ? [] : [`HOLDFAST_${name.toUpperCase()}=${logLine(value)}\n`],
@@ -54,7 +51,7 @@ function entryOf(priority: Priority, line: string, about: Readonly<Record<string
 }
 
 /** Never waits. @returns false if the journal is stuck or gone, or the entry too long for it. */
-function isTaken(socket: number, entry: string): boolean {
+function trySend(socket: number, entry: string): boolean {
   try {
     writeSync(socket, entry);
     return true;

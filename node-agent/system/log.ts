@@ -1,11 +1,11 @@
 import { stripVTControlCharacters } from 'node:util';
 
-/** What a line is about: the journal finds it by that. */
+/** The journal fields of a log line. */
 export interface About {
-  /** As the node knows it. */
+  /** The group's name as the node knows it. */
   readonly group?: string | undefined;
   readonly resource?: string | undefined;
-  /** The kind of the event that is told. */
+  /** The kind of the logged event. */
   readonly event?: string | undefined;
 }
 
@@ -17,15 +17,13 @@ export interface Log {
 
 export const silent: Log = { info: () => undefined, warn: () => undefined };
 
-/** The same log for whoever tells of one thing alone. */
+/** A log that adds these fields to every line. */
 export const logAbout = (log: Log, about: About): Log => ({
   info: (message, more) => log.info(message, { ...about, ...more }),
   warn: (message, more) => log.warn(message, { ...about, ...more }),
 });
 
-/**
- * Makes a message that quotes a program one line without control characters: journalctl hides a message that has any, and a terminal obeys them.
- */
+/** Makes one line without control characters: journalctl hides messages that have any, and terminals obey them. */
 export function logLine(message: string): string {
   return (
     stripVTControlCharacters(message)

@@ -1,4 +1,4 @@
-/** Reads what the kernel tells of this machine and its processes. */
+/** Reads facts about this machine and its processes from /proc and /sys. */
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
@@ -33,7 +33,7 @@ export interface SeenProcess {
   readonly argv: readonly string[];
 }
 
-/** @returns the processes that this one can see, but itself. Kernel threads have no arguments. */
+/** @returns all other visible processes, without kernel threads, which have no arguments. */
 export function seenProcesses(): SeenProcess[] {
   return processes()
     .filter((pid) => pid !== process.pid)
@@ -49,15 +49,8 @@ export function unitOf(pid: number): string | undefined {
   return line?.split('/').findLast((segment) => segment.endsWith('.service'));
 }
 
-/** What keeps a process from being delayed. */
-export interface Protections {
-  readonly lockedBytes: number;
-  readonly realtime: boolean;
-  readonly oomScoreAdjust: number;
-}
-
-/** @returns undefined if the process is gone. Source: proc(5), fields 40 and 41 of stat. */
-export function protectionsOf(pid: number): Protections | undefined {
+/** The settings that protect a process from delays; undefined if it is gone. Source: proc(5), stat fields 40, 41. */
+export function protectionsOf(pid: number) {
   const stat = statOf(pid);
   const status = textAt(`/proc/${pid}/status`);
   const adjust = textAt(`/proc/${pid}/oom_score_adj`);
@@ -70,7 +63,7 @@ export function protectionsOf(pid: number): Protections | undefined {
   };
 }
 
-/** @returns the name of the hypervisor, or what else shows that the machine is virtual; undefined: nothing does. */
+/** @returns the hypervisor's name or other evidence of a virtual machine; undefined if there is none. */
 export function virtualMachine(): string | undefined {
   const product = ['sys_vendor', 'product_name'].flatMap((name) => textAt(`/sys/class/dmi/id/${name}`) ?? []).join(' ');
   const type = textAt('/sys/hypervisor/type');
@@ -85,10 +78,10 @@ export function virtualMachine(): string | undefined {
 
 /** @returns the kind of this container, by the conventions of systemd and of the container engines; undefined: it is none. */
 export function containerKind(): string | undefined {
-  // only root may read it; others go by the rest
+  // only root can read this; other users rely on the marker files
   const environment = tolerating(['EACCES', 'EPERM'], () => textAt('/proc/1/environ'), undefined);
-  const said = textAt('/run/systemd/container') ?? /(?:^|\0)container=([^\0]+)/.exec(environment ?? '')?.[1];
-  if (said !== undefined) return said;
+  const declared = textAt('/run/systemd/container') ?? /(?:^|\0)container=([^\0]+)/.exec(environment ?? '')?.[1];
+  if (declared !== undefined) return declared;
   if (textAt('/.dockerenv') !== undefined) return 'docker';
   return textAt('/run/.containerenv') === undefined ? undefined : 'podman';
 }
@@ -96,11 +89,11 @@ export function containerKind(): string | undefined {
 export interface WatchdogDevice {
   readonly name: string;
   readonly identity: string;
-  /** Limits of its time-out in seconds; undefined where the driver does not tell. */
+  /** The timeout limits in seconds; undefined if the driver does not report them. */
   readonly leastS: number | undefined;
   readonly mostS: number | undefined;
   readonly noWayOut: boolean;
-  /** Why it would not reset the machine after the guard was killed, as far as the kernel tells. The guard uses the same words. */
+  /** Why the device would not reset the machine after the guard is killed. The guard uses the same messages. */
   readonly flaw: string | undefined;
 }
 
@@ -130,9 +123,9 @@ export function watchdogDevices(sys = '/sys'): WatchdogDevice[] {
       flaw: flawOf(textAt(`${root}/${name}/options`), noWayOut),
     };
   });
-  // /dev/watchdog is the first of these; or it belongs to a driver that the kernel's watchdog core knows nothing of
-  const apart = namesIn(`${sys}/class/misc`).includes('watchdog') && !names.includes('watchdog0');
-  return apart ? [watchdogApart(`${sys}/module/ipmi_watchdog`), ...devices] : devices;
+  // /dev/watchdog is either watchdog0 or belongs to a legacy driver outside the watchdog core
+  const isLegacy = namesIn(`${sys}/class/misc`).includes('watchdog') && !names.includes('watchdog0');
+  return isLegacy ? [legacyWatchdog(`${sys}/module/ipmi_watchdog`), ...devices] : devices;
 }
 
 /** @param options since Linux 6.5. */
@@ -144,7 +137,7 @@ function flawOf(options: string | undefined, noWayOut: boolean): string | undefi
     : undefined;
 }
 
-function watchdogApart(module: string): WatchdogDevice {
+function legacyWatchdog(module: string): WatchdogDevice {
   const action = textAt(`${module}/parameters/action`);
   return {
     name: 'watchdog',
@@ -167,16 +160,19 @@ export function watchdogRuns(device: string): boolean {
   return textAt(`/sys/class/watchdog/${watchdogName(device)}/state`) === 'active';
 }
 
-/**
- * @param device any when left out.
- * @returns which other process has a watchdog open, as `systemd (process 1)`; undefined: none that this process may see (CAP_SYS_PTRACE).
- */
-export function watchdogHolder(except: number | undefined, device?: string): string | undefined {
+/** The process that has this watchdog open, or any by default. Undefined if none is visible (CAP_SYS_PTRACE). */
+export function watchdogProcess(except: number | undefined, device?: string) {
   const isMeant = (target: string) =>
     target.startsWith('/dev/watchdog') && (device === undefined || watchdogName(target) === watchdogName(device));
   const holds = (pid: number) => descriptorsOf(pid).some(isMeant);
   const pid = processes().find((one) => one !== except && holds(one));
-  return pid === undefined ? undefined : `${textAt(`/proc/${pid}/comm`) ?? 'a process'} (process ${pid})`;
+  return pid === undefined ? undefined : { pid, name: textAt(`/proc/${pid}/comm`) ?? 'a process' };
+}
+
+/** {@link watchdogProcess} as text: `systemd (process 1)`. */
+export function watchdogHolder(except: number | undefined, device?: string): string | undefined {
+  const holder = watchdogProcess(except, device);
+  return holder && `${holder.name} (process ${holder.pid})`;
 }
 
 /**
@@ -185,8 +181,8 @@ export function watchdogHolder(except: number | undefined, device?: string): str
  */
 function watchdogName(device: string): string {
   const found = statSync(device, { throwIfNoEntry: false });
-  const told = found?.isCharacterDevice() === true ? textAt(`/sys/dev/char/${deviceNumber(found.rdev)}/uevent`) : '';
-  const name = /^DEVNAME=(.+)$/m.exec(told ?? '')?.[1] ?? basename(device);
+  const uevent = found?.isCharacterDevice() === true ? textAt(`/sys/dev/char/${deviceNumber(found.rdev)}/uevent`) : '';
+  const name = /^DEVNAME=(.+)$/m.exec(uevent ?? '')?.[1] ?? basename(device);
   return name === 'watchdog' ? 'watchdog0' : name;
 }
 

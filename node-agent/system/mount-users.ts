@@ -10,19 +10,19 @@ import { GONE, listed, processes, statOf } from './processes.ts';
 
 export interface MountUser {
   readonly pid: number;
-  /** Start time in the kernel's ticks; tells it from a later process with the same id. */
+  /** The start time in kernel ticks, which detects a reused pid. */
   readonly startTicks: string;
   readonly name: string;
-  /** What of the file system it uses, for messages: `its working directory /srv/mysql`. */
+  /** How the process uses the file system, for messages: `its working directory /srv/mysql`. */
   readonly what: string;
-  /** It must not be signalled: the node's first process, this agent, its guard. */
+  /** True for processes that must not be signalled: init, this agent and its guard. */
   readonly spared: boolean;
 }
 
 export interface UsedMounts {
-  /** File systems whose every user counts. */
+  /** Every user of these file systems counts. */
   readonly devices: ReadonlySet<string>;
-  /** Where those are mounted: sockets are found by their names. */
+  /** Their mount points, because sockets are found by path. */
   readonly mountPoints: readonly string[];
   /**
    * Places where another file system is mounted on one of these. Only what is reached through such a place counts: the file system
@@ -43,10 +43,10 @@ let hungReads = 0;
 /** @returns the users that are found quickly; if there are none, those found by a search of all threads. Yields between processes. */
 export async function mountUsers(used: UsedMounts): Promise<MountUser[]> {
   const found: MountUser[] = [];
-  const look = new Look(used);
+  const scanner = new Scanner(used);
   for (const deep of [false, true]) {
     for (const pid of processes()) {
-      const user = await look.at(pid, deep);
+      const user = await scanner.at(pid, deep);
       if (user !== undefined) found.push(user);
       await new Promise(setImmediate);
     }
@@ -66,9 +66,9 @@ export function describeUser({ name, pid, what }: MountUser): string {
   return `${name} (${pid}, ${what})`;
 }
 
-class Look {
+class Scanner {
   readonly #used: UsedMounts;
-  /** By mount namespace: where file systems are mounted whose files may hang whoever looks at them. */
+  /** By mount namespace, the mount points below which stat(2) may hang. */
   readonly #hanging = new Map<string, readonly string[]>();
   /** By network namespace: sockets bound to a name on the mounts. */
   readonly #sockets = new Map<string, ReadonlySet<string>>();
@@ -180,19 +180,14 @@ function isSpared(pid: number, name: string): boolean {
 
 async function bounded(reading: Promise<string>): Promise<string | undefined> {
   const { promise: late, resolve } = Promise.withResolvers<undefined>();
-  const timer = setTimeout(() => {
+  using _timer = setTimeout(() => {
     hungReads += 1;
-    const ended = () => {
-      hungReads -= 1;
-    };
-    reading.then(ended, ended);
+    void Promise.allSettled([reading]).then(() => hungReads--);
     resolve(undefined);
   }, MAPS_MS);
   const whole = reading.catch((error: unknown) => {
     if (GONE.includes(errnoOf(error) ?? '')) return undefined;
     throw error;
   });
-  const text = await Promise.race([whole, late]);
-  clearTimeout(timer);
-  return text;
+  return await Promise.race([whole, late]);
 }

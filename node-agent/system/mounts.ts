@@ -15,11 +15,11 @@ export interface MountEntry {
   /** Which directory of the file system is mounted; not `/` for a bind mount of a part of it. */
   readonly root: string;
   readonly mountPoint: string;
-  /** Of this mount. */
+  /** Per-mount options. */
   readonly options: readonly string[];
   readonly fstype: string;
   readonly source: string;
-  /** Of the file system. */
+  /** Per-superblock options. */
   readonly superOptions: readonly string[];
 }
 
@@ -31,31 +31,31 @@ export function parseMountinfo(text: string): MountEntry[] {
     const [fstype, source, superOptions] = after.split(' ');
     if (device === undefined || root === undefined || mountPoint === undefined || options === undefined) return [];
     if (fstype === undefined || source === undefined || superOptions === undefined) return [];
-    return [
-      {
-        id: Number(id),
-        parent: Number(parent),
-        device,
-        root: unescapeOctal(root),
-        mountPoint: unescapeOctal(mountPoint),
-        options: options.split(','),
-        fstype: unescapeOctal(fstype),
-        source: unescapeOctal(source),
-        superOptions: superOptions.split(','),
-      },
-    ];
+    return {
+      id: Number(id),
+      parent: Number(parent),
+      device,
+      root: unescapeOctal(root),
+      mountPoint: unescapeOctal(mountPoint),
+      options: options.split(','),
+      fstype: unescapeOctal(fstype),
+      source: unescapeOctal(source),
+      superOptions: superOptions.split(','),
+    };
   });
 }
 
-/** The kernel writes blank, tab, line feed and backslash in a path as `\040`. Bytes that are no UTF-8 cannot come back whole. */
+/** The kernel escapes space, tab, newline and backslash in a path, as in `\040`. Invalid UTF-8 is not preserved. */
 export function unescapeOctal(text: string): string {
   return text.replace(/\\([0-7]{3})/g, (_, digits: string) => String.fromCharCode(Number.parseInt(digits, 8)));
 }
 
-/** As mountinfo has it: no field ends in the middle of a path. */
+/** Escapes a path as mountinfo does, so that it stays one field. */
 export function escapeOctal(path: string): string {
   return path.replace(/[\\ \t\n]/g, (letter) => `\\${letter.charCodeAt(0).toString(8).padStart(3, '0')}`);
 }
+
+export const ownMountinfo = (): string => readFileSync('/proc/self/mountinfo', 'utf8');
 
 /** @returns what is mounted in this process's mount namespace, or in that of another; nothing if that process is gone. */
 export function readMounts(pid: number | 'self' = 'self'): MountEntry[] {
@@ -69,7 +69,7 @@ export function mountsWithAllUpon(mounts: readonly MountEntry[], device: string)
   const found = mounts.flatMap((entry) => {
     let upon = false;
     let depth = 0;
-    // The depth is bounded: what is read while it changes may be a circle.
+    // Bound the depth: a table that changed during the read may contain a cycle.
     for (let at: MountEntry | undefined = entry; at !== undefined && depth <= mounts.length; at = byId.get(at.parent)) {
       upon ||= at.device === device;
       depth += 1;
@@ -148,20 +148,14 @@ export async function readDevice(path: string, length: number): Promise<Buffer> 
   return buffer.subarray(0, bytesRead);
 }
 
-/** A loop device whose file has a path below one of these directories. In another mount namespace that path may be another file. */
-export interface LoopOnMount {
-  readonly path: string;
-  readonly number: string;
-  readonly file: string;
-}
-
-export function loopsOn(mountPoints: readonly string[]): LoopOnMount[] {
+/** Loop devices backed by a file below these directories. In another mount namespace the path may be another file. */
+export function loopsOn(mountPoints: readonly string[]) {
   const loops = readdirSync('/sys/block').filter((block) => block.startsWith('loop'));
   return loops.flatMap((name) => {
     const read = (what: string) =>
       readFileSync(`/sys/block/${name}/${what}`, 'utf8').replace(/ \(deleted\)\n?$|\n$/, '');
-    const look = () => ({ path: `/dev/${name}`, file: read('loop/backing_file'), number: read('dev') });
-    const loop = tolerating([...GONE, 'ENXIO'], look, undefined); // most have no file behind them
+    const readLoop = () => ({ path: `/dev/${name}`, file: read('loop/backing_file'), number: read('dev') });
+    const loop = tolerating([...GONE, 'ENXIO'], readLoop, undefined); // most have no file behind them
     return loop !== undefined && liesOn(loop.file, mountPoints) ? [loop] : [];
   });
 }
@@ -174,4 +168,38 @@ export function swapsOn(mountPoints: readonly string[]): string[] {
 
 export function liesOn(path: string, mountPoints: readonly string[]): boolean {
   return mountPoints.some((directory) => path === directory || path.startsWith(`${directory}/`));
+}
+
+/** One read, of about 10 µs, serves all watchers. */
+const READ_EVERY_MS = 5_000;
+
+const watchers = new Set<(mounts: readonly MountEntry[]) => void>();
+let timer: NodeJS.Timeout | undefined;
+let known = '';
+
+/**
+ * Passes all mounts to `changed` after a change. Node cannot poll(2) the file, so it is read every few seconds.
+ * @returns a function that ends it.
+ */
+export function watchMounts(changed: (mounts: readonly MountEntry[]) => void): () => void {
+  const watcher = (mounts: readonly MountEntry[]) => changed(mounts);
+  watchers.add(watcher);
+  if (timer === undefined) {
+    known = ownMountinfo();
+    timer = setInterval(pollMounts, READ_EVERY_MS).unref();
+  }
+  return () => {
+    watchers.delete(watcher);
+    if (watchers.size > 0) return;
+    clearInterval(timer);
+    timer = undefined;
+  };
+}
+
+function pollMounts(): void {
+  const text = ownMountinfo();
+  if (text === known) return;
+  known = text;
+  const mounts = parseMountinfo(text);
+  for (const watcher of [...watchers]) watcher(mounts);
 }

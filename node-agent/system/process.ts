@@ -1,37 +1,37 @@
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
+import { addAbortListener } from 'node:events';
 import { existsSync } from 'node:fs';
 import type { Readable, Writable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MAX_OUTPUT_BYTES } from '../../schemas/limits.ts';
 import { Cgroup } from './cgroup.ts';
 import { textOf, tolerating } from './errors.ts';
-import { Tail } from './tail.ts';
 
 /** An absolute path, and the arguments. */
 type Command = readonly [string, ...string[]];
 
 export interface RunOptions {
-  /** The whole environment: nothing is inherited, so no LD_PRELOAD and no NODE_OPTIONS of whoever started the agent. */
+  /** The complete environment. Nothing is inherited, in particular not LD_PRELOAD or NODE_OPTIONS. */
   readonly env: Readonly<Record<string, string>>;
-  /** Directory of an existing cgroup v2: the process is in it before it executes anything of its own. */
+  /** An existing cgroup v2 directory, which the process enters before the program is executed. */
   readonly cgroup?: string | undefined;
   /**
-   * The guard's program, as keeper (guard/keeper.c): a process that leaves the cgroup, as with `su -`, is then killed with it all the same. The
-   * cgroup has to be one of the agent's.
+   * The guard's executable, to run as a subreaper (guard/keeper.c). A process that leaves the cgroup, as with `su -`,
+   * is then still killed with it. The cgroup must be one of the agent's.
    */
   readonly keeper?: string | undefined;
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
-  /** Called right before it is started. */
+  /** Called right before the spawn. */
   readonly starting?: () => void;
   /** How many bytes of output to keep, from its end. */
   readonly outputLimit?: number;
   /** Collect standard output apart from `output`, up to so many bytes (its end is kept, see `truncated`). */
   readonly stdoutLimit?: number;
   readonly cwd?: string;
-  /** Left out: the user of this process. Not with `cgroup`, which only root may enter. */
+  /** Defaults to the current user. Incompatible with `cgroup`, which only root may enter. */
   readonly user?: { readonly uid: number; readonly gid: number };
-  /** Its standard input; left out: none. */
+  /** Standard input; none by default. */
   readonly input?: string;
 }
 
@@ -39,18 +39,18 @@ export interface RunResult {
   /** Exit code; null when a signal ended it, when it never started, or when it could not be killed. */
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
-  /** The end of what it wrote: standard error, and standard output unless `stdoutLimit` was given. */
+  /** The tail of standard error, and of standard output unless `stdoutLimit` was given. */
   readonly output: string;
   /** Only with `stdoutLimit`. */
   readonly stdout: string;
-  /** Something of `stdout` was dropped. */
+  /** Part of `stdout` was dropped. */
   readonly truncated: boolean;
   readonly timedOut: boolean;
   /** The signal was aborted before it ended. */
   readonly aborted: boolean;
   /** Why it could not be started at all. */
   readonly notStarted?: string;
-  /** It, or something that it has started in its cgroup, got SIGKILL and did not end within a second (a process that hangs in the kernel). */
+  /** The process, or another in its cgroup, survived SIGKILL for a second: it hangs in the kernel. */
   readonly unkillable: boolean;
   readonly durationMs: number;
 }
@@ -96,25 +96,22 @@ export async function run(argv: Command, options: RunOptions): Promise<RunResult
   const command = commandOf(argv, options);
   if (!existsSync(argv[0])) return result({ notStarted: `${argv[0]} does not exist` });
 
-  await turn();
+  await spawnSlot();
   if (aborted()) return result({ aborted: true });
   options.starting?.();
-  let ended: Promise<Ending>;
   let child: ReturnType<typeof start>;
   try {
     child = start(command, options);
-    ended = endOf(child);
   } catch (error) {
     return result({ notStarted: `${argv[0]}: ${textOf(error)}` });
   }
-  // one that ends without reading it says so by its code
+  const ended = endOf(child);
+  // if the program exits without reading its input, its exit code reports the failure
   child.stdin?.on('error', () => undefined).end(options.input);
   child.stderr.on('data', (chunk: Buffer) => output.add(chunk));
   child.stdout.on('data', (chunk: Buffer) => (options.stdoutLimit === undefined ? output : stdout).add(chunk));
 
-  const stopper = stopAt(options.timeoutMs, options.signal);
-  const first = await Promise.race([ended, stopper.stopped]);
-  stopper.clear();
+  const first = await waitForExit(ended, options);
 
   if (first === 'timed out' || first === 'aborted') {
     const cause = { timedOut: first === 'timed out', aborted: first === 'aborted' };
@@ -138,12 +135,12 @@ function commandOf(argv: Command, { cgroup, keeper }: RunOptions): Command {
   return ['/bin/sh', '-c', ENTER_CGROUP, 'sh', cgroup, NO_CGROUP, ...argv];
 }
 
-let lastTurn: Promise<void> = Promise.resolve();
+let lastSlot: Promise<void> = Promise.resolve();
 
-/** Starting a process blocks the event loop for some milliseconds. Between two starts everything else gets a turn: renewals, the guard. */
-function turn(): Promise<void> {
-  const mine = lastTurn;
-  lastTurn = mine.then(() => new Promise((resolve) => setImmediate(resolve)));
+/** A spawn blocks the event loop for milliseconds. Yielding between spawns lets renewals and guard messages through. */
+function spawnSlot(): Promise<void> {
+  const mine = lastSlot;
+  lastSlot = mine.then(() => new Promise((resolve) => setImmediate(resolve)));
   return mine;
 }
 
@@ -173,19 +170,14 @@ function endOf(child: ReturnType<typeof start>): Promise<Ending> {
   });
 }
 
-function stopAt(timeoutMs: number, signal: AbortSignal | undefined) {
+async function waitForExit(ended: Promise<Ending>, { timeoutMs, signal }: RunOptions) {
   const { promise, resolve } = Promise.withResolvers<'timed out' | 'aborted'>();
-  const timer = setTimeout(() => resolve('timed out'), timeoutMs);
-  const abort = () => resolve('aborted');
-  signal?.addEventListener('abort', abort, { once: true });
-  const clear = () => {
-    clearTimeout(timer);
-    signal?.removeEventListener('abort', abort);
-  };
-  return { stopped: promise, clear };
+  using _timer = setTimeout(() => resolve('timed out'), timeoutMs);
+  using _abort = signal && addAbortListener(signal, () => resolve('aborted'));
+  return await Promise.race([ended, promise]);
 }
 
-/** @returns false when something is left in the cgroup. */
+/** @returns false if a process remains in the cgroup. */
 async function killAll(pid: number | undefined, cgroup: string | undefined): Promise<boolean> {
   // gone, or not ours to kill
   if (pid !== undefined) tolerating(['ESRCH', 'EPERM'], () => process.kill(-pid, 'SIGKILL'), false);
@@ -193,10 +185,47 @@ async function killAll(pid: number | undefined, cgroup: string | undefined): Pro
 }
 
 /**
- * What the program wrote before it ended lies in the pipe already. One whole turn of the event loop reads it (libuv takes
- * up to 2 MiB in a turn, a pipe holds 64 KiB); the first immediate only ends the turn that is under way.
+ * The program's last output is already in the pipe. One full event loop iteration reads it (libuv reads up to 2 MiB, a
+ * pipe holds 64 KiB). The first immediate only ends the current iteration.
  */
 async function drain(...streams: readonly Readable[]): Promise<void> {
   await new Promise<void>((resolve) => setImmediate(() => setImmediate(resolve)));
   for (const stream of streams) stream.destroy();
+}
+
+/** Keeps the last bytes of a stream in bounded memory. */
+class Tail {
+  readonly #limit: number;
+  #chunks: Buffer[] = [];
+  #size = 0;
+  #dropped = false;
+
+  constructor(limit: number) {
+    this.#limit = limit;
+  }
+
+  get truncated(): boolean {
+    return this.#dropped || this.#size > this.#limit;
+  }
+
+  add(chunk: Buffer): void {
+    if (this.#limit === 0) return;
+    this.#chunks.push(chunk);
+    this.#size += chunk.length;
+    if (this.#size > 2 * this.#limit + 65_536) {
+      const kept = Buffer.from(Buffer.concat(this.#chunks).subarray(-this.#limit));
+      this.#chunks = [kept];
+      this.#size = kept.length;
+      this.#dropped = true;
+    }
+  }
+
+  /** The kept end as text; a character that the cut went through is left out. */
+  text(): string {
+    const all = Buffer.concat(this.#chunks);
+    if (all.length <= this.#limit && !this.#dropped) return all.toString('utf8');
+    let from = Math.max(0, all.length - this.#limit);
+    while (from < all.length && ((all[from] ?? 0) & 0xc0) === 0x80) from += 1;
+    return all.toString('utf8', from);
+  }
 }

@@ -1,8 +1,8 @@
-/** What /proc tells of other processes, which may end while it is read (proc(5)). */
+/** Reads /proc for other processes, which may exit at any moment (proc(5)). */
 import { readdirSync, readFileSync } from 'node:fs';
 import { tolerating } from './errors.ts';
 
-/** What reading about a process says when it has just ended, or is not to be looked into. */
+/** The errors of reading about a process that has exited or is inaccessible. */
 export const GONE = ['ENOENT', 'ESRCH', 'EACCES', 'EPERM', 'EINVAL', 'ENAMETOOLONG'];
 
 /** Ids of all processes that this one can see. */
@@ -17,7 +17,7 @@ export function listed(directory: string): string[] {
   return tolerating(GONE, () => readdirSync(directory), []);
 }
 
-/** @returns undefined if there is no such process. `fields`: from its state, the third, on; the name before them may hold anything, brackets included. */
+/** Undefined if the process is gone. `fields` start at the third, after the name, which may contain brackets. */
 export function statOf(pid: number): { readonly name: string; readonly fields: readonly string[] } | undefined {
   const text = tolerating(GONE, () => readFileSync(`/proc/${pid}/stat`, 'utf8'), undefined);
   if (text === undefined) return undefined;
@@ -25,10 +25,7 @@ export function statOf(pid: number): { readonly name: string; readonly fields: r
   return { name: text.slice(text.indexOf('(') + 1, end), fields: text.slice(end + 2).split(' ') };
 }
 
-/**
- * What tells a process from a later one of the same pid: pid and start time.
- * @returns undefined if there is no such process, or only its zombie.
- */
+/** The pid and start time, which stay unique when pids are reused. Undefined if the process is gone or a zombie. */
 export function processIdentity(pid: number): string | undefined {
   const { fields = ['X'] } = statOf(pid) ?? {};
   return fields[0] === 'Z' || fields[0] === 'X' ? undefined : `${pid}:${fields[22 - 3]}`;
@@ -40,7 +37,7 @@ export interface LivingProcess {
   readonly name: string;
   /** Below the root of cgroup v2: `/system.slice/cron.service`. */
   readonly cgroup: string;
-  /** As it was started with. A program that sets its title, such as nginx, overwrites it. */
+  /** The initial environment. A program that sets its title, such as nginx, overwrites it. */
   environment(): ReadonlyMap<string, string>;
 }
 

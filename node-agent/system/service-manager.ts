@@ -1,41 +1,41 @@
 /**
- * Tells systemd the state of this service (sd_notify(3)), and whether the journal reads its standard error.
+ * Notifies systemd of this service's state (sd_notify(3)), and detects whether the journal reads standard error.
  *
- * Node has no datagram sockets, which NOTIFY_SOCKET needs, so `systemd-notify` does it. That is there wherever the variable is set, and takes 14
- * ms, twice in the life of an agent.
+ * NOTIFY_SOCKET is a Unix datagram socket, which Node lacks, so this runs `systemd-notify`. That program exists
+ * wherever the variable is set. It takes 14 ms, twice in the life of an agent.
  */
 import { existsSync, fstatSync } from 'node:fs';
 import { run } from './process.ts';
 
 const PLACES = ['/usr/bin/systemd-notify', '/bin/systemd-notify'];
-/** While systemd reloads, it takes the message only after some seconds. */
-const TELL_MS = 10_000;
+/** During a daemon-reload, systemd takes seconds to accept the message. */
+const NOTIFY_TIMEOUT_MS = 10_000;
 const STANDARD_ERROR = 2;
 
-export interface ServiceNews {
-  /** `stopping`: it ends by itself. */
+export interface Notification {
+  /** `stopping`: the service is exiting on its own. */
   readonly state: 'ready' | 'stopping';
   /** One line, for `systemctl status`. */
   readonly status: string;
 }
 
-/** @returns why the service manager could not be told; undefined: it was told, or there is none (no NOTIFY_SOCKET). */
+/** @returns why the notification failed; undefined on success, or without NOTIFY_SOCKET. */
 export async function tellServiceManager(
-  { state, status }: ServiceNews,
+  { state, status }: Notification,
   env: NodeJS.ProcessEnv = process.env,
 ): Promise<string | undefined> {
   const socket = env.NOTIFY_SOCKET;
   if (socket === undefined || socket === '') return undefined;
   const program = PLACES.find((place) => existsSync(place));
   if (program === undefined) return `systemd-notify is missing (${PLACES.join(', ')})`;
-  const news = state === 'ready' ? '--ready' : 'STOPPING=1';
-  const told = await run([program, news, `--status=${status.replaceAll(/\s+/g, ' ')}`], {
+  const flag = state === 'ready' ? '--ready' : 'STOPPING=1';
+  const result = await run([program, flag, `--status=${status.replaceAll(/\s+/g, ' ')}`], {
     env: { NOTIFY_SOCKET: socket, LC_ALL: 'C' },
-    timeoutMs: TELL_MS,
+    timeoutMs: NOTIFY_TIMEOUT_MS,
   });
-  if (told.code === 0) return undefined;
-  const why = told.notStarted ?? (told.timedOut ? `no end within ${TELL_MS} ms` : told.output.trim());
-  return `systemd-notify failed: ${why || `exit code ${told.code ?? told.signal}`}`;
+  if (result.code === 0) return undefined;
+  const why = result.notStarted ?? (result.timedOut ? `no end within ${NOTIFY_TIMEOUT_MS} ms` : result.output.trim());
+  return `systemd-notify failed: ${why || `exit code ${result.code ?? result.signal}`}`;
 }
 
 /**

@@ -1,6 +1,6 @@
 import { homedir } from 'node:os';
 
-/** For the scripts of the node's policy. Many a client reads its credentials below $HOME, so a script that works by hand would fail without it. */
+/** The environment of policy scripts. It has HOME, because many clients read their credentials from there. */
 export const SCRIPT_ENVIRONMENT: Readonly<Record<string, string>> = {
   PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
   HOME: homedir(),

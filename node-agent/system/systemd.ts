@@ -5,6 +5,7 @@
  */
 
 import { readdir } from 'node:fs/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { DbusConnection, DbusError } from './dbus.ts';
 import type { DbusCall, DbusMessage, DbusValue } from './dbus-message.ts';
 import { textOf } from './errors.ts';
@@ -27,7 +28,7 @@ export interface SystemdSocket {
   readonly bus: boolean;
 }
 
-/** Tried in this order. The first is systemctl's own way as root: it works without a bus daemon, and while that one restarts. */
+/** Tried in order. The first, which systemctl uses as root, works while the bus daemon is missing or restarting. */
 const SOCKETS: readonly SystemdSocket[] = [
   { path: '/run/systemd/private', bus: false },
   { path: '/run/dbus/system_bus_socket', bus: true },
@@ -43,9 +44,9 @@ const AWAY_MS = 5_000;
 const RECONNECT_FIRST_MS = 20;
 const RECONNECT_LAST_MS = 1_000;
 /** Reloads requested within this time become one. */
-const RELOAD_GATHER_MS = 20;
+const RELOAD_BATCH_MS = 20;
 
-/** Errors that are no answer of systemd: our own, and those of the bus while systemd is not on it. */
+/** Errors that do not come from systemd: local ones, and those of the bus while systemd is disconnected. */
 const UNANSWERED =
   /^(?:timeout|lost|org\.freedesktop\.DBus\.Error\.(?:NoReply|TimedOut|ServiceUnknown|NameHasNoOwner))$/;
 
@@ -68,11 +69,11 @@ export interface Supervision {
 export type JobResult = string;
 
 /** The new state of a unit; `lost`: changes may have been missed. */
-export type UnitNews = Activity | 'lost';
+export type UnitEvent = Activity | 'lost';
 
 interface Listener {
   readonly path: string;
-  readonly heard: (news: UnitNews) => void;
+  readonly notify: (event: UnitEvent) => void;
 }
 
 export interface SystemdOptions {
@@ -88,11 +89,11 @@ export class Systemd {
   readonly #reloadMs: number;
   readonly #listeners = new Set<Listener>();
   readonly #jobs = new Map<string, (result: JobResult) => void>();
-  readonly #gatherers = new Set<(path: string, result: JobResult) => void>();
+  readonly #jobCollectors = new Set<(path: string, result: JobResult) => void>();
   #connection: DbusConnection | undefined;
   #connecting: Promise<DbusConnection> | undefined;
   #reloading: Promise<void> | undefined;
-  /** When the first call was made that systemd has not answered, unless it has answered one since. */
+  /** The time of the first unanswered call since systemd's last reply. */
   #unansweredSinceMs: number | undefined;
   #bus = false;
   #closed = false;
@@ -124,7 +125,7 @@ export class Systemd {
     return stateOf(...(await this.#ofService(name)));
   }
 
-  /** Only what changes from moment to moment. */
+  /** Reads only the unit's runtime state. */
   async activity(name: string): Promise<Activity> {
     return activityOf(await this.#properties(objectPath(name), UNIT));
   }
@@ -155,17 +156,21 @@ export class Systemd {
     };
   }
 
-  /** Is the whole machine going down? */
+  /** True if the machine is shutting down. */
   async isStopping(): Promise<boolean> {
     return (await this.#ofManager('SystemState')) === 'stopping';
   }
 
-  /** Was the unit told to stop? Not for a restart, which is another job. */
+  /** True if the unit has a stop job. A restart job does not count. */
   async isToldToStop(name: string): Promise<boolean> {
+    const job = await this.#jobOf(name);
+    return job !== undefined && text(await this.#properties(job.path, JOB), 'JobType') === 'stop';
+  }
+
+  async #jobOf(name: string): Promise<{ readonly id: number; readonly path: string } | undefined> {
     const job = (await this.#properties(objectPath(name), UNIT)).get('Job');
     const [id, path] = Array.isArray(job) ? job : [];
-    if (typeof path !== 'string' || id === 0) return false;
-    return text(await this.#properties(path, JOB), 'JobType') === 'stop';
+    return typeof id === 'number' && id !== 0 && typeof path === 'string' ? { id, path } : undefined;
   }
 
   async #ofManager(property: string): Promise<DbusValue | undefined> {
@@ -175,7 +180,7 @@ export class Systemd {
   }
 
   /**
-   * Starts, stops or reloads a unit. @returns the job's own promise once systemd has taken it: it settles when the job is over.
+   * Queues a start, stop or reload. Resolves when systemd has accepted the job; `ended` resolves when it is done.
    * @throws {DbusError} when systemd refuses it.
    */
   async enqueue(
@@ -183,19 +188,19 @@ export class Systemd {
     name: string,
     mode: 'replace' | 'ignore-dependencies' = 'replace',
   ): Promise<{ readonly ended: Promise<JobResult> }> {
-    const gathered = new Map<string, JobResult>();
+    const finished = new Map<string, JobResult>();
     const { promise, resolve } = Promise.withResolvers<JobResult>();
-    // The job may be over before its name is known here.
-    const gather = (path: string, result: JobResult) => gathered.set(path, result);
-    this.#gatherers.add(gather);
+    // The job may end before the reply with its path is handled.
+    const collect = (path: string, result: JobResult) => finished.set(path, result);
+    this.#jobCollectors.add(collect);
     try {
       const [path] = await this.#call({ ...MANAGER, member: what, signature: 'ss', body: [name, mode] });
-      const early = gathered.get(String(path));
+      const early = finished.get(String(path));
       if (early !== undefined) resolve(early);
       else this.#jobs.set(String(path), resolve);
       return { ended: promise };
     } finally {
-      this.#gatherers.delete(gather);
+      this.#jobCollectors.delete(collect);
     }
   }
 
@@ -206,22 +211,21 @@ export class Systemd {
 
   /** Cancels the pending job of a unit. Its processes go on. */
   async cancelJob(name: string): Promise<void> {
-    const job = (await this.#properties(objectPath(name), UNIT)).get('Job');
-    const [id] = Array.isArray(job) ? job : [];
-    if (typeof id !== 'number' || id === 0) return;
-    // it may be over just then
+    const { id } = (await this.#jobOf(name)) ?? {};
+    if (id === undefined) return;
+    // the job may have just ended
     await this.#call({ ...MANAGER, member: 'CancelJob', signature: 'u', body: [id] }).catch(unless('NoSuchJob'));
   }
 
-  /** Forgets a failure and the count of starts that limits them. */
+  /** Resets the unit's failed state and its start rate limit. */
   async resetFailed(name: string): Promise<void> {
     const asked = this.#call({ ...MANAGER, member: 'ResetFailedUnit', signature: 's', body: [name] });
-    await asked.catch(unless('NoSuchUnit')); // nothing is kept of a unit that is down and did not fail
+    await asked.catch(unless('NoSuchUnit')); // systemd unloads an inactive unit that has not failed
   }
 
   /** Reads all unit files again (`systemctl daemon-reload`). */
   reload(): Promise<void> {
-    this.#reloading ??= new Promise<void>((resolve) => setTimeout(resolve, RELOAD_GATHER_MS)).then(async () => {
+    this.#reloading ??= sleep(RELOAD_BATCH_MS).then(async () => {
       this.#reloading = undefined;
       await this.#call({ ...MANAGER, member: 'Reload' }, this.#reloadMs);
     });
@@ -229,8 +233,8 @@ export class Systemd {
   }
 
   /** Calls back at every change of the unit. @returns a function that ends it. */
-  watch(name: string, heard: (news: UnitNews) => void): () => void {
-    const listener: Listener = { path: objectPath(name), heard };
+  watch(name: string, notify: (event: UnitEvent) => void): () => void {
+    const listener: Listener = { path: objectPath(name), notify };
     this.#listeners.add(listener);
     this.#connected().then(
       (connection) => this.#match(connection, listener.path),
@@ -243,9 +247,7 @@ export class Systemd {
   #match(connection: DbusConnection, path: string): void {
     connection
       .match(`type='signal',sender='org.freedesktop.systemd1',path='${path}'`, CALL_MS)
-      .catch((error: unknown) => {
-        this.#log.warn(`systemd: no news of ${path}: ${textOf(error)}`);
-      });
+      .catch((error: unknown) => this.#log.warn(`systemd: no news of ${path}: ${textOf(error)}`));
   }
 
   async #call(call: DbusCall, timeoutMs = CALL_MS): Promise<readonly DbusValue[]> {
@@ -260,7 +262,7 @@ export class Systemd {
     }
   }
 
-  /** Repeats the call if systemd has gone away meanwhile. Every call made here may be made twice. */
+  /** Retries once if the connection is lost. All calls of this client are idempotent. */
   async #send(call: DbusCall, timeoutMs: number): Promise<readonly DbusValue[]> {
     const ask = async () => (await this.#connected()).call({ ...call, ...this.#address() }, timeoutMs);
     try {
@@ -272,8 +274,8 @@ export class Systemd {
   }
 
   /**
-   * All properties of an interface in one answer: those of one moment. (Asking for the few that matter one by one is dearer: systemd
-   * forgets a unit that is down at once and reads its files again for every question.)
+   * Reads a consistent snapshot of an interface's properties. Single reads would cost more: systemd unloads an inactive
+   * unit at once, and parses its files again for every call.
    */
   async #properties(path: string, interfaceName: string): Promise<Properties> {
     const call = { path, interface: 'org.freedesktop.DBus.Properties', member: 'GetAll', signature: 's' };
@@ -308,7 +310,7 @@ export class Systemd {
         if (performance.now() + pauseMs > giveUpAt)
           throw new DbusError('lost', `systemd does not answer: ${error.message}`);
       }
-      await new Promise((resolve) => setTimeout(resolve, pauseMs));
+      await sleep(pauseMs);
     }
   }
 
@@ -345,7 +347,7 @@ export class Systemd {
     if (signal.member === 'JobRemoved') {
       const [, path, , result] = signal.body();
       const job = String(path);
-      for (const gather of this.#gatherers) gather(job, String(result));
+      for (const collect of this.#jobCollectors) collect(job, String(result));
       this.#jobs.get(job)?.(String(result));
       this.#jobs.delete(job);
       return;
@@ -354,12 +356,12 @@ export class Systemd {
     if (signal.member !== 'PropertiesChanged' || listeners.length === 0) return;
     const [interfaceName, changed] = signal.body();
     if (interfaceName !== UNIT || !Array.isArray(changed)) return;
-    // systemd tells all of a unit's properties that may change, whether they did or not.
+    // systemd sends all mutable properties of the unit, changed or not.
     const activity = activityOf(new Map(changed.filter(isPair)));
-    for (const listener of listeners) listener.heard(activity);
+    for (const listener of listeners) listener.notify(activity);
   }
 
-  /** Jobs may have ended and units changed meanwhile: those who wait have to look again. */
+  /** Signals may have been missed, so job waiters and listeners have to read the state again. */
   #onLost(connection: DbusConnection | undefined, reason: DbusError): void {
     if (this.#connection !== connection || this.#closed) return;
     this.#connection = undefined;
@@ -369,13 +371,13 @@ export class Systemd {
     if (this.#listeners.size > 0) this.#reconnectSoon(RECONNECT_FIRST_MS);
   }
 
-  /** Without a connection there are no signals, so it is opened again while somebody listens. */
+  /** Reconnects while there are listeners, which need the signals. */
   #reconnectSoon(afterMs: number): void {
     const timer = setTimeout(() => {
       if (this.#listeners.size === 0 || this.#closed) return;
       this.#connected().then(
         () => {
-          for (const listener of [...this.#listeners]) listener.heard('lost');
+          for (const listener of [...this.#listeners]) listener.notify('lost');
         },
         () => this.#reconnectSoon(RECONNECT_LAST_MS),
       );

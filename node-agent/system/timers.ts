@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { bootMs } from './clock.ts';
 
-/** Settles when the signal has come. */
+/** Resolves when the signal aborts. */
 export function aborted(signal: AbortSignal): Promise<undefined> {
   return new Promise((resolve) => {
     if (signal.aborted) resolve(undefined);
@@ -24,13 +24,13 @@ export function anySignal(sources: readonly AbortSignal[]): AbortSignal {
   return combined;
 }
 
-/** Waits for so long, or until the signal comes. */
+/** Sleeps for this long, or until the signal aborts. */
 export async function pause(ms: number, signal: AbortSignal): Promise<void> {
   await sleep(ms, undefined, { signal }).catch(() => undefined);
 }
 
 export interface Timer extends Disposable {
-  /** The process need not wait for it. */
+  /** Lets the process exit while the timer is pending. */
   unref(): Timer;
 }
 
@@ -44,9 +44,9 @@ export interface Clock {
   /** Ends a timer of either kind. */
   clear(timer: Timer | undefined): void;
   sleep(ms: number): Promise<void>;
-  /** @returns a signal that comes after that time. */
+  /** @returns a signal that aborts after this time. */
   limit(ms: number): AbortSignal;
-  /** 0 ≤ n < 1, to spread over time what would else happen at one moment. */
+  /** 0 ≤ n < 1, for jitter. */
   random(): number;
 }
 

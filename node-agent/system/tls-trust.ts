@@ -52,7 +52,7 @@ class PinningAgent extends HttpsAgent {
   }
 }
 
-/** What a server shows to a client that names no pin. */
+/** The result of a handshake without a pin. */
 export type Handshake =
   | { readonly is: 'tls'; readonly pin: string | undefined; readonly isVouchedFor: boolean }
   | { readonly is: 'plain' | 'unreachable' };

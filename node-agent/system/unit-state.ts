@@ -1,75 +1,31 @@
-/** What systemd says about a unit, read from its properties. Source: org.freedesktop.systemd1(5). */
+/** Decodes the D-Bus properties of a unit. Source: org.freedesktop.systemd1(5). */
 import type { DbusValue } from './dbus-message.ts';
 
-/** What changes from moment to moment. */
+/** The runtime state of a unit. */
 export interface Activity {
   /** active, reloading, inactive, failed, activating, deactivating, maintenance. */
   readonly active: string;
   readonly sub: string;
-  /** A job of it is queued or runs. */
+  /** A job of the unit is queued or running. */
   readonly job: boolean;
-  /** When it came up last, by its own clock. Absent: not since it was loaded. */
+  /** When the unit last became active, by systemd's clock. Absent if it has not since it was loaded. */
   readonly up?: string;
 }
 
-/** How a unit of any kind comes up: by its own files, and by what pulls it in. */
-export interface UnitOrigin extends Activity {
-  /** loaded, not-found, masked, bad-setting, error, … */
-  readonly load: string;
-  /** enabled, disabled, static, masked, generated (from /etc/fstab), …; empty where it has no file. */
-  readonly file: string;
-  /** Units that start it when they start. */
-  readonly wantedBy: readonly string[];
-  readonly triggeredBy: readonly string[];
-}
-
-/** One `Exec…=` line of a unit, as it went last. */
-export interface UnitCommand {
+/** The last run of one `Exec…=` line. */
+interface UnitCommand {
   readonly path: string;
   readonly began: boolean;
-  /** Ended by itself with exit code 0, or with any where the unit ignores it (`-`). */
+  /** The command exited with 0, or with any code if the unit ignores failures (`-`). */
   readonly well: boolean;
-  /** Its exit code; undefined while it runs, or when a signal has ended it. */
+  /** Undefined while the command runs, or if a signal ended it. */
   readonly exitCode?: number | undefined;
 }
 
-/** What systemd says about a service unit, in its own words. */
-export interface UnitState extends UnitOrigin {
-  readonly id: string;
-  readonly loadError: string;
-  readonly conditions: boolean;
-  /** Its files were changed since systemd has read them. */
-  readonly outdated: boolean;
-  /** The unit's own file, and those of its environment. */
-  readonly files: readonly string[];
-  /** Of its last run: what it has printed is in the journal by that. */
-  readonly invocation: string;
-  readonly dropIns: readonly string[];
-  readonly before: readonly string[];
-  readonly type: string;
-  readonly restart: string;
-  /** success, protocol, timeout, exit-code, signal, core-dump, watchdog, start-limit-hit, resources, oom-kill. */
-  readonly result: string;
-  readonly mainPid: number;
-  /** How the last main process ended. */
-  readonly exit: {
-    readonly how: 'exited' | 'killed' | 'dumped' | 'unknown';
-    readonly status: number;
-    readonly pid: number;
-  };
-  readonly remainAfterExit: boolean;
-  /** What its start runs before and beside the main process. */
-  readonly starts: readonly UnitCommand[];
-  /** Its `ExecStop=`, as they went after the last start. */
-  readonly stops: readonly UnitCommand[];
-  readonly statusText: string;
-  /** Below the mount point of cgroup v2; empty while it has none. */
-  readonly controlGroup: string;
-  readonly slice: string;
-  /** Infinity: none. */
-  readonly startTimeoutMs: number;
-  readonly stopTimeoutMs: number;
-}
+/** What can start a unit of any type: its own files, and the units that pull it in. */
+export type UnitOrigin = Readonly<ReturnType<typeof originOf>>;
+/** The state of a service unit, in systemd's terms. */
+export type UnitState = Readonly<ReturnType<typeof stateOf>>;
 
 export type Properties = ReadonlyMap<string, DbusValue>;
 
@@ -109,11 +65,14 @@ export function activityOf(unit: Properties): Activity {
   };
 }
 
-export function originOf(unit: Properties): UnitOrigin {
+export function originOf(unit: Properties) {
   return {
     ...activityOf(unit),
+    /** loaded, not-found, masked, bad-setting, error, … */
     load: text(unit, 'LoadState'),
+    /** enabled, disabled, static, masked, generated (from /etc/fstab), …; empty without a unit file. */
     file: text(unit, 'UnitFileState'),
+    /** Units that start this one when they start. */
     wantedBy: [...list(unit, 'WantedBy'), ...list(unit, 'RequiredBy'), ...list(unit, 'UpheldBy')],
     triggeredBy: list(unit, 'TriggeredBy'),
   };
@@ -148,7 +107,7 @@ function hex(properties: Properties, name: string): string {
   return Array.isArray(bytes) ? Buffer.from(bytes.map(Number)).toString('hex') : '';
 }
 
-export function stateOf(unit: Properties, service: Properties): UnitState {
+export function stateOf(unit: Properties, service: Properties) {
   const loadError = unit.get('LoadError');
   const how = number(service, 'ExecMainCode');
   return {
@@ -156,28 +115,35 @@ export function stateOf(unit: Properties, service: Properties): UnitState {
     id: text(unit, 'Id'),
     loadError: Array.isArray(loadError) ? String(loadError[1] ?? '') : '',
     conditions: unit.get('ConditionResult') === true && unit.get('AssertResult') === true,
+    /** The unit's files have changed since systemd read them. */
     outdated: unit.get('NeedDaemonReload') === true,
     files: [text(unit, 'FragmentPath'), ...environmentFiles(service)].filter((path) => path !== ''),
+    /** Identifies the output of the last run in the journal. */
     invocation: hex(unit, 'InvocationID'),
     dropIns: list(unit, 'DropInPaths'),
     before: list(unit, 'Before'),
     type: text(service, 'Type'),
     restart: text(service, 'Restart'),
+    /** success, protocol, timeout, exit-code, signal, core-dump, watchdog, start-limit-hit, resources, oom-kill. */
     result: text(service, 'Result'),
     mainPid: number(service, 'MainPID'),
+    /** How the last main process ended. */
     exit: {
       how: how === 1 || how === 2 || how === 3 ? HOW[how] : 'unknown',
       status: number(service, 'ExecMainStatus'),
       pid: number(service, 'ExecMainPID'),
-    },
+    } as const,
     remainAfterExit: service.get('RemainAfterExit') === true,
     starts: ['ExecCondition', 'ExecStartPre', 'ExecStart', 'ExecStartPost'].flatMap((name) =>
       commandsOf(service.get(name)),
     ),
+    /** The results of `ExecStop=` since the last start. */
     stops: commandsOf(service.get('ExecStop')),
     statusText: text(service, 'StatusText'),
+    /** Relative to the cgroup v2 mount point; empty while the unit has none. */
     controlGroup: text(service, 'ControlGroup'),
     slice: text(service, 'Slice'),
+    /** Infinity if there is no timeout. */
     startTimeoutMs: milliseconds(service, 'TimeoutStartUSec'),
     stopTimeoutMs: milliseconds(service, 'TimeoutStopUSec'),
   };

@@ -1,8 +1,8 @@
-/** Why a coordinator cannot be reached, in words that lead on: for the command line, the agent's log and `doctor`. */
+/** Explains why a coordinator is unreachable, for the command line, the agent's log and `doctor`. */
 import { errnoOf, textOf } from './errors.ts';
 import { NOT_TLS, PIN_MISMATCH, UNKNOWN_AUTHORITY } from './tls-trust.ts';
 
-/** What OpenSSL says of a certificate by the date; either it or the clock of this machine is wrong. */
+/** OpenSSL's validity errors. Either the certificate or this machine's clock is wrong. */
 const BY_DATE: Readonly<Record<string, string>> = {
   CERT_NOT_YET_VALID: 'is not valid yet',
   CERT_HAS_EXPIRED: 'has expired',
@@ -17,7 +17,7 @@ export function isByDate(error: unknown): boolean {
 }
 
 /**
- * @param url where it was tried.
+ * @param url the URL of the failed request.
  * @param now the wall clock of this machine.
  * @example 'its certificate is not valid yet by the clock of this machine, which says 2015-01-01T00:03Z'
  */

@@ -6,13 +6,13 @@
 /** An interface as `ip -d -j address` describes it. */
 export interface Link {
   readonly name: string;
-  /** Set up by the administrator and with a carrier, as the kernel sees it. */
+  /** Administratively up and with a carrier, according to the kernel. */
   readonly up: boolean;
   /** `bridge`, `vlan`, `veth` and so on; a real device has none. */
   readonly kind?: string | undefined;
   /** The bridge or bond that it is a port of. */
   readonly master?: string | undefined;
-  /** In this network namespace: what a VLAN is made on, or the other end of a veth. */
+  /** The parent of a VLAN or the peer of a veth, if it is in this network namespace. */
   readonly below?: string | undefined;
 }
 
@@ -23,7 +23,7 @@ const INWARD = new Set(['tun', 'dummy', 'ifb', 'nlmon']);
 /** The uplink of a container is a veth, as the guests of a host are, but it is named like a real device. */
 const NAMED_AS_DEVICE = /^(eth|en|host)[a-z]*\d/;
 
-/** Of Xen, whose driver gives them no kind. */
+/** Xen's guest interfaces have no kind. */
 const XEN_GUEST = /^vif\d+\.\d+/;
 
 function leadsOut({ name, kind, below }: Link): boolean {

@@ -1,37 +1,32 @@
-import { textOf } from './errors.ts';
-import { type Followed, followLines } from './follow.ts';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { textOf, tolerating } from './errors.ts';
 import { IpBatch, type IpOutcome, type Within } from './ip-batch.ts';
-import { readIp } from './ip-read.ts';
+import { IpMonitor, readIp } from './ip-read.ts';
 import type { Log } from './log.ts';
-import { numbersOfTables } from './route-tables.ts';
+import { namesIn } from './machine.ts';
 
-/** What the kernel writes beside every route and rule that belongs to an address, so that it is never taken for the host's own. */
+/** The protocol number that distinguishes the routes and rules of a managed address from the host's own. */
 const PROTOCOL = '74';
-/** Before the table `main`; with a number of its own a rule is never added twice. */
+/** Precedes the table `main`. With a fixed priority, the kernel rejects a duplicate rule. */
 const RULE_PRIORITY = 7480;
-/** How `ip` refuses a name that stands in none of its files. */
+/** The error of `ip` for an unknown table name. */
 const NO_TABLE = /is wrong: (invalid table ID|table id value is invalid)/;
-/** Also what `ip` does not understand: it has never added that. */
+/** Includes syntax errors: `ip` cannot have added a route that it does not parse. */
 const NOT_THERE =
   /No such (process|file or directory)|FIB table does not exist|Cannot find device|argument .* is wrong: /;
 
-/** Words of `ip route` or `ip rule`, without the verb. */
+/** The arguments of `ip route` or `ip rule`, without the verb. */
 export interface Way {
   readonly kind: 'route' | 'rule';
   readonly words: readonly string[];
 }
 
-const commandOf = (verb: string, { kind, words }: Way) =>
-  kind === 'route'
-    ? ['route', verb, ...words, 'proto', PROTOCOL]
-    : [
-        'rule',
-        verb,
-        ...words,
-        ...(words.includes('priority') ? [] : ['priority', `${RULE_PRIORITY}`]),
-        'protocol',
-        PROTOCOL,
-      ];
+function commandOf(verb: string, { kind, words }: Way): string[] {
+  if (kind === 'route') return ['route', verb, ...words, 'proto', PROTOCOL];
+  const priority = words.includes('priority') ? [] : ['priority', `${RULE_PRIORITY}`];
+  return ['rule', verb, ...words, ...priority, 'protocol', PROTOCOL];
+}
 
 function wordAfter(words: readonly string[], key: string): string | undefined {
   const at = words.indexOf(key);
@@ -41,50 +36,41 @@ function wordAfter(words: readonly string[], key: string): string | undefined {
 /** Routes and rules that come and go with addresses. */
 export class Ways {
   readonly #ip: string;
-  readonly #log: Log;
   readonly #listeners = new Set<(dev: string | undefined) => void>();
-  #monitor: Followed | undefined;
+  readonly #monitor: IpMonitor;
 
   constructor(ip: string, log: Log) {
     this.#ip = ip;
-    this.#log = log;
+    this.#monitor = new IpMonitor(ip, ['route', 'rule'], log, {
+      onLine: (line) => {
+        if (!line.startsWith('Deleted ') || !/ proto (74|kernel scope link) /.test(`${line} `)) return;
+        this.#notify(/ dev (\S+)/.exec(line)?.[1]);
+      },
+      onGap: () => this.#notify(),
+    });
   }
 
-  /** Commands for one address: a word that `ip` does not know, such as the name of a table, ends the process of all that share it. */
+  /** Each address has its own batch, because one bad argument, such as an unknown table, aborts a whole batch. */
   of(address: string): WaysOfAddress {
     return new WaysOfAddress(this.#ip, address);
   }
 
   /**
-   * Tells when one of them may have gone: deleted, or with what the kernel removes of its own. Whose it was is not said.
-   * @param changed with the interface of the route; undefined: of none, or events were missed.
-   * @returns a function that ends it.
+   * Notifies when a route or rule of any address may be gone, deleted directly or along with a kernel route.
+   * @param changed receives the route's interface; undefined if it has none, or if events were missed.
+   * @returns a function that ends the watch.
    */
   watch(changed: (dev: string | undefined) => void): () => void {
     const listener = (dev: string | undefined) => changed(dev);
     this.#listeners.add(listener);
-    this.#monitor ??= followLines([this.#ip, '-o', 'monitor', 'route', 'rule'], {
-      env: { LC_ALL: 'C' },
-      onLine: (line) => {
-        if (!line.startsWith('Deleted ') || !/ proto (74|kernel scope link) /.test(`${line} `)) return;
-        this.#tell(/ dev (\S+)/.exec(line)?.[1]);
-      },
-      onError: () => this.#tell(),
-      onEnd: (why) => this.#log.warn(`ip monitor ended (${why}); it is started again`),
-      onStart: () => {
-        // not at the first start
-        if (this.#monitor !== undefined) this.#tell();
-      },
-    });
+    this.#monitor.setRunning(true);
     return () => {
       this.#listeners.delete(listener);
-      if (this.#listeners.size > 0) return;
-      this.#monitor?.end();
-      this.#monitor = undefined;
+      this.#monitor.setRunning(this.#listeners.size > 0);
     };
   }
 
-  #tell(dev?: string): void {
+  #notify(dev?: string): void {
     for (const listener of [...this.#listeners]) listener(dev);
   }
 }
@@ -103,43 +89,40 @@ export class WaysOfAddress {
   }
 
   /**
-   * Adds what is not there. A route of the host to the same place is not touched, and is a failure.
-   * @param known they were there before, so whatever exists is one of them.
-   * @returns for each, whether it was missing.
+   * Adds the missing routes and rules. A route of the host to the same destination is left alone, and is a failure.
+   * @param known true in a repair: the entries were added before, so an existing one is ours.
+   * @returns for each entry, whether it was missing.
    */
-  async put(
-    ways: readonly Way[],
-    known: boolean,
-    within: Within,
-  ): Promise<readonly (IpOutcome & { added?: boolean })[]> {
+  async put(ways: readonly Way[], known: boolean, within: Within): Promise<(IpOutcome & { added?: boolean })[]> {
     return await Promise.all(
       ways.map(async (way) => {
         const added = await this.#changes.run(commandOf(known && way.kind === 'route' ? 'append' : 'add', way), within);
         if (added.ok || !/File exists/.test(added.reason)) return { ...added, added: added.ok };
         if (known || way.kind === 'rule') return { ok: true };
-        if (!(await this.#isOurs(way))) return { ok: false, reason: 'the host has such a route by itself' };
-        // of another address, or left by an earlier start
+        const ours = await this.#routesTo(way, 'proto', PROTOCOL);
+        if (ours.length === 0) return { ok: false, reason: 'the host has such a route by itself' };
+        // the existing route belongs to another address, or to an earlier start
         const beside = await this.#changes.run(commandOf('append', way), within);
         return beside.ok || /File exists/.test(beside.reason) ? { ok: true } : beside;
       }),
     );
   }
 
-  /** @returns why something is still there. */
+  /** @returns the first error; undefined if all entries are gone. */
   async remove(ways: readonly Way[], signal: AbortSignal): Promise<string | undefined> {
     const outcomes = await Promise.all(ways.map((way) => this.#changes.run(commandOf('delete', way), { signal })));
     return outcomes.flatMap((one) => (one.ok || NOT_THERE.test(one.reason) ? [] : [one.reason]))[0];
   }
 
-  /** Deletes what goes out from the address by routes and rules that a start by an earlier document has left. */
+  /** Deletes the orphaned routes and rules that an earlier document declared for this source address. */
   async tidy(ways: readonly Way[], signal: AbortSignal): Promise<void> {
-    const rules = await this.#read([this.#family, '-j', 'rule', 'show']);
-    const routes = await this.#read([this.#family, '-j', 'route', 'show', 'table', 'all', 'proto', PROTOCOL]);
+    const rules = await this.#read(['rule', 'show']);
+    const routes = await this.#read(['route', 'show', 'table', 'all', 'proto', PROTOCOL]);
     const numbers = numbersOfTables();
     const keyOf = ({ kind, words }: Way) => {
       const table = wordAfter(words, 'table') ?? 'main';
       const to = kind === 'rule' ? '' : words[0]?.replace(/^(0\.0\.0\.0|::)\/0$/, 'default');
-      // a document may have its number, and `ip` prints its name, or the reverse
+      // the document may give the table's number while `ip` prints its name, or the reverse
       return [kind, to, numbers.get(table) ?? table, wordAfter(words, 'via') ?? ''].join(' ');
     };
     const known = new Set(ways.map(keyOf));
@@ -159,60 +142,73 @@ export class WaysOfAddress {
     if (left.length > 0) await this.remove(left, signal);
   }
 
-  /** @returns the first one that `put` could not add now, and why. */
+  /** @returns the first entry that `put` could not add now, and why. */
   async obstacle<Kind extends Way>(
     ways: readonly Kind[],
   ): Promise<{ readonly way: Kind; readonly why: string } | undefined> {
     for (const way of ways) {
-      const why = await this.#objection(way);
+      const why = await this.#conflict(way);
       if (why !== undefined) return { way, why };
     }
     return undefined;
   }
 
-  async #objection(way: Way): Promise<string | undefined> {
+  async #conflict(way: Way): Promise<string | undefined> {
     const table = wordAfter(way.words, 'table') ?? 'main';
     if (way.kind === 'rule' && /^\d+$/.test(table)) return undefined;
     try {
-      const there = await (way.kind === 'route'
-        ? this.#routesTo(way)
-        : this.#read([this.#family, '-j', 'rule', 'show', 'table', table]));
+      const there = await (way.kind === 'route' ? this.#routesTo(way) : this.#read(['rule', 'show', 'table', table]));
       const usual = this.#family === '-6' ? 1024 : 0;
       const metric = Number(wordAfter(way.words, 'metric') ?? usual);
       const isTaken = there.some((one) => one.protocol !== PROTOCOL && (one.metric ?? 0) === metric);
       return way.kind === 'route' && isTaken ? 'the host has such a route by itself' : undefined;
     } catch (error) {
-      // a table without a route is none for `ip` either, but can be had
+      // `ip` also fails for an empty table, which is usable
       const isUnknown = NO_TABLE.test(textOf(error));
       return isUnknown ? `this node has no table ${table}; name it in /etc/iproute2/rt_tables` : undefined;
     }
   }
 
-  /** Is the gateway a neighbour on this interface, as the kernel demands of that of a route in this table? */
+  /** True if the gateway is on-link on this interface, as the kernel requires for a route in this table. */
   async isNeighbour(gateway: string, interfaceName: string, table = 'main'): Promise<boolean> {
     const commands = [
       ['get', 'fibmatch', gateway, 'oif', interfaceName],
       ['show', 'match', gateway, 'table', table, 'dev', interfaceName],
     ];
     for (const command of commands) {
-      const found = await this.#read([this.#family, '-j', 'route', ...command]).catch(() => []);
+      const found = await this.#read(['route', ...command]).catch(() => []);
       if (found.some((route) => route.gateway === undefined && route.via === undefined)) return true;
     }
     return false;
   }
 
-  async #isOurs(way: Way): Promise<boolean> {
-    return (await this.#routesTo(way, 'proto', PROTOCOL)).length > 0;
-  }
-
   #routesTo({ words }: Way, ...only: readonly string[]) {
     const table = wordAfter(words, 'table') ?? 'main';
-    return this.#read([this.#family, '-j', 'route', 'show', 'exact', words[0] ?? '', 'table', table, ...only]);
+    return this.#read(['route', 'show', 'exact', words[0] ?? '', 'table', table, ...only]);
   }
 
-  async #read(command: readonly string[]): Promise<readonly Readonly<Record<string, unknown>>[]> {
+  async #read(args: readonly string[]): Promise<readonly Readonly<Record<string, unknown>>[]> {
+    const command = [this.#family, '-j', ...args];
     const result = await readIp([this.#ip, ...command]);
     if (!result.ok) throw new Error(`ip ${command.join(' ')}: ${result.reason}`);
     return JSON.parse(result.stdout || '[]') as Readonly<Record<string, unknown>>[];
   }
+}
+
+/** Where the versions of iproute2 keep routing table names. Later directories take precedence. */
+const TABLE_DIRECTORIES = ['/usr/lib/iproute2', '/usr/share/iproute2', '/etc/iproute2'];
+
+/** Maps routing table names to numbers. `ip` accepts both, and prints the name if there is one. */
+function numbersOfTables(): ReadonlyMap<string, string> {
+  const numbers = new Map<string, string>();
+  for (const place of TABLE_DIRECTORIES) {
+    const more = namesIn(join(place, 'rt_tables.d'));
+    const files = ['rt_tables', ...more.filter((name) => name.endsWith('.conf')).map((name) => `rt_tables.d/${name}`)];
+    for (const file of files) {
+      const text = tolerating(['ENOENT'], () => readFileSync(join(place, file), 'utf8'), '');
+      for (const [, number = '', name = ''] of text.matchAll(/^\s*(\w+)\s+([^\s#]+)/gm))
+        numbers.set(name, `${Number(number)}`);
+    }
+  }
+  return numbers;
 }

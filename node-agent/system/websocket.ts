@@ -5,11 +5,10 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { type Agent, request as httpRequest } from 'node:http';
 import type { Socket } from 'node:net';
-import { readAnswer } from './http-answer.ts';
-import { connectInTime } from './http-connect.ts';
+import { connectInTime, readAnswer } from './http.ts';
 import { agentFor } from './tls-trust.ts';
 
-/** What is read of an answer that is not the upgrade. */
+/** The size limit of a response that refuses the upgrade. */
 const MAX_REFUSAL_BYTES = 64 * 1024;
 const MAX_FRAGMENTS = 1_000;
 
@@ -17,7 +16,7 @@ const ACCEPT_GUID = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11';
 
 export interface WebSocketHandlers {
   onText(text: string): void;
-  /** Once, whoever ended it. `code` as in RFC 6455 section 7.4; 1006 without a closing frame. */
+  /** Called once, whichever side closed. `code` is from RFC 6455 section 7.4; 1006 without a closing frame. */
   onClose(code: number, reason: string): void;
 }
 
@@ -41,7 +40,7 @@ export class TextWebSocket {
   readonly #socket: Socket;
   readonly #handlers: WebSocketHandlers;
   readonly #maxBytes: number;
-  #unread: Buffer;
+  #unread: Buffer = Buffer.alloc(0);
   #fragments: Buffer[] = [];
   #fragmentBytes = 0;
   #open = true;
@@ -50,7 +49,6 @@ export class TextWebSocket {
     this.#socket = socket;
     this.#handlers = handlers;
     this.#maxBytes = maxBytes;
-    this.#unread = Buffer.alloc(0);
     socket.setNoDelay(true);
     socket.on('data', (chunk: Buffer) => this.#read(chunk));
     socket.on('error', (error) => this.#end(1006, error.message));

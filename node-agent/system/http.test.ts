@@ -2,7 +2,7 @@ import { equal, rejects } from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http';
 import { test } from 'node:test';
-import { readAnswer } from './http-answer.ts';
+import { readAnswer } from './http.ts';
 
 /** The beginning of an answer, and the server's side of it, which goes on as the test wishes. */
 async function answered(): Promise<{ incoming: IncomingMessage; response: ServerResponse; [Symbol.dispose](): void }> {

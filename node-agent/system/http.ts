@@ -1,4 +1,5 @@
-import type { IncomingMessage } from 'node:http';
+import type { ClientRequest, IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
 
 /**
  * Reads the body of an answer. One that is longer than `maxBytes` ends the connection.
@@ -16,5 +17,17 @@ export function readAnswer(answer: IncomingMessage, maxBytes: number, what = 'th
     });
     answer.on('error', reject);
     answer.on('end', () => resolve(Buffer.concat(chunks)));
+  });
+}
+
+/** Allows for three lost packets. */
+const CONNECT_MS = 3_000;
+
+/** Applies a connect timeout, independent of the timeout for the response. */
+export function connectInTime(request: ClientRequest): void {
+  request.once('socket', (socket: Socket) => {
+    if (!socket.connecting) return;
+    const tooLate = setTimeout(() => request.destroy(new Error(`no connection within ${CONNECT_MS} ms`)), CONNECT_MS);
+    socket.once('connect', () => clearTimeout(tooLate)).once('close', () => clearTimeout(tooLate));
   });
 }
