@@ -4,7 +4,6 @@
  */
 import { type AuditEntry, MAX_STORED_AUDIT } from '../../schemas/api/access.ts';
 import { type AuditLine, auditHash } from '../../schemas/api/audit-chain.ts';
-import type { Role } from '../../schemas/api/roles.ts';
 import { timestamp } from './records.ts';
 import { insert, type Sql, select } from './sql.ts';
 
@@ -12,20 +11,20 @@ const TRIM_BATCH = 128;
 const MAX_TEXT = 500;
 const LINE = 'seq, prev, at, ends, who, role, what, before, status, problem, reason, after, hash';
 
-type LineRow = Omit<AuditLine, 'at' | 'role'> & { at: number; role: string };
-type EntryRow = Omit<AuditEntry, 'at' | 'role'> & { at: number; role: string };
+type LineRow = Omit<AuditLine, 'at'> & { at: number };
+type EntryRow = Omit<AuditEntry, 'at'> & { at: number };
 
 /** The idempotency key of a request. */
 interface Repeatable {
   readonly key: string;
   readonly bodySha256: string;
 }
-/** `whoId`: of the token, whose name may be given to another one later. */
+/** `whoId` is the token's id, because a token's name can be reused. */
 export type Begun = Pick<AuditEntry, 'who' | 'role' | 'what' | 'before'> & {
   readonly whoId: string;
   readonly repeatable: Repeatable | null;
 };
-/** `answer`: to be given again to whoever repeats the key. */
+/** `answer` is replayed to a request with the same idempotency key. */
 export type Ended = Pick<AuditEntry, 'status' | 'problem' | 'reason' | 'after'> & { readonly answer: Given | null };
 
 /** The answer to an action. */
@@ -35,7 +34,7 @@ export interface Given {
   readonly location: string | null;
 }
 
-/** Beside its line and in no hash: what an action is known by when it is asked for again. */
+/** The idempotency data, stored with a line but not covered by its hash. */
 type Unhashed = { readonly whoId: string; readonly repeatable?: Repeatable | null; readonly answer?: Given | null };
 
 /** Replaces lone surrogates: the database would store another character than the one that was hashed. */
@@ -43,7 +42,7 @@ const cut = (text: string | null) => text?.slice(0, MAX_TEXT).toWellFormed() ?? 
 
 export class Audit {
   readonly #sql: Sql;
-  #turn: Promise<unknown> = Promise.resolve();
+  #lastWrite: Promise<unknown> = Promise.resolve();
 
   constructor(sql: Sql) {
     this.#sql = sql;
@@ -51,21 +50,19 @@ export class Audit {
 
   /** Adds one line at a time: a line is hashed asynchronously, and the next one needs its hash. */
   inTurn<T>(body: () => Promise<T>): Promise<T> {
-    const ran = this.#turn.then(body);
-    this.#turn = ran.catch(() => undefined);
+    const ran = this.#lastWrite.then(body);
+    this.#lastWrite = ran.catch(() => undefined);
     return ran;
   }
 
   /** Adds a line. @returns its number. */
   async begin({ who, whoId, role, what, before, repeatable }: Begun, now: number): Promise<number> {
     const line = { ends: null, who, role, what: what.slice(0, MAX_TEXT).toWellFormed(), before: cut(before) };
-    return await this.#add({ ...line, status: null, problem: null, reason: null, after: null }, now, {
-      whoId,
-      repeatable,
-    });
+    const outcome = { status: null, problem: null, reason: null, after: null };
+    return await this.#add({ ...line, ...outcome }, now, { whoId, repeatable });
   }
 
-  /** Adds how an action ended, once, if its first line is still kept. */
+  /** Records the outcome of an action once, unless its first line has been trimmed. */
   async end(seq: number, { status, problem, reason, after, answer }: Ended, now: number): Promise<void> {
     const [begun] = select<LineRow & { who_id: string }>(
       this.#sql,
@@ -75,7 +72,7 @@ export class Audit {
     if (begun === undefined) return;
     const { who, role, what, before, who_id: whoId } = begun;
     const ended = { status, problem: cut(problem), reason: cut(reason), after: cut(after) };
-    await this.#add({ ends: seq, who, role: role as Role, what, before, ...ended }, now, { whoId, answer });
+    await this.#add({ ends: seq, who, role, what, before, ...ended }, now, { whoId, answer });
   }
 
   async #add(content: Omit<AuditLine, 'seq' | 'prev' | 'at' | 'hash'>, now: number, by: Unhashed): Promise<number> {
@@ -96,13 +93,10 @@ export class Audit {
   }
 
   /**
-   * Looks for an earlier action of the same caller with the same key: its answer, or that it began and has no known end. Null: there was
-   * none, or it was refused and did nothing.
+   * Finds this caller's earlier action with the same idempotency key. `answer` is null if its outcome is unknown.
+   * @returns null if there was none, or if it was refused and had no effect.
    */
-  repeated(
-    whoId: string,
-    key: string,
-  ): { readonly what: string; readonly bodySha256: string; readonly answer: Given | null } | null {
+  repeated(whoId: string, key: string) {
     const [row] = select<{ what: string; bodySha256: string; answer: string | null }>(
       this.#sql,
       `SELECT b.what, b.body_sha256 AS bodySha256, coalesce(e.answer, b.answer) AS answer
@@ -114,7 +108,7 @@ export class Audit {
     return row === undefined ? null : { ...row, answer: JSON.parse(row.answer ?? 'null') as Given | null };
   }
 
-  /** Actions with how they ended, oldest first: those after line `after`, or the newest. */
+  /** Actions with their outcomes, oldest first: those after line `after`, or the newest. */
   page(after: number | null, limit: number): AuditEntry[] {
     const rows = this.#sql
       .exec<EntryRow>(
@@ -128,14 +122,17 @@ export class Audit {
       )
       .toArray();
     if (after === null) rows.reverse();
-    return rows.map((row) => ({ ...row, at: timestamp(row.at), role: row.role as Role }));
+    return rows.map((row) => ({ ...row, at: timestamp(row.at) }));
   }
 
-  /** The lines themselves above `after`, oldest first. */
+  /** The raw lines after line `after`, oldest first. */
   lines(after: number, limit: number): AuditLine[] {
-    return this.#sql
-      .exec<LineRow>(`SELECT ${LINE} FROM audit WHERE seq > ? ORDER BY seq LIMIT ?`, after, limit)
-      .toArray()
-      .map((row) => ({ ...row, at: timestamp(row.at), role: row.role as Role }));
+    const rows = select<LineRow>(
+      this.#sql,
+      `SELECT ${LINE} FROM audit WHERE seq > ? ORDER BY seq LIMIT ?`,
+      after,
+      limit,
+    );
+    return rows.map((row) => ({ ...row, at: timestamp(row.at) }));
   }
 }

@@ -19,22 +19,7 @@ import type { Sender } from './reports.ts';
 import { done, type Refused, type Result, refuse } from './result.ts';
 
 /** The request without its body, not verified yet. A missing header is an empty string, which never verifies. */
-export interface AgentRequest {
-  readonly method: string;
-  readonly path: string;
-  readonly node: string;
-  readonly incarnation: string;
-  readonly nonce: string;
-  /** Fingerprint of the key by which the node knows this cluster. */
-  readonly clusterKey: string;
-  /** Only in an upgrade. */
-  readonly sessionKey: string;
-  /** Id of any other request: the answer's signature covers it. */
-  readonly request: string;
-  readonly signature: string;
-  /** That the node is a member (C7); empty: it has no proof. */
-  readonly member: string;
-}
+export type AgentRequest = Readonly<ReturnType<typeof agentRequest>>;
 
 export interface SignedRequest extends AgentRequest {
   readonly body: Uint8Array<ArrayBuffer>;
@@ -45,7 +30,7 @@ export function agentRequest(request: {
   readonly method: string;
   readonly path: string;
   readonly header: (name: string) => string | null | undefined;
-}): AgentRequest {
+}) {
   const header = (name: keyof typeof SIGNATURE_HEADERS) => request.header(SIGNATURE_HEADERS[name]) ?? '';
   return {
     method: request.method,
@@ -53,10 +38,14 @@ export function agentRequest(request: {
     node: header('node'),
     incarnation: header('incarnation'),
     nonce: header('nonce'),
+    /** The fingerprint of the cluster key that the node trusts. */
     clusterKey: header('clusterKey'),
+    /** Only in a WebSocket upgrade. */
     sessionKey: header('sessionKey'),
+    /** The id of any other request, which the answer's signature covers. */
     request: header('request'),
     signature: header('signature'),
+    /** The node's proof of membership (C7), if it has one. */
     member: header('member'),
   };
 }
@@ -77,7 +66,7 @@ export type Verified =
       readonly ok: true;
       readonly sender: Sender;
       readonly publicKey: string;
-      /** C7: the node is a member by a proof that is later than this data, which has to take it up first. */
+      /** C7: a proof of membership that is newer than the coordinator's data, and has to be applied first. */
       readonly recall?: Member;
     }
   | { readonly ok: false; readonly problem: Refused; readonly nextNonce: string | null };
@@ -93,14 +82,14 @@ export class Authentication {
     this.#keys = keys;
   }
 
-  /** A nonce for anybody who names a member; it is worth nothing without that member's signature. */
+  /** Issues a nonce to any caller that names a member. It is useless without that member's signature. */
   nonceFor(asked: Pick<AgentRequest, 'node' | 'member'>): Result<string> {
     const { node } = asked;
     if (this.#publicKey(node) === null && this.#laterMember(asked) === undefined) return notMember(node);
     return done(this.#nonces.issue());
   }
 
-  /** Refuses all requests that this node has signed so far and that still arrive. */
+  /** Invalidates all requests that this node has signed so far. */
   lost(node: string): void {
     this.#nonces.voidAll(node);
   }
@@ -112,43 +101,33 @@ export class Authentication {
 
   /**
    * Awaits nothing, so that of two requests with the same nonce only one is accepted.
-   * @param user by which used nonces are remembered: another than the agent makes none of its nonces stale.
+   * @param user the key under which used nonces are tracked, so that other programs cannot invalidate the agent's.
    */
   verify(request: SignedRequest, user: string = request.node): Verified {
     const { node, incarnation } = request;
     const recall = this.#laterMember(request);
     const publicKey = recall?.publicKey ?? this.#publicKey(node);
     if (publicKey === null) return { ...notMember(node), nextNonce: null };
-    const refusal = (problem: { readonly ok: false; readonly problem: Refused }): Verified => ({
-      ...problem,
-      nextNonce: this.#nonces.issue(),
+    const refusal = (code: Refused['code'], detail: string) => ({
+      ...refuse(code, detail),
+      nextNonce: this.nextNonce(),
     });
-    const stale = refuse(
-      'nonce-stale',
-      'the nonce is unknown or was used; sign the request again with the one in this answer',
-    );
-    if (!this.#nonces.isFresh(user, request.nonce)) return refusal(stale);
-    const good = isSignedBy(
-      publicKey,
-      request.signature,
-      requestText({ ...request, bodySha256: sha256Hex(request.body) }),
-    );
+    const stale = 'the nonce is unknown or was used; sign the request again with the one in this answer';
+    if (!this.#nonces.isFresh(user, request.nonce)) return refusal('nonce-stale', stale);
+    const text = requestText({ ...request, bodySha256: sha256Hex(request.body) });
+    const good = isSignedBy(publicKey, request.signature, text);
     // mutant: signature
     if (!good || !isIncarnation(incarnation))
       return refusal(
-        refuse(
-          'signature-invalid',
-          `the signature does not fit the key of node ${node}: another machine has joined under this name since, or its key was changed`,
-        ),
+        'signature-invalid',
+        `the signature does not fit the key of node ${node}: another machine has joined under this name since, or its key was changed`,
       );
     // consume the nonce only after the signature verifies
-    if (!this.#nonces.use(user, request.nonce)) return refusal(stale);
+    if (!this.#nonces.use(user, request.nonce)) return refusal('nonce-stale', stale);
     if (request.clusterKey !== this.#keys.fingerprint)
       return refusal(
-        refuse(
-          'key-unknown',
-          `this node knows the cluster by key ${request.clusterKey}, and its key is ${this.#keys.fingerprint}: a node that trusted the one before follows by itself, any other joins again`,
-        ),
+        'key-unknown',
+        `this node knows the cluster by key ${request.clusterKey}, and its key is ${this.#keys.fingerprint}: a node that trusted the one before follows by itself, any other joins again`,
       );
     return { ok: true, sender: { node, incarnation }, publicKey, ...(recall === undefined ? {} : { recall }) };
   }
@@ -162,12 +141,14 @@ export class Authentication {
     return { result, nextNonce, signature, successor: this.#keys.successorOf(asked.clusterKey) };
   }
 
-  /** Is this the key of a member? */
+  /** True if the node is a member with this key. */
   isKeyOf(node: string, publicKey: string): boolean {
     return this.#publicKey(node) === publicKey;
   }
 
-  /** C7: the proof that a request brings, if this data is older. Only the present key of the cluster counts: one before it may be known to others. */
+  /**
+   * C7: the request's proof of membership, if newer than this data. Old cluster keys may have leaked, so none counts.
+   */
   #laterMember({ node, member: header }: Pick<AgentRequest, 'node' | 'member'>): Member | undefined {
     const member = header === '' || !nameSchema.safeParse(node).success ? undefined : memberIn(header);
     const { cluster, nodes } = this.#state().durable;
@@ -184,7 +165,7 @@ export class Authentication {
   }
 }
 
-/** As the reports have it (schemas/wire/report.ts). */
+/** The same bounds as in a report (schemas/wire/report.ts). */
 function isIncarnation(text: string): boolean {
   return text.length > 0 && text.length <= 64;
 }

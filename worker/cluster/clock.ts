@@ -11,13 +11,13 @@ export function now(): number {
   return Date.now() + offsetMs;
 }
 
-/** Time as the engine of a cluster has it: the real one, or that of a simulated world. */
+/** The engine's source of time, real or simulated. */
 export interface Time {
   /** The wall clock, ms. It may step either way. */
   now(): number;
   /** Milliseconds of a clock that never steps. */
   elapsed(): number;
-  /** Calls `act` after so many milliseconds. @returns what calls that off. */
+  /** Calls `act` after this delay. @returns a function that cancels the call. */
   after(ms: number, act: () => void): () => void;
 }
 

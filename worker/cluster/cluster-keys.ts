@@ -15,15 +15,11 @@ type KeyRow = {
   /** Null once it has a successor. */
   pkcs8: string | null;
   made_at: number;
-  /** Signature by the key before it. */
+  /** The signature by the previous key. */
   succession: string | null;
 };
 
-interface Current {
-  readonly key: KeyObject;
-  readonly publicKey: string;
-  readonly fingerprint: string;
-}
+type Current = ReturnType<typeof current>;
 
 export class ClusterKeys {
   readonly #sql: Sql;
@@ -100,7 +96,7 @@ export class ClusterKeys {
   }
 }
 
-function current(key: KeyObject): Current {
+function current(key: KeyObject) {
   const publicKey = publicHalf(key);
   return { key, publicKey, fingerprint: fingerprintOf(publicKey) };
 }

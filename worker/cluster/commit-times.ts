@@ -1,13 +1,13 @@
 import { now } from './clock.ts';
 
 const EVERY_MS = 1_000;
-const REMEMBERED = 30;
-const LEAST = 10;
+const MAX_SAMPLES = 30;
+const MIN_SAMPLES = 10;
 
-/** How long the writes of this object take to reach the disk. Where the platform hides that, as Cloudflare may, it is part of the nodes' answer times. */
+/** Measures commit latency. Where the platform hides it, as Cloudflare may, it shows in the nodes' answer times. */
 export class CommitTimes {
   readonly #storage: Pick<DurableObjectStorage, 'sync'>;
-  readonly #took: number[] = [];
+  readonly #samples: number[] = [];
   #lastAt = 0;
 
   constructor(storage: Pick<DurableObjectStorage, 'sync'>) {
@@ -21,16 +21,16 @@ export class CommitTimes {
     this.#lastAt = at;
     this.#storage.sync().then(
       () => {
-        this.#took.push(Math.max(0, now() - at));
-        if (this.#took.length > REMEMBERED) this.#took.shift();
+        this.#samples.push(Math.max(0, now() - at));
+        if (this.#samples.length > MAX_SAMPLES) this.#samples.shift();
       },
       () => undefined, // the write itself reports it
     );
   }
 
-  /** Half of the last took no longer, ms; undefined: too few were measured. */
+  /** The median of the recent commits; undefined with too few samples. */
   get usualMs(): number | undefined {
-    if (this.#took.length < LEAST) return undefined;
-    return this.#took.toSorted((a, b) => a - b)[Math.floor(this.#took.length / 2)];
+    if (this.#samples.length < MIN_SAMPLES) return undefined;
+    return this.#samples.toSorted((a, b) => a - b)[Math.floor(this.#samples.length / 2)];
   }
 }

@@ -25,7 +25,7 @@ export async function sha256(data: Uint8Array<ArrayBuffer>): Promise<Uint8Array<
   return new Uint8Array(await crypto.subtle.digest('SHA-256', data));
 }
 
-/** Compares without telling by the time it takes how much of it was right. */
+/** Compares in constant time. */
 export function sameBytes(a: Uint8Array<ArrayBuffer>, b: Uint8Array<ArrayBuffer>): boolean {
   return a.byteLength === b.byteLength && timingSafeEqual(a, b);
 }
@@ -40,7 +40,7 @@ export function checksum(text: string): string {
   return ((crc ^ 0xffffffff) >>> 0).toString(36).padStart(7, '0');
 }
 
-/** @returns undefined for what is no JSON. */
+/** @returns undefined for invalid JSON. */
 export function jsonIn(body: Uint8Array): unknown {
   try {
     return JSON.parse(new TextDecoder().decode(body));

@@ -9,6 +9,7 @@ import { jsonIn } from './encoding.ts';
 import type { Engine } from './engine.ts';
 import { timestamp } from './records.ts';
 import { done, type Result, refuse } from './result.ts';
+import { newSecret } from './secrets.ts';
 import { type JoinTokens, readToken } from './tokens.ts';
 
 export type Enrolment = z.infer<typeof enrolSchema>;
@@ -19,10 +20,7 @@ export interface NewToken {
   readonly expiresAt: number;
 }
 
-/** Ended tokens are kept for this time, so that using one is answered with why it is not valid. */
-const FORGET_AFTER_MS = 7 * 24 * 3_600_000;
-
-/** @param clusterKey fingerprint of the key by which the node is to know the cluster. */
+/** @param clusterKey the fingerprint of the cluster key that the node is to trust. */
 export async function makeToken(
   engine: Engine,
   tokens: JoinTokens,
@@ -30,13 +28,12 @@ export async function makeToken(
   node: string,
   ttlMs: number,
 ): Promise<NewToken> {
-  const made = await tokens.make(clusterKey);
+  const secret = await newSecret(`hfj1_${clusterKey}`);
   const at = now();
   const expiresAt = at + ttlMs;
-  engine.note(newEvent(at, 'node.token-created', { node, until: timestamp(expiresAt) }), () =>
-    made.store(node, expiresAt, at - FORGET_AFTER_MS),
-  );
-  return { token: made.token, expiresAt };
+  const event = newEvent(at, 'node.token-created', { node, until: timestamp(expiresAt) });
+  engine.note(event, () => tokens.add(secret, node, expiresAt, at));
+  return { token: secret.text, expiresAt };
 }
 
 /** Enrols a node. A repeated request with the same token and key gets the same answer, as the first one may have been lost. */
@@ -80,7 +77,7 @@ export async function enrol(
 /**
  * Gives a member another key.
  * @param body JSON of {@link rekeySchema}.
- * @returns whether it had another one before: the first answer may have been lost.
+ * @returns whether the key changed. It does not if the request is a retry.
  */
 export function rekey(engine: Engine, node: string, body: Uint8Array): Result<boolean> {
   const read = rekeySchema.safeParse(jsonIn(body));

@@ -13,30 +13,28 @@ export interface Taken {
 
 export interface EventsToTell {
   readonly newest: number;
-  /** The log was put back to an older copy and does not have the last event any more; its number may be used again. */
+  /** The log was restored and no longer has the last event read, whose number may be reused. */
   readonly restored: boolean;
   readonly events: readonly RecordedEvent[];
   /** The outages that these events ended. */
   readonly ended: readonly Ended[];
 }
 
+type Sources = { readonly records: Records; readonly incidents: Incidents; readonly durable: Durable };
+
 /** Events after the last one that was read. */
 export function eventsToTell(
-  {
-    records,
-    incidents,
-    durable,
-  }: { readonly records: Records; readonly incidents: Incidents; readonly durable: Durable },
+  { records, incidents, durable }: Sources,
   { taken, takenAt }: Taken,
   limit: number,
 ): EventsToTell {
   const newest = records.newestEvent();
   const at = records.eventsBySeq([taken]).get(taken)?.at;
   const restored = newest < taken || (takenAt !== null && at !== undefined && at !== takenAt);
-  const events = records.eventsWithGrants(taken, limit).map((told) => {
-    const { group } = told.event;
+  const events = records.eventsWithGrants(taken, limit).map((recorded) => {
+    const { group } = recorded.event;
     const lease = group === undefined ? undefined : asNodesSay(durable, group);
-    return lease === group || lease === undefined ? told : { ...told, lease };
+    return lease === group || lease === undefined ? recorded : { ...recorded, lease };
   });
   return { newest, restored, events, ended: incidents.endedBetween(taken + 1, events.at(-1)?.event.seq ?? 0) };
 }

@@ -1,4 +1,4 @@
-/** Wakes the webhooks' object when there are events, and repeats that until it succeeds. It answers which webhooks are disabled. */
+/** Wakes the webhooks' object when there are new events, with retries. Its reply lists the disabled webhooks. */
 import type { IncidentStory } from '../../schemas/api/incident.ts';
 import type { DisabledWebhook } from '../../schemas/api/warnings.ts';
 import type { Delivery } from '../../schemas/api/webhook.ts';
@@ -6,12 +6,12 @@ import { ESTIMATES } from '../../schemas/cloudflare.ts';
 import type { RestoresWebhooks } from './copy/webhooks-to-restore.ts';
 import type { Meter } from './usage/meter.ts';
 
-/** Pause after a call that failed: doubles from the first to the last. */
-const AGAIN_FIRST_MS = 500;
-const AGAIN_LAST_MS = 30_000;
+/** The bounds of the exponential backoff. */
+const BACKOFF_MIN_MS = 500;
+const BACKOFF_MAX_MS = 30_000;
 
 interface Follows extends Rpc.DurableObjectBranded, RestoresWebhooks {
-  /** Undefined: during a deployment to Cloudflare this object may already be new, and that one not yet. */
+  /** Undefined from an older release: during a deployment to Cloudflare, the two objects may differ. */
   wake(): Promise<DisabledWebhook[] | undefined>;
   told(first: number, last: number): Promise<(Delivery & { webhook: string })[]>;
 }
@@ -36,13 +36,13 @@ export class Follower {
     this.#env = env;
   }
 
-  /** @param cluster its name; null: it has no webhooks. */
+  /** @param cluster the cluster's name; null if it has no webhooks. */
   set(cluster: string | null): void {
     this.#cluster = cluster;
     if (cluster === null) this.#disabled = [];
   }
 
-  /** As the webhooks' object answered last. */
+  /** From the last reply of the webhooks' object. */
   get disabled(): readonly DisabledWebhook[] {
     return this.#disabled;
   }
@@ -57,18 +57,18 @@ export class Follower {
     return told.filter(({ seq }) => own.has(seq)).map(({ said: _, ...alert }) => alert);
   }
 
-  /** There are events. */
+  /** Call it when there are new events. */
   wake(): void {
     if (this.#cluster === null) return;
     this.#more = true;
     if (this.#waking) return;
     this.#waking = true;
-    const told = this.#tell(this.#cluster);
+    const told = this.#notify(this.#cluster);
     this.#ctx.waitUntil(this.#meter?.during(told) ?? told);
   }
 
-  async #tell(cluster: string): Promise<void> {
-    let pauseMs = AGAIN_FIRST_MS;
+  async #notify(cluster: string): Promise<void> {
+    let pauseMs = BACKOFF_MIN_MS;
     while (this.#more && this.#cluster !== null) {
       this.#more = false;
       this.#meter?.add(ESTIMATES.webhooksWoken);
@@ -79,7 +79,7 @@ export class Follower {
         console.warn('webhooks cannot be woken:', error instanceof Error ? error.message : error);
         this.#more = true;
         await new Promise((resolve) => setTimeout(resolve, pauseMs));
-        pauseMs = Math.min(2 * pauseMs, AGAIN_LAST_MS);
+        pauseMs = Math.min(2 * pauseMs, BACKOFF_MAX_MS);
       }
     }
     this.#waking = false;

@@ -12,7 +12,7 @@ export class Gathering {
   #reported = new Set<string>();
   readonly #trips = new RoundTrips();
 
-  /** A reply has told the node to report next at this time. */
+  /** Records when a reply has scheduled the node's next report. */
   asked(node: string, at: number): void {
     this.#trips.asked(node, at);
   }
@@ -25,12 +25,12 @@ export class Gathering {
   patience(report: Report, outcome: Outcome, now: number): number {
     const timing = timingOf(outcome.state);
     const measuredMs = this.#trips.arrived(report.node, timing, now);
-    const leastMs = this.#leastPatience(report.node, outcome.state, timing, now);
+    const leastMs = this.#minimumWaitMs(report.node, outcome.state, timing, now);
     return isUrgent(report, outcome) ? 0 : Math.max(leastMs, measuredMs);
   }
 
-  /** The wait that needs no measurement. */
-  #leastPatience(node: string, state: ClusterState, timing: LeaseTiming, now: number): number {
+  /** The minimum wait, which does not depend on measured round trips. */
+  #minimumWaitMs(node: string, state: ClusterState, timing: LeaseTiming, now: number): number {
     const { renewMs } = timing;
     const age = now - this.#startedAt;
     if (age < 0 || age >= renewMs / 2) {
@@ -51,7 +51,7 @@ export class Gathering {
   }
 }
 
-/** Whether a node waits for the outcome: the sender for a grant, others for a group that was released, or is to be. */
+/** True if a node waits for the outcome: the sender for a grant, or others for a release. */
 function isUrgent(report: Report, outcome: Outcome): boolean {
   return (
     report.releases.length > 0 ||

@@ -1,13 +1,12 @@
-/** How many used nonces are remembered for each node: more than a node has requests under way. */
+/**
+ * Nonces for signed requests. Each is accepted once, and only by the instance that issued it, so replay protection
+ * needs no clock. A nonce is the instance's random name and a counter. Each node's last used numbers are kept, and
+ * all lower ones are stale. So requests may be reordered, and unauthenticated callers use no memory and block no node.
+ */
+
+/** Used nonces kept per node: more than a node has requests in flight. */
 const REMEMBERED = 16;
 
-/**
- * Nonces for signed requests. Each is accepted once, and only by the instance that gave it out: a recorded request cannot be replayed, and no
- * clock has to be trusted.
- *
- * A nonce is the random name of the instance and a count. For each node the last used ones are remembered; every lower number is stale. So
- * requests may overtake each other, and strangers who ask for nonces use no memory and block nobody.
- */
 /** The used numbers of a node: all up to `floor`, and those in `above`, in order. */
 interface Used {
   readonly floor: number;

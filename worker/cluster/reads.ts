@@ -1,4 +1,4 @@
-/** Answers what a node reads for the people on it (schemas/wire/read.ts), as the routes for viewers would. */
+/** Serves the read-only requests that a node signs for its local users (schemas/wire/read.ts), like a viewer's. */
 import type * as z from 'zod';
 import type { eventPageSchema, Status, Why } from '../../schemas/api/api.ts';
 import type { Incident, IncidentStory, incidentListSchema } from '../../schemas/api/incident.ts';
@@ -17,7 +17,6 @@ interface Readable {
   incident(id: string): Promise<Result<IncidentStory>>;
 }
 
-/** @param body of the request. */
 export async function answerRead(cluster: Readable, body: Uint8Array): Promise<Result<string>> {
   const asked = readSchema.safeParse(jsonIn(body));
   if (!asked.success)

@@ -1,6 +1,7 @@
 /** Reads what is stored for people: events, decisions, revisions, operations. The coordinator decides without them. */
 
 import { withCode } from '../../messages/legacy/events.ts';
+import { withCodes } from '../../messages/legacy/reasons.ts';
 import type { Operation, Revision, Status } from '../../schemas/api/api.ts';
 import type { Decision } from '../../schemas/api/decisions.ts';
 import type { Incident } from '../../schemas/api/incident.ts';
@@ -11,10 +12,10 @@ import { type Sql, select } from './sql.ts';
 /** How many operations are listed. */
 const OPERATIONS_SHOWN = 50;
 
-/** Number of the last drill of the coordinator that went to its end. */
+/** Selects the last completed coordinator drill. */
 const LAST_DRILL = `SELECT max(seq) FROM operation
   WHERE finished = 1 AND json_extract(record, '$.drill') IS NOT NULL AND json_extract(record, '$.state') <> 'cancelled'`;
-/** Numbers of the last drill of the coordinator and of each group. They are kept, however many operations there were since. */
+/** Selects the last drill of the coordinator and of each group. These are never trimmed. */
 export const DRILL_REPORTS = `SELECT max(seq) FROM operation
   WHERE finished = 1 AND coalesce(json_extract(record, '$.drill'), json_extract(record, '$.roundTrip')) IS NOT NULL
     AND json_extract(record, '$.state') <> 'cancelled'
@@ -25,8 +26,8 @@ const REFUSALS_SHOWN = 20;
 type EventRow = {
   seq: number;
   at: number;
-  kind: string;
-  severity: string;
+  kind: EventKind;
+  severity: EventSeverity;
   node: string | null;
   service_group: string | null;
   resource: string | null;
@@ -49,17 +50,13 @@ export interface RecordedEvent {
   readonly lease?: string;
 }
 
-export interface StoredRevision {
-  readonly revision: number;
-  readonly at: number;
-  readonly document: string;
-}
+export type StoredRevision = { readonly revision: number; readonly at: number; readonly document: string };
 
 export class Records {
   readonly #sql: Sql;
-  /** What `drilled` found, and when. */
+  /** The cached result of `drilled`, with its cache key. */
   #drilled: { readonly running: object; readonly last: Pick<Status, 'lastDrill'> } | undefined;
-  /** Who applied which revision, as the audit had it when `newest` was its last line. */
+  /** The cached author of each revision, valid while `newest` is the last audit line. */
   #applied: { readonly newest: number; readonly authors: ReadonlyMap<number, string> } = {
     newest: 0,
     authors: new Map(),
@@ -83,7 +80,7 @@ export class Records {
     });
   }
 
-  /** Events by their sequence numbers; what is not stored any more is left out. */
+  /** Events by sequence number, without those that have been trimmed. */
   eventsBySeq(seqs: readonly number[]): ReadonlyMap<number, ClusterEvent> {
     const events = this.#events('WHERE seq IN (SELECT value FROM json_each(?))', JSON.stringify(seqs));
     return new Map(events.map((event) => [event.seq, event]));
@@ -151,10 +148,10 @@ export class Records {
     return select<DecisionRow>(this.#sql, query, group, ...values).map(toDecision);
   }
 
-  /** Names of the tokens that applied the revisions, as far as the audit has them. Whoever applies the same again changes nothing. */
+  /** By revision, the name of the token that applied it, if the audit has it. Repeated applies do not count. */
   #authors(): ReadonlyMap<number, string> {
     const { newest } = this.#sql.exec<{ newest: number }>('SELECT coalesce(max(seq), 0) AS newest FROM audit').one();
-    // a list of incidents asks for each of them, and this reads the whole audit
+    // cached, because an incident list calls this for each incident and it scans the whole audit
     if (this.#applied.newest === newest) return this.#applied.authors;
     const lines = select<{ after: string; who: string }>(
       this.#sql,
@@ -180,7 +177,7 @@ export class Records {
 
   /** A stored revision; the newest without a number; null if there is none (or no longer). */
   revision(revision: number | null): StoredRevision | null {
-    const [stored] = select<{ revision: number; at: number; document: string }>(
+    const [stored] = select<StoredRevision>(
       this.#sql,
       'SELECT revision, at, document FROM revision WHERE revision = coalesce(?, (SELECT max(revision) FROM revision))',
       revision,
@@ -208,14 +205,11 @@ export class Records {
     return this.#operations("WHERE json_extract(record, '$.trial') IS NOT NULL ORDER BY seq DESC LIMIT 1")[0] ?? null;
   }
 
-  /**
-   * The last drill that went to its end, for the status.
-   * @param running the operations that have not ended. It is looked up again when they are others.
-   */
+  /** The last completed drill, for the status. @param running the running operations, which serve as the cache key. */
   drilled(running: object): Pick<Status, 'lastDrill'> {
     if (this.#drilled?.running !== running) {
-      const [row] = select<{ record: string }>(this.#sql, `SELECT record FROM operation WHERE seq = (${LAST_DRILL})`);
-      this.#drilled = { running, last: row === undefined ? {} : { lastDrill: toDrill(row.record) } };
+      const [drill] = this.#operations(`WHERE seq = (${LAST_DRILL})`);
+      this.#drilled = { running, last: drill === undefined ? {} : { lastDrill: toDrill(drill) } };
     }
     return this.#drilled.last;
   }
@@ -235,8 +229,7 @@ export function timestamp(milliseconds: number): string {
   return new Date(milliseconds).toISOString();
 }
 
-function toDrill(record: string): Status['lastDrill'] {
-  const { id, startedAt, finishedAt, state, progress } = JSON.parse(record) as Operation;
+function toDrill({ id, startedAt, finishedAt, state, progress }: Operation): Status['lastDrill'] {
   return { operation: id, at: finishedAt ?? startedAt, passed: state === 'succeeded', detail: progress };
 }
 
@@ -244,8 +237,8 @@ function toEvent(row: EventRow): ClusterEvent {
   return withCode({
     seq: row.seq,
     at: timestamp(row.at),
-    kind: row.kind as EventKind,
-    severity: row.severity as EventSeverity,
+    kind: row.kind,
+    severity: row.severity,
     ...(row.node === null ? {} : { node: row.node }),
     ...(row.service_group === null ? {} : { group: row.service_group }),
     ...(row.resource === null ? {} : { resource: row.resource }),
@@ -269,8 +262,8 @@ function toDecision(row: DecisionRow): Decision {
     ...(rest.cause === undefined ? {} : { cause: rest.cause }),
     ...(rest.from === undefined ? {} : { from: rest.from }),
     at: timestamp(at),
-    reasons: [...reasons],
-    candidates: [...candidates],
+    reasons: withCodes(reasons),
+    candidates: candidates.map((one) => ({ ...one, reasons: withCodes(one.reasons) })),
     lastRenewalAt: lastRenewalAt === null ? null : timestamp(lastRenewalAt),
     runningAt: row.running_at === null ? null : timestamp(row.running_at),
     ...(lastServedAt === undefined ? {} : { lastServedAt: timestamp(lastServedAt) }),

@@ -11,24 +11,24 @@ const SHARE_OF_RETRY = 0.6;
 const MARGIN = 1.5;
 
 export class RoundTrips {
-  /** By node, when it was told to report next; absent since it has. */
+  /** By node, when its next report is due. Removed when the report arrives. */
   readonly #dueAt = new Map<string, number>();
   readonly #trips = new Map<string, number[]>();
 
-  /** A reply has told the node to report at this time. */
+  /** Records when a reply has scheduled the node's next report. */
   asked(node: string, at: number): void {
     this.#dueAt.set(node, at);
   }
 
   /**
    * A report has arrived.
-   * @returns how long it may wait for the nodes that are still under way, ms. 0 for a report out of turn, which has news, and for a late one or a
-   * retry, whose lease has less time left.
+   * @returns how long its commit may wait for other nodes, ms. 0 for an unscheduled report, which carries a change, and
+   * for a late report or a retry, whose lease has less time left.
    */
   arrived(node: string, timing: LeaseTiming, now: number): number {
     const dueAt = this.#dueAt.get(node);
     this.#dueAt.delete(node);
-    // the margins of a short lease leave no room; a node's clock has steps, so a report in turn may be a little early
+    // a short lease has no margin for waiting; a node's clock is coarse, so a scheduled report may be slightly early
     if (dueAt === undefined || isShort(timing) || now < dueAt - gatherMs(timing)) return 0;
     this.#trips.set(node, [...(this.#trips.get(node) ?? []), Math.max(0, now - dueAt)].slice(-REMEMBERED));
     const budgetMs = SHARE_OF_RETRY * timing.retryMs;

@@ -2,12 +2,12 @@
  * Tokens that are shown once: `<kind>_<id>_<secret><checksum>`; after `<kind>` there may be a part that is not secret. Only the SHA-256 of the
  * secret is stored: 256 random bits need no slow hash. The checksum shows whether a token was cut or mistyped.
  */
-import { checksum, hex, randomHex, sha256, utf8 } from './encoding.ts';
+import { checksum, fromHex, hex, randomHex, sameBytes, sha256, utf8 } from './encoding.ts';
 
 const ID_BYTES = 6;
 const SECRET_BYTES = 32;
 
-/** `hfj1`: joins a node; `hfa1`: speaks to the API. */
+/** `hfj1` is a join token, `hfa1` an API token. */
 type SecretKind = 'hfj1' | 'hfa1';
 
 /** A token as it was presented, not checked yet. */
@@ -39,4 +39,10 @@ export async function readSecret(kind: SecretKind, text: string): Promise<Presen
   if (body === undefined || id === undefined || secret === undefined) return null;
   if (found !== kind || checksum(body) !== sum) return null;
   return { id, secretHash: await sha256(utf8(secret)) };
+}
+
+/** Compares a presented secret with a stored hash, in constant time. */
+export function matchesHash({ secretHash }: Presented, storedHex: string): boolean {
+  const stored = fromHex(storedHex);
+  return stored !== null && sameBytes(stored, secretHash);
 }

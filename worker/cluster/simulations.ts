@@ -1,4 +1,4 @@
-/** Runs forecasts (`simulate`) in turns, so that renewals do not wait for them. */
+/** Runs forecasts (`simulate`) in time slices, so that they do not delay renewals. */
 
 import { doubtText } from '../../messages/warnings.ts';
 import type { Failures, Simulation } from '../../schemas/api/api.ts';
@@ -19,16 +19,16 @@ import type { Examined } from './examinations.ts';
 import { done, type Result, refuse } from './result.ts';
 import { Waiters } from './waiters.ts';
 
-/** How many simulations of people may wait, one running: each takes half a second in the largest cluster. */
+/** The queue limit, including the running simulation. Each takes half a second in the largest cluster. */
 const MAX_SIMULATIONS = 8;
-/** Less than clients wait for an answer. Only hundreds of groups that all depend on each other take longer. */
-const PATIENCE_MS = 15_000;
-/** The runtime may end the work of a request whose connection closes: then one of those who wait begins anew. */
-const LOOK_AGAIN_MS = 1_000;
+/** Below the clients' timeout. Only hundreds of interdependent groups take longer. */
+const TIMEOUT_MS = 15_000;
+/** The runtime may cancel a request whose connection closes. Another waiting request then restarts the work. */
+const RETRY_MS = 1_000;
 
 const ALL = 'failures';
 
-/** What is assumed beside a document. */
+/** The assumptions other than a document. */
 export type Assumed = Omit<WhatIf, 'config' | 'foretold'>;
 
 export class Simulations {
@@ -37,22 +37,18 @@ export class Simulations {
   readonly #queue = new Queue(MAX_SIMULATIONS);
   readonly #alone = new Queue(1);
   readonly #waiting = new Waiters(Number.POSITIVE_INFINITY);
-  /** Counts the questions for all failures. */
+  /** Counts the calls of `failures`. */
   #asked = 0;
-  /** The newest answer to them, what it depends on, and the last question for which it was found to be right. */
-  #known: { readonly answer: Failures; readonly basis: string; readonly asked: number } | undefined;
+  /** The cached answer, its cache key, and the last call for which it was validated. */
+  #cached: { readonly answer: Failures; readonly basis: string; readonly asked: number } | undefined;
 
-  /** @param machine on which the coordinator runs, as agents tell it of theirs. */
+  /** @param machine the identity of the coordinator's machine, in the form that agents report. */
   constructor(engine: () => Result<Pick<Engine, 'state'>>, machine: string | undefined) {
     this.#engine = engine;
     this.#machine = machine;
   }
 
-  /**
-   * Forecasts under these assumptions, when those before are done. Changes nothing.
-   * @param config is applied, if there is one.
-   * @param examined what the nodes said about it.
-   */
+  /** Queues a forecast, which changes no state. @param examined the nodes' preflight results for `config`. */
   async run(assumed: Assumed, config: Config | null, examined: Examined | undefined): Promise<Result<Simulation>> {
     const answer = await this.#queue.do(this.#simulated(assumed, config, examined));
     if (answer === undefined)
@@ -84,24 +80,23 @@ export class Simulations {
   }
 
   /**
-   * What each single failure would do. Every open page asks this: it is worked out once while nothing changes that it depends on, and whoever asks meanwhile
-   * waits for the same answer.
+   * Forecasts every single failure. Each open dashboard polls this, so the result is cached and calls share one run.
    */
   async failures(): Promise<Result<Failures>> {
     const opened = this.#engine();
     if (!opened.ok) return opened;
     this.#asked += 1;
     const mine = this.#asked;
-    const until = Date.now() + PATIENCE_MS;
+    const until = Date.now() + TIMEOUT_MS;
     for (;;) {
-      if (this.#known !== undefined && this.#known.asked >= mine) return done(this.#known.answer);
+      if (this.#cached !== undefined && this.#cached.asked >= mine) return done(this.#cached.answer);
       const left = until - Date.now();
       if (left <= 0)
         return refuse('too-many-requests', 'to look at every failure of this cluster takes longer; ask again');
-      const woken = this.#waiting.wait(ALL, Math.min(left, LOOK_AGAIN_MS));
+      const woken = this.#waiting.wait(ALL, Math.min(left, RETRY_MS));
       let failed: { readonly error: unknown } | undefined;
-      // nothing happens if somebody is at it; it is completed for others even if this request ends before
-      this.#alone.do(this.#workOut()).catch((error: unknown) => {
+      // a no-op if a run is in progress; the run finishes for other callers even if this request ends
+      this.#alone.do(this.#computeFailures()).catch((error: unknown) => {
         failed = { error };
         this.#waiting.wake(ALL);
       });
@@ -110,16 +105,16 @@ export class Simulations {
     }
   }
 
-  *#workOut(): InParts<void> {
-    // one look at the state is enough for all that ask at the same time
+  *#computeFailures(): InParts<void> {
+    // let simultaneous callers share one read of the state
     yield;
     const asked = this.#asked;
     const state = this.#state();
     const at = now();
     const place = this.#placeIn(state);
     const basis = basisOfFailures(state, at, place);
-    const answer = this.#known?.basis === basis ? this.#known.answer : yield* failures(state, at, place);
-    this.#known = { answer, basis, asked };
+    const answer = this.#cached?.basis === basis ? this.#cached.answer : yield* failures(state, at, place);
+    this.#cached = { answer, basis, asked };
     this.#waiting.wake(ALL);
   }
 }

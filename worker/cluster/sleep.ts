@@ -28,16 +28,16 @@ export class Sleep {
   }
 
   /**
-   * All waits have begun anew, after a start or an overslept tick. The engine stays awake until they have ended: otherwise a node that reports only
-   * now and then would make them begin anew each time, and a dead node would never be lost.
+   * Call it when all waits have restarted, after a start or a missed tick. The engine stays awake until they end.
+   * Otherwise an intermittent node would restart them each time, and a dead node would never be declared lost.
    */
   disturbed(timing: LeaseTiming, now: number): void {
     this.#awakeUntil = now + 2 * timing.takeoverMs;
   }
 
   /**
-   * Whether a report and its retries are expected before a tick that is due in `tickInMs`. Where reports are rare, their retries may come too late; then
-   * two alarms before the tick do as well.
+   * True if a report and its retries are expected before the tick. With a long renewal interval the retries may come
+   * too late; two alarms before the tick are then enough.
    */
   allows(timing: LeaseTiming, tickInMs: number, now: number): boolean {
     const reportInMs = this.#reportedAt + LONGEST_PAUSE * timing.renewMs - now;

@@ -1,4 +1,4 @@
-/** What agents keep for a new coordinator (schemas/wire/spare.ts): made here, handed out with replies, and taken over by `adopt`. */
+/** Recovery snapshots (schemas/wire/spare.ts). Agents receive them in replies, and `adopt` restores from one. */
 import type * as z from 'zod';
 import type { adoptedSchema } from '../../schemas/api/api.ts';
 import type { Config } from '../../schemas/document/config.ts';
@@ -12,13 +12,14 @@ import type { Engine } from './engine.ts';
 import { Records } from './records.ts';
 import { done, type Result } from './result.ts';
 import type { Sql } from './sql.ts';
+import { hasWebhooks } from './storage.ts';
 
 type Contents = Omit<Spare, 'version' | 'document'>;
 
-/** The parts of the state that a spare is made of. */
+/** The parts of the state that a snapshot depends on. */
 const SOURCES = ['nodes', 'groups', 'revision', 'history', 'operations'] as const;
 
-interface Made {
+interface Snapshot {
   readonly of: Durable;
   readonly text: string;
   readonly contents: Contents;
@@ -27,8 +28,8 @@ interface Made {
 
 export class Spares {
   readonly #sql: Sql;
-  #made: Made | undefined;
-  /** Something that is in no state has changed: tokens, or whether there are webhooks. */
+  #snapshot: Snapshot | undefined;
+  /** Data outside the state has changed: the tokens, or whether there are webhooks. */
   #isStale = false;
 
   constructor(sql: Sql) {
@@ -39,7 +40,7 @@ export class Spares {
     this.#isStale = true;
   }
 
-  /** What the sender of this report is to keep; undefined: it keeps the same, or cannot, or this data may not be the newest (C7). */
+  /** Undefined if the sender already has the snapshot or cannot store one, or if this data may be outdated (C7). */
   for(state: ClusterState, { spare: kept, abilities }: Report, now: number): Spare | undefined {
     if (state.durable.restored !== null || abilities?.includes(KEEPS_SPARE) !== true) return undefined;
     const { contents, version } = this.#newest(state, now);
@@ -47,22 +48,18 @@ export class Spares {
     return { version, ...contents, document: new Records(this.#sql).revision(null)?.document ?? '' };
   }
 
-  #newest({ durable }: ClusterState, now: number): Made {
-    const made = this.#made;
-    if (made !== undefined && !this.#isStale && SOURCES.every((key) => made.of[key] === durable[key])) return made;
+  #newest({ durable }: ClusterState, now: number): Snapshot {
+    const snapshot = this.#snapshot;
+    if (snapshot !== undefined && !this.#isStale && SOURCES.every((key) => snapshot.of[key] === durable[key]))
+      return snapshot;
     this.#isStale = false;
     const contents = this.#contents(durable);
     const text = JSON.stringify(contents);
-    // most changes of groups are none of what is kept
-    if (made?.text === text) this.#made = { ...made, of: durable };
-    else
-      this.#made = {
-        of: durable,
-        text,
-        contents,
-        version: `${durable.generation}.${now}.${sha256Hex(text).slice(0, 16)}`,
-      };
-    return this.#made;
+    // most changes of a group do not affect the snapshot, which then keeps its version
+    const version =
+      snapshot?.text === text ? snapshot.version : `${durable.generation}.${now}.${sha256Hex(text).slice(0, 16)}`;
+    this.#snapshot = { of: durable, text, contents, version };
+    return this.#snapshot;
   }
 
   #contents(durable: Durable): Contents {
@@ -72,19 +69,13 @@ export class Spares {
       cluster,
       history,
       revision,
-      nodes: Object.values(durable.nodes).flatMap(({ name, publicKey, mode, maintenance, endpoint, removed }) =>
-        removed
-          ? []
-          : [
-              {
-                name,
-                publicKey,
-                mode,
-                ...(maintenance === null ? {} : { maintenance }),
-                ...(endpoint === null ? {} : { endpoint }),
-              },
-            ],
-      ),
+      nodes: membersOf(durable).map(({ name, publicKey, mode, maintenance, endpoint }) => ({
+        name,
+        publicKey,
+        mode,
+        ...(maintenance === null ? {} : { maintenance }),
+        ...(endpoint === null ? {} : { endpoint }),
+      })),
       groups: Object.values(durable.groups).flatMap(({ name, desired, pause }) => {
         if (config?.groups[name] === undefined) return [];
         const lease = asNodesSay(durable, name);
@@ -92,17 +83,19 @@ export class Spares {
       }),
       ...(timed.length === 0 ? {} : { timed }),
       tokens: new AccessTokens(this.#sql).stored(),
-      webhooks: this.#sql.exec<{ followed: number }>('SELECT followed FROM cluster').one().followed === 1,
+      webhooks: hasWebhooks(this.#sql),
     };
   }
 }
 
+const membersOf = ({ nodes }: Durable) => Object.values(nodes).filter(({ removed }) => !removed);
+
 export type Adopted = Omit<z.infer<typeof adoptedSchema>, 'schema' | 'cluster'>;
 
 /**
- * Takes the place of a lost coordinator.
- * @param config the document of the spare.
- * @param keys of the cluster, newest first.
+ * Replaces a lost coordinator.
+ * @param config the snapshot's document, parsed.
+ * @param keys the cluster's keys, newest first.
  */
 export function adopt(
   engine: Engine,
@@ -123,15 +116,14 @@ export function adopt(
     },
   );
   if (refused !== undefined) return { ok: false, problem: refused };
-  const { history, revision, nodes, groups } = engine.state.durable;
-  const hasWebhooks = sql.exec<{ followed: number }>('SELECT followed FROM cluster').one().followed === 1;
+  const { history, revision, groups } = engine.state.durable;
   return done({
     clusterKey: key?.publicKey ?? '',
     history,
     revision,
-    nodes: Object.values(nodes).flatMap(({ name, removed }) => (removed ? [] : [name])),
+    nodes: membersOf(engine.state.durable).map(({ name }) => name),
     groups: Object.keys(groups).length,
     tokens: new AccessTokens(sql).list().length,
-    lostWebhooks: webhooks && !hasWebhooks,
+    lostWebhooks: webhooks && !hasWebhooks(sql),
   });
 }

@@ -27,7 +27,7 @@ export function select<T extends Record<string, SqlValue>>(sql: Sql, query: stri
   return sql.exec<T>(query, ...bindings).toArray();
 }
 
-/** Adds a row, given by its columns. @param ending of the statement, such as `RETURNING seq`. */
+/** Inserts a row. @param ending appended to the statement, such as `RETURNING seq`. */
 export function insert<T extends Record<string, SqlValue>>(
   sql: Sql,
   table: string,
@@ -44,7 +44,7 @@ export function insert<T extends Record<string, SqlValue>>(
 
 export interface Database {
   readonly sql: Sql;
-  /** All that `body` writes, or, when it throws, nothing of it. Nests. */
+  /** Runs `body` atomically, and rolls back if it throws. Calls may nest. */
   transactionSync<T>(body: () => T): T;
 }
 

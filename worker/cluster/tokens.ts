@@ -4,11 +4,13 @@
  */
 import { shortJoinToken } from '../../schemas/wire/join-token.ts';
 import { fingerprintIn } from '../../schemas/wire/session.ts';
-import { fromHex, sameBytes } from './encoding.ts';
 import { timestamp } from './records.ts';
 import { done, type Result, refuse } from './result.ts';
-import { newSecret, type Presented, readSecret } from './secrets.ts';
+import { matchesHash, type NewSecret, type Presented, readSecret } from './secrets.ts';
 import { insert, type Sql, select } from './sql.ts';
+
+/** Expired tokens are kept this long, so that using one gives a specific error. */
+const RETENTION_MS = 7 * 24 * 3_600_000;
 
 type TokenRow = {
   node: string;
@@ -18,14 +20,8 @@ type TokenRow = {
   used_key: string | null;
 };
 
-interface ReadToken {
-  readonly presented: Presented;
-  /** Fingerprint of the cluster's key when it was made. */
-  readonly clusterKey: string;
-}
-
-/** @returns the parts of a token, or why it cannot be one. */
-export async function readToken(token: string): Promise<Result<ReadToken>> {
+/** Parses a token. `clusterKey` is the fingerprint of the cluster's key at the token's creation. */
+export async function readToken(token: string): Promise<Result<{ presented: Presented; clusterKey: string }>> {
   const presented = await readSecret('hfj1', shortJoinToken(token));
   const clusterKey = fingerprintIn(token);
   if (presented !== null && clusterKey !== undefined) return done({ presented, clusterKey });
@@ -42,16 +38,9 @@ export class JoinTokens {
     this.#sql = sql;
   }
 
-  /** Makes a token and deletes those that ended before `forgetBefore`. */
-  async make(
-    clusterKey: string,
-  ): Promise<{ token: string; store: (node: string, expiresAt: number, forgetBefore: number) => void }> {
-    const { id, text, hash } = await newSecret(`hfj1_${clusterKey}`);
-    const store = (node: string, expiresAt: number, forgetBefore: number) => {
-      this.#sql.exec('DELETE FROM join_token WHERE expires_at < ?', forgetBefore);
-      insert(this.#sql, 'join_token', { id, node, secret_sha256: hash, expires_at: expiresAt });
-    };
-    return { token: text, store };
+  add({ id, hash }: NewSecret, node: string, expiresAt: number, now: number): void {
+    this.#sql.exec('DELETE FROM join_token WHERE expires_at < ?', now - RETENTION_MS);
+    insert(this.#sql, 'join_token', { id, node, secret_sha256: hash, expires_at: expiresAt });
   }
 
   /**
@@ -60,8 +49,7 @@ export class JoinTokens {
    */
   check(presented: Presented, node: string, publicKey: string, now: number): Result<{ firstUse: boolean }> {
     const [row] = select<TokenRow>(this.#sql, 'SELECT * FROM join_token WHERE id = ?', presented.id);
-    const hash = fromHex(row?.secret_sha256 ?? '');
-    if (row === undefined || hash === null || !sameBytes(hash, presented.secretHash))
+    if (row === undefined || !matchesHash(presented, row.secret_sha256))
       return refuse('token-invalid', 'the coordinator does not know this join token: create one for this cluster');
     if (row.node !== node)
       return refuse('token-wrong-node', `this join token is for node ${row.node}, not for ${node}`);

@@ -1,4 +1,4 @@
-/** What standbys and backups read of an object, and what a standby writes into its own. The routes call it through the object (`cluster.copies`), in one call. */
+/** The RPC interface (`cluster.copies`) by which standbys and backups read an object, and a standby writes its own. */
 import { RpcTarget } from 'cloudflare:workers';
 import { type CopyPage, takenPagesSchema } from '../../../schemas/api/copy.ts';
 import type { Release } from '../../../schemas/api/versions.ts';
@@ -7,11 +7,11 @@ import type { KnownStandbys } from './known-standbys.ts';
 import type { CopySource } from './source.ts';
 
 interface CopiesOptions {
-  /** Whether there is something to copy, or why not. */
+  /** Fails if there is no data to copy. */
   readonly readable: () => Result<unknown>;
-  /** Writes what a coordinator has answered. */
+  /** Writes the pages received from the primary coordinator. */
   readonly write: (pages: readonly CopyPage[]) => Result<null>;
-  /** Left out: nobody is told how old the copies are. */
+  /** Absent if the lag of the standbys is not reported. */
   readonly standbys?: KnownStandbys;
 }
 
@@ -26,14 +26,14 @@ export class Copies extends RpcTarget {
   }
 
   /**
-   * The next page of a copy, as JSON. While there is nothing new, it waits.
-   * @param after `next` of the page before. @param host where the standby runs. @param release what it runs.
+   * Long-polls the next page for the standby at `host`, as JSON.
+   * @param after the `next` cursor of the previous page.
    */
   async page(after: string | null, waitMs: number, host: string, release: Release | null): Promise<Result<string>> {
     const { readable, standbys } = this.#options;
     const before = readable();
     if (!before.ok) return before;
-    standbys?.asks(host, release);
+    standbys?.recordPoll(host, release);
     if (this.#source.isCurrent(after)) {
       const change = this.#source.changed(waitMs);
       await (standbys?.waits(host, change) ?? change);
@@ -59,7 +59,7 @@ export class Copies extends RpcTarget {
     }
   }
 
-  /** A standby is gone for good. */
+  /** Forgets a decommissioned standby. */
   async forget(host: string): Promise<Result<null>> {
     const isKnown = this.#options.standbys?.forget(host) === true;
     return isKnown ? done(null) : refuse('not-found', `no standby at ${host} has asked for a copy of this cluster`);

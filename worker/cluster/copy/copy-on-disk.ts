@@ -1,4 +1,4 @@
-/** The copy of a cluster on the disk of a standby, and its end: from then on it is the cluster. */
+/** A standby's copy of a cluster, and its promotion. */
 import { type CopyPage, rowsIn } from '../../../schemas/api/copy.ts';
 import { MAX_STORED_EVENTS } from '../../../schemas/limits.ts';
 import { isLaterSpare, type Spare } from '../../../schemas/wire/spare.ts';
@@ -8,32 +8,28 @@ import { done, type Result, refuse } from '../result.ts';
 import { type Database, keysOf, type Sql, select } from '../sql.ts';
 import { takePages } from './target.ts';
 
-/** A database with this table is a copy. `version`: of its other tables; `at`: when it was whole. */
+/** This table marks a copy. `version` is the real schema version, `at` the time when the copy was last complete. */
 const MARK =
   'CREATE TABLE standby (id INTEGER PRIMARY KEY CHECK (id = 1), version INTEGER NOT NULL, at INTEGER NOT NULL)';
-/** Stands in the place of the version, so that an older release, which knows nothing of copies, takes none for a cluster. */
+/** Replaces the schema version, so that a release without standbys does not open the copy as a cluster. */
 const NO_VERSION = 1_000_000;
-/** Where nothing changes, the time of the copy is written this often. */
+/** How often `at` is updated while the data does not change. */
 const WRITE_AT_MS = 60_000;
 
-interface Copy {
-  readonly version: number;
-  readonly at: number;
-}
+type Copy = { readonly version: number; readonly at: number };
 
-/** @returns null if the database is no copy. */
+/** @returns null if the database is not a copy. */
 export function copyIn(sql: Sql): Copy | null {
   if (!keysOf(sql).has('standby')) return null;
-  const [mark] = select<{ version: number; at: number }>(sql, 'SELECT version, at FROM standby');
-  return mark ?? null;
+  return select<Copy>(sql, 'SELECT version, at FROM standby')[0] ?? null;
 }
 
-/** Why a standby does nothing else. */
+/** Why a standby refuses other requests. */
 export function standbyText(at: number): string {
   return `this coordinator is a standby: it has a copy of the cluster, of ${timestamp(at)}, answers no node and changes nothing. If the other coordinator is lost for good: \`holdfast coordinator adopt\` with this URL, on a node`;
 }
 
-/** Writes pages. Neither an older state nor that of another cluster takes the place of a copy. */
+/** Writes pages. Refuses to replace the copy with older data, or with another cluster. */
 export function writeCopy(database: Database, pages: readonly CopyPage[], at: number): Result<null> {
   const { sql } = database;
   const version = pages.at(-1)?.version ?? 0;
@@ -46,7 +42,7 @@ export function writeCopy(database: Database, pages: readonly CopyPage[], at: nu
   const copy = copyIn(sql);
   const anew = pages.some((page) => page.anew);
   if (copy === null && !anew) return refuse('not-possible', 'there is no copy yet, to which this could be added');
-  const reason = copy === null || !anew ? undefined : notAfter(sql, pages);
+  const reason = copy === null || !anew ? undefined : divergence(sql, pages);
   if (reason !== undefined)
     return refuse(
       'not-possible',
@@ -65,7 +61,7 @@ export function writeCopy(database: Database, pages: readonly CopyPage[], at: nu
   return done(null);
 }
 
-/** The copy becomes the cluster. Call it in a transaction; the tables are still of the version that the other coordinator had. */
+/** Promotes the copy. Call it in a transaction. The tables keep the primary's schema version. */
 export function endCopy(sql: Sql): void {
   const copy = copyIn(sql);
   if (copy === null) return;
@@ -74,8 +70,9 @@ export function endCopy(sql: Sql): void {
 }
 
 /**
- * What a node has kept, as far as the copy lacks it. Each change of what nodes keep is an event, too: so a copy with a later event has it.
- * @returns a spare with no document and the version of the copy, if that is later.
+ * Compares a node's recovery snapshot with the copy. Every change of a snapshot also logs an event, so a copy with a
+ * later event includes it.
+ * @returns the snapshot if it is newer; otherwise one with the copy's version and no revision.
  */
 export function newerThanCopy(sql: Sql, spare: Spare): Result<Spare> {
   if (spare.history !== historyIn(sql))
@@ -89,19 +86,19 @@ export function newerThanCopy(sql: Sql, spare: Spare): Result<Spare> {
   return done(isLaterSpare(spare.version, version) ? spare : { ...spare, version, revision: 0 });
 }
 
-/** Why what the coordinator has is no successor of the copy; undefined: it is. The newest event of the copy has to be among its events. */
-function notAfter(sql: Sql, pages: readonly CopyPage[]): string | undefined {
+/** Why the pages do not continue the copy, or undefined. They have to include the copy's newest event. */
+function divergence(sql: Sql, pages: readonly CopyPage[]): string | undefined {
   const [cluster] = rowsIn(pages, 'cluster', 'id');
   if (cluster?.history !== historyIn(sql))
     return 'the coordinator has another cluster of this name, which was created anew';
   const [last] = select<{ seq: number; at: number }>(sql, 'SELECT seq, at FROM event ORDER BY seq DESC LIMIT 1');
   if (last === undefined) return undefined;
-  const told = new Map(rowsIn(pages, 'event', 'seq').map(({ seq, at }) => [Number(seq), at]));
-  const at = told.get(last.seq);
-  const isForgotten = at === undefined && Math.max(0, ...told.keys()) - last.seq >= MAX_STORED_EVENTS;
+  const eventTimes = new Map(rowsIn(pages, 'event', 'seq').map(({ seq, at }) => [Number(seq), at]));
+  const at = eventTimes.get(last.seq);
+  const isForgotten = at === undefined && Math.max(0, ...eventTimes.keys()) - last.seq >= MAX_STORED_EVENTS;
   return at === last.at || isForgotten
     ? undefined
     : 'the data of the coordinator were put back to an older state, and the copy has more';
 }
 
-const historyIn = (sql: Sql) => sql.exec<{ history: string }>('SELECT history FROM cluster').one().history;
+export const historyIn = (sql: Sql) => select<{ history: string }>(sql, 'SELECT history FROM cluster')[0]?.history;

@@ -1,19 +1,21 @@
-/** The standbys that have asked for a copy. They are stored, so that one which falls silent is missed also after a restart. */
+/**
+ * The standbys that have polled this cluster. They are stored, so that a silent one is reported after a restart too.
+ */
 import type { Release, Versions } from '../../../schemas/api/versions.ts';
 import type { KnownStandby } from '../../../schemas/api/warnings.ts';
 import { keysOf, type Sql, select } from '../sql.ts';
 
-/** No migration: an older release can do without it. */
+/** Created without a migration, so that an older release can still open the database. */
 const TABLE = 'CREATE TABLE IF NOT EXISTS known_standby (host TEXT PRIMARY KEY, at INTEGER NOT NULL) WITHOUT ROWID';
-/** More than anybody has; the one that has been silent for longest is forgotten. */
+/** Beyond this, the standby that has been silent longest is forgotten. */
 const MAX_STANDBYS = 8;
 
 interface Known {
-  /** Until when its copy had everything. Of one that has not asked this object yet: when the object began. */
+  /** When the standby was last up to date. Before its first poll, when this object started. */
   currentAt: number;
-  /** How many of its questions wait for something new. */
+  /** The number of its pending long polls. */
   waiting: number;
-  /** As it named it last. */
+  /** The release that it last reported. */
   release?: Release | null;
 }
 
@@ -22,7 +24,7 @@ export class KnownStandbys {
   readonly #now: () => number;
   readonly #hosts = new Map<string, Known>();
 
-  /** @param sql writes past what standbys are told of. */
+  /** @param sql must bypass the change tracking for standbys. */
   constructor(sql: Sql, now: () => number) {
     this.#sql = sql;
     this.#now = now;
@@ -31,14 +33,14 @@ export class KnownStandbys {
       this.#hosts.set(host, { currentAt: now(), waiting: 0 });
   }
 
-  /** This one asks. */
-  asks(host: string, release: Release | null): void {
+  /** Records a poll. */
+  recordPoll(host: string, release: Release | null): void {
     if (!this.#hosts.has(host)) this.#add(host);
     const known = this.#hosts.get(host);
     if (known !== undefined) known.release = release;
   }
 
-  /** It has everything, and waits for more. */
+  /** Counts the standby as up to date during a long poll. */
   async waits(host: string, forMore: Promise<unknown>): Promise<void> {
     const known = this.#hosts.get(host);
     if (known !== undefined) known.waiting += 1;
@@ -56,7 +58,7 @@ export class KnownStandbys {
     this.#sql.exec('INSERT OR REPLACE INTO known_standby (host, at) VALUES (?, ?)', host, this.#now());
   }
 
-  /** It is gone for good, and not missed. @returns whether it was known. */
+  /** Forgets a decommissioned standby. @returns whether it was known. */
   forget(host: string): boolean {
     if (!this.#hosts.delete(host)) return false;
     this.#sql.exec('DELETE FROM known_standby WHERE host = ?', host);

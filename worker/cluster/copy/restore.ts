@@ -1,4 +1,4 @@
-/** Puts a backup in the place of a cluster's database (decision 0032). */
+/** Replaces a cluster's database with a backup (decision 0032). */
 
 import { newEvent } from '../../../messages/events/index.ts';
 import type { RestoreResult } from '../../../schemas/api/backup.ts';
@@ -11,20 +11,21 @@ import { Records, timestamp } from '../records.ts';
 import { done, type Result, refuse } from '../result.ts';
 import { type Database, keysOf, type Sql, select } from '../sql.ts';
 import { ClusterStorage } from '../storage.ts';
-import { LEFT_OUT } from './source.ts';
+import { historyIn } from './copy-on-disk.ts';
+import { LOCAL_TABLES } from './source.ts';
 import { readRows, takePages, writeChanges } from './target.ts';
 
-/** Tables that only grow. Where they continue those of the backup they stay: a restore must not erase the record of what happened since. */
+/** Append-only tables. They are kept if they continue the backup's, so that a restore erases no history. */
 const LOGS = ['event', 'incident', 'decision', 'audit'];
 
 /** What a restore would do. */
 export interface RestorePlan {
   readonly result: Omit<RestoreResult, 'schema' | 'cluster' | 'dryRun' | 'removedWebhooks'>;
-  /** The same cluster as the coordinator has it now. */
+  /** The current state, if the coordinator has the same cluster. */
   readonly present: Durable | null;
-  /** Tables that stay as the coordinator has them. */
+  /** Tables that keep their current rows. */
   readonly kept: readonly string[];
-  /** When the backup was taken, by the coordinator's clock: that left a line in its audit. */
+  /** The time of the backup by the coordinator's clock, from the audit line that the backup wrote. */
   readonly takenAt: number;
 }
 
@@ -83,8 +84,8 @@ export function planRestore(database: Database, name: string, pages: readonly Co
 }
 
 /**
- * Writes the backup, migrates it and marks it as old. Call it in a transaction, and start the object anew afterwards.
- * @returns the number of the newest event before that of the restore.
+ * Writes and migrates the backup, and marks the data as restored. Call it in a transaction, then restart the object.
+ * @returns the sequence number of the last event before the restore.
  */
 export function writeBackup(database: Database, pages: readonly CopyPage[], plan: RestorePlan, now: number): number {
   const { sql } = database;
@@ -95,7 +96,7 @@ export function writeBackup(database: Database, pages: readonly CopyPage[], plan
   }));
   if (isInPlace(sql, pages, plan)) {
     for (const table of keysOf(sql).keys())
-      if (!plan.kept.includes(table) && !LEFT_OUT.includes(table)) sql.exec(`DELETE FROM ${table}`);
+      if (!plan.kept.includes(table) && !LOCAL_TABLES.includes(table)) sql.exec(`DELETE FROM ${table}`);
     writeChanges(
       sql,
       taken.flatMap(({ changes }) => changes),
@@ -109,7 +110,7 @@ export function writeBackup(database: Database, pages: readonly CopyPage[], plan
   }
   const opened = storage.open();
   if (opened.kind !== 'open') throw new Error('its tables hold no cluster');
-  // the webhooks' object asks to be woken when it has its part of the backup
+  // the webhooks' object subscribes again after restoring its part
   storage.setFollowed(false);
   const newest = new Records(sql).newestEvent();
   const before = opened.durable;
@@ -135,15 +136,13 @@ function newestIn(pages: readonly CopyPage[], log: string): CopiedRow {
   return rowsIn(pages, log, 'seq').reduce((a, b) => (Number(a.seq) > Number(b.seq) ? a : b), {});
 }
 
-const historyIn = (sql: Sql) => select<{ history: string }>(sql, 'SELECT history FROM cluster')[0]?.history;
-
-/** Does the coordinator's log have this event, or has it dropped it for its age? */
+/** True if the coordinator's log has this event, or has trimmed it. */
 function continues(sql: Sql, { seq = 0, at }: CopiedRow): boolean {
   const [own] = select<{ at: number }>(sql, 'SELECT at FROM event WHERE seq = ?', seq);
   return own === undefined ? new Records(sql).newestEvent() - Number(seq) >= MAX_STORED_EVENTS : own.at === at;
 }
 
-/** Has the backup a successor of the coordinator's key? Otherwise the nodes trust the coordinator's. */
+/** True if the backup has a successor of the coordinator's key. Otherwise the nodes trust the coordinator's. */
 function hasLaterKey(sql: Sql, pages: readonly CopyPage[]): boolean {
   const [own] = select<{ fingerprint: string }>(sql, 'SELECT fingerprint FROM cluster_key ORDER BY seq DESC LIMIT 1');
   const saved = rowsIn(pages, 'cluster_key', 'seq').find(({ fingerprint }) => fingerprint === own?.fingerprint);

@@ -1,6 +1,6 @@
 /**
- * What a standby reads of a database. Every write of the object passes through here. From the first question of a standby on, its rows are noted in
- * memory, so that each further question reads only what has changed.
+ * Change tracking for standbys. Every write of the object passes through here. After a standby's first poll, the keys
+ * of changed rows are kept in memory, so that later polls read only those rows.
  */
 import type { CopiedChange, CopyPage } from '../../../schemas/api/copy.ts';
 import { randomHex } from '../encoding.ts';
@@ -8,21 +8,24 @@ import { versionOf } from '../migrations/index.ts';
 import { type Database, keysOf, type Rows, rowsOf, type Sql, type SqlValue, select } from '../sql.ts';
 import { Waiters } from '../waiters.ts';
 
-/** A page ends after so many characters, or a row later. */
+/** A page ends with the row that exceeds this size. */
 const PAGE_CHARACTERS = 512 * 1024;
 /** Standbys that may wait for changes at once. */
 const MAX_WAITING = 8;
-/** Rows that are read at once, and how long one may be as far as is known before: a revision of the configuration has up to a million characters. */
+/** Rows per read, and the assumed row size before the first read. A revision has up to a million characters. */
 const BATCH = 64;
 const LONG_ROW = 64 * 1024;
-/** Changed rows that are remembered. A standby that lacks more copies everything anew. */
+/** The limit of tracked rows. A standby that lags further starts a full copy. */
 const MAX_CHANGED = 10_000;
 
-/**
- * No standby needs these: the row that a commit of renewals writes; the version, which has a place of its own; who copies this database, that it is itself
- * a copy, and what a restore has left to do.
- */
-export const LEFT_OUT: readonly string[] = ['tick', 'schema_version', 'known_standby', 'standby', 'unfinished_restore'];
+/** Not copied: the renewal tick, the schema version (a field of each page), and local standby and restore state. */
+export const LOCAL_TABLES: readonly string[] = [
+  'tick',
+  'schema_version',
+  'known_standby',
+  'standby',
+  'unfinished_restore',
+];
 
 const WRITE = /^\s*(?:INSERT INTO|UPDATE|DELETE FROM)\s+(\w+)/;
 const MAKES_TABLE = /^\s*(?:CREATE|ALTER|DROP)\s/;
@@ -36,22 +39,24 @@ interface Changed {
   readonly n: number;
 }
 
-/** How far a standby has come. `table`: it still reads the whole tables, and has this one up to `key`; changes from `n` on follow. */
-interface Place {
+/** A standby's position. During the full copy, it has `table` up to `key`. Changes after `n` follow. */
+interface Cursor {
   readonly n: number;
   readonly table?: string;
   readonly key?: string;
 }
 
-/** A database whose changes can be asked for. */
+type Batch = { readonly cursor: Cursor; readonly changes: CopiedChange[] };
+
+/** A database that tracks its changes. */
 export class CopySource implements Database {
   readonly sql: Sql = { exec: (query, ...bindings) => this.#exec(query, bindings) };
   readonly #storage: Database;
   readonly #waiting = new Waiters(MAX_WAITING);
-  /** The key column of each table; null: nobody has asked, and nothing is noted. */
+  /** The key column of each table; null while tracking is off, before the first poll. */
   #keys: ReadonlyMap<string, string> | null = null;
   #version = 0;
-  /** A name for the numbers below: they begin anew with each object. */
+  /** Identifies the series of change numbers, which restarts with each object. */
   #series = '';
   #newest = 0;
   /** Changes up to this one are forgotten. */
@@ -77,12 +82,12 @@ export class CopySource implements Database {
     const returning = /\sRETURNING\s/.test(query) ? query : `${query} RETURNING ${key}`;
     const rows = sql.exec<T>(returning, ...bindings).toArray();
     for (const row of rows) this.#note(table, row[key]);
-    // who waits goes on when the transaction has ended
+    // the waiters resume only after the transaction has ended
     if (rows.length > 0) this.#waiting.wake('changed');
     return rowsOf(rows, query);
   }
 
-  /** There may be other tables now: everything is copied anew. */
+  /** Forces a full copy after a schema change. */
   #forget(): void {
     this.#keys = null;
     this.#rows.clear();
@@ -104,33 +109,33 @@ export class CopySource implements Database {
     this.#forgotten = oldest[1].n;
   }
 
-  /** Has the standby everything, by what it was given last? */
+  /** True if this cursor is at the newest change. */
   isCurrent(after: string | null): boolean {
-    const place = this.#placeOf(after);
-    return place !== null && place.table === undefined && place.n === this.#newest;
+    const cursor = this.#parseCursor(after);
+    return cursor !== null && cursor.table === undefined && cursor.n === this.#newest;
   }
 
-  /** Waits for a change. @returns false when the time was up. */
+  /** Waits for a change. @returns false on timeout. */
   async changed(withinMs: number): Promise<boolean> {
     return await this.#waiting.wait('changed', withinMs);
   }
 
-  /** The next page. @param after `next` of the page before; null: there was none. */
+  /** @param after the `next` cursor of the previous page; null for the first. */
   page(after: string | null): CopyPage {
-    const known = this.#placeOf(after);
+    const known = this.#parseCursor(after);
     if (known === null) this.#begin();
     const keys = this.#keys ?? new Map<string, string>();
     const [first] = keys.keys();
-    let place: Place = known ?? { n: this.#newest, ...(first === undefined ? {} : { table: first }) };
+    let cursor: Cursor = known ?? { n: this.#newest, ...(first === undefined ? {} : { table: first }) };
     const changes: CopiedChange[] = [];
     let size = 0;
     let longest = { table: '', size: LONG_ROW };
-    while (size < PAGE_CHARACTERS && (place.table !== undefined || place.n < this.#newest)) {
-      const { table } = place;
+    while (size < PAGE_CHARACTERS && (cursor.table !== undefined || cursor.n < this.#newest)) {
+      const { table } = cursor;
       if (table !== undefined && table !== longest.table) longest = { table, size: LONG_ROW };
       const limit = Math.min(BATCH, Math.ceil((PAGE_CHARACTERS - size) / longest.size));
-      const read = table === undefined ? this.#changesAfter(place.n, keys) : this.#rowsAfter(place, keys, limit);
-      place = read.place;
+      const read = table === undefined ? this.#changesAfter(cursor.n, keys) : this.#rowsAfter(cursor, keys, limit);
+      cursor = read.cursor;
       changes.push(...read.changes);
       const sizes = read.changes.flatMap(({ rows }) => rows.map(sizeOf));
       size += sizes.reduce((sum, one) => sum + one, 0);
@@ -140,20 +145,20 @@ export class CopySource implements Database {
       schema: 'holdfast/copy/v1',
       version: this.#version,
       anew: known === null,
-      whole: place.table === undefined && place.n === this.#newest,
-      next: [this.#series, place.n, ...(place.table === undefined ? [] : [place.table, place.key ?? ''])].join(' '),
+      whole: cursor.table === undefined && cursor.n === this.#newest,
+      next: [this.#series, cursor.n, ...(cursor.table === undefined ? [] : [cursor.table, cursor.key ?? ''])].join(' '),
       changes,
     };
   }
 
   #begin(): void {
-    this.#keys = new Map([...keysOf(this.#storage.sql)].filter(([table]) => !LEFT_OUT.includes(table)));
+    this.#keys = new Map([...keysOf(this.#storage.sql)].filter(([table]) => !LOCAL_TABLES.includes(table)));
     this.#version = versionOf(this.#storage.sql);
     if (this.#series === '') this.#series = randomHex(8);
   }
 
-  /** @returns null if the copy has to begin anew. */
-  #placeOf(after: string | null): Place | null {
+  /** @returns null if a full copy is needed. */
+  #parseCursor(after: string | null): Cursor | null {
     const [, series, n = '', table, key] = /^(\w+) (\d+)(?: (\w+) (.*))?$/.exec(after ?? '') ?? [];
     if (this.#keys === null || series !== this.#series) return null;
     if (Number(n) < this.#forgotten || Number(n) > this.#newest) return null;
@@ -162,11 +167,7 @@ export class CopySource implements Database {
   }
 
   /** Rows of a table beyond a key. */
-  #rowsAfter(
-    { n, table = '', key = '' }: Place,
-    keys: ReadonlyMap<string, string>,
-    limit: number,
-  ): { readonly place: Place; readonly changes: CopiedChange[] } {
+  #rowsAfter({ n, table = '', key = '' }: Cursor, keys: ReadonlyMap<string, string>, limit: number): Batch {
     const column = keys.get(table) ?? '';
     const beyond = key === '' ? '' : `WHERE ${column} > ?`;
     const rows = select<Row>(
@@ -178,15 +179,12 @@ export class CopySource implements Database {
     const names = [...keys.keys()];
     const next = names[names.indexOf(table) + 1];
     const changes = rows.length === 0 ? [] : [changeOf(table, rows, [])];
-    if (rows.length === limit) return { place: { n, table, key: String(rows.at(-1)?.[column]) }, changes };
-    return { place: { n, ...(next === undefined ? {} : { table: next }) }, changes };
+    if (rows.length === limit) return { cursor: { n, table, key: String(rows.at(-1)?.[column]) }, changes };
+    return { cursor: { n, ...(next === undefined ? {} : { table: next }) }, changes };
   }
 
   /** The next rows that have changed, as they are now. */
-  #changesAfter(
-    after: number,
-    keys: ReadonlyMap<string, string>,
-  ): { readonly place: Place; readonly changes: CopiedChange[] } {
+  #changesAfter(after: number, keys: ReadonlyMap<string, string>): Batch {
     const batch: Changed[] = [];
     for (const changed of this.#rows.values()) {
       if (changed.n > after) batch.push(changed);
@@ -201,12 +199,12 @@ export class CopySource implements Database {
       const gone = wanted.filter((key) => !found.has(key));
       return changeOf(table, rows, gone);
     });
-    return { place: { n: batch.length < BATCH ? this.#newest : (batch.at(-1)?.n ?? this.#newest) }, changes };
+    return { cursor: { n: batch.length < BATCH ? this.#newest : (batch.at(-1)?.n ?? this.#newest) }, changes };
   }
 }
 
-function changeOf(table: string, rows: readonly Row[], gone: Key[]): CopiedChange {
-  // there are no bytes in any table
+export function changeOf(table: string, rows: readonly Row[], gone: Key[]): CopiedChange {
+  // no table has a BLOB column
   const values = rows.map((row) => Object.values(row) as (string | number | null)[]);
   return { table, columns: Object.keys(rows[0] ?? {}), rows: values, gone };
 }

@@ -1,15 +1,13 @@
-/** Writes a copy, for a standby or a restore: pages up to one that makes the copy whole. */
+/** Writes the pages of a complete copy, for a standby or a restore. */
 import type { CopiedChange, CopyPage } from '../../../schemas/api/copy.ts';
 import { type Migration, migrate } from '../migrations/index.ts';
 import { keysOf, type Sql, select } from '../sql.ts';
+import { changeOf } from './source.ts';
 
-/** It is of this coordinator and of no copy (known-standbys.ts). */
+/** This table is local to the coordinator, and survives a full copy (known-standbys.ts). */
 const STANDBYS = 'known_standby';
 
-/**
- * Writes pages; call it in a transaction. Writing them a second time changes nothing.
- * @param migrations those of the database. @param more makes tables that have no version.
- */
+/** Writes pages, idempotently. Call it in a transaction. @param more creates the unversioned tables. */
 export function takePages(
   sql: Sql,
   migrations: readonly Migration[],
@@ -20,7 +18,7 @@ export function takePages(
   const first = pages[from];
   if (first !== undefined) {
     for (const table of keysOf(sql).keys()) if (table !== STANDBYS) sql.exec(`DROP TABLE ${table}`);
-    // in the version of the coordinator: this release may be newer
+    // use the source's schema version, which may be older than this release's
     if (first.version > 0) {
       migrate(
         sql,
@@ -37,16 +35,15 @@ export function takePages(
 
 /** All rows of a table, to be written again after {@link takePages}. */
 export function readRows(sql: Sql, table: string): CopiedChange {
-  const rows = select<Record<string, string | number | null>>(sql, `SELECT * FROM ${table}`);
-  return { table, columns: Object.keys(rows[0] ?? {}), rows: rows.map((row) => Object.values(row)), gone: [] };
+  return changeOf(table, select(sql, `SELECT * FROM ${table}`), []);
 }
 
-/** Writes rows into the tables that there are. */
+/** Writes rows into the existing tables. */
 export function writeChanges(sql: Sql, changes: readonly CopiedChange[]): void {
   const tables = new Map([...keysOf(sql)].map(([table, key]) => [table, { key, columns: columnsOf(sql, table) }]));
   for (const { table, columns, rows, gone } of changes) {
     const known = tables.get(table);
-    // a newer release may have made a table for which its version did not change, as older ones can do without
+    // a newer release may add an optional table without raising the schema version
     if (known === undefined) continue;
     const strange = columns.find((column) => !known.columns.has(column));
     if (strange !== undefined) throw new Error(`${table} has no column ${strange}`);

@@ -10,17 +10,17 @@ export interface WebhooksToRestore {
   readonly cluster: string;
   /** Where people reach the coordinator. */
   readonly origin: string;
-  /** The newest event before that of the restore: none up to it is sent again. */
+  /** The last event before the restore. Events up to it are not delivered again. */
   readonly newest: number;
-  /** The cluster's event log goes on as it was. */
+  /** The cluster's event log was kept. */
   readonly keepsLogs: boolean;
 }
 
-/** What the cluster's object calls there. */
+/** The methods of the webhooks' object that the cluster's object calls. */
 export interface RestoresWebhooks {
   /** Changes nothing. @returns the ids of the webhooks that a restore would remove. */
   planRestore(pages: readonly CopyPage[]): Promise<Result<string[]>>;
-  /** May be repeated. */
+  /** Idempotent. */
   restore(wanted: WebhooksToRestore): Promise<void>;
   erase(): Promise<void>;
 }

@@ -4,7 +4,7 @@ import { type Sql, select } from '../sql.ts';
 export interface Migration {
   /** Counts from 1 without gaps. Once released, a migration is never edited: write the next one. */
   readonly version: number;
-  /** SQL alone: code that is called from here would change, and with it what was released. */
+  /** SQL only: called code could change later, and would then alter a released migration. */
   readonly statements: readonly string[];
 }
 

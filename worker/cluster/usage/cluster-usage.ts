@@ -14,9 +14,9 @@ import { Reporter } from './reporter.ts';
 
 /** What the runtime binds (worker/env.ts). */
 export interface UsageEnv {
-  /** Left out: the coordinator is not on Cloudflare. It counts nothing and never sleeps. */
+  /** Absent outside Cloudflare, where the coordinator meters nothing and never sleeps. */
   readonly USAGE?: DurableObjectNamespace<UsageLedger>;
-  /** `free` or `paid`. Left out: `free`. */
+  /** `free` (the default) or `paid`. */
   readonly CLOUDFLARE_PLAN?: string | null;
 }
 

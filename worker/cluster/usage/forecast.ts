@@ -1,4 +1,4 @@
-/** Use, forecast and warning as `status` shows them. Pure. */
+/** Computes the usage, projection and limit warning for `status`. Pure. */
 import type { Usage } from '../../../schemas/api/usage.ts';
 import {
   type Amounts,

@@ -10,11 +10,11 @@ import {
   OBJECT_GB,
 } from '../../../schemas/cloudflare.ts';
 
-/** A span ends with the first report after this time. Reports come every five minutes (reporter.ts), give or take their way. */
+/** A span ends with the first report after this time. Reports come every five minutes (reporter.ts), with jitter. */
 const SPAN_MS = 4.5 * 60_000;
 /** The pace is that of the last hour. */
 const SPANS = 12;
-/** The pace leaves out so many of the busiest spans: a failover or a restore counts as used, but does not repeat all day. One may lie in two spans. */
+/** The busiest spans are excluded from the pace: a failover or restore does not repeat all day, and may cover two. */
 const BURST_SPANS = 2;
 /** A cluster in use reports every few minutes (reporter.ts). After this time without a report it counts as idle. */
 const IDLE_MS = 15 * 60_000;
@@ -26,21 +26,21 @@ interface Span {
 
 /** What one cluster has used. */
 export interface Entry {
-  /** When it last reported. */
+  /** The time of the cluster's last report. */
   readonly at: number;
-  /** On the day of `at`. */
+  /** The usage on the day of `at`. */
   readonly used: Amounts;
-  /** What it used lately, oldest first. Only the last may be shorter than SPAN_MS. */
+  /** Recent usage, oldest first. Only the last span may be shorter than SPAN_MS. */
   readonly spans: readonly Span[];
 }
 
 /** What all clusters have used. */
 export interface Account {
   readonly at: number;
-  /** Those that used anything today. */
+  /** The number of clusters with usage today. */
   readonly clusters: number;
   readonly used: Amounts;
-  /** What a whole day takes at the present pace; null: too little was counted. */
+  /** The usage of a whole day at the current pace; null with too little data. */
   readonly perDay: Amounts | null;
 }
 
@@ -89,7 +89,7 @@ export function accountOf(entries: readonly Entry[], now: number): Account {
   };
 }
 
-/** Whether an entry says nothing about today or about the pace any more. */
+/** True if an entry no longer affects today's usage or the pace. */
 export const isOutdated = ({ at }: Entry, now: number): boolean => at < midnightBefore(now) && now - at >= IDLE_MS;
 
 function sum<T>(items: readonly T[], of: (item: T) => number): number {

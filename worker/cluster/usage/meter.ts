@@ -1,11 +1,9 @@
 /** Counts what one object uses, the way Cloudflare bills it. It keeps the counts in memory until they are taken. */
 import {
   type Amounts,
-  amountsOf,
   ESTIMATES,
   MEASURES,
   MESSAGES_PER_REQUEST,
-  type Measure,
   NOTHING,
   OBJECT_GB,
 } from '../../../schemas/cloudflare.ts';
@@ -13,10 +11,10 @@ import type { Time } from '../clock.ts';
 
 export class Meter {
   readonly #time: Time;
-  #counted: Record<Measure, number> = { ...NOTHING };
+  #counted = { ...NOTHING };
   /** Timers and requests that are pending. */
   #holds = 0;
-  /** Duration is counted up to here: what overlaps is billed once. */
+  /** Duration is counted up to this time, so that overlapping work is billed once. */
   #billedUntil = Number.NEGATIVE_INFINITY;
 
   constructor(time: Time) {
@@ -68,10 +66,10 @@ export class Meter {
     }
   }
 
-  /** What was counted since it was last taken. */
+  /** The usage since the last `take`. */
   peek(): Amounts {
     this.#bill(0);
-    return amountsOf((measure) => this.#counted[measure]);
+    return { ...this.#counted };
   }
 
   take(): Amounts {
@@ -80,7 +78,7 @@ export class Meter {
     return taken;
   }
 
-  /** Counts the time up to now if something was pending, and so many ms from now. */
+  /** Bills the time up to now if a hold is pending, and `aheadMs` from now. */
   #bill(aheadMs: number): void {
     const now = this.#time.elapsed();
     const from = this.#holds > 0 ? this.#billedUntil : Math.max(this.#billedUntil, now);

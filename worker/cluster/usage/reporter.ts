@@ -10,19 +10,19 @@ import { type Account, accountOf } from './ledger.ts';
 import { Meter } from './meter.ts';
 
 /**
- * The pause between two reports doubles from the first to the last. An object that ends loses what it has not reported: at most five minutes, and
- * no more than half of a short life.
+ * The report interval doubles between these bounds. An evicted object loses its unreported usage: at most five minutes,
+ * and at most half of its lifetime.
  */
 const PAUSE_FIRST_MS = 2_000;
 const PAUSE_LAST_MS = 5 * 60_000;
-/** A request waits no longer for the ledger. */
-const PATIENCE_MS = 1_000;
+/** The longest that a request waits for the ledger. */
+const LEDGER_TIMEOUT_MS = 1_000;
 
 export interface ReporterOptions {
   readonly time: Time;
   /** The variable CLOUDFLARE_PLAN. */
   readonly plan: string;
-  /** Enters amounts in the ledger. @param cluster left out: the object's own. @returns undefined if it has none yet. */
+  /** Adds amounts to the ledger. `cluster` defaults to the object's own; if it has none yet, returns undefined. */
   readonly enter: (amounts: Amounts, countedMs: number, cluster?: string) => Promise<Account> | undefined;
   /** Called with each answer of the ledger. */
   readonly onUsage: (usage: Usage) => void;
@@ -90,7 +90,7 @@ export class Reporter {
     const now = this.time.now();
     const amounts = this.meter.take();
     const answer = this.#options.enter(amounts, now - this.#countedSince, cluster);
-    if (answer !== undefined) await this.#briefly(this.#await(answer, amounts, now));
+    if (answer !== undefined) await this.#withTimeout(this.#await(answer, amounts, now));
     return this.#usage();
   }
 
@@ -101,15 +101,15 @@ export class Reporter {
       this.#hasFailed = false;
     } catch (error) {
       console.warn('usage cannot be entered:', error instanceof Error ? error.message : error);
-      // they go with the next report; if the ledger has them already, counting twice errs on the safe side
+      // retry with the next report; if the ledger already has the amounts, counting twice errs on the safe side
       this.meter.add(amounts);
       this.#hasFailed = true;
     }
   }
 
-  #briefly(done: Promise<void>): Promise<void> {
+  #withTimeout(done: Promise<void>): Promise<void> {
     return new Promise((resolve) => {
-      const cancel = this.time.after(PATIENCE_MS, resolve);
+      const cancel = this.time.after(LEDGER_TIMEOUT_MS, resolve);
       void done.then(cancel).then(resolve);
     });
   }
@@ -118,7 +118,7 @@ export class Reporter {
   async usage(): Promise<Usage> {
     this.reportIfDue();
     const done = this.#sending?.done;
-    if (done !== undefined && this.#account === undefined) await this.#briefly(done);
+    if (done !== undefined && this.#account === undefined) await this.#withTimeout(done);
     return this.#usage();
   }
 
