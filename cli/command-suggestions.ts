@@ -7,8 +7,8 @@ import { shellWord } from '../node-agent/system/index.ts';
 import { nearest } from '../schemas/spelling.ts';
 import { childCalled, lineage, readLine, visibleCommands } from './completion/index.ts';
 
-/** Words of pcs, crmsh, patronictl, kubectl, docker and systemctl; of two commands with one word, the first is meant where no family is named. */
-const ELSEWHERE: Readonly<Record<string, string>> = {
+/** Synonyms from pcs, crmsh, patronictl, kubectl, docker and systemctl. Without a family, the first match wins. */
+const SYNONYMS: Readonly<Record<string, string>> = {
   status: 'ps groups resources',
   events: 'log logs journal',
   doctor: 'check health diagnose',
@@ -33,12 +33,12 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   'context set': 'create add new make register save use',
 };
 
-/** Words for looking at something; each family has some of the first three. */
-const LOOKING: readonly string[] = 'list show get ls cat print view describe info status'.split(' ');
+/** Verbs that display something. Each family has some of the first three. */
+const DISPLAY_VERBS: readonly string[] = 'list show get ls cat print view describe info status'.split(' ');
 
-/** Words for one thing, and what the families call it. */
+/** Synonymous verbs, and the command names that they map to. */
 const VERBS: readonly { readonly typed: readonly string[]; readonly names: readonly string[] }[] = [
-  { typed: LOOKING, names: ['list', 'show', 'get'] },
+  { typed: DISPLAY_VERBS, names: ['list', 'show', 'get'] },
   { typed: ['delete', 'remove', 'rm', 'del', 'drop', 'destroy'], names: ['delete', 'remove', 'revoke'] },
   { typed: ['create', 'add', 'new', 'make', 'register'], names: ['create'] },
 ];
@@ -51,7 +51,7 @@ const NEEDS: Readonly<Record<string, readonly [option: string, example: string]>
 };
 
 interface Misplaced {
-  /** The word that is not a command at its place. */
+  /** The word that is not a valid command at its position. */
   readonly word: string;
   /** Similar commands, without the name of the program: `group stop`. */
   readonly meant: readonly string[];
@@ -59,7 +59,7 @@ interface Misplaced {
   readonly line: string | undefined;
 }
 
-/** @returns undefined if every command is at its place. */
+/** @returns undefined if all command words are valid. */
 export function misplaced(program: Command, args: readonly string[]): Misplaced | undefined {
   const at = wordOfNoCommand(program, args);
   const word = args[at];
@@ -80,9 +80,9 @@ export function misplaced(program: Command, args: readonly string[]): Misplaced 
   const meantBy = (verb: string, given: readonly string[]) =>
     family === program ? anywhere(program, verb) : within(program, family, verb, given);
   const byNext = meantBy(next, [word, ...behind]);
-  if (family === program && LOOKING.includes(word) && byNext.length === 1) return found(byNext, behind);
+  if (family === program && DISPLAY_VERBS.includes(word) && byNext.length === 1) return found(byNext, behind);
   const exact = meantBy(word, rest);
-  // what only another family has is not mistyped either
+  // a command of another family is not a typo either
   if (exact.length > 0 || anywhere(program, word).length > 0) return found(exact, rest);
 
   const siblings = visibleCommands(family);
@@ -93,14 +93,14 @@ export function misplaced(program: Command, args: readonly string[]): Misplaced 
     names.filter((name) => !isOpposite(word, name)),
   );
   const sibling = siblings.find((one) => one.name() === like);
-  // the name first, then what is to become of it; but for a family that is mistyped
-  const turned = byNext.length === 1 && !sibling?.commands.some((one) => one.name() === next);
-  if (turned) return found(byNext, [word, ...behind]);
+  // the name precedes the verb, unless the first word is a mistyped family
+  const isSwapped = byNext.length === 1 && !sibling?.commands.some((one) => one.name() === next);
+  if (isSwapped) return found(byNext, [word, ...behind]);
   if (like === undefined) return found([], rest);
   return sibling === undefined ? found(anywhere(program, like), rest) : { word, meant: [like], line: undefined };
 }
 
-/** `disallow` is no mistyped `allow`. */
+/** `disallow` is not a typo of `allow`. */
 const isOpposite = (word: string, name: string) => /^(?:un|dis|de)/.test(word) && word.endsWith(name);
 
 /** Index of the first word that should be a command and is not; -1: none. */
@@ -116,15 +116,15 @@ const isCommandWanted = (program: Command, args: readonly string[], index: numbe
 
 /** Commands that a word may mean where no family is named. */
 function anywhere(program: Command, word: string): readonly string[] {
-  if (LOOKING.includes(word)) return ['status'];
+  if (DISPLAY_VERBS.includes(word)) return ['status'];
   const names = namesFor(word);
   const paths = leavesOf(program).flatMap(({ name, path }) => (names.includes(name) ? [path] : []));
-  return paths.length > 1 ? paths : [...paths, ...elsewhere(word).slice(0, 1)];
+  return paths.length > 1 ? paths : [...paths, ...synonymsOf(word).slice(0, 1)];
 }
 
 /**
- * Commands that a word may mean behind a family: those of the family, and those without one that act on the same (`group move`). None of another
- * family: what is called `ci` there is something else, and may be deleted.
+ * The commands that a word may mean after a family: the family's own, and top-level ones for the same kind of object
+ * (`group move`). Never another family's: `ci` names a different object there, which might get deleted.
  */
 function within(program: Command, family: Command, word: string, rest: readonly string[]): readonly string[] {
   const leaves = leavesOf(program);
@@ -136,9 +136,9 @@ function within(program: Command, family: Command, word: string, rest: readonly 
     called(own, [word]),
     called(related, [word]),
     called(own, namesFor(word)),
-    elsewhere(word).filter((path) => path.startsWith(`${pathOf(family)} `)),
-    called(related, elsewhere(word)),
-    family.name() === 'group' && LOOKING.includes(word) ? ['status'] : [],
+    synonymsOf(word).filter((path) => path.startsWith(`${pathOf(family)} `)),
+    called(related, synonymsOf(word)),
+    family.name() === 'group' && DISPLAY_VERBS.includes(word) ? ['status'] : [],
   ].flat();
   const best = choices.find((path) => fits(program, path, rest)) ?? choices[0];
   return best === undefined ? [] : [best];
@@ -146,14 +146,14 @@ function within(program: Command, family: Command, word: string, rest: readonly 
 
 const namesFor = (word: string): readonly string[] => VERBS.find(({ typed }) => typed.includes(word))?.names ?? [word];
 
-const elsewhere = (word: string): readonly string[] =>
-  Object.keys(ELSEWHERE).filter((path) => ELSEWHERE[path]?.split(' ').includes(word));
+const synonymsOf = (word: string): readonly string[] =>
+  Object.keys(SYNONYMS).filter((path) => SYNONYMS[path]?.split(' ').includes(word));
 
-/** The family that a word names, also as `tokens`. */
+/** The family that a word names, in the singular or plural. */
 const familyNamed = (program: Command, word: string): Command | undefined =>
   visibleCommands(program).find((one) => one.commands.length > 0 && [one.name(), `${one.name()}s`].includes(word));
 
-/** Whether a command without a family takes what this one is about. A cluster has everything; documents are files. */
+/** True if a top-level command takes this family's kind of object. `cluster` matches all; `config` matches files. */
 function actsOn(program: Command, command: Command, family: Command): boolean {
   const name = command.registeredArguments[0]?.name();
   if (name === undefined || family.name() === 'cluster') return true;
@@ -167,21 +167,16 @@ function fits(program: Command, path: string, rest: readonly string[]): boolean 
   return left.length === 0 && taken >= command.registeredArguments.filter((one) => one.required).length;
 }
 
-/** How many arguments a command would take of these words, and the places of those that are too many. */
+/** How many of these words the command takes as arguments, and the indexes of the surplus ones. */
 function argumentsOf(program: Command, path: string, rest: readonly string[]) {
-  const [first = ''] = path.split(' && ');
-  const lineTo = (end: number) => readLine(program, [...first.split(' '), ...rest.slice(0, end)]);
+  const lineTo = (end: number) => readLine(program, [...path.split(' '), ...rest.slice(0, end)]);
   const kinds = rest.map((_, index) => lineTo(index + 1).wanted.kind);
   const left = rest.flatMap((word, index) => (kinds[index] === 'option' && !word.startsWith('-') ? [index] : []));
-  const { command } = readLine(program, [...first.split(' '), '']);
+  const { command } = readLine(program, [...path.split(' '), '']);
   return { command, taken: kinds.filter((kind) => kind === 'argument').length, left };
 }
 
-interface Leaf {
-  readonly command: Command;
-  readonly name: string;
-  readonly path: string;
-}
+type Leaf = { readonly command: Command; readonly name: string; readonly path: string };
 
 function leavesOf(command: Command): readonly Leaf[] {
   const children = visibleCommands(command);
@@ -197,28 +192,22 @@ const pathOf = (command: Command) =>
 
 function lineOf(program: Command, path: string, rest: readonly string[]): string {
   const [option, example] = NEEDS[path] ?? [];
-  const lacks = option !== undefined && !rest.some((word) => word.startsWith(option));
+  const isMissing = option !== undefined && !rest.some((word) => word.startsWith(option));
   const { command, left } = argumentsOf(program, path, rest);
-  // `token show ci`: the list has it; `node add alice`: the option takes it
+  // a surplus argument is dropped (`token show ci`), or becomes the value of a required option (`node add alice`)
   const dropped = command.registeredArguments.length === 0 ? left : [];
   const kept = rest.filter((_, index) => !dropped.includes(index)).map(shellWord);
   const [value = example] = dropped.map((index) => shellWord(rest[index] ?? ''));
-  const words = [...kept, ...(lacks ? [option, value] : [])].join(' ');
-  return path
-    .split(' && ')
-    .map((one) => `${program.name()} ${one} ${words}`.trim())
-    .join(' && ');
+  const words = [...kept, ...(isMissing ? [option, value] : [])].join(' ');
+  return `${program.name()} ${path} ${words}`.trim();
 }
 
-/**
- * `help`, `help group` and `group help` as `--help` says it; also of a command without its family.
- * @returns other words as they are.
- */
+/** Rewrites `help`, `help group` and `group help` to `--help`, adding a missing family. Other lines are unchanged. */
 export function withHelp(program: Command, args: readonly string[]): readonly string[] {
   const at = wordOfNoCommand(program, args);
   const words = args[at] === 'help' ? [...args.slice(0, at), ...args.slice(at + 1), '--help'] : args;
   if (!words.some((word) => word === '--help' || word === '-h')) return args;
   const { meant = [] } = misplaced(program, words) ?? {};
   const [only, ...others] = meant;
-  return only === undefined || others.length > 0 || only.includes('&&') ? words : [...only.split(' '), '--help'];
+  return only === undefined || others.length > 0 ? words : [...only.split(' '), '--help'];
 }

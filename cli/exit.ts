@@ -24,9 +24,7 @@ export const EXIT = {
 } as const;
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 
-/**
- * Ends the command with an exit code. The message says what failed and why; `next` says what to do about it.
- */
+/** Ends the command with an exit code. The message says what failed and why; `next` says what to do about it. */
 export class CliError extends Error {
   readonly exit: ExitCode;
   readonly next: string | undefined;
@@ -57,12 +55,11 @@ export function orUndefined<T>(attempt: Promise<T>, isExpected = (_: CliError) =
 /** As it is printed on standard error. */
 export function errorText(error: CliError): string {
   const sentence = /[.!?]$/.test(error.message) ? error.message : `${error.message}.`;
-  return [`Error: ${sentence}`, ...error.lines, ...(error.next === undefined ? [] : [`Next: ${error.next}`])].join(
-    '\n',
-  );
+  const next = error.next === undefined ? [] : [`Next: ${error.next}`];
+  return [`Error: ${sentence}`, ...error.lines, ...next].join('\n');
 }
 
-/** @returns in words why a file could not be read. */
+/** Explains why a file could not be read. */
 export function whyUnreadable(error: unknown): string {
   const code = error instanceof Error && 'code' in error ? String(error.code) : undefined;
   switch (code) {

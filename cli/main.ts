@@ -7,7 +7,7 @@ import { VERSION } from '../node-agent/version.ts';
 import { CliError, errorText } from './exit.ts';
 import { watchOutput } from './output-errors.ts';
 
-/** What an agent that has ended still writes. */
+/** The grace period for the last writes of an agent that has ended. */
 const LAST_WRITES_MS = 500;
 
 async function main(args: readonly string[]): Promise<number> {
@@ -21,19 +21,19 @@ async function main(args: readonly string[]): Promise<number> {
     const options = agentOptions(rest);
     if (options !== undefined) {
       const code = await startAgent(options);
-      // a stop command that still runs goes on without it, and its successor is waited for
+      // exit even if a stop command is still running: it continues on its own, and the next agent is due
       setTimeout(() => process.exit(code), LAST_WRITES_MS).unref();
       return code;
     }
   }
   const [{ run }, { processIo }] = await Promise.all([import('./program.ts'), import('./io.ts')]);
   const code = await run(args, processIo());
-  // a shell waits for the end of this process: a name server that does not answer must not keep it
+  // the shell waits for this process, so a hanging DNS lookup must not keep it alive
   if (first === 'complete') process.exit(code);
   return code;
 }
 
-watchOutput({ goesOn: ['agent', 'serve'].includes(process.argv[2] ?? '') });
+watchOutput({ isDaemon: ['agent', 'serve'].includes(process.argv[2] ?? '') });
 
 main(process.argv.slice(2)).then(
   (code) => {
@@ -43,14 +43,14 @@ main(process.argv.slice(2)).then(
     const { journalReads, logLine } = await import('../node-agent/system/index.ts');
     // the journal takes a priority at the beginning of each line
     const forJournal = (line: string) => `<3>${logLine(line)}`;
-    const say = (text: string) =>
+    const report = (text: string) =>
       process.stderr.write(`${journalReads() ? text.split('\n').map(forJournal).join('\n') : text}\n`);
     if (error instanceof CliError) {
-      say(errorText(error));
+      report(errorText(error));
       process.exitCode = error.exit;
     } else {
       const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
-      say(`Error: this is a mistake in Holdfast itself, please report it.\n${text}`);
+      report(`Error: this is a mistake in Holdfast itself, please report it.\n${text}`);
       process.exitCode = 70;
     }
   },

@@ -98,7 +98,7 @@ function localZone({ env }: Clock): string | undefined {
   return known(named === '' || named === '/etc/localtime' ? undefined : named);
 }
 
-/** @param timeZone left out: the system's. */
+/** @param timeZone undefined for the system's zone. */
 function known(timeZone: string | undefined): string | undefined {
   try {
     const found: string | undefined = new Intl.DateTimeFormat('en', { timeZone }).resolvedOptions().timeZone;

@@ -24,11 +24,11 @@ export function writeOut(text: string, ifLost?: string): Promise<void> {
 }
 
 /** @param goesOn true for a daemon, which continues without its output. */
-export function watchOutput({ goesOn }: { readonly goesOn: boolean }): void {
+export function watchOutput({ isDaemon }: { readonly isDaemon: boolean }): void {
   // standard error failed too: there is no place to report it
   process.stderr.on('error', () => {});
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-    if (goesOn) return;
+    if (isDaemon) return;
     // the reader has closed the pipe (`holdfast events | head`)
     if (error.code === 'EPIPE' && arrived && remedy === undefined) process.exit(EXIT.ok);
     const reason =

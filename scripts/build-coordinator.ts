@@ -6,12 +6,10 @@
 import { chmod, copyFile, mkdir, readFile, rename } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { join, resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { type BuildOptions, build } from 'esbuild';
 import { build as buildPage } from 'vite';
 import { modulesIn } from './packaging/bundled.ts';
-
-const root = resolve(import.meta.dirname, '..');
+import { root } from './packaging/command.ts';
 
 /** Options to bundle any Worker for workerd. */
 export const WORKER_BUNDLE = {
@@ -84,6 +82,4 @@ function workerdBinary(): string {
   }
 }
 
-if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
-  await buildCoordinator(resolve(process.argv[2] ?? join(root, 'dist/coordinator')));
-}
+if (import.meta.main) await buildCoordinator(resolve(process.argv[2] ?? join(root, 'dist/coordinator')));

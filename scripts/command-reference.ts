@@ -7,7 +7,7 @@ import { buildProgram } from '../cli/program.ts';
 const WIDTH = 100;
 
 export interface CommandHelp {
-  /** With the commands above it: `holdfast node token create`. */
+  /** The full command: `holdfast node token create`. */
   readonly path: string;
   /** What --help prints, without a line break at its end. */
   readonly help: string;
@@ -23,17 +23,14 @@ command; exit codes are in the [handbook](../handbook.md#exit-codes).`;
   return `${[head, ...sections].join('\n\n')}\n`;
 }
 
-/** Every command, each before those below it, explained in lines of at most so many characters. */
+/** The help of every command, parents first, wrapped at `width`. */
 export function commandHelps(width: number): CommandHelp[] {
-  const walk = (command: Command): CommandHelp[] => [
-    { path: pathOf(command), help: helpOf(command, width) },
-    ...command.createHelp().visibleCommands(command).flatMap(walk),
-  ];
-  return walk(buildProgram(processIo()));
-}
-
-function pathOf(command: Command): string {
-  return command.parent === null ? command.name() : `${pathOf(command.parent)} ${command.name()}`;
+  const walk = (command: Command, path: string): CommandHelp[] => {
+    const children = command.createHelp().visibleCommands(command);
+    return [{ path, help: helpOf(command, width) }, ...children.flatMap((one) => walk(one, `${path} ${one.name()}`))];
+  };
+  const program = buildProgram(processIo());
+  return walk(program, program.name());
 }
 
 function helpOf(command: Command, width: number): string {

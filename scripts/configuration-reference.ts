@@ -11,27 +11,25 @@ type Schema = JSONSchema.BaseSchema;
 export interface Key {
   /** `groups.NAME.resources[].mount.fsck` */
   readonly path: string;
-  /** How its value is written. */
+  /** The type of the value. */
   readonly shape: string;
-  /** What holds when it is left out; undefined for a key that must be there. */
+  /** The default; undefined for a required key. */
   readonly otherwise: string | undefined;
   readonly required: boolean;
   readonly description: string;
 }
 
-/** All keys in the order of the document, each before those inside it. */
+/** All keys in document order, parents first. */
 export function configurationKeys(): Key[] {
   return keysOf(configurationJsonSchema(), '');
 }
 
 function keysOf(schema: Schema, path: string): Key[] {
-  const keys: Key[] = [];
-  for (const [name, value] of Object.entries(schema.properties ?? {})) {
+  return Object.entries(schema.properties ?? {}).flatMap(([name, value]) => {
     const property = asSchema(value);
     const here = path === '' ? name : `${path}.${name}`;
-    keys.push(keyOf(here, property, schema.required?.includes(name) ?? false), ...inside(property, here));
-  }
-  return keys;
+    return [keyOf(here, property, schema.required?.includes(name) ?? false), ...inside(property, here)];
+  });
 }
 
 function inside(schema: Schema, path: string): Key[] {
@@ -89,7 +87,7 @@ function shapeOf(schema: Schema): string {
   }
 }
 
-/** One way of writing a value that can be written in several; a short text says by its description how. */
+/** One alternative of a union. A string shorthand is shown by its description. */
 function variantOf(schema: Schema): string {
   return schema.type === 'string' && schema.description !== undefined ? schema.description : shapeOf(schema);
 }
@@ -106,12 +104,10 @@ function asSchema(schema: boolean | Schema | readonly Schema[] | readonly (boole
 
 /** @returns the text of the page, ending with a line break. */
 export function configurationReference(): string {
-  const keys = configurationKeys();
-  return `${[head(), ...keys.map(section)].join('\n\n')}\n`;
+  return `${[HEAD, ...configurationKeys().map(section)].join('\n\n')}\n`;
 }
 
-function head(): string {
-  return `# Configuration reference
+const HEAD = `# Configuration reference
 
 Every key of the document, generated from the schema that reads it (\`npm run schema\`). What the kinds of resource do, with examples:
 [configuration.md](../configuration.md). The schema for editors: [config.v1.json](../schema/config.v1.json).
@@ -120,7 +116,6 @@ Every key of the document, generated from the schema that reads it (\`npm run sc
 - A **duration** is a number with its unit: \`250ms\`, \`5s\`, \`2m\`, \`1h30m\`. The words of systemd are taken as well: \`5 min\`, \`90 sec\`.
 - A **text** is one line of at most ${MAX_VALUE_LENGTH} characters.
 - The whole document is at most ${MAX_BODY_BYTES / 1024} KiB. A key that is not listed here is refused.`;
-}
 
 function section({ path, shape, otherwise, required, description }: Key): string {
   const needed = required ? '; required' : '';

@@ -7,12 +7,15 @@ const DOCUMENT = resolve(import.meta.dirname, '../docs/safety.md');
 const BEGIN = '<!-- ENDINGS -->';
 const END = '<!-- /ENDINGS -->';
 
-/** What stands between the markers. */
+/** The text between the markers. */
 export function endingTables(): string {
   const kinds = ALL_KINDS.flatMap((kind) =>
     endingsOf(kind).map(({ of, proof, by, needs, stuck }) => [
       [`\`${kind === 'script' ? 'onStop' : kind}\``, ...(of === undefined ? [] : [of])].join(' '),
-      ...[proof, by, needs, stuck],
+      proof,
+      by,
+      needs,
+      stuck,
     ]),
   );
   const remainders = Map.groupBy(Object.entries(OCF_REMAINDERS), ([, { why, instead = '' }]) => `${why}\n${instead}`);

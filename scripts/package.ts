@@ -6,17 +6,16 @@
  *
  * The same dist/ gives the same packages, byte for byte: their files have the date SOURCE_DATE_EPOCH, or else that of the last commit.
  */
-import { execFile } from 'node:child_process';
-import { mkdir, readFile, stat } from 'node:fs/promises';
+
+import { mkdir, stat } from 'node:fs/promises';
 import { join, relative, resolve } from 'node:path';
-import { promisify } from 'node:util';
+import manifest from '../package.json' with { type: 'json' };
+import { output, root } from './packaging/command.ts';
 import { coordinatorPackage, nodePackage, type Release } from './packaging/contents.ts';
 import { writeDeb } from './packaging/deb.ts';
 import { PLATFORMS } from './packaging/platforms.ts';
 
-const root = resolve(import.meta.dirname, '..');
-
-/** @param level as `writeDeb` has it. @returns the paths of the packages. @throws when something is missing, with what to do. */
+/** @param level the compression level of `writeDeb`. @returns the package paths. @throws if an input is missing. */
 export async function makePackages(dist: string, outDir: string, release?: Release, level?: number): Promise<string[]> {
   const { version, architecture, epoch } = release ?? (await currentRelease());
   await mkdir(outDir, { recursive: true });
@@ -30,9 +29,8 @@ export async function makePackages(dist: string, outDir: string, release?: Relea
   return made;
 }
 
-/** Of this source, on this machine. */
+/** The release of this checkout, for this machine's architecture. */
 export async function currentRelease(): Promise<Release> {
-  const manifest: { version: string } = JSON.parse(await readFile(join(root, 'package.json'), 'utf8'));
   const architecture = PLATFORMS.find(({ cpu }) => cpu === process.arch)?.architecture;
   if (architecture === undefined) throw new Error(`there is no package for ${process.arch}: build on x64 or arm64`);
   return { version: manifest.version.replaceAll('-', '~'), architecture, epoch: await sourceDate() };
@@ -45,8 +43,7 @@ async function sourceDate(): Promise<number> {
     return Number(given);
   }
   try {
-    const { stdout } = await promisify(execFile)('git', ['log', '-1', '--format=%ct'], { cwd: root });
-    return Number(stdout.trim());
+    return Number(await output('git', ['log', '-1', '--format=%ct'], { cwd: root }));
   } catch {
     // not a clone but an unpacked archive, which keeps the dates of its files
     return Math.floor((await stat(join(root, 'package.json'))).mtimeMs / 1_000);

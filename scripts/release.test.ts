@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { writeDeb } from './packaging/deb.ts';
-import { type Elf, obstaclesOnDebian12 } from './packaging/elf.ts';
+import { type Elf, incompatibilitiesWithDebian12 } from './packaging/elf.ts';
 import { PLATFORMS, pinOf, platformNamed } from './packaging/platforms.ts';
 import { command, isInstalled } from './packaging/testing/root.ts';
 import { addRelease, checkFolder } from './release/folder.ts';
@@ -110,7 +110,7 @@ test('a program that would not start on Debian 12 is told from one that would', 
     versions: ['GLIBC_2.4', 'GLIBC_2.36', 'GLIBCXX_3.4.9', 'CXXABI_1.3.13'],
     segments: [{ offset: 0x1_0000, address: 0x42_0000 }],
   };
-  const obstacles = (change: Partial<Elf>) => obstaclesOnDebian12({ ...fit, ...change }, arm64).join();
+  const obstacles = (change: Partial<Elf>) => incompatibilitiesWithDebian12({ ...fit, ...change }, arm64).join();
   equal(obstacles({}), '');
   for (const version of ['GLIBC_2.38', 'GLIBCXX_3.4.32', 'GLIBC_PRIVATE'])
     equal(obstacles({ versions: [version] }), `it needs ${version}`);

@@ -1,22 +1,20 @@
 /** `npm run release`: builds every architecture from scratch and adds the version to a signed folder. docs/install.md describes the folder. */
 import { existsSync, globSync } from 'node:fs';
-import { mkdtemp, open, rm, writeFile } from 'node:fs/promises';
+import { mkdtempDisposable, open, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, relative, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import manifest from '../package.json' with { type: 'json' };
 import { currentRelease, makePackages } from './package.ts';
-import { BuildError, output } from './packaging/command.ts';
+import { BuildError, output, root } from './packaging/command.ts';
 import { NODE, type Release } from './packaging/contents.ts';
-import { obstaclesOnDebian12, readElf } from './packaging/elf.ts';
+import { incompatibilitiesWithDebian12, readElf } from './packaging/elf.ts';
 import { copyrightFile } from './packaging/notices.ts';
 import { PLATFORMS, type Platform } from './packaging/platforms.ts';
 import { addRelease, checkFolder } from './release/folder.ts';
 import { launcherPackage, platformPackage, writeTarball } from './release/npm.ts';
 import { sbom } from './release/sbom.ts';
 import { Signer } from './release/signing.ts';
-
-const root = resolve(import.meta.dirname, '..');
 
 const USAGE = `npm run release -- (--key KEY | --throwaway-key) [--out DIR] [--url URL]
   --key KEY        signs with this key of your gpg keyring: its fingerprint or address
@@ -60,10 +58,10 @@ async function checkPrograms(dist: string, platform: Platform): Promise<void> {
   for (const entry of globSync('**/*', { cwd: dist, withFileTypes: true })) {
     const path = join(entry.parentPath, entry.name);
     if (!entry.isFile() || !(await isElf(path))) continue;
-    const obstacles = obstaclesOnDebian12(await readElf(path), platform);
-    if (obstacles.length > 0)
+    const problems = incompatibilitiesWithDebian12(await readElf(path), platform);
+    if (problems.length > 0)
       throw new BuildError(
-        `${relative(dist, path)} would not start on Debian 12 for ${platform.architecture}: ${obstacles.join(', ')}. Make the release on Debian 12`,
+        `${relative(dist, path)} would not start on Debian 12 for ${platform.architecture}: ${problems.join(', ')}. Make the release on Debian 12`,
       );
   }
 }
@@ -86,7 +84,7 @@ async function makeFiles(work: string, release: Release): Promise<string> {
     await checkPrograms(dist, platform);
   }
   console.log('packing');
-  // the first to ask may have to fetch Node's licence again, which two must not do at once
+  // the first call may fetch Node's licence again, which must not happen concurrently
   await copyrightFile(root, [NODE]);
   const packed = await Promise.allSettled(
     PLATFORMS.map((one) => pack(join(work, one.architecture), one, release, made)),
@@ -109,12 +107,8 @@ async function main(args: string[]): Promise<void> {
   await checkTools();
   await warnOfUncommitted();
   const release = await currentRelease();
-  const work = await mkdtemp(join(tmpdir(), 'holdfast-release-'));
-  try {
-    await addRelease(folder, { from: await makeFiles(work, release), signer, url, epoch: release.epoch });
-  } finally {
-    await rm(work, { recursive: true, force: true });
-  }
+  await using work = await mkdtempDisposable(join(tmpdir(), 'holdfast-release-'));
+  await addRelease(folder, { from: await makeFiles(work.path, release), signer, url, epoch: release.epoch });
   console.log(`${folder} has version ${manifest.version}, signed by ${signer.fingerprint}`);
   if (throwaway) console.log('The secret of that key is deleted: do not publish this folder.');
 }

@@ -18,8 +18,7 @@ export function configurationJsonSchema() {
     target: 'draft-7',
     io: 'input',
     override({ zodSchema, jsonSchema }) {
-      // One resource is one thing: zod knows the kinds as optional keys, the document check insists on exactly one.
-      // zod takes defaults out of whatever is transformed when it is read, such as durations
+      // zod drops the defaults of transformed values, such as durations
       const known = z.globalRegistry.get(zodSchema);
       if (known !== undefined && 'default' in known) jsonSchema.default = known.default;
       if (zodSchema === documentSchema)
@@ -28,6 +27,7 @@ export function configurationJsonSchema() {
         };
       if (zodSchema === groupSchema)
         Object.assign(jsonSchema, { if: { required: ['onStart'] }, else: { required: ['resources'] } });
+      // zod has the resource types as optional keys, but the document check requires exactly one
       if (zodSchema === resourceSchema) jsonSchema.oneOf = RESOURCE_KINDS.map((kind) => ({ required: [kind] }));
     },
   });

@@ -1,6 +1,6 @@
 /**
- * Writes docs/reference/, the pages that are generated from the product itself, and such tables in other pages, so that they cannot be wrong
- * about it. A test fails when a committed one is out of date.
+ * Generates docs/reference/ and the generated tables of other pages from the product's code. A test fails when a
+ * committed page is out of date.
  *
  * @example npm run schema
  */

@@ -41,7 +41,7 @@ export async function startAgent({ stateDir, reset, watchdog }: AgentOptions): P
   }
 }
 
-/** Errors of the start, without a stack trace. By the exit code systemd decides whether to restart the unit. */
+/** Turns expected startup errors into messages. The exit code determines whether systemd restarts the unit. */
 async function explained(error: unknown): Promise<unknown> {
   if (!(error instanceof Error)) return error;
   const { GuardError } = await import('../../node-agent/guard/index.ts');

@@ -1,4 +1,4 @@
-/** `endpoint.json` in the data directory: `serve` writes where it listens, so that commands on the same machine need not be told. */
+/** `serve` records its address in DATA_DIR/endpoint.json, so that commands on the same machine need no --url. */
 import { join, resolve } from 'node:path';
 import * as z from 'zod';
 import { parseJson, textAt, tolerating, writeFileDurably } from '../../node-agent/system/index.ts';
@@ -6,7 +6,7 @@ import { withPin } from '../../schemas/wire/pin.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { hostsOf, isLoopback, isThisMachine, isWildcard } from './own-addresses.ts';
 
-/** Of the package. */
+/** The data directory of the Debian package. */
 export const DEFAULT_DATA_DIR = '/var/lib/holdfast-coordinator';
 const FILE = 'endpoint.json';
 
@@ -15,9 +15,9 @@ const endpointSchema = z.object({
   /** As in `--listen`: a wildcard is resolved when it is read, because addresses change. */
   host: z.string(),
   port: z.int().min(1).max(65_535),
-  /** Of the coordinator's own certificate. */
+  /** The pin of the coordinator's self-signed certificate. */
   pin: z.string().optional(),
-  /** In the certificate of `--cert`; it may be a wildcard. */
+  /** The host name in the certificate of `--cert`; it may be a wildcard. */
   name: z.string().optional(),
   /** `--allow-http`. */
   allowsHttp: z.boolean().optional(),
@@ -25,7 +25,7 @@ const endpointSchema = z.object({
 export type Endpoint = z.infer<typeof endpointSchema>;
 
 export interface CoordinatorHere extends Endpoint {
-  /** Has the administrator's token. */
+  /** The file with the administrator's token. */
   readonly tokenFile: string;
 }
 
@@ -43,7 +43,7 @@ export function coordinatorIn(dir: string): CoordinatorHere | undefined {
   return data === undefined ? undefined : { ...data, tokenFile: resolve(dir, 'admin.token') };
 }
 
-/** @returns whether its certificate names no single host, so that only the administrator knows its URL. */
+/** True if the certificate names no single host, so that only the administrator knows the URL. */
 export const lacksName = ({ name }: Endpoint): boolean => name?.includes('*') === true;
 
 /** @returns its URLs, with the pin; the likeliest first. @throws {CliError} if it {@link lacksName}. */

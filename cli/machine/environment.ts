@@ -17,7 +17,7 @@ export function variable(env: Io['env'], name: string): string | undefined {
   return value === '' ? undefined : value;
 }
 
-/** systemd makes a comment behind a value part of it. The fingerprint in a URL is no comment. */
+/** systemd includes a trailing comment in the value. The `#sha256` pin of a URL is not a comment. */
 export const withoutComment = (value: string): string => value.replace(/(\s+#|#(?!sha256)).*$/s, '');
 
 /**
@@ -37,13 +37,13 @@ export function listenAddress(given: string, env: Io['env']): string {
   });
 }
 
-/** @returns the coordinator for which this one is to stand by, as the unit was told; empty: none. */
+/** @returns the URL of the primary coordinator; empty if this one is not a standby. */
 export const standbyIn = (env: Io['env']): string => plainValue(withoutComment(env.HOLDFAST_STANDBY_OF ?? ''));
 
 export interface TlsChoice {
   /** Undefined: the coordinator's own certificate. */
   readonly files: { readonly cert: string; readonly key: string } | undefined;
-  /** Tokens are taken over plain HTTP too. */
+  /** Tokens are accepted over plain HTTP too. */
   readonly allowsHttp: boolean;
 }
 
@@ -75,7 +75,7 @@ export function tlsChoice(given: TlsArguments, env: Io['env']): TlsChoice | unde
   return wanted ? { files, allowsHttp: given.allowHttp ?? isOn('HOLDFAST_ALLOW_HTTP') ?? false } : undefined;
 }
 
-/** @returns where the options of an agent stand that its unit started. */
+/** @returns a hint on where to correct the agent's options, if they come from its unit. */
 export function agentOptionsPlace(env: Io['env']): string | undefined {
   const options = variable(env, 'HOLDFAST_AGENT_OPTIONS');
   if (options === undefined) return undefined;

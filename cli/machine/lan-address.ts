@@ -1,6 +1,7 @@
 /** `--lan-address IP[:PORT]`: where a node listens for the others. */
-import { isIP, isIPv6, SocketAddress } from 'node:net';
+import { isIP, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
+import { canonicalAddress } from '../../node-agent/system/index.ts';
 import { PEER_PORT } from '../../schemas/limits.ts';
 import { CliError, EXIT } from '../exit.ts';
 
@@ -13,7 +14,7 @@ export interface LanAddress {
 /**
  * `192.0.2.7`, `192.0.2.7:7481`, `2001:db8::7`, `[2001:db8::7]:7481`; `0.0.0.0` and `::` stand for every address.
  * @param here the addresses of this machine.
- * @throws {CliError} for what is no address, or none of this machine.
+ * @throws {CliError} if the text is not an address of this machine.
  */
 export function lanAddress(text: string, here: readonly string[] = ownAddresses()): LanAddress {
   const { address, port } = parts(text);
@@ -28,7 +29,7 @@ export function lanAddress(text: string, here: readonly string[] = ownAddresses(
   return { address, port: number };
 }
 
-/** An IPv6 address that bears a port stands in brackets. */
+/** An IPv6 address with a port is written in brackets. */
 function parts(text: string): { address: string; port: string } {
   const bracketed = /^\[([^\]]*)\](?::(.*))?$/.exec(text);
   if (bracketed !== null) return { address: bracketed[1] ?? '', port: bracketed[2] ?? String(PEER_PORT) };
@@ -44,15 +45,9 @@ function refused(text: string, why: string, here: readonly string[]): CliError {
   });
 }
 
-export function sameAddress(a: string, b: string): boolean {
-  return canonical(a) === canonical(b);
-}
+export const sameAddress = (a: string, b: string): boolean => canonicalAddress(a) === canonicalAddress(b);
 
-function canonical(address: string): string {
-  return isIPv6(address) ? new SocketAddress({ address, family: 'ipv6' }).address : address;
-}
-
-/** Those that others may reach. */
+/** This machine's addresses, without IPv6 link-local ones. */
 function ownAddresses(): string[] {
   return Object.values(networkInterfaces())
     .flatMap((all) => all ?? [])

@@ -13,7 +13,7 @@ import { besideExecutable } from '../installed.ts';
 export const LOCAL_PROGRAMS = '/usr/local/lib/holdfast';
 const PARENT = dirname(LOCAL_PROGRAMS);
 const PROGRAMS = ['holdfast', 'holdfast-guard', 'holdfast-drbd', 'holdfast-journal'];
-/** Directories that this file has made. One that a person has made has no hash in its name. */
+/** Matches the directories that `copyPrograms` creates. An administrator's own have no hash in their name. */
 const COPY = /^holdfast-.+-[0-9a-f]{12}(?:\.new)?$/;
 
 /** Paths below the directory of the executable. */
@@ -51,7 +51,7 @@ export async function copyPrograms(withCoordinator: boolean): Promise<string> {
   }
 }
 
-/** Not by copyFile, which gives the copy to the owner of the original. */
+/** Avoids copyFile, which would preserve the owner of the original. */
 async function copyDurably(file: string, target: string): Promise<void> {
   await makeOpenDirectory(dirname(target));
   await using copy = await open(target, 'wx', 0o600);

@@ -1,7 +1,7 @@
-/** By which addresses other machines reach this one. Hosts are written as in URLs: IPv6 in brackets. */
+/** The addresses at which other machines reach this one. Hosts are written as in URLs: IPv6 in brackets. */
 import { lookup } from 'node:dns/promises';
 import { networkInterfaces } from 'node:os';
-import { textAt } from '../../node-agent/system/index.ts';
+import { isLinkLocal, textAt } from '../../node-agent/system/index.ts';
 
 export const isLoopback = (host: string): boolean => /^(localhost|127\.[\d.]+|\[::1\])$/.test(host);
 export const isWildcard = (host: string): boolean => ['0.0.0.0', '[::]', '*'].includes(host);
@@ -18,7 +18,7 @@ export function hostsOf(listen: string, interfaces = networkInterfaces(), routed
   if (!isWildcard(listen)) return [listen];
   const found = Object.entries(interfaces).flatMap(([name, addresses = []]) =>
     addresses
-      .filter(({ internal, address }) => !internal && !/^(fe[89ab]|169\.254\.)/i.test(address))
+      .filter(({ internal, address }) => !internal && !isLinkLocal(address))
       .filter(({ family }) => family === 'IPv4' || listen !== '0.0.0.0')
       .map(({ family, address }) => ({
         host: family === 'IPv4' ? address : `[${address}]`,
@@ -28,7 +28,7 @@ export function hostsOf(listen: string, interfaces = networkInterfaces(), routed
   return found.length === 0 ? ['127.0.0.1'] : found.toSorted((a, b) => a.rank - b.rank).map(({ host }) => host);
 }
 
-/** @returns whether the host is an address of this machine, or a name that leads to no other. */
+/** True if the host resolves only to addresses of this machine. */
 export async function isThisMachine(host: string): Promise<boolean> {
   const own = Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address));
   const found = await lookup(bare(host), { all: true }).catch(() => []);

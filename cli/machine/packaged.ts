@@ -2,13 +2,13 @@
 import { existsSync } from 'node:fs';
 import { isSea } from 'node:sea';
 import { DEFAULT_STATE_DIR } from '../../node-agent/state/index.ts';
-import { type RunResult, run } from '../../node-agent/system/index.ts';
+import { run } from '../../node-agent/system/index.ts';
 
 export const PACKAGED_EXECUTABLE = '/usr/lib/holdfast/holdfast';
 /** Where `holdfast units install` puts the units. */
 export const LOCAL_UNITS = '/usr/local/lib/systemd/system';
 export const AGENT_UNIT = 'holdfast.service';
-/** Longer than a unit itself may take to start (TimeoutStartSec=, 90 s): then systemctl says why it failed. */
+/** Longer than the unit's TimeoutStartSec= (90 s), so that systemctl can report why a start failed. */
 const START_MS = 100_000;
 
 /** sd_booted(3): whether systemd runs this machine. It does not while an image is built. */
@@ -37,15 +37,9 @@ export async function failureOf(
   timeoutMs = START_MS,
 ): Promise<string | undefined> {
   const env = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C', SYSTEMD_COLORS: '0' };
-  const done = await run(command, { env, timeoutMs });
-  return done.code === 0 ? undefined : whyFailed(command[0].replace(/.*\//, ''), done, timeoutMs);
-}
-
-function whyFailed(
-  program: string,
-  { notStarted, timedOut, output, code, signal }: RunResult,
-  timeoutMs: number,
-): string {
+  const { notStarted, timedOut, output, code, signal } = await run(command, { env, timeoutMs });
+  const program = command[0].replace(/.*\//, '');
+  if (code === 0) return undefined;
   if (notStarted !== undefined) return notStarted;
   if (timedOut) return `${program} did not end within ${timeoutMs / 1_000} s`;
   const [first = ''] = output.trim().split('\n');

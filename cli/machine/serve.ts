@@ -9,12 +9,14 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { constants } from 'node:fs';
-import { access, link, lstat, mkdir, open, readFile, rm, stat } from 'node:fs/promises';
+import { access, link, lstat, mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { delimiter, dirname, join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { errnoOf, machineIdentity, shellWord, tellServiceManager, textOf } from '../../node-agent/system/index.ts';
+import { CliError, EXIT } from '../exit.ts';
 import { printable } from '../text/format.ts';
 import { DEFAULT_DATA_DIR, type Endpoint, lacksName, urlsOf, writeEndpoint } from './endpoint.ts';
 import { COORDINATOR_FILE, type TlsChoice, variable, withoutComment } from './environment.ts';
@@ -30,7 +32,7 @@ interface ServeOptions {
   readonly coordinatorDir: string;
   /** Keep a copy of every cluster of this coordinator. */
   readonly standbyOf?: StandbyOf | undefined;
-  /** Left out: plain HTTP, on which workerd listens itself. */
+  /** Without it, workerd itself listens, with plain HTTP. */
   readonly tls?: TlsChoice | undefined;
 }
 
@@ -41,25 +43,14 @@ interface Address {
 
 interface StandbyOf {
   readonly url: URL;
-  /** The administrator's there. Left out: the same as here. */
+  /** The administrator's token of the primary. Defaults to this coordinator's. */
   readonly token?: string | undefined;
 }
 
-/** sysexits: EX_USAGE, EX_TEMPFAIL, EX_CONFIG. */
-const EXIT = { ok: 0, failed: 1, usage: 64, locked: 75, config: 78 } as const;
 const TOKEN_BYTES = 32;
-const TELL_AGAIN_MS = 5_000;
-/** How much of workerd's output is kept until it listens, to tell why it did not start. */
+const NOTIFY_RETRY_MS = 5_000;
+/** How much of workerd's output is kept to diagnose a failed start. */
 const KEPT_STDERR_CHARACTERS = 16_384;
-
-/** What keeps `serve` from starting, with its exit code. */
-class ServeError extends Error {
-  readonly exitCode: number;
-  constructor(message: string, exitCode: number) {
-    super(message);
-    this.exitCode = exitCode;
-  }
-}
 
 /**
  * Runs the coordinator until SIGTERM or SIGINT (0), or until workerd ends (its code). Prints one line on stdout when it is ready,
@@ -71,9 +62,9 @@ export async function serve(options: ServeOptions): Promise<number> {
   try {
     return await run(options);
   } catch (error) {
-    if (!(error instanceof ServeError || error instanceof CertificateError)) throw error;
-    say(error.message);
-    return error instanceof ServeError ? error.exitCode : EXIT.config;
+    if (!(error instanceof CliError || error instanceof CertificateError)) throw error;
+    log(error.message);
+    return error instanceof CliError ? error.exit : EXIT.notSetUp;
   }
 }
 
@@ -86,7 +77,7 @@ async function run({ listen, data, coordinatorDir, standbyOf, tls }: ServeOption
     await prepareDirectory(dir);
     return await adminToken(join(dir, 'admin.token'), standbyOf?.token);
   });
-  const given = tls?.files === undefined ? undefined : await GivenCertificate.read(tls.files, say);
+  const given = tls?.files === undefined ? undefined : await GivenCertificate.read(tls.files, log);
   warnIfPlain(address.host, tls);
 
   const name = `holdfast-${randomBytes(16).toString('hex')}`;
@@ -96,14 +87,16 @@ async function run({ listen, data, coordinatorDir, standbyOf, tls }: ServeOption
   };
   const behind = { plain: `\0${name}-http`, tls: `\0${name}-tls` };
   const child = start(dir, coordinatorDir, sockets, token, { standbyOf, tls });
-  const stop = stopOnSignal(child);
+  let isStopping = false;
+  const stop = () => {
+    isStopping = true;
+    child.kill('SIGKILL');
+  };
+  process.on('SIGTERM', stop).on('SIGINT', stop);
   const ending = new AbortController();
   try {
     const stderr = relay(child);
-    const ended = once(child, 'exit').then(([code, signal]) => ({
-      code: code as number | null,
-      signal: String(signal),
-    }));
+    const ended = once(child, 'exit');
     const first = await Promise.race([listeningPort(child), ended]);
     if (typeof first === 'number') {
       const endpoint: Endpoint =
@@ -114,41 +107,43 @@ async function run({ listen, data, coordinatorDir, standbyOf, tls }: ServeOption
               allowsHttp: tls.allowsHttp,
             };
       await announce(endpoint, data);
-      void tellReady(`listens on ${address.host}:${endpoint.port}`, stop.requested);
+      void notifyReady(`listens on ${address.host}:${endpoint.port}`, () => isStopping);
       if (standbyOf !== undefined) void follow(behind.tls, token, standbyOf, ending.signal);
     }
-    const { code, signal } = await ended;
-    if (stop.requested()) return EXIT.ok;
+    await ended;
+    if (isStopping) return EXIT.ok;
+    const { exitCode: code, signalCode: signal } = child;
     if (typeof first === 'number') {
-      say(
+      log(
         `workerd ended on its own (${code === null ? signal : `exit code ${code}`}); the data in ${dir} is as it was acknowledged. Start again`,
       );
     } else {
       await explainStart(code, stderr(), dir, listen);
     }
-    return code === null ? EXIT.failed : code;
+    return code ?? EXIT.refused;
   } finally {
     ending.abort();
-    stop.dispose();
+    process.off('SIGTERM', stop).off('SIGINT', stop);
+    child.kill('SIGKILL');
   }
 }
 
 async function listenWithTls(
   { host, port }: Address,
-  options: Omit<Parameters<typeof prepareTls>[0], 'host' | 'say'>,
+  options: Omit<Parameters<typeof prepareTls>[0], 'host' | 'log'>,
 ): Promise<Endpoint> {
-  const { front, pin } = await usable(options.dir, () => prepareTls({ ...options, host, say }));
+  const { front, pin } = await usable(options.dir, () => prepareTls({ ...options, host, log }));
   const bound = await front.listen(bare(host), port).catch((error: unknown) => {
     const problem = startProblem(textOf(error), `${host}:${port}`);
-    throw new ServeError(problem ?? `cannot listen on ${host}:${port}: ${textOf(error)}`, EXIT.failed);
+    throw new CliError(EXIT.refused, problem ?? `cannot listen on ${host}:${port}: ${textOf(error)}`);
   });
   return { scheme: 'https', host, port: bound, pin, name: options.given?.hostFor(host) };
 }
 
-/** Tells commands on this machine, and whoever reads stdout, where the coordinator listens. */
+/** Publishes the coordinator's address in endpoint.json and on stdout. */
 async function announce(endpoint: Endpoint, data: string): Promise<void> {
   await writeEndpoint(data, endpoint).catch((error: unknown) =>
-    say(`warning: commands on this machine need --url, because ${textOf(error)}`),
+    log(`warning: commands on this machine need --url, because ${textOf(error)}`),
   );
   const { scheme, host, port } = endpoint;
   process.stdout.write(
@@ -157,33 +152,33 @@ async function announce(endpoint: Endpoint, data: string): Promise<void> {
   if (scheme === 'http') return;
   const where = resolve(data) === DEFAULT_DATA_DIR ? '' : ` --data ${shellWord(data)}`;
   const create = `to make a cluster, on this machine: holdfast cluster create NAME${where}`;
-  say(
+  log(
     lacksName(endpoint)
       ? `its certificate is for ${endpoint.name}, so commands need its URL; ${create} --url https://HOST:${port}`
       : `its URL is ${urlsOf(endpoint)[0].href}; ${create}`,
   );
 }
 
-/** Keeps the copies of a standby, beside the coordinator that has them. */
+/** Replicates the primary's clusters into this coordinator. */
 async function follow(socketPath: string, token: string, of: StandbyOf, signal: AbortSignal): Promise<void> {
   const { standBy } = await import('./standby.ts');
-  say(`stands by for ${of.url.href}: keeps a copy of its clusters, and answers no node until it is told to take over`);
+  log(`stands by for ${of.url.href}: keeps a copy of its clusters, and answers no node until it is told to take over`);
   const from = { url: of.url, token: of.token ?? token };
   const to = { url: new URL('http://localhost/'), socketPath, token };
-  await standBy({ from, to, host: hostname(), say, signal });
+  await standBy({ from, to, host: hostname(), say: log, signal });
 }
 
-/** Notifies the service manager, which otherwise ends the unit. */
-async function tellReady(status: string, ended: () => boolean): Promise<void> {
+/** Retries the readiness notification, without which systemd stops the unit. */
+async function notifyReady(status: string, ended: () => boolean): Promise<void> {
   while (!ended()) {
-    const unheard = await tellServiceManager({ state: 'ready', status });
-    if (unheard === undefined) return;
-    say(unheard);
-    await new Promise((resolve) => setTimeout(resolve, TELL_AGAIN_MS).unref());
+    const failure = await tellServiceManager({ state: 'ready', status });
+    if (failure === undefined) return;
+    log(failure);
+    await sleep(NOTIFY_RETRY_MS, undefined, { ref: false });
   }
 }
 
-function say(message: string): void {
+function log(message: string): void {
   process.stderr.write(`holdfast serve: ${message}\n`);
 }
 
@@ -191,7 +186,7 @@ function readAddress(listen: string): Address {
   const match = /^(\[[0-9a-fA-F:.]+\]|[^:[\]\s]+):(\d{1,5})$/.exec(listen);
   const [, host, port] = match ?? [];
   if (host === undefined || Number(port) > 65_535)
-    throw new ServeError(`--listen ${listen}: write ADDR:PORT, for example 127.0.0.1:8787 or [::1]:8787`, EXIT.usage);
+    throw new CliError(EXIT.usage, `--listen ${listen}: write ADDR:PORT, for example 127.0.0.1:8787 or [::1]:8787`);
   return { host, port: Number(port) };
 }
 
@@ -200,14 +195,14 @@ async function requirePrograms(names: readonly string[]): Promise<void> {
     const places = (process.env.PATH ?? '/usr/bin:/bin').split(delimiter).map((directory) => join(directory, name));
     const found = await Promise.allSettled(places.map((place) => access(place, constants.X_OK)));
     if (!found.some((result) => result.status === 'fulfilled'))
-      throw new ServeError(`${name} is missing: install util-linux`, EXIT.failed);
+      throw new CliError(EXIT.refused, `${name} is missing: install util-linux`);
   }
 }
 
 async function requireBuild(coordinatorDir: string): Promise<void> {
   for (const file of ['workerd', 'index.js', 'config.capnp', 'page/index.html']) {
     const found = await stat(join(coordinatorDir, file)).catch(missing);
-    if (found === null) throw new ServeError(`${join(coordinatorDir, file)} is missing: npm run build`, EXIT.failed);
+    if (found === null) throw new CliError(EXIT.refused, `${join(coordinatorDir, file)} is missing: npm run build`);
   }
 }
 
@@ -223,9 +218,9 @@ async function usable<T>(dir: string, work: () => Promise<T>): Promise<T> {
     return await work();
   } catch (error) {
     if (errnoOf(error) === undefined) throw error;
-    throw new ServeError(
+    throw new CliError(
+      EXIT.notSetUp,
       `${dir} cannot hold the data (${textOf(error)}): give a directory with --data that this user may write to and that has space`,
-      EXIT.config,
     );
   }
 }
@@ -235,14 +230,14 @@ async function prepareDirectory(dir: string): Promise<void> {
   const { mode, uid } = await stat(dir);
   const self = process.getuid?.() ?? uid;
   if (uid !== self)
-    throw new ServeError(
+    throw new CliError(
+      EXIT.notSetUp,
       `${dir} belongs to uid ${uid}, which could replace the data and the token in it: chown ${self} ${dir}, or serve as its owner`,
-      EXIT.config,
     );
   if ((mode & 0o077) !== 0)
-    throw new ServeError(
+    throw new CliError(
+      EXIT.notSetUp,
       `others may enter ${dir} (mode ${(mode & 0o777).toString(8)}), so the data and the token in it are not private: chmod 700 ${dir}`,
-      EXIT.config,
     );
   await makeDirectory(join(dir, 'objects'));
 }
@@ -257,23 +252,23 @@ async function makeDirectory(dir: string): Promise<void> {
   });
 }
 
-/** Reads the administrator's token; makes it at the first start. @param first a standby begins with that of its coordinator. */
+/** Reads the administrator's token, creating it at the first start. @param first on a standby, the primary's token. */
 async function adminToken(file: string, first = randomBytes(TOKEN_BYTES).toString('base64url')): Promise<string> {
   if ((await lstat(file).catch(missing)) === null) await writeOnce(file, `${first}\n`);
   const { mode, uid } = await lstat(file);
   if ((mode & constants.S_IFMT) !== constants.S_IFREG || uid !== process.getuid?.())
-    throw new ServeError(
+    throw new CliError(
+      EXIT.notSetUp,
       `${file} must be a regular file of the user that serves: chown --reference=${dirname(file)} ${file}`,
-      EXIT.config,
     );
   if ((mode & 0o077) !== 0)
-    throw new ServeError(
+    throw new CliError(
+      EXIT.notSetUp,
       `${file} can be read by others, who then administer every cluster: chmod 600 ${file}, and if that was so for long, remove it for a new token`,
-      EXIT.config,
     );
   const token = (await readFile(file, 'utf8')).trim();
   if (!/^\S{20,}$/.test(token))
-    throw new ServeError(`${file} holds no token: remove it, and the next start makes a new one`, EXIT.config);
+    throw new CliError(EXIT.notSetUp, `${file} holds no token: remove it, and the next start makes a new one`);
   return token;
 }
 
@@ -281,13 +276,7 @@ async function adminToken(file: string, first = randomBytes(TOKEN_BYTES).toStrin
 async function writeOnce(file: string, content: string): Promise<void> {
   const draft = `${file}.${process.pid}`;
   await rm(draft, { force: true });
-  const handle = await open(draft, 'wx', 0o600);
-  try {
-    await handle.writeFile(content);
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
+  await writeFile(draft, content, { flag: 'wx', mode: 0o600, flush: true });
   try {
     await link(draft, file);
   } catch (error) {
@@ -300,11 +289,11 @@ async function writeOnce(file: string, content: string): Promise<void> {
 function warnIfPlain(host: string, tls: TlsChoice | undefined): void {
   if (isLoopback(host)) return;
   if (tls === undefined)
-    say(
+    log(
       `warning: ${host} is reachable from other machines and this is plain HTTP, so the network can read tokens: add --tls (HOLDFAST_TLS=yes in ${COORDINATOR_FILE}), then move the nodes with \`holdfast node set-url\``,
     );
   else if (tls.allowsHttp)
-    say(
+    log(
       'warning: it takes tokens over plain HTTP too: take --allow-http (HOLDFAST_ALLOW_HTTP) out when every client uses https',
     );
 }
@@ -326,49 +315,49 @@ function start(
     `--directory-path=page=${join(coordinatorDir, 'page')}`,
     '--control-fd=3',
   ];
-  const machine = machineIdentity();
-  const locked = ['--nonblock', '--no-fork', '--conflict-exit-code', String(EXIT.locked), join(dir, 'lock')];
+  const locked = ['--nonblock', '--no-fork', '--conflict-exit-code', String(EXIT.tryAgain), join(dir, 'lock')];
   return spawn('flock', [...locked, 'setpriv', '--pdeathsig', 'KILL', ...workerd], {
     stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
+    // spawn omits undefined variables
     env: {
       PATH: process.env.PATH,
       HOLDFAST_ADMIN_TOKEN_SHA256: createHash('sha256').update(token).digest('hex'),
       HOLDFAST_DATA_DIRECTORY: dir,
-      ...(machine === undefined ? {} : { HOLDFAST_MACHINE: machine }),
-      ...requestsPerMinute(),
-      ...(tls?.allowsHttp === false ? { HOLDFAST_TLS_ONLY: '1' } : {}),
-      ...(standbyOf === undefined ? {} : { HOLDFAST_STANDBY_OF: standbyOf.url.href }),
-      ...(process.env.HOLDFAST_TEST_HOOKS === '1' ? { HOLDFAST_TEST_HOOKS: '1' } : {}),
+      HOLDFAST_MACHINE: machineIdentity(),
+      HOLDFAST_REQUESTS_PER_MINUTE: requestsPerMinute(),
+      HOLDFAST_TLS_ONLY: tls?.allowsHttp === false ? '1' : undefined,
+      HOLDFAST_STANDBY_OF: standbyOf?.url.href,
+      HOLDFAST_TEST_HOOKS: process.env.HOLDFAST_TEST_HOOKS === '1' ? '1' : undefined,
     },
   });
 }
 
-/** The limit of requests per minute and token; left out: the default of the Worker. */
-function requestsPerMinute(): Readonly<Record<string, string>> {
+/** The rate limit per token; undefined for the Worker's default. */
+function requestsPerMinute(): string | undefined {
   const name = 'HOLDFAST_REQUESTS_PER_MINUTE';
   const wanted = withoutComment(variable(process.env, name) ?? '');
-  if (wanted === '') return {};
+  if (wanted === '') return undefined;
   if (!/^\d{1,9}$/.test(wanted))
-    throw new ServeError(
-      `${name}=${wanted}: write a whole number of requests; 0: no limit (the service reads it from ${COORDINATOR_FILE})`,
+    throw new CliError(
       EXIT.usage,
+      `${name}=${wanted}: write a whole number of requests; 0: no limit (the service reads it from ${COORDINATOR_FILE})`,
     );
-  return { [name]: wanted };
+  return wanted;
 }
 
-/** Passes everything workerd says to our stderr. @returns what it said so far. */
+/** Forwards workerd's output to stderr. @returns a function that gives the output so far. */
 function relay(child: ChildProcess): () => string {
-  let said = '';
+  let output = '';
   for (const stream of [child.stdout, child.stderr]) {
     stream?.setEncoding('utf8').on('data', (text: string) => {
       process.stderr.write(printable(text));
-      if (said.length < KEPT_STDERR_CHARACTERS) said += text;
+      if (output.length < KEPT_STDERR_CHARACTERS) output += text;
     });
   }
-  return () => said;
+  return () => output;
 }
 
-/** Resolves with the port of the socket `http` when workerd listens on both. */
+/** Resolves with the port of the socket `http`, once workerd listens on both sockets. */
 function listeningPort(child: ChildProcess): Promise<number> {
   const control = child.stdio[3] as Readable;
   return new Promise((settle) => {
@@ -382,36 +371,18 @@ function listeningPort(child: ChildProcess): Promise<number> {
   });
 }
 
-function stopOnSignal(child: ChildProcess): { requested: () => boolean; dispose: () => void } {
-  let requested = false;
-  const stop = () => {
-    requested = true;
-    child.kill('SIGKILL');
-  };
-  process.on('SIGTERM', stop);
-  process.on('SIGINT', stop);
-  return {
-    requested: () => requested,
-    dispose: () => {
-      process.off('SIGTERM', stop);
-      process.off('SIGINT', stop);
-      if (child.exitCode === null && child.signalCode === null) child.kill('SIGKILL');
-    },
-  };
-}
-
 async function explainStart(code: number | null, stderr: string, dir: string, listen: string): Promise<void> {
-  if (code === EXIT.locked) {
+  if (code === EXIT.tryAgain) {
     const pid = await lockHolder(join(dir, 'lock'));
     const who = pid === null ? 'another process' : `process ${pid} (${await commandOf(pid)})`;
-    say(`${who} serves ${dir} already: use that one, or stop it first`);
+    log(`${who} serves ${dir} already: use that one, or stop it first`);
   } else {
     const known = startProblem(stderr, listen);
-    say(known ?? `workerd did not start${code === null ? '' : ` (exit code ${code})`}; what it said stands above`);
+    log(known ?? `workerd did not start${code === null ? '' : ` (exit code ${code})`}; what it said stands above`);
   }
 }
 
-/** @returns what to do about workerd's last output, or Node's error of `listen`; undefined if it is not a known error. */
+/** @returns advice for workerd's output or Node's `listen` error; undefined if the error is not recognised. */
 export function startProblem(stderr: string, listen: string): string | undefined {
   if (/address already in use/i.test(stderr))
     return `${listen} is in use: choose another port with --listen, or see who has it: ss -ltnp 'sport = :${listen.split(':').at(-1)}'`;

@@ -29,14 +29,20 @@ export async function resolveSplitBrain(
         : `“${acceptRisk}” is not the name of the risk, which is ${DISCARD_RISK}`,
       { next: `holdfast drbd resolve-split-brain ${resource}` },
     );
-  const looked = await byHand.look();
-  if ('problem' in looked) throw new CliError(EXIT.refused, looked.problem, { next: looked.next });
-  const { copy } = looked;
+  const probed = await byHand.look();
+  if ('problem' in probed) throw new CliError(EXIT.refused, probed.problem, { next: probed.next });
+  const { copy } = probed;
   if (copy.peers.length > 0 && copy.peers.every(({ connection }) => connection === 'Connected'))
     throw new CliError(EXIT.refused, `${resource} is connected to all its peers: there is no split brain`, {
       lines: facts(copy),
     });
-  if (keepThisCopy === true) return await connect(note, byHand, resource, copy);
+  if (keepThisCopy === true) {
+    if (copy.peers.length > 0 && !copy.peers.some(({ connection }) => connection === 'StandAlone'))
+      return note(`${resource} is already looking for its peer; nothing was changed`);
+    const failure = await byHand.connect();
+    if (failure !== undefined) throw failed(resource, 'connect', failure);
+    return note(`${resource}: connects again, and keeps what is on ${hostname()}`);
+  }
   const group = await groupHere(options.stateDir, resource);
   if (copy.role === 'Primary' || group !== undefined)
     throw new CliError(
@@ -59,29 +65,14 @@ export async function resolveSplitBrain(
         next: `holdfast drbd resolve-split-brain ${resource} --accept-risk=${DISCARD_RISK}`,
       },
     );
-  const trouble = await byHand.giveUp();
-  if (trouble !== undefined) throw failed(resource, 'connect --discard-my-data', trouble);
+  const failure = await byHand.giveUp();
+  if (failure !== undefined) throw failed(resource, 'connect --discard-my-data', failure);
   note(
     `${resource}: the copy on ${hostname()} is given up and takes over that of its peer as soon as they are connected`,
   );
   note(
     `Next: on the other machine, unless it connects by itself: holdfast drbd resolve-split-brain ${resource} --keep-this-copy`,
   );
-}
-
-async function connect(
-  note: (text: string) => void,
-  byHand: CopyByHand,
-  resource: string,
-  { peers }: CopyHere,
-): Promise<void> {
-  if (peers.length > 0 && !peers.some(({ connection }) => connection === 'StandAlone')) {
-    note(`${resource} is already looking for its peer; nothing was changed`);
-    return;
-  }
-  const trouble = await byHand.connect();
-  if (trouble !== undefined) throw failed(resource, 'connect', trouble);
-  note(`${resource}: connects again, and keeps what is on ${hostname()}`);
 }
 
 function facts(copy: CopyHere): string[] {
@@ -97,7 +88,7 @@ function facts(copy: CopyHere): string[] {
   ];
 }
 
-/** The group of this DRBD resource, where the agent has its lease. */
+/** The group of this DRBD resource, if the local agent holds its lease. */
 async function groupHere(stateDir: string, resource: string): Promise<string | undefined> {
   const local = await askLocalAgent(stateDir);
   return local?.groups?.find(

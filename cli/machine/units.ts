@@ -1,4 +1,4 @@
-/** Gives a machine without the Debian packages their systemd units, and takes them away again. The files are the packages' own (dist/units). */
+/** Installs and removes the Debian packages' systemd units (dist/units) on a machine without the packages. */
 import { existsSync, lstatSync } from 'node:fs';
 import { chmod, readFile, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -20,7 +20,7 @@ const AGAIN = 'run the same command again';
 /** A file below units/, and where it goes. */
 type Placed = readonly [from: string, to: string];
 
-/** Written only where there is none: they belong to the administrator. */
+/** Existing settings belong to the administrator, and are never overwritten. */
 const NODE_SETTINGS: readonly Placed[] = [
   ['holdfast/default', '/etc/default/holdfast'],
   ['holdfast/needrestart.conf', '/etc/needrestart/conf.d/holdfast.conf'],
@@ -29,15 +29,8 @@ const COORDINATOR_SETTINGS: Placed = ['holdfast-coordinator/default', '/etc/defa
 
 const isInstalled = (unit: string) => existsSync(join(LOCAL_UNITS, unit));
 
-export interface Installed {
-  readonly changed: boolean;
-  readonly programs: string;
-  readonly units: readonly string[];
-  readonly joined: boolean;
-}
-
-/** Installs or upgrades. What runs is restarted; the services that an agent runs go on. @throws {CliError} */
-export async function installUnits(options: { readonly coordinator: boolean }): Promise<Installed> {
+/** Installs or upgrades. Running units are restarted; managed services keep running. @throws {CliError} */
+export async function installUnits(options: { readonly coordinator: boolean }) {
   await checkInstallable();
   const coordinator = options.coordinator || isInstalled(COORDINATOR_UNIT);
   const units = UNITS.filter((unit) => coordinator || unit !== COORDINATOR_UNIT);
@@ -57,7 +50,7 @@ export async function installUnits(options: { readonly coordinator: boolean }): 
   const services = units.filter((unit) => unit !== GUARD_UNIT).toReversed();
   // an upgrade does not enable what the administrator has disabled
   const wanted = services.filter((unit) => added.includes(unit) && (unit === COORDINATOR_UNIT || joined));
-  // before any start: if one fails, the next run takes these units for installed
+  // enable before starting: after a failed start, the next run treats these units as already installed
   if (wanted.length > 0) await must([SYSTEMCTL, '--quiet', 'enable', ...wanted]);
   const failures: unknown[] = [];
   for (const unit of services) {
@@ -74,7 +67,7 @@ export async function installUnits(options: { readonly coordinator: boolean }): 
   return { changed, programs, units, joined };
 }
 
-/** Hands over what runs here, stops the units, and deletes them and the programs. Data and settings stay. @returns the units. @throws {CliError} */
+/** Hands over the groups, then removes units and programs. Data and settings stay. @throws {CliError} */
 export async function removeUnits(): Promise<readonly string[]> {
   checkRoot();
   const units = UNITS.filter(isInstalled);
@@ -132,7 +125,7 @@ async function checkInstallable(): Promise<void> {
     throw new CliError(EXIT.refused, `${LOCAL_PROGRAMS} is in the way: it has to be a link`, {
       next: `mv ${LOCAL_PROGRAMS} ${LOCAL_PROGRAMS}-old && ln -s holdfast-old ${LOCAL_PROGRAMS}; then ${AGAIN}`,
     });
-  // it needs a newer glibc than this executable does
+  // the guard needs a newer glibc than this executable
   const why = await failureOf([besideExecutable('holdfast-guard'), '--version']);
   if (why !== undefined)
     throw new CliError(EXIT.notSetUp, `the guard does not run on this machine: ${why}`, {
@@ -164,7 +157,7 @@ async function writeFiles(programs: string, units: readonly string[]): Promise<b
   return changed;
 }
 
-/** A new agent has the guard replaced, as after an upgrade of the package. */
+/** The restarted agent replaces the guard, as after a package upgrade. */
 async function restart(unit: string): Promise<void> {
   const why = await failureOf([SYSTEMCTL, 'try-restart', unit], STOP_MS);
   if (why !== undefined) throw notStarted(unit, why);

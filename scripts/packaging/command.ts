@@ -1,6 +1,10 @@
 /** Runs the tools that packages are made with. */
 import { type ExecFileException, execFile } from 'node:child_process';
+import { resolve } from 'node:path';
 import { promisify } from 'node:util';
+
+/** The root of the repository. */
+export const root = resolve(import.meta.dirname, '../..');
 
 /** A reason to stop that needs no stack trace. Its message says what to do. */
 export class BuildError extends Error {}
@@ -18,7 +22,7 @@ interface Options {
   readonly env?: Readonly<Record<string, string>>;
 }
 
-/** @returns the standard output. @throws {BuildError} if the program is missing or fails, with what it said. */
+/** @returns the standard output. @throws {BuildError} with the standard error, if the program is missing or fails. */
 export async function output(program: string, args: readonly string[], { cwd, env }: Options = {}): Promise<string> {
   try {
     const options = { cwd, env: { ...process.env, LC_ALL: 'C', ...env }, maxBuffer: 64 << 20 };

@@ -3,10 +3,9 @@
  * Sources: deb(5), deb-control(5), deb-conffiles(5), reproducible-builds.org (SOURCE_DATE_EPOCH).
  */
 import { createHash } from 'node:crypto';
-import { chmod, mkdir, readFile, rename, stat, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { readFile, rename } from 'node:fs/promises';
 import { output } from './command.ts';
-import { dateAll, type Entry, withStage } from './stage.ts';
+import { type Entry, withStage } from './stage.ts';
 
 export type Script = 'preinst' | 'postinst' | 'prerm' | 'postrm';
 
@@ -22,13 +21,11 @@ export interface PackageSpec {
 /**
  * Writes the package.
  * @param epoch seconds: the date of every file in it.
- * @param level of its compression, from 1 (a tenth of the time) to 22.
- * @throws with what dpkg-deb said.
+ * @param level the compression level, from 1 (a tenth of the time) to 22.
+ * @throws with dpkg-deb's error message.
  */
 export async function writeDeb(spec: PackageSpec, file: string, epoch: number, level = 12): Promise<void> {
-  await withStage(spec.entries, async (stage) => {
-    await writeControl(spec, stage);
-    await dateAll(stage, epoch);
+  await withStage([...spec.entries, ...(await controlFiles(spec))], epoch, async (stage) => {
     const unfinished = `${file}.new`;
     // zstd: a fraction of the time of xz for a third more bytes; every Debian from 12 on reads it. One thread, for the same bytes everywhere
     const args = ['--root-owner-group', '-Zzstd', `-z${level}`, '--threads-max=1', '--build', stage, unfinished];
@@ -37,35 +34,23 @@ export async function writeDeb(spec: PackageSpec, file: string, epoch: number, l
   });
 }
 
-async function writeControl({ control, entries, conffiles, scripts }: PackageSpec, stage: string): Promise<void> {
-  const directory = join(stage, 'DEBIAN');
-  await mkdir(directory);
-  await chmod(directory, 0o755);
-  const put = async (name: string, text: string, mode = 0o644) => {
-    await writeFile(join(directory, name), text);
-    await chmod(join(directory, name), mode);
-  };
-  const paths = entries
-    .filter((entry) => 'content' in entry || 'from' in entry)
-    .map((entry) => entry.path)
-    .toSorted();
+async function controlFiles({ control, entries, conffiles, scripts }: PackageSpec): Promise<Entry[]> {
+  const files = entries.filter((entry) => 'content' in entry || 'from' in entry);
   const sums: string[] = [];
   let kibibytes = 0;
-  for (const path of paths) {
-    const content = await readFile(join(stage, path));
-    kibibytes += Math.ceil((await stat(join(stage, path))).size / 1_024);
-    sums.push(`${createHash('md5').update(content).digest('hex')}  ${path.slice(1)}`);
+  for (const file of files.toSorted((a, b) => (a.path < b.path ? -1 : 1))) {
+    const content = 'from' in file ? await readFile(file.from) : file.content;
+    kibibytes += Math.ceil(Buffer.byteLength(content) / 1_024);
+    sums.push(`${createHash('md5').update(content).digest('hex')}  ${file.path.slice(1)}`);
   }
-  const stray = conffiles.find((path) => !paths.includes(path));
-  if (stray !== undefined) throw new Error(`${stray} is to be a conffile and is not in the package`);
-  const fields = { ...control, 'Installed-Size': String(kibibytes) };
-  await put(
-    'control',
-    Object.entries(fields)
-      .map(([name, value]) => `${name}: ${value}\n`)
-      .join(''),
-  );
-  await put('md5sums', `${sums.join('\n')}\n`);
-  if (conffiles.length > 0) await put('conffiles', `${conffiles.toSorted().join('\n')}\n`);
-  for (const [name, text] of Object.entries(scripts)) await put(name, text, 0o755);
+  const missing = conffiles.find((path) => !files.some((file) => file.path === path));
+  if (missing !== undefined) throw new Error(`${missing} is to be a conffile and is not in the package`);
+  const fields = Object.entries({ ...control, 'Installed-Size': kibibytes }).map((field) => field.join(': '));
+  const list = (name: string, lines: string[]) => ({ path: `/DEBIAN/${name}`, content: `${lines.join('\n')}\n` });
+  return [
+    list('control', fields),
+    list('md5sums', sums),
+    ...(conffiles.length > 0 ? [list('conffiles', conffiles.toSorted())] : []),
+    ...Object.entries(scripts).map(([name, content]) => ({ path: `/DEBIAN/${name}`, content, mode: 0o755 })),
+  ];
 }

@@ -2,16 +2,7 @@
 import { BuildError, output } from './command.ts';
 import type { Platform } from './platforms.ts';
 
-export interface Elf {
-  readonly path: string;
-  readonly machine: string;
-  /** As libc.so.6. */
-  readonly libraries: readonly string[];
-  /** Symbol versions, as GLIBC_2.34. */
-  readonly versions: readonly string[];
-  /** The segments that are mapped from the file. */
-  readonly segments: readonly { readonly offset: number; readonly address: number }[];
-}
+export type Elf = Awaited<ReturnType<typeof readElf>>;
 
 /** The newest symbol versions of Debian 12: glibc 2.36 and GCC 12. */
 const DEBIAN_12: Readonly<Record<string, string>> = {
@@ -38,14 +29,16 @@ const LIBSTDCXX = [
 const compare = new Intl.Collator('en', { numeric: true }).compare;
 
 /** @throws {BuildError} if the file is no ELF file. */
-export async function readElf(path: string): Promise<Elf> {
+export async function readElf(path: string) {
   const args = ['--wide', '--file-header', '--program-headers', '--dynamic', '--version-info', path];
   const text = await output('readelf', args);
   const all = (pattern: RegExp) => [...text.matchAll(pattern)].map(([, found = '']) => found);
   return {
     path,
     machine: all(/^ +Machine: +(.+)$/gm).join(),
+    /** Such as libc.so.6. */
     libraries: all(/\(NEEDED\).*\[(.+)\]/g),
+    /** Symbol versions, such as GLIBC_2.34. */
     versions: all(/ Name: (\S+) +Flags: \S+ +Version:/g),
     segments: [...text.matchAll(/^ +LOAD +(0x\w+) (0x\w+)/gm)].map(([, offset, address]) => ({
       offset: Number(offset),
@@ -54,7 +47,7 @@ export async function readElf(path: string): Promise<Elf> {
   };
 }
 
-/** @param family as GLIBC. @returns the newest version of it that the programs use, as 2.34; 0 if they use none. */
+/** @param family such as GLIBC. @returns the newest version that the programs use, such as 2.34; 0 if none. */
 export function newest(family: string, programs: readonly Elf[]): string {
   const used = programs.flatMap(({ versions }) =>
     versions.flatMap((version) => new RegExp(`^${family}_([\\d.]+)$`).exec(version)?.[1] ?? []),
@@ -91,7 +84,10 @@ function neededGcc(programs: readonly Elf[]): string {
 }
 
 /** @returns why the program would not start on Debian 12 on this platform; empty if it would. */
-export function obstaclesOnDebian12({ machine, libraries, versions, segments }: Elf, platform: Platform): string[] {
+export function incompatibilitiesWithDebian12(
+  { machine, libraries, versions, segments }: Elf,
+  platform: Platform,
+): string[] {
   const isThere = (version: string) => {
     const [, family = '', number = ''] = /^([A-Z]+)_([\d.]+)$/.exec(version) ?? [];
     const limit = DEBIAN_12[family];

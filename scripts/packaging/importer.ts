@@ -2,13 +2,13 @@
  * Keeps the importer out of the bundle that every start of `holdfast` reads. Node holds the text and the code cache of that bundle in memory, also of
  * what is never run, so the importer and its libraries are a bundle of their own: an asset of the executable, which only `holdfast import` loads.
  */
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import type { Plugin } from 'esbuild';
+import { root } from './command.ts';
 
 export const IMPORTER_ENTRY = 'cli/import/index.ts';
 export const IMPORTER_ASSET = 'importer.cjs';
 
-const root = resolve(import.meta.dirname, '../..');
 /** Both bundles must use one `CliError`, or the command line would not know the importer's errors. */
 const SHARED = join(root, 'cli/exit.ts');
 const SHARED_NAME = 'holdfast:exit';

@@ -2,10 +2,10 @@
 import { EXIT } from '../../cli/exit.ts';
 import { type CommandHelp, commandHelps } from '../command-reference.ts';
 
-/** Characters a line that a terminal of 80 shows with the indentation of a manual page. */
+/** The line length that fits an 80-column terminal after the indentation of a manual page. */
 const WIDTH = 72;
 
-/** In words, as the handbook has them at length. */
+/** Short forms of the handbook's explanations. */
 const EXIT_MEANS: Readonly<Record<keyof typeof EXIT, string>> = {
   ok: 'done',
   refused: 'refused or failed; nothing was changed',
@@ -25,12 +25,12 @@ const EXIT_MEANS: Readonly<Record<keyof typeof EXIT, string>> = {
 
 /**
  * @param source text of the page; @VERSION@, @DATE@, @COMMANDS@ and @EXIT@ are filled in.
- * @param epoch seconds, of what the page describes.
+ * @param epoch the release date, in seconds.
  */
 export function manualPage(source: string, version: string, epoch: number): string {
   const date = new Date(epoch * 1_000).toISOString().slice(0, 10);
   const text = source.replaceAll('@VERSION@', version).replaceAll('@DATE@', date);
-  // a function as replacement: `$` has a meaning in a text
+  // replace by a function, because `$` is special in a replacement string
   const filled = text
     .replace('@COMMANDS@', () => commandHelps(WIDTH).map(section).join('\n'))
     .replace('@EXIT@', exitTable);

@@ -1,12 +1,12 @@
 /** The copyright file of a package: the licence of Holdfast, and those of the packages in its programs. */
-import { execFile } from 'node:child_process';
-import { glob, readFile } from 'node:fs/promises';
+import { globSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
+import { output } from './command.ts';
 
 export interface BuiltIn {
   readonly name: string;
-  /** Where its terms are, below the root of the repository; a pattern that fits exactly one file. Without: `terms`. */
+  /** A glob, relative to the repository, that matches exactly one licence file. The alternative is `terms`. */
   readonly licenseFile?: string;
   /** The package whose install script has fetched that file. A second `npm install` removes it. */
   readonly installedBy?: string;
@@ -30,9 +30,9 @@ export async function copyrightFile(root: string, builtIn: readonly BuiltIn[]): 
 }
 
 async function paragraph(root: string, { name, licenseFile, installedBy, terms }: BuiltIn): Promise<string> {
-  const isMissing = installedBy !== undefined && (await filesOf(root, licenseFile ?? '')).length === 0;
-  if (isMissing) await promisify(execFile)('npm', ['rebuild', installedBy], { cwd: root });
-  const text = terms ?? (licenseFile === undefined ? '' : await readFile(await theOne(root, licenseFile), 'utf8'));
+  const isMissing = installedBy !== undefined && globSync(licenseFile ?? '', { cwd: root }).length === 0;
+  if (isMissing) await output('npm', ['rebuild', installedBy], { cwd: root });
+  const text = terms ?? (licenseFile === undefined ? '' : await readFile(onlyMatch(root, licenseFile), 'utf8'));
   if (text.trim() === '') throw new Error(`${name}: no licence was found`);
   // the continuation lines of a field: a blank line is a dot
   const body = text
@@ -43,16 +43,10 @@ async function paragraph(root: string, { name, licenseFile, installedBy, terms }
   return `Comment: ${name} is part of the programs of this package. Its terms:\n .\n${body}`;
 }
 
-async function theOne(root: string, pattern: string): Promise<string> {
-  const found = await filesOf(root, pattern);
+function onlyMatch(root: string, pattern: string): string {
+  const found = globSync(pattern, { cwd: root });
   const [only] = found;
   if (only === undefined || found.length > 1)
     throw new Error(`${pattern} fits ${found.length} files, not one: run npm rebuild node`);
   return join(root, only);
-}
-
-async function filesOf(root: string, pattern: string): Promise<readonly string[]> {
-  const found: string[] = [];
-  for await (const path of glob(pattern, { cwd: root })) found.push(path);
-  return found;
 }

@@ -37,7 +37,7 @@ export interface Addition {
   /** A directory with the packages, SBOMs and npm/ of one version. */
   readonly from: string;
   readonly signer: Signer;
-  /** Where the folder will be served. Undefined: as before, or an example. */
+  /** Where the folder will be served. Defaults to the previous URL, or to an example. */
   readonly url: string | undefined;
   /** Seconds: the date of the release. */
   readonly epoch: number;
@@ -52,7 +52,7 @@ export async function addRelease(folder: string, { from, signer, url, epoch }: A
       throw new BuildError(
         `${join(folder, file)} is there with other contents. Raise the version in package.json; if it was never published, delete the files of that version`,
       );
-  // a wrong passphrase or a missing card shows here, while the folder is as it was
+  // detect a wrong passphrase or a missing smartcard before the folder is changed
   await writeFile(join(from, 'trial'), '');
   await signer.sign(join(from, 'trial'), join(from, 'trial.asc'), 'detach-sign', epoch);
 

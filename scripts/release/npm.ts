@@ -6,11 +6,11 @@ import { globSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import manifest from '../../package.json' with { type: 'json' };
-import { output } from '../packaging/command.ts';
+import { output, root } from '../packaging/command.ts';
 import { manuals, NODE, NODE_PROGRAMS, WORKERD } from '../packaging/contents.ts';
 import { copyrightFile, importedPackages } from '../packaging/notices.ts';
 import { PLATFORMS, type Platform } from '../packaging/platforms.ts';
-import { dateAll, type Entry, withStage } from '../packaging/stage.ts';
+import { type Entry, withStage } from '../packaging/stage.ts';
 
 export interface NpmPackage {
   readonly manifest: { readonly name: string; readonly version: string } & Readonly<Record<string, unknown>>;
@@ -18,7 +18,6 @@ export interface NpmPackage {
   readonly entries: readonly Entry[];
 }
 
-const root = resolve(import.meta.dirname, '../..');
 const LICENSE: Entry = { path: '/package/LICENSE', from: join(root, 'LICENSE') };
 
 /** The launcher (packaging/npm/holdfast) knows these names too. */
@@ -68,8 +67,7 @@ export async function writeTarball(npm: NpmPackage, directory: string, epoch: nu
   const own: Entry = { path: '/package/package.json', content: `${JSON.stringify(npm.manifest, null, 2)}\n` };
   const file = resolve(directory, `${npm.manifest.name}-${npm.manifest.version}.tgz`);
   await mkdir(directory, { recursive: true });
-  await withStage([own, ...npm.entries], async (stage) => {
-    await dateAll(stage, epoch);
+  await withStage([own, ...npm.entries], epoch, async (stage) => {
     // files only, as `npm pack` writes them
     const paths = [own, ...npm.entries].map(({ path }) => path.slice(1)).toSorted();
     const same = ['--format=ustar', '--owner=0', '--group=0', '--numeric-owner'];

@@ -34,11 +34,11 @@ function nodeComponent(platform: Platform) {
 
 async function libraries(dist: string, bundle: Bundle) {
   const names = await readBundled(dist, bundle);
-  // the copyright files are made from that list
-  const stray = names.find((name) => !Object.hasOwn(manifest.dependencies, name));
-  if (stray !== undefined)
+  // the copyright files are generated from the dependencies in package.json
+  const undeclared = names.find((name) => !Object.hasOwn(manifest.dependencies, name));
+  if (undeclared !== undefined)
     throw new BuildError(
-      `${stray} is bundled, but its licence would not be shipped: add it to the dependencies in package.json`,
+      `${undeclared} is bundled, but its licence would not be shipped: add it to the dependencies in package.json`,
     );
   return names.map((name) => fromNpm(name, 'library'));
 }

@@ -15,7 +15,7 @@ export class Signer implements AsyncDisposable {
   readonly fingerprint: string;
   /** Seconds: when the newest part of the key was made. No signature may be older. */
   readonly #created: number;
-  /** Of a throw-away key; undefined: the maintainer's own. */
+  /** The GnuPG home of a throw-away key; undefined for the maintainer's keyring. */
   readonly #home: string | undefined;
 
   private constructor(fingerprint: string, created: number, home: string | undefined) {

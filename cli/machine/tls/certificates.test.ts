@@ -13,7 +13,7 @@ const NOW = Date.now();
 
 let dir: string;
 let said: string[];
-const say = (text: string) => void said.push(text);
+const log = (text: string) => void said.push(text);
 beforeEach(async () => {
   dir = await mkdtemp(join(tmpdir(), 'holdfast-tls-'));
   said = [];
@@ -21,7 +21,7 @@ beforeEach(async () => {
 afterEach(() => rm(dir, { recursive: true }));
 
 describe('the coordinator’s own certificate', () => {
-  const at = (main: string) => ownCertificate(dir, { main, others: ['localhost', '2001:db8::1'] }, say);
+  const at = (main: string) => ownCertificate(dir, { main, others: ['localhost', '2001:db8::1'] }, log);
 
   test('is made once, names the machine, is no authority, and is valid by every clock', async () => {
     const first = await at('192.0.2.1');
@@ -87,7 +87,7 @@ describe('a certificate of one’s own', () => {
   async function started() {
     const first = await issue(1);
     await first.link('cert', 'key');
-    return { first, given: await GivenCertificate.read(files(), say) };
+    return { first, given: await GivenCertificate.read(files(), log) };
   }
 
   test('is renewed without a warning when its two files are replaced at different moments', async () => {
@@ -95,12 +95,12 @@ describe('a certificate of one’s own', () => {
     equal(given.hostFor('0.0.0.0'), 'ha.example.org');
     const second = await issue(2);
     await second.link('cert');
-    equal(await given.look(NOW), false);
+    equal(await given.poll(NOW), false);
     deepEqual(given.pair, first.pair);
     await second.link('key');
-    equal(await given.look(NOW), true);
+    equal(await given.poll(NOW), true);
     deepEqual(given.pair, second.pair);
-    equal(await given.look(NOW), false);
+    equal(await given.poll(NOW), false);
     match(said.join('\n'), /^uses the renewed [^\n]*$/);
   });
 
@@ -114,7 +114,7 @@ describe('a certificate of one’s own', () => {
     test(`stays in use after ${what}, with one warning`, async () => {
       const { first, given } = await started();
       await spoil();
-      for (let look = 0; look < 4; look++) equal(await given.look(NOW), false);
+      for (let poll = 0; poll < 4; poll++) equal(await given.poll(NOW), false);
       deepEqual(given.pair, first.pair);
       equal(said.length, 1);
       match(said.join(), expected);
@@ -122,7 +122,7 @@ describe('a certificate of one’s own', () => {
 
   test('is warned of once a day before it expires, and after', async () => {
     const { given } = await started();
-    for (const day of [70, 80, 80.5, 81.5, 90]) await given.look(NOW + day * DAY_MS);
+    for (const day of [70, 80, 80.5, 81.5, 90]) await given.poll(NOW + day * DAY_MS);
     deepEqual(
       said.map((line) => /expires at|has expired/.exec(line)?.[0]),
       ['expires at', 'expires at', 'has expired'],

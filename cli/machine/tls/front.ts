@@ -1,6 +1,6 @@
 /**
- * Listens in place of workerd, ends TLS, and passes the bytes on. workerd itself could change its certificate only by a restart, and could not
- * speak TLS and plain HTTP on one port, which nodes need while they move from one to the other.
+ * Terminates TLS in front of workerd. workerd needs a restart to change its certificate, and cannot serve TLS and plain
+ * HTTP on one port, which nodes need while they switch from one to the other.
  */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
@@ -16,20 +16,20 @@ import type { KeyPair, OwnCertificate } from './own-certificate.ts';
 
 /** The first byte of a TLS connection; no HTTP method begins with it. */
 const HANDSHAKE = 0x16;
-/** For the first byte, and again for the handshake. */
+/** The timeout for the first byte, and again for the handshake. */
 const OPENING_MS = 15_000;
 /** After so much silence the kernel checks whether the client still exists. */
 const KEEP_ALIVE_MS = 60_000;
-/** As workerd has it: all nodes of all clusters may connect at once. */
+/** The same as workerd's: all nodes of all clusters may connect at once. */
 const BACKLOG = 4_096;
 
 export interface FrontOptions {
   /** For clients that pin none of `pinnable`. */
   readonly pair: KeyPair;
   readonly pinnable: readonly OwnCertificate[];
-  /** Unix sockets of workerd, for what came in plain and by TLS. */
+  /** workerd's Unix sockets for plain and for TLS connections. */
   readonly behind: { readonly plain: string; readonly tls: string };
-  readonly say: (text: string) => void;
+  readonly log: (text: string) => void;
 }
 
 export class Front {
@@ -60,13 +60,13 @@ export class Front {
 
   /** @returns the port. @throws the system's error. */
   async listen(host: string, port: number): Promise<number> {
-    // workerd's word for every address
+    // `*` is workerd's wildcard address
     await once(this.#listener.listen({ ...(host === '*' ? {} : { host }), port, backlog: BACKLOG }), 'listening');
-    this.#listener.on('error', (error) => this.#options.say(`cannot accept a connection: ${textOf(error)}`));
+    this.#listener.on('error', (error) => this.#options.log(`cannot accept a connection: ${textOf(error)}`));
     return (this.#listener.address() as AddressInfo).port;
   }
 
-  /** For new connections; open ones stay. */
+  /** Changes the certificate for new connections. Open ones are unaffected. */
   use(pair: KeyPair): void {
     this.#tls.setSecureContext(pair);
   }

@@ -1,4 +1,4 @@
-/** `--cert` and `--key`: the administrator's certificate. The files are read again and again by their names, so a renewal is noticed however it is done. */
+/** The certificate of `--cert` and `--key`. The files are polled by path, so any kind of renewal is noticed. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
@@ -17,26 +17,26 @@ interface Loaded extends KeyPair {
 }
 
 const DAY_MS = 24 * 3_600_000;
-/** Expiry is warned of so long before; for a short-lived certificate, in the last quarter of its life. */
+/** How long before expiry the warning begins; for a short-lived certificate, the last quarter of its life. */
 const WARN_BEFORE_MS = 14 * DAY_MS;
 
 export class GivenCertificate {
   readonly #files: CertificateFiles;
-  readonly #say: (text: string) => void;
+  readonly #log: (text: string) => void;
   #loaded: Loaded;
-  /** Why the files could not be used at the last look, and whether that was said. */
-  #trouble: { readonly text: string; readonly isSaid: boolean } | undefined;
+  /** The error of the last poll, and whether it was logged. */
+  #failure: { readonly text: string; readonly isLogged: boolean } | undefined;
   #warned: { readonly text: string; readonly at: number } | undefined;
 
-  private constructor(files: CertificateFiles, loaded: Loaded, say: (text: string) => void) {
+  private constructor(files: CertificateFiles, loaded: Loaded, log: (text: string) => void) {
     this.#files = files;
     this.#loaded = loaded;
-    this.#say = say;
+    this.#log = log;
   }
 
   /** @throws {CertificateError} */
-  static async read(files: CertificateFiles, say: (text: string) => void): Promise<GivenCertificate> {
-    const given = new GivenCertificate(files, checked(files, await readPair(files)), say);
+  static async read(files: CertificateFiles, log: (text: string) => void): Promise<GivenCertificate> {
+    const given = new GivenCertificate(files, checked(files, await readPair(files)), log);
     given.#warnOfDates(Date.now());
     return given;
   }
@@ -48,7 +48,7 @@ export class GivenCertificate {
 
   /**
    * @param listen the host of `--listen`.
-   * @returns the name in it that clients can use best, as in a URL. A wildcard if it has no better one; `*` if it has none.
+   * @returns the certificate's most usable name, as in a URL; a wildcard if it has no better one, `*` if it has none.
    */
   hostFor(listen: string): string {
     const rank = (host: string) => {
@@ -59,19 +59,19 @@ export class GivenCertificate {
     return hostsIn(this.#loaded.leaf).toSorted((a, b) => rank(a) - rank(b))[0] ?? '*';
   }
 
-  /** Reads the files again. If they cannot be used, the pair stays. @returns whether there is another pair now. */
-  async look(now: number): Promise<boolean> {
+  /** Rereads the files, keeping the current pair if they are unusable. @returns whether the pair changed. */
+  async poll(now: number): Promise<boolean> {
     const before = this.#loaded;
     try {
       await this.#reload(now);
-      this.#trouble = undefined;
+      this.#failure = undefined;
     } catch (error) {
       if (!(error instanceof CertificateError)) throw error;
-      // the first look may fall between the replacement of one file and of the other
-      const lasts = this.#trouble?.text === error.message;
-      if (lasts && this.#trouble?.isSaid === false)
-        this.#say(`warning: ${error.message}; it goes on with the certificate that is valid until ${endOf(before)}`);
-      this.#trouble = { text: error.message, isSaid: lasts };
+      // warn only at the second failure: one poll may fall between the replacements of the two files
+      const lasts = this.#failure?.text === error.message;
+      if (lasts && this.#failure?.isLogged === false)
+        this.#log(`warning: ${error.message}; it goes on with the certificate that is valid until ${endOf(before)}`);
+      this.#failure = { text: error.message, isLogged: lasts };
     }
     this.#warnOfDates(now);
     return this.#loaded !== before;
@@ -85,23 +85,23 @@ export class GivenCertificate {
     if (invalid !== undefined && invalidity(this.#loaded, now) === undefined)
       throw new CertificateError(`${this.#files.cert} ${invalid}`);
     this.#loaded = next;
-    this.#say(`uses the renewed ${this.#files.cert}, valid until ${endOf(next)}`);
+    this.#log(`uses the renewed ${this.#files.cert}, valid until ${endOf(next)}`);
   }
 
-  /** Once a day. */
+  /** Warns at most once a day. */
   #warnOfDates(now: number): void {
     const { validFromDate: from, validToDate: to } = this.#loaded.leaf;
     const endsSoon = to.getTime() - now < Math.min(WARN_BEFORE_MS, (to.getTime() - from.getTime()) / 4);
     const text = invalidity(this.#loaded, now) ?? (endsSoon ? `expires at ${endOf(this.#loaded)}` : undefined);
     if (text === undefined || (this.#warned?.text === text && now - this.#warned.at < DAY_MS)) return;
     this.#warned = { text, at: now };
-    this.#say(
+    this.#log(
       `warning: the certificate of ${this.#files.cert} ${text}: renew it; without a valid one nodes cannot connect, and nothing fails over`,
     );
   }
 }
 
-/** Clients look at the common name only if there is no other. */
+/** Clients use the common name only if there is no alternative name. */
 function hostsIn({ subjectAltName = '', subject = '' }: X509Certificate): string[] {
   const named = [...subjectAltName.matchAll(/(?:^|, )(?:DNS|IP Address):([\w.:*-]+)(?=,|$)/g)];
   const found = named.length > 0 ? named : [...subject.matchAll(/^CN=([\w.*-]+)$/gm)];

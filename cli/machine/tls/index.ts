@@ -1,5 +1,6 @@
-/** `serve --tls`: chooses the certificate, opens the port, and takes up renewals. */
+/** `serve --tls`: chooses the certificate, opens the port, and applies renewals. */
 import { hostname } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { textOf } from '../../../node-agent/system/index.ts';
 import { bare, hostsOf } from '../own-addresses.ts';
 import { Front, type FrontOptions } from './front.ts';
@@ -9,14 +10,14 @@ import { ownCertificate, pinnableCertificates } from './own-certificate.ts';
 export { type CertificateFiles, GivenCertificate } from './given-certificate.ts';
 export { CertificateError } from './own-certificate.ts';
 
-const LOOK_EVERY_MS = 2_000;
+const POLL_INTERVAL_MS = 2_000;
 
-interface TlsOptions extends Pick<FrontOptions, 'behind' | 'say'> {
+interface TlsOptions extends Pick<FrontOptions, 'behind' | 'log'> {
   /** The data directory, locked. */
   readonly dir: string;
   /** As in `--listen`. */
   readonly host: string;
-  /** Undefined: the coordinator's own. */
+  /** Undefined for the self-signed certificate. */
   readonly given: GivenCertificate | undefined;
   /** Closes the port. */
   readonly signal: AbortSignal;
@@ -24,26 +25,25 @@ interface TlsOptions extends Pick<FrontOptions, 'behind' | 'say'> {
 
 /** @returns the front, which does not listen yet, and the pin if the certificate is the coordinator's own. @throws {CertificateError} */
 export async function prepareTls(options: TlsOptions): Promise<{ front: Front; pin: string | undefined }> {
-  const { dir, host, given, behind, say, signal } = options;
+  const { dir, host, given, behind, log, signal } = options;
   const [main = 'localhost', ...more] = hostsOf(host).map(bare);
   const others = [...more, hostname(), 'localhost', '127.0.0.1', '::1'];
   const { pin, ...pair } =
-    given === undefined ? await ownCertificate(dir, { main, others }, say) : { ...given.pair, pin: undefined };
+    given === undefined ? await ownCertificate(dir, { main, others }, log) : { ...given.pair, pin: undefined };
   const pinnable = (await pinnableCertificates(dir)).filter((one) => one.pin !== pin);
-  const front = new Front({ pair, pinnable, behind, say });
+  const front = new Front({ pair, pinnable, behind, log });
   signal.addEventListener('abort', () => front.close());
-  if (given !== undefined) watch(given, front, say);
+  if (given !== undefined) void applyRenewals(given, front, log);
   return { front, pin };
 }
 
-function watch(given: GivenCertificate, front: Front, say: (text: string) => void): void {
-  const look = async () => {
+async function applyRenewals(given: GivenCertificate, front: Front, log: (text: string) => void): Promise<never> {
+  for (;;) {
+    await sleep(POLL_INTERVAL_MS, undefined, { ref: false });
     try {
-      if (await given.look(Date.now())) front.use(given.pair);
+      if (await given.poll(Date.now())) front.use(given.pair);
     } catch (error) {
-      say(`warning: the renewed certificate is not in use: ${textOf(error)}`);
+      log(`warning: the renewed certificate is not in use: ${textOf(error)}`);
     }
-    watch(given, front, say);
-  };
-  setTimeout(() => void look(), LOOK_EVERY_MS).unref();
+  }
 }

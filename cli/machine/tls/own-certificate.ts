@@ -33,8 +33,8 @@ const CURVE = 'prime256v1';
 const pemOf = (key: KeyObject) => key.export({ type: 'pkcs8', format: 'pem' }).toString();
 const own = (key: KeyObject, cert: string) => ({ key: pemOf(key), cert, pin: pinOfKey(createPublicKey(key)) });
 
-/** Makes what is missing. Call it with the lock of the directory. @throws {CertificateError} */
-export async function ownCertificate(dir: string, hosts: Hosts, say: (text: string) => void): Promise<OwnCertificate> {
+/** Creates the key and certificate if needed. The caller holds the directory's lock. @throws {CertificateError} */
+export async function ownCertificate(dir: string, hosts: Hosts, log: (text: string) => void): Promise<OwnCertificate> {
   const [keyFile, certFile] = [join(dir, 'tls.key'), join(dir, 'tls.crt')];
   const stored = await readIfThere(certFile);
   let key = await readKey(keyFile);
@@ -42,12 +42,12 @@ export async function ownCertificate(dir: string, hosts: Hosts, say: (text: stri
     key = generateKeyPairSync('ec', { namedCurve: CURVE }).privateKey;
     await writeFileDurably(keyFile, pemOf(key), 0o600);
     if (stored !== undefined)
-      say(`made a new ${keyFile}: nodes pin the one before until \`holdfast node set-url\` gives them the new URL`);
+      log(`made a new ${keyFile}: nodes pin the one before until \`holdfast node set-url\` gives them the new URL`);
   }
   if (stored !== undefined && fits(stored, key, hosts.main)) return own(key, stored);
   const cert = selfSigned(key, [...new Set([hosts.main, ...hosts.others])]);
   await writeFileDurably(certFile, cert, 0o644);
-  if (stored !== undefined) say(`issued ${certFile} again, for ${hosts.main}: copy it again to where it is trusted`);
+  if (stored !== undefined) log(`issued ${certFile} again, for ${hosts.main}: copy it again to where it is trusted`);
   return own(key, cert);
 }
 

@@ -39,7 +39,7 @@ const ALWAYS: Validity = { from: new Date(0), to: new Date('9999-12-31T23:59:59Z
 /**
  * @param key a private key on P-256.
  * @param hosts names, and addresses without brackets.
- * @returns the certificate in PEM. It is no authority: who trusts it trusts this server alone.
+ * @returns the certificate in PEM. It is not a CA, so trusting it trusts only this server.
  */
 export function selfSigned(key: KeyObject, hosts: readonly string[], { from, to }: Validity = ALWAYS): string {
   // Browsers refuse two certificates with the same issuer and serial number. The first byte keeps the number positive.
