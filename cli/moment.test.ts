@@ -58,7 +58,7 @@ const REFUSED = {
   '+99999999999w': /too far ahead/,
 };
 
-test('what means no moment, or two, is refused with its reason', () => {
+test('an invalid or ambiguous time is refused with the reason', () => {
   for (const [text, why] of Object.entries(REFUSED)) throws(() => atOption(text, clock()), why, text);
   throws(() => atOption('04:00', clock('CET-1CEST')), /time zone is unknown/);
 });

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { ran } from './testing/terminal.ts';
 
-describe('what is not understood is refused with exit code 64', () => {
+describe('an invalid command line is refused with exit code 64', () => {
   const cases: [string, RegExp][] = [
     ['status --jsno', /unknown option '--jsno'\n\(Did you mean --json\?\)\nNext: holdfast status --help/],
     ['agent --rest=none', /unknown option '--rest=none'\n\(Did you mean --reset\?\)/],
@@ -56,7 +56,7 @@ describe('what is not understood is refused with exit code 64', () => {
 });
 
 for (const line of ['local status']) {
-  it(`${line} is honestly not in this version`, async () => {
+  it(`${line} is reported as not available in this version`, async () => {
     const { exit, err } = await ran(line.split(' '));
     assert.match(err, /is not in this version/);
     assert.equal(exit, 64);
@@ -128,7 +128,7 @@ it('confirm-dead without its risk explains the risk, with exit code 107', async 
   assert.equal((await ran(['confirm-dead', 'alice', '--accept-risk=yes'])).exit, 107);
 });
 
-it('a saved context is private, names the token by its file, and is extended by what is given', async () => {
+it('a saved context is private, refers to the token file, and is extended by later options', async () => {
   const home = await mkdtemp(join(tmpdir(), 'holdfast-context-'));
   try {
     const env = { XDG_CONFIG_HOME: home };

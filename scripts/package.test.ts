@@ -24,10 +24,10 @@ import { command, isInstalled } from './packaging/testing/root.ts';
 
 const root = resolve(import.meta.dirname, '..');
 const dist = join(root, 'dist');
-/** In the future: dpkg-deb by itself only takes back what is newer than the date it is given. */
+/** A future date, because dpkg-deb itself only clamps newer dates. */
 const epoch = 4_000_000_000;
 
-/** Compression that takes no time: what is in the packages is the same. */
+/** The fastest compression level, which does not affect the contents. */
 const QUICK = 1;
 
 /** As dpkg-deb -c shows them, directories left out. */
@@ -126,7 +126,7 @@ describe('the packages', {
     deepEqual(filesOf(contents(coordinator)).toSorted(), COORDINATOR_FILES.trim().split('\n').toSorted());
   });
 
-  test('bring what their texts point at: every link of README and of the documents leads to a file beside them', () => {
+  test('contain the target of every link in the README and the documents', () => {
     const root = '/usr/share/doc/holdfast/README.md';
     const seen = new Set([root]);
     for (const file of seen)
@@ -148,7 +148,7 @@ describe('the packages', {
       }
   });
 
-  test('say what they are and what they need', async () => {
+  test('declare their identity and dependencies', async () => {
     const { version, architecture } = await currentRelease();
     const field = (deb: string, name: string) => outputOf('dpkg-deb', '-f', deb, name).trim();
     equal(field(node, 'Version'), version);
@@ -193,11 +193,11 @@ describe('the packages', {
     deepEqual([...new Set(dates)], [epoch * 1_000]);
   });
 
-  test('have programs that run where they are, and know each other’s place', async () => {
+  test('have programs that run in place and find each other', async () => {
     const { version } = await currentRelease();
     equal(outputOf(join(tree, 'usr/bin/holdfast'), '--version').trim(), version.replaceAll('~', '-'));
     match(outputOf(join(tree, 'usr/lib/holdfast/holdfast-guard'), '--version'), /^holdfast-guard /);
-    // too open a directory is refused before anything is started, and after its parts have been found
+    // the directory's mode is checked after the programs are found, and before any is started
     const data = join(work, 'data');
     mkdirSync(data, { mode: 0o755 });
     const served = command(join(tree, 'usr/bin/holdfast'), ['serve', '--listen', '127.0.0.1:0', '--data', data]);
@@ -227,7 +227,7 @@ describe('the packages', {
 
   test('zsh finds its completion by the first line', () => match(read(COMPLETIONS.zsh), /^#compdef holdfast\n/));
 
-  test('the manual has every command, every exit code and no place left to fill in', () => {
+  test('the manual has every command and exit code, and no unfilled placeholder', () => {
     const page = gunzipSync(readFileSync(join(tree, 'usr/share/man/man8/holdfast.8.gz'))).toString();
     doesNotMatch(page, /@[A-Z]+@/);
     const sections = [...page.matchAll(/^\.SS (.*)$/gm)].map(([, path = '']) => path.replaceAll('\\-', '-'));
@@ -240,7 +240,7 @@ describe('the packages', {
   });
 
   for (const page of ['holdfast.8', 'holdfast-guard.8', 'holdfast-coordinator.8'])
-    test(`groff has nothing to say against ${page}`, {
+    test(`groff accepts ${page} without warnings`, {
       skip: isInstalled('groff') ? false : 'groff is not installed',
     }, () => {
       const file = join(work, page);

@@ -101,7 +101,7 @@ test('a release without a key is refused before anything is written', () => {
   ok(!existsSync(out));
 });
 
-test('a program that would not start on Debian 12 is told from one that would', () => {
+test('a program that would not start on Debian 12 is detected', () => {
   const arm64 = platformNamed('arm64');
   const fit: Elf = {
     path: 'program',

@@ -4,11 +4,11 @@ import { it } from 'node:test';
 import { RESOURCE_KINDS } from '../schemas/resources/index.ts';
 import { jsonSchemaPath, jsonSchemaText } from './write-json-schema.ts';
 
-it('the committed JSON Schema is the one that the schemas give; `npm run schema` writes it anew', () => {
+it('the committed JSON Schema is up to date; `npm run schema` regenerates it', () => {
   assert.equal(readFileSync(jsonSchemaPath, 'utf8'), jsonSchemaText());
 });
 
-it('an editor is told that a resource is exactly one thing and that unknown keys are mistakes', () => {
+it('the JSON Schema requires exactly one type per resource, and rejects unknown keys', () => {
   const schema = JSON.parse(jsonSchemaText());
   const resource = schema.properties.groups.additionalProperties.properties.resources.items;
   assert.deepEqual(

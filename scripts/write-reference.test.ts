@@ -8,17 +8,17 @@ import { endingTables, endingTablesInDocs } from './ending-table.ts';
 import { referenceDirectory, referencePages } from './write-reference.ts';
 
 for (const [name, text] of Object.entries(referencePages))
-  it(`the committed ${name} is the one that the product gives; \`npm run schema\` writes it anew`, () => {
+  it(`the committed ${name} is up to date; \`npm run schema\` regenerates it`, () => {
     assert.equal(readFileSync(join(referenceDirectory, name), 'utf8'), text());
   });
 
-it('docs/safety.md says of each type of resource what the type says; `npm run schema` writes it anew', () => {
+it('the resource tables of docs/safety.md are up to date; `npm run schema` regenerates them', () => {
   assert.equal(endingTablesInDocs(), endingTables());
 });
 
 describe('the configuration reference', () => {
   const keys = configurationKeys();
-  /** Kinds of resource, and what a check or a need looks at: one of them must be there, and none of them has a default. */
+  /** Resource types and probe types: one of them is required, and none has a default. */
   const kinds =
     /^groups\.NAME\.(?:resources\[\]\.(?:vip|mount|service|ocf|drbd|promote|check(?:\.(?:http|tcp|script))?)|needs\[\]\.(?:service|http|tcp|ping|interface|script))$/;
   const isMapping = ({ shape }: { shape: string }) => shape === 'mapping with the keys below';
@@ -30,7 +30,7 @@ describe('the configuration reference', () => {
     );
   });
 
-  it('says of every key that may be left out what holds then (`Left out: …` or a default in schemas/document/config.ts)', () => {
+  it('gives the default of every optional key (`Left out: …` or a default in schemas/document/config.ts)', () => {
     const silent = keys.filter((key) => !key.required && key.otherwise === undefined);
     assert.deepEqual(
       silent.filter((key) => !kinds.test(key.path) && !isMapping(key)).map(({ path }) => path),

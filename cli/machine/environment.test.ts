@@ -28,7 +28,7 @@ describe('environment variables from files and tools', () => {
       equal(stub.asked.at(-1)?.path, '/v1/clusters/shop/config/history');
     });
 
-  test('a wrong one is named', async () => {
+  test('an invalid variable is named in the error', async () => {
     const { err } = await ran(['config', 'history'], { env: { ...stub.env, HOLDFAST_URL: 'http://[' } });
     match(err, /HOLDFAST_URL: “http:\/\/\[” is not a URL/);
     const { err: token } = await ran(['config', 'history'], { env: { ...stub.env, HOLDFAST_TOKEN: 'a b' } });
@@ -50,12 +50,12 @@ describe('where the coordinator listens', () => {
   const place =
     /HOLDFAST_LISTEN in \/etc\/default\/holdfast-coordinator is .*\nNext: write it there as HOLDFAST_LISTEN=127.0.0.1:8443, without `export`/;
   const serve = (listen: string, env = {}) => ran(['serve', '--listen', listen, '--data', '/nonexistent'], { env });
-  test('a line that systemd leaves out is told with its file', async () => {
+  test('a line that systemd ignores is reported with its file', async () => {
     const { exit, err } = await serve('');
     match(err, place);
     equal(exit, 64);
   });
-  test('so is a value of that file that is no address', async () => {
+  test('an invalid address is reported with its file', async () => {
     const { err } = await serve('8443', { HOLDFAST_LISTEN: '8443' });
     match(err, place);
     match(err, /is “8443”, not ADDRESS:PORT/);
@@ -66,13 +66,13 @@ for (const given of ['https://ha.example.org', '"https://ha.example.org"', '"htt
   test(`HOLDFAST_STANDBY_OF=${given}`, () =>
     equal(standbyIn({ HOLDFAST_STANDBY_OF: given }), 'https://ha.example.org'));
 
-test('an agent started by its unit with a wrong option says where that stands', async () => {
+test('an agent whose unit passes a wrong option names the file that sets it', async () => {
   const { exit, err } = await ran(['agent', '--rest=none'], { env: { HOLDFAST_AGENT_OPTIONS: '--rest=none' } });
   match(err, /HOLDFAST_AGENT_OPTIONS in \/etc\/default\/holdfast is “--rest=none”/);
   equal(exit, 64);
 });
 
-describe('arguments out of a chat or a web page', () => {
+describe('arguments pasted from a chat or a web page', () => {
   const commands: readonly (readonly [typed: string, meant: readonly string[]])[] = [
     ['move db –wait 5m', ['move', 'db', '--wait', '5m']],
     ['events –f —since 2h', ['events', '-f', '--since', '2h']],
@@ -84,7 +84,7 @@ describe('arguments out of a chat or a web page', () => {
   ];
   for (const [typed, meant] of commands) test(typed, () => deepEqual(asTyped(typed.split(' ')), meant));
 
-  test('are what a command is given', async () => {
+  test('are normalised before the command receives them', async () => {
     const { exit, err } = await ran(['config', 'history', '–json'], { env: stub.env });
     equal(exit, 0, err);
   });
@@ -120,7 +120,7 @@ describe('whether the coordinator speaks TLS', () => {
     throws(() => tlsChoice({ cert: 'c.pem' }, {}), /go together/);
   });
 
-  test('the fingerprint of a standby’s coordinator is no comment', () => {
+  test('the pin in the URL of a standby’s primary is not treated as a comment', () => {
     equal(standbyIn({ HOLDFAST_STANDBY_OF: 'https://a/#sha256=00 # the first' }), 'https://a/#sha256=00');
   });
 });

@@ -20,7 +20,7 @@ for (const [text, expected] of [
   ['0.0.0.0', { port: PEER_PORT }],
   ['[::]:7481', { port: 7481 }],
 ] as const)
-  it(`${text} is taken`, () => assert.deepEqual(lanAddress(text, here), expected));
+  it(`${text} is accepted`, () => assert.deepEqual(lanAddress(text, here), expected));
 
 for (const [text, why] of [
   ['192.0.2.9', /is no address of this machine/],
@@ -47,7 +47,7 @@ for (const [text, why] of [
     );
   });
 
-it('join keeps it in node.json and says what a firewall has to let through; a second join changes nothing, and says so', async () => {
+it('join saves the address in node.json and names the firewall rule; a second join reports no change', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'holdfast-join-test-'));
   const stub = await stubCoordinator((question, { body }) =>
     question.endsWith('/enrol')

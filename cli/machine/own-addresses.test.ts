@@ -13,7 +13,7 @@ const has = (...addresses: string[]) =>
       }) as NetworkInterfaceInfo,
   );
 
-test('a server on every address is named by the one of the default route, and by no loopback or link-local one', () => {
+test('a wildcard listener is named by the address of the default route, never by a loopback or link-local one', () => {
   const interfaces = {
     lo: has('127.0.0.1'),
     docker0: has('172.17.0.1'),

@@ -6,7 +6,7 @@ import { publicPeerKey } from './key.ts';
 import { reachableAt } from './socket.ts';
 import { Host, NO_EXCLUSIONS } from './testing/hosts.ts';
 
-describe('where a node is found', () => {
+describe('the endpoint of a node', () => {
   type Info = NonNullable<ReturnType<typeof networkInterfaces>[string]>[number];
   const four = (address: string, internal = false): Info => ({
     address,
@@ -31,30 +31,30 @@ describe('where a node is found', () => {
     eth1: [four('10.0.0.5'), four('169.254.3.4'), six('fd00::100'), six('fd00::5'), six('febf::1')],
   };
 
-  it('are its addresses, IPv4 first, without those that only this host or this link knows', () => {
+  it('lists its addresses, IPv4 first, without loopback and link-local ones', () => {
     assert.deepEqual(reachableAt(interfaces, NO_EXCLUSIONS), [
       ...['192.0.2.5', '192.0.2.100', '10.0.0.5'],
       ...['2001:db8::5', 'fd00::100', 'fd00::5'],
     ]);
   });
 
-  it('without virtual addresses, however those are written', () => {
+  it('excludes virtual addresses in any spelling', () => {
     assert.deepEqual(reachableAt(interfaces, new Set(['192.0.2.100', 'FD00:0::0100'])), [
       ...['192.0.2.5', '10.0.0.5'],
       ...['2001:db8::5', 'fd00::5'],
     ]);
   });
 
-  it('of the family that it listens on', () => {
+  it('has only addresses of the socket’s family', () => {
     assert.deepEqual(reachableAt(interfaces, NO_EXCLUSIONS, 'IPv6'), ['2001:db8::5', 'fd00::100', 'fd00::5']);
   });
 
-  it('no more than are told', () => {
+  it('has no more addresses than the protocol allows', () => {
     const many = { eth0: Array.from({ length: 20 }, (_, n) => four(`10.0.0.${n + 1}`)) };
     assert.equal(reachableAt(many, NO_EXCLUSIONS).length, 8);
   });
 
-  it('is the one that it was told to listen on, or those of this host', async () => {
+  it('is the configured listen address, or else the addresses of the host', async () => {
     const told = await Host.start('alice');
     assert.deepEqual(told.peer.addresses, ['127.0.0.1']);
     assert.equal(told.peer.key, publicPeerKey(told.key));

@@ -7,8 +7,8 @@ import { encode } from './message.ts';
 import type { Peers } from './socket.ts';
 import { cluster, lease, leaseMs, newKey, pair, pairKeyOf, socketAt, Wire } from './testing/hosts.ts';
 
-describe('what is not authentic', () => {
-  it('is dropped: the key is another', async () => {
+describe('an unauthenticated datagram', () => {
+  it('is dropped if it uses the wrong key', async () => {
     const [alice, bob] = await pair();
     bob.peers.setPeers([{ ...alice.peer, key: publicPeerKey(newKey()) }]);
     alice.asksFor('bob');
@@ -18,7 +18,7 @@ describe('what is not authentic', () => {
     assert.match(bob.lines.join(), /dropped what 127\.0\.0\.1 sent .*not authenticated by the key of the peer/);
   });
 
-  it('is dropped without an answer: cut, bent, too long, from strangers, in the name of another', async () => {
+  it('gets no answer if it is truncated, altered, too long, from an unknown node or spoofed', async () => {
     const [alice, bob, carol] = await cluster('alice', 'bob', 'carol');
     assert.ok(alice && bob && carol);
     const wire = await Wire.between(alice, bob);
@@ -44,7 +44,7 @@ describe('what is not authentic', () => {
       [Buffer.alloc(0), 'malformed'],
       [bent, 'forged'],
       [Buffer.concat([good, Buffer.alloc(MAX_PEER_MESSAGE_BYTES)]), 'too-long'],
-      // carol is no peer of bob's now; alice's key does not speak for her
+      // carol is no longer bob's peer, and alice's key does not authenticate her
       [encode(body, pairKeyOf(carol, bob)), 'unknown-sender'],
       [encode({ ...body, from: 'alice' }, pairKeyOf(carol, bob)), 'forged'],
       [encode({ ...body, from: 'alice', to: 'carol' }, pairKeyOf(alice, bob)), 'misdirected'],
@@ -64,7 +64,7 @@ describe('what is not authentic', () => {
     assert.equal(bob.asks.length - asks, 1);
   });
 
-  it('is said once a minute for each reason, with how often it was', async () => {
+  it('is logged once a minute for each reason, with a count', async () => {
     const [alice, bob] = await pair();
     const stranger = await socketAt();
     const say = async (text: string, count: number) => {
@@ -85,7 +85,7 @@ describe('what is not authentic', () => {
     await alice.speaksWith('bob');
   });
 
-  it('cannot crowd out what is: ten thousand datagrams, and the answer comes', async () => {
+  it('cannot crowd out authentic ones: the answer arrives despite ten thousand datagrams', async () => {
     const [alice, bob] = await pair();
     const wire = await Wire.between(alice, bob);
     await alice.speaksWith('bob');
@@ -129,7 +129,7 @@ describe('what is not authentic', () => {
     await alice.speaksWith('bob');
   });
 
-  it('is a peer whose public key everybody could compute with; the others are heard', async () => {
+  it('includes those of a peer with a low-order public key; other peers are unaffected', async () => {
     const [alice, bob, carol] = await cluster('alice', 'bob', 'carol');
     assert.ok(alice && bob && carol);
     bob.peers.setPeers([{ ...alice.peer, key: 'A'.repeat(43) }, carol.peer]);

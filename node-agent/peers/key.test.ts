@@ -20,15 +20,15 @@ beforeEach(async () => {
 });
 after(() => rm(directory, { recursive: true }));
 
-describe('the key that a node is known by among its peers', () => {
-  it('is made at the first use, on disk for its owner alone, and the same ever after', async () => {
+describe('the peer key', () => {
+  it('is created at first use, readable only by its owner, and never changes', async () => {
     const made = await loadPeerKey(stateDir);
     assert.equal((await stat(path)).mode & 0o777, 0o600);
     assert.equal(createPrivateKey(await readFile(path, 'utf8')).asymmetricKeyType, 'x25519');
     assert.ok(made.equals(await loadPeerKey(stateDir)));
   });
 
-  it('has a public half of the form that the coordinator passes on', async () => {
+  it('has a public half in the format that the coordinator distributes', async () => {
     const text = publicPeerKey(await loadPeerKey(stateDir));
     assert.equal(Buffer.from(text, 'base64url').length, 32);
     assert.ok(peerEndpointSchema.shape.key.safeParse(text).success);
@@ -52,7 +52,7 @@ describe('the key that a node is known by among its peers', () => {
     'cut short': '-----BEGIN PRIVATE KEY-----\n',
     'of another kind': generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' }),
   }))
-    it(`that is ${what} is not replaced without a word`, async () => {
+    it(`that is ${what} is not silently replaced`, async () => {
       await writeFile(path, text, { mode: 0o600 });
       await assert.rejects(loadPeerKey(stateDir), /peer\.key is not an X25519 private key; remove it/);
       assert.equal(await readFile(path, 'utf8'), text);

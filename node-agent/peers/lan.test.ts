@@ -10,7 +10,7 @@ import { until } from '../system/testing/system.ts';
 import { loadPeerKey } from './key.ts';
 import { Lan } from './lan.ts';
 
-test('a port that is taken is tried again, said once; until it is free the node is found nowhere', async (t) => {
+test('a busy port is retried and logged once; until it is free the node has no endpoint', async (t) => {
   const stateDir = mkdtempSync(join(tmpdir(), 'hf-lan-'));
   t.after(() => rmSync(stateDir, { recursive: true, force: true }));
   const taker = createSocket('udp4').bind(0, '127.0.0.1');

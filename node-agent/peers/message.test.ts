@@ -23,7 +23,7 @@ const keyOf = (node: string): KeyObject => {
 /** The key that `node` has in common with `other`, as `node` computes it. */
 const shared = (node: string, other: string, cluster = 'shop'): KeyObject =>
   pairKey({ key: keyOf(node), cluster, node }, { key: publicPeerKey(keyOf(other)), node: other });
-/** What bob, who knows alice and carol, makes of a datagram. */
+/** Decodes a datagram as bob, whose peers are alice and carol. */
 const bobReads = (datagram: Buffer) =>
   decode(datagram, 'bob', (sender) => (['alice', 'carol'].includes(sender) ? shared('bob', sender) : undefined));
 
@@ -66,7 +66,7 @@ describe('the key of a pair', () => {
     'p, which is zero': `ed${'ff'.repeat(30)}7f`,
     'of 31 bytes': '42'.repeat(31),
   }))
-    it(`is not made with a public key that is ${what}`, () => {
+    it(`is not derived from a public key that is ${what}`, () => {
       const key = Buffer.from(hex, 'hex').toString('base64url');
       assert.throws(
         () => pairKey({ key: keyOf('alice'), cluster: 'shop', node: 'alice' }, { key, node: 'bob' }),
@@ -80,7 +80,7 @@ describe('the key of a pair', () => {
 });
 
 describe('a datagram', () => {
-  it('comes out as the message that went in', () => {
+  it('decodes to the message that was encoded', () => {
     assert.deepEqual(bobReads(fromAlice()), { message: ask });
   });
 
@@ -93,14 +93,14 @@ describe('a datagram', () => {
     }
   });
 
-  it('is refused when it was cut, at any length, or has something after it', () => {
+  it('is refused when it is truncated at any length, or has trailing bytes', () => {
     const datagram = fromAlice();
     for (let length = 0; length < datagram.length; length++)
       assert.ok('problem' in bobReads(datagram.subarray(0, length)), `${length} bytes`);
     assert.deepEqual(bobReads(Buffer.concat([datagram, Buffer.from(' ')])), { problem: 'forged' });
   });
 
-  it('is refused, and not looked at, when it is longer than allowed', () => {
+  it('is refused unparsed when it is too long', () => {
     const long = signed(JSON.stringify({ ...ask, id: 'x'.repeat(MAX_PEER_MESSAGE_BYTES) }));
     assert.deepEqual(bobReads(long), { problem: 'too-long' });
     assert.throws(() => fromAlice({ ...ask, id: 'x'.repeat(MAX_PEER_MESSAGE_BYTES) }), RangeError);
@@ -154,7 +154,7 @@ describe('the longest messages that the schema allows', () => {
   };
   const key = shared('alice', 'bob');
 
-  /** As agents send it that know of abstentions. */
+  /** As sent by agents that support abstentions. */
   const asked = leases.slice(0, LEASES_PER_ASK);
   const newAsk: PeerAsk = { ...longAsk, leases: asked, abstain: MAX_SPAN_MS, free: MAX_SPAN_MS };
   const newAnswer: PeerAnswer = { ...longAnswer, promised: asked, abstained: MAX_SPAN_MS, hears: true };
@@ -169,7 +169,7 @@ describe('the longest messages that the schema allows', () => {
       assert.ok(!peerMessageSchema.safeParse({ ...longAsk, [field]: `${longAsk[field]}x` }).success, field);
   });
 
-  it('an answer is shorter than the question, whatever it says', () => {
+  it('every answer is shorter than its request', () => {
     assert.ok(encode(newAnswer, key).length <= encode(newAsk, key).length);
     const first = longAsk.leases.slice(0, 4);
     for (const said of [

@@ -6,8 +6,8 @@ import { encode } from './message.ts';
 import { MAX_INCARNATIONS, SESSION_MS } from './sessions.ts';
 import { cluster, Host, lease, leaseMs, pair, pairKeyOf, readBy, socketAt, Wire } from './testing/hosts.ts';
 
-describe('what is not new', () => {
-  /** Alice and bob, the wire between them, and a question of alice's that bob has promised. */
+describe('replay protection', () => {
+  /** Alice and bob, the wire between them, and a request of alice's that bob has answered with a promise. */
   async function recorded() {
     const [alice, bob] = await pair();
     const wire = await Wire.between(alice, bob);
@@ -18,7 +18,7 @@ describe('what is not new', () => {
     return { alice, bob, wire, session, ask, answer };
   }
 
-  it('a question repeated in the same session is dropped, without an answer', async () => {
+  it('a request replayed in the same session is dropped without an answer', async () => {
     const { alice, bob, wire, ask } = await recorded();
     const asks = bob.asks.length;
     const passed = wire.passed.length;
@@ -45,13 +45,13 @@ describe('what is not new', () => {
     assert.notEqual(told.session, session);
     assert.deepEqual(again.asks, []);
     assert.equal(again.peers.lastHeard('alice'), undefined, 'a recording is no sign of life');
-    // alice waits for nothing of the kind, and is not led astray by it
+    // alice has no such request pending, and ignores the answer
     await alice.dropped('spare');
     await alice.speaksWith('bob');
     assert.equal(again.asks.length, 1);
   });
 
-  it('a question that arrives after a much later one is dropped', async () => {
+  it('a request that arrives after a much later one is dropped', async () => {
     const { alice, bob, wire } = await recorded();
     const held: Buffer[] = [];
     wire.passes = (datagram) => held.push(datagram) === 0;
@@ -67,7 +67,7 @@ describe('what is not new', () => {
     assert.ok(bob.asks.every(({ id }) => id !== late));
   });
 
-  it('a question that was held back for long promises nothing', async () => {
+  it('a long-delayed request gets no promise', async () => {
     const { alice, bob, wire } = await recorded();
     const held: Buffer[] = [];
     wire.passes = (datagram) => held.push(datagram) === 0;
@@ -84,7 +84,7 @@ describe('what is not new', () => {
     assert.ok(bob.asks.every(({ id }) => id !== late));
   });
 
-  it('an answer repeated, or to a question that is too old, is not delivered', async () => {
+  it('a replayed answer, or an answer to an expired request, is not delivered', async () => {
     const { alice, wire, answer } = await recorded();
     const count = alice.answers.length;
     wire.say(answer, alice.peer);
@@ -95,7 +95,7 @@ describe('what is not new', () => {
     assert.equal(alice.answers.length, count);
   });
 
-  it('an answer to a question that was put to another peer is not delivered', async () => {
+  it('an answer from a peer that was not asked is not delivered', async () => {
     const [alice, bob, carol] = await cluster('alice', 'bob', 'carol');
     assert.ok(alice && bob && carol);
     bob.onAsk = () => undefined;
@@ -117,7 +117,7 @@ describe('what is not new', () => {
     assert.deepEqual(alice.answers, []);
   });
 
-  it('what was recorded of a peer is worth nothing when it was removed and came back', async () => {
+  it('recordings of a peer stay invalid after it is removed and rejoins', async () => {
     const { alice, bob, wire, ask } = await recorded();
     const asks = bob.asks.length;
     bob.peers.setPeers([]);
@@ -128,7 +128,7 @@ describe('what is not new', () => {
     assert.equal(bob.asks.length, asks);
   });
 
-  it('one incarnation more than are remembered makes all recordings worthless, and is heard when it asks again', async () => {
+  it('an incarnation beyond the limit invalidates all recordings, and its retry is accepted', async () => {
     const { alice, bob, wire, ask, session } = await recorded();
     for (let n = 2; n <= MAX_INCARNATIONS + 1; n++) {
       const next = await Host.start('alice', { key: alice.key, incarnation: `alice-${n}` });
@@ -145,7 +145,7 @@ describe('what is not new', () => {
     await alice.speaksWith('bob');
   });
 
-  it('an agent that starts again in its incarnation is heard at once', async () => {
+  it('an agent that restarts within its incarnation is accepted at once', async () => {
     const { alice, bob } = await recorded();
     const again = await Host.start('alice', { key: alice.key });
     again.nowMs = alice.nowMs + 10;
@@ -154,7 +154,7 @@ describe('what is not new', () => {
     assert.equal(bob.peers.dropped.replayed, undefined);
   });
 
-  it('goes on through the terms of a session without an extra message', async () => {
+  it('session rotation costs no extra message', async () => {
     const { alice, bob, wire, session } = await recorded();
     let last = session;
     let changes = 0;

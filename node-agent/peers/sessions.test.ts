@@ -13,7 +13,7 @@ import {
 
 const START = 1_000_000;
 
-describe('a question that is heard', () => {
+describe('an incoming request', () => {
   let heard: RequestFilter;
   let now: number;
   beforeEach(() => {
@@ -32,27 +32,27 @@ describe('a question that is heard', () => {
     assert.equal(receive(6), 'replayed');
   });
 
-  it('is fresh once also if another of the same moment has overtaken it', () => {
+  it('is fresh once even if a simultaneous request has overtaken it', () => {
     assert.deepEqual(
       [7, 5, 6, 5, 6, 7].map((sequence) => receive(sequence)),
       ['fresh', 'fresh', 'fresh', 'replayed', 'replayed', 'replayed'],
     );
   });
 
-  it('is counted for each peer and each incarnation by itself', () => {
+  it('is tracked separately for each peer and incarnation', () => {
     assert.equal(receive(5), 'fresh');
     assert.equal(receive(1, { incarnation: 'alice-2' }), 'fresh');
     assert.equal(receive(1, { from: 'carol' }), 'fresh');
     assert.equal(receive(5), 'replayed');
   });
 
-  it('of no session or another one is unheard, and leaves no trace', () => {
+  it('with a missing or wrong session is rejected and not recorded', () => {
     assert.equal(receive(9, { session: null }), 'unheard');
     assert.equal(receive(9, { session: 'other' }), 'unheard');
     assert.equal(receive(1), 'fresh');
   });
 
-  it('that is no newer gets no answer in any session: what was recorded makes nobody speak', () => {
+  it('with an old sequence number gets no answer in any session', () => {
     assert.equal(receive(5), 'fresh');
     assert.equal(receive(5, { session: null }), 'replayed');
   });
@@ -66,7 +66,7 @@ describe('a question that is heard', () => {
     assert.equal(receive(99, { incarnation: 'alice-17' }), 'fresh');
   });
 
-  it('from one incarnation too many ends also the session before, for those that were on their way', () => {
+  it('from one incarnation too many also closes the previous session for requests in flight', () => {
     const before = heard.session(now);
     now += SESSION_MS;
     heard.session(now);
@@ -91,7 +91,7 @@ describe('a question that is heard', () => {
     assert.equal(heard.session(now), session, 'nothing was known of carol');
   });
 
-  it('that was held back is worth nothing after two terms of its session', () => {
+  it('that was delayed is invalid after two session periods', () => {
     const session = heard.session(now);
     now = START + SESSION_MS;
     assert.notEqual(heard.session(now), session, 'another is told');
@@ -115,7 +115,7 @@ describe('a question that is heard', () => {
   });
 });
 
-describe('a question that was sent', () => {
+describe('an outgoing request', () => {
   let sent: SentAsks;
   let now: number;
   beforeEach(() => {
@@ -161,7 +161,7 @@ describe('a question that was sent', () => {
     assert.equal(answered('i1'), 'answer');
   });
 
-  it('tells nothing of the session by an answer that nobody waits for', () => {
+  it('takes no session from an unsolicited answer', () => {
     sent.sent('bob', body('i1'), now);
     answered('i1');
     answered('i1', { session: 'old' });
@@ -177,14 +177,14 @@ describe('a question that was sent', () => {
     assert.ok(sent.stamp('bob', now - 10_000).sequence > second, 'and when the clock shows less');
   });
 
-  it('is forgotten when too many wait, the oldest first', () => {
+  it('is dropped when too many are pending, the oldest first', () => {
     for (let n = 0; n <= MAX_OUTSTANDING; n++) sent.sent('bob', body(`i${n}`), now);
     assert.equal(answered('i0'), 'unasked');
     assert.equal(answered('i1'), 'answer');
     assert.equal(answered(`i${MAX_OUTSTANDING}`), 'answer');
   });
 
-  it('makes a peer silent that does not answer for a while, until it does', () => {
+  it('that is overdue marks its peer as silent until the peer answers', () => {
     assert.equal(sent.isSilent('bob', now), false);
     sent.sent('bob', body('i1'), now);
     sent.sent('bob', body('i2'), now);

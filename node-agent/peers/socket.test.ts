@@ -8,7 +8,7 @@ import { PeerListenError } from './socket.ts';
 import { cluster, Host, lease, leaseMs, NO_EXCLUSIONS, opened, pair, readBy, socketAt, Wire } from './testing/hosts.ts';
 
 describe('peers', () => {
-  it('ask and answer, the first time with a second try by itself, since the session was not known', async () => {
+  it('exchange requests and answers, with one automatic retry to learn the session', async () => {
     const [alice, bob] = await pair();
     const wire = await Wire.between(alice, bob);
     const id = alice.asksFor('bob');
@@ -29,7 +29,7 @@ describe('peers', () => {
     assert.deepEqual(alice.lines.concat(bob.lines), []);
   });
 
-  it('know when each other was heard last', async () => {
+  it('record the time of the last contact', async () => {
     const [alice, bob] = await pair();
     assert.equal(alice.peers.lastHeard('bob'), undefined);
     await alice.speaksWith('bob');
@@ -38,7 +38,7 @@ describe('peers', () => {
     assert.equal(alice.peers.lastHeard('carol'), undefined);
   });
 
-  it('answer when they are ready: several questions, in any order', async () => {
+  it('may answer several requests later, in any order', async () => {
     const [alice, bob] = await pair();
     await alice.speaksWith('bob');
     const open: (() => void)[] = [];
@@ -49,7 +49,7 @@ describe('peers', () => {
     for (const id of ids) assert.deepEqual((await alice.answerTo(id)).refused, [lease]);
   });
 
-  it('of three speak with the one that is meant', async () => {
+  it('deliver a request only to its addressee', async () => {
     const [alice, bob, carol] = await cluster('alice', 'bob', 'carol');
     assert.ok(alice && bob && carol);
     const answers = await Promise.all([alice.speaksWith('bob'), bob.speaksWith('carol'), carol.speaksWith('alice')]);
@@ -87,7 +87,7 @@ describe('peers', () => {
     assert.throws(() => alice.peers.ask(bob.name, { id: randomUUID(), leaseMs, leases: tooMany }), /fewer leases/);
   });
 
-  it('find each other at a new address of one of them without being told', async () => {
+  it('learn a peer’s new address from its messages', async () => {
     const [alice, bob] = await pair();
     await alice.speaksWith('bob');
     bob.peers.close();
@@ -96,7 +96,7 @@ describe('peers', () => {
     await moved.speaksWith('alice');
     await alice.speaksWith('bob');
     assert.ok(moved.asks.length > 0);
-    // also after it has left a question unanswered there
+    // even after a request to that address went unanswered
     moved.onAsk = () => undefined;
     const id = alice.asksFor('bob');
     await until('it is left unanswered', () => moved.asks.some((ask) => ask.id === id));
@@ -105,7 +105,7 @@ describe('peers', () => {
     await alice.speaksWith('bob');
   });
 
-  it('try every address when there is no answer from the one that was heard', async () => {
+  it('try every address when the last known one does not answer', async () => {
     const alice = await Host.start('alice', { address: undefined });
     const before = await Host.start('bob');
     alice.peers.setPeers([{ ...before.peer, addresses: ['127.0.0.1', '::1'] }]);
@@ -120,7 +120,7 @@ describe('peers', () => {
     await alice.speaksWith('bob');
   });
 
-  it('have the addresses of a peer that does not answer tried in turn, each copy a message of its own', async () => {
+  it('rotate the addresses of a silent peer, and stamp each copy separately', async () => {
     const alice = await Host.start('alice', { address: undefined });
     const bob = new Host({ name: 'bob' });
     const four = await socketAt('127.0.0.1');
@@ -146,7 +146,7 @@ describe('peers', () => {
     assert.equal(new Set(arrived.map(({ sequence }) => sequence)).size, 6);
   });
 
-  it('never speak with themselves', async () => {
+  it('never send to themselves', async () => {
     const [alice, bob] = await pair();
     alice.peers.setPeers([alice.peer, bob.peer]);
     alice.asksFor('alice');
@@ -154,7 +154,7 @@ describe('peers', () => {
     assert.equal(alice.peers.dropped.own, undefined);
   });
 
-  it('that were removed and came back are asked for their session anew', async () => {
+  it('that were removed and rejoined are asked for their session again', async () => {
     const [alice, bob] = await pair();
     const wire = await Wire.between(alice, bob);
     await alice.speaksWith('bob');
@@ -167,7 +167,7 @@ describe('peers', () => {
     assert.equal(first.session, null);
   });
 
-  it('that are not there, or not reachable by this socket, cost nothing but the question', async () => {
+  it('that are unknown or unreachable cause no error', async () => {
     const [alice, bob] = await pair();
     const nowhere = await socketAt();
     const { port } = nowhere.address();
@@ -186,7 +186,7 @@ describe('peers', () => {
 });
 
 describe('the listener', () => {
-  it('that finds its port taken says which and what to do, and can be started when it is free', async () => {
+  it('reports a busy port with advice, and can start once the port is free', async () => {
     const alice = await Host.start('alice');
     const { port } = alice.peer;
     const bob = new Host({ name: 'bob', port });
@@ -202,12 +202,12 @@ describe('the listener', () => {
     await bob.peers.start();
   });
 
-  it('that is to listen on an address which is not here says so', async () => {
+  it('reports a listen address that the host does not have', async () => {
     const host = new Host({ name: 'alice', address: '192.0.2.123' });
     await assert.rejects(host.peers.start(), /192\.0\.2\.123: this host does not have the address/);
   });
 
-  it('that is ended while it starts leaves no socket behind', async () => {
+  it('leaks no socket when it is closed during its start', async () => {
     const host = new Host({ name: 'alice', address: undefined });
     const starting = host.peers.start();
     host.peers.close();
@@ -215,7 +215,7 @@ describe('the listener', () => {
     assert.equal(host.peers.endpoint(NO_EXCLUSIONS).port, 0);
   });
 
-  it('sends and hears nothing after its end', async () => {
+  it('sends and receives nothing after it is closed', async () => {
     const [alice, bob] = await pair();
     bob.onAsk = (ask, answer) => {
       bob.peers.close();
@@ -225,7 +225,7 @@ describe('the listener', () => {
     await until('bob has ended', () => bob.asks.length > 0);
     bob.asksFor('alice');
     bob.peers.close();
-    // what bob had sent before this would have come before it
+    // any earlier message from bob would have arrived before this one
     (await socketAt()).send('the last', alice.peer.port, '127.0.0.1');
     await alice.dropped('malformed');
     assert.deepEqual([alice.answers, alice.asks], [[], []]);

@@ -9,8 +9,8 @@ import { pair, pairKeyOf, readBy, Wire } from './testing/hosts.ts';
 const OLD = { url: 'http://198.51.100.1:8443/', clusterKey: 'k'.repeat(43), generation: 3 };
 const NEW = { url: 'http://198.51.100.2:8443/', clusterKey: 'n'.repeat(43), generation: 2 ** 24 };
 
-describe('who asks for a later coordinator', () => {
-  test('is told by a peer that hears one, once for each question', async () => {
+describe('a node that asks for a newer coordinator', () => {
+  test('gets one answer per request from a peer that is in contact with one', async () => {
     const [alice, bob] = await pair();
     const wire = await Wire.between(alice, bob);
     alice.peers.where(OLD);

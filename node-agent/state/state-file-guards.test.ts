@@ -1,4 +1,4 @@
-/** Whoever is told that his epoch is on disk finds it there, also when others were writing. */
+/** An epoch is on disk when its save resolves, even with concurrent saves. */
 import { deepEqual } from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

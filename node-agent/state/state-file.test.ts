@@ -8,7 +8,7 @@ import { declare } from '../../schemas/resources/index.ts';
 import { type NodeGroup, nodeConfigSchema } from '../../schemas/wire/reply.ts';
 import { StateFile } from './state-file.ts';
 
-test('two hundred epochs that come at once are on disk after two writes, each before whoever asked is told', async () => {
+test('two hundred concurrent saves take two writes, and each resolves after its epoch is on disk', async () => {
   const dir = await mkdtemp(join(tmpdir(), 'holdfast-state-'));
   try {
     const files = new StateFile(dir);
@@ -50,7 +50,7 @@ test('two hundred epochs that come at once are on disk after two writes, each be
   }
 });
 
-test('a group that runs everywhere is stored beside those that an older agent reads, which would stop it', async () => {
+test('an everywhere group is stored out of sight of older agents, which would stop it', async () => {
   const dir = await mkdtemp(join(tmpdir(), 'holdfast-state-'));
   try {
     const files = new StateFile(dir);
@@ -64,7 +64,7 @@ test('a group that runs everywhere is stored beside those that an older agent re
     const kept = [{ group: web, revision: 2, order: 'stop' as const, restarts: 1 }];
     await files.saveEverywhere(kept);
     deepEqual(await files.everywhere(), kept);
-    // in another cluster it is nobody's business what runs here by itself
+    // a new cluster does not manage the old cluster's everywhere groups
     await files.enter('another');
     deepEqual([(await files.config())?.groups, await files.everywhere()], [[group], []]);
   } finally {
@@ -72,7 +72,7 @@ test('a group that runs everywhere is stored beside those that an older agent re
   }
 });
 
-test('an agent of the first release can read the configuration that this one leaves, without what it does not know', async () => {
+test('an agent of the first release can read the stored configuration, without the newer keys', async () => {
   const dir = await mkdtemp(join(tmpdir(), 'holdfast-state-'));
   try {
     const files = new StateFile(dir);
@@ -95,7 +95,7 @@ test('an agent of the first release can read the configuration that this one lea
   }
 });
 
-test('while a node abstains, its epochs are not where an agent looks that knows nothing of it; a newer one reads them', async () => {
+test('during an abstention, only agents that support abstentions can read the epochs', async () => {
   const dir = await mkdtemp(join(tmpdir(), 'holdfast-state-'));
   try {
     const files = new StateFile(dir);

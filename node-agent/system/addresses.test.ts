@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Addresses } from './addresses.ts';
 
-test('those who ask for the addresses at once share one answer; who asks later gets another, and who gives up disturbs nobody', async () => {
+test('concurrent reads share one result, a later read gets a new one, and an abort affects only its caller', async () => {
   const addresses = new Addresses();
   const all = Array.from({ length: 50 }, () => addresses.read());
   const impatient = addresses.read({ signal: AbortSignal.abort() });

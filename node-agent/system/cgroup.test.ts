@@ -27,7 +27,7 @@ test('an agent started by one of its own groups does not build its tree inside t
   assert.equal(ownCgroup(hybrid, '0::/a/holdfast-groups/db/nginx\n'), '/sys/fs/cgroup/unified/a');
 });
 
-test('no name of a resource is a way out, a file of the kernel, or the place of the operations', () => {
+test('no resource name escapes the tree, or clashes with a kernel file or with .ops', () => {
   assert.equal(cgroupName('vip-2001:db8::10'), 'vip-2001:db8::10');
   assert.equal(cgroupName('mount-/srv/a b'), 'mount-%2fsrv%2fa%20b');
   assert.equal(cgroupName('..'), '%2e.');
@@ -141,7 +141,7 @@ test('cgroups', { skip: noCgroups() }, async (t) => {
   });
 });
 
-test('an operation that was just given its cgroup keeps it when the next one tidies up', { skip: noCgroups() }, () => {
+test('the new, empty cgroup of an operation survives the cleanup by the next operation', { skip: noCgroups() }, () => {
   const cgroups = testCgroups();
   const group = cgroups.group('race');
   const first = group.operation();

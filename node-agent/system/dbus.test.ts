@@ -16,7 +16,7 @@ const call: DbusCall = {
   body: ['größer.service', 'all', -9],
 };
 
-test('a call is what it says when it is read again', () => {
+test('an encoded call decodes to the same values', () => {
   const bytes = encodeCall(call, 7);
   const decoded = decodeMessage(Buffer.concat([bytes, Buffer.from('more')]));
   assert.equal(decoded?.size, bytes.length);
@@ -58,7 +58,7 @@ test('variants, structs, arrays and 64-bit numbers are read', () => {
   assert.equal(decoded?.message.replySerial, 1);
 });
 
-test('what is cut short is waited for, what is broken is refused, whatever it is', () => {
+test('an incomplete message is waited for, and any malformed one is refused', () => {
   const whole = encodeCall(call, 3);
   for (let size = 0; size < whole.length; size++) assert.equal(decodeMessage(whole.subarray(0, size)), undefined);
   assert.throws(() => decodeMessage(Buffer.from('HTTP/1.1 400 Bad Request')), DbusFormatError);
@@ -110,7 +110,7 @@ const options = (more: Partial<DbusOptions> = {}): DbusOptions => ({
 const isError = (code: string, message: RegExp) => (error: unknown) =>
   error instanceof DbusError && error.code === code && message.test(error.message);
 
-test('a first call that reached systemd together with BEGIN had no answer: the greeting is one write, and calls wait for its answer', async () => {
+test('the handshake is one write and calls wait for its reply, because systemd ignores a call that arrives with BEGIN', async () => {
   const seen: string[] = [];
   const [path, server] = await serving((socket, data, nth) => {
     seen.push(data.toString('latin1'));
@@ -125,7 +125,7 @@ test('a first call that reached systemd together with BEGIN had no answer: the g
   server.close();
 });
 
-test('a connection that is refused, says nothing, speaks something else or breaks off is an error that says so', async () => {
+test('a refused, silent, foreign or broken connection gives a specific error', async () => {
   await assert.rejects(DbusConnection.open(join(directory, 'none'), options()), isError('lost', /ENOENT/));
   const [silent, one] = await serving(() => undefined);
   await assert.rejects(DbusConnection.open(silent, options({ timeoutMs: 50 })), isError('timeout', /no answer/));

@@ -9,7 +9,7 @@ import { fileSystemId, idsOf } from './disk-identity.ts';
 const directory = mkdtempSync(join(tmpdir(), 'holdfast-disk-'));
 after(() => rmSync(directory, { recursive: true }));
 
-/** Each with what makes it in a file; xfs takes nothing smaller than 300 MB. */
+/** Each type with its mkfs command; xfs needs at least 300 MB. */
 const FILE_SYSTEMS: readonly (readonly [string, number, readonly string[]])[] = [
   ['ext4', 8, ['-q']],
   ['ext2', 8, ['-q']],
@@ -20,7 +20,7 @@ const FILE_SYSTEMS: readonly (readonly [string, number, readonly string[]])[] = 
   ['exfat', 8, []],
 ];
 
-describe('a file system is known by the id that it was made with', () => {
+describe('the id of a file system is read from its header', () => {
   for (const [type, megabytes, options] of FILE_SYSTEMS) {
     const tool = ['/usr/sbin', '/sbin'].map((path) => `${path}/mkfs.${type}`).find((path) => existsSync(path));
     const skip = tool === undefined ? `mkfs.${type} is not installed` : false;
@@ -36,13 +36,13 @@ describe('a file system is known by the id that it was made with', () => {
     });
   }
 
-  test('and what is none has none', () => {
+  test('other data has no id', () => {
     equal(fileSystemId(Buffer.alloc(2_048)), undefined);
     equal(fileSystemId(Buffer.alloc(0)), undefined);
   });
 });
 
-test('what udev has on record of a partition', () => {
+test('the ids of a partition are read from its udev record', () => {
   const record = [
     'S:disk/by-id/wwn-0x5000c500a1b2c3d4-part1',
     'E:ID_WWN=0x5000c500a1b2c3d4',

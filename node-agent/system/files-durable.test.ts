@@ -1,4 +1,4 @@
-/** A file that was said to be written outlasts a power cut: what nothing but a power cut would show. */
+/** Checks the syncs of a durable write, whose absence only a power cut would reveal. */
 import { deepEqual } from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';

@@ -19,20 +19,20 @@ test('a file is replaced as a whole, readable by its owner only, with nothing le
   assert.deepEqual(readdirSync(directory), ['state.json']);
 });
 
-test('the last of many writes at once is the one that stays', async () => {
+test('the last of many concurrent writes wins', async () => {
   const path = join(directory, 'many');
   await Promise.all(Array.from({ length: 30 }, (_, n) => writeFileDurably(path, `number ${n}`)));
   assert.equal(readFileSync(path, 'utf8'), 'number 29');
 });
 
-test('what a power cut left half written is overwritten', async () => {
+test('a partial file left by a power cut is overwritten', async () => {
   writeFileSync(join(directory, '.state.json.new'), 'half', { mode: 0o666 });
   await writeFileDurably(join(directory, 'state.json'), 'three');
   assert.equal(readFileSync(join(directory, 'state.json'), 'utf8'), 'three');
   assert.equal(statSync(join(directory, 'state.json')).mode & 0o777, 0o600);
 });
 
-test('a missing directory is an error that says so', async () => {
+test('a missing directory gives a specific error', async () => {
   await assert.rejects(writeFileDurably(join(directory, 'no', 'file'), ''), (error: unknown) => {
     assert.ok(error instanceof FileWriteError);
     assert.equal(error.code, 'ENOENT');

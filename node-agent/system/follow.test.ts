@@ -7,7 +7,7 @@ import { isAlive, until } from './testing/system.ts';
 
 const FOLLOW = join(import.meta.dirname, 'follow.ts');
 
-test('a program that is followed ends with whoever follows it, also when that is killed', async () => {
+test('a followed program ends with its parent, even if the parent is killed', async () => {
   const agent = spawn(process.execPath, [
     ...['--input-type=module', '--eval'],
     `import { followLines } from ${JSON.stringify(FOLLOW)};

@@ -4,14 +4,14 @@ import { createServer, type IncomingMessage, request, type ServerResponse } from
 import { test } from 'node:test';
 import { readAnswer } from './http.ts';
 
-/** The beginning of an answer, and the server's side of it, which goes on as the test wishes. */
+/** A response whose headers have arrived, and the server's side, on which the test writes the body. */
 async function answered(): Promise<{ incoming: IncomingMessage; response: ServerResponse; [Symbol.dispose](): void }> {
   const server = createServer();
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const address = server.address();
   if (typeof address !== 'object' || address === null) throw new Error('the server has no port');
   const outgoing = request({ host: '127.0.0.1', port: address.port, agent: false });
-  // it ends with the answer, which says so itself
+  // the request ends with the response, which reports the error itself
   outgoing.on('error', () => undefined);
   const asked = once(server, 'request');
   outgoing.end();
@@ -40,7 +40,7 @@ test('an answer without a body is empty', async () => {
   equal((await readAnswer(exchange.incoming, 10)).length, 0);
 });
 
-test('an answer that is longer than the limit is not waited for, and costs its connection', async () => {
+test('an answer above the limit fails at once and closes its connection', async () => {
   using exchange = await answered();
   const closed = once(exchange.response, 'close');
   exchange.response.write('12345678901');
@@ -48,13 +48,13 @@ test('an answer that is longer than the limit is not waited for, and costs its c
   await closed;
 });
 
-test('what was too long is said in the words of the one who asked', async () => {
+test('the error for a long answer uses the caller’s name for it', async () => {
   using exchange = await answered();
   exchange.response.end('12');
   await rejects(readAnswer(exchange.incoming, 1, 'the answer to the upgrade'), /the answer to the upgrade is too long/);
 });
 
-test('an answer that is cut off is not taken for a whole one', async () => {
+test('a truncated answer is an error', async () => {
   using exchange = await answered();
   const read = readAnswer(exchange.incoming, 10);
   exchange.response.write('12345');

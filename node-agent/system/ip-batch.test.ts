@@ -10,7 +10,7 @@ import { until } from './testing/system.ts';
 const directory = mkdtempSync(join(tmpdir(), 'holdfast-ip-'));
 after(() => rmSync(directory, { recursive: true, force: true }));
 
-/** Writes down how it was called and what it was told; waits as long as there is a file `hold`. */
+/** A fake `ip` that records its arguments and input, and waits while the file `hold` exists. */
 function fakeIp(name: string): { batch: IpBatch; calls: () => string[]; hold: (yes: boolean) => void } {
   const [program, log, gate] = [name, `${name}.log`, `${name}.hold`].map((file) => join(directory, file));
   ok(program !== undefined && log !== undefined && gate !== undefined);
@@ -28,7 +28,7 @@ function fakeIp(name: string): { batch: IpBatch; calls: () => string[]; hold: (y
 const add = (n: number) => ['address', 'add', `192.0.2.${n}/32`, 'dev', 'lan0'];
 const line = (n: number) => add(n).join(' ');
 
-test('what is asked for while a process runs shares the next one, in its order', async () => {
+test('commands queued while a process runs share the next one, in order', async () => {
   const { batch, calls, hold } = fakeIp('shared');
   hold(true);
   const first = batch.run(add(1));
@@ -39,7 +39,7 @@ test('what is asked for while a process runs shares the next one, in its order',
   deepEqual(calls(), [line(1), '-force -batch -', line(2), line(3), line(4)]);
 });
 
-test('a word that ip would take apart is refused, and nothing of its command is carried out', async () => {
+test('a command with an argument that ip would split is refused and not run', async () => {
   const { batch, calls } = fakeIp('words');
   const outcomes = await Promise.all(
     ['a\nnetns exec x sh', 'a b', '"', "'", '\\', '#', ''].map((word) => batch.run([...add(1), word])),
@@ -48,7 +48,7 @@ test('a word that ip would take apart is refused, and nothing of its command is 
   deepEqual(calls(), []);
 });
 
-test('one that is called off before the process starts is never carried out, and the others are', async () => {
+test('a command that is aborted before the process starts is skipped, and the others run', async () => {
   const { batch, calls } = fakeIp('called-off');
   const called = new AbortController();
   const both = [batch.run(add(1), { signal: called.signal }), batch.run(add(2))];
@@ -59,7 +59,7 @@ test('one that is called off before the process starts is never carried out, and
   deepEqual(calls(), [line(2)]);
 });
 
-test('when all are called off the process ends with them', async () => {
+test('the process is killed when all its commands are aborted', async () => {
   const { batch, calls, hold } = fakeIp('all-off');
   hold(true);
   const called = new AbortController();
@@ -70,7 +70,7 @@ test('when all are called off the process ends with them', async () => {
   hold(false);
 });
 
-test('each command gets its own complaint', () => {
+test('each command gets its own error', () => {
   const result = (output: string, code: number) => ({ output, code, signal: null }) as RunResult;
   const said = [
     'Error: ipv4: Address already assigned.',
@@ -84,7 +84,7 @@ test('each command gets its own complaint', () => {
     { ok: false, reason: 'Cannot find device "nope"' },
     { ok: true },
   ]);
-  // a word that it does not know ends it: nobody can tell how far it came
+  // an unknown keyword aborts the batch, so its progress is unknown
   const ended = outcomesOf(result('Command failed -:1\nError: argument "x" is wrong\n', 1), 3);
   deepEqual(ended.slice(1), Array(2).fill({ ok: false, reason: 'Error: argument "x" is wrong' }));
 });

@@ -1,4 +1,4 @@
-/** What is read of a machine, where the test can say what there is to read. */
+/** Reads machine facts from a fake sysfs. */
 import { deepEqual } from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,7 +16,7 @@ function sysfs(t: TestContext, files: Readonly<Record<string, string>>): string 
   return root;
 }
 
-test('watchdogs: those of the core by their attributes, and one of IPMI, which has none', (t) => {
+test('core watchdogs are read from their attributes, and an IPMI watchdog is found without any', (t) => {
   const softdog = {
     'class/watchdog/watchdog0/identity': 'Software Watchdog',
     'class/watchdog/watchdog0/min_timeout': '1',

@@ -38,7 +38,7 @@ test('mountinfo: fields, escapes, optional fields; a line that is cut short is l
   assert.deepEqual([mounts[2]?.source, mounts[3]?.root, mounts[3]?.options], ['tmp fs', '/sub', ['ro', 'relatime']]);
 });
 
-test('escaping is what the kernel does, and undone', () => {
+test('escaping matches the kernel’s, and is reversible', () => {
   for (const path of ['/srv/a', '/srv/with blank\ttab\\back\nline', '/srv/\\040']) {
     assert.match(escapeOctal(path), /^[^\s]+$/);
     assert.equal(unescapeOctal(escapeOctal(path)), path);
@@ -58,7 +58,7 @@ const entry = (id: number, parent: number, device: string, mountPoint: string): 
   superOptions: ['rw'],
 });
 
-test('what is upon a file system goes before it, whatever the order in which the kernel lists the mounts', () => {
+test('nested mounts are unmounted first, in whatever order the kernel lists them', () => {
   const mounts = [
     entry(9, 7, '0:9', '/srv/a/b'),
     entry(1, 0, '254:0', '/'),
@@ -79,7 +79,7 @@ test('what is upon a file system goes before it, whatever the order in which the
   assert.equal(mountsWithAllUpon(circle, '7:1').length, 2, 'a list that was read while it changed ends all the same');
 });
 
-test('a path lies on a directory by whole names', () => {
+test('a path is below a directory only by whole components', () => {
   assert.ok(liesOn('/srv/data', ['/srv/data']) && liesOn('/srv/data/x', ['/mnt', '/srv/data']));
   assert.ok(!liesOn('/srv/data2', ['/srv/data']) && !liesOn('/srv', ['/srv/data']));
 });
@@ -93,7 +93,7 @@ test('device numbers are those that the kernel shows', () => {
   assert.ok(readMounts().some(({ device, fstype }) => fstype === 'proc' && device === deviceNumber(dev)));
 });
 
-test('a device that is missing, and one that is none, are told apart', () => {
+test('a missing device is distinguished from a file that is not a block device', () => {
   assert.deepEqual(findDevice('/dev/no-such-device'), { is: 'missing' });
   assert.equal(findDevice('/dev/null').is, 'other');
   assert.equal(findDevice('/etc/passwd').is, 'other');

@@ -14,7 +14,7 @@ const sh = (script: string, options: Partial<RunOptions> = {}) =>
   run(['/bin/sh', '-c', script], { ...plain, ...options });
 const pidIn = (name: string) => Number(readFileSync(join(directory, name), 'utf8'));
 
-test('code and output come back, standard error among it', async () => {
+test('the result has the exit code and the output, including standard error', async () => {
   const result = await sh('echo out; echo err >&2; exit 7');
   assert.equal(result.code, 7);
   assert.match(result.output, /out/);
@@ -36,7 +36,7 @@ test('the end of a long output is kept, whole characters only', async () => {
   assert.ok(!result.output.includes('\ufffd'));
 });
 
-test('all that was written before the end is there, a full pipe included', async () => {
+test('all output written before the exit is kept, even a full pipe', async () => {
   for (let round = 0; round < 20; round += 1) {
     const result = await sh('head -c 300000 /dev/zero | tr "\\0" x; echo end', { stdoutLimit: 1_000_000 });
     assert.equal(result.stdout.length, 300_004);
@@ -60,7 +60,7 @@ test('at the time-out the process and its children are killed', async () => {
   await until('the child is gone', () => !isAlive(pidIn('child')));
 });
 
-test('an abort kills, and one that came before starts nothing', async () => {
+test('an abort kills the process, and an earlier abort prevents its start', async () => {
   const abort = new AbortController();
   const running = sh(`echo $$ > ${directory}/aborted; sleep 60`, { signal: abort.signal });
   await until('it runs', () => existsSync(join(directory, 'aborted')) && pidIn('aborted') > 0);
@@ -72,7 +72,7 @@ test('an abort kills, and one that came before starts nothing', async () => {
   assert.ok(!existsSync(join(directory, 'never')));
 });
 
-test('what cannot be started is told, not thrown', async () => {
+test('a failure to start is returned, not thrown', async () => {
   assert.match((await run(['ip'], plain)).notStarted ?? '', /not an absolute path/);
   assert.match((await run(['/no/such'], plain)).notStarted ?? '', /does not exist/);
   assert.match((await run(['/etc/passwd'], plain)).notStarted ?? '', /EACCES/);

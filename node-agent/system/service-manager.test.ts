@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { journalReads, tellServiceManager } from './service-manager.ts';
 
-/** Prints what arrives on a datagram socket, and who the kernel says has sent it. */
+/** Prints each datagram with its sender, as the kernel reports it. */
 const LISTENER = `
 import os, socket, sys
 s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
@@ -34,7 +34,7 @@ function missing(): string | false {
   }
 }
 
-test('the service manager is told in the name of this process, as NotifyAccess=main asks', {
+test('the notification is sent as this process, as NotifyAccess=main requires', {
   skip: missing(),
 }, async (t) => {
   if (process.getuid?.() !== 0) return t.skip('only root may speak in the name of another process');
@@ -68,7 +68,7 @@ test('without a service manager nothing is started', async () => {
   equal(await tellServiceManager({ state: 'ready', status: 'x' }, { NOTIFY_SOCKET: '' }), undefined);
 });
 
-test('a service manager that cannot be told is a reason, not an exception', { skip: missing() }, async () => {
+test('a failed notification is returned, not thrown', { skip: missing() }, async () => {
   match(
     (await tellServiceManager({ state: 'ready', status: 'x' }, { NOTIFY_SOCKET: '/nonexistent/notify' })) ?? '',
     /fail/,

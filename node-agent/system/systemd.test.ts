@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { controlGroupOf, objectPath } from './systemd.ts';
 
-test('a unit’s object is its name, with everything but letters and digits written as numbers', () => {
+test('the object path of a unit escapes everything but letters and digits', () => {
   assert.equal(objectPath('nginx.service'), '/org/freedesktop/systemd1/unit/nginx_2eservice');
   assert.equal(objectPath('1a@x_y.service'), '/org/freedesktop/systemd1/unit/_31a_40x_5fy_2eservice');
 });

@@ -57,7 +57,7 @@ for (const version of ['TLSv1.2', 'TLSv1.3'] as const)
     deepEqual(received, []);
   });
 
-test('a pinned key counts whatever names and dates its certificate has, and the pin is in no request', async (t) => {
+test('a pinned key is trusted whatever the certificate’s names and dates, and no request contains the pin', async (t) => {
   const { url, pin, received } = await server(t, 'elsewhere.example', { from: new Date(0), to: new Date(1_000) });
   const agent = agentFor(withPin(url, pin));
   equal(await ask(withPin(url, pin), agent), 204);
@@ -66,7 +66,7 @@ test('a pinned key counts whatever names and dates its certificate has, and the 
   await rejects(ask(url));
 });
 
-test('without a pin, the system’s certificate store counts', async (t) => {
+test('without a pin, the system’s certificate store is used', async (t) => {
   const { url, cert } = await server(t, '127.0.0.1');
   const dir = await mkdtemp(join(tmpdir(), 'holdfast-trust-'));
   t.after(() => rm(dir, { recursive: true }));

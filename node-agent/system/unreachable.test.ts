@@ -5,7 +5,7 @@ import { isByDate, unreachableBecause } from './unreachable.ts';
 const now = new Date('2015-01-01T00:03:59Z');
 const failed = (code: string) => Object.assign(new Error(`message of ${code}`), { code });
 
-test('why a coordinator cannot be reached is said in words, with where to look', () => {
+test('a connection error is explained, with what to check', () => {
   const table: readonly [code: string, url: string, said: string][] = [
     ['ECONNREFUSED', 'https://ha.example.org/', 'nothing listens there'],
     ['ENOTFOUND', 'https://ha.example.org/', 'the host name is not found (getent hosts ha.example.org)'],
@@ -46,7 +46,7 @@ test('why a coordinator cannot be reached is said in words, with where to look',
   for (const [code, url, said] of table) equal(unreachableBecause(failed(code), new URL(url), now), said);
 });
 
-test('only what a certificate says by its date may be the clock', () => {
+test('only certificate validity errors are attributed to the clock', () => {
   equal(isByDate(failed('CERT_HAS_EXPIRED')), true);
   equal(isByDate(failed('CERT_NOT_YET_VALID')), true);
   equal(isByDate(failed('CERT_REVOKED')), false);

@@ -10,7 +10,7 @@ const skip = existsSync(executable) ? false : 'dist/holdfast is not built';
 
 const imported = (input: string) => spawnSync(executable, ['import', '-'], { input, encoding: 'utf8' });
 
-test('the executable loads the importer, and knows its errors', { skip }, () => {
+test('the executable loads the importer, and recognises its errors', { skip }, () => {
   match(imported('node alice\nnode bob\nprimitive web systemd:nginx\n').stdout, /service: nginx/);
   const { status, stderr } = imported('');
   deepEqual([status, stderr.split('\n')[0]], [65, 'Error: standard input is empty.']);

@@ -16,7 +16,7 @@ const STATE = '/var/lib/holdfast';
 const LINKS = '/etc/systemd/system/multi-user.target.wants';
 const UNITS = ['holdfast.service', 'holdfast-guard.service', 'holdfast-coordinator.service'];
 
-/** A systemctl that runs nothing, but writes down what it was asked, and whether the agent was to hand over at that moment. */
+/** A fake systemctl that records its arguments, and whether a handover was requested at that moment. */
 const SYSTEMCTL = `#!/bin/sh
 case "$*" in
 *is-active*) exec test -e "/active/$(for last; do :; done; echo "$last")" ;;
@@ -57,11 +57,11 @@ describe('installed by dpkg', { skip: sandboxUnavailable() ?? false }, () => {
     return text.trim();
   }
 
-  /** As if systemd ran in there. @returns what it has been asked since the last time. */
+  /** Pretends that systemd runs in the copy. @returns the systemctl calls since the last check. */
   function pretendSystemd(sandbox: Sandbox): () => string[] {
     mkdirInside(sandbox, '/run/systemd/system');
     sandbox.write('/usr/local/sbin/systemctl', SYSTEMCTL, 0o755);
-    // the machine itself may be one that starts nothing when packages are installed
+    // the host's policy may forbid starting services during an installation
     sandbox.write('/usr/sbin/policy-rc.d', '#!/bin/sh\nexit 0\n', 0o755);
     sandbox.write('/asked', '');
     return () => {
@@ -89,7 +89,7 @@ describe('installed by dpkg', { skip: sandboxUnavailable() ?? false }, () => {
     match(must(sandbox, 'holdfast', '--version'), /^holdfast-guard /);
   });
 
-  test('systemd has nothing to say against the units', {
+  test('systemd accepts the units without warnings', {
     skip: isInstalled('systemd-analyze') ? false : 'systemd-analyze is not installed',
   }, async () => {
     await using sandbox = await installed();
@@ -168,7 +168,7 @@ describe('installed by dpkg', { skip: sandboxUnavailable() ?? false }, () => {
     ok(sandbox.has('/etc/default/holdfast'));
   });
 
-  test('removal waits for a guard that nobody’s unit runs, and ends it', async () => {
+  test('removal waits for a guard that runs outside any unit, and stops it', async () => {
     await using sandbox = await installed();
     const program = '/usr/lib/holdfast/holdfast-guard';
     must(sandbox, program, '--state-dir', STATE);
@@ -212,7 +212,7 @@ describe('installed by dpkg', { skip: sandboxUnavailable() ?? false }, () => {
       ok(!sandbox.has(path), path);
     equal(sandbox.inside('getent', 'passwd', 'holdfast-coordinator').code, 2);
     equal(sandbox.inside('getent', 'group', 'holdfast-coordinator').code, 2);
-    // what dpkg and the tools for users write about themselves
+    // the bookkeeping files of dpkg and the user management tools
     const theirs =
       /^\/(?:var\/(?:lib\/dpkg|log|cache|backups)\/|etc\/(?:passwd|shadow|group|gshadow|subuid|subgid|\.pwd\.lock))/;
     deepEqual(
@@ -221,7 +221,7 @@ describe('installed by dpkg', { skip: sandboxUnavailable() ?? false }, () => {
     );
   });
 
-  test('a unit that was made by hand is told, since it comes before that of the package', async () => {
+  test('a hand-written unit is reported, because it overrides the package’s', async () => {
     await using sandbox = await Sandbox.make();
     sandbox.write('/etc/systemd/system/holdfast.service', '[Service]\nExecStart=/usr/local/bin/holdfast agent\n');
     const { code, text } = sandbox.dpkg('-i', ...debs.old);
@@ -229,7 +229,7 @@ describe('installed by dpkg', { skip: sandboxUnavailable() ?? false }, () => {
     match(text, /\/etc\/systemd\/system\/holdfast\.service comes before the unit of this package/);
   });
 
-  test('it can be installed again after a removal, as the node that it was', async () => {
+  test('a reinstallation after a removal keeps the node’s identity', async () => {
     await using sandbox = await installed();
     sandbox.write(`${STATE}/node.json`, '{}');
     must(sandbox, 'systemctl', 'enable', 'holdfast.service');

@@ -1,4 +1,4 @@
-/** The chain of the audit, on real workerd: what is stored, changed behind the coordinator's back, and found out. */
+/** The audit's hash chain on real workerd: storage, and the detection of direct changes to the database. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { after, test } from 'node:test';
@@ -17,7 +17,7 @@ async function clusterWithActions(name: string, reason = 'a look'): Promise<void
 const chain = async (cluster: string): Promise<AuditLine[]> =>
   (await coordinator.admin('GET', `/v1/clusters/${cluster}/audit/chain`)).body.lines;
 
-test('each line has the SHA-256 of the one before, as anybody can count it', async () => {
+test('each line has the SHA-256 of the previous one, which can be verified independently', async () => {
   await clusterWithActions('plain');
   const lines = await chain('plain');
   equal(lines.length, 8, 'an action has two lines');
@@ -80,7 +80,7 @@ test('text with a lone surrogate does not break the chain', async () => {
   equal(await auditFault(await chain('texts')), null);
 });
 
-test('lines of an older database stay before the chain, listed with how they ended', async () => {
+test('lines of an older database precede the chain, and are listed with their outcomes', async () => {
   await coordinator.createCluster('old');
   for (const statement of [
     'DROP TABLE incident',

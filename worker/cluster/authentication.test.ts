@@ -29,13 +29,13 @@ test('a recorded request is refused when it is sent again, with a fresh nonce to
   assert.equal((await alice.signedPost('report', report, fresh)).status, 200);
 });
 
-test('of two requests at once with the same nonce only one is taken', async () => {
+test('only one of two concurrent requests with the same nonce is accepted', async () => {
   const nonce = await alice.nonce();
   const answers = await Promise.all([1, 2].map(() => alice.signedPost('report', alice.report(), nonce)));
   assert.deepEqual(answers.map((answer) => answer.status).sort(), [200, 401]);
 });
 
-test('a changed body, path, node or key spoils the signature', async () => {
+test('a changed body, path, node or key invalidates the signature', async () => {
   const body = JSON.stringify(alice.report());
   const changedBody = await alice.post(
     'report',
@@ -67,8 +67,8 @@ test('a report in the name of another node or incarnation is refused', async () 
   assert.equal(otherIncarnation.body.code, 'malformed-body');
 });
 
-test('a flood of questions for nonces and of bad signatures does not keep a node out', async () => {
-  // One that never reported: alice may be lost by the end of the flood, and her nonce is stale then.
+test('a flood of nonce requests and bad signatures does not lock a node out', async () => {
+  // Use a node that never reported: alice may be lost by the end of the flood, which invalidates her nonce.
   const carol = await coordinator.join('auth', 'carol');
   const mine = await carol.nonce();
   const bob = await TestNode.make(coordinator.origin, 'auth', 'bob');
@@ -88,7 +88,7 @@ test('asking for clusters that do not exist makes no object', async () => {
   assert.equal(await coordinator.objectCount(), 1);
 });
 
-test('nonces end with the instance that gave them out', async () => {
+test('nonces expire with the instance that issued them', async () => {
   const nonce = await alice.nonce();
   await coordinator.evict('auth', 'close');
   assert.equal((await alice.signedPost('report', alice.report(), nonce)).body.code, 'nonce-stale');
@@ -122,7 +122,7 @@ test('a removed node is refused over HTTP and its socket closed', async () => {
   assert.equal(await carol.upgrade(nonce), 401);
 });
 
-test('a node that joins again with a new key is judged by the new key', async () => {
+test('a node that rejoins with a new key is verified by that key', async () => {
   const dave = await coordinator.join('auth', 'dave');
   assert.equal((await dave.signedPost('report', dave.report())).status, 200);
   await coordinator.admin('DELETE', '/v1/clusters/auth/nodes/dave');

@@ -1,4 +1,4 @@
-/** The last drill is remembered, however much was done since. */
+/** The last drill is kept, however many operations follow it. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Operation } from '../../schemas/api/api.ts';
@@ -20,7 +20,7 @@ const ended = (id: string, more: Partial<Operation> = {}): Operation => ({
   ...more,
 });
 
-test('the last drill that went to its end is in the status, and is not trimmed away', () => {
+test('the last completed drill is in the status, and is not trimmed', () => {
   const database = newDatabase();
   const { durable } = emptyState('shop', 'h1', 'i1', 0);
   const storage = store(durable, 0, database);

@@ -14,7 +14,7 @@ async function woken(answer: unknown): Promise<Follower> {
   return follower;
 }
 
-test('status can be asked for while the webhooks’ object is of the version before, which answers nothing', async () => {
+test('status works while the webhooks’ object runs an older release, which returns nothing', async () => {
   const disabled = [{ id: 'wh_1', host: 'hooks.example.org', reason: 'it answered 410' }];
   deepEqual((await woken(disabled)).disabled, disabled);
   deepEqual((await woken(undefined)).disabled, []);

@@ -38,7 +38,7 @@ function gathered(): { reports: (node: string, told?: Partial<Report>) => number
   return { reports, cluster };
 }
 
-test('the first reports of a tick wait for the others, and the last one for nobody: one row for all', () => {
+test('the first reports of a tick wait for the others and the last does not, so that all share one row', () => {
   const { reports, cluster } = gathered();
   for (let tick = 0; tick < 3; tick++) {
     equal(reports('alice'), RENEWAL_GATHER_MS);
@@ -49,7 +49,7 @@ test('the first reports of a tick wait for the others, and the last one for nobo
   }
 });
 
-test('a node that repeats itself within a tick waits only for what arrives just then', () => {
+test('a node’s second report within a tick waits only for simultaneous reports', () => {
   const { reports } = gathered();
   reports('alice');
   equal(reports('alice'), RETRY_GATHER_MS);
@@ -67,7 +67,7 @@ test('a node that has fallen silent is not waited for', () => {
   equal(reports('bob'), 0, 'carol has not reported for three ticks');
 });
 
-test('a claim that is granted waits for nobody', () => {
+test('a granted claim commits at once', () => {
   const { reports } = gathered();
   equal(reports('alice', { claims: [{ group: 'db', renewal: null, seenForMs: 0 }] }), 0);
 });

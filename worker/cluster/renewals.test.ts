@@ -59,7 +59,7 @@ test('renewals write a row for a tick and nothing else, however many nodes repor
   assert.equal((await rowsWritten('rows')) - before, 2 * ticks.length);
 });
 
-test('a renewal waits for others no longer than the gathering time', async () => {
+test('a renewal waits for others no longer than the batch window', async () => {
   const [alice, bob] = await clusterOf('apart', ['alice', 'bob'], 'default');
   assert.ok(alice && bob);
   const before = await rowsWritten('apart');
@@ -93,7 +93,7 @@ test('a claim whose answer was lost with the instance is granted again, in the s
   assert.equal(decisions[0]?.n, 1);
 });
 
-test('after a restart the coordinator waits before it grants what another may hold', async () => {
+test('after a restart the coordinator waits before it grants a lease that another node may hold', async () => {
   const [alice, bob] = await clusterOf('wait', ['alice', 'bob'], 'fast');
   assert.ok(alice && bob);
   const granted = await alice.socket.ask(alice.node.report({ claims: [claimWeb] }));

@@ -20,7 +20,7 @@ test('a report waits for the longest recent round trip of another node, and half
   equal(waitOf(20, [90, 100, 80]), 130);
 });
 
-test('its own round trip and the wait end well before it would be repeated', () => {
+test('a report’s round trip and wait end well before its retry', () => {
   equal(waitOf(20, [280]), 280);
   equal(waitOf(250, [280]), 50);
 });
@@ -30,7 +30,7 @@ test('one slow answer does not lengthen the wait, and a node that is always too 
   equal(waitOf(20, [400, 410, 100]), 0);
 });
 
-test('a retry, and news out of turn, wait for nobody', () => {
+test('a retry and an unscheduled report do not wait', () => {
   equal(waitOf(20 + LEASE_PROFILES.default.retryMs, [200]), 0);
   equal(waitOf(-100, [200]), 0);
 });
@@ -48,6 +48,6 @@ test('a node that has fallen silent is waited for in one round only', () => {
   equal(waits.join(), '130,0');
 });
 
-test('a short lease has no time for it', () => {
+test('with a short lease, a report does not wait for round trips', () => {
   equal(waitOf(1, [20], LEASE_PROFILES.lan), 0);
 });

@@ -1,4 +1,4 @@
-/** Who may say what in the name of whom: sessions of nodes, signed answers, the key of the cluster and that of a node changed. */
+/** Authentication between nodes and coordinator: sessions, signed answers, and the rotation of both sides' keys. */
 import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { after, describe, test } from 'node:test';
@@ -35,7 +35,7 @@ const events = async (): Promise<{ kind: string; node?: string }[]> =>
   (await coordinator.admin('GET', `${shop}/events?after=0`)).body.events;
 
 describe('a session', () => {
-  test('ends with a message that is sent again', async () => {
+  test('ends on a replayed message', async () => {
     const socket = await alice.connect();
     const report = alice.report();
     const sealed = socket.sealed(report);
@@ -62,16 +62,16 @@ describe('a session', () => {
       await coordinator.admin('DELETE', `${shop}/nodes/bob?force=1`);
     });
 
-  test('takes no message of another one, also of the same node', async () => {
+  test('accepts no message of another session, even from the same node', async () => {
     const [one, two] = [await alice.connect(), await alice.connect()];
     two.sendRaw(one.sealed(alice.report()));
     equal((await two.closed).code, 4403);
     one.close();
   });
 
-  test('goes on after hibernation where it was', async () => {
+  test('resumes after hibernation', async () => {
     const isLost = async () => (await coordinator.admin('GET', `${shop}/status`)).body.nodes.alice.state === 'lost';
-    // until then the object stays awake, and her sockets end with that
+    // the object stays awake until then, and alice's sockets close at that point
     await until(isLost, { deadlineMs: 60_000, what: 'alice to be lost' });
     const socket = await alice.connect();
     const wrong = { ...alice.report(), leases: 'many' };
@@ -86,12 +86,12 @@ describe('a session', () => {
     equal((await socket.closed).code, 4403);
   });
 
-  test('is not begun with a key whose secret everybody knows', async () => {
+  test('is refused with a low-order session key', async () => {
     equal(await alice.upgrade(undefined, Buffer.alloc(32).toString('base64url')), 422);
     equal(await alice.upgrade(undefined, 'x'), 422);
   });
 
-  test('is not begun with a session key, a key of the cluster or an incarnation other than was signed', async () => {
+  test('is refused if the session key, cluster key or incarnation differs from the signed one', async () => {
     const other = { sessionKey: newSessionKey().publicKey, clusterKey: '0'.repeat(32), incarnation: 'another' };
     for (const [header, value] of Object.entries(other)) {
       const name = SIGNATURE_HEADERS[header as keyof typeof other];
@@ -137,7 +137,7 @@ describe('over HTTP', () => {
     equal(alice.isAuthentic('report', asked, { ...refused, body: { code: 'unauthorized' } }), false, 'of another code');
   });
 
-  test('what a stranger gets signed is of no use against a node', async () => {
+  test('an answer signed for an unauthenticated caller is useless against a node', async () => {
     const asked = await alice.signature('POST', 'report', await alice.nonce(), '{}');
     const id = { [SIGNATURE_HEADERS.request]: asked[SIGNATURE_HEADERS.request] ?? '' };
     const key = { [SIGNATURE_HEADERS.clusterKey]: fingerprintOf(alice.clusterKey) };
@@ -147,7 +147,7 @@ describe('over HTTP', () => {
     equal(alice.isAuthentic('report', asked, nobody), false, 'that nobody is no member says nothing of alice');
   });
 
-  test('without an id there is no signature, and no id with a line end in it', async () => {
+  test('a request gets no signature if its id is missing or contains a line break', async () => {
     const body = JSON.stringify(alice.report());
     for (const id of ['', 'short', 'x'.repeat(65)]) {
       const asked = await alice.signature('POST', 'report', await alice.nonce(), body, id);
@@ -158,7 +158,7 @@ describe('over HTTP', () => {
   });
 });
 
-test('a node that trusts another key than the cluster has is told so', async () => {
+test('a node that trusts another cluster key gets a specific error', async () => {
   const astray = alice.withKey(generateKeyPairSync('ed25519').privateKey);
   astray.clusterKey = newSessionKey().publicKey;
   equal(
@@ -190,7 +190,7 @@ describe('the key of the cluster', () => {
     const signedBy = (key: { publicKey: string }, next: { publicKey: string }, signature: string) =>
       isSignedBy(key.publicKey, signature, successionText('shop', next.publicKey));
 
-    // an open session goes on, and says so
+    // an open session continues, and announces the new key
     const { successor } = await socket.ask(alice.report());
     equal(successor?.publicKey, second.publicKey);
     ok(signedBy(first, second, successor?.signature ?? ''));
@@ -199,7 +199,7 @@ describe('the key of the cluster', () => {
     equal((await again.ask(alice.report())).successor, undefined);
     again.close();
 
-    // who comes later is told by the refusal, step by step
+    // a node that connects later learns each successor from a refusal
     const [third] = (await coordinator.admin('POST', `${shop}/keys/rotate`)).body.keys;
     await coordinator.evict('shop', 'close');
     for (const [trusted, next] of [
@@ -232,7 +232,7 @@ describe('the key of the cluster', () => {
     await coordinator.admin('DELETE', `${shop}/nodes/bob?force=1`);
   });
 
-  test('of another cluster, or of one that was put back, is told as an event once', async () => {
+  test('of another cluster, or of a restored one, is reported by one event', async () => {
     const told = async () => (await events()).filter(({ kind }) => kind === 'node.trusts-another-key');
     const before_ = (await told()).length;
     const { clusterKey } = alice;
@@ -247,7 +247,7 @@ describe('the key of the cluster', () => {
 });
 
 describe('the key of a node', () => {
-  test('is changed by a request that the old one signs, ends what was open with it, and can be repeated', async () => {
+  test('is rotated by a repeatable request signed with the old key, which closes the old sessions', async () => {
     const { key, change } = newKey('alice');
     const socket = await alice.connect();
     await socket.ask(alice.report());

@@ -10,9 +10,9 @@ await coordinator.createCluster('sockets', `lease: fast\n${documentOf('sockets',
 const alice = await coordinator.join('sockets', 'alice');
 alice.revision = 1;
 
-test('hibernation keeps the socket, whom it belongs to, and everything durable', async () => {
+test('hibernation keeps the socket, its node, and all durable state', async () => {
   const socket = await alice.connect();
-  // no report that counts: the object would stay awake until she is lost, and her socket ends with that
+  // send no valid report: the object would stay awake until alice is lost, which closes her socket
   const wrong = { ...alice.report(), leases: 'many' };
   socket.send(wrong);
   const first = await socket.message((message) => message.id === wrong.id, 'a reply');
@@ -77,7 +77,7 @@ test('a malformed report is answered if it has an id, else it ends the connectio
   assert.equal((await socket.closed).code, 1007);
 });
 
-test('an agent of an unsupported version is told so, whatever its report looks like', async () => {
+test('an agent of an unsupported version gets a version error, whatever the shape of its report', async () => {
   const socket = await alice.connect();
   socket.send({ type: 'report of tomorrow', version: [2, 7], id: 'r-1' });
   const reply = await socket.message((message) => message.id === 'r-1', 'a reply');
@@ -104,14 +104,14 @@ test('binary messages are refused', async () => {
   assert.equal((await socket.closed).code, 1003);
 });
 
-test('a node is nudged by its socket and its long poll', async () => {
+test('a node is woken through its socket and its long poll', async () => {
   const socket = await alice.connect();
   await socket.ask(alice.report());
   let answered = false;
   const waiting = alice.signedPost('wait', {}).finally(() => {
     answered = true;
   });
-  // a nudge that comes before the poll is not kept for it
+  // a wake-up before the poll is not queued
   for (let last = 11; !answered; last++) {
     await coordinator.apply('sockets', `lease: fast\n${documentOf('sockets', ['alice'], `192.0.2.${last}/24`)}`);
     alice.revision += 1;

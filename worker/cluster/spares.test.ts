@@ -1,4 +1,4 @@
-/** What a coordinator hands out for its successor, and a successor that takes it over, on real workerd. */
+/** Recovery snapshots on real workerd: their distribution, and their adoption by a new coordinator. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { KEEPS_SPARE } from '../../schemas/wire/abilities.ts';
@@ -8,14 +8,14 @@ import { TestNode } from '../../test/coordinator/node.ts';
 
 const abilities = [KEEPS_SPARE];
 
-describe('what agents keep for a new coordinator', () => {
+describe('the recovery snapshot', () => {
   let coordinator: Coordinator;
   before(async () => {
     coordinator = await startCoordinator();
   });
   after(() => coordinator.close());
 
-  /** What this node is given when it keeps the spare of this version. */
+  /** The snapshot that this node receives when it already has this version. */
   async function given(node: TestNode, version: string | null, able = abilities): Promise<Spare | undefined> {
     const { body } = await node.signedPost('report', node.report({ abilities: able, spare: version }));
     return body.spare;
@@ -29,7 +29,7 @@ describe('what agents keep for a new coordinator', () => {
     return { alice, spare };
   }
 
-  test('has the document, the nodes and the tokens, and is given again when one of them has changed', async () => {
+  test('has the document, the nodes and the tokens, and is sent again when one of them changes', async () => {
     const { alice, spare } = await clusterWithAlice('kept');
     match(spare.document, /^cluster: kept/);
     deepEqual(
@@ -47,7 +47,7 @@ describe('what agents keep for a new coordinator', () => {
     equal(await given(alice, next?.version ?? null), undefined);
   });
 
-  test('makes a cluster elsewhere, in which tokens go on and nothing is renewed before every node has come', async () => {
+  test('recreates the cluster elsewhere with its tokens, and no lease is renewed before every node has reported', async () => {
     const { spare } = await clusterWithAlice('lost');
     const token = await coordinator.admin('POST', '/v1/clusters/lost/tokens', { name: 'ann', role: 'viewer' });
     const { tokens = [] } = (await given(await coordinator.join('lost', 'bob'), null)) ?? {};
@@ -95,7 +95,7 @@ describe('what agents keep for a new coordinator', () => {
     equal((await coordinator.admin('GET', '/v1/clusters/found/status')).body.groups.web.owner, 'alice');
   });
 
-  test('is refused under another name, and where another cluster is', async () => {
+  test('is refused under another name, and where another cluster exists', async () => {
     const { spare } = await clusterWithAlice('other');
     const adoption = { spare, epochs: {}, coordinator: null };
     equal((await coordinator.admin('POST', '/v1/clusters/elsewhere/adopt', adoption)).status, 422);

@@ -38,10 +38,10 @@ test('data written by a newer release is refused with what to do, and left as it
   assert.deepEqual(await coordinator.sql('future', 'SELECT version FROM schema_version'), [{ version: 99 }]);
 });
 
-test('a database of version 1 is completed: what it lacks is empty, and its failures, which knew no end, are forgiven', async () => {
+test('a database of version 1 is migrated: new fields are empty, and failures without an expiry are cleared', async () => {
   await coordinator.createCluster('older', documentOf('older', ['alice']));
   const alice = await coordinator.joinOwner('older', 'alice');
-  // stopped and given back: neither time nor the silence of the node changes it any more
+  // the group is stopped and released, so neither time nor a silent node changes its record
   await coordinator.admin('POST', '/v1/clusters/older/groups/web/stop');
   await alice.signedPost('report', alice.report({ releases: [{ group: 'web', epoch: 1 }] }));
   // as version 1 wrote them
@@ -146,7 +146,7 @@ test('a failed write ends the instance, and the next one reads the disk', async 
   assert.equal((await coordinator.apply('broken', documentOf('broken', ['alice']))).status, 200);
 });
 
-test('old events go in batches once the limit is passed, never the newest', async () => {
+test('old events are deleted in batches beyond the limit, never the newest', async () => {
   await coordinator.createCluster('full');
   await coordinator.sql(
     'full',

@@ -75,7 +75,7 @@ test('a cut, mistyped or invented token is refused', async () => {
   assert.equal((await frank.enrol(token)).status, 200, 'failed attempts do not use the token up');
 });
 
-test('who cannot sign with the offered key does not join', async () => {
+test('a node that cannot sign with the offered key does not join', async () => {
   const token = await tokenFor('grace');
   const grace = await make('grace');
   const thief = await make('grace');
@@ -91,7 +91,7 @@ test('a token of another cluster is unknown here', async () => {
   assert.equal((await (await make('heidi')).enrol(body.token)).body.code, 'token-invalid');
 });
 
-test('a token may not live for ever', async () => {
+test('the lifetime of a token is limited', async () => {
   const path = '/v1/clusters/tokens/nodes/ivan/token';
   const refused = await coordinator.admin('POST', path, { ttlMs: JOIN_TOKEN_MAX_TTL_MS + 1 });
   assert.equal(refused.status, 422);

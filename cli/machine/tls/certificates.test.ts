@@ -23,7 +23,7 @@ afterEach(() => rm(dir, { recursive: true }));
 describe('the coordinator’s own certificate', () => {
   const at = (main: string) => ownCertificate(dir, { main, others: ['localhost', '2001:db8::1'] }, log);
 
-  test('is made once, names the machine, is no authority, and is valid by every clock', async () => {
+  test('is created once, names the machine, is not a CA, and is valid at any date', async () => {
     const first = await at('192.0.2.1');
     deepEqual(await at('192.0.2.1'), first);
     deepEqual(said, []);
@@ -42,7 +42,7 @@ describe('the coordinator’s own certificate', () => {
     equal((await at('ha.example.org')).pin, pin);
   });
 
-  test('gets a new key when the old one is put aside, says so, and keeps the old one for who pins it', async () => {
+  test('gets a new key when the old one is renamed, logs that, and still serves clients that pin the old one', async () => {
     const old = await at('192.0.2.1');
     await rename(join(dir, 'tls.key'), join(dir, 'tls.key.old'));
     const next = await at('192.0.2.1');
@@ -54,7 +54,7 @@ describe('the coordinator’s own certificate', () => {
     );
   });
 
-  test('is never replaced because its key is damaged or open', async () => {
+  test('is never replaced because its key is damaged or readable by others', async () => {
     await at('192.0.2.1');
     await writeFile(join(dir, 'tls.key'), 'half');
     await rejects(at('192.0.2.1'), /tls\.key is no P-256 private key: restore it/);
@@ -63,10 +63,10 @@ describe('the coordinator’s own certificate', () => {
   });
 });
 
-describe('a certificate of one’s own', () => {
+describe('the administrator’s certificate', () => {
   const files = () => ({ cert: join(dir, 'fullchain.pem'), key: join(dir, 'privkey.pem') });
 
-  /** As certbot does it: new files, and links that are turned to them one after the other. */
+  /** Renews like certbot: writes new files, then switches the links one after the other. */
   async function issue(number: number, fromDay = -1, toDay = 89) {
     const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'prime256v1' });
     const validity = { from: new Date(NOW + fromDay * DAY_MS), to: new Date(NOW + toDay * DAY_MS) };
@@ -120,7 +120,7 @@ describe('a certificate of one’s own', () => {
       match(said.join(), expected);
     });
 
-  test('is warned of once a day before it expires, and after', async () => {
+  test('causes one warning a day before and after its expiry', async () => {
     const { given } = await started();
     for (const day of [70, 80, 80.5, 81.5, 90]) await given.poll(NOW + day * DAY_MS);
     deepEqual(

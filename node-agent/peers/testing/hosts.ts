@@ -1,4 +1,4 @@
-/** For the tests of what peers say to each other: hosts on loopback, and the wire between them in the hands of a stranger. */
+/** Fixtures for peer tests: hosts on loopback, and a relay between them that the test controls. */
 import assert from 'node:assert/strict';
 import { generateKeyPairSync, type KeyObject, randomUUID } from 'node:crypto';
 import { createSocket, type Socket } from 'node:dgram';
@@ -31,7 +31,7 @@ interface HostOptions {
 
 export const newKey = () => generateKeyPairSync('x25519').privateKey;
 
-/** A node whose answer to every question is yes, until it is told otherwise. */
+/** A node that grants every request by default. */
 export class Host {
   readonly name: string;
   readonly key: KeyObject;
@@ -39,7 +39,7 @@ export class Host {
   readonly asks: PeerAsk[] = [];
   readonly answers: PeerAnswer[] = [];
   readonly lines: string[] = [];
-  /** The coordinator that it tells of. */
+  /** The coordinator that this host reports. */
   knows: KnownCoordinator | undefined;
   readonly told: (KnownCoordinator & { from: string })[] = [];
   nowMs = 1_000_000;
@@ -74,7 +74,7 @@ export class Host {
     return host;
   }
 
-  /** As its peers know it. */
+  /** This host's entry in a peer list. */
   get peer(): Peer {
     return { node: this.name, ...this.peers.endpoint(NO_EXCLUSIONS) };
   }
@@ -94,7 +94,7 @@ export class Host {
     return this.answerTo(this.asksFor(to));
   }
 
-  /** Asks again and again, as the keeper does, until there is an answer. */
+  /** Repeats the request until it is answered, as the lease keeper does. */
   async reaches(to: string): Promise<PeerAnswer> {
     const ids: string[] = [];
     return until(`an answer of ${to} to ${this.name}`, () => {
@@ -129,12 +129,12 @@ export const socketAt = async (address = '127.0.0.1', port = 0): Promise<Socket>
   return socket;
 };
 
-/** The wire between two hosts, in the hands of somebody who records what passes, may hold it back and may say it again. */
+/** A relay between two hosts that can record, delay and replay datagrams. */
 export class Wire {
   readonly #socket: Socket;
   readonly #ends: readonly [Peer, Peer];
   readonly passed: Buffer[] = [];
-  /** Is this one passed on? */
+  /** True if the datagram is forwarded. */
   passes = (_datagram: Buffer): boolean => true;
 
   private constructor(socket: Socket, ends: readonly [Peer, Peer]) {
@@ -163,7 +163,7 @@ export class Wire {
   }
 }
 
-/** What the datagrams of a wire say, for the one who was meant. */
+/** Decodes the recorded datagrams as their recipient. */
 export const readBy = (host: Host, from: Host, datagrams: readonly Buffer[]) =>
   datagrams.flatMap((datagram) => {
     const decoded = decode(datagram, host.name, () => pairKeyOf(host, from));

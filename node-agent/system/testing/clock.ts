@@ -10,7 +10,7 @@ interface Due extends Timer {
 export class FakeClock implements Clock {
   #nowMs = 1_000_000;
   readonly #timers = new Set<Due>();
-  /** What `random` answers. */
+  /** The value that `random` returns. */
   chance = 0;
 
   bootMs = () => this.#nowMs;
@@ -38,7 +38,7 @@ export class FakeClock implements Clock {
     return timer;
   }
 
-  /** Timers ring in their order; after each, what it has set going gets its turn. */
+  /** Fires the timers in order, and lets the work of each run before the next. */
   async pass(ms: number): Promise<void> {
     const endMs = this.#nowMs + ms;
     await turn();

@@ -1,4 +1,4 @@
-/** A copy of this machine's file system in which packages can be installed: what they change is in a layer of its own, and goes with it. */
+/** An overlay of this machine's file system for installing packages. Their changes are discarded with it. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 
 export interface Done {
   readonly code: number | null;
-  /** What it wrote, both streams. */
+  /** Standard output and standard error. */
   readonly text: string;
 }
 
@@ -66,7 +66,7 @@ export class Sandbox {
     return new Sandbox(holder, place);
   }
 
-  /** Its end is that of the namespace, and of everything that was changed. */
+  /** Ending this process destroys the namespace and all changes. */
   async [Symbol.asyncDispose](): Promise<void> {
     const ended = once(this.#holder, 'exit');
     this.#holder.stdin?.end();
@@ -74,7 +74,7 @@ export class Sandbox {
     rmdirSync(this.#place);
   }
 
-  /** Its root as it is seen in there. */
+  /** The root of the copy inside the namespace. */
   get root(): string {
     return join(this.#place, 'root');
   }
@@ -112,7 +112,7 @@ export class Sandbox {
     return this.outside('test', '-e', join(this.root, path), '-o', '-L', join(this.root, path)).code === 0;
   }
 
-  /** Everything in the copy that is new or another than on the machine, without directories and what was deleted. */
+  /** The files that are new or changed in the copy, without directories and deletions. */
   changed(): string[] {
     const upper = join('/proc', String(this.#holder.pid), 'root', this.#place, 'upper');
     return readdirSync(upper, { recursive: true, withFileTypes: true })

@@ -48,7 +48,7 @@ const addEvent = ({ sql }: CopySource, detail: string) =>
 const rowsIn = (pages: readonly CopyPage[]) =>
   pages.flatMap(({ changes }) => changes).reduce((sum, { rows, gone }) => sum + rows.length + gone.length, 0);
 
-test('a copy is the same as the original, and further questions read only what has changed', () => {
+test('a copy equals the original, and later polls read only the changes', () => {
   const source = clusterDatabase();
   const standby = new Standby();
   for (let n = 0; n < 300; n++) addEvent(source, `event ${n}`);
@@ -69,7 +69,7 @@ test('a copy is the same as the original, and further questions read only what h
   assert.deepEqual(contentOf(standby.database), contentOf(source));
 });
 
-test('with nothing new, a question reads no row', () => {
+test('a poll without changes reads no row', () => {
   const database = newDatabase();
   let asked = 0;
   const source = new CopySource({
@@ -89,7 +89,7 @@ test('with nothing new, a question reads no row', () => {
   assert.equal(asked, 0);
 });
 
-test('what changes between two pages is in the copy, too', () => {
+test('a change between two pages reaches the copy', () => {
   const source = clusterDatabase();
   const standby = new Standby();
   for (let n = 0; n < 40; n++) addEvent(source, 'x'.repeat(60_000));
@@ -107,7 +107,7 @@ test('what changes between two pages is in the copy, too', () => {
   assert.deepEqual(contentOf(standby.database), contentOf(source));
 });
 
-test('who comes from another object, or from too long ago, copies everything anew', () => {
+test('a cursor from another object, or one that is too old, starts a full copy', () => {
   const source = clusterDatabase();
   const standby = new Standby();
   addEvent(source, 'first');
@@ -130,7 +130,7 @@ test('a copy keeps the version of its coordinator', () => {
   assert.deepEqual(contentOf(standby.database), contentOf(older));
 });
 
-test('a column that no table has is refused', () => {
+test('an unknown column is refused', () => {
   const source = clusterDatabase();
   const [page] = new Standby().follow(source);
   assert.ok(page);
@@ -138,6 +138,6 @@ test('a column that no table has is refused', () => {
   assert.throws(() => takePages(newDatabase().sql, clusterMigrations, [{ ...page, changes }]), /no column x/);
 });
 
-test('DATA_VERSION, which standbys and commands tell, is that of the newest migration', () => {
+test('DATA_VERSION, which standbys and commands report, is that of the newest migration', () => {
   assert.equal(DATA_VERSION, latestVersion(clusterMigrations));
 });

@@ -1,4 +1,4 @@
-/** For tests: what a cluster keeps on disk, by the product's own code on the SQLite of Node instead of that of workerd. */
+/** The product's cluster storage on Node's SQLite instead of workerd's, for tests. */
 import { DatabaseSync, type SQLInputValue, type StatementSync } from 'node:sqlite';
 import type { Durable, Effect } from '../../decide/index.ts';
 import { Incidents } from '../incident-records.ts';

@@ -65,7 +65,7 @@ test('workerd can hibernate the object of a cluster whose lease is being renewed
   equal(woken.leases[0]?.verdict, 'renewed');
 });
 
-test('a limit in sight degrades the status, and webhooks are told once', async (t) => {
+test('an approaching limit degrades the status, and webhooks are notified once', async (t) => {
   const receiver = await Receiver.start();
   t.after(() => receiver.close());
   await coordinator.createCluster('busy');
@@ -99,7 +99,7 @@ test('a limit in sight degrades the status, and webhooks are told once', async (
   );
 });
 
-test('a deletion and a restore are counted, and a dry run tells of rows that are not spare today', async () => {
+test('a deletion and a restore are counted, and a dry run warns if they exceed today’s remaining rows', async () => {
   await coordinator.createCluster('saved');
   const copies = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1000)
     INSERT INTO event (at, kind, severity, detail) SELECT at, kind, severity, detail FROM n, event WHERE seq = 1`;

@@ -46,7 +46,7 @@ test('one cluster with the default lease is never warned, although it is set up 
   ok([...morning, ...account.run(24, [DEFAULT])].every(({ exceeds }) => exceeds === undefined));
 });
 
-test('two of them are warned within the hour, and told when the limit is reached', () => {
+test('two such clusters are warned within the hour, with the time at which the limit is reached', () => {
   const account = new Account();
   account.run(1, [DEFAULT, DEFAULT]);
   equal(account.usage().exceeds?.measure, 'rowsWritten');

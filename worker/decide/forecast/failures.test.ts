@@ -11,7 +11,7 @@ const of = (cluster: Parameters<typeof simulate>[0], place?: string): Failures =
   failuresSchema.parse(atOnce(failures(cluster.state, cluster.now, place)));
 const groupsOf = (found: Failures, node: string | null) => found.failures.find((one) => one.node === node)?.groups;
 
-test('each node that is not lost, and the coordinator: what is interrupted, for how long, and who serves it then', () => {
+test('the failure of each live node and of the coordinator lists the interrupted groups, downtimes and new owners', () => {
   const cluster = running();
   const found = of(cluster);
   deepEqual(
@@ -27,7 +27,7 @@ test('each node that is not lost, and the coordinator: what is interrupted, for 
   equal(of(lost).failures.length, 2, 'bob and carol are lost already');
 });
 
-test('a group that nobody could take over has the reason', () => {
+test('a group that no node could take over has a reason', () => {
   const found = of(running(config({ db: ['alice'] })));
   const { how, to, reason } = groupsOf(found, 'alice')?.db ?? {};
   deepEqual([how, to, reason], ['down', null, 'no other node is in its `on` list']);
@@ -46,7 +46,7 @@ test('the coordinator fails with the node on which it runs, and then nobody take
   equal(groupsOf(of(promised(true), 'alice'), 'alice')?.db?.to, null);
 });
 
-test('groups that depend on those of the node are looked at too', () => {
+test('dependents of the failed node’s groups are simulated too', () => {
   const cluster = settledEverywhere({ web: {}, shop: { with: ['web'] }, mail: { after: ['shop'] }, other: {} });
   const whole = (node: string) =>
     Object.entries(simulate(cluster, { down: [node] }).groups).flatMap(([name, { how, after }]) =>
@@ -62,7 +62,7 @@ test('groups that depend on those of the node are looked at too', () => {
   deepEqual([...found].toSorted(), ['mail', 'other', 'shop', 'web']);
 });
 
-test('the answer holds while nodes only renew, and not when anything else has changed', () => {
+test('the cache key survives renewals, and changes with anything else', () => {
   const cluster = promised(true);
   const basis = () => basisOfFailures(cluster.state, cluster.now, undefined);
   const before = basis();

@@ -50,7 +50,7 @@ describe('a new document', () => {
     deepEqual([how, interruptedMs], ['stays', 0]);
   });
 
-  test('that changes nothing of it leaves it alone', () => {
+  test('that does not change a group leaves it alone', () => {
     const simulation = simulate(running(), { config: config({ db: ['alice', 'bob', 'carol'] }) });
     deepEqual([db(simulation).how, db(simulation).interruptedMs], ['stays', 0]);
     deepEqual(simulation.warnings, []);
@@ -63,7 +63,7 @@ describe('a new document', () => {
     deepEqual(down, []);
   });
 
-  test('that adds a group has its nodes look for it first, as agents do', () => {
+  test('that adds a group has the nodes probe for it first, as agents do', () => {
     const cluster = running();
     for (const node of ['alice', 'bob', 'carol']) cluster.report(node, { found: [] });
     const { groups } = simulate(cluster, { config: config({ db: ['alice', 'bob', 'carol'], web: ['carol', 'bob'] }) });
@@ -79,7 +79,7 @@ describe('a new document', () => {
     deepEqual([groups.db?.how, groups.web?.how, down], ['stays', 'stays', []]);
   });
 
-  test('that gives it to another group of the same node interrupts nothing, where the node can pass it on', () => {
+  test('that moves a resource to another group on the same node causes no downtime, if the agent supports that', () => {
     const cluster = new TestCluster(documentOf({ db: 'alice: disk mysql', web: 'alice: nginx' }));
     runsGroups(cluster, 'alice', ['db', 'web']);
     const next = documentOf({ db: 'alice: disk', web: 'alice: mysql nginx' });
@@ -89,7 +89,7 @@ describe('a new document', () => {
     deepEqual([groups.db?.how, groups.web?.how], ['stays', 'stays']);
   });
 
-  test('that names a node which has not joined: its group is down, and why is said', () => {
+  test('that names a node which has not joined leaves its group down, with the reason', () => {
     const wanted = { ...config({ db: ['alice'], web: ['dave'] }), nodes: ['alice', 'bob', 'carol', 'dave'] };
     const simulation = simulate(running(), { config: wanted });
     deepEqual(simulation.down, ['web']);
@@ -97,12 +97,12 @@ describe('a new document', () => {
     ok(simulation.warnings.includes('dave is named in the document, but has not joined'));
   });
 
-  test('while its new owner dies goes on to the next', () => {
+  test('whose new owner fails places the group on the next candidate', () => {
     const simulation = simulate(running(), { config: config({ db: ['bob', 'carol'] }), down: ['bob'] });
     deepEqual([db(simulation).how, db(simulation).after?.owner], ['moves', 'carol']);
   });
 
-  test('that is the first one starts what it names', () => {
+  test('that is the first one starts its groups', () => {
     const cluster = new TestCluster(config({}));
     const { groups } = simulate(cluster, { config: config({ db: ['bob'] }) });
     deepEqual([groups.db?.how, groups.db?.after?.owner], ['starts', 'bob']);

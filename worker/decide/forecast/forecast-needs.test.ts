@@ -44,7 +44,7 @@ test('without such a node the group would be down, with the reasons', () => {
   match(after?.reason ?? '', /bob does not meet `service haproxy`/);
 });
 
-test('a document that adds needs is judged by what the nodes have answered', () => {
+test('a document that adds needs is forecast from the nodes’ preflight results', () => {
   const cluster = running();
   for (const node of ['alice', 'bob', 'carol'])
     cluster.reportWithoutEpochs(node, {

@@ -11,14 +11,14 @@ function refused(cluster: ReturnType<typeof running>, whatIf: Partial<WhatIf>): 
 }
 
 describe('a group is moved', () => {
-  it('to a node, or to the next in line, when its owner has released it', () => {
+  it('to a named node or the best candidate, after its owner has released it', () => {
     const cluster = running();
     const { how, after } = db(simulate(cluster, { move: [{ group: 'db', to: 'carol' }] }));
     deepEqual([how, after?.owner], ['moves', 'carol']);
     equal(db(simulate(cluster, { move: [{ group: 'db' }] })).after?.owner, 'bob');
   });
 
-  it('says why it cannot be, as the command does', () => {
+  it('or refused with the same reason as by the command', () => {
     const cluster = running(config({ db: ['alice', 'bob'] }));
     const to = (node: string) => [{ group: 'db', to: node }];
     match(refused(cluster, { move: to('alice') }), /^not-possible: db already runs on alice/);
@@ -28,14 +28,14 @@ describe('a group is moved', () => {
     match(refused(cluster, { move: [{ group: 'bd' }] }), /^group-unknown: .*db/);
   });
 
-  it('while the node dies to which it goes', () => {
+  it('while its target node fails', () => {
     const { how, after } = db(simulate(running(), { move: [{ group: 'db', to: 'bob' }], down: ['bob'] }));
     equal(after?.state, 'running', how);
   });
 });
 
 describe('a group is stopped', () => {
-  it('and that is wanted', () => {
+  it('and does not count as down', () => {
     const { groups, down } = simulate(running(), { stop: ['db'] });
     deepEqual([groups.db?.how, groups.db?.after?.state, down], ['stops', 'stopped', []]);
   });

@@ -1,4 +1,4 @@
-/** O6: what becomes of a paused group, whose owner runs it on when it is cut off. */
+/** O6: forecasts of a paused group, which keeps running on an isolated owner. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { RESTS_PAUSED } from '../../../schemas/wire/abilities.ts';
@@ -18,7 +18,7 @@ function paused(forMs = HOUR) {
   return cluster;
 }
 
-test('without the coordinator it goes on, whatever becomes of its voters', () => {
+test('without the coordinator it keeps running, whatever happens to its voters', () => {
   const cluster = paused();
   equal(statusOf(cluster.state, cluster.now).groups.db?.outage?.survives, true);
   for (const down of [[], ['bob']]) {
@@ -33,7 +33,7 @@ test('whose owner dies is taken over when the pause has ended', () => {
   equal((interruptedMs ?? 0) > 30_000, true);
 });
 
-test('whose owner is cut off, and has not heard of the end, is not waited for longer than is looked ahead', () => {
+test('whose isolated owner has missed the end of the pause is not waited for beyond the horizon', () => {
   const cluster = paused();
   cluster.wait(TAKEOVER_MS + 1, ['bob', 'carol']);
   cluster.handle({ type: 'resume', group: 'db' });

@@ -22,7 +22,7 @@ const windows = {
 };
 
 describe('the coordinator goes away', () => {
-  test('what its voters have promised to keep out of goes on, and that is said', () => {
+  test('a group with promises from its voters keeps running, and is listed', () => {
     const simulation = simulate(promised(true), { coordinatorDown: true });
     const { before, after, how, interruptedMs } = db(simulation);
     deepEqual([how, interruptedMs, after], ['stays', 0, before]);
@@ -30,7 +30,7 @@ describe('the coordinator goes away', () => {
     deepEqual([simulation.down, simulation.warnings], [[], []]);
   });
 
-  test('what they have not promised stops when its lease has run out, with the reason', () => {
+  test('a group without promises stops at the expiry of its lease, with the reason', () => {
     const simulation = simulate(promised(false), { coordinatorDown: true });
     deepEqual(simulation.absence, { unnoticedMs: 1_500, stoppedMs: 2_500, goesOn: [], windows });
     deepEqual([simulation.down, db(simulation).after?.owner], [['db'], null]);
@@ -41,14 +41,14 @@ describe('the coordinator goes away', () => {
     equal(db(simulation).interruption, 'until the coordinator is back');
   });
 
-  test('what requires the uplink stops, whatever was promised', () => {
+  test('a group that requires the uplink stops despite promises', () => {
     const cluster = promised(true, requiring(config({ db: ['alice', 'bob', 'carol'] })));
     const simulation = simulate(cluster, { coordinatorDown: true });
     deepEqual(simulation.down, ['db']);
     match(db(simulation).after?.reason ?? '', /requires: uplink/);
   });
 
-  test('together with a voter: it stops within the lease; with a node that is no voter it goes on', () => {
+  test('together with a voter, the group stops within the lease; with another node, it keeps running', () => {
     const on = ['alice', 'bob'];
     const lost = simulate(promised(true, config({ db: on })), { down: ['bob'], coordinatorDown: true });
     deepEqual([lost.down, lost.simulatedMs], [['db'], T.leaseMs - T.stopMs]);
@@ -57,12 +57,12 @@ describe('the coordinator goes away', () => {
     deepEqual([db(other).how, other.down], ['stays', []]);
   });
 
-  test('together with its owner: nobody takes it over', () => {
+  test('together with the owner, the group does not fail over', () => {
     const simulation = simulate(promised(true), { down: ['alice'], coordinatorDown: true });
     deepEqual([simulation.down, db(simulation).after?.owner], [['db'], null]);
   });
 
-  test('a voter that has fallen silent a moment ago is taken for lost', () => {
+  test('a voter that has just fallen silent is assumed lost', () => {
     const cluster = promised(true);
     for (let second = 0; second < 3; second++) {
       cluster.wait(1_000, ['carol']);
@@ -75,7 +75,7 @@ describe('the coordinator goes away', () => {
     ok(simulation.warnings.some((warning) => /bob has missed its renewals/.test(warning)));
   });
 
-  test('who is its only voter goes on alone', () => {
+  test('an owner that is the only voter keeps its group', () => {
     const simulation = simulate(promised(true, config({ db: ['alice'] })), {
       down: ['bob', 'carol'],
       coordinatorDown: true,
@@ -83,7 +83,7 @@ describe('the coordinator goes away', () => {
     deepEqual([db(simulation).how, simulation.down], ['stays', []]);
   });
 
-  test('what is starting goes on starting', () => {
+  test('a starting group completes its start', () => {
     const cluster = promised(true);
     const epoch = cluster.lease().epoch;
     cluster.renew('alice', epoch, {
@@ -94,7 +94,7 @@ describe('the coordinator goes away', () => {
     deepEqual([how, after], ['starts', { state: 'running', owner: 'alice' }]);
   });
 
-  test('right after its start, when no owner has told of promises yet, they are counted on where nodes listen', () => {
+  test('before any owner has reported promises, they are assumed between listening nodes', () => {
     const cluster = promised(true);
     cluster.restart();
     equal(db(simulate(cluster, { coordinatorDown: true })).how, 'stays');
@@ -103,20 +103,20 @@ describe('the coordinator goes away', () => {
     deepEqual(simulate(deaf, { coordinatorDown: true }).down, ['db']);
   });
 
-  test('what is stopped on purpose is not down', () => {
+  test('a group that is stopped on purpose does not count as down', () => {
     const cluster = running();
     cluster.handle({ type: 'group-stop', group: 'db', operation: 'op' });
     cluster.report('alice', { releases: [{ group: 'db', epoch: cluster.lease().epoch }] });
     deepEqual(simulate(cluster, { coordinatorDown: true }).down, []);
   });
 
-  test('after a drain that has taken effect: the group has moved, and goes on where it is', () => {
+  test('after a drain, the group keeps running on its new node', () => {
     const simulation = simulate(promised(true), { standby: ['alice'], coordinatorDown: true });
     deepEqual([db(simulation).how, db(simulation).after?.owner], ['moves', 'bob']);
     deepEqual(simulation.absence?.goesOn, ['db']);
   });
 
-  test('after a new document has taken effect: who votes by it then is asked', () => {
+  test('after a new document, the new voters decide', () => {
     const wider = { config: config({ db: ['alice', 'bob'] }), coordinatorDown: true };
     const cluster = () => promised(true, config({ db: ['alice'] }));
     equal(db(simulate(cluster(), wider)).how, 'stays');
@@ -125,7 +125,7 @@ describe('the coordinator goes away', () => {
 });
 
 describe('an owner that does not reach the coordinator', () => {
-  /** alice is not heard of any more; bob keeps out of its epoch because it has promised so. */
+  /** alice has lost contact with the coordinator; bob has promised to keep out of her epoch. */
   const unheard = () => {
     const cluster = promised(true, config({ db: ['alice', 'bob'] }));
     const keeps = { promised: [{ group: 'db', epoch: cluster.lease().epoch }] };
@@ -136,27 +136,27 @@ describe('an owner that does not reach the coordinator', () => {
     return cluster;
   };
 
-  test('keeps the group, and whatever else happens it is not counted as free', () => {
+  test('keeps the group, whose lease never counts as free', () => {
     const simulation = simulate(unheard(), { down: ['carol'] });
     const { before, after, how } = db(simulation);
     deepEqual([before, how], [{ state: 'degraded', owner: 'alice' }, 'stays']);
     match(after?.reason ?? '', /alice does not reach the coordinator and runs it on by the promise of bob/);
   });
 
-  test('and dies: who has promised takes over when it is asked no more', () => {
+  test('and fails is replaced by a voter once the last promise expires', () => {
     const { how, after } = db(simulate(unheard(), { down: ['alice'] }));
     deepEqual([how, after?.owner], ['fails-over', 'bob']);
   });
 
-  test('goes on when the coordinator goes away for all, until its voter is lost', () => {
+  test('keeps running in a full coordinator outage, until its voter is lost', () => {
     deepEqual(simulate(unheard(), { coordinatorDown: true }).down, []);
     const simulation = simulate(unheard(), { coordinatorDown: true, down: ['bob'] });
     deepEqual(simulation.down, ['db']);
   });
 });
 
-describe('a node that is no voter', () => {
-  /** bob comes back after the owner has dropped it from its voters, and is not in again yet. */
+describe('a node that is not a voter', () => {
+  /** bob returns after the owner has dropped him from the voters, and has not been added again yet. */
   const alone = () => {
     const cluster = promised(true, config({ db: ['alice', 'bob'] }));
     for (let second = 0; second < 65; second++) {
@@ -185,7 +185,7 @@ describe('a node that is no voter', () => {
     match(db(simulation).after?.reason ?? '', /bob was no voter when the owner was last heard of \(alice\)/);
   });
 
-  test('is one again a moment after it has come back, also in a forecast', () => {
+  test('becomes a voter again soon after its return, in a forecast too', () => {
     const cluster = alone();
     cluster.report('bob', { endpoint });
     const drained = { standby: ['carol'], coordinatorDown: true };
@@ -206,7 +206,7 @@ describe('where all agents can abstain', () => {
     return cluster;
   };
 
-  test('a voter that is lost while the coordinator is away costs nothing', () => {
+  test('the loss of a voter during a coordinator outage causes no downtime', () => {
     const simulation = simulate(able(), { down: ['bob'], coordinatorDown: true });
     deepEqual([db(simulation).how, simulation.down], ['stays', []]);
     deepEqual(simulation.warnings, [
@@ -214,7 +214,7 @@ describe('where all agents can abstain', () => {
     ]);
   });
 
-  test('without its owner the group waits for that, or for a word about it', () => {
+  test('after the loss of its owner, the group waits until that node boots or is confirmed dead', () => {
     const { interruption } = db(simulate(able(), { down: ['alice'], coordinatorDown: true }));
     equal(
       interruption,

@@ -25,7 +25,7 @@ test('a node that was removed is not waited for', () => {
 });
 
 describe('a node dies', () => {
-  test('the owner: the next takes over after the whole wait of its lease and the starts that were measured', () => {
+  test('the owner: the downtime is the full lease expiry plus the measured starts', () => {
     const simulation = simulate(running(), { down: ['alice'] });
     const { before, after, how, interruptedMs, interruption, candidates } = db(simulation);
     deepEqual(before, { state: 'running', owner: 'alice' });
@@ -45,14 +45,14 @@ describe('a node dies', () => {
     deepEqual([simulation.down, simulation.warnings], [[], []]);
   });
 
-  test('a start that nobody has measured makes the figure unknown, and the words say so', () => {
+  test('an unmeasured start makes the downtime unknown, with an explanation', () => {
     const cluster = TestCluster.running('alice');
     const { interruptedMs, interruption, after } = db(simulate(cluster, { down: ['alice'] }));
     deepEqual([interruptedMs, after?.owner], [null, 'bob']);
     match(interruption, /its starts, whose time is not known/);
   });
 
-  test('a pause that ends within a minute is waited for, a longer one is told', () => {
+  test('a pause that ends within a minute is waited for, and a longer one is reported', () => {
     const paused = (forMs: number) => {
       const cluster = running();
       cluster.handle({ type: 'pause', group: 'db', forMs, reason: 'disk swap' });
@@ -64,19 +64,19 @@ describe('a node dies', () => {
     match(after?.reason ?? '', /the group is paused until .*`holdfast group resume db` ends it/);
   });
 
-  test('one that runs nothing: nothing changes', () => {
+  test('an idle node: nothing changes', () => {
     const simulation = simulate(running(), { down: ['carol'] });
     deepEqual([db(simulation).how, db(simulation).interruptedMs], ['stays', 0]);
     deepEqual(simulation.warnings, []);
   });
 
-  test('two at once: the last one takes it, and that it is the last is said', () => {
+  test('two at once: the last node takes over, with a warning', () => {
     const simulation = simulate(running(), { down: ['alice', 'bob'] });
     equal(db(simulation).after?.owner, 'carol');
     deepEqual(simulation.warnings, ['carol would be the last node for db: no takeover left']);
   });
 
-  test('whose group waits for a person: that no other node takes it by itself is meant so, and no warning', () => {
+  test('a group with manual failover gets no warning about a missing takeover', () => {
     const simulation = simulate(running(ruled({ db: { failover: 'manual' } })), { down: ['carol'] });
     deepEqual(simulation.warnings, []);
   });
@@ -99,7 +99,7 @@ describe('a node dies', () => {
     match(db(simulation).after?.reason ?? '', /bob is drained.*carol is lost/);
   });
 
-  test('one that is lost already: nothing is new, and that is said', () => {
+  test('a node that is already lost: nothing changes, with a warning', () => {
     const cluster = running();
     cluster.wait(T.leaseMs + 1);
     cluster.renew('alice', cluster.lease().epoch);
@@ -109,7 +109,7 @@ describe('a node dies', () => {
     ok(simulation.warnings.includes('carol does not report now: that it is down changes nothing'));
   });
 
-  test('an owner that has fallen silent a moment ago is taken for lost, whatever else is asked', () => {
+  test('an owner that has just fallen silent is assumed lost in every forecast', () => {
     const cluster = running();
     for (let second = 0; second < 3; second++) cluster.wait(1_000, ['bob', 'carol']);
     const simulation = simulate(cluster, { down: ['carol'] });
@@ -120,7 +120,7 @@ describe('a node dies', () => {
   });
 });
 
-describe('a node where it failed before', () => {
+describe('a node on which the group has failed before', () => {
   const failure: Release['failure'] = { resource: 'ip', severity: 'soft', reason: 'in use' };
   const failed = () => {
     const cluster = running();
@@ -142,7 +142,7 @@ describe('a node where it failed before', () => {
     );
   });
 
-  test('does not take it when it is the only one left, or only when its wait is over', () => {
+  test('takes the group only after its backoff, even as the last node', () => {
     const simulation = simulate(failed(), { down: ['bob', 'carol'] });
     const { how, after } = db(simulation);
     if (how === 'down') match(after?.reason ?? '', /alice failed to run ip/);
@@ -186,7 +186,7 @@ describe('a drain', () => {
     deepEqual(simulate(running(), { standby: ['alice', 'bob', 'carol'] }).down, ['db']);
   });
 
-  test('of one while another dies', () => {
+  test('of one node while another fails', () => {
     const { after, how } = db(simulate(running(), { standby: ['bob'], down: ['alice'] }));
     deepEqual([how, after?.owner], ['fails-over', 'carol']);
   });
@@ -200,7 +200,7 @@ test('a group that an operator stopped stays stopped, and is not counted as down
   deepEqual([db(simulation).how, db(simulation).after?.state, simulation.down], ['stays', 'stopped', []]);
 });
 
-test('right after the coordinator has started, nodes that it has not heard of are taken for alive, and that is said', () => {
+test('right after the coordinator’s start, nodes that have not reported are assumed alive, with a warning', () => {
   const cluster = running();
   cluster.restart();
   const simulation = simulate(cluster, { down: ['alice'] });
@@ -208,7 +208,7 @@ test('right after the coordinator has started, nodes that it has not heard of ar
   ok(simulation.warnings.some((warning) => /has not heard from bob: it is taken for alive/.test(warning)));
 });
 
-test('a node that there is not is refused, with the nearest name', () => {
+test('an unknown node is refused, with the nearest name', () => {
   match(
     refusal(running(), { down: ['alcie'] }),
     /^node-unknown: no node alcie; did you mean alice\?.*alice, bob, carol/,

@@ -24,7 +24,7 @@ test('a group with DRBD, a watchdog and needs starts on its first node, is taken
   });
 });
 
-test('a group that runs everywhere is on each living node, and what runs with it follows', () => {
+test('an everywhere group runs on each live node, and colocated groups follow', () => {
   const found = places(`
   proxy: { everywhere: true, resources: [{ service: haproxy }] }
   entry: { with: proxy, after: proxy, resources: [{ vip: 192.0.2.10/24 }] }`);

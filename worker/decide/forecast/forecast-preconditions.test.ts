@@ -1,4 +1,4 @@
-/** A forecast goes by what nodes cannot run: now, and by what they have said of the new document. */
+/** A forecast respects failed preconditions: the current ones, and those from the preflight of a new document. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { declare } from '../../../schemas/resources/index.ts';
@@ -11,8 +11,8 @@ const CABLE: Refusal = { group: 'db', resource: 'ip', reason: 'the link of eth0 
 const nginx = declare({ type: 'service', unit: 'nginx.service' });
 const MISSING: Refusal = { group: 'db', resource: nginx.id, reason: 'there is no such unit' };
 
-describe('what is in the way of a node now', () => {
-  test('keeps the group from it when the owner dies, told or not yet', () => {
+describe('a failed precondition on a node', () => {
+  test('excludes the node from a failover, whether it is stored or still transient', () => {
     for (const told of [{ hindered: [CABLE] }, { refusals: [CABLE] }]) {
       const cluster = running();
       cluster.report('bob', told);
@@ -20,7 +20,7 @@ describe('what is in the way of a node now', () => {
     }
   });
 
-  test('leaves nobody where every other node has something', () => {
+  test('leaves the group down if every other node has one', () => {
     const cluster = running();
     for (const node of ['bob', 'carol']) cluster.report(node, { hindered: [CABLE] });
     const { how, after } = db(simulate(cluster, { down: ['alice'] }));
@@ -28,7 +28,7 @@ describe('what is in the way of a node now', () => {
     match(after?.reason ?? '', /bob refuses ip: the link of eth0 is down; carol refuses ip/);
   });
 
-  test('a group that is not stopped somewhere yet is given to nobody', () => {
+  test('a group with an orphaned resource on some node is not granted', () => {
     const cluster = running();
     cluster.report('bob', { leftovers: [{ group: 'db', resource: 'ip', reason: 'its stop hangs' }] });
     equal(db(simulate(cluster, { down: ['alice'] })).how, 'down');
@@ -36,7 +36,7 @@ describe('what is in the way of a node now', () => {
   });
 });
 
-test('a part that the next owner lacks is missing after a takeover', () => {
+test('a non-critical resource that the next owner cannot run is missing after a takeover', () => {
   const cluster = running();
   cluster.report('bob', { lacks: [{ group: 'db', parts: [{ resource: 'ip', reason: 'eth1 is not there' }] }] });
   const { after } = db(simulate(cluster, { down: ['alice'] }));
@@ -44,7 +44,7 @@ test('a part that the next owner lacks is missing after a takeover', () => {
   equal(db(simulate(cluster, { down: ['alice', 'bob'] })).after?.state, 'running');
 });
 
-describe('what a node has said of a new document', () => {
+describe('the preflight of a new document', () => {
   const all = config({ db: ['alice', 'bob', 'carol'] });
   const group = all.groups.db;
   ok(group !== undefined);
@@ -52,7 +52,7 @@ describe('what a node has said of a new document', () => {
   const said = (answers: Readonly<Record<string, readonly Refusal[]>>): Foretold =>
     new Map(Object.entries(answers).map(([node, refusals]) => [node, new Map([['db', { refusals, lacks: [] }]])]));
 
-  test('keeps the group from those that cannot run it, and from no others', () => {
+  test('excludes exactly the nodes that cannot run the group', () => {
     const cluster = running();
     const foretold = said({ alice: [], bob: [MISSING], carol: [] });
     equal(db(simulate(cluster, { config: next, foretold, down: ['alice'] })).after?.owner, 'carol');
@@ -64,19 +64,19 @@ describe('what a node has said of a new document', () => {
     );
   });
 
-  test('has its owner give the group back when that cannot run it any more', () => {
+  test('makes an owner that can no longer run the group release it', () => {
     const foretold = said({ alice: [MISSING], bob: [MISSING], carol: [] });
     const { how, after } = db(simulate(running(), { config: next, foretold }));
     deepEqual([how, after?.owner], ['moves', 'carol']);
   });
 
-  test('is told where the owner would be the last one', () => {
+  test('warns if the owner would be the last eligible node', () => {
     const foretold = said({ alice: [], bob: [MISSING], carol: [MISSING] });
     const { warnings } = simulate(running(), { config: next, foretold });
     deepEqual(warnings, ['alice would be the last node for db: no takeover left']);
   });
 
-  test('is told of what the group would go without', () => {
+  test('reports the resources that the group would run without', () => {
     const lacks = [{ resource: nginx.id, reason: 'there is no such unit' }];
     const foretold = new Map([['bob', new Map([['db', { refusals: [], lacks }]])]]);
     const { how, after } = db(simulate(running(), { config: next, foretold, down: ['alice'] }));
@@ -86,7 +86,7 @@ describe('what a node has said of a new document', () => {
     );
   });
 
-  test('takes the place of what it refused by the old one', () => {
+  test('replaces a node’s refusals of the old document', () => {
     const cluster = running();
     cluster.report('bob', { refusals: [CABLE], hindered: [CABLE] });
     const down = ['alice', 'carol'];
