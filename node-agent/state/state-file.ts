@@ -208,13 +208,13 @@ export class StateFile {
 
   /** @returns undefined if there is none, or it is damaged: the coordinator sends it again. */
   async config(): Promise<NodeConfig | undefined> {
-    const saved = await this.#read('config.json', savedSchema);
+    const saved = parseFile(savedSchema, await this.#read('config.json'));
     return saved && fromSaved(saved);
   }
 
   /** @returns undefined if there are none, or the file is damaged: the coordinator sends them again. */
-  peers(): Promise<Reply['peers']> {
-    return this.#read('peers.json', replySchema.shape.peers);
+  async peers(): Promise<Reply['peers']> {
+    return parseFile(replySchema.shape.peers, await this.#read('peers.json'));
   }
 
   async savePeers(peers: NonNullable<Reply['peers']>): Promise<void> {
@@ -222,8 +222,8 @@ export class StateFile {
   }
 
   /** The recovery snapshot for a new coordinator. If it is missing or damaged, the coordinator sends it again. */
-  spare(): Promise<Spare | undefined> {
-    return this.#read('spare.json', spareSchema);
+  async spare(): Promise<Spare | undefined> {
+    return parseFile(spareSchema, await this.#read('spare.json'));
   }
 
   async saveSpare(spare: Spare): Promise<void> {
@@ -232,7 +232,7 @@ export class StateFile {
 
   /** @returns none if the file is damaged. Running groups are then adopted according to the configuration. */
   async everywhere(): Promise<KeptGroup[]> {
-    return (await this.#read('everywhere.json', z.array(keptSchema))) ?? [];
+    return parseFile(z.array(keptSchema), await this.#read('everywhere.json')) ?? [];
   }
 
   async saveEverywhere(groups: readonly KeptGroup[]): Promise<void> {
@@ -260,12 +260,14 @@ export class StateFile {
     await this.#write('config.json', toSave(config));
   }
 
-  async #read<T>(name: string, schema: z.ZodType<T>): Promise<T | undefined> {
-    const text = await this.#disk.read(join(this.#directory, name));
-    return text === undefined ? undefined : schema.safeParse(parseJson(text)).data;
+  #read(name: string): Promise<string | undefined> {
+    return this.#disk.read(join(this.#directory, name));
   }
 
   #write(name: string, value: object): Promise<void> {
     return this.#disk.write(join(this.#directory, name), `${JSON.stringify(value)}\n`);
   }
 }
+
+const parseFile = <T>(schema: z.ZodType<T>, text: string | undefined): T | undefined =>
+  text === undefined ? undefined : schema.safeParse(parseJson(text)).data;
