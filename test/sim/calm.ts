@@ -193,7 +193,7 @@ export class Calm {
       const isTaken = reasons.some(({ rule }) => rule === 'not-apart');
       // or it has stopped a primary there by force, whose instance then needs the repair that `status` names
       const isBlocked =
-        reasons.some((reason) => reason.rule === 'refuses' && reason.resource === 'with: store') &&
+        reasons.some((reason) => reason.rule === 'refuses' && reason.code === 'companion-down') &&
         isInstanceBlocked(cluster, node ?? '');
       const isExcused =
         hasOutage && world.now > until && (isTaken || isBlocked) && !candidates.some(({ eligible }) => eligible);

@@ -75,13 +75,13 @@ function excuses(cluster: Cluster, node: string, owner: string | undefined, reas
     case 'not-voter':
       return owner !== undefined;
     case 'refuses':
-      if (reason.abstains !== undefined) return reason.rejoined === true || isMute(cluster, reason.abstains);
-      if (reason.resource === 'with: store' && (isStoreStopped(cluster) || isInstanceBlocked(cluster, node)))
+      if (reason.abstains !== undefined) return reason.code === 'abstains-rejoined' || isMute(cluster, reason.abstains);
+      if (reason.code === 'companion-down' && (isStoreStopped(cluster) || isInstanceBlocked(cluster, node)))
         return true;
       // a database judges its copies itself (databases/ledger.ts)
       return (
-        reason.promotion === true ||
-        (reason.leader === true && !cluster.hosts.some((host) => host.node === node && host.isLeader))
+        reason.code === 'not-promotable' ||
+        (reason.code === 'not-leader' && !cluster.hosts.some((host) => host.node === node && host.isLeader))
       );
     // by the document or by an operator
     case 'not-listed':

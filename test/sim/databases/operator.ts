@@ -1,6 +1,8 @@
 /** A person who looks after the database, and does for it only what `status` says. */
 
 import { statusOf } from '../../../worker/decide/cluster-status.ts';
+import { isReporting, isRunning } from '../../../worker/decide/leases/role-presence.ts';
+import { isDatabase, primaryOf } from '../../../worker/decide/model/databases.ts';
 import { DATA } from '../features.ts';
 import type { Database } from './database.ts';
 import { contains } from './history.ts';
@@ -14,28 +16,55 @@ function reasons({ cluster: { coordinator } }: Database): string {
   return groups.flatMap(({ reason, everywhere }) => [reason ?? [], everywhere?.heldUp ?? []].flat()).join('\n');
 }
 
+/** `source`: the node from which the instance needs a base backup, because that node has been primary since. */
+type InstanceFault =
+  | { readonly kind: 'crashed'; readonly group: string; readonly source: string | undefined }
+  | { readonly kind: 'not-replicating' };
+
+/** The instance faults that `status` reports, by node. */
+function instanceFaults({ cluster: { coordinator } }: Database): Map<string, InstanceFault> {
+  const faults = new Map<string, InstanceFault>();
+  const { state } = coordinator;
+  if (state === undefined) return faults;
+  const now = coordinator.wall();
+  for (const [group, { everywhere, reason }] of Object.entries(statusOf(state, now).groups)) {
+    const record = state.durable.groups[group];
+    if (!isDatabase(record) || record.desired === 'stopped' || reason === undefined) continue;
+    const { writer } = record.roles;
+    const hasPrimary = primaryOf(record.roles) !== undefined;
+    for (const [node, { replication }] of Object.entries(everywhere?.nodes ?? {})) {
+      if (replication === undefined || !isReporting(state, record, node, now)) continue;
+      const isStale = record.roles.members[node]?.standing === 'stale' && replication.error === undefined;
+      // the command is the simulated driver's own text (pgsql.ts), which `status` has to pass on
+      if (replication.condition === 'crashed' && reason.includes(`rm ${LOCK}`))
+        faults.set(node, { kind: 'crashed', group, source: writer === node ? undefined : writer });
+      else if (isStale && hasPrimary && isRunning(state, record, node, now))
+        faults.set(node, { kind: 'not-replicating' });
+    }
+  }
+  return faults;
+}
+
 /** Repairs the instances that `status` names. */
 export function repairInstances(database: Database): void {
   const { servers, cluster, primary } = database;
-  const text = reasons(database);
+  const faults = instanceFaults(database);
   for (const server of servers.filter(({ host }) => host.powered && !host.asleep)) {
-    const [, steps = ''] =
-      new RegExp(`the instance on ${server.name} has probably crashed[^:]*: ([^;\n]*)`).exec(text) ?? [];
-    const [, source] = /base backup of (\w+)/.exec(steps) ?? [];
+    const fault = faults.get(server.name);
     // the log of PostgreSQL says that the timelines have forked
     const hasForked =
       primary !== undefined &&
       server.follows !== null &&
       server.disk === server.copy &&
       !contains(primary.copy, server.copy);
-    if (hasForked && text.includes(`the instance on ${server.name} does not replicate`)) copyFrom(primary, server);
-    else if (!steps.includes(`rm ${LOCK}`) || server.state !== 'down') continue;
-    else if (source === undefined) server.files.delete(LOCK);
-    else if (primary?.name === source) copyFrom(primary, server);
+    if (hasForked && fault?.kind === 'not-replicating') copyFrom(primary, server);
+    else if (fault?.kind !== 'crashed' || server.state !== 'down') continue;
+    else if (fault.source === undefined) server.files.delete(LOCK);
+    else if (primary?.name === fault.source) copyFrom(primary, server);
     else continue;
     cluster.world.count('instance repaired by a person');
     server.note('is repaired');
-    cluster.coordinator.act({ type: 'cleanup', group: /group cleanup ([\w-]+)/.exec(steps)?.[1] ?? 'store' });
+    cluster.coordinator.act({ type: 'cleanup', group: fault.kind === 'crashed' ? fault.group : 'store' });
   }
 }
 
