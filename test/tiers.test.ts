@@ -18,6 +18,12 @@ test('every test file is run by one command', () => {
   deepEqual(run.toSorted(), there.toSorted());
 });
 
+test('every pattern of a tier matches a file', () => {
+  const patterns = [LINT, UNIT, SIMULATION, INTEGRATION, SLOW, ACCEPTANCE, LAB].flatMap(({ files }) => files);
+  const stale = patterns.filter((pattern) => filesOf({ files: [pattern] }).length === 0);
+  deepEqual(stale, []);
+});
+
 test('every file of the laboratory names what it covers, and that is there', () => {
   for (const file of filesOf(LAB))
     for (const start of coveredBy(file)) {

@@ -22,14 +22,23 @@ const below = (...folders: string[]) => folders.map((folder) => `${folder}/**/*.
 /** Static rules for sources and documents: `npm run check`. */
 export const LINT: Tier = { files: ['test/{dependencies,docs,house,mutants,shown-commands}.test.ts'] };
 
-/** Too long for `npm test`: `npm run test:slow`. */
+/** Too long for `npm test`, at about 10 s of CPU time or more each: `npm run test:slow`. */
 export const SLOW: Tier = {
   files: [
     'test/sim/{seeds,storm}.test.ts',
     'test/browser/*.test.ts',
-    'test/sim/{forecast,model}.test.ts',
+    'test/sim/{day,forecast,model}.test.ts',
     'test/import/corpus.test.ts',
-    'test/monitoring.test.ts',
+    'test/{deploy,monitoring}.test.ts',
+    'test/situations/incidents.test.ts',
+    'worker/webhooks/deferred.test.ts',
+    'worker/cluster/incident-records.test.ts',
+    'worker/decide/instances/{chained-replication,documents}.test.ts',
+    'worker/decide/forecast/forecast.test.ts',
+    'worker/routes/{bad-input,openapi}.test.ts',
+    'scripts/{package,packaging/install}.test.ts',
+    'node-agent/agent/taken-over.test.ts',
+    'cli/completion/shells.test.ts',
   ],
 };
 
