@@ -75,7 +75,6 @@ export const INTEGRATION: Tier = {
     'worker/webhooks',
     'cli/commands',
     'cli/{backup,client,doctor}',
-    'node-agent/agent',
     'node-agent/groups',
     'node-agent/{leases,link,policy,state}',
   ),
