@@ -20,7 +20,6 @@ import {
 import type { Place } from '../link/index.ts';
 import { type Clock, type Timer, textOf } from '../system/index.ts';
 import { AnswerTimes } from './answer-times.ts';
-import { Drills } from './drills.ts';
 import { GroupStates } from './group-states.ts';
 import { outliveGuard, replaceGuard, waitsForGuard } from './guard-replacement.ts';
 import { localStatus } from './local-status.ts';
@@ -75,7 +74,6 @@ export class AgentLoop {
   /** When the last report left, by Clock.now. */
   #reportedMs = Number.NEGATIVE_INFINITY;
   readonly #answers = new AnswerTimes();
-  readonly #drills = new Drills();
   readonly #states: GroupStates;
   #left = false;
   #ending: AgentEnd | undefined;
@@ -340,7 +338,7 @@ export class AgentLoop {
     if (this.#left || (this.#awaitGuard.length > 0 && waitsForGuard(this.#awaitGuard, event))) return;
     const outcome = this.#machine.decisions.keep(this.#keep, event, this.#clock.bootMs());
     this.#keep = outcome.state;
-    this.#drills.look(this.#keep, this.#clock.bootMs());
+    this.#parts.tasks.advance();
     this.#parts.fencing.follow(this.#keep.timing);
     this.#parts.effects.carryOut(outcome.effects);
     this.#tick();
@@ -385,12 +383,9 @@ export class AgentLoop {
     const attempt = attemptOf(this.#keep, nowMs);
     const retiring = this.#ending !== undefined && this.#isQuiet(); // mutant: one-incarnation/retiring
     this.#retired ||= retiring;
-    const { usualMs } = this.#answers;
     const contents = {
-      ...reportContents(this.#parts, this.#keep, id),
-      ...this.#drills.told(this.#keep, nowMs),
-      ...(usualMs === undefined ? {} : { answersMs: usualMs }),
-      ...(retiring ? { retiring } : {}),
+      ...reportContents(this.#parts, this.#keep, id, this.#answers.usualMs),
+      ...(retiring && { retiring }),
     };
     const composed = this.#machine.decisions.compose(this.#keep, id, this.#options.version, contents, nowMs);
     this.#keep = composed.state;
@@ -409,14 +404,9 @@ export class AgentLoop {
     const isNewest = asked !== undefined && asked.number >= this.#keep.lastAnswered;
     if (reply.peers !== undefined && isNewest) void this.#parts.lan.learn(reply.peers);
     if (reply.spare !== undefined && isNewest) this.#parts.spare.learn(reply.spare);
-    if (reply.urlOrder !== undefined)
-      void this.#parts.following.onOrder(reply.urlOrder, reply.instance).then((isNews) => {
-        if (isNews) this.#decide({ type: 'news' });
-      });
-    this.#parts.examinations.heard(reply);
     const { coordinator } = this.#keep;
     this.#decide({ type: 'reply', reply });
-    this.#drills.heard(reply, asked?.number, this.#keep, this.#clock.bootMs());
+    this.#parts.tasks.receive(reply, asked?.number);
     if (asked !== undefined && reply.generation >= (coordinator?.generation ?? 0)) {
       if (reply.everywhere !== undefined) this.#parts.groups.everywhere.heard(reply.everywhere, asked);
       if (reply.roles !== undefined) this.#parts.instances.receive(reply.roles, asked.number);

@@ -2,7 +2,7 @@
 import type { KeyObject } from 'node:crypto';
 import { PEER_PORT } from '../../schemas/limits.ts';
 import type { Reply } from '../../schemas/wire/reply.ts';
-import { Examinations, Groups, MendedFiles, Needs, type ResourceEvent } from '../groups/index.ts';
+import { Groups, MendedFiles, Needs, type ResourceEvent } from '../groups/index.ts';
 import {
   abilitiesWith,
   GuardedLeases,
@@ -30,6 +30,7 @@ import type { Guard, Link, Machine } from './machine.ts';
 import type { Notifier } from './notifier.ts';
 import { Reporting } from './reporting.ts';
 import { SpareHere } from './spare-here.ts';
+import { TaskRunner } from './tasks.ts';
 
 /** What is known before the agent begins to act. */
 export interface Start {
@@ -69,7 +70,7 @@ export interface Parts {
   readonly needs: Needs;
   readonly instances: Instances;
   readonly groups: Groups;
-  readonly examinations: Examinations;
+  readonly tasks: TaskRunner;
   readonly drbd: DrbdQuestions;
   readonly letGo: LetGo;
   readonly link: Link;
@@ -251,7 +252,7 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
       decide: loop.decide,
     }),
     spare: new SpareHere(files, log),
-    examinations: new Examinations((question, signal) => groups.examine(question, signal), news),
+    tasks: new TaskRunner({ groups, following, keep: loop.keep, clock, reportNow: news }),
     notifier: machine.notifier({
       stateDir,
       node,

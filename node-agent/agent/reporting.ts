@@ -4,18 +4,16 @@
  */
 
 import { MAX_COPIES, MAX_COPIES_BYTES, MAX_GROUPS } from '../../schemas/limits.ts';
-import type { Copy } from '../../schemas/wire/copies.ts';
-import type { Fencing } from '../../schemas/wire/fencing.ts';
-import type { PeerEndpoint } from '../../schemas/wire/peer.ts';
-import type {
-  Disk,
-  Found,
-  GroupReport,
-  HeldThings,
-  Lacking,
-  Refusal,
-  Report,
-  Standing,
+import {
+  FACT_NAMES,
+  FACTS,
+  type Fact,
+  type Facts,
+  type Found,
+  type GroupReport,
+  type HeldThings,
+  isSentOnChange,
+  type Report,
 } from '../../schemas/wire/report.ts';
 import type { Journal } from '../link/index.ts';
 
@@ -23,22 +21,10 @@ import type { Journal } from '../link/index.ts';
 const MAX_GROUP_REPORT_BYTES = 48 * 1024;
 const MAX_THINGS_BYTES = 24 * 1024;
 
-/** What is true of this node now; each is told whole when it has changed. Left out, or undefined: there is nothing to tell of it yet. */
-export interface Facts {
-  endpoint?: PeerEndpoint | null;
-  refusals?: readonly Refusal[] | undefined;
-  copies?: readonly Copy[];
-  disks?: readonly Disk[];
-  found?: readonly Found[];
-  lacks?: readonly Lacking[];
-  fuse?: Fencing;
-  standings?: readonly Standing[];
-}
-const FACTS = ['endpoint', 'refusals', 'copies', 'disks', 'found', 'lacks', 'fuse', 'standings'] as const;
-type Fact = (typeof FACTS)[number];
-
-/** Who has none of these has nothing to tell. */
-const NOTHING = Object.entries({ copies: '[]', disks: '[]', lacks: '[]', standings: '[]' });
+/** The facts that count as acknowledged before the first report. */
+const INITIAL = FACT_NAMES.filter((fact) => FACTS[fact].sent === 'on-change-from-empty').map(
+  (fact) => [fact, sentFact(fact, [])] as const,
+);
 
 interface Told {
   readonly groups: readonly GroupReport[];
@@ -50,6 +36,8 @@ interface Told {
 interface Sent {
   readonly subject: string;
   readonly value: string;
+  /** The parts of the value whose first appearance is reported at once, as JSON. */
+  readonly urgent: readonly string[];
 }
 
 const ofGroup = ({ group }: GroupReport) => `group ${group}`;
@@ -59,7 +47,7 @@ export class Reporting {
   /** By request: what the coordinator knows when it has answered it. */
   readonly #told = new Map<string, Told>();
   /** By subject: the value that the coordinator has confirmed. */
-  #known = new Map<string, string>(NOTHING);
+  #known = new Map<string, Sent>(INITIAL);
   /** By subject. The coordinator may have stored it although its answer was lost, so a return to what it knew before is news too. */
   readonly #unanswered = new Map<string, Sent>();
 
@@ -69,23 +57,26 @@ export class Reporting {
 
   /** What there is to tell with the request of this id. */
   next(id: string, reports: readonly GroupReport[], now: Facts): Partial<Report> {
-    const news = reports.filter((report) => !this.#isGroupKnown(report)).slice(0, MAX_GROUPS);
+    const news = reports.filter((report) => !this.#isAcknowledged(sentGroup(report))).slice(0, MAX_GROUPS);
     const groups = news.filter(withinBytes(MAX_GROUP_REPORT_BYTES));
     this.#distrustAllBut(groups);
     const events = this.#journal.next();
     const facts = { ...now };
     if (now.copies !== undefined) facts.copies = now.copies.slice(0, MAX_COPIES).filter(withinBytes(MAX_COPIES_BYTES));
-    for (const fact of FACTS) if (this.isKnown(fact, facts[fact])) delete facts[fact];
-    const sent = [
-      ...groups.map((report) => this.#send(ofGroup(report), signature(report))),
-      ...FACTS.flatMap((fact) => (facts[fact] === undefined ? [] : this.#send(fact, JSON.stringify(facts[fact])))),
-    ];
+    const due = FACT_NAMES.filter((fact) => this.#isDue(fact, facts[fact]));
+    const changed = due.filter(isSentOnChange).map((fact) => sentFact(fact, facts[fact]));
+    const sent = [...groups.map(sentGroup), ...changed].map((one) => this.#send(one));
     this.#told.set(id, { groups, events: events.map((event) => event.id), sent });
     return {
       ...(groups.length === 0 ? {} : { groups }),
       ...(events.length === 0 ? {} : { events }),
-      ...(facts as Partial<Report>),
+      ...Object.fromEntries(due.map((fact) => [fact, facts[fact]])),
     };
+  }
+
+  #isDue(fact: Fact, value: Facts[Fact]): boolean {
+    if (isSentOnChange(fact)) return !this.isKnown(fact, value);
+    return FACTS[fact].sent === 'if-any' && Array.isArray(value) ? value.length > 0 : value !== undefined;
   }
 
   /** The coordinator ignores the groups of a request that a later one has overtaken, so an answer confirms only what the later ones repeat. */
@@ -99,10 +90,10 @@ export class Reporting {
     }
   }
 
-  #send(subject: string, value: string): Sent {
-    const last = this.#unanswered.get(subject);
-    const sent = last?.value === value ? last : { subject, value };
-    this.#unanswered.set(subject, sent);
+  #send(next: Sent): Sent {
+    const last = this.#unanswered.get(next.subject);
+    const sent = last?.value === next.value ? last : next;
+    this.#unanswered.set(sent.subject, sent);
     return sent;
   }
 
@@ -123,16 +114,16 @@ export class Reporting {
     this.#told.delete(id);
     // a late answer confirms no value that a later request has replaced
     const confirmed = told.sent.filter((sent) => this.#unanswered.get(sent.subject) === sent);
-    for (const { subject, value } of confirmed) {
-      this.#known.set(subject, value);
-      this.#unanswered.delete(subject);
+    for (const sent of confirmed) {
+      this.#known.set(sent.subject, sent);
+      this.#unanswered.delete(sent.subject);
     }
     this.#journal.acknowledge(told.events);
   }
 
   /** The coordinator may know nothing of what another one was told. */
   tellAnew(): void {
-    this.#known = new Map(NOTHING);
+    this.#known = new Map(INITIAL);
   }
 
   /** What it has by its leases, for a coordinator that may have lost it. */
@@ -142,8 +133,7 @@ export class Reporting {
 
   /** A change of the group's own state, or of what it consists of, is told at once; a resource more or less can wait for the next renewal. */
   isUrgent(report: GroupReport): boolean {
-    if (this.#isGroupKnown(report)) return false;
-    return this.#known.get(ofGroup(report))?.startsWith(urgentPart(report)) !== true;
+    return !this.#isUrgentKnown(sentGroup(report));
   }
 
   /** The next report bears the copies, known or not: its answer says that they are stored. */
@@ -153,16 +143,20 @@ export class Reporting {
 
   /** Is there nothing new to tell of it? */
   isKnown<Of extends Fact>(fact: Of, now: Facts[Of]): boolean {
-    return now === undefined || (!this.#unanswered.has(fact) && this.#known.get(fact) === JSON.stringify(now));
+    return now === undefined || this.#isAcknowledged(sentFact(fact, now));
   }
 
   /** Does the coordinator know all of this? That there is less to tell by now can wait for the next renewal. */
   isFoundKnown(found: readonly Found[]): boolean {
-    return found.every((one) => this.#known.get('found')?.includes(JSON.stringify(one)) === true);
+    return this.#isUrgentKnown(sentFact('found', found));
   }
 
-  #isGroupKnown(report: GroupReport): boolean {
-    return !this.#unanswered.has(ofGroup(report)) && this.#known.get(ofGroup(report)) === signature(report);
+  #isUrgentKnown({ subject, urgent }: Sent): boolean {
+    return urgent.every((part) => this.#known.get(subject)?.urgent.includes(part) === true);
+  }
+
+  #isAcknowledged({ subject, value }: Sent): boolean {
+    return !this.#unanswered.has(subject) && this.#known.get(subject)?.value === value;
   }
 }
 
@@ -178,13 +172,14 @@ function withinBytes(budget: number): (value: unknown) => boolean {
 /** Of a group with a lease, until the guard is armed for it. To the coordinator epoch 0 means that a group runs without one. */
 export const isYetToStart = ({ epoch }: GroupReport): boolean => epoch === 0;
 
-/** All of a report but the time that passes. */
-function signature(report: GroupReport): string {
-  const { forMs: _since, epoch: _epoch, state: _state, revision: _revision, ...rest } = report;
-  return `${urgentPart(report)}${JSON.stringify(rest)}`;
+function sentFact(fact: Fact, value: unknown): Sent {
+  const urgent = fact === 'found' && Array.isArray(value) ? value.map((one) => JSON.stringify(one)) : [];
+  return { subject: fact, value: JSON.stringify(value), urgent };
 }
 
-/** By another revision than before, something may have been let go of that is waited for elsewhere; and another node may have its turn. */
-function urgentPart({ epoch, state, revision, waits, restarts }: GroupReport): string {
-  return `${epoch} ${state} ${revision} ${waits} ${restarts} `;
+/** Ignores the elapsed time. A new revision is urgent: another node may wait for a resource that it drops, or for its turn. */
+function sentGroup(report: GroupReport): Sent {
+  const { forMs: _elapsed, epoch, state, revision, ...rest } = report;
+  const urgent = JSON.stringify([epoch, state, revision, rest.waits, rest.restarts]);
+  return { subject: ofGroup(report), value: urgent + JSON.stringify(rest), urgent: [urgent] };
 }

@@ -62,8 +62,8 @@ export function follow(
 /** A unit that was stopping is down by now: what events tell of is said as it is. */
 function withReason(tally: Tally, look: Look): Tally {
   const { verdict } = tally;
-  if (look.ok || verdict?.is !== 'bad' || verdict.reason.startsWith(look.reason)) return tally;
-  return { ...tally, verdict: { ...verdict, reason: look.reason } };
+  if (look.ok || verdict?.is !== 'bad' || tally.cause === look.reason) return tally;
+  return { ...tally, cause: look.reason, verdict: { ...verdict, reason: look.reason } };
 }
 
 interface Events {

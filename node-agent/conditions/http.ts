@@ -4,6 +4,7 @@
  */
 
 import { isIP } from 'node:net';
+import { formatDuration } from '../../schemas/duration.ts';
 import type { Condition } from '../../schemas/resources/index.ts';
 import { conditionText } from '../../schemas/resources/index.ts';
 import { bad, type Looker, type LookSurroundings, WELL } from './look.ts';
@@ -42,15 +43,12 @@ export function askHttp(condition: Http, around: LookSurroundings): Looker {
     const { code } = answer;
     if (code === 'tls') return bad(`${name} speaks TLS: ask it by https://`);
     if (code === 'other') return bad(`${name} answers with something else than HTTP`);
+    if (end === 'late' && code !== undefined)
+      return bad(`no end of the answer within ${formatDuration(timeoutMs)} from ${name}`);
     if (!isWhole || code === undefined) {
       // so HAProxy and OpenSSL refuse who does not begin with TLS
       const remedy = !isSafe && isOver(end) && answer.isEmpty ? ' (if the port speaks TLS, ask it by https://)' : '';
-      const why = `${whyNot(end === 'enough' ? 'closed' : end, name, timeoutMs)}${remedy}`;
-      return bad(
-        end === 'late' && code !== undefined
-          ? `no end of the answer within ${why.slice('no answer within '.length)}`
-          : why,
-      );
+      return bad(`${whyNot(end === 'enough' ? 'closed' : end, name, timeoutMs)}${remedy}`);
     }
     if (!status.some(([first, last]) => code >= first && code <= last))
       return bad(

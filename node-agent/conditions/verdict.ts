@@ -19,6 +19,8 @@ export interface Tally {
   /** The looks in a row that speak against it, and when the first of them was. */
   readonly against: number;
   readonly againstSinceMs: number;
+  /** The reason of the probe that a bad verdict quotes. */
+  readonly cause?: string;
 }
 
 export const NO_LOOKS: Tally = { verdict: undefined, against: 0, againstSinceMs: 0 };
@@ -32,7 +34,8 @@ export function judge(before: Tally, look: Look, { fall, rise, graceUntilMs }: P
   const against = before.against + 1;
   const sinceMs = before.against === 0 ? nowMs : before.againstSinceMs;
   if (against < (look.ok ? (verdict === undefined ? 1 : rise) : fall))
-    return { verdict, against, againstSinceMs: sinceMs };
-  const reason = look.ok ? '' : against === 1 ? look.reason : `${look.reason}, ${against} times in a row`;
-  return { ...NO_LOOKS, verdict: look.ok ? { is: 'well', sinceMs } : { is: 'bad', reason, sinceMs } };
+    return { ...before, against, againstSinceMs: sinceMs };
+  if (look.ok) return { ...NO_LOOKS, verdict: { is: 'well', sinceMs } };
+  const reason = against === 1 ? look.reason : `${look.reason}, ${against} times in a row`;
+  return { ...NO_LOOKS, cause: look.reason, verdict: { is: 'bad', reason, sinceMs } };
 }

@@ -4,8 +4,8 @@ import { describe, test } from 'node:test';
 import { CHECK_PACE, MAX_EXAMINED_REFUSALS } from '../../schemas/limits.ts';
 import { checkDeclaration, needDeclaration } from '../../schemas/resources/conditions.ts';
 import { type BareDeclaration, declare } from '../../schemas/resources/index.ts';
-import type { NodeGroup, Question, Reply } from '../../schemas/wire/reply.ts';
-import type { Examined } from '../../schemas/wire/report.ts';
+import type { NodeGroup } from '../../schemas/wire/reply.ts';
+import type { Examined, Question } from '../../schemas/wire/tasks.ts';
 import { parsePolicy } from '../policy/file.ts';
 import { Policy } from '../policy/policy.ts';
 import { alternativesTo, createResource, type ResourceContext } from '../resources/index.ts';
@@ -189,8 +189,6 @@ describe('a node that is shown a document', () => {
 
 describe('questions of the coordinator', () => {
   const question = (id: string): Question => ({ id, groups: [] });
-  const reply = (examined?: Question) =>
-    ({ type: 'reply', id: 'r', ...(examined === undefined ? {} : { examine: examined }) }) as Reply;
 
   test('are answered once each, and the answer is told until the coordinator has it', async () => {
     const asked: string[] = [];
@@ -204,14 +202,14 @@ describe('questions of the coordinator', () => {
         told += 1;
       },
     );
-    deepEqual(examinations.told, {});
-    examinations.heard(reply(question('one')));
-    examinations.heard(reply(question('one')));
+    deepEqual(examinations.result(), undefined);
+    examinations.receive(question('one'));
+    examinations.receive(question('one'));
     await until('it is answered', () => told === 1);
     deepEqual(asked, ['one']);
-    equal(examinations.told.examined?.id, 'one');
-    examinations.heard(reply());
-    deepEqual(examinations.told, {});
+    equal(examinations.result()?.id, 'one');
+    examinations.receive(undefined);
+    deepEqual(examinations.result(), undefined);
   });
 
   test('end the look at an older one', async () => {
@@ -220,12 +218,12 @@ describe('questions of the coordinator', () => {
       ({ id }, signal) => new Promise((done) => answers.set(id, { signal, done })),
       () => undefined,
     );
-    examinations.heard(reply(question('one')));
-    examinations.heard(reply(question('two')));
+    examinations.receive(question('one'));
+    examinations.receive(question('two'));
     deepEqual([answers.get('one')?.signal.aborted, answers.get('two')?.signal.aborted], [true, false]);
     answers.get('two')?.done({ id: 'two', judged: 0, refusals: [] });
-    await until('the newer one is answered', () => examinations.told.examined?.id === 'two');
+    await until('the newer one is answered', () => examinations.result()?.id === 'two');
     answers.get('one')?.done({ id: 'one', judged: 0, refusals: [] });
-    equal(examinations.told.examined?.id, 'two');
+    equal(examinations.result()?.id, 'two');
   });
 });

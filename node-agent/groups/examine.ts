@@ -12,8 +12,9 @@ import {
   thingNames,
 } from '../../schemas/resources/index.ts';
 import { nearest } from '../../schemas/spelling.ts';
-import type { NodeGroup, Question, Reply } from '../../schemas/wire/reply.ts';
-import type { Examined } from '../../schemas/wire/report.ts';
+import { truncateReasons } from '../../schemas/wire/conditions.ts';
+import type { NodeGroup } from '../../schemas/wire/reply.ts';
+import type { Examined, Question } from '../../schemas/wire/tasks.ts';
 import type { Look } from '../conditions/index.ts';
 import { allowCommand, type Policy } from '../policy/index.ts';
 import type { Alternatives, Created, Obstacle } from '../resources/index.ts';
@@ -70,8 +71,7 @@ export async function examine(
     }
   };
   await Promise.race([look(), aborted(signal)]);
-  const length = Math.floor(MAX_EXAMINED_CHARACTERS / Math.max(1, refusals.length));
-  return { id, judged, refusals: refusals.map((one) => ({ ...one, reason: one.reason.slice(0, length) })) };
+  return { id, judged, refusals: truncateReasons(refusals, MAX_EXAMINED_CHARACTERS) };
 }
 
 /** @param policy or why there is none. */
@@ -210,13 +210,11 @@ export class Examinations {
     this.#onAnswer = onAnswer;
   }
 
-  /** What goes with the next report. */
-  get told(): { readonly examined?: Examined } {
-    return this.#answer !== undefined && this.#answer.id === this.#asked ? { examined: this.#answer } : {};
+  result(): Examined | undefined {
+    return this.#answer?.id === this.#asked ? this.#answer : undefined;
   }
 
-  heard({ examine: question, problem }: Reply): void {
-    if (problem !== undefined) return;
+  receive(question: Question | undefined): void {
     this.#asked = question?.id;
     if (question === undefined || question.id === this.#begun?.id) return;
     this.#begun?.end.abort();

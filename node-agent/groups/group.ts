@@ -47,6 +47,7 @@ const TOLD_AFTER_MS = 2_000;
 
 export interface GroupOptions {
   readonly name: string;
+  readonly everywhere?: boolean;
   /** What becomes of what the first look finds without a lease; see `tolerate`. */
   readonly tolerance?: StrayTolerance | undefined;
   /** Of the first declaration; see {@link Regrouping}. */
@@ -124,7 +125,11 @@ export class Group {
       lookIdly: (key, slot) => this.#actions.lookIdly(key, slot),
     });
     const first = newRun(options.name, this.#slots.adopt(plan), options.clock.bootMs(), options.tolerance);
-    this.#state = { ...first, startsDeferred: options.startsDeferred ?? false };
+    this.#state = {
+      ...first,
+      everywhere: options.everywhere ?? false,
+      startsDeferred: options.startsDeferred ?? false,
+    };
   }
 
   /** Looks at everything for the first time; without a lease, stops what runs. */

@@ -5,9 +5,11 @@
 
 import { MAX_GROUPS } from '../../schemas/limits.ts';
 import { thingsIn } from '../../schemas/resources/index.ts';
+import { truncateReasons } from '../../schemas/wire/conditions.ts';
 import type { Copy } from '../../schemas/wire/copies.ts';
-import type { NodeConfig, Question } from '../../schemas/wire/reply.ts';
-import type { Disk, Examined, Found, HeldThings, Lacking, Leftover } from '../../schemas/wire/report.ts';
+import type { NodeConfig } from '../../schemas/wire/reply.ts';
+import type { Disk, Found, HeldThings, Lacking, Leftover } from '../../schemas/wire/report.ts';
+import type { Examined, Question } from '../../schemas/wire/tasks.ts';
 import { type LeaseEnd, leaseEndOf, type NodeFencing, type StrayTolerance } from '../leases/index.ts';
 import type { KeptGroup } from '../state/index.ts';
 import { type Clock, type Timer, textOf } from '../system/index.ts';
@@ -350,8 +352,7 @@ export class Groups {
   /** Of groups that this node has no lease of. */
   leftovers(hasLease: (group: string) => boolean): Leftover[] {
     const found = this.all().flatMap((group) => (hasLease(group.name) ? [] : (group.leftover() ?? [])));
-    const length = Math.floor(MAX_LEFTOVER_REASONS / Math.max(1, found.length));
-    return found.slice(0, MAX_GROUPS).map((left) => ({ ...left, reason: left.reason.slice(0, length) }));
+    return truncateReasons(found, MAX_LEFTOVER_REASONS).slice(0, MAX_GROUPS);
   }
 
   /** Could this node run these groups of a document that is not in force? What runs is not touched. */

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { mock, type TestContext, test } from 'node:test';
 import { MAX_GROUPS } from '../../schemas/limits.ts';
+import { toList } from '../../schemas/wire/conditions.ts';
 import { reportSchema } from '../../schemas/wire/report.ts';
 import { systemClock } from '../system/index.ts';
 import { type Missing, Obstacles } from './obstacles.ts';
@@ -54,6 +55,9 @@ function around(t: TestContext) {
   return { obstacles, seen, pass, hostChanges: () => onHost() };
 }
 
+const lasting = ({ conditions }: Obstacles) => toList(conditions, 'refusals');
+const transient = ({ conditions }: Obstacles) => toList(conditions, 'hindered');
+
 const CABLE = { group: 'web', resource: 'vip', reason: 'the link of eth0 is down' };
 
 test('a group is not claimed before it was looked at, nor while something is in its way', async (t) => {
@@ -71,14 +75,14 @@ test('a short loss is told to the coordinator alone, a lasting one to everybody,
   const { obstacles, seen, pass, hostChanges } = around(t);
   seen.obstacle = CABLE.reason;
   await obstacles.look();
-  assert.deepEqual([obstacles.brief, obstacles.told, obstacles.isComplete], [[CABLE], [], false]);
+  assert.deepEqual([transient(obstacles), lasting(obstacles), obstacles.isComplete], [[CABLE], [], false]);
   await pass(4_000);
-  assert.deepEqual([obstacles.brief, obstacles.told, obstacles.isComplete], [[], [CABLE], true]);
+  assert.deepEqual([transient(obstacles), lasting(obstacles), obstacles.isComplete], [[], [CABLE], true]);
   const { changes } = seen;
   seen.obstacle = undefined;
   hostChanges();
   await pass(100);
-  assert.deepEqual([obstacles.brief, obstacles.told, obstacles.allows('web')], [[], [], true]);
+  assert.deepEqual([transient(obstacles), lasting(obstacles), obstacles.allows('web')], [[], [], true]);
   assert.equal(seen.changes, changes + 1);
 });
 
@@ -99,7 +103,7 @@ test('a part that a group can do without keeps it from nowhere, and is told once
   await obstacles.look();
   assert.deepEqual([obstacles.allows('web'), obstacles.lacks], [true, []]);
   await pass(3_200);
-  assert.deepEqual([obstacles.allows('web'), obstacles.told, obstacles.lacks], [true, [], missing]);
+  assert.deepEqual([obstacles.allows('web'), lasting(obstacles), obstacles.lacks], [true, [], missing]);
   seen.lacks = undefined;
   await obstacles.look();
   assert.deepEqual(obstacles.lacks, [{ group: 'web', parts: [] }]);
@@ -129,12 +133,12 @@ test('a node that can write nothing starts no group, and any as soon as there is
   seen.ofNode = FULL;
   await obstacles.look();
   const refused = seen.idle.map((group) => ({ group, resource: group, reason: FULL, ofNode: true }));
-  assert.deepEqual([obstacles.ofNode, obstacles.brief, obstacles.told], [undefined, refused, []]);
+  assert.deepEqual([obstacles.ofNode, transient(obstacles), lasting(obstacles)], [undefined, refused, []]);
   await pass(4_000);
-  assert.deepEqual([obstacles.ofNode, obstacles.brief, obstacles.told], [FULL, [], refused]);
+  assert.deepEqual([obstacles.ofNode, transient(obstacles), lasting(obstacles)], [FULL, [], refused]);
   seen.ofNode = undefined;
   await pass(2_500);
-  assert.deepEqual([obstacles.ofNode, obstacles.told, obstacles.allows('web')], [undefined, [], true]);
+  assert.deepEqual([obstacles.ofNode, lasting(obstacles), obstacles.allows('web')], [undefined, [], true]);
 });
 
 test('that is known also of a node that runs all that it may run', async (t) => {
@@ -144,19 +148,19 @@ test('that is known also of a node that runs all that it may run', async (t) => 
   const { changes } = seen;
   seen.ofNode = FULL;
   await pass(20_000);
-  assert.deepEqual([obstacles.ofNode, obstacles.told], [FULL, []]);
+  assert.deepEqual([obstacles.ofNode, lasting(obstacles)], [FULL, []]);
   assert.equal(seen.changes, changes + 1);
   // it has to give up what it ran: that it could start nothing is known for long
   seen.idle = ['web'];
   await obstacles.look();
-  assert.deepEqual([obstacles.brief.length, obstacles.told.length], [0, 1]);
+  assert.deepEqual([transient(obstacles).length, lasting(obstacles).length], [0, 1]);
 });
 
 test('what a group is given back over is told at once; given back again and again it counts as a failure', async (t) => {
   const { obstacles, seen } = around(t);
   seen.obstacle = CABLE.reason;
   assert.equal(obstacles.met(CABLE), true);
-  assert.deepEqual(obstacles.told, [CABLE]);
+  assert.deepEqual(lasting(obstacles), [CABLE]);
   for (let times = 1; times < 10; times++) assert.equal(obstacles.met(CABLE), true);
   assert.equal(obstacles.met(CABLE), false);
   seen.now += 3_600_000;

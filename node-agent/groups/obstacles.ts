@@ -3,6 +3,7 @@
  * nothing tells. So a missing cable or disk is known before it is needed, and over as soon as it is.
  */
 import { FAILURE_WINDOW_MS } from '../../schemas/limits.ts';
+import { blocking, type NodeCondition, toCondition } from '../../schemas/wire/conditions.ts';
 import type { Lacking, Refusal } from '../../schemas/wire/report.ts';
 import { type Clock, systemClock, type Timer } from '../system/index.ts';
 import { Lacks, type Part } from './lacks.ts';
@@ -43,7 +44,7 @@ interface Since {
 }
 
 interface Obstacle {
-  readonly refusal: Refusal;
+  readonly condition: NodeCondition;
   readonly sinceMs: number;
   /** It is told at once: the group was given back because of it. */
   readonly met: boolean;
@@ -98,14 +99,9 @@ export class Obstacles {
     return this.#ofNode !== undefined && this.#hasLasted(this.#ofNode) ? this.#ofNode.reason : undefined;
   }
 
-  /** What has lasted long enough to be told. */
-  get told(): readonly Refusal[] {
-    return [...this.#found.values()].filter((one) => this.#isTold(one)).map(({ refusal }) => refusal);
-  }
-
-  /** What has not: for the coordinator to go by, and for no person. */
-  get brief(): readonly Refusal[] {
-    return [...this.#found.values()].filter((one) => !this.#isTold(one)).map(({ refusal }) => refusal);
+  /** At most one for each group. */
+  get conditions(): NodeCondition[] {
+    return [...this.#found.values()].map((one) => ({ ...one.condition, transient: !this.#isTold(one) }));
   }
 
   get lacks(): readonly Lacking[] {
@@ -115,7 +111,11 @@ export class Obstacles {
   /** Everything that is down here has been looked at, and nothing found waits to be told. */
   get isComplete(): boolean {
     const isBrief = this.#ofNode !== undefined && !this.#hasLasted(this.#ofNode);
-    return !isBrief && this.brief.length === 0 && this.#options.idle().every(({ name }) => this.#lookedAt.has(name));
+    return (
+      !isBrief &&
+      !this.conditions.some(({ transient }) => transient) &&
+      this.#options.idle().every(({ name }) => this.#lookedAt.has(name))
+    );
   }
 
   /**
@@ -127,7 +127,7 @@ export class Obstacles {
     const returnsMs = (this.#returnsMs.get(refusal.group) ?? []).filter((at) => nowMs - at < FAILURE_WINDOW_MS);
     if (returnsMs.length >= FREE_RETURNS) return false;
     this.#returnsMs.set(refusal.group, [...returnsMs, nowMs]);
-    this.#found.set(refusal.group, { refusal, sinceMs: nowMs, met: true });
+    this.#found.set(refusal.group, { condition: toCondition(refusal, 'refusals'), sinceMs: nowMs, met: true });
     this.lookIn(SETTLE_MS);
     return true;
   }
@@ -205,18 +205,18 @@ export class Obstacles {
     for (const { one, found } of looked) if (found === undefined && before.get(one.name) === true) one.again();
   }
 
-  #take(looked: readonly (readonly [string, Refusal | undefined])[]): void {
+  #take(looked: readonly (readonly [string, NodeCondition | undefined])[]): void {
     const before = this.#found;
     this.#lookedAt = new Set(looked.map(([group]) => group));
     this.#found = new Map(
-      looked.flatMap(([group, refusal]) => {
-        if (refusal === undefined) return [];
+      looked.flatMap(([group, condition]) => {
+        if (condition === undefined) return [];
         const known = before.get(group);
-        const sinceMs = (refusal.ofNode === true ? this.#ofNode : known)?.sinceMs ?? this.#clock.now();
-        return [[group, { refusal, sinceMs, met: known?.met ?? false }] as const];
+        const sinceMs = (condition.code === 'node-unavailable' ? this.#ofNode : known)?.sinceMs ?? this.#clock.now();
+        return [[group, { condition, sinceMs, met: known?.met ?? false }] as const];
       }),
     );
-    const said = JSON.stringify([this.ofNode, this.told, this.brief, [...this.#lookedAt]]);
+    const said = JSON.stringify([this.ofNode, this.conditions, [...this.#lookedAt]]);
     if (said === this.#said) return;
     this.#said = said;
     this.#options.onChange();
@@ -230,10 +230,10 @@ export class Obstacles {
     return this.#clock.now() - sinceMs >= TOLD_AFTER_MS;
   }
 
-  async #lookAt(group: Idle, ofNode: string | undefined): Promise<Refusal | undefined> {
-    if (ofNode !== undefined) return { group: group.name, resource: group.name, reason: ofNode, ofNode: true };
+  async #lookAt(group: Idle, ofNode: string | undefined): Promise<NodeCondition | undefined> {
+    if (ofNode !== undefined) return blocking('node-unavailable', group.name, group.name, ofNode);
     const found = await this.#limited(group.obstacle());
-    return found === undefined ? undefined : { group: group.name, ...found };
+    return found && blocking('resource-unavailable', group.name, found.resource, found.reason);
   }
 
   /** In doubt there is none. */

@@ -2,6 +2,7 @@
 
 import { ANY_START } from '../../messages/refusals.ts';
 import { MAX_GROUPS } from '../../schemas/limits.ts';
+import { blocking, type NodeCondition, toCondition, toList, truncateReasons } from '../../schemas/wire/conditions.ts';
 import type { Refusal } from '../../schemas/wire/report.ts';
 import type { StrayTolerance } from '../leases/index.ts';
 import type { Group } from './group.ts';
@@ -20,7 +21,7 @@ export interface RefusalsOptions {
   readonly tolerance: (group: string) => StrayTolerance | undefined;
   /** What is wrong with the policy itself. @param groups names that mean a group. */
   readonly notice: (groups: readonly string[]) => readonly Refusal[];
-  readonly obstacles: Pick<Obstacles, 'ofNode' | 'told' | 'brief' | 'isComplete'>;
+  readonly obstacles: Pick<Obstacles, 'ofNode' | 'conditions' | 'isComplete'>;
 }
 
 export class Refusals {
@@ -69,26 +70,21 @@ export class Refusals {
   get all(): Refusal[] {
     const { groups, epochOf, tolerance, notice, obstacles } = this.#options;
     // whatever of a lease there still was is lost with it
-    const stuck = [...this.#stuck].map(([group, reason]) => ({
-      group,
-      resource: group,
-      reason: `runs here without a lease and is not stopped yet: ${reason}`,
-    }));
+    const stuck = [...this.#stuck].map(([group, reason]) =>
+      blocking('orphan', group, group, `runs here without a lease and is not stopped yet: ${reason}`),
+    );
     // one reason for each group is enough to keep it away
     const first = [...this.#planned.values()].flatMap((refusals) => refusals.slice(0, 1));
     const unleased = groups()
       // what may be right is no reason to keep away
       .filter(({ name }) => !this.#stuck.has(name) && epochOf(name) === undefined && !isMaybeRight(tolerance(name)))
-      .flatMap((group) => group.unleased.slice(0, 1).map((found) => ({ group: group.name, ...found })));
+      .flatMap((group) =>
+        group.unleased.slice(0, 1).map((one) => blocking('orphan', group.name, one.resource, one.reason)),
+      );
     const names = groups().map(({ name }) => name);
-    return cutToFit([
-      ...this.#couldStartNothing(names),
-      ...notice(names),
-      ...first,
-      ...stuck,
-      ...unleased,
-      ...obstacles.told,
-    ]);
+    const planned = [...notice(names), ...first].map((refusal) => toCondition(refusal, 'refusals'));
+    const conditions = [...this.#couldStartNothing(names), ...planned, ...stuck, ...unleased, ...obstacles.conditions];
+    return cutToFit(toList(conditions, 'refusals'));
   }
 
   /**
@@ -101,9 +97,8 @@ export class Refusals {
     return this.#hasLooked || refusals.length > 0 ? refusals : undefined;
   }
 
-  /** What could not be started now, for a reason that may be over before anybody has to know. */
-  get brief(): Refusal[] {
-    return cutToFit(this.#options.obstacles.brief);
+  get transient(): Refusal[] {
+    return cutToFit(toList(this.#options.obstacles.conditions, 'hindered'));
   }
 
   /** What runs here is known, and of each other group whether it could be started. */
@@ -115,19 +110,17 @@ export class Refusals {
   }
 
   /** Of a group that there is not: what runs here goes on, and is refused by nobody. Before all that is refused for the same reason. */
-  #couldStartNothing(groups: readonly string[]): Refusal[] {
+  #couldStartNothing(groups: readonly string[]): NodeCondition[] {
     const reason = this.#options.obstacles.ofNode;
     if (reason === undefined) return [];
     const { group, resource } = ANY_START;
-    return [{ group: groups.includes(group) ? `${group}.group` : group, resource, reason, ofNode: true }];
+    return [blocking('node-unavailable', groups.includes(group) ? `${group}.group` : group, resource, reason)];
   }
 }
 
 /** So that they fit into one report beside the leases. */
 function cutToFit(refusals: readonly Refusal[]): Refusal[] {
-  const some = refusals.slice(0, MAX_GROUPS);
-  const length = Math.min(MAX_REASON, Math.floor(MAX_REASONS / Math.max(1, some.length)));
-  return some.map((refusal) => ({ ...refusal, reason: refusal.reason.slice(0, length) }));
+  return truncateReasons(refusals.slice(0, MAX_GROUPS), MAX_REASONS, MAX_REASON);
 }
 
 function isMaybeRight(tolerance: StrayTolerance | undefined): boolean {

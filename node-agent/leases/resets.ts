@@ -33,7 +33,7 @@ export interface LeaseEndsOptions {
 export class LeaseEnds {
   readonly #options: LeaseEndsOptions;
   /** By group, with the epoch: what the guard was last told. */
-  readonly #told = new Map<string, string>();
+  readonly #told = new Map<string, { readonly epoch: number; readonly how: 'sweep' | 'reset' }>();
 
   constructor(options: LeaseEndsOptions) {
     this.#options = options;
@@ -43,10 +43,10 @@ export class LeaseEnds {
   async tell(group: string, epoch: number): Promise<void> {
     const { guard, known, called, log } = this.#options;
     const how = this.#endOf(group);
-    const news = `${epoch} ${how}`;
-    if (this.#told.get(group) === news) return;
+    const last = this.#told.get(group);
+    if (last?.epoch === epoch && last.how === how) return;
     if (known) await guard.end(group, epoch, how);
-    this.#told.set(group, news);
+    this.#told.set(group, { epoch, how });
     if (!known && how === 'reset')
       log.warn(
         `${called(group)}: the guard is older than this agent and would not reset the machine for what it cannot take away; replace it while the node is empty (docs/operations.md, Upgrade)`,
@@ -61,7 +61,7 @@ export class LeaseEnds {
 
   #endOf(group: string): 'sweep' | 'reset' {
     const wanted = this.#options.wanted(group);
-    if (wanted === undefined) return this.#told.get(group)?.endsWith('reset') === true ? 'reset' : 'sweep';
+    if (wanted === undefined) return this.#told.get(group)?.how ?? 'sweep';
     return wanted === 'sweep' ? 'sweep' : 'reset';
   }
 

@@ -3,29 +3,27 @@
  * changes what is granted, renewed or stopped.
  */
 import * as z from 'zod';
-import { MAX_GROUPS, MAX_NODES, MAX_SPAN_MS } from '../limits.ts';
+import { MAX_GROUPS, MAX_NODES } from '../limits.ts';
 import { nameSchema } from '../names.ts';
-
-const id = z.string().min(1).max(64);
-const span = z.int().nonnegative().max(MAX_SPAN_MS);
+import { durationMs, identifier } from './fields.ts';
 
 /** With every reply while the drill lasts. */
 export const drillOrderSchema = z.object({
-  id,
+  id: identifier,
   /** An agent that hears of the drill judges for so long, by its own clock. */
-  leftMs: span,
+  leftMs: durationMs,
   /** Nodes that abstain as soon as they notice that the coordinator is gone (protocol.md A1). */
   abstainers: z.array(nameSchema).max(MAX_NODES),
   /** Nodes that abstain after `afterMs`. Only to an agent that does so itself (`DELAYS_ABSTENTION`). */
-  delayed: z.object({ nodes: z.array(nameSchema).max(MAX_NODES), afterMs: span }).optional(),
+  delayed: z.object({ nodes: z.array(nameSchema).max(MAX_NODES), afterMs: durationMs }).optional(),
 });
 export type DrillOrder = z.infer<typeof drillOrderSchema>;
 
 /** With every report, until a reply names the drill no more. */
 export const drillFindingsSchema = z.object({
-  id,
+  id: identifier,
   /** For how long the agent has judged; it begins anew when it restarts. */
-  forMs: span,
+  forMs: durationMs,
   /** It has judged to the end. */
   isOver: z.boolean(),
   /** Groups that it would have stopped. */
@@ -34,7 +32,7 @@ export const drillFindingsSchema = z.object({
       z.object({
         group: nameSchema,
         /** How long after the beginning. */
-        afterMs: span,
+        afterMs: durationMs,
         /** The voters that had not promised. Left out behind the first groups of a long list. */
         silent: z.array(nameSchema).max(MAX_NODES).optional(),
       }),

@@ -9,24 +9,22 @@ import {
   MAX_EPOCH,
   MAX_GROUPS,
   MAX_LEASE_MS,
-  MAX_NEEDS,
   MAX_NODES,
   MAX_PROMOTABLE,
-  MAX_RESOURCES_PER_GROUP,
   MAX_RETRIES,
   timingProblem,
 } from '../limits.ts';
 import { nameSchema } from '../names.ts';
-import { needDeclaration, needOn } from '../resources/conditions.ts';
-import { declarationSchema, onNode } from '../resources/index.ts';
-import { drillOrderSchema } from './drill.ts';
-import { FENCES } from './fencing.ts';
+import { needOn } from '../resources/conditions.ts';
+import { onNode } from '../resources/index.ts';
+import { durationMs, identifier, text } from './fields.ts';
+import { nodeGroupSchema } from './node-group.ts';
 import { peerSchema } from './peer.ts';
-import { durationMs, epoch, identifier, text, versionSchema, votersSchema } from './report.ts';
+import { epoch, versionSchema, votersSchema } from './report.ts';
 import { roleViewSchema } from './roles.ts';
 import { memberSchema, successorSchema } from './session.ts';
 import { spareSchema } from './spare.ts';
-import { urlOrderSchema } from './url-order.ts';
+import { taskInputFields } from './tasks.ts';
 
 /** No time of a lease is longer than twice the longest lease. */
 const timingMs = z
@@ -53,42 +51,8 @@ const timingSchema = z
     'a timing that breaks the protocol',
   );
 
-export const nodeGroupSchema = z.object({
-  /** The name of its lease, which never changes. */
-  name: nameSchema,
-  /** Its present name in the document; left out: the same. */
-  label: nameSchema.optional(),
-  on: z.array(nameSchema),
-  /** `requires: uplink`: it stops when its owner loses the coordinator, even if all voters have promised. */
-  requiresUplink: z.boolean().default(false),
-  /** The fencing that it demands of its node. */
-  fence: z.enum(FENCES).default('guard'),
-  /** The node is reset whenever its lease ends without an orderly stop. */
-  resetAlways: z.boolean().optional(),
-  /** Where it may start. Left out: anywhere. */
-  needs: z.array(needDeclaration).max(MAX_NEEDS).optional(),
-  /**
-   * It runs on each node of `on`, without a lease. Only agents that can do this are told of such a group (`RUNS_EVERYWHERE`). A node that still has a lease of
-   * it is told so when it has given that back.
-   */
-  everywhere: z.boolean().optional(),
-  /** The owner starts none of its resources: a prerequisite has moved to a group that does not run it yet. Only to an agent with `DEFERS_STARTS`. */
-  startsDeferred: z.boolean().optional(),
-  resources: z.array(declarationSchema).max(MAX_RESOURCES_PER_GROUP),
-});
+export { nodeGroupSchema };
 export type NodeGroup = z.infer<typeof nodeGroupSchema>;
-
-/** Asks whether the node could run these groups of a document that is not applied yet. */
-export const questionSchema = z.object({
-  id: identifier,
-  groups: z.array(nodeGroupSchema).max(MAX_GROUPS),
-  /** Addresses of these groups that no node has by the document in force: who answers for one is a stranger. Left out by older coordinators. */
-  free: z
-    .array(z.string().max(255))
-    .max(MAX_GROUPS * MAX_RESOURCES_PER_GROUP)
-    .optional(),
-});
-export type Question = z.infer<typeof questionSchema>;
 
 /** The groups of a configuration that may run on this node, as the node gets them. */
 export function nodeGroups(config: Config, node: string): NodeGroup[] {
@@ -263,14 +227,9 @@ export const replySchema = z.object({
   peers: z.object({ version: identifier, list: z.array(peerSchema).max(MAX_NODES) }).optional(),
   /** What a new coordinator would need, where the node keeps another version. Only to a node that can keep it (`KEEPS_SPARE`). */
   spare: spareSchema.optional(),
-  /** Only to a node that can answer it (`EXAMINES`), with every reply until it has. */
-  examine: questionSchema.optional(),
-  /** Only to a node that can judge its leases (`DRILLS`), with every reply while a drill lasts. */
-  drill: drillOrderSchema.optional(),
   /** Only to a node that asks for it (`unproven`). */
   member: memberSchema.optional(),
-  /** Only to a node whose report has a `urlOrder`. */
-  urlOrder: urlOrderSchema.optional(),
+  ...taskInputFields,
 });
 export type Reply = z.infer<typeof replySchema>;
 

@@ -7,36 +7,31 @@ import { agentEventSchema } from '../events.ts';
 import {
   MAX_ABILITIES,
   MAX_COPIES,
-  MAX_DETAIL_LENGTH,
   MAX_DISK_IDS,
   MAX_DISKS,
   MAX_EPOCH,
   MAX_EVENTS_PER_REPORT,
-  MAX_EXAMINED_REFUSALS,
   MAX_GROUPS,
   MAX_NEEDS,
   MAX_NODES,
   MAX_OUTPUT_BYTES,
   MAX_PROMOTABLE,
   MAX_RESOURCES_PER_GROUP,
-  MAX_SPAN_MS,
   MAX_TOLD_EPOCH,
   PROTOCOL_MAJOR,
   PROTOCOL_MINOR,
 } from '../limits.ts';
 import { nameSchema } from '../names.ts';
+import { refusalSchema } from './conditions.ts';
 import { copySchema } from './copies.ts';
-import { drillFindingsSchema } from './drill.ts';
 import { fencingSchema } from './fencing.ts';
+import { durationMs, identifier, text } from './fields.ts';
 import { peerEndpointSchema } from './peer.ts';
 import { roleReportSchema } from './roles.ts';
-import { urlStandingSchema } from './url-order.ts';
+import { taskResultFields } from './tasks.ts';
 
 export const epoch = z.int().nonnegative().max(MAX_EPOCH);
 const toldEpoch = z.int().nonnegative().max(MAX_TOLD_EPOCH);
-export const identifier = z.string().min(1).max(64);
-export const text = z.string().max(MAX_DETAIL_LENGTH);
-export const durationMs = z.int().nonnegative().max(MAX_SPAN_MS);
 
 export const versionSchema = z.tuple([z.int().nonnegative(), z.int().nonnegative()]);
 export type Version = z.infer<typeof versionSchema>;
@@ -114,42 +109,7 @@ const standingSchema = z.object({
 });
 export type Standing = z.infer<typeof standingSchema>;
 
-/** A resource that the node will not run: its policy forbids it, or something is not installed. */
-const refusalSchema = z.object({
-  group: nameSchema,
-  resource: nameSchema,
-  reason: text,
-  /** The node could start nothing at all. Reported once without a group, and for older coordinators once for each group that it could not start. */
-  ofNode: z.boolean().optional(),
-});
 export type Refusal = z.infer<typeof refusalSchema>;
-
-/** A node's answer about a document that is not applied yet: which resources it could not run. */
-const examinedSchema = z.object({
-  /** Of the question. */
-  id: identifier,
-  /** How many of the groups, in their order, were checked. */
-  judged: z.int().nonnegative().max(MAX_GROUPS),
-  refusals: z
-    .array(
-      refusalSchema.extend({
-        /** A similar name that exists on this node, as a document writes it. */
-        meant: z.string().max(255).optional(),
-        /** It may pass at any time, such as a link that is down. */
-        passes: z.boolean().optional(),
-        /** It is none of a resource: the node does not meet this of the group's `needs`, as `conditionText` calls it. */
-        need: z.string().max(300).optional(),
-        /** The resource could run, but this, its `check`, fails now, as `conditionText` calls it. */
-        check: z.string().max(300).optional(),
-        /** The node has no unit or agent of that name. If the resource is not critical, the node can run the group without it. */
-        absent: z.boolean().optional(),
-        /** Another machine answers for the address. */
-        taken: z.boolean().optional(),
-      }),
-    )
-    .max(MAX_EXAMINED_REFUSALS),
-});
-export type Examined = z.infer<typeof examinedSchema>;
 
 /** A stray: something of a group that runs on the node without a lease, and why; one resource for each group. */
 const leftoverSchema = z.object({ group: nameSchema, resource: nameSchema, reason: text });
@@ -243,6 +203,68 @@ const diskSchema = z.object({
 });
 export type Disk = z.infer<typeof diskSchema>;
 
+interface FactRule {
+  readonly schema: z.ZodType;
+  /**
+   * `always`: in every report. `if-any`: in every report while the list is not empty. `on-change`: after a change, until
+   * acknowledged. `on-change-from-empty`: the same, and the empty list counts as acknowledged at first.
+   */
+  readonly sent: 'always' | 'if-any' | 'on-change' | 'on-change-from-empty';
+  /** Where the coordinator keeps the newest value: in `NodeLive`, in `NodeRecord`, or by a function of its own. */
+  readonly kept: 'memory' | 'record' | 'custom';
+}
+
+/** The facts that a node reports about itself. A new one needs an entry here and a value in `reportContents`. */
+export const FACTS = {
+  refusals: { schema: z.array(refusalSchema).max(MAX_GROUPS), sent: 'on-change', kept: 'custom' },
+  /** Resources that it could not start at this moment, before they become refusals: a cable may be out for a second. */
+  hindered: { schema: z.array(refusalSchema).max(MAX_GROUPS), sent: 'if-any', kept: 'memory' },
+  /** Of groups that do not run there and were checked. */
+  lacks: { schema: z.array(lackingSchema).max(MAX_GROUPS), sent: 'on-change-from-empty', kept: 'custom' },
+  /** Older agents do not send them. */
+  leftovers: { schema: z.array(leftoverSchema).max(MAX_GROUPS), sent: 'if-any', kept: 'custom' },
+  mended: { schema: z.array(mendedSchema).max(MAX_GROUPS), sent: 'if-any', kept: 'custom' },
+  /** Of every DRBD resource in groups that may run there. */
+  copies: { schema: z.array(copySchema).max(MAX_COPIES), sent: 'on-change-from-empty', kept: 'custom' },
+  /** Groups that leave the document may still be among them. */
+  roles: { schema: z.array(roleReportSchema).max(2 * MAX_PROMOTABLE), sent: 'if-any', kept: 'custom' },
+  /** Of every mount in groups that may run there. Left out by older agents. */
+  disks: { schema: z.array(diskSchema).max(MAX_DISKS), sent: 'on-change-from-empty', kept: 'record' },
+  /** For each group that never had an owner, once probed. A node that already runs it becomes its first owner. */
+  found: { schema: z.array(foundSchema).max(MAX_GROUPS), sent: 'on-change', kept: 'custom' },
+  /** Of each group with `needs`, once they were looked at. */
+  standings: { schema: z.array(standingSchema).max(MAX_GROUPS), sent: 'on-change-from-empty', kept: 'custom' },
+  /** Where it listens for its peers; null: it does not. */
+  endpoint: { schema: peerEndpointSchema.nullable(), sent: 'on-change', kept: 'record' },
+  /** Its fencing. Left out by older agents. */
+  fuse: { schema: fencingSchema, sent: 'on-change', kept: 'custom' },
+  /** What agent and guard can do beyond the first release (`RESETS_ALWAYS` and others in abilities.ts). */
+  abilities: { schema: z.array(identifier).max(MAX_ABILITIES), sent: 'always', kept: 'record' },
+  machine: { schema: identifier, sent: 'always', kept: 'memory' },
+  /** Address to which the WebSocket is connected; left out: there was none yet. */
+  coordinatorAddress: { schema: z.string().max(64), sent: 'always', kept: 'memory' },
+  /** How long it usually waits for the coordinator's answers. Left out: there were too few, or the agent is older. */
+  answersMs: { schema: durationMs, sent: 'always', kept: 'custom' },
+  /** Version of the list of peers that it has; null or left out: none. */
+  peers: { schema: identifier.nullable(), sent: 'always', kept: 'memory' },
+  /** Version of the spare that it keeps (spare.ts); null or left out: none. */
+  spare: { schema: identifier.nullable(), sent: 'always', kept: 'memory' },
+} as const satisfies Record<string, FactRule>;
+
+export type Fact = keyof typeof FACTS;
+export const FACT_NAMES = Object.keys(FACTS) as Fact[];
+export const isSentOnChange = (fact: Fact) =>
+  FACTS[fact].sent === 'on-change' || FACTS[fact].sent === 'on-change-from-empty';
+
+/** The values of the facts, or of those kept in one place. Undefined: not known. */
+export type Facts<Kept = FactRule['kept']> = {
+  readonly [Name in Fact as (typeof FACTS)[Name]['kept'] extends Kept ? Name : never]?: Readonly<Report[Name]>;
+};
+
+const factFields = Object.fromEntries(FACT_NAMES.map((fact) => [fact, FACTS[fact].schema.optional()])) as {
+  [Name in Fact]: z.ZodOptional<(typeof FACTS)[Name]['schema']>;
+};
+
 export const reportSchema = z.object({
   type: z.literal('report'),
   version: versionSchema,
@@ -282,31 +304,6 @@ export const reportSchema = z.object({
   things: z.array(heldThingsSchema).max(MAX_GROUPS).optional(),
   /** Sent when changed, until acknowledged. */
   groups: z.array(groupReportSchema).max(MAX_GROUPS).optional(),
-  refusals: z.array(refusalSchema).max(MAX_GROUPS).optional(),
-  /** Resources that it could not start at this moment, before they become refusals: a cable may be out for a second. In every report while there are any. */
-  hindered: z.array(refusalSchema).max(MAX_GROUPS).optional(),
-  /** Of groups that do not run there and were checked. Sent when changed, until acknowledged. */
-  lacks: z.array(lackingSchema).max(MAX_GROUPS).optional(),
-  /** In every report while there are any. Older agents do not send them. */
-  leftovers: z.array(leftoverSchema).max(MAX_GROUPS).optional(),
-  /** In every report while there are any. */
-  mended: z.array(mendedSchema).max(MAX_GROUPS).optional(),
-  /** Of every DRBD resource in groups that may run there. */
-  copies: z.array(copySchema).max(MAX_COPIES).optional(),
-  /** In every report while there are any. Groups that leave the document may still be among them. */
-  roles: z
-    .array(roleReportSchema)
-    .max(2 * MAX_PROMOTABLE)
-    .optional(),
-  /** Of every mount in groups that may run there. Sent when changed, until acknowledged; left out by older agents. */
-  disks: z.array(diskSchema).max(MAX_DISKS).optional(),
-  /**
-   * Of each group that never had an owner, once this node has checked whether it runs there: such a node becomes the first owner. Sent when changed,
-   * until acknowledged; older agents do not check.
-   */
-  found: z.array(foundSchema).max(MAX_GROUPS).optional(),
-  /** Of each group with `needs`, once they were looked at. Sent when changed, until acknowledged. */
-  standings: z.array(standingSchema).max(MAX_GROUPS).optional(),
   events: z.array(agentEventSchema).max(MAX_EVENTS_PER_REPORT).optional(),
   /** Groups whose owner the coordinator has not heard for T_C by this node's clock, and which this node has promised to keep out of (P4). */
   promised: z
@@ -329,33 +326,14 @@ export const reportSchema = z.object({
     .array(z.object({ group: nameSchema, epoch }))
     .max(MAX_GROUPS)
     .optional(),
-  /** Where it listens for its peers; null: it does not. Sent when changed, until acknowledged. */
-  endpoint: peerEndpointSchema.nullable().optional(),
-  /** Its fencing. Sent when changed, until acknowledged; left out by older agents. */
-  fuse: fencingSchema.optional(),
-  /** What agent and guard can do beyond the first release (`RESETS_ALWAYS` and others in abilities.ts). */
-  abilities: z.array(identifier).max(MAX_ABILITIES).optional(),
-  /** Answers the newest `examine`, until that answer has arrived. */
-  examined: examinedSchema.optional(),
-  /** In every report while the replies name a drill. */
-  drill: drillFindingsSchema.optional(),
   /** Id of the machine since its boot: the coordinator compares it with its own. Left out by older agents. */
-  machine: identifier.optional(),
-  /** Address to which the WebSocket is connected; left out: there was none yet. */
-  coordinatorAddress: z.string().max(64).optional(),
-  /** How long it usually waits for the coordinator's answers. Left out: there were too few, or the agent is older. */
-  answersMs: durationMs.optional(),
-  /** Version of the list of peers that it has; null or left out: none. */
-  peers: identifier.nullable().optional(),
-  /** Version of the spare that it keeps (spare.ts); null or left out: none. */
-  spare: identifier.nullable().optional(),
   /** The agent ends on purpose, nothing runs any more, and a new incarnation will follow. */
   retiring: z.boolean().optional(),
   /** The machine shuts down: its groups are to be handed over, and it gets no new ones. */
   leaving: z.boolean().optional(),
   /** It has no proof yet that it is a member with its present key: asks for `member`. */
   unproven: z.boolean().optional(),
-  /** How it stands with `holdfast node set-url`. Left out by older agents, which are then given no such order. */
-  urlOrder: urlStandingSchema.optional(),
+  ...factFields,
+  ...taskResultFields,
 });
 export type Report = z.infer<typeof reportSchema>;

@@ -6,10 +6,10 @@ import { RpcTarget } from 'cloudflare:workers';
 import { newEvent } from '../../messages/events/index.ts';
 import type { ClusterKeys as ListedKeys } from '../../schemas/api/api.ts';
 import { LONG_POLL_MS } from '../../schemas/limits.ts';
-import { EXAMINES } from '../../schemas/wire/abilities.ts';
 import type { Renewals, Reply } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { type Member, memberText, SIGNATURE_HEADERS, successorHeader } from '../../schemas/wire/session.ts';
+import { dispatch } from '../../schemas/wire/tasks.ts';
 import type { UrlProgress } from '../../schemas/wire/url-order.ts';
 import { memberSince } from '../decide/index.ts';
 import {
@@ -266,25 +266,29 @@ export class Agents extends RpcTarget {
   /** @param clusterKey fingerprint of the key that the node trusts. */
   #report(open: Open, report: Report, clusterKey: string, answer: (reply: Reply) => void): void {
     const { engine } = open;
-    const { node, examined } = report;
-    if (examined !== undefined) this.examinations.answered(node, examined);
+    // an examination has a timeout, so its result does not wait for the commit
+    if (report.examined !== undefined) this.examinations.answered(report.node, report.examined);
     engine.report(report, (reply) => {
       const successor = this.#keys.successorOf(clusterKey);
-      // an older agent would not understand a reply with a question in it
-      const isAble = reply.problem === undefined && report.abilities?.includes(EXAMINES) === true;
-      const examine = isAble ? this.examinations.questionFor(node) : undefined;
-      const member = report.unproven === true && reply.problem === undefined ? this.#memberOf(open, node) : undefined;
-      const spare = reply.problem === undefined ? this.spares.for(engine.state, report, now()) : undefined;
-      const urlOrder = reply.problem === undefined ? this.#urlOrders.for(engine.state.durable, report) : undefined;
       answer({
         ...reply,
-        ...(urlOrder === undefined ? {} : { urlOrder }),
-        ...(successor === null ? {} : { successor }),
-        ...(examine === undefined ? {} : { examine }),
-        ...(member === undefined ? {} : { member }),
-        ...(spare === undefined ? {} : { spare }),
+        ...(successor !== null && { successor }),
+        ...(reply.problem === undefined && this.#additions(open, report)),
       });
     });
+  }
+
+  /** The fields of the reply to an accepted report that do not follow from the cluster's state alone. */
+  #additions(open: Open, report: Report): Partial<Reply> {
+    const { state } = open.engine;
+    const { node } = report;
+    const member = report.unproven === true ? this.#memberOf(open, node) : undefined;
+    const spare = this.spares.for(state, report, now());
+    const tasks = dispatch(report, {
+      examine: () => this.examinations.questionFor(node),
+      urlOrder: (result) => this.#urlOrders.next(state.durable, node, result),
+    });
+    return { ...tasks, ...(member && { member }), ...(spare && { spare }) };
   }
 
   /** The upgrade to an agent's socket. A refusal is answered as JSON of {@link Refused}. */

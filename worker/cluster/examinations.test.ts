@@ -4,8 +4,8 @@ import { after, before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { planSchema, problemSchema, simulationSchema } from '../../schemas/api/api.ts';
 import { EXAMINES } from '../../schemas/wire/abilities.ts';
-import type { Question, Reply } from '../../schemas/wire/reply.ts';
-import type { Examined } from '../../schemas/wire/report.ts';
+import type { Reply } from '../../schemas/wire/reply.ts';
+import type { Examined, Question } from '../../schemas/wire/tasks.ts';
 import { startCoordinator } from '../../test/coordinator/harness.ts';
 import type { TestNode, TestSocket } from '../../test/coordinator/node.ts';
 

@@ -1,8 +1,3 @@
-/**
- * The URL at which nodes are to reach this coordinator (schemas/wire/url-order.ts). It belongs to this coordinator and not to the cluster's data,
- * so it is kept outside the tables: neither a standby nor a backup copies it.
- */
-import type { Report } from '../../schemas/wire/report.ts';
 import { eraOf } from '../../schemas/wire/spare.ts';
 import type { NodeMove, UrlOrder, UrlProgress, UrlStanding } from '../../schemas/wire/url-order.ts';
 import type { Durable } from '../decide/index.ts';
@@ -37,10 +32,10 @@ export class UrlOrders {
   }
 
   /** Notes how the sender stands. @returns the order that it has still to carry out. */
-  for(durable: Durable, { node, urlOrder: standing }: Report): UrlOrder | undefined {
+  next(durable: Durable, node: string, standing: UrlStanding | undefined): UrlOrder | undefined {
     this.#standings.set(node, standing);
     const order = this.#inForce(durable);
-    if (order === undefined || standing === undefined || standing.done >= order.number) return undefined;
+    if (order === undefined || (standing?.done ?? 0) >= order.number) return undefined;
     return concerns(order, durable.nodes[node]) ? { number: order.number, url: order.url } : undefined;
   }
 

@@ -16,6 +16,7 @@ import { beginScheduled, dropScheduled, scheduleTimes } from './operations/sched
 import { followTrial, trialTimes } from './operations/trial.ts';
 import { failureTimes, forgetFailures } from './placement/failure.ts';
 import { updatePrerequisites } from './placement/prerequisites.ts';
+import { tellUnmet, unmetTimes } from './reconcile/conditions.ts';
 import { followDatabases } from './reconcile/databases.ts';
 import { dropRemovedGroups, endTargets, expiryTimes, findExpired } from './reconcile/expiry.ts';
 import { failBack, failBackTimes } from './reconcile/failback.ts';
@@ -24,7 +25,6 @@ import { handoverTimes } from './reconcile/handover.ts';
 import { concernsOthers } from './reconcile/nudges.ts';
 import { passOver, passOverTimes } from './reconcile/pass-over.ts';
 import { beginTurns, turnTimes, updateTurns } from './reconcile/turns.ts';
-import { tellUnmet, unmetTimes } from './reconcile/unmet-needs.ts';
 import { updateGroupStates } from './status/group-changes.ts';
 
 type DueAt = (state: ClusterState, now: number) => readonly number[];

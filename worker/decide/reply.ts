@@ -20,6 +20,7 @@ import {
 } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { documentRevision } from '../../schemas/wire/revisions.ts';
+import { dispatch } from '../../schemas/wire/tasks.ts';
 import { canRunEverywhere } from './instances/instances.ts';
 import { abstentionsOver, leasesAwaited } from './leases/abstentions.ts';
 import { gathers, inDoubt, mustTellEpochs, unknownMembers } from './leases/history.ts';
@@ -32,6 +33,7 @@ import { droppedPrimary } from './model/databases.ts';
 import type { Verdicts } from './model/events.ts';
 import { asNodesSay } from './model/group-names.ts';
 import { peersOf } from './model/peers.ts';
+import { supports } from './model/records.ts';
 import type { ClusterState, GroupRecord } from './model/state.ts';
 import { drillFor } from './operations/drill.ts';
 import { mayClaim } from './reconcile/grant-conditions.ts';
@@ -59,9 +61,9 @@ export function buildReply(state: ClusterState, report: Report, verdicts: Verdic
   if (verdicts.problem !== undefined) return { ...reply, problem: verdicts.problem };
   if (gathers(state)) return { ...reply, tellEpochs: true };
   reply.observed = observations(state, report, now);
-  if (report.abilities?.includes(ABSTAINS) === true)
+  if (supports(report, ABSTAINS))
     Object.assign(reply, abstentionsOver(state, report, now), leasesAwaited(state, report, now));
-  if (report.abilities?.includes(ABSTAINS) === true && abstainAfterMs(state) !== null) reply.frees = true;
+  if (supports(report, ABSTAINS) && abstainAfterMs(state) !== null) reply.frees = true;
   const everywhere = ordersFor(state, report.node, now);
   if (everywhere !== undefined) reply.everywhere = everywhere;
   Object.assign(reply, rolesFor(state, report, now));
@@ -76,8 +78,7 @@ export function buildReply(state: ClusterState, report: Report, verdicts: Verdic
     (report.revision !== revisionFor(state, report.node) || report.epochs !== undefined)
   )
     reply.config = configFor(state, report.node);
-  const drill = drillFor(state, report.node, now);
-  if (drill !== undefined) reply.drill = drill;
+  Object.assign(reply, dispatch(report, { drill: () => drillFor(state, report.node, now) }));
   const peers = peersOf(state, report.node);
   // C7: a node goes on with the list that it has, which may have members that this data lacks
   const isOlder = inDoubt(state, now) || unknownMembers(state).length > 0;

@@ -1,10 +1,8 @@
 /** What a report of an agent changes: its leases, releases and claims, and what it says of its groups and of itself. */
 
-import { refusalsShown } from '../../messages/refusals.ts';
 import { isServed } from '../../messages/takeover.ts';
-import { MAX_GROUPS, REFUSAL_FORGET_MS } from '../../schemas/limits.ts';
 import type { Grant, LeaseAnswer } from '../../schemas/wire/reply.ts';
-import type { GroupReport, HeldLease, Refusal, Release, Report } from '../../schemas/wire/report.ts';
+import type { GroupReport, HeldLease, Release, Report } from '../../schemas/wire/report.ts';
 import { enterStarted, onInstances } from './instances/instances.ts';
 import { onRoles } from './instances/store.ts';
 import { onAbstained, onLetGo } from './leases/abstentions.ts';
@@ -16,21 +14,20 @@ import { endRests, isLonger, pauseTold, withoutEndedRest, withRest } from './lea
 import { judgeLease } from './leases/short.ts';
 import { onNothingTold, onThingsHeld, onThingsTold } from './leases/things.ts';
 import { newestVoters, withVotersTold } from './leases/voters.ts';
-import { acceptsAgain } from './model/accepts.ts';
 import { startsOf, withPlannedStops } from './model/durations.ts';
 import type { Effect, Outcome } from './model/events.ts';
 import { nameNow } from './model/group-names.ts';
 import { event } from './model/outcome.ts';
-import { withDurable, withGroup, withLease, withLive, withNode, withRenewal, withVolatile } from './model/records.ts';
-import type { ClusterState, GroupRecord, Halt, Lease, NodeRecord } from './model/state.ts';
+import { isEqual, withDurable, withGroup, withLease, withLive, withRenewal, withVolatile } from './model/records.ts';
+import type { ClusterState, GroupRecord, Halt, Lease } from './model/state.ts';
 import { answerGathering } from './operations/adoption.ts';
 import { restartTold, withRestartReported } from './operations/restart.ts';
 import { voidMended, withFailure } from './placement/failure.ts';
-import { onLacks } from './placement/lacks.ts';
 import { wayGiven, wayText } from './placement/needs.ts';
 import { onStrays } from './placement/strays.ts';
 import { displacedBy } from './placement/yielding.ts';
 import { onClaim } from './reconcile/claims.ts';
+import { onConditions } from './reconcile/conditions.ts';
 import { giveWay } from './reconcile/giving-way.ts';
 import { identify, overtaken } from './reconcile/identity.ts';
 import { releaseOrder } from './reconcile/release.ts';
@@ -62,7 +59,6 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
     run(onCopies(state, report, now));
     run(onRoles(state, report, now));
     state = onAbstained(state, report, now);
-    state = withDisks(state, report);
   }
   for (const release of report.releases)
     run(onRelease(state, report, release, now, displacedBy(before, release.group, now)));
@@ -88,8 +84,7 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
     state = onInstances(state, report, now);
     // the second report by this revision: by now the configuration is in force there
     if (known?.revision === report.revision) state = onNothingTold(state, report);
-    run(onRefusals(state, report, now));
-    run(onLacks(state, report, now));
+    run(onConditions(state, report, now));
     run(judgeLease(state, report.node, now));
     state = voidMended(state, report);
   }
@@ -117,13 +112,6 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
     state = withVolatile(state, { lastRefusals: recorded });
   if (report.retiring === true) state = retired(state, report.node);
   return { state, effects, verdicts: { problem: undefined, leases, grants, refused } };
-}
-
-function withDisks(state: ClusterState, { node, disks }: Report): ClusterState {
-  const record = state.durable.nodes[node];
-  if (disks === undefined || record === undefined || JSON.stringify(disks) === JSON.stringify(record.disks))
-    return state;
-  return withNode(state, { ...record, disks });
 }
 
 /** The incarnation has ended and left nothing behind. The next one is asked for its epochs. */
@@ -253,7 +241,7 @@ function onGroupReports(before: ClusterState, report: Report, now: number): Outc
     const run = { epoch: told.epoch, state: told.state, reason: told.reason, resources: told.resources };
     const was = group.run?.epoch === told.epoch ? group.run.state : 'starting';
     const held = isNewHold(group, told, was) ? holdOf(told, report.node, now) : undefined;
-    if (held === undefined && (JSON.stringify(group.run) === JSON.stringify(run) || isUnseen(told, was))) continue;
+    if (held === undefined && (isEqual(group.run, run) || isUnseen(told, was))) continue;
     if (isServed(told.state) && was === 'starting')
       effects.push({
         kind: 'answering',
@@ -296,47 +284,4 @@ function holdOf({ resources, reason }: GroupReport, node: string, now: number): 
     reason: failed?.reason ?? reason ?? 'failed',
     at: now,
   };
-}
-
-function onRefusals(state: ClusterState, report: Report, now: number): Outcome {
-  const record = state.durable.nodes[report.node];
-  if (report.refusals === undefined || record === undefined) return { state, effects: [] };
-  // agents report strays as refusals, too, for older coordinators
-  const isLeftover = ({ group, resource }: Refusal) =>
-    resource === group && report.leftovers?.some((left) => left.group === group) === true;
-  const refusals = report.refusals.filter((refusal) => !isLeftover(refusal));
-  if (JSON.stringify(record.refusals) === JSON.stringify(refusals)) return { state, effects: [] };
-  const told = refusalsTold(state, record, now);
-  const runs = Object.values(state.durable.groups).flatMap(({ name, lease }) =>
-    lease?.owner === report.node && !lease.released ? [name] : [],
-  );
-  const effects: Effect[] = refusalsShown(refusals)
-    .filter((refusal) => told[JSON.stringify(refusal)] === undefined)
-    .map(({ group, resource, reason, ofNode }) =>
-      ofNode === true
-        ? event(now, 'node.refuses/all', { node: report.node, reason, running: runs })
-        : event(now, 'node.refuses', { node: report.node, group, resource, reason }),
-    );
-  const refuses = withRefusesSince(withNode(state, { ...record, refusals }), report.node, refusals, now);
-  if (refusals.length === 0)
-    effects.push(...acceptsAgain(refuses, report.node, event(now, 'node.accepts', { node: report.node })));
-  const standing = Object.fromEntries(refusals.map((refusal) => [JSON.stringify(refusal), now]));
-  const toldNow = refusals.length === 0 ? {} : { ...told, ...standing };
-  const toldRefusals = { ...state.volatile.toldRefusals, [report.node]: toldNow };
-  return { state: withVolatile(refuses, { toldRefusals }), effects };
-}
-
-function withRefusesSince(state: ClusterState, node: string, refusals: readonly Refusal[], now: number): ClusterState {
-  const live = state.volatile.nodes[node];
-  if (live === undefined) return state;
-  const refusesSince = Object.fromEntries(refusals.map(({ group }) => [group, live.refusesSince?.[group] ?? now]));
-  return withLive(state, node, { ...live, refusesSince });
-}
-
-/** Refusals of which an event has told lately. Two reasons that take turns do not cause an event each time. */
-function refusalsTold(state: ClusterState, { name, refusals }: NodeRecord, now: number): Record<string, number> {
-  const recent = Object.entries(state.volatile.toldRefusals[name] ?? {})
-    .filter(([, at]) => at <= now && now - at < REFUSAL_FORGET_MS)
-    .slice(-MAX_GROUPS);
-  return Object.fromEntries([...recent, ...refusals.map((refusal) => [JSON.stringify(refusal), now] as const)]);
 }

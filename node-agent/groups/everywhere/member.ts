@@ -94,11 +94,7 @@ export class Member {
         ...options,
         name: declared.name,
         guard: NO_GUARD,
-        onNews: (news) =>
-          options.onNews({
-            ...news,
-            detail: news.detail.replace('runs here without a lease', 'runs here, where the group is to be down'),
-          }),
+        everywhere: true,
         // what something else starts while it is down here is taken up
         tolerance: 'unowned',
         onDown: (failure) => this.#onDown(failure),

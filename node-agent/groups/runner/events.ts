@@ -22,6 +22,10 @@ export const resourceEvent = (
   detail: string,
 ): RunEffect => ({ kind: 'event', event: { kind, severity, resource, detail } });
 
+/** The beginning of an event about an orphan. */
+export const orphanText = (everywhere: boolean) =>
+  everywhere ? 'runs here, where the group is to be down' : 'runs here without a lease';
+
 export const recovered = (id: string) => resourceEvent('resource.recovered', 'info', id, 'is well again');
 
 export function tellFailure(resource: RunResource, failure: Failure): RunEffect[] {

@@ -1,7 +1,7 @@
 /** What follows from a probe: the first one, each monitor, and one after a change. Pure, as runner.ts. */
 import { formatDuration } from '../../../schemas/duration.ts';
 import type { Probe } from '../../resources/index.ts';
-import { recovered, resourceEvent } from './events.ts';
+import { orphanText, recovered, resourceEvent } from './events.ts';
 import { FREE_REPAIRS, failed, failedByObstacle, within } from './failure.ts';
 import {
   healthyNow,
@@ -74,7 +74,7 @@ function onFound(state: RunState, resource: RunResource, probe: Probe, nowMs: nu
   }
   // the group was given up before this probe: it is stopped gracefully, as everything under a lease
   if (state.leased) return { state: set(state, key, { state: nextCheck(resource, nowMs) }), effects: [] };
-  const detail = 'runs here without a lease: it is being stopped';
+  const detail = `${orphanText(state.everywhere)}: it is being stopped`;
   return {
     state: set(state, key, { state: { is: 'broken' } }),
     effects: [resourceEvent('resource.stopped-without-lease', 'warning', id, detail)],

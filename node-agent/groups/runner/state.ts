@@ -118,6 +118,8 @@ export type GiveUp = NonNullable<Release['failure']>;
 
 export interface RunState {
   readonly group: string;
+  /** The group needs no lease. Only the wording of events depends on this. */
+  readonly everywhere: boolean;
   /** up: run, under the lease of `epoch`. down: stop gracefully. down-now: stop by force, because the lease ends. */
   readonly want: 'up' | 'down' | 'down-now';
   readonly epoch: number;
@@ -242,6 +244,7 @@ export function newRun(
 ): RunState {
   return {
     group,
+    everywhere: false,
     want: 'down',
     epoch: 0,
     leased: false,

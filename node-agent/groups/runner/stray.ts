@@ -2,7 +2,7 @@
 import { inTurn } from '../../../schemas/in-turn.ts';
 import type { StrayTolerance } from '../../leases/index.ts';
 import type { Probe } from '../../resources/index.ts';
-import { resourceEvent } from './events.ts';
+import { orphanText, resourceEvent } from './events.ts';
 import { type RunOutcome, type RunResource, type RunState, set } from './state.ts';
 import { stop } from './stop.ts';
 
@@ -38,11 +38,12 @@ function stopStray(
   startedBy?: string,
 ): RunOutcome {
   const harm = before.resources.some(({ secondHarms }) => secondHarms === 'data');
-  const detail =
+  const text = (everywhere: boolean) =>
     unsure === undefined
-      ? `runs here without a lease, started by something other than Holdfast${startedBy === undefined ? '' : ` (most likely ${startedBy})`}: it is being stopped`
+      ? `${orphanText(everywhere)}, started by something other than Holdfast${startedBy === undefined ? '' : ` (most likely ${startedBy})`}: it is being stopped`
       : `may run here without a lease: it is being stopped (${unsure})`;
-  const state = set(before, resource.key, { state: { is: 'broken' }, reason: detail, isReported: true });
+  const detail = text(before.everywhere);
+  const state = set(before, resource.key, { state: { is: 'broken' }, reason: text(false), isReported: true });
   return {
     state: { ...state, strayed: true, downSent: false },
     effects: resource.isReported

@@ -13,8 +13,9 @@ import { inTurn } from '../../../schemas/in-turn.ts';
 import { activationReserveMs, CLOCK_GRANULARITY_MS, PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../../schemas/limits.ts';
 import { timingWith } from '../../../schemas/wire/fencing.ts';
 import type { Grant, NodeConfig, Reply } from '../../../schemas/wire/reply.ts';
-import type { Report } from '../../../schemas/wire/report.ts';
+import type { Fact, Report } from '../../../schemas/wire/report.ts';
 import { isLaterRevision } from '../../../schemas/wire/revisions.ts';
+import type { TaskResults } from '../../../schemas/wire/tasks.ts';
 import { abstains, abstentionsOver, abstentionsToReport, isUnanswered } from './abstentions.ts';
 import {
   claimableFrom,
@@ -167,22 +168,7 @@ export function reportDue(state: KeepState, nowMs: number): boolean {
 
 type Extras = Pick<
   Report,
-  | ('groups' | 'things' | 'refusals' | 'leftovers' | 'hindered' | 'lacks' | 'copies' | 'disks' | 'events')
-  | (
-      | 'members'
-      | 'endpoint'
-      | 'fuse'
-      | 'abilities'
-      | 'machine'
-      | 'coordinatorAddress'
-      | 'answersMs'
-      | 'peers'
-      | 'retiring'
-      | 'drill'
-      | 'spare'
-      | 'urlOrder'
-      | 'letGo'
-    )
+  Fact | keyof TaskResults | 'groups' | 'things' | 'members' | 'events' | 'retiring' | 'letGo'
 >;
 
 /** The report to send now. Records its time of sending before the first byte leaves (O1). */

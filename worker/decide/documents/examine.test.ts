@@ -7,7 +7,7 @@ import { CHECK_PACE } from '../../../schemas/limits.ts';
 import { needDeclaration } from '../../../schemas/resources/conditions.ts';
 import { DEFAULT_POLICY, declare } from '../../../schemas/resources/index.ts';
 import { CHECKS, EXAMINES, RUNS_SCRIPTS } from '../../../schemas/wire/abilities.ts';
-import type { Examined } from '../../../schemas/wire/report.ts';
+import type { Examined } from '../../../schemas/wire/tasks.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
 import { ruled } from '../testing/cluster-with-agents.ts';
 import { type Findings, findingsOf, inquire } from './examine.ts';

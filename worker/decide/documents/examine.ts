@@ -12,9 +12,11 @@ import { namesText } from '../../../schemas/phrases.ts';
 import { isNeeded, type ResourceDeclaration, thingNames } from '../../../schemas/resources/index.ts';
 import { asKnownBy, EXAMINES, knowsType } from '../../../schemas/wire/abilities.ts';
 import { type NodeGroup, nodeGroups } from '../../../schemas/wire/reply.ts';
-import type { Examined, Lacking, Refusal, Standing } from '../../../schemas/wire/report.ts';
+import type { Lacking, Refusal, Standing } from '../../../schemas/wire/report.ts';
+import type { Examined } from '../../../schemas/wire/tasks.ts';
 import { servingNodes } from '../instances/instances.ts';
 import { lostSince, unheardYet } from '../leases/liveness.ts';
+import { isEqual, supports } from '../model/records.ts';
 import type { ClusterState } from '../model/state.ts';
 import { areEqual, isSame } from './members.ts';
 import { formerNames } from './successors.ts';
@@ -114,8 +116,7 @@ function isTouched(before: GroupConfig, after: GroupConfig): boolean {
   );
 }
 
-const hasOtherNeeds = (before: GroupConfig | undefined, after: GroupConfig) =>
-  JSON.stringify(before?.needs) !== JSON.stringify(after.needs);
+const hasOtherNeeds = (before: GroupConfig | undefined, after: GroupConfig) => !isEqual(before?.needs, after.needs);
 
 function absenceOf(state: ClusterState, node: string, now: number): string | undefined {
   const record = state.durable.nodes[node];
@@ -125,7 +126,7 @@ function absenceOf(state: ClusterState, node: string, now: number): string | und
 }
 
 function inability({ durable }: ClusterState, node: string): string | undefined {
-  const isAble = durable.nodes[node]?.abilities?.includes(EXAMINES) === true;
+  const isAble = supports(durable.nodes[node], EXAMINES);
   return isAble ? undefined : 'its agent is of an older version, which cannot tell';
 }
 

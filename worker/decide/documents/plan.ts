@@ -10,7 +10,7 @@ import { canBePassed, onNode, type ResourceDeclaration, thingNames } from '../..
 import { PASSES_THINGS } from '../../../schemas/wire/abilities.ts';
 import { handsOff } from '../leases/maintenance.ts';
 import { declaredThings } from '../leases/things.ts';
-import { newGroup, withDurable } from '../model/records.ts';
+import { newGroup, supports, withDurable } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { alreadyRunning } from '../placement/already-running.ts';
 import { corrected } from '../placement/failure.ts';
@@ -160,7 +160,7 @@ function travelsOf(
         (owner === ownerNow(taker) || (taker?.lease ?? null) === null) &&
         next.groups[to]?.on.includes(owner) === true &&
         taker?.desired !== 'stopped' &&
-        state.durable.nodes[owner]?.abilities?.includes(PASSES_THINGS) === true &&
+        supports(state.durable.nodes[owner], PASSES_THINGS) &&
         canBePassed(resource) &&
         isSame(was, resource);
       const text = `${resource.id} moves from ${from} to ${to}`;

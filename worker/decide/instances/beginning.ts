@@ -1,6 +1,7 @@
 /** A group with one owner that is to run everywhere from now on: its other nodes start it first, so that it is served all the time. */
 import { isGone, liveNode } from '../leases/liveness.ts';
 import { maintenance } from '../leases/maintenance.ts';
+import { isRefusedBy } from '../model/conditions.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { instanceOn, nodesWith, servingNodes } from './instances.ts';
 
@@ -21,6 +22,6 @@ function mayStart(state: ClusterState, group: string, node: string, now: number)
   const record = state.durable.nodes[node];
   if (record === undefined || record.mode === 'standby' || isGone(state, node, now)) return false;
   if (liveNode(state, node)?.leaving === true || maintenance(state, node, now) !== null) return false;
-  if (record.refusals.some((refusal) => refusal.group === group)) return false;
+  if (isRefusedBy(state, node, group)) return false;
   return !['failed', 'held'].includes(instanceOn(state, group, node, now)?.state ?? '');
 }

@@ -15,6 +15,7 @@ import {
   withRelays,
 } from '../leases/role-presence.ts';
 import { attributeOf, type Database, primaryOf, scoreAttribute } from '../model/databases.ts';
+import { supports } from '../model/records.ts';
 import type { Copy, Member, Promotion } from '../model/role-state.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { compareCopies, mayHaveCaughtUp, positionIn, withoutPosition } from './copies.ts';
@@ -165,7 +166,7 @@ function isSuspect({ state, promoter: { lease }, database, node }: Candidate, { 
   if (standing === 'suspect') return true;
   if (node !== database.roles.writer || lease?.owner !== node) return false;
   const hasFailed = lease.failed === true || lease.forced === true || (lease.expired === true && !lease.released);
-  return hasFailed && state.durable.nodes[node]?.abilities?.includes(PROBES_REPLICATION) !== true;
+  return hasFailed && !supports(state.durable.nodes[node], PROBES_REPLICATION);
 }
 
 /** Without positions, only the scores can show that the other copies are behind. */

@@ -21,7 +21,7 @@ import { droppedPrimary } from '../model/databases.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { memoized } from '../model/memo.ts';
 import { event } from '../model/outcome.ts';
-import { withGroup, withLive, withoutKeys } from '../model/records.ts';
+import { isEqual, supports, withGroup, withLive, withoutKeys } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Instance, InstanceReport } from '../model/state.ts';
 
 /** Does the document say so? */
@@ -31,7 +31,7 @@ export function runsEverywhere({ durable }: ClusterState, group: string): boolea
 
 /** Can the agent of this node do it? Others are not told of such groups: they would stop them. */
 export function canRunEverywhere({ durable }: ClusterState, node: string): boolean {
-  return durable.nodes[node]?.abilities?.includes(RUNS_EVERYWHERE) === true;
+  return supports(durable.nodes[node], RUNS_EVERYWHERE);
 }
 
 /** The nodes that may have something of the group without a lease. */
@@ -162,7 +162,7 @@ export function onInstances(state: ClusterState, report: Report, now: number): C
     const isSame = known?.revision === by.revision && known?.restarts === rest.restarts;
     const since = isSame && known?.state === rest.state ? known.since : now - forMs;
     const one: InstanceReport = { ...rest, since, ...by };
-    return [group, JSON.stringify(known) === JSON.stringify(one) ? known : one] as const;
+    return [group, isEqual(known, one) ? known : one] as const;
   });
   if (said.every(([group, one]) => live.instances?.[group] === one)) return state;
   const instances = { ...live.instances };

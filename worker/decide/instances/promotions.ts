@@ -1,7 +1,8 @@
 /** Records the beginning and the end of each promotion, and what the probes say of each instance's copy. */
 import type { ReplicationReport, Sample } from '../../../schemas/wire/replication.ts';
 import type { RoleReport } from '../../../schemas/wire/roles.ts';
-import { isEqual, primaryOf, withMember } from '../model/databases.ts';
+import { primaryOf, withMember } from '../model/databases.ts';
+import { isEqual } from '../model/records.ts';
 import type { Copy, Member, MemberProbe, Promotion, Roles } from '../model/role-state.ts';
 import { copyBy, knownCopy, mayHaveCaughtUp, withoutPosition } from './copies.ts';
 

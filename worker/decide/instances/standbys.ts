@@ -5,6 +5,7 @@
 import { REPLICATION_PROBE_MS, STANDBY_CONNECT_MS, STANDBY_LAG_MS } from '../../../schemas/limits.ts';
 import { timingOf } from '../leases/lease.ts';
 import { mayBeLate } from '../leases/role-presence.ts';
+import { conditionsOf } from '../model/conditions.ts';
 import { primaryOf, promoterOf, withMember } from '../model/databases.ts';
 import { leaseName } from '../model/group-names.ts';
 import type { Member, Probed, Roles, Standing } from '../model/role-state.ts';
@@ -122,9 +123,8 @@ function withLateEvidence(state: ClusterState, instances: GroupRecord, before: R
 /** True while an obstacle, such as a link that is down, is about to take the group from the primary. No client reaches it meanwhile. */
 function isCutOff(state: ClusterState, instances: GroupRecord, primary: string): boolean {
   const promoter = promoterOf(state, instances.name)?.name;
-  const { refusals = [] } = state.durable.nodes[primary] ?? {};
-  const { hindered = [] } = state.volatile.nodes[primary] ?? {};
-  return [...refusals, ...hindered].some(({ group, ofNode }) => group === promoter && ofNode !== true);
+  const conditions = promoter === undefined ? [] : conditionsOf(state, primary, promoter);
+  return conditions.some(({ code, effect }) => effect === 'blocks' && code !== 'node-unavailable');
 }
 
 interface Standby {

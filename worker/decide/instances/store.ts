@@ -21,7 +21,7 @@ import { mayBeLate, precedesStoredRoles } from '../leases/role-presence.ts';
 import { attributeOf, isMultiPrimary, promoterOf, scoreAttribute } from '../model/databases.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { groupOfLease } from '../model/group-names.ts';
-import { withLive, withNode } from '../model/records.ts';
+import { supports, withLive, withNode } from '../model/records.ts';
 import type { Member, Probed, Roles } from '../model/role-state.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { withMergedSynchronous, withoutSynchronous, withPromotionReported } from './promotions.ts';
@@ -81,7 +81,7 @@ function withReport(state: ClusterState, group: GroupRecord, report: Report, ins
     isOwner,
     report: instance,
     known: before.members[node],
-    reportsDemotions: report.abilities?.includes(PROBES_REPLICATION) === true,
+    reportsDemotions: supports(report, PROBES_REPLICATION),
     isMultiPrimary: isMultiPrimary(state, group.name),
   });
   if (mayBeLate(state, node)) roles = withMergedSynchronous(before, roles);

@@ -11,7 +11,7 @@ import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { asNodesSay, groupOfLease, leaseName } from '../model/group-names.ts';
 import { computedOnce } from '../model/memo.ts';
-import { isDeclaredDead, withGroup, withLive } from '../model/records.ts';
+import { isDeclaredDead, isEqual, supports, withGroup, withLive } from '../model/records.ts';
 import type { ClusterState, GroupRecord, NodeLive } from '../model/state.ts';
 import { lacksCopy } from './copies.ts';
 import { isHeldBy } from './lease.ts';
@@ -91,7 +91,7 @@ export function leasesAwaited(state: ClusterState, report: Report, now: number):
 }
 
 function expiredLeases({ durable, volatile }: ClusterState, report: Report): { group: string; epoch: number }[] {
-  if (report.abilities?.includes(RELEASES_ON_REQUEST) !== true) return [];
+  if (!supports(report, RELEASES_ON_REQUEST)) return [];
   return Object.entries(volatile.expired).flatMap(([name, epoch]) => {
     const lease = durable.groups[name]?.lease ?? null;
     return isHeldBy(lease, report) && lease.epoch === epoch ? [{ group: asNodesSay(durable, name), epoch }] : [];
@@ -137,8 +137,7 @@ type Abstaining = Pick<NodeLive, 'abstained' | 'abstainedAt'>;
 
 /** @returns the old values where the node says the same, so that nothing counts as changed. */
 export function abstentionsAfter(before: Abstaining | undefined, { abstained }: Abstaining, now: number): Abstaining {
-  if (JSON.stringify(before?.abstained) === JSON.stringify(abstained))
-    return { abstained: before?.abstained, abstainedAt: before?.abstainedAt };
+  if (isEqual(before?.abstained, abstained)) return { abstained: before?.abstained, abstainedAt: before?.abstainedAt };
   return { abstained, abstainedAt: abstained === undefined ? undefined : now };
 }
 

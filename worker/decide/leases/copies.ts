@@ -14,7 +14,7 @@ import type { Report } from '../../../schemas/wire/report.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { computedOnce } from '../model/memo.ts';
 import { event } from '../model/outcome.ts';
-import { withGroup, withNode } from '../model/records.ts';
+import { isEqual, withGroup, withNode } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { isHeldBy } from './lease.ts';
 
@@ -199,7 +199,7 @@ export function onCopies(before: ClusterState, report: Report, now: number): Out
   const newestMs = record.behindAt?.incarnation === incarnation ? record.behindAt.sentMs : 0;
   if (sentMs !== undefined && sentMs < newestMs) return { state: before, effects: [] };
   const was = record.copies ?? [];
-  const copies = JSON.stringify(was) === JSON.stringify(report.copies) ? was : report.copies;
+  const copies = isEqual(was, report.copies) ? was : report.copies;
   // stored also if nothing else has changed; agents send copies only with a change, a retry or a question of DRBD
   const isBehind = sentMs !== undefined && copies.some((copy) => writes(copy) && !copy.peers.every(isCurrent));
   const next = { ...record, copies, ...(isBehind ? { behindAt: { incarnation, sentMs } } : {}) };

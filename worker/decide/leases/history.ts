@@ -13,7 +13,7 @@ import { compareSpares, isLaterSpare } from '../../../schemas/wire/spare.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { asNodesSay, groupOfLease, unknownLease } from '../model/group-names.ts';
 import { event } from '../model/outcome.ts';
-import { newGroup, withDurable, withGroup, withNode, withoutKeys, withVolatile } from '../model/records.ts';
+import { newGroup, supports, withDurable, withGroup, withNode, withoutKeys, withVolatile } from '../model/records.ts';
 import type { ClusterState, Durable, GroupRecord, Lease, Restored } from '../model/state.ts';
 import { currentOwner, timingOf, unknownVoters } from './lease.ts';
 import { liveNode } from './liveness.ts';
@@ -244,9 +244,7 @@ export function missingSinceRestore(state: ClusterState): Missing {
 function laterSpare({ durable, volatile }: ClusterState): string | undefined {
   const began = durable.restored?.gathers?.spare;
   const [newest] = Object.entries(volatile.nodes)
-    .flatMap(([node, { spare }]) =>
-      spare === undefined || durable.nodes[node]?.removed !== false ? [] : [{ node, spare }],
-    )
+    .flatMap(([node, { spare }]) => (spare == null || durable.nodes[node]?.removed !== false ? [] : [{ node, spare }]))
     .sort((a, b) => compareSpares(b.spare, a.spare));
   return began !== undefined && newest !== undefined && isLaterSpare(newest.spare, began) ? newest.node : undefined;
 }
@@ -340,7 +338,7 @@ function yetToReportInstances(state: ClusterState): string[] {
   const { config, groups, nodes } = state.durable;
   const isPending = (group: string, node: string) => {
     const [record, live] = [nodes[node], liveNode(state, node)];
-    if (record?.abilities?.includes(RUNS_EVERYWHERE) !== true || record.lost || record.removed) return false;
+    if (!supports(record, RUNS_EVERYWHERE) || record?.lost !== false || record.removed) return false;
     if (live?.firstSeenAt === undefined || live.instances?.[group] !== undefined) return false;
     return live.lastSeenAt < live.firstSeenAt + INSTANCE_REPORT_TIMEOUT_MS;
   };

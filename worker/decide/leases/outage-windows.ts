@@ -2,6 +2,7 @@
 import type { OutageWindows } from '../../../schemas/api/status.ts';
 import { ABSTAIN_AFTER_MS, noticesOutageMs, VOTER_LOST_MS } from '../../../schemas/limits.ts';
 import { ABSTAINS, DELAYS_ABSTENTION } from '../../../schemas/wire/abilities.ts';
+import { supports } from '../model/records.ts';
 import type { ClusterState, Lease } from '../model/state.ts';
 import { timingOf } from './lease.ts';
 
@@ -16,21 +17,22 @@ export function voterTimeoutMs(state: ClusterState): number {
   return Math.max(VOTER_LOST_MS, timingOf(state).leaseMs);
 }
 
-const can = ({ durable }: ClusterState, node: string, ability: string) =>
-  durable.nodes[node]?.abilities?.includes(ability) === true;
-
 /** How long after the beginning of an outage the node has abstained; null: it does not. */
 export function abstentionDelayMs(state: ClusterState, node: string): number | null {
   const configured = abstainAfterMs(state);
-  if (configured === null || !can(state, node, ABSTAINS)) return null;
-  return Math.max(noticesOutageMs(timingOf(state)), can(state, node, DELAYS_ABSTENTION) ? configured : 0);
+  if (configured === null || !supports(state.durable.nodes[node], ABSTAINS)) return null;
+  return Math.max(
+    noticesOutageMs(timingOf(state)),
+    supports(state.durable.nodes[node], DELAYS_ABSTENTION) ? configured : 0,
+  );
 }
 
 /** The worst case among these leases, for each window. */
 function outageWindows(state: ClusterState, leases: readonly Lease[]): OutageWindows {
   const configured = abstainAfterMs(state);
   const nodes = new Set(leases.flatMap(({ voters }) => voters.names));
-  const unable = configured === null ? [] : [...nodes].filter((node) => !can(state, node, ABSTAINS)).toSorted();
+  const unable =
+    configured === null ? [] : [...nodes].filter((node) => !supports(state.durable.nodes[node], ABSTAINS)).toSorted();
   // a voter abstains only if its owner asks for that
   const asked = leases.flatMap(({ owner, voters }) =>
     unable.includes(owner) ? [] : voters.names.filter((node) => node !== owner),

@@ -9,7 +9,7 @@ import { ABANDONED_MS } from '../../../schemas/limits.ts';
 import { RESTS_PAUSED } from '../../../schemas/wire/abilities.ts';
 import type { HeldLease, Report } from '../../../schemas/wire/report.ts';
 import { leaseName } from '../model/group-names.ts';
-import { withGroup } from '../model/records.ts';
+import { supports, withGroup } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
 import { currentOwner, waitOrigin } from './lease.ts';
 import { frozenUntil } from './maintenance.ts';
@@ -72,7 +72,7 @@ export function whenCutOff(state: ClusterState, group: GroupRecord, now: number)
 }
 
 function canRest({ durable }: ClusterState, node: string): boolean {
-  return durable.nodes[node]?.abilities?.includes(RESTS_PAUSED) === true;
+  return supports(durable.nodes[node], RESTS_PAUSED);
 }
 
 /**

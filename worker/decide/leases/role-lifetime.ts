@@ -2,9 +2,9 @@
 
 import { promotableOf } from '../../../schemas/document/promotion.ts';
 import { allowsPromotion } from '../../../schemas/wire/roles.ts';
-import { attributeOf, isEqual, scoreAttribute } from '../model/databases.ts';
+import { attributeOf, scoreAttribute } from '../model/databases.ts';
 import type { Outcome } from '../model/events.ts';
-import { withDurable, withGroup } from '../model/records.ts';
+import { isEqual, withDurable, withGroup } from '../model/records.ts';
 import type { Roles } from '../model/role-state.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { mayBeNewest } from './role-presence.ts';

@@ -2,8 +2,10 @@
 
 import { PROMOTES } from '../../../schemas/wire/abilities.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
+import { isRefusedBy } from '../model/conditions.ts';
 import { type Database, primaryOf } from '../model/databases.ts';
 import { leaseName } from '../model/group-names.ts';
+import { supports } from '../model/records.ts';
 import type { Member } from '../model/role-state.ts';
 import type { ClusterState } from '../model/state.ts';
 import { isGone } from './liveness.ts';
@@ -12,9 +14,9 @@ import { isGone } from './liveness.ts';
 export function isReporting(state: ClusterState, database: Database, node: string, now: number): boolean {
   const record = state.durable.nodes[node];
   if (record?.removed !== false || database.roles.members[node] === undefined || isGone(state, node, now)) return false;
-  if (record.abilities?.includes(PROMOTES) !== true) return false;
+  if (!supports(record, PROMOTES)) return false;
   // an agent that has just started may report before it has found its instance
-  const isRefused = record.refusals.some(({ group }) => group === database.name);
+  const isRefused = isRefusedBy(state, node, database.name);
   return !isRefused || leaseName(database) in (state.volatile.nodes[node]?.replication ?? {});
 }
 

@@ -7,7 +7,7 @@ import type { Config } from '../../../schemas/document/config.ts';
 import { isShort, LEASE_PROFILES, type LeaseTiming } from '../../../schemas/limits.ts';
 import { SHORT_LEASES } from '../../../schemas/wire/abilities.ts';
 import { fencingProblem, type HostReset } from '../../../schemas/wire/fencing.ts';
-import { acceptsAgain } from '../model/accepts.ts';
+import { acceptsAgain } from '../model/conditions.ts';
 import type { Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
 import { withNode } from '../model/records.ts';

@@ -11,7 +11,7 @@ import { toldRevision } from '../../../schemas/wire/revisions.ts';
 import { droppedPrimary } from '../model/databases.ts';
 import type { Outcome } from '../model/events.ts';
 import { computedOnce, memoized } from '../model/memo.ts';
-import { withGroup } from '../model/records.ts';
+import { supports, withGroup } from '../model/records.ts';
 import type { ClusterState, Everywhere, GroupRecord, GroupRun } from '../model/state.ts';
 import { oldDataBlocker } from './history.ts';
 import { currentOwner, freeAtOnce, isHeldBy } from './lease.ts';
@@ -103,7 +103,7 @@ function passesThings({ durable, volatile }: ClusterState, node: string, name: s
   // mutant: passes-on/same-node
   if (lease?.owner !== node || volatile.nodes[node]?.incarnation !== lease.incarnation) return false;
   // mutant: old-data/passes
-  return volatile.renewals[name] !== undefined && durable.nodes[node]?.abilities?.includes(PASSES_THINGS) === true;
+  return volatile.renewals[name] !== undefined && supports(durable.nodes[node], PASSES_THINGS);
 }
 
 /**

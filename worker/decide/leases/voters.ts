@@ -4,6 +4,7 @@
  */
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Voters } from '../../../schemas/wire/report.ts';
+import { isRefusedBy } from '../model/conditions.ts';
 import type { Outcome } from '../model/events.ts';
 import { peersOf } from '../model/peers.ts';
 import { withDurable, withLease } from '../model/records.ts';
@@ -151,9 +152,9 @@ function votes({ lease }: GroupRecord, node: string): boolean {
   return lease !== null && !lease.released && lease.voters.names.includes(node);
 }
 
-function refusalSince({ durable, volatile }: ClusterState, { name }: GroupRecord, node: string): number | undefined {
-  if (durable.nodes[node]?.refusals.some(({ group }) => group === name) !== true) return undefined;
-  return volatile.nodes[node]?.refusesSince?.[name] ?? volatile.startedAt;
+function refusalSince(state: ClusterState, { name }: GroupRecord, node: string): number | undefined {
+  if (!isRefusedBy(state, node, name)) return undefined;
+  return state.volatile.nodes[node]?.refusesSince?.[name] ?? state.volatile.startedAt;
 }
 
 /** Does the owner report, so that it can confirm a change? */

@@ -1,6 +1,7 @@
 /** The two groups of a replicated database: one runs the instances, and under the lease of the other one of them is promoted. */
 import { promotableOf, promotedBy } from '../../../schemas/document/promotion.ts';
 import { scoreName } from '../../../schemas/wire/roles.ts';
+import { isEqual } from './records.ts';
 import type { Member, Roles } from './role-state.ts';
 import type { ClusterState, GroupRecord } from './state.ts';
 
@@ -68,4 +69,3 @@ export function withMember(roles: Roles, node: string, change: Partial<Member>):
 }
 
 /** As they are stored: a key whose value is undefined counts as left out. */
-export const isEqual = (a: unknown, b: unknown): boolean => a === b || JSON.stringify(a) === JSON.stringify(b);

@@ -53,6 +53,19 @@ export function withoutKeys<T>(
   return Object.fromEntries(Object.entries(record).filter(([key]) => !keys.includes(key)));
 }
 
+/** Compares by JSON, so the order of keys counts. */
+export const isEqual = (a: unknown, b: unknown): boolean => a === b || JSON.stringify(a) === JSON.stringify(b);
+
+/** Keeps the old object if the new one equals it, because changes are detected by reference. */
+export function unlessEqual<T>(before: T | undefined, after: T): T {
+  return before !== undefined && isEqual(before, after) ? before : after;
+}
+
+/** True if the agent has this capability. @param agent a node's record, or its report. */
+export function supports(agent: Pick<NodeRecord, 'abilities'> | undefined, capability: string): boolean {
+  return agent?.abilities?.includes(capability) === true;
+}
+
 /** Do both have the same keys and values? */
 export function haveSameEntries<T>(a: Readonly<Record<string, T>>, b: Readonly<Record<string, T>>): boolean {
   const names = Object.keys(a);

@@ -12,7 +12,7 @@ import type { Fencing } from '../../../schemas/wire/fencing.ts';
 import type { PeerEndpoint } from '../../../schemas/wire/peer.ts';
 import type { Restart } from '../../../schemas/wire/reply.ts';
 import type {
-  Disk,
+  Facts,
   GroupReport,
   Leftover,
   Refusal,
@@ -198,7 +198,7 @@ export interface GroupRecord {
   readonly lastServedBy?: string | undefined;
 }
 
-export interface NodeRecord {
+export interface NodeRecord extends Facts<'record'> {
   readonly name: string;
   /** Ed25519, raw, base64url. */
   readonly publicKey: string;
@@ -217,9 +217,9 @@ export interface NodeRecord {
     readonly others?: readonly string[];
   } | null;
   readonly refusals: readonly Refusal[];
-  /** Resources that groups would run without on this node (lacks.ts). Left out: it has reported none. */
+  /** Resources that groups would run without on this node (conditions.ts). Left out: it has reported none. */
   readonly lacks?: readonly Refusal[];
-  /** Groups of which an event says that this node does not meet their needs (needs-told.ts). Left out: none. */
+  /** Groups of which an event says that this node does not meet their needs (reconcile/conditions.ts). Left out: none. */
   readonly unmet?: readonly string[];
   /** An event says that it cannot keep the leases of the document (leases/short.ts). */
   readonly unkept?: true;
@@ -229,13 +229,9 @@ export interface NodeRecord {
   readonly behindAt?: { readonly incarnation: string; readonly sentMs: number };
   /** The last report that changed the stored roles of a database, for the same reason. */
   readonly rolesAt?: { readonly incarnation: string; readonly sentMs: number };
-  /** The UUIDs and WWNs of the disks that the document names. Left out: it has reported none. */
-  readonly disks?: readonly Disk[];
   readonly agentVersion: string | null;
   /** How its groups are ended when their leases are. Left out: it has not reported that. */
   readonly fuse?: Fencing;
-  /** What its agent can do beyond the first release. Left out: it is of a version that does not report that. */
-  readonly abilities?: readonly string[];
   /** Where it listens for its peers. Null: it has not reported that. */
   readonly endpoint: PeerEndpoint | null;
   /** An event says that it is lost. Cleared by its next report. */
@@ -296,7 +292,7 @@ export interface Durable {
 export type InstanceReport = Omit<GroupReport, 'group' | 'epoch' | 'forMs'> & { readonly since: number };
 
 /** What this instance has heard of a node. */
-export interface NodeLive {
+export interface NodeLive extends Facts<'memory'> {
   readonly incarnation: string;
   readonly lastSeenAt: number;
   /** When it reported again after it was lost. Left out: it was not. */
@@ -320,8 +316,6 @@ export interface NodeLive {
   readonly epochs?: Report['epochs'] | undefined;
   /** A5: earlier incarnations, also of another machine with this name, that an operator has confirmed dead. */
   readonly deadPredecessors?: readonly string[] | undefined;
-  /** The version of the spare on its disk. */
-  readonly spare?: string | undefined;
   /** C8: it has told this instance what it has, so it may be sent the configuration. */
   readonly hasTold: boolean;
   /** C7: it has heard this instance, and will not take up a grant of an earlier one. */
@@ -336,17 +330,10 @@ export interface NodeLive {
   readonly hasReportedCopies?: boolean;
   /** The first report of this incarnation to this instance, or the first since the node was lost or the coordinator gathered. */
   readonly firstSeenAt?: number;
-  /** The version of the list of peers on its disk. */
-  readonly peers?: Report['peers'];
   /** A5: leases, by the names that nodes use, that this incarnation has said to be over. Left out: none. */
   readonly letGo?: Report['letGo'] | undefined;
   /** Strays, by its newest report: what it still has of groups without a lease. `told`: an event has reported it. */
   readonly leftovers: readonly (Leftover & { readonly told: boolean })[];
-  /** The machine that it runs on, and the address of the coordinator that it uses. Left out: it has not reported them. */
-  readonly machine?: string | undefined;
-  readonly coordinatorAddress?: string | undefined;
-  /** Resources that it could not start now, by its newest report. Left out: none. */
-  readonly hindered?: readonly Refusal[] | undefined;
   /** By group that it refuses: since when, as far as this instance knows. */
   readonly refusesSince?: Readonly<Record<string, number>> | undefined;
   /**

@@ -18,7 +18,7 @@ import { abstainAfterMs, abstentionDelayMs, windowsOfGroups } from '../leases/ou
 import type { Outcome } from '../model/events.ts';
 import { asPeopleSay } from '../model/group-names.ts';
 import { refuse } from '../model/outcome.ts';
-import { iso, withChanged, withOperation } from '../model/records.ts';
+import { isEqual, iso, supports, withChanged, withOperation } from '../model/records.ts';
 import type { ClusterState, Durable } from '../model/state.ts';
 import { finish } from './operations.ts';
 
@@ -27,9 +27,6 @@ type Drill = Operation & { readonly drill: Drilled };
 const isDrill = (operation: Operation): operation is Drill => operation.drill !== undefined;
 
 const underWay = ({ operations }: Durable): Drill | undefined => Object.values(operations).find(isDrill);
-
-const can = ({ durable }: ClusterState, node: string, ability: string): boolean =>
-  durable.nodes[node]?.abilities?.includes(ability) === true;
 
 const startOf = ({ startedAt }: Operation): number => Date.parse(startedAt);
 
@@ -58,7 +55,7 @@ export function onDrill(
   const owners = configs.flatMap(({ name }) => (groups[name]?.verdict === 'unknown' ? (groups[name].node ?? []) : []));
   if (owners.length === 0)
     return refused('nobody runs a group whose lease an outage could end, so there is nothing to find out');
-  if (!owners.some((node) => can(state, node, DRILLS)))
+  if (!owners.some((node) => supports(state.durable.nodes[node], DRILLS)))
     return refused(`the agents of ${namesText([...new Set(owners)])} are too old to tell; upgrade them`);
   const judged = configs.flatMap(({ name }) => (groups[name]?.verdict === 'unknown' ? [name] : []));
   const drill: Drilled = { forMs, done: [], ...windowsOfGroups(state, judged), groups };
@@ -81,7 +78,8 @@ function outlook(state: ClusterState, { name, everywhere, requires }: GroupConfi
     const reason = 'as its document wants (`requires: uplink`)';
     return { verdict: 'stops', node, afterMs: leaseMs - stopMs, wanted: true, reason };
   }
-  if (!can(state, node, DRILLS)) return { verdict: 'unknown', node, reason: `the agent of ${node} is too old` };
+  if (!supports(state.durable.nodes[node], DRILLS))
+    return { verdict: 'unknown', node, reason: `the agent of ${node} is too old` };
   return { verdict: 'unknown', node, reason: `${node} has told nothing` };
 }
 
@@ -90,10 +88,10 @@ function progressText(drill: Drilled, began: number): string {
   return `as if the coordinator were away, until ${iso(began + drill.forMs)}${found}`;
 }
 
-/** For the reply to this node; undefined: there is no drill, or its agent could not read it. */
+/** For the reply to this node; undefined: there is no drill. */
 export function drillFor(state: ClusterState, node: string, now: number): DrillOrder | undefined {
   const operation = underWay(state.durable);
-  if (operation === undefined || !can(state, node, DRILLS)) return undefined;
+  if (operation === undefined) return undefined;
   const { forMs } = operation.drill;
   // the clock may have stepped since the beginning
   const leftMs = Math.min(forMs, Math.max(0, startOf(operation) + forMs - now));
@@ -101,7 +99,7 @@ export function drillFor(state: ClusterState, node: string, now: number): DrillO
   const noticedMs = noticesOutageMs(timingOf(state));
   const afterMs = abstainAfterMs(state) ?? 0;
   // an older agent knows no delay, and judges as if such voters did not abstain
-  const isDelayed = afterMs > noticedMs && can(state, node, DELAYS_ABSTENTION);
+  const isDelayed = afterMs > noticedMs && supports(state.durable.nodes[node], DELAYS_ABSTENTION);
   const delayed = isDelayed ? { delayed: { nodes: after(afterMs), afterMs } } : {};
   return { id: operation.id, leftMs, abstainers: after(noticedMs), ...delayed };
 }
@@ -123,8 +121,7 @@ export function followDrill(
   const drill = told === undefined ? operation.drill : withFindings(before, state, operation, told, now);
   const next = advance(state, { ...operation, drill }, now);
   if (next.state !== 'running') return finish(state, next, now);
-  if (next.progress === operation.progress && JSON.stringify(drill) === JSON.stringify(operation.drill))
-    return { state, effects: [] };
+  if (next.progress === operation.progress && isEqual(drill, operation.drill)) return { state, effects: [] };
   return { state: withChanged(state, next), effects: [] };
 }
 
@@ -144,7 +141,9 @@ function withFindings(
   for (const { group: name } of report.leases) {
     const lease = state.durable.groups[name]?.lease ?? null;
     if (!isOpen(name) || (isOver && forMs === 0) || !isHeldBy(lease, report)) continue;
-    const needs = lease.voters.names.filter((voter) => voter !== node && !can(state, voter, ABSTAINS));
+    const needs = lease.voters.names.filter(
+      (voter) => voter !== node && !supports(state.durable.nodes[voter], ABSTAINS),
+    );
     const frozen = frozenBy(before, state, report, name, now - startOf(operation));
     if (frozen !== undefined) groups[name] = { verdict: 'stops', node, ...frozen };
     else groups[name] = { verdict: 'goes-on', node, ...(needs.length === 0 ? {} : { needs }) };
@@ -200,7 +199,9 @@ function advance(state: ClusterState, operation: Drill, now: number): Operation 
   }
   const judges = Object.values(state.durable.groups).flatMap((group) => {
     const owner = drill.groups[group.name] === undefined ? undefined : currentOwner(state, group, now);
-    return owner === undefined || !can(state, owner, DRILLS) || state.durable.nodes[owner]?.lost === true
+    return owner === undefined ||
+      !supports(state.durable.nodes[owner], DRILLS) ||
+      state.durable.nodes[owner]?.lost === true
       ? []
       : [owner];
   });

@@ -14,7 +14,7 @@ import { isVouchedFor } from '../leases/history.ts';
 import { currentOwner } from '../leases/lease.ts';
 import type { Effect, GroupDrill, Outcome } from '../model/events.ts';
 import { refuse } from '../model/outcome.ts';
-import { iso, withChanged } from '../model/records.ts';
+import { isEqual, iso, withChanged } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { relationsOf } from '../placement/relations.ts';
 import { groupState } from '../status/group-state.ts';
@@ -197,7 +197,7 @@ function end(state: ClusterState, drill: Drill, findings: string[], owner: strin
 
 /** Stores the drill only if something differs: each change costs a written row. */
 function changed(state: ClusterState, drill: Drill, progress: string, roundTrip = drill.roundTrip): Outcome {
-  const isSame = progress === drill.progress && JSON.stringify(roundTrip) === JSON.stringify(drill.roundTrip);
+  const isSame = progress === drill.progress && isEqual(roundTrip, drill.roundTrip);
   return { state: isSame ? state : withChanged(state, { ...drill, progress, roundTrip }), effects: [] };
 }
 

@@ -12,7 +12,7 @@ import { runsEverywhere } from '../instances/instances.ts';
 import { currentOwner, isRestarting } from '../leases/lease.ts';
 import type { CoordinatorEvent, Outcome } from '../model/events.ts';
 import { event, refuse } from '../model/outcome.ts';
-import { withGroup, withOperation } from '../model/records.ts';
+import { supports, withGroup, withOperation } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { releaseOrder } from '../reconcile/release.ts';
 import { restartEverywhere, yetToRestart } from './instance-restart.ts';
@@ -48,7 +48,7 @@ export function onRestart(
     return cannot(`${name} is leaving ${owner}, and starts anew where it goes`);
   if (isRestarting(state, group, now))
     return cannot(`${name} is already being restarted (operation ${group.restarting?.operation})`);
-  if (state.durable.nodes[owner]?.abilities?.includes(RESTARTS) !== true)
+  if (!supports(state.durable.nodes[owner], RESTARTS))
     return cannot(
       `the agent of ${owner} is too old to restart a group in place; upgrade it, or: \`holdfast group stop ${name} && holdfast group start ${name}\``,
     );

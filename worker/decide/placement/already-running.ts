@@ -1,7 +1,7 @@
 /** What nodes report of groups that never had an owner: whether they have looked, and which resources run there already. */
-import type { Found, Report } from '../../../schemas/wire/report.ts';
+import type { Report } from '../../../schemas/wire/report.ts';
 import { lostSince } from '../leases/liveness.ts';
-import { haveSameEntries } from '../model/records.ts';
+import { haveSameEntries, unlessEqual } from '../model/records.ts';
 import type { ClusterState, GroupRecord, NodeLive } from '../model/state.ts';
 
 const NOTHING: readonly string[] = [];
@@ -16,12 +16,10 @@ export function alreadyRunning(state: ClusterState, group: GroupRecord, node: st
 export function foundAfter(before: NodeLive | undefined, report: Report): NodeLive['found'] {
   const known = before?.incarnation === report.incarnation ? before.found : undefined;
   if (report.found === undefined) return known;
-  const told = Object.fromEntries(report.found.map((found) => [found.group, same(known?.[found.group], found)]));
+  const told = Object.fromEntries(
+    report.found.map((found) => [found.group, unlessEqual(known?.[found.group], found.resources)]),
+  );
   return known !== undefined && haveSameEntries(told, known) ? known : told;
-}
-
-function same(before: readonly string[] | undefined, { resources }: Found): readonly string[] {
-  return before?.join() === resources.join() ? before : resources;
 }
 
 /** Has a node reported something new about a group that never had an owner? */

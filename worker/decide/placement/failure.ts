@@ -9,7 +9,7 @@ import { holdsFor } from '../../../schemas/document/relations.ts';
 import { FAILURE_WINDOW_MS, RETRY_FORGET_MS, retryMs } from '../../../schemas/limits.ts';
 import type { Release, Report } from '../../../schemas/wire/report.ts';
 import type { Outcome } from '../model/events.ts';
-import { withGroup, withoutKeys } from '../model/records.ts';
+import { isEqual, withGroup, withoutKeys } from '../model/records.ts';
 import type { ClusterState, Failure, GroupRecord } from '../model/state.ts';
 
 type GivenUp = NonNullable<Release['failure']>;
@@ -83,7 +83,7 @@ function neighbourUpSince({ durable }: ClusterState, name: string): number {
 /** Forgets failures when a new document changes the resources of the group. */
 export function corrected(group: GroupRecord, before?: GroupConfig, after?: GroupConfig): GroupRecord {
   if (before === undefined || after === undefined || Object.keys(group.failures).length === 0) return group;
-  return JSON.stringify(before.resources) === JSON.stringify(after.resources) ? group : { ...group, failures: {} };
+  return isEqual(before.resources, after.resources) ? group : { ...group, failures: {} };
 }
 
 /** When a wait ends, or a failure is forgotten. */

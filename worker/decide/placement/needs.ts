@@ -7,7 +7,8 @@ import { hasCode, refuses, UNMET } from '../../../messages/refusals.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
 import { TELLS_NEEDS } from '../../../schemas/wire/abilities.ts';
-import type { Report, Standing } from '../../../schemas/wire/report.ts';
+import { blocking, type NodeCondition } from '../../../schemas/wire/conditions.ts';
+import type { Report } from '../../../schemas/wire/report.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
 import {
   canRunEverywhere,
@@ -20,11 +21,9 @@ import {
 import { awaitsSuccessor } from '../instances/rolling.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { computedOnce } from '../model/memo.ts';
-import { haveSameEntries, iso } from '../model/records.ts';
+import { haveSameEntries, iso, supports, unlessEqual } from '../model/records.ts';
 import type { ClusterState, GroupRecord, NodeLive, Volatile } from '../model/state.ts';
 import { alreadyRunning } from './already-running.ts';
-
-type Unmet = Standing['unmet'][number] & { readonly code: (typeof UNMET)[number] };
 
 export type Fitness =
   /** `wavers`: it may be over in a moment. */
@@ -33,7 +32,7 @@ export type Fitness =
   | {
       readonly is: 'unfit';
       readonly since: number;
-      readonly unmet: Unmet[];
+      readonly unmet: NodeCondition[];
       readonly foreseen?: true;
       readonly wavers?: true;
     }
@@ -95,14 +94,12 @@ function byStanding(state: ClusterState, group: string, node: string): Fitness |
   // mutant: needs/document
   if (told !== undefined && documentRevision(told.revision) === state.durable.revision) {
     const wavers = told.wavers === true ? ({ wavers: true } as const) : {};
-    return told.unmet.length === 0
+    const unmet = told.unmet.map(({ need, reason, leader }) =>
+      blocking(leader === true ? 'not-leader' : 'need-unmet', group, need, reason),
+    );
+    return unmet.length === 0
       ? { is: 'fit', since: told.at, ...wavers }
-      : {
-          is: 'unfit',
-          since: told.at,
-          unmet: told.unmet.map((one) => ({ ...one, code: one.leader === true ? 'not-leader' : 'need-unmet' })),
-          ...wavers,
-        };
+      : { is: 'unfit', since: told.at, unmet, ...wavers };
   }
   const why = tellsNeeds(state, node)
     ? 'has not said yet whether it meets them'
@@ -110,8 +107,7 @@ function byStanding(state: ClusterState, group: string, node: string): Fitness |
   return { is: 'unknown', why };
 }
 
-const tellsNeeds = ({ durable }: ClusterState, node: string) =>
-  durable.nodes[node]?.abilities?.includes(TELLS_NEEDS) === true;
+const tellsNeeds = ({ durable }: ClusterState, node: string) => supports(durable.nodes[node], TELLS_NEEDS);
 
 /** Will the node say soon whether it meets the needs? */
 export function hasYetToTell(state: ClusterState, group: string, node: string): boolean {
@@ -123,22 +119,18 @@ function byCompanions(state: ClusterState, name: string, node: string): Fitness 
   const companions = companionsOf(state, name);
   if (companions.length === 0) return undefined;
   const now = state.volatile.lastEventAt;
-  const unmet: Unmet[] = [];
+  const unmet: NodeCondition[] = [];
   let since = 0;
   let foreseen = true;
   for (const companion of companions) {
+    const down = (reason: string) => blocking('companion-down', name, `with: ${companion}`, reason);
     const group = state.durable.groups[companion];
     const told = instanceOn(state, companion, node, now);
     since = Math.max(since, Math.min(now, told?.since ?? 0));
     if (group !== undefined && isServedOn(state, group, node, now)) {
       const isNext =
         group.everywhere?.turn?.node === node && told?.waits === true && !awaitsSuccessor(state, group, node, now);
-      if (isNext)
-        unmet.push({
-          code: 'companion-down',
-          need: `with: ${companion}`,
-          reason: 'a change is about to take it down there',
-        });
+      if (isNext) unmet.push(down('a change is about to take it down there'));
       continue;
     }
     foreseen = false;
@@ -147,7 +139,7 @@ function byCompanions(state: ClusterState, name: string, node: string): Fitness 
     const outside = group && outsideOfQuorum(group, node);
     const running = outside && (outside === 'partitioned' ? 'has no quorum there' : 'is catching up there');
     const reason = told === undefined ? 'does not run there' : (running ?? instanceStateText(told, ' there'));
-    unmet.push({ code: 'companion-down', need: `with: ${companion}`, reason: `${companion} ${reason}` });
+    unmet.push(down(`${companion} ${reason}`));
   }
   if (unmet.length === 0) return { is: 'fit', since };
   return { is: 'unfit', since, unmet, ...(foreseen ? { foreseen } : {}) };
@@ -160,15 +152,15 @@ export function objectionsByNeeds(state: ClusterState, group: GroupRecord, node:
   // mutant: needs/start
   if (found.is === 'unfit') {
     const since = iso(found.since);
-    return found.unmet.map(({ code, need, reason }) => ({ ...refuses(code, need, reason), since }));
+    return found.unmet.map(({ code, resource, reason }) => ({ ...refuses(code, resource, reason), since }));
   }
   if (currentOwner(state, group, now) === node) return [];
   return [refuses('needs-unknown', 'needs', found.why)];
 }
 
-/** Does the node lack only what one node at a time has? Then another one has it, or will, and that is no trouble. */
+/** True if only leader-only conditions are unmet. Another node meets them, or will, so this is no fault. */
 export function isNotLeader(found: Fitness): boolean {
-  return found.is === 'unfit' && found.unmet.every(({ leader }) => leader === true);
+  return found.is === 'unfit' && found.unmet.every(({ code }) => code === 'not-leader');
 }
 
 export function isByNeeds(reason: Reason): boolean {
@@ -176,8 +168,8 @@ export function isByNeeds(reason: Reason): boolean {
 }
 
 /** What a node does not meet, in words: `service haproxy: it is inactive`. */
-export function unmetText(unmet: Unmet[]): string {
-  return unmet.map(({ need, reason }) => `\`${need}\`: ${reason}`).join('; ');
+export function unmetText(unmet: NodeCondition[]): string {
+  return unmet.map(({ resource, reason }) => `\`${resource}\`: ${reason}`).join('; ');
 }
 
 /** Set when the owner is to give the group back, or has done so, because another node meets its needs. */
@@ -210,8 +202,7 @@ export function standingsAfter(before: NodeLive | undefined, report: Report, now
     report.standings.map(({ group, ...standing }) => {
       const old = known?.[group];
       const at = old?.sinceMs === standing.sinceMs ? old.at : now - Math.max(0, sentMs - standing.sinceMs);
-      const one = { ...standing, at };
-      return [group, old !== undefined && JSON.stringify(old) === JSON.stringify(one) ? old : one];
+      return [group, unlessEqual(old, { ...standing, at })];
     }),
   );
   return known !== undefined && haveSameEntries(told, known) ? known : told;

@@ -14,7 +14,7 @@ import { currentOwner, ownerNamed } from '../leases/lease.ts';
 import { staysAsItIs } from '../leases/maintenance.ts';
 import { coveredElsewhere, declaredThings } from '../leases/things.ts';
 import type { Outcome } from '../model/events.ts';
-import { withGroup } from '../model/records.ts';
+import { supports, withGroup } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { outlookOf } from './outlook.ts';
 import { goingTo, relationsOf } from './related.ts';
@@ -28,7 +28,7 @@ export function keepPrerequisites(
   const { lease } = group;
   const present = durable.config?.groups[group.name];
   if (lease === null || present === undefined || next === undefined) return group;
-  if (!lease.released && durable.nodes[lease.owner]?.abilities?.includes(DEFERS_STARTS) !== true) return group;
+  if (!lease.released && !supports(durable.nodes[lease.owner], DEFERS_STARTS)) return group;
   const removed = removedPrerequisites(present, next);
   if (removed.length === 0) return group;
   const pendingPrerequisites = [...new Set([...(lease.pendingPrerequisites ?? []), ...removed])];

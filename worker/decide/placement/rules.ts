@@ -18,6 +18,7 @@ import { lostSince, unheardYet } from '../leases/liveness.ts';
 import { maintenance } from '../leases/maintenance.ts';
 import { objectionByDisk } from '../leases/same-disk.ts';
 import { runningElsewhere } from '../leases/things.ts';
+import { conditionsOf } from '../model/conditions.ts';
 import { iso } from '../model/records.ts';
 import type { ClusterState, GroupRecord, NodeRecord } from '../model/state.ts';
 import { alreadyRunning } from './already-running.ts';
@@ -71,15 +72,8 @@ export function objectionsOfNode(state: ClusterState, group: GroupRecord, node: 
   if (live?.ended === null && live.leaving) against.push({ rule: 'leaving' });
   const resting = maintenance(state, node, now);
   if (resting !== null) against.push({ rule: 'maintenance', until: iso(resting.until), detail: resting.reason });
-  for (const refusal of [...record.refusals, ...(live?.hindered ?? [])])
-    if (refusal.group === group.name)
-      against.push(
-        refuses(
-          refusal.ofNode === true ? 'node-unavailable' : 'resource-unavailable',
-          refusal.resource,
-          refusal.reason,
-        ),
-      );
+  for (const { code, resource, reason, effect } of conditionsOf(state, node, group.name))
+    if (effect === 'blocks') against.push(refuses(code, resource, reason));
   const stray = objectionByStray(state, group, now, node);
   if (stray !== undefined) against.push(stray); // mutant: gone/granted
   const word = objectionByAbstention(state, group, node, now);

@@ -51,7 +51,9 @@ export function replacement(state: ClusterState, group: GroupRecord, now: number
   const foreseen = lacking.foreseen === true;
   // who leads is decided elsewhere, and does not go to and fro by itself
   const wait =
-    foreseen || lacking.unmet.some(({ leader }) => leader === true) ? 0 : steadyMs(movesLately(state, group.name, now));
+    foreseen || lacking.unmet.some(({ code }) => code === 'not-leader')
+      ? 0
+      : steadyMs(movesLately(state, group.name, now));
   const why = unmetText(lacking.unmet);
   const able = rank(state, group, now).flatMap(({ node, eligible }) => {
     const found = fitness(state, group.name, node);

@@ -1,7 +1,15 @@
 /** Which incarnation may report as a node, and whether a report is the newest of it. */
 
 import type { Reply } from '../../../schemas/wire/reply.ts';
-import { type Report, versionProblem } from '../../../schemas/wire/report.ts';
+import {
+  FACT_NAMES,
+  FACTS,
+  type Fact,
+  type Facts,
+  isSentOnChange,
+  type Report,
+  versionProblem,
+} from '../../../schemas/wire/report.ts';
 import { abstentionsAfter } from '../leases/abstentions.ts';
 import { gathers, isLater, learnOfOlder, otherHistory } from '../leases/history.ts';
 import { freedom, timingOf } from '../leases/lease.ts';
@@ -9,7 +17,7 @@ import { liveNode } from '../leases/liveness.ts';
 import { withRest } from '../leases/paused.ts';
 import type { Effect } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
-import { deadIncarnations, isDeclaredDead, withLive, withNode } from '../model/records.ts';
+import { deadIncarnations, isDeclaredDead, isEqual, unlessEqual, withLive, withNode } from '../model/records.ts';
 import type { ClusterState, Lease, NodeLive, NodeRecord } from '../model/state.ts';
 import { foundAfter } from '../placement/already-running.ts';
 import { standingsAfter } from '../placement/needs.ts';
@@ -28,16 +36,17 @@ function tellsNow({ volatile }: ClusterState, { epochs, newestOnly, coordinator 
 
 const NO_PROMISES: NodeLive['promised'] = [];
 
-/** @returns the old object where the report says the same, so that nothing counts as changed. */
-function samePromises(before: NodeLive['promised'] | undefined, told: NodeLive['promised']): NodeLive['promised'] {
-  const same =
-    before?.length === told.length &&
-    told.every(({ group, epoch }, index) => before[index]?.group === group && before[index]?.epoch === epoch);
-  return same ? before : told;
-}
-
-function sameHindrances(before: NodeLive['hindered'], told: Report['hindered']): NodeLive['hindered'] {
-  return JSON.stringify(before) === JSON.stringify(told) ? before : told;
+/** The facts kept in one place that the report changes. @param report undefined: it was overtaken. */
+function changedFacts<Kept extends 'memory' | 'record'>(
+  kept: Kept,
+  known: { readonly [Name in Fact]?: unknown },
+  report: Report | undefined,
+): Facts<Kept> {
+  const changed = FACT_NAMES.filter((fact) => {
+    if (FACTS[fact].kept !== kept || report === undefined) return false;
+    return !(report[fact] === undefined && isSentOnChange(fact)) && !isEqual(known[fact], report[fact]);
+  });
+  return Object.fromEntries(changed.map((fact) => [fact, report?.[fact]])) as Facts<Kept>;
 }
 
 interface Identified {
@@ -141,7 +150,10 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
   const newest = live !== undefined && overtaken(before, report) ? live : undefined;
   const leaving = newest?.leaving ?? report.leaving === true;
   if (leaving && own?.leaving !== true) effects.push(event(now, 'node.leaving', about));
+  const current = newest === undefined ? report : undefined;
   let state = withLive(before, report.node, {
+    ...own,
+    ...changedFacts('memory', own ?? {}, current),
     incarnation: report.incarnation,
     lastSeenAt: now,
     firstSeenAt: record.lost || gathers(before) ? now : Math.min(own?.firstSeenAt ?? now, now),
@@ -156,46 +168,35 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
     epochsKnown: report.epochs !== undefined || own?.epochsKnown === true,
     epochs: newest?.epochs ?? report.epochs ?? own?.epochs,
     deadPredecessors: deadPredecessorsOf(record, live, report),
-    spare: newest === undefined ? (report.spare ?? undefined) : newest.spare,
     hasTold: (newest === undefined && tellsNow(before, report)) || own?.hasTold === true,
     newestOnly:
       (report.newestOnly === true && report.coordinator?.instance === before.volatile.instance) ||
       own?.newestOnly === true,
-    promised: newest?.promised ?? samePromises(live?.promised, report.promised ?? NO_PROMISES),
+    promised: newest?.promised ?? unlessEqual(live?.promised, report.promised ?? NO_PROMISES),
     ...abstentionsAfter(live, newest ?? report, now),
     hasReportedCopies: (newest === undefined && report.copies !== undefined) || own?.hasReportedCopies === true,
-    peers: newest === undefined ? report.peers : newest.peers,
-    letGo: own?.letGo,
     leftovers: own?.leftovers ?? [],
-    hindered: newest === undefined ? sameHindrances(live?.hindered, report.hindered) : newest.hindered,
     found: newest === undefined ? foundAfter(live, report) : newest.found,
     refusesSince: live?.refusesSince,
-    instances: own?.instances,
-    replication: own?.replication,
     standings: newest === undefined ? standingsAfter(live, report, now) : newest.standings,
-    machine: report.machine,
-    coordinatorAddress: report.coordinatorAddress,
     rival: rival === null ? null : { ...rival, told: true },
   });
-  const endpoint = newest === undefined ? report.endpoint : undefined;
-  const moved = endpoint !== undefined && JSON.stringify(endpoint) !== JSON.stringify(record.endpoint);
+  const facts = changedFacts('record', record, current);
   const fuse = newest === undefined ? fuseNow(record, report, live?.incarnation) : record.fuse;
-  const rearmed = JSON.stringify(fuse) !== JSON.stringify(record.fuse);
-  const abilities = newest === undefined ? report.abilities : record.abilities;
-  const learned = JSON.stringify(abilities) !== JSON.stringify(record.abilities);
-  const { fuse: _before, abilities: _known, ...rest } = record;
+  const { fuse: _before, ...rest } = record;
   const seen: NodeRecord = {
     ...rest,
+    ...facts,
     ...(fuse === undefined ? {} : { fuse }),
-    ...(abilities === undefined ? {} : { abilities }),
     lost: false,
-    endpoint: moved ? endpoint : record.endpoint,
+    endpoint: facts.endpoint === undefined ? record.endpoint : facts.endpoint,
     agentVersion: report.agentVersion,
     // a new incarnation proves that the one declared dead is gone
     declaredDead: null,
   };
   if (record.lost) effects.push(event(now, 'node.returned', about));
   const renewed = record.agentVersion !== report.agentVersion || record.declaredDead !== null;
-  if (record.lost || moved || rearmed || learned || renewed) state = withNode(state, seen);
+  if (record.lost || renewed || Object.keys(facts).length > 0 || !isEqual(fuse, record.fuse))
+    state = withNode(state, seen);
   return { state, effects };
 }

@@ -11,6 +11,7 @@ import { inForce, maintenance } from '../leases/maintenance.ts';
 import { revisionFor } from '../leases/things.ts';
 import { droppedPrimary } from '../model/databases.ts';
 import { asNodesSay } from '../model/group-names.ts';
+import { supports } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { awaitedOn, isStopping } from '../placement/instance-order.ts';
 import { relationsOf } from '../placement/relations.ts';
@@ -21,7 +22,7 @@ export function ordersFor(state: ClusterState, node: string, now: number): Every
   // C7: by restored data an operator's latest orders may be missing
   if (!canRunEverywhere(state, node) || state.durable.restored !== null) return undefined;
   const mayBeOld = oldDataBlocker(state, now) !== undefined;
-  const isAble = state.durable.nodes[node]?.abilities?.includes(RESTARTS) === true;
+  const isAble = supports(state.durable.nodes[node], RESTARTS);
   return Object.values(state.durable.groups).flatMap((group) => {
     const { everywhere, restart, cleanups, name } = group;
     if (everywhere?.nodes[node] === undefined) return [];
@@ -57,7 +58,7 @@ export function hasChanged(state: ClusterState, group: GroupRecord, node: string
 }
 
 export function hasRestarted({ durable }: ClusterState, node: string, ordered: number, done = 0): boolean {
-  return done >= ordered || durable.nodes[node]?.abilities?.includes(RESTARTS) !== true;
+  return done >= ordered || !supports(durable.nodes[node], RESTARTS);
 }
 
 /** Leaving aside whose turn it is. */

@@ -13,6 +13,7 @@ import { currentOwner } from '../leases/lease.ts';
 import { isGone, liveNode } from '../leases/liveness.ts';
 import { inForce, maintenance } from '../leases/maintenance.ts';
 import { revisionFor } from '../leases/things.ts';
+import { isRefusedBy } from '../model/conditions.ts';
 import type { Outcome } from '../model/events.ts';
 import { withGroup } from '../model/records.ts';
 import type { Changes, ClusterState, Everywhere, GroupRecord, InstanceReport } from '../model/state.ts';
@@ -77,7 +78,7 @@ function isOver(state: ClusterState, group: GroupRecord, turn: Turn, now: number
   if (isDone(state, group, turn, now) || isUnused(state, group, turn, now)) return true;
   // what an operator has taken out of service holds up nobody, and neither does a node that cannot take up the change
   const isStopped = instanceOn(state, group.name, node, now)?.state === 'stopped';
-  if (refuses(state, group, node)) return isStopped || isWellOn(state, group, node, now);
+  if (isRefusedBy(state, node, group.name)) return isStopped || isWellOn(state, group, node, now);
   return record.mode === 'standby' && isStopped;
 }
 
@@ -125,7 +126,8 @@ export function countedNodes(state: ClusterState, group: GroupRecord, now: numbe
       return false;
     if (isGone(state, node, now) || maintenance(state, node, now) !== null) return false;
     if (liveNode(state, node)?.leaving === true) return false;
-    if (refuses(state, group, node) && instanceOn(state, group.name, node, now)?.state === 'stopped') return false;
+    if (isRefusedBy(state, node, group.name) && instanceOn(state, group.name, node, now)?.state === 'stopped')
+      return false;
     return canRunEverywhere(state, node) || currentOwner(state, group, now) === node;
   });
 }
@@ -152,11 +154,7 @@ function knowsChange(state: ClusterState, { name, restart }: GroupRecord, node: 
   if (told === undefined || told.waits === true) return true;
   if (told.revision === revisionFor(state, node) && hasRestarted(state, node, restart?.count ?? 0, told.restarts))
     return true;
-  return refuses(state, { name }, node);
-}
-
-function refuses({ durable }: ClusterState, { name }: Pick<GroupRecord, 'name'>, node: string): boolean {
-  return durable.nodes[node]?.refusals.some(({ group }) => group === name) === true;
+  return isRefusedBy(state, node, name);
 }
 
 /** Does a group run there that is `with` this one? */

@@ -17,7 +17,7 @@ import { isAbandoned } from '../leases/paused.ts';
 import { type CoveredThing, coveredElsewhere, isIncomplete, withheld } from '../leases/things.ts';
 import { promisingNodes } from '../leases/voters.ts';
 import { memoized } from '../model/memo.ts';
-import { iso } from '../model/records.ts';
+import { iso, supports } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
 import { firstOwnerBlocker } from '../placement/first-owner.ts';
 import { fitness, unmetText, wayGiven } from '../placement/needs.ts';
@@ -252,7 +252,7 @@ function unreleased(state: ClusterState, group: GroupRecord, lease: Lease, now: 
   )
     return `${owner} has joined again, and the machine that had that name may still run it; if that is off, \`holdfast confirm-dead ${owner}\``;
   if (!ownerReports(state, lease, now)) return `${gone(state, owner)}${unlessUnheard(state, group)}`;
-  const isAsked = state.durable.nodes[owner]?.abilities?.includes(RELEASES_ON_REQUEST) === true;
+  const isAsked = supports(state.durable.nodes[owner], RELEASES_ON_REQUEST);
   return `${owner} has not released it${isAsked ? ' yet' : ', and its agent is too old to be asked: upgrade that, or reboot the node'}`;
 }
 

@@ -12,6 +12,7 @@ import { frozenUntil } from '../leases/maintenance.ts';
 import { voterTimeoutMs, windowsOfGroups } from '../leases/outage-windows.ts';
 import { isAbandoned } from '../leases/paused.ts';
 import { eligibleVoters, hasCurrentPeers, promisingNodes } from '../leases/voters.ts';
+import { conditionsOf, isRefusedBy } from '../model/conditions.ts';
 import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
 
 /** The node that has the lease, or runs the group on by promises without reaching the coordinator. */
@@ -133,7 +134,7 @@ function whyUnbacked(state: ClusterState, group: GroupRecord, lease: Lease, now:
   if (known.length > 0) return known.join('; ');
   // a voter with a full disk cannot store a promise
   const full = others.flatMap((node) => {
-    const refusal = state.durable.nodes[node]?.refusals.find(({ ofNode }) => ofNode === true);
+    const refusal = conditionsOf(state, node).find(({ code, transient }) => code === 'node-unavailable' && !transient);
     return refusal === undefined ? [] : [`${node} can promise nothing: ${refusal.reason}`];
   });
   if (full.length > 0) return full.join('; ');
@@ -183,7 +184,7 @@ function absence(state: ClusterState, group: string, node: string, now: number):
   if (record.agentVersion === null) return 'has not started';
   if (lostSince(state, node, now) !== undefined) return 'is lost';
   if (liveNode(state, node)?.leaving === true) return 'is shutting down';
-  return record.refusals.some((refusal) => refusal.group === group) ? 'refuses it' : 'votes in a moment';
+  return isRefusedBy(state, node, group) ? 'refuses it' : 'votes in a moment';
 }
 
 const list = (names: readonly string[]) => names.join(' and ');

@@ -1,0 +1,96 @@
+/** Runs the tasks that the coordinator asks of this node (schemas/wire/tasks.ts). */
+import type { Reply } from '../../schemas/wire/reply.ts';
+import {
+  TASK_KINDS,
+  TASKS,
+  type TaskInputs,
+  type TaskKind,
+  type TaskResult,
+  type TaskResults,
+} from '../../schemas/wire/tasks.ts';
+import { Examinations, type Groups } from '../groups/index.ts';
+import { beginDrill, type Drill, findingsOf, judge, type KeepState } from '../leases/index.ts';
+import type { Clock } from '../system/index.ts';
+import type { Following } from './following.ts';
+
+interface Handler<Kind extends TaskKind> {
+  /**
+   * Called for every reply, also a repeated or late one.
+   * @param input undefined: the coordinator wants no such task.
+   * @param request the number of the report that it answers; undefined if that has expired.
+   */
+  receive(input: TaskInputs[Kind], reply: Reply, request: number | undefined): void;
+  /** Called for every report. */
+  result(): TaskResult<Kind>;
+  /** Called after every event of the lease keeper. */
+  advance?(): void;
+}
+
+interface TaskContext {
+  readonly groups: Pick<Groups, 'examine'>;
+  readonly following: Pick<Following, 'onOrder' | 'standing'>;
+  readonly keep: () => KeepState;
+  readonly clock: Clock;
+  readonly reportNow: () => void;
+}
+
+export class TaskRunner {
+  readonly #handlers: { readonly [Kind in TaskKind]: Handler<Kind> };
+
+  constructor(context: TaskContext) {
+    this.#handlers = {
+      examine: new Examinations((question, signal) => context.groups.examine(question, signal), context.reportNow),
+      drill: drillHandler(context),
+      urlOrder: urlOrderHandler(context),
+    };
+  }
+
+  receive(reply: Reply, request: number | undefined): void {
+    if (reply.problem !== undefined) return;
+    const inputs: TaskInputs = reply;
+    const deliver = <Kind extends TaskKind>(kind: Kind) => this.#handlers[kind].receive(inputs[kind], reply, request);
+    for (const kind of TASK_KINDS) deliver(kind);
+  }
+
+  advance(): void {
+    for (const kind of TASK_KINDS) this.#handlers[kind].advance?.();
+  }
+
+  results(): TaskResults {
+    const results = TASK_KINDS.map((kind) => [TASKS[kind].resultKey, this.#handlers[kind].result()] as const);
+    return Object.fromEntries(results.filter(([, result]) => result !== undefined));
+  }
+}
+
+/** The drill only reads the keeper's state, so it cannot affect a lease. */
+function drillHandler({ keep, clock }: TaskContext): Handler<'drill'> {
+  let drill: Drill | undefined;
+  /** The request whose reply began the drill. A late reply to an earlier one does not end it. */
+  let orderedBy = 0;
+  return {
+    advance() {
+      drill &&= judge(drill, keep(), clock.bootMs());
+    },
+    receive(order, _reply, request) {
+      if (request === undefined || request < orderedBy) return;
+      if (order !== undefined && order.id === drill?.order.id) return;
+      drill = order && beginDrill(order, keep(), clock.bootMs());
+      orderedBy = request;
+    },
+    result() {
+      if (drill === undefined) return undefined;
+      const nowMs = clock.bootMs();
+      drill = judge(drill, keep(), nowMs);
+      return findingsOf(drill, nowMs);
+    },
+  };
+}
+
+function urlOrderHandler({ following, reportNow }: TaskContext): Handler<'urlOrder'> {
+  return {
+    receive(order, { instance }) {
+      if (order !== undefined) void following.onOrder(order, instance).then((hasChanged) => hasChanged && reportNow());
+    },
+    result: () => following.standing,
+  };
+}

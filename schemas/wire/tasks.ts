@@ -1,0 +1,96 @@
+/**
+ * Tasks that the coordinator asks of a node. The table is closed: a reply carries the input of a declared kind, never a
+ * command. The input is repeated in every reply while the task is wanted, and the node's reports carry the result.
+ *
+ * A new kind needs an entry here, a handler in node-agent/agent/tasks.ts, and a source that is passed to `dispatch`.
+ */
+import * as z from 'zod';
+import { MAX_EXAMINED_REFUSALS, MAX_GROUPS, MAX_RESOURCES_PER_GROUP } from '../limits.ts';
+import { DRILLS, EXAMINES } from './abilities.ts';
+import { refusalSchema } from './conditions.ts';
+import { drillFindingsSchema, drillOrderSchema } from './drill.ts';
+import { identifier } from './fields.ts';
+import { nodeGroupSchema } from './node-group.ts';
+import { urlOrderSchema, urlStandingSchema } from './url-order.ts';
+
+/** Asks whether the node could run these groups of a document that is not applied yet. */
+export const questionSchema = z.object({
+  id: identifier,
+  groups: z.array(nodeGroupSchema).max(MAX_GROUPS),
+  /** Addresses of these groups that no node has by the document in force: who answers for one is a stranger. Left out by older coordinators. */
+  free: z
+    .array(z.string().max(255))
+    .max(MAX_GROUPS * MAX_RESOURCES_PER_GROUP)
+    .optional(),
+});
+export type Question = z.infer<typeof questionSchema>;
+
+/** A node's answer about a document that is not applied yet: which resources it could not run. */
+const examinedSchema = z.object({
+  /** Of the question. */
+  id: identifier,
+  /** How many of the groups, in their order, were checked. */
+  judged: z.int().nonnegative().max(MAX_GROUPS),
+  refusals: z
+    .array(
+      refusalSchema.extend({
+        /** A similar name that exists on this node, as a document writes it. */
+        meant: z.string().max(255).optional(),
+        /** It may pass at any time, such as a link that is down. */
+        passes: z.boolean().optional(),
+        /** It is none of a resource: the node does not meet this of the group's `needs`, as `conditionText` calls it. */
+        need: z.string().max(300).optional(),
+        /** The resource could run, but this, its `check`, fails now, as `conditionText` calls it. */
+        check: z.string().max(300).optional(),
+        /** The node has no unit or agent of that name. If the resource is not critical, the node can run the group without it. */
+        absent: z.boolean().optional(),
+        /** Another machine answers for the address. */
+        taken: z.boolean().optional(),
+      }),
+    )
+    .max(MAX_EXAMINED_REFUSALS),
+});
+export type Examined = z.infer<typeof examinedSchema>;
+
+/**
+ * By the key of the input in a reply. `resultKey`: that of the result in a report. `capability`: the agent must name it
+ * in `abilities`; null: a capable agent has a result in every report.
+ */
+export const TASKS = {
+  examine: { input: questionSchema, result: examinedSchema, resultKey: 'examined', capability: EXAMINES },
+  drill: { input: drillOrderSchema, result: drillFindingsSchema, resultKey: 'drill', capability: DRILLS },
+  urlOrder: { input: urlOrderSchema, result: urlStandingSchema, resultKey: 'urlOrder', capability: null },
+} as const;
+
+type Tasks = typeof TASKS;
+export type TaskKind = keyof Tasks;
+export const TASK_KINDS = Object.keys(TASKS) as TaskKind[];
+
+export type TaskInputs = { [Kind in TaskKind]?: z.infer<Tasks[Kind]['input']> | undefined };
+export type TaskResult<Kind extends TaskKind> = z.infer<Tasks[Kind]['result']> | undefined;
+export type TaskResults = { [Kind in TaskKind as Tasks[Kind]['resultKey']]?: TaskResult<Kind> };
+
+export const taskInputFields = Object.fromEntries(TASK_KINDS.map((kind) => [kind, TASKS[kind].input.optional()])) as {
+  [Kind in TaskKind]: z.ZodOptional<Tasks[Kind]['input']>;
+};
+export const taskResultFields = Object.fromEntries(
+  Object.values(TASKS).map((task) => [task.resultKey, task.result.optional()]),
+) as {
+  [Kind in TaskKind as Tasks[Kind]['resultKey']]: z.ZodOptional<Tasks[Kind]['result']>;
+};
+
+/** A source receives the result that a node reports, and returns the input that is pending for the node. */
+type TaskSources = { readonly [Kind in TaskKind]?: (result: TaskResult<Kind>) => TaskInputs[Kind] };
+
+/** @returns the tasks for the reply to an accepted report, without those that its agent does not support. */
+export function dispatch(report: TaskResults & { abilities?: string[] | undefined }, sources: TaskSources): TaskInputs {
+  const inputs: TaskInputs = {};
+  TASK_KINDS.forEach(<Kind extends TaskKind>(kind: Kind) => {
+    const { resultKey, capability } = TASKS[kind];
+    const result = report[resultKey] as TaskResult<Kind>;
+    const input = sources[kind]?.(result);
+    const isCapable = capability === null ? result !== undefined : report.abilities?.includes(capability) === true;
+    if (input !== undefined && isCapable) inputs[kind] = input;
+  });
+  return inputs;
+}

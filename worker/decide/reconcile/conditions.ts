@@ -1,0 +1,153 @@
+/** Stores the conditions that nodes report, and emits `node.refuses` and `node.accepts` when they begin and end. */
+
+import { refusalsShown } from '../../../messages/refusals.ts';
+import { inTurn } from '../../../schemas/in-turn.ts';
+import { MAX_GROUPS, NEEDS_CALM_MS, NEEDS_STEADY_MS, REFUSAL_FORGET_MS } from '../../../schemas/limits.ts';
+import { EXAMINES } from '../../../schemas/wire/abilities.ts';
+import { type NodeCondition, toCondition } from '../../../schemas/wire/conditions.ts';
+import type { Refusal, Report } from '../../../schemas/wire/report.ts';
+import { liveNode, lostSince } from '../leases/liveness.ts';
+import { acceptsAgain, isDeclaredOn } from '../model/conditions.ts';
+import type { Effect, Outcome } from '../model/events.ts';
+import { event } from '../model/outcome.ts';
+import { isEqual, supports, withLive, withNode, withVolatile } from '../model/records.ts';
+import type { ClusterState, NodeRecord } from '../model/state.ts';
+import { fitness, groupsWithNeeds, isNotLeader, unmetText } from '../placement/needs.ts';
+
+export function onConditions(before: ClusterState, report: Report, now: number): Outcome {
+  return inTurn(before, [onRefusals, onLacks], (state, step) => step(state, report, now));
+}
+
+function refusesEvent(state: ClusterState, node: string, condition: NodeCondition, now: number): Effect {
+  const { group, resource, reason, code, effect } = condition;
+  if (effect === 'degrades') return event(now, 'node.refuses/non-critical', { node, group, resource, reason });
+  if (code !== 'node-unavailable') return event(now, 'node.refuses', { node, group, resource, reason });
+  const owned = Object.values(state.durable.groups).filter(({ lease }) => lease?.owner === node && !lease.released);
+  return event(now, 'node.refuses/all', { node, reason, running: owned.map(({ name }) => name) });
+}
+
+function onRefusals(state: ClusterState, report: Report, now: number): Outcome {
+  const record = state.durable.nodes[report.node];
+  if (report.refusals === undefined || record === undefined) return { state, effects: [] };
+  // agents report strays as refusals, too, for older coordinators
+  const isLeftover = ({ group, resource }: Refusal) =>
+    resource === group && report.leftovers?.some((left) => left.group === group) === true;
+  const refusals = report.refusals.filter((refusal) => !isLeftover(refusal));
+  if (isEqual(record.refusals, refusals)) return { state, effects: [] };
+  const told = refusalsTold(state, record, now);
+  const effects: Effect[] = refusalsShown(refusals)
+    .filter((refusal) => told[JSON.stringify(refusal)] === undefined)
+    .map((refusal) => refusesEvent(state, report.node, toCondition(refusal, 'refusals'), now));
+  const refuses = withRefusesSince(withNode(state, { ...record, refusals }), report.node, refusals, now);
+  if (refusals.length === 0)
+    effects.push(...acceptsAgain(refuses, report.node, event(now, 'node.accepts', { node: report.node })));
+  const standing = Object.fromEntries(refusals.map((refusal) => [JSON.stringify(refusal), now]));
+  const toldNow = refusals.length === 0 ? {} : { ...told, ...standing };
+  const toldRefusals = { ...state.volatile.toldRefusals, [report.node]: toldNow };
+  return { state: withVolatile(refuses, { toldRefusals }), effects };
+}
+
+function withRefusesSince(state: ClusterState, node: string, refusals: readonly Refusal[], now: number): ClusterState {
+  const live = state.volatile.nodes[node];
+  if (live === undefined) return state;
+  const refusesSince = Object.fromEntries(refusals.map(({ group }) => [group, live.refusesSince?.[group] ?? now]));
+  return withLive(state, node, { ...live, refusesSince });
+}
+
+/** Refusals of which an event has told lately. Two reasons that take turns do not cause an event each time. */
+function refusalsTold(state: ClusterState, { name, refusals }: NodeRecord, now: number): Record<string, number> {
+  const recent = Object.entries(state.volatile.toldRefusals[name] ?? {})
+    .filter(([, at]) => at <= now && now - at < REFUSAL_FORGET_MS)
+    .slice(-MAX_GROUPS);
+  return Object.fromEntries([...recent, ...refusals.map((refusal) => [JSON.stringify(refusal), now] as const)]);
+}
+
+/** False if the configuration has dropped the resource, or it runs on the node. */
+function stillLacks(state: ClusterState, node: string, lack: Refusal): boolean {
+  const { lease, run } = state.durable.groups[lack.group] ?? {};
+  const isUp = run?.resources.some(({ id, state: is }) => id === lack.resource && is === 'running') === true;
+  return isDeclaredOn(state, node, lack) && !(isUp && lease?.owner === node && lease.epoch === run?.epoch);
+}
+
+/** A report may leave groups out, such as those that the node runs: for them the last report counts. */
+function onLacks(state: ClusterState, { node, lacks: told }: Report, now: number): Outcome {
+  const record = state.durable.nodes[node];
+  const { lacks: known = [] } = record ?? {};
+  if (record === undefined || (told === undefined && known.length === 0)) return { state, effects: [] };
+  // an agent of an older version does not report them: those of a newer one before it would stay for ever
+  const before = told === undefined && !supports(record, EXAMINES) ? [] : known;
+  const judged = new Set(told?.map(({ group }) => group));
+  const lacks = [
+    ...before.filter((lack) => !judged.has(lack.group) && stillLacks(state, node, lack)),
+    ...(told ?? [])
+      .flatMap(({ group, parts }) => parts.map((part) => ({ group, ...part })))
+      .filter((lack) => isDeclaredOn(state, node, lack)),
+  ];
+  if (isEqual(lacks, known)) return { state, effects: [] };
+  const wasTold = ({ group, resource }: Refusal) =>
+    known.some((lack) => lack.group === group && lack.resource === resource);
+  const effects: Effect[] = lacks
+    .filter((lack) => !wasTold(lack))
+    .map((lack) => refusesEvent(state, node, toCondition(lack, 'lacks'), now));
+  const after = withNode(state, { ...record, lacks });
+  if (lacks.length === 0) effects.push(...acceptsAgain(after, node, event(now, 'node.accepts/non-critical', { node })));
+  return { state: after, effects };
+}
+
+const NONE: readonly string[] = [];
+
+/** The groups that may start on the node, where it meets what they need. */
+function asked(state: ClusterState, node: string): string[] {
+  return groupsWithNeeds(state).flatMap(({ name, on }) => (on.includes(node) ? [name] : []));
+}
+
+/** When an event is due about the node and this group; undefined: the last one says how it is. */
+function dueAt(state: ClusterState, { name: node, unmet = NONE }: NodeRecord, group: string): number | undefined {
+  const found = fitness(state, group, node);
+  const isTold = unmet.includes(group);
+  // a change that waits for the group to leave is no trouble
+  if (found.is === 'unfit' && !isTold)
+    return found.foreseen === true || isNotLeader(found) ? undefined : found.since + NEEDS_STEADY_MS;
+  return found.is === 'fit' && isTold ? found.since + NEEDS_CALM_MS : undefined;
+}
+
+/** A need may change every second, so its events wait until the change has lasted. Only their being sent is stored. */
+export function tellUnmet(before: ClusterState, now: number): Outcome {
+  let state = before;
+  const effects: Effect[] = [];
+  for (const record of Object.values(before.durable.nodes)) {
+    const { name: node, unmet = NONE } = record;
+    const groups = asked(before, node);
+    if (groups.length === 0 && unmet.length === 0) continue;
+    const heard = liveNode(before, node) !== undefined && lostSince(before, node, now) === undefined;
+    const due = heard
+      ? groups.filter((group) => (dueAt(before, record, group) ?? Number.POSITIVE_INFINITY) <= now)
+      : [];
+    const left = unmet.filter((group) => groups.includes(group) && !due.includes(group));
+    const begun = due.filter((group) => !unmet.includes(group));
+    if (begun.length === 0 && left.length === unmet.length) continue;
+    for (const group of begun) {
+      const found = fitness(before, group, node);
+      const needs = found.is === 'unfit' ? unmetText(found.unmet) : undefined;
+      effects.push(event(now, 'node.refuses/needs', { node, group, unmet: needs }));
+    }
+    const still = [...left, ...begun];
+    const { unmet: _, ...rest } = record;
+    state = withNode(state, still.length === 0 ? rest : { ...rest, unmet: still });
+    if (still.length === 0) effects.push(...acceptsAgain(state, node, event(now, 'node.accepts/needs', { node })));
+  }
+  return { state, effects };
+}
+
+/** @returns when the next event is due, ms of the coordinator's clock. */
+export function unmetTimes(state: ClusterState, now: number): number[] {
+  return Object.values(state.durable.nodes).flatMap((record) => {
+    if (liveNode(state, record.name) === undefined || lostSince(state, record.name, now) !== undefined) return [];
+    return asked(state, record.name).flatMap((group) => {
+      const found = fitness(state, group, record.name);
+      // from then on its group counts as degraded
+      const lasts = found.is === 'unfit' && found.since + NEEDS_STEADY_MS > now ? [found.since + NEEDS_STEADY_MS] : [];
+      return [...lasts, ...[dueAt(state, record, group) ?? []].flat()];
+    });
+  });
+}
