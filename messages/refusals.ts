@@ -9,8 +9,6 @@ export const POLICY_FILE = 'policy.yaml';
 
 /** Stands for group and resource in a refusal of a node that could start nothing at all. */
 export const ANY_START = { group: 'any', resource: 'start' } as const;
-/** Stands for the resource in a refusal of a node that cannot do `fence: always`. */
-export const FENCE = 'fence';
 
 export function refuses(code: RefusalCode, resource: string, detail: string): RefusalReason {
   return { rule: 'refuses', code, resource, detail, ...LEGACY_FLAGS[code] };

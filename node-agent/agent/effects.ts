@@ -31,55 +31,36 @@ export interface EffectsOptions {
 }
 
 export class Effects {
-  readonly #groups: EffectsOptions['groups'];
-  readonly #guardedLeases: EffectsOptions['guardedLeases'];
-  readonly #stuck: EffectsOptions['stuck'];
-  readonly #seen: EffectsOptions['seen'];
-  readonly #lan: EffectsOptions['lan'];
-  readonly #telling: EffectsOptions['telling'];
-  readonly #log: EffectsOptions['log'];
-  readonly #clock: EffectsOptions['clock'];
-  readonly #keep: EffectsOptions['keep'];
-  readonly #decide: EffectsOptions['decide'];
-  readonly #onSettled: EffectsOptions['onSettled'];
+  readonly #parts: EffectsOptions;
   /** Why each neighbour was last promised nothing: said once, though it asks several times a second. */
   readonly #unpromised = new Map<string, string>();
   #answered: Promise<void> = Promise.resolve();
   /** Groups whose lease the guard is being asked to forget. */
   readonly #forgetting = new Set<string>();
 
-  constructor(around: EffectsOptions) {
-    this.#groups = around.groups;
-    this.#guardedLeases = around.guardedLeases;
-    this.#stuck = around.stuck;
-    this.#seen = around.seen;
-    this.#lan = around.lan;
-    this.#telling = around.telling;
-    this.#log = around.log;
-    this.#clock = around.clock;
-    this.#keep = around.keep;
-    this.#decide = around.decide;
-    this.#onSettled = around.onSettled;
+  constructor(parts: EffectsOptions) {
+    this.#parts = parts;
   }
 
   carryOut(effects: readonly KeepEffect[]): void {
+    const { groups, guardedLeases, seen, telling, clock } = this.#parts;
     const promised: Promise<void>[] = [];
     for (const effect of effects) {
       switch (effect.kind) {
         case 'persist':
-          this.#seen.save(effect); // mutant: highest-durable/saved
+          seen.save(effect); // mutant: highest-durable/saved
           break;
         case 'arm':
           this.#arm(effect);
           break;
         case 'promise':
-          promised.push(this.#guardedLeases.promise(effect));
+          promised.push(guardedLeases.promise(effect));
           break;
         case 'answer':
           this.#answer(effect, promised);
           break;
         case 'prepare':
-          this.#groups.get(effect.group)?.prepare();
+          groups.get(effect.group)?.prepare();
           break;
         case 'run':
           this.#start(effect.group, effect.epoch);
@@ -91,31 +72,31 @@ export class Effects {
           this.#rest(effect);
           break;
         case 'stop':
-          this.#groups.stop(effect.group, effect.how); // mutant: stop-at-deadline/carried-out
+          groups.stop(effect.group, effect.how); // mutant: stop-at-deadline/carried-out
           break;
         case 'pause':
-          this.#groups.pause(effect.group, effect.paused);
+          groups.pause(effect.group, effect.paused);
           break;
         case 'cleanup':
-          this.#groups.get(effect.group)?.cleanup(effect.askedMs);
+          groups.get(effect.group)?.cleanup(effect.askedMs);
           break;
         case 'restart':
-          this.#groups.get(effect.group)?.restart(effect.restart);
+          groups.get(effect.group)?.restart(effect.restart);
           break;
         case 'configure':
-          this.#groups.configure(effect.config);
+          groups.configure(effect.config);
           break;
         case 'lost':
-          this.#telling.tell(effect);
-          this.#guardedLeases.lost(effect.group, effect.epoch);
+          telling.tell(effect);
+          guardedLeases.lost(effect.group, effect.epoch);
           break;
         case 'on-promises':
         case 'refused':
         case 'reconnected':
-          this.#telling.tell(effect);
+          telling.tell(effect);
           break;
         case 'invariant-broken':
-          this.#telling.broken(effect, this.#clock.bootMs());
+          telling.broken(effect, clock.bootMs());
           break;
         default:
           effect satisfies never;
@@ -126,17 +107,17 @@ export class Effects {
   /** P1: nothing is answered before it is certain to outlast this process and this host. */
   #answer({ kind: _, to, id, ...verdict }: Effect<'answer'>, noted: readonly Promise<void>[]): void {
     // mutant: guard-keeps-promise, highest-durable/answer
-    this.#answered = Promise.all([this.#seen.onDisk(this.#keep), ...noted]).then(
+    this.#answered = Promise.all([this.#parts.seen.onDisk(this.#parts.keep), ...noted]).then(
       () => {
-        this.#lan.answer(to, id, verdict);
+        this.#parts.lan.answer(to, id, verdict);
         this.#unpromised.delete(to);
       },
       (error: unknown) => {
-        this.#lan.answer(to, id, undefined); // mutant: promise-refused
+        this.#parts.lan.answer(to, id, undefined); // mutant: promise-refused
         const reason = textOf(error);
         if (this.#unpromised.get(to) === reason) return;
         this.#unpromised.set(to, reason);
-        this.#log.warn(`nothing was promised to ${to}: ${reason}`);
+        this.#parts.log.warn(`nothing was promised to ${to}: ${reason}`);
       },
     );
   }
@@ -149,20 +130,20 @@ export class Effects {
   /** The first time before the group starts; again when the guard is to know of other voters. */
   #arm(effect: Effect<'arm'>): void {
     const { group, epoch, voters } = effect;
-    const again = this.#keep().leases[group]?.armed === true;
-    const stillHeld = () => (again ? this.#keep().leases[group]?.epoch === epoch : this.#runs(group, epoch));
+    const again = this.#parts.keep().leases[group]?.armed === true;
+    const stillHeld = () => (again ? this.#parts.keep().leases[group]?.epoch === epoch : this.#runs(group, epoch));
     // mutant: arm-first/on-disk
-    this.#guardedLeases.arm(effect, again ? Promise.resolve() : this.#seen.saved, stillHeld);
+    this.#parts.guardedLeases.arm(effect, again ? Promise.resolve() : this.#parts.seen.saved, stillHeld);
     // mutant: confirm/kept
-    this.#guardedLeases.armed(group).then(
+    this.#parts.guardedLeases.armed(group).then(
       () => {
         const { version, abstaining = [] } = voters;
-        this.#decide({ type: 'armed', group, epoch, version, abstaining });
+        this.#parts.decide({ type: 'armed', group, epoch, version, abstaining });
       },
       (error: unknown) => {
         // the first time the start judges it
         if (!again || !stillHeld() || !(error instanceof GuardError)) return;
-        this.#decide({
+        this.#parts.decide({
           type: 'unprotected',
           group,
           why: `its voters could not be written to the guard: ${textOf(error)}`,
@@ -173,48 +154,52 @@ export class Effects {
 
   /** Is this lease one to run the group by? */
   #runs(group: string, epoch: number): boolean {
-    const lease = this.#keep().leases[group];
+    const lease = this.#parts.keep().leases[group];
     return lease?.epoch === epoch && lease.phase === 'active';
   }
 
   /** P2, O4: the epoch is on disk and the guard armed before the first start. */
   #start(group: string, epoch: number): void {
     // mutant: arm-first/start
-    this.#guardedLeases.armed(group).then(
+    this.#parts.guardedLeases.armed(group).then(
       () => {
-        if (this.#runs(group, epoch)) this.#groups.get(group)?.up(epoch, this.#keep().leases[group]?.paused ?? false);
+        if (this.#runs(group, epoch))
+          this.#parts.groups.get(group)?.up(epoch, this.#parts.keep().leases[group]?.paused ?? false);
       },
       (error: unknown) => {
         if (!this.#runs(group, epoch)) return;
-        const runner = this.#groups.get(group);
+        const runner = this.#parts.groups.get(group);
         const reason = `not started: ${textOf(error)}`;
         // a lost guard is no fault of the group; what cannot be written here cannot be run here until somebody looks
-        if (error instanceof GuardError) this.#decide({ type: 'unprotected', group, why: reason });
+        if (error instanceof GuardError) this.#parts.decide({ type: 'unprotected', group, why: reason });
         else runner?.giveUp({ resource: 'state', severity: 'hard', reason });
       },
     );
   }
 
   #pet(effect: Effect<'pet'>): void {
-    const stillHeld = () => this.#keep().leases[effect.group]?.epoch === effect.epoch;
-    this.#guardedLeases.pet(effect, stillHeld).catch((error: unknown) => {
+    const stillHeld = () => this.#parts.keep().leases[effect.group]?.epoch === effect.epoch;
+    this.#parts.guardedLeases.pet(effect, stillHeld).catch((error: unknown) => {
       if (!stillHeld()) return;
-      this.#log.warn(`${effect.group}: the guard did not take the renewal: ${textOf(error)}`, { group: effect.group });
+      this.#parts.log.warn(`${effect.group}: the guard did not take the renewal: ${textOf(error)}`, {
+        group: effect.group,
+      });
       // mutant: unprotected/pet
-      this.#decide({ type: 'unprotected', group: effect.group, why: 'its fuse could not be petted' });
+      this.#parts.decide({ type: 'unprotected', group: effect.group, why: 'its fuse could not be petted' });
     });
   }
 
   /** O6: the coordinator and this agent rely on it when the guard has it. What it refuses is asked for again with the next renewal. */
   #rest(effect: Effect<'rest'>): void {
     const { group, epoch, deadlineMs: untilMs } = effect;
-    const stillHeld = () => this.#keep().leases[group]?.epoch === epoch;
-    this.#guardedLeases.rest(effect, stillHeld).then(
+    const stillHeld = () => this.#parts.keep().leases[group]?.epoch === epoch;
+    this.#parts.guardedLeases.rest(effect, stillHeld).then(
       (done) => {
-        if (done) this.#decide({ type: 'rested', group, epoch, untilMs });
+        if (done) this.#parts.decide({ type: 'rested', group, epoch, untilMs });
       },
       (error: unknown) => {
-        if (stillHeld()) this.#log.warn(`${group}: its guard was not told of the pause: ${textOf(error)}`, { group });
+        if (stillHeld())
+          this.#parts.log.warn(`${group}: its guard was not told of the pause: ${textOf(error)}`, { group });
       },
     );
   }
@@ -224,40 +209,42 @@ export class Effects {
    * it, finds nothing of it left; without that certainty it is left to run out.
    */
   async onDown(name: string, failure: Release['failure']): Promise<void> {
-    const epoch = this.#keep().leases[name]?.epoch;
+    const epoch = this.#parts.keep().leases[name]?.epoch;
     if (epoch !== undefined) {
       // once the guard is armed the group would be started in the middle of this
-      this.#decide({ type: 'closing', group: name }); // mutant: release-closing/shell
-      const closing = await this.#guardedLeases.close(name, epoch); // mutant: disarm-first
+      this.#parts.decide({ type: 'closing', group: name }); // mutant: release-closing/shell
+      const closing = await this.#parts.guardedLeases.close(name, epoch); // mutant: disarm-first
       // mutant: release-stopped
       if (closing.is === 'held') {
-        this.#groups.stuck(name, closing.what);
+        this.#parts.groups.stuck(name, closing.what);
         this.onStuck(name);
         return;
       }
       if (closing.is === 'unsure') {
-        this.#log.warn(`${name}: not given back, because the guard does not answer: ${closing.why}`, { group: name });
-        this.#onSettled();
+        this.#parts.log.warn(`${name}: not given back, because the guard does not answer: ${closing.why}`, {
+          group: name,
+        });
+        this.#parts.onSettled();
         return; // mutant: disarm-first/unsure
       }
     }
-    if (this.#keep().leases[name]?.epoch === epoch && epoch !== undefined)
-      this.#decide({
+    if (this.#parts.keep().leases[name]?.epoch === epoch && epoch !== undefined)
+      this.#parts.decide({
         type: 'stopped',
         group: name,
-        stops: this.#groups.get(name)?.stops(epoch) ?? [],
+        stops: this.#parts.groups.get(name)?.stops(epoch) ?? [],
         ...(failure === undefined ? {} : { failure }),
       });
-    this.#groups.settled(name);
-    this.#onSettled();
+    this.#parts.groups.settled(name);
+    this.#parts.onSettled();
   }
 
   /** Under a lease the guard will end it. Without one, the node refuses the group and says why. */
   onStuck(name: string): void {
-    const epoch = this.#keep().leases[name]?.epoch;
-    if (epoch !== undefined) this.#stuck.note(name, epoch);
-    this.#decide({ type: 'stuck', group: name });
-    this.#decide({ type: 'news' });
+    const epoch = this.#parts.keep().leases[name]?.epoch;
+    if (epoch !== undefined) this.#parts.stuck.note(name, epoch);
+    this.#parts.decide({ type: 'stuck', group: name });
+    this.#parts.decide({ type: 'news' });
   }
 
   /**
@@ -267,22 +254,22 @@ export class Effects {
    * machine is reset instead.
    */
   async onOnlyStops(name: string): Promise<void> {
-    const epoch = this.#keep().leases[name]?.epoch;
+    const epoch = this.#parts.keep().leases[name]?.epoch;
     // mutant: watchdog/until-down
-    if (epoch === undefined || this.#forgetting.has(name) || this.#guardedLeases.needsReset(name)) return;
+    if (epoch === undefined || this.#forgetting.has(name) || this.#parts.guardedLeases.needsReset(name)) return;
     this.#forgetting.add(name);
     try {
-      while (this.#isLost(name, epoch) && !(await this.#guardedLeases.forget(name, epoch)))
-        await this.#clock.sleep(FORGET_AGAIN_MS);
+      while (this.#isLost(name, epoch) && !(await this.#parts.guardedLeases.forget(name, epoch)))
+        await this.#parts.clock.sleep(FORGET_AGAIN_MS);
     } catch (error) {
-      this.#log.warn(`${name}: the guard was not told to forget it: ${textOf(error)}`, { group: name });
+      this.#parts.log.warn(`${name}: the guard was not told to forget it: ${textOf(error)}`, { group: name });
     } finally {
       this.#forgetting.delete(name);
     }
   }
 
   #isLost(name: string, epoch: number): boolean {
-    const lease = this.#keep().leases[name];
+    const lease = this.#parts.keep().leases[name];
     return lease?.epoch === epoch && (lease.phase === 'lost' || lease.phase === 'stuck');
   }
 }

@@ -1,34 +1,10 @@
-/** What a node knows by itself, for `holdfast status` when the coordinator does not answer. */
-import type { Fencing } from '../../schemas/wire/fencing.ts';
 import { documentRevision } from '../../schemas/wire/revisions.ts';
-import type { Groups } from '../groups/index.ts';
 import { type KeepState, lastsUntil, livesOnPromises, runningPromise } from '../leases/index.ts';
-import type { Link } from './machine.ts';
-
-interface Known {
-  readonly keep: KeepState;
-  readonly cluster: string;
-  readonly nowMs: number;
-  readonly transport: Pick<Link, 'way' | 'trouble' | 'removed'>;
-  readonly fuse: Fencing;
-  /** Why a guard of another version than this agent goes on; undefined: it is of the same. */
-  readonly oldGuard: string | undefined;
-  /** By node, how long ago it was last heard on the LAN; null: never. */
-  readonly peersHeardMs: Readonly<Record<string, number | null>>;
-  readonly groups: Pick<Groups, 'all' | 'everywhere' | 'refusals' | 'calledByPeople'>;
-}
+import type { Parts } from './parts.ts';
 
 /** @returns a document of the schema `holdfast/local-status/v1`; times in ms. */
-export function localStatus({
-  keep,
-  cluster,
-  nowMs,
-  transport,
-  fuse,
-  oldGuard,
-  peersHeardMs,
-  groups,
-}: Known): Record<string, unknown> {
+export function localStatus(parts: Parts, keep: KeepState, cluster: string, nowMs: number) {
+  const { link: transport, groups } = parts;
   return {
     schema: 'holdfast/local-status/v1',
     node: keep.node,
@@ -39,9 +15,10 @@ export function localStatus({
     removed: transport.removed,
     coordinator: { lastAnswerMs: nowMs - keep.lastAnswerMs, way: transport.way, trouble: transport.trouble },
     quarantineMs: Math.max(0, keep.quarantineEndMs - nowMs),
-    fuse,
-    oldGuard: oldGuard ?? null,
-    peersHeardMs,
+    fuse: parts.fencing.report(),
+    oldGuard: parts.oldGuard ?? null,
+    // by node, the time since its last message on the LAN; null: none yet
+    peersHeardMs: parts.lan.heard(),
     groups: [...groups.all(), ...groups.everywhere.all().map(({ group }) => group)].map((group) => {
       const lease = keep.leases[group.name];
       return {

@@ -5,6 +5,7 @@
 
 import { CLOCK_GRANULARITY_MS, MAX_TIMER_MS } from '../../schemas/limits.ts';
 import type { Reply } from '../../schemas/wire/reply.ts';
+import type { GroupReport } from '../../schemas/wire/report.ts';
 import { type FenceVerdict, type ResourceEvent, unitsOf } from '../groups/index.ts';
 import {
   askDue,
@@ -19,14 +20,12 @@ import {
 } from '../leases/index.ts';
 import type { Place } from '../link/index.ts';
 import { type Clock, type Timer, textOf } from '../system/index.ts';
-import { AnswerTimes } from './answer-times.ts';
-import { GroupStates } from './group-states.ts';
 import { outliveGuard, replaceGuard, waitsForGuard } from './guard-replacement.ts';
 import { localStatus } from './local-status.ts';
 import { type Guard, type Machine, type MachineOptions, thisMachine } from './machine.ts';
 import { type Loop, type Parts, partsOf, type Start } from './parts.ts';
 import { reportContents } from './report-contents.ts';
-import { isYetToStart } from './reporting.ts';
+import { AnswerTimes, isYetToStart } from './reporting.ts';
 import { type TakeUpOptions, takeUp } from './take-up.ts';
 
 export interface LoopOptions extends MachineOptions {
@@ -62,7 +61,6 @@ export class AgentLoop {
   readonly #machine: Machine;
   readonly #clock: Clock;
   readonly #guard: Guard;
-  readonly #oldGuard: string | undefined;
   readonly #parts: Parts;
   readonly #loop: Loop;
   /** It was busy with a lease that had ended: the next agent can have it replaced when nothing is held here any more. */
@@ -74,7 +72,8 @@ export class AgentLoop {
   /** When the last report left, by Clock.now. */
   #reportedMs = Number.NEGATIVE_INFINITY;
   readonly #answers = new AnswerTimes();
-  readonly #states: GroupStates;
+  /** By group, the state that was logged last. */
+  readonly #logged = new Map<string, string>();
   #left = false;
   #ending: AgentEnd | undefined;
   /** Paused groups that go on while the guard is being replaced. */
@@ -89,9 +88,7 @@ export class AgentLoop {
     this.#machine = machine;
     this.#clock = machine.clock;
     this.#guard = start.guard;
-    this.#oldGuard = start.oldGuard;
     this.#keep = start.state;
-    this.#states = new GroupStates(log, (group) => this.calledByPeople(group));
     this.#loop = {
       keep: () => this.#keep,
       decide: (event) => this.#decide(event),
@@ -117,7 +114,10 @@ export class AgentLoop {
     const { files, clock, newId } = machine;
     const [oldGuard, epochs, config, everywhere, peerKey] = await Promise.all([
       machine.upgradeGuard(),
-      ...([files.epochs(), files.config(), files.everywhere(), machine.peerKey()] as const),
+      files.epochs(),
+      files.config(),
+      files.everywhere(),
+      machine.peerKey(),
     ]);
     let loop: AgentLoop | undefined;
     const guard = await machine.connectGuard((reason) => loop?.onGuardLost(reason.message));
@@ -146,16 +146,7 @@ export class AgentLoop {
 
   /** What this node knows by itself, for `holdfast status` when the coordinator does not answer. */
   status(): Record<string, unknown> {
-    return localStatus({
-      keep: this.#keep,
-      cluster: this.#options.identity.cluster,
-      nowMs: this.#clock.bootMs(),
-      transport: this.#parts.link,
-      fuse: this.#parts.fencing.report(),
-      oldGuard: this.#oldGuard,
-      peersHeardMs: this.#parts.lan.heard(),
-      groups: this.#parts.groups,
-    });
+    return localStatus(this.#parts, this.#keep, this.#options.identity.cluster, this.#clock.bootMs());
   }
 
   /** An administrator of this machine names its coordinator. @returns what is in the way; undefined: nothing. */
@@ -263,7 +254,7 @@ export class AgentLoop {
     const { config } = known;
     if (config !== undefined) this.#keep = { ...this.#keep, revision: config.revision };
     this.#upgradeLater =
-      this.#oldGuard !== undefined &&
+      this.#parts.oldGuard !== undefined &&
       this.#options.startedAgain === true &&
       Object.values(this.#keep.leases).some(({ phase }) => phase === 'lost');
     const { log } = this.#options;
@@ -455,9 +446,18 @@ export class AgentLoop {
     void this.#parts.mended.waiting(name, group.waiting, (key) => group.tryAgain(key));
     const report = group.report();
     if (report === undefined || (this.#keep.leases[name] !== undefined && isYetToStart(report))) return;
-    this.#states.note(report);
+    this.#logState(report);
     if (report.state === 'running') this.#parts.mended.forget(name);
     if (this.#parts.reporting.isUrgent(report)) this.#decide({ type: 'news' });
+  }
+
+  #logState({ group, state, epoch }: GroupReport): void {
+    // an everywhere group has no lease
+    const now = epoch === 0 ? state : `${state} (epoch ${epoch})`;
+    const before = this.#logged.get(group);
+    this.#logged.set(group, now);
+    if (before === now || (before === undefined && state === 'stopped')) return;
+    this.#options.log.info(`${this.calledByPeople(group)}: ${now}`, { group });
   }
 
   #reconsider(): void {

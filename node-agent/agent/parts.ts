@@ -26,8 +26,7 @@ import { DrbdQuestions } from './drbd-questions.ts';
 import { Effects } from './effects.ts';
 import { Following } from './following.ts';
 import { LetGo } from './let-go.ts';
-import type { Guard, Link, Machine } from './machine.ts';
-import type { Notifier } from './notifier.ts';
+import type { Guard, Machine } from './machine.ts';
 import { Reporting } from './reporting.ts';
 import { SpareHere } from './spare-here.ts';
 import { TaskRunner } from './tasks.ts';
@@ -61,26 +60,7 @@ export interface Loop {
   followJoin(): Promise<void>;
 }
 
-export interface Parts {
-  readonly journal: Journal;
-  readonly reporting: Reporting;
-  readonly guardedLeases: GuardedLeases;
-  readonly fencing: NodeFencing;
-  readonly mended: MendedFiles;
-  readonly needs: Needs;
-  readonly instances: Instances;
-  readonly groups: Groups;
-  readonly tasks: TaskRunner;
-  readonly drbd: DrbdQuestions;
-  readonly letGo: LetGo;
-  readonly link: Link;
-  readonly following: Following;
-  readonly spare: SpareHere;
-  readonly lan: Lan;
-  readonly effects: Effects;
-  readonly notifier: Pick<Notifier, 'close'>;
-  readonly abilities: string[];
-}
+export type Parts = Readonly<ReturnType<typeof partsOf>>;
 
 export interface PartsOptions {
   readonly stateDir: string;
@@ -90,7 +70,7 @@ export interface PartsOptions {
   readonly log: Log;
 }
 
-export function partsOf(options: PartsOptions, machine: Machine, start: Start, loop: Loop): Parts {
+export function partsOf(options: PartsOptions, machine: Machine, start: Start, loop: Loop) {
   const { stateDir, identity, asked, log } = options;
   const { node, cluster } = identity;
   const { clock, addresses, cgroups, files, saveHistory } = machine;
@@ -191,7 +171,7 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
       return keys;
     },
   });
-  const lan = new Lan({
+  const lan: Lan = new Lan({
     node,
     cluster,
     incarnation,
@@ -262,6 +242,7 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
       called,
       waiting: () => waitingForOwner(loop.keep(), clock.bootMs()),
     }),
+    oldGuard,
     abilities: abilitiesWith(hello, oldGuard !== undefined),
   };
 }

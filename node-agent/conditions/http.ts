@@ -29,8 +29,13 @@ export function askHttp(condition: Http, around: LookSurroundings): Looker {
   };
   const request = [
     `GET ${url.pathname}${url.search} HTTP/1.1`,
-    ...[`Host: ${asked}`, 'User-Agent: holdfast-check', 'Accept: */*', 'Accept-Encoding: identity'],
-    ...['Connection: close', '', ''],
+    `Host: ${asked}`,
+    'User-Agent: holdfast-check',
+    'Accept: */*',
+    'Accept-Encoding: identity',
+    'Connection: close',
+    '',
+    '',
   ].join('\r\n');
   return async (signal) => {
     let answer = new Answer(contains);

@@ -1,10 +1,11 @@
 /** How each kind of condition is looked at. */
+
+import { formatDuration } from '../../schemas/duration.ts';
 import { type Condition, conditionText } from '../../schemas/resources/index.ts';
-import { linkNamed, textOf } from '../system/index.ts';
+import { type Cgroup, linkNamed, run, SCRIPT_ENVIRONMENT, textOf } from '../system/index.ts';
 import { askHttp } from './http.ts';
 import { bad, type Looker, type LookSurroundings, WELL } from './look.ts';
 import { pingOnce } from './ping.ts';
-import { runScript } from './script.ts';
 import { connect } from './tcp.ts';
 
 /** What is the same at each look is made once. */
@@ -43,4 +44,51 @@ function makeLooker(condition: Condition, around: LookSurroundings): Looker {
     default:
       return condition satisfies never;
   }
+}
+
+// Commands of the node's own policy, each run in a cgroup of its own, where nothing outlives it.
+
+/** Characters of its output, in a reason. */
+const MAX_SAID = 200;
+
+/** How MariaDB and PostgreSQL refuse who logs in, while they work. */
+const NO_CONNECTION_LEFT = /too many (?:connections|clients)|remaining connection slots are reserved/i;
+
+/**
+ * By command: where an earlier run has left what no signal ends, such as `df` on a dead NFS server. Until that is over it is not run again: the processes would
+ * pile up until the node can start none.
+ */
+const hanging = new Map<string, Cgroup>();
+
+function runScript(condition: Extract<Condition, { kind: 'script' }>, around: LookSurroundings): Looker {
+  const { name, timeoutMs } = condition;
+  return async (signal) => {
+    // at each run: it may have changed
+    const found = await around.script(name);
+    if ('problem' in found) return bad(found.problem);
+    const { cgroup: parent } = around;
+    if (parent === undefined) return bad(`script ${name} was not run: the kernel gives this agent no cgroups`);
+    const before = hanging.get(found.command);
+    if (before?.populated() === true)
+      return bad(`script ${name} still hangs in the kernel, and cannot be killed: ${before.processNames().join(', ')}`);
+    hanging.delete(found.command);
+    return parent.operate(async (cgroup) => {
+      const options = { env: SCRIPT_ENVIRONMENT, cgroup: cgroup.path, timeoutMs, signal, outputLimit: 4_096 };
+      const ended = await run(['/bin/sh', '-c', found.command], options);
+      if (cgroup.populated() && !(await cgroup.kill())) hanging.set(found.command, cgroup);
+      if (ended.notStarted !== undefined) return bad(`script ${name} was not run: ${ended.notStarted}`);
+      if (ended.code === 0) return WELL;
+      const said = lastLine(ended.output);
+      if (ended.timedOut) return bad(`script ${name} did not end within ${formatDuration(timeoutMs)}${said}`);
+      const remedy = NO_CONNECTION_LEFT.test(ended.output)
+        ? ' (raise the limit, or keep a connection for the check)'
+        : '';
+      return bad(`script ${name} ended with ${ended.signal ?? ended.code ?? 'nothing'}${said}${remedy}`);
+    });
+  };
+}
+
+function lastLine(output: string): string {
+  const line = output.trimEnd().split('\n').at(-1)?.trim() ?? '';
+  return line === '' ? '' : `: ${line.length > MAX_SAID ? `${line.slice(0, MAX_SAID - 1)}…` : line}`;
 }

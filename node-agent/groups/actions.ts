@@ -18,9 +18,14 @@ export interface ActionsOptions {
   readonly guard: Pick<GuardClient, 'hold' | 'unhold'>;
   readonly clock: Clock;
   readonly log: Log;
+  /**
+   * Takes over what another group of this node has run until now, or waits until that one has stopped it. Before the first look under a lease, so
+   * that what only changed its group goes on running.
+   */
   readonly inherit?: (arrival: Arrival) => Promise<void>;
+  /** True if another group of this node owns one of these. @param isLeased of this group. */
   readonly isElsewhere?: (things: readonly string[], isLeased: boolean) => boolean;
-  /** Settles when the resource is named on disk, so that the next agent knows of it. @returns why it is not; undefined: it is. */
+  /** Settles when the resource is named on disk, for the next agent. @returns why it is not; undefined: it is. */
   readonly record?: ((key: string) => Promise<string | undefined>) | undefined;
   /** The runner's state as it is when it is asked for. */
   readonly state: () => RunState;

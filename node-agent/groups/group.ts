@@ -9,16 +9,14 @@ import type { Copy } from '../../schemas/wire/copies.ts';
 import type { Restart } from '../../schemas/wire/reply.ts';
 import type { GroupReport, Leftover, Release } from '../../schemas/wire/report.ts';
 import { takenDown } from '../../schemas/wire/restarts.ts';
-import type { GuardClient } from '../guard/index.ts';
 import type { Broken, StrayTolerance } from '../leases/index.ts';
 import { AbsentResource, type Holding, type Resource } from '../resources/index.ts';
-import type { Clock, Log, Timer } from '../system/index.ts';
+import type { Clock, Timer } from '../system/index.ts';
 import { Actions, type ActionsOptions } from './actions.ts';
 import type { Frozen } from './drbd-thaw.ts';
 import type { IdleLooks } from './idle-look.ts';
-import type { Part } from './lacks.ts';
 import type { Waiting } from './mended.ts';
-import type { Missing } from './obstacles.ts';
+import type { Missing, Part } from './obstacles.ts';
 import { resourceStateOf } from './runner/report.ts';
 import {
   allStopped,
@@ -36,7 +34,7 @@ import {
 } from './runner/runner.ts';
 import { isLeaving, whyUnmanaged } from './runner/state.ts';
 import type { GroupInUse } from './saved-config.ts';
-import type { Arrival, Planned } from './slot.ts';
+import type { Planned } from './slot.ts';
 import { Slots } from './slots.ts';
 
 /** A refused event leaves nothing scheduled, so monitoring resumes with a tick after this time. */
@@ -45,34 +43,21 @@ const AFTER_REFUSAL_MS = 1_000;
 /** What is stopped sooner than this is told of by its event alone. */
 const TOLD_AFTER_MS = 2_000;
 
-export interface GroupOptions {
-  readonly name: string;
+export interface GroupOptions extends Omit<ActionsOptions, 'state' | 'apply' | 'onLetGo'> {
   readonly everywhere?: boolean;
   /** What becomes of what the first look finds without a lease; see `tolerate`. */
   readonly tolerance?: StrayTolerance | undefined;
   /** Of the first declaration; see {@link Regrouping}. */
   readonly startsDeferred?: boolean;
-  readonly guard: Pick<GuardClient, 'hold' | 'unhold'>;
-  readonly clock: Clock;
   /** Left out: the product's own. */
   readonly run?: typeof run;
-  readonly log: Log;
   readonly onNews: (news: ResourceEvent) => void;
   /** Everything is verified to be down. */
   readonly onDown: (failure: GiveUp | undefined) => void;
   readonly onStuck: (reason: string) => void;
   readonly onBroken: (broken: Broken) => void;
-  /** Left out: nothing has to be on disk. */
-  readonly record?: ActionsOptions['record'];
   /** The lease is lost, and nothing is left that the guard could take away: only stop commands go on. */
   readonly onOnlyStops?: () => void;
-  /**
-   * Takes over what another group of this node has run until now, or waits until that one has stopped it. Before the first look under a lease, so
-   * that what only changed its group goes on running.
-   */
-  readonly inherit?: (arrival: Arrival) => Promise<void>;
-  /** True if another group of this node owns one of these. @param isLeased of this group. */
-  readonly isElsewhere?: (things: readonly string[], isLeased: boolean) => boolean;
   /** What `report` says may have changed. */
   readonly onChange: () => void;
   /** What `copies` says has changed. */

@@ -4,6 +4,7 @@
  */
 
 import type { LeaseTiming } from '../../schemas/limits.ts';
+import { RESOURCE_ABILITIES } from '../../schemas/resources/index.ts';
 import {
   ABSTAINS,
   CHECKS,
@@ -12,19 +13,14 @@ import {
   DRILLS,
   EXAMINES,
   KEEPS_SPARE,
-  KNOWS_PATIENCE,
   OLD_GUARD,
   PASSES_THINGS,
-  PROBES_REPLICATION,
-  PROMOTES,
   RELEASES_ON_REQUEST,
   RESETS_ALWAYS,
   RESTARTS,
   RESTARTS_FEWEST,
   RESTS_PAUSED,
-  ROUTES,
   RUNS_EVERYWHERE,
-  RUNS_SCRIPTS,
   SHORT_LEASES,
   TELLS_NEEDS,
 } from '../../schemas/wire/abilities.ts';
@@ -46,19 +42,15 @@ export function abilitiesWith(
     ...(guard.resets ? [RESETS_ALWAYS] : []),
     ...(guard.passes ? [PASSES_THINGS] : []),
     ...(guard.rests ? [RESTS_PAUSED] : []),
-    KNOWS_PATIENCE,
+    ...RESOURCE_ABILITIES,
     RESTARTS,
-    RUNS_SCRIPTS,
     TELLS_NEEDS,
     RUNS_EVERYWHERE,
-    ROUTES,
     CHECKS,
     SHORT_LEASES,
     ABSTAINS,
     DELAYS_ABSTENTION,
     RELEASES_ON_REQUEST,
-    PROMOTES,
-    PROBES_REPLICATION,
     DEFERS_STARTS,
     ...(isOld ? [OLD_GUARD] : []),
   ];

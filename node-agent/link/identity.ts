@@ -61,10 +61,13 @@ export interface Identity extends NodeFile {
 /** The identity cannot be used. The message says what is wrong with which file, and what to do. */
 export class IdentityError extends Error {
   readonly reason: 'not-joined' | 'damaged' | 'too-open' | 'joined-elsewhere' | 'bad-token' | 'not-the-coordinator';
-  constructor(reason: IdentityError['reason'], message: string) {
+  /** A shell command that repairs it. */
+  readonly fix: string | undefined;
+  constructor(reason: IdentityError['reason'], message: string, fix?: string) {
     super(message);
     this.name = 'IdentityError';
     this.reason = reason;
+    this.fix = fix;
   }
 }
 
@@ -138,6 +141,7 @@ async function refuseOpenKey(path: string, remedy: string): Promise<void> {
     throw new IdentityError(
       'too-open',
       `${path} can be read by others (mode ${(mode & 0o777).toString(8)}), so the key may be known: ${remedy}, or, if you are sure that nobody read it, chmod 600 ${path}`,
+      `chmod 600 ${path}`,
     );
   const self = process.getuid?.() ?? 0;
   if (uid !== self && uid !== 0)

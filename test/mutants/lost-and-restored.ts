@@ -148,7 +148,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     name: 'clock-late',
     rule: 'clock',
     guard: 'a coordinator that stood still, or whose clock leapt, gives every owner its whole wait again',
-    edit: keep('', 'else'),
+    edit: force(false),
     why: 'everything expires in the moment in which the coordinator goes on',
     check: [CLOCK_TEST, 'gives the owner its whole wait again, under the name that claimants know'],
   },

@@ -17,15 +17,14 @@ import { followTrial, trialTimes } from './operations/trial.ts';
 import { failureTimes, forgetFailures } from './placement/failure.ts';
 import { updatePrerequisites } from './placement/prerequisites.ts';
 import { tellUnmet, unmetTimes } from './reconcile/conditions.ts';
-import { followDatabases } from './reconcile/databases.ts';
 import { dropRemovedGroups, endTargets, expiryTimes, findExpired } from './reconcile/expiry.ts';
 import { failBack, failBackTimes } from './reconcile/failback.ts';
 import { giveWay, giveWayTimes } from './reconcile/giving-way.ts';
-import { handoverTimes } from './reconcile/handover.ts';
+import { followDatabases, handoverTimes } from './reconcile/handover.ts';
 import { concernsOthers } from './reconcile/nudges.ts';
 import { passOver, passOverTimes } from './reconcile/pass-over.ts';
 import { beginTurns, turnTimes, updateTurns } from './reconcile/turns.ts';
-import { updateGroupStates } from './status/group-changes.ts';
+import { updateGroupStates } from './status/group-state.ts';
 
 type DueAt = (state: ClusterState, now: number) => readonly number[];
 

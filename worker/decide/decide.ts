@@ -7,9 +7,8 @@ import { settle } from './controllers.ts';
 import { brokenInvariant } from './invariants.ts';
 import { restoredAgain } from './leases/history.ts';
 import { findLost } from './leases/liveness.ts';
-import { shiftTimes, staysAsItIs } from './leases/maintenance.ts';
+import { staysAsItIs } from './leases/maintenance.ts';
 import { doubtMs } from './leases/short.ts';
-import { shiftOperations } from './model/clock-shift.ts';
 import type { CoordinatorEvent, Outcome } from './model/events.ts';
 import { asPeopleSay, groupOfLease, verdictsForNodes } from './model/group-names.ts';
 import { event } from './model/outcome.ts';
@@ -17,7 +16,7 @@ import { iso, withVolatile } from './model/records.ts';
 import type { ClusterState, Durable, GroupRecord } from './model/state.ts';
 import { onAction } from './operations/actions.ts';
 import { followDrill } from './operations/drill.ts';
-import { onClock, onLate, suspectAll } from './reconcile/clock.ts';
+import { onClock, onLate, shiftTimes, suspectAll } from './reconcile/clock.ts';
 import { findExpired } from './reconcile/expiry.ts';
 import { isPreparingHandover } from './reconcile/handover.ts';
 import { sameCandidate } from './reconcile/nudges.ts';
@@ -77,7 +76,7 @@ export function restart(before: Durable, instance: string, now: number, heldAt?:
   const suspected = suspectAll({ durable, volatile }, now, { again: false });
   // a time in the future was written before the clock stepped back
   const backMs = (since: number) => Math.max(0, since - now);
-  const state = shiftOperations(shiftTimes(suspected, backMs), backMs);
+  const state = shiftTimes(suspected, backMs);
   return { state, effects: [event(now, 'coordinator.started', { until: iso(now + waitMs) })] };
 }
 

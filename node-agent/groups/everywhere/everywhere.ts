@@ -193,10 +193,6 @@ export class Everywhere {
     return [...this.all().flatMap((member) => member.report() ?? []), ...gone];
   }
 
-  forgetRevision(number: number): void {
-    for (const member of this.#members.values()) member.forgetRevision(number);
-  }
-
   /** Everything goes on. */
   dispose(): void {
     for (const member of this.#members.values()) member.dispose();

@@ -1,11 +1,14 @@
 /** Recognises renamed groups in a new document. A group with the same things is the same group: it keeps its lease and its state, and runs on. */
 import type { Config } from '../../../schemas/document/config.ts';
 import type { Things } from '../../../schemas/resources/index.ts';
-import { hasOlderConfig } from '../leases/history.ts';
+import { hasOlderConfig, nextRevision } from '../leases/history.ts';
 import { declaredThings, keepThings } from '../leases/things.ts';
+import type { Outcome } from '../model/events.ts';
 import { freeLeaseName, leaseName } from '../model/group-names.ts';
-import { newGroup, withDurable, withVolatile } from '../model/records.ts';
+import { event } from '../model/outcome.ts';
+import { mapValues, newGroup, withDurable, withVolatile } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
+import { corrected } from '../placement/failure.ts';
 import { keepPrerequisites } from '../placement/prerequisites.ts';
 
 interface Likeness {
@@ -181,39 +184,26 @@ function withNames(state: ClusterState, renamed: ReadonlyMap<string, string>): C
   const lists = <T extends { readonly group: string }>(list: readonly T[]) =>
     list.map((item) => ({ ...item, group: nameOf(item.group) }));
   const { durable, volatile } = state;
-  const nodes = Object.fromEntries(
-    Object.entries(durable.nodes).map(([name, node]) => [
-      name,
-      {
-        ...node,
-        refusals: lists(node.refusals),
-        ...(node.lacks === undefined ? {} : { lacks: lists(node.lacks) }),
-        ...(node.unmet === undefined ? {} : { unmet: node.unmet.map(nameOf) }),
-        ...(node.copies === undefined ? {} : { copies: lists(node.copies) }),
-      },
-    ]),
+  const nodes = mapValues(durable.nodes, (node) => ({
+    ...node,
+    refusals: lists(node.refusals),
+    ...(node.lacks === undefined ? {} : { lacks: lists(node.lacks) }),
+    ...(node.unmet === undefined ? {} : { unmet: node.unmet.map(nameOf) }),
+    ...(node.copies === undefined ? {} : { copies: lists(node.copies) }),
+  }));
+  const operations = mapValues(durable.operations, (operation) =>
+    operation.group === null ? operation : { ...operation, group: nameOf(operation.group) },
   );
-  const operations = Object.fromEntries(
-    Object.entries(durable.operations).map(([id, operation]) => [
-      id,
-      operation.group === null ? operation : { ...operation, group: nameOf(operation.group) },
-    ]),
-  );
-  const live = Object.fromEntries(
-    Object.entries(volatile.nodes).map(([name, node]) => [
-      name,
-      {
-        ...node,
-        promised: lists(node.promised),
-        leftovers: lists(node.leftovers),
-        ...(node.hindered === undefined ? {} : { hindered: lists(node.hindered) }),
-        ...(node.found === undefined ? {} : { found: keys(node.found) }),
-        ...(node.instances === undefined ? {} : { instances: keys(node.instances) }),
-        ...(node.standings === undefined ? {} : { standings: keys(node.standings) }),
-        ...(node.refusesSince === undefined ? {} : { refusesSince: keys(node.refusesSince) }),
-      },
-    ]),
-  );
+  const live = mapValues(volatile.nodes, (node) => ({
+    ...node,
+    promised: lists(node.promised),
+    leftovers: lists(node.leftovers),
+    ...(node.hindered === undefined ? {} : { hindered: lists(node.hindered) }),
+    ...(node.found === undefined ? {} : { found: keys(node.found) }),
+    ...(node.instances === undefined ? {} : { instances: keys(node.instances) }),
+    ...(node.standings === undefined ? {} : { standings: keys(node.standings) }),
+    ...(node.refusesSince === undefined ? {} : { refusesSince: keys(node.refusesSince) }),
+  }));
   return withVolatile(withDurable(state, { nodes, operations }), {
     nodes: live,
     renewals: keys(volatile.renewals),
@@ -223,4 +213,29 @@ function withNames(state: ClusterState, renamed: ReadonlyMap<string, string>): C
     awaited: keys(volatile.awaited),
     lastRefusals: {},
   });
+}
+
+// Puts a document in force.
+
+export function onApply(state: ClusterState, config: Config, now: number): Outcome {
+  const revision = nextRevision(state);
+  const { state: succeeded, renamed } = succeed(state, config, now);
+  const groups = mapValues(succeeded.durable.groups, (group, name) =>
+    corrected(group, state.durable.config?.groups[name], config.groups[name]),
+  );
+  return {
+    state: withDurable(succeeded, { config, revision, groups }),
+    effects: [
+      ...(renamed.size === 0
+        ? []
+        : [{ kind: 'renamed', groups: renamed, replaced: replacedBy(config, renamed) } as const]),
+      event(now, 'config.applied', { revision, groups: Object.keys(config.groups).length, nodes: config.nodes.length }),
+      ...[...renamed].map(([from, to]) => event(now, 'config.applied/renamed', { group: to, revision, from })),
+    ],
+  };
+}
+
+/** Old names of groups that had to give them up to new groups. */
+function replacedBy(config: Config, renamed: ReadonlyMap<string, string>): string[] {
+  return [...renamed].flatMap(([from, to]) => (config.groups[to] === undefined ? [from] : []));
 }

@@ -6,6 +6,7 @@
  * own score by a view from before the last such write.
  */
 import { promotableOf } from '../../../schemas/document/promotion.ts';
+import { inTurn } from '../../../schemas/in-turn.ts';
 import { PROBES_REPLICATION } from '../../../schemas/wire/abilities.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import {
@@ -19,7 +20,7 @@ import { isHeldBy } from '../leases/lease.ts';
 import { trustedRoles, withRoles } from '../leases/role-lifetime.ts';
 import { mayBeLate, precedesStoredRoles } from '../leases/role-presence.ts';
 import { attributeOf, isMultiPrimary, promoterOf, scoreAttribute } from '../model/databases.ts';
-import type { Effect, Outcome } from '../model/events.ts';
+import type { Outcome } from '../model/events.ts';
 import { groupOfLease } from '../model/group-names.ts';
 import { supports, withLive, withNode } from '../model/records.ts';
 import type { Member, Probed, Roles } from '../model/role-state.ts';
@@ -29,22 +30,17 @@ import { withDropped, withPromotionOnDisk, withStandings } from './standbys.ts';
 
 export function onRoles(before: ClusterState, report: Report, now: number): Outcome {
   if (precedesStoredRoles(before, report)) return { state: before, effects: [] };
-  let state = withProbes(before, report, now);
-  const effects: Effect[] = [];
-  for (const instance of report.roles ?? []) {
+  const { state, effects } = inTurn(withProbes(before, report, now), report.roles ?? [], (state, instance) => {
     const group = groupOfLease(state.durable, instance.group);
-    if (group === undefined) continue;
+    if (group === undefined) return { state, effects: [] };
     const reported = withPromotionOnDisk(state, group, withReport(state, group, report, instance));
     const roles = withDropped(state, group, withStandings(state, group, reported, now), now);
-    const stored = withRoles(state, group, roles, report.node);
-    state = stored.state;
-    effects.push(...stored.effects);
-  }
+    return withRoles(state, group, roles, report.node);
+  });
   const { node, incarnation, sentMs } = report;
   const record = state.durable.nodes[node];
-  if (state.durable !== before.durable && record !== undefined && sentMs !== undefined)
-    state = withNode(state, { ...record, rolesAt: { incarnation, sentMs } });
-  return { state, effects };
+  if (state.durable === before.durable || record === undefined || sentMs === undefined) return { state, effects };
+  return { state: withNode(state, { ...record, rolesAt: { incarnation, sentMs } }), effects };
 }
 
 function withProbes(state: ClusterState, { node, roles }: Report, now: number): ClusterState {

@@ -5,6 +5,7 @@
 
 import type { StaleDataEvidence } from '../../../messages/events/cluster.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
+import { inTurn } from '../../../schemas/in-turn.ts';
 import { INSTANCE_REPORT_TIMEOUT_MS, takeoverWaitMs } from '../../../schemas/limits.ts';
 import { RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
 import type { HeldLease, Report } from '../../../schemas/wire/report.ts';
@@ -100,11 +101,8 @@ export function isLater(state: ClusterState, { group, epoch }: Pick<HeldLease, '
 
 /** C7: the same for an accepted report, which also counts as the node's answer after a restore. */
 export function learnEpochs(before: ClusterState, report: Report, now: number): Outcome {
-  const members = learnMembers(before, report, now);
-  const learned = learnOfOlder(members.state, report, now);
-  const config = learnRevision(learned.state, report, now);
-  const effects = [...members.effects, ...learned.effects, ...config.effects];
-  let { state } = config;
+  const steps = [learnMembers, learnOfOlder, learnRevision];
+  let { state, effects } = inTurn(before, steps, (current, learn) => learn(current, report, now));
   const { restored } = state.durable;
   if (restored === null) return { state, effects };
   // mutant: history/longest-lease

@@ -4,7 +4,7 @@
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
-import { iso, withDurable, withGroup, withNode } from '../model/records.ts';
+import { iso, withGroup, withNode } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Halt, Pause } from '../model/state.ts';
 import { currentOwner } from './lease.ts';
 import { liveNode } from './liveness.ts';
@@ -107,36 +107,6 @@ export function pauseTimes({ durable }: ClusterState): number[] {
     ...Object.values(durable.nodes).map((node) => node.maintenance),
   ];
   return pauses.flatMap((pause) => (pause === null ? [] : [pause.until]));
-}
-
-/**
- * After a step back of the clock: moves the times of pauses and failures back as well, so that they do not last longer than they were meant to.
- * @param backMs by how much, for something that began at this time.
- */
-export function shiftTimes(before: ClusterState, backMs: (since: number) => number): ClusterState {
-  const moved = (pause: Pause | null): Pause | null => {
-    const ms = pause === null ? 0 : backMs(pause.since);
-    return pause === null || ms === 0 ? pause : { ...pause, since: pause.since - ms, until: pause.until - ms };
-  };
-  let state = before;
-  for (const group of Object.values(before.durable.groups)) {
-    const pause = moved(group.pause);
-    const late = Object.entries(group.failures).filter(([, failure]) => backMs(failure.at) > 0);
-    if (pause === group.pause && late.length === 0) continue;
-    const failures = { ...group.failures };
-    for (const [node, failure] of late) {
-      const ms = backMs(failure.at);
-      failures[node] = { ...failure, at: failure.at - ms, until: failure.until - ms };
-    }
-    state = withGroup(state, { ...group, pause, failures });
-  }
-  const nodes = Object.entries(before.durable.nodes).map(
-    ([name, node]) => [name, { node, maintenance: moved(node.maintenance) }] as const,
-  );
-  const changed = nodes.filter(([, { node, maintenance }]) => maintenance !== node.maintenance);
-  if (changed.length === 0) return state;
-  const records = Object.fromEntries(changed.map(([name, { node, maintenance }]) => [name, { ...node, maintenance }]));
-  return withDurable(state, { nodes: { ...state.durable.nodes, ...records } });
 }
 
 /** What an operator has to end first, such as a pause; undefined: nothing. */

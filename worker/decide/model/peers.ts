@@ -1,5 +1,4 @@
 /** Where the peers of each node listen, and their keys. A removed node is on no list. */
-import { fingerprint } from '../../../schemas/wire/fingerprint.ts';
 import type { Peer } from '../../../schemas/wire/peer.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { ClusterState, Durable } from './state.ts';
@@ -24,4 +23,14 @@ export function peersOf({ durable: { nodes } }: ClusterState, node: string): Pee
   const peers = { version: fingerprint(JSON.stringify(list)), list };
   of.set(node, peers);
   return peers;
+}
+
+// @returns a short hash of a text, to tell versions apart. Not cryptographic.
+
+function fingerprint(text: string): string {
+  // FNV-1a, 64 bits
+  let hash = 0xcbf29ce484222325n;
+  for (let index = 0; index < text.length; index++)
+    hash = BigInt.asUintN(64, (hash ^ BigInt(text.charCodeAt(index))) * 0x100000001b3n);
+  return hash.toString(16).padStart(16, '0');
 }

@@ -1,19 +1,20 @@
 /** Actions of operators: all of them are dispatched here, and the simple ones on groups done. An action is refused or done as a whole. */
 import { isServed } from '../../../messages/takeover.ts';
+import { inTurn } from '../../../schemas/in-turn.ts';
 import { obstacleToRestored } from '../documents/role-changes.ts';
 import { yetToReport } from '../leases/history.ts';
-import { inTheWay } from '../leases/maintenance.ts';
+import { handsOff, inForce, inTheWay, requiredFirst } from '../leases/maintenance.ts';
+import { groupsOfDatabase } from '../model/databases.ts';
 import type { CoordinatorEvent, Outcome } from '../model/events.ts';
 import { event, refuse, unknownGroup, withJoinedNode, withKnownGroup } from '../model/outcome.ts';
-import { withDurable, withGroup, withOperation, withVolatile } from '../model/records.ts';
-import type { ClusterState, GroupRecord } from '../model/state.ts';
+import { iso, withDurable, withGroup, withNode, withOperation, withVolatile } from '../model/records.ts';
+import type { ClusterState, GroupRecord, NodeRecord, Pause } from '../model/state.ts';
 import { onAdopt } from './adoption.ts';
 import { onCancel } from './cancel.ts';
 import { onDrill } from './drill.ts';
 import { onGroupDrill } from './group-drill.ts';
 import { onMove } from './move.ts';
 import { formerMember, onConfirmDead, onEnrol, onReady, onRekey, onRemove, onStandby } from './node-actions.ts';
-import { onMaintenance, onPause, onResume } from './pause-actions.ts';
 import { onRecall } from './recall.ts';
 import { onRestart } from './restart.ts';
 import { onSchedule } from './schedule.ts';
@@ -135,5 +136,66 @@ function onConfirmHistory(state: ClusterState, now: number): Outcome {
     // the wait for leases that this data does not know goes on (endRestore)
     state: withDurable(state, { restored: { ...restored, confirmed: true } }),
     effects: [event(now, 'coordinator.history-confirmed/operator', { unreported: yetToReport(state) })],
+  };
+}
+
+// The actions pause, resume and maintenance.
+
+type Event<T extends CoordinatorEvent['type']> = Extract<CoordinatorEvent, { type: T }>;
+
+/** A pause that is in force gets a new end and a new reason. */
+function renewed(before: Pause | null, { forMs, reason }: { forMs: number; reason: string }, now: number): Pause {
+  return { since: inForce(before, now)?.since ?? now, until: now + forMs, reason };
+}
+
+/** One group with the rest of its database, or all. Also groups that were removed from the configuration and still run. */
+function meant(state: ClusterState, name: string | null): readonly GroupRecord[] {
+  const { groups } = state.durable;
+  if (name === null) return Object.values(groups);
+  // mutant: promotion/pause
+  return groups[name] === undefined ? [] : groupsOfDatabase(state, name).flatMap((one) => groups[one] ?? []);
+}
+
+function onPause(before: ClusterState, action: Event<'pause'>, now: number): Outcome {
+  const groups = meant(before, action.group);
+  if (groups.length === 0)
+    return action.group === null
+      ? refuse(before, 'not-possible', 'there is no group to pause: none is configured')
+      : unknownGroup(before, action.group);
+  return inTurn(before, groups, (state, group) => {
+    const pause = renewed(group.pause, action, now);
+    const paused = event(now, 'group.paused', { group: group.name, until: iso(pause.until), reason: pause.reason });
+    return { state: withGroup(state, { ...group, pause }), effects: [paused] };
+  });
+}
+
+/** Does nothing for groups that are not paused. Refused for one that is kept as it is for another reason. */
+function onResume(before: ClusterState, action: Event<'resume'>, now: number): Outcome {
+  const groups = meant(before, action.group);
+  if (groups.length === 0 && action.group !== null) return unknownGroup(before, action.group);
+  const paused = groups.filter(({ pause }) => pause !== null);
+  const { state, effects } = inTurn(before, paused, (current, group) => ({
+    state: withGroup(current, { ...group, pause: null }),
+    effects: [event(now, 'group.resumed', { group: group.name })],
+  }));
+  const [only] = groups;
+  if (state !== before || action.group === null || only === undefined) return { state, effects };
+  const other = handsOff(before, only, now);
+  const first = other === undefined ? undefined : requiredFirst(only.name, other);
+  return first === undefined ? { state, effects } : refuse(before, 'not-possible', `it is not paused, but ${first}`);
+}
+
+function onMaintenance(
+  before: ClusterState,
+  record: NodeRecord,
+  action: Event<'node-maintenance'>,
+  now: number,
+): Outcome {
+  const maintenance = renewed(record.maintenance, action, now);
+  return {
+    state: withNode(before, { ...record, maintenance }),
+    effects: [
+      event(now, 'node.maintenance', { node: action.node, until: iso(maintenance.until), reason: maintenance.reason }),
+    ],
   };
 }

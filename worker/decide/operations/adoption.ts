@@ -12,13 +12,14 @@ import { type Adoption, eraOf, isLaterSpare, nextEra, readVersion, type Spare } 
 import { namesAfter, withGroupsCarriedOver } from '../documents/successors.ts';
 import { gathers, missingSinceRestore, yetToReport } from '../leases/history.ts';
 import { timingOf } from '../leases/lease.ts';
-import type { CoordinatorEvent, Outcome } from '../model/events.ts';
+import type { CoordinatorEvent, Effect, Outcome } from '../model/events.ts';
 import { freeLeaseName, groupOfLease } from '../model/group-names.ts';
 import { event, refuse } from '../model/outcome.ts';
 import { memberSince, newGroup, newNode, withDurable } from '../model/records.ts';
 import type { ClusterState, Durable, NodeRecord } from '../model/state.ts';
 import { withBarred } from './node-actions.ts';
-import { forgotten } from './timed.ts';
+import { upcoming } from './schedule.ts';
+import { onTrial } from './trial.ts';
 
 export function onAdopt(
   before: ClusterState,
@@ -152,4 +153,23 @@ export function answerGathering(state: ClusterState, { abilities }: Report): Out
   const detail = `a new coordinator has taken over, and waits for ${waits}`;
   const problem = abilities?.includes(KEEPS_SPARE) === true ? ({ code: 'gathering', detail } as const) : undefined;
   return { state, effects: [], verdicts: { problem, leases: [], grants: [], refused: [] } };
+}
+
+// What a coordinator is to do by the clock. Data that replaces its own may lack some of that, and then people have to
+// hear of it.
+
+type Timed = NonNullable<Spare['timed']>;
+
+export function timedOf(durable: Durable): Timed {
+  const timed = upcoming(durable).map(({ operation, what, at }) => ({ operation, what: `the ${what} at ${at}` }));
+  const tried = onTrial(durable);
+  if (tried === undefined) return timed;
+  return [...timed, { operation: tried.id, what: `the rollback of the unconfirmed revision ${tried.trial.revision}` }];
+}
+
+/** An event for each of these that the data lacks. Those that it has end by themselves, as after any restore. */
+export function forgotten(timed: Timed, { operations }: Durable, now: number): Effect[] {
+  return timed
+    .filter(({ operation }) => !Object.hasOwn(operations, operation))
+    .map(({ operation, what }) => event(now, 'operation.finished/lost', { id: operation, title: what }));
 }

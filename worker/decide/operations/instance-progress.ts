@@ -10,7 +10,7 @@ import { handsOff } from '../leases/maintenance.ts';
 import { isDatabase } from '../model/databases.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { everywhereState } from '../status/instances.ts';
-import { restartProgress } from './instance-restart.ts';
+import { restartProgress } from './restart.ts';
 
 type Progress = Pick<Operation, 'state' | 'progress'>;
 

@@ -4,18 +4,22 @@
  */
 
 import { restartScopeText } from '../../../messages/events/groups.ts';
+import type { Operation } from '../../../schemas/api/api.ts';
 import { namesOffered } from '../../../schemas/spelling.ts';
 import { RESTARTS } from '../../../schemas/wire/abilities.ts';
 import type { Restart } from '../../../schemas/wire/reply.ts';
 import type { GroupReport } from '../../../schemas/wire/report.ts';
-import { runsEverywhere } from '../instances/instances.ts';
+import { canRunEverywhere, instanceOn, instanceSentence, runsEverywhere } from '../instances/instances.ts';
 import { currentOwner, isRestarting } from '../leases/lease.ts';
 import type { CoordinatorEvent, Outcome } from '../model/events.ts';
 import { event, refuse } from '../model/outcome.ts';
 import { supports, withGroup, withOperation } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
+import { successorProblem } from '../reconcile/handover.ts';
+import { hasRestarted } from '../reconcile/instance-orders.ts';
 import { releaseOrder } from '../reconcile/release.ts';
-import { restartEverywhere, yetToRestart } from './instance-restart.ts';
+import { countedNodes } from '../reconcile/turns.ts';
+import { holdUp } from '../status/instances.ts';
 
 type Action = Extract<CoordinatorEvent, { type: 'group-restart' }>;
 
@@ -79,4 +83,59 @@ export function withRestartReported(group: GroupRecord, told: GroupReport): Grou
   const { restarting, ...known } = group;
   if (restarting?.epoch !== told.epoch || (told.restarts ?? 0) < (group.restart?.count ?? 0)) return group;
   return known;
+}
+
+// An ordered restart of a group that runs everywhere: one node after the other, as any change.
+
+function restartEverywhere(
+  state: ClusterState,
+  group: GroupRecord,
+  restart: Restart,
+  id: string,
+  now: number,
+): Outcome {
+  const { name } = group;
+  const { resource } = restart;
+  const only = resource === undefined ? {} : { resource };
+  const what = restartScopeText(resource);
+  const progress = `each node restarts ${what}, one after the other`;
+  const begun = { id, kind: 'start', group: name, node: null, progress, restart: only } as const;
+  return {
+    state: withOperation(withGroup(state, { ...group, restart }), begun, now),
+    effects: [event(now, 'group.start-requested/restart', { group: name, only: resource })],
+  };
+}
+
+/** Nodes that have yet to restart it. */
+function yetToRestart(state: ClusterState, group: GroupRecord, now: number): string[] {
+  return countedNodes(state, group, now).filter(
+    (node) =>
+      canRunEverywhere(state, node) &&
+      !hasRestarted(state, node, group.restart?.count ?? 0, instanceOn(state, group.name, node, now)?.restarts),
+  );
+}
+
+/** @returns undefined: every node that is there has restarted it. */
+export function restartProgress(
+  state: ClusterState,
+  group: GroupRecord,
+  now: number,
+): Pick<Operation, 'state' | 'progress'> | undefined {
+  const left = yetToRestart(state, group, now);
+  const node = group.everywhere?.turn?.node;
+  const told = node === undefined ? undefined : instanceOn(state, group.name, node, now);
+  if (node !== undefined && told !== undefined && (told.state === 'failed' || told.state === 'held'))
+    return {
+      state: 'failed',
+      progress: holdUp(state, group, now) ?? `${instanceSentence(node, told)}; no other node waits`,
+    };
+  const blocked = node === undefined ? undefined : successorProblem(state, group, node, now);
+  if (blocked !== undefined)
+    return {
+      state: 'failed',
+      progress: `${blocked}; the instance on ${node} goes on, and is restarted when a standby can take over`,
+    };
+  if (left.length === 0 && node === undefined) return undefined;
+  const next = node === undefined ? `yet to restart it: ${left.join(', ')}` : `${node} is restarting it`;
+  return { state: 'running', progress: holdUp(state, group, now) ?? next };
 }

@@ -6,11 +6,12 @@
 import { isUpcoming, title } from '../../../messages/operations.ts';
 import type { Operation, Upcoming } from '../../../schemas/api/api.ts';
 import { lasting } from '../../../schemas/duration.ts';
+import { inTurn } from '../../../schemas/in-turn.ts';
 import { MAX_SCHEDULED, SCHEDULE_GRACE_MS, SCHEDULE_MAX_MS } from '../../../schemas/limits.ts';
 import { isVouchedFor } from '../leases/history.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { inTheWay, maintenance } from '../leases/maintenance.ts';
-import type { CoordinatorEvent, Effect, Outcome, Schedulable } from '../model/events.ts';
+import type { CoordinatorEvent, Outcome, Schedulable } from '../model/events.ts';
 import { refuse, withJoinedNode, withKnownGroup } from '../model/outcome.ts';
 import { iso, withChanged, withOperation } from '../model/records.ts';
 import type { ClusterState, Durable, NodeRecord } from '../model/state.ts';
@@ -108,27 +109,16 @@ function obstacleToDrain(state: ClusterState, { name }: NodeRecord, now: number)
 
 /** Begins the operations whose time has come. One that is refused is tried again with every event, until its grace is over. */
 export function beginScheduled(state: ClusterState, now: number): Outcome {
-  return forEach(state, (current, operation) => follow(current, operation, now));
+  return inTurn(state, waiting(state.durable), (current, operation) => follow(current, operation, now));
 }
 
 /** Restored data may lack that an operation was cancelled, or was done. */
 export function dropScheduled(state: ClusterState, now: number): Outcome {
   if (state.durable.restored === null) return { state, effects: [] };
-  return forEach(state, (current, operation) => {
+  return inTurn(state, waiting(state.durable), (current, operation) => {
     const progress = `the coordinator’s data was restored, so nobody knows whether the ${title(operation)} at ${operation.scheduled.at} is still wanted; schedule it again if it is`;
     return finish(current, { ...operation, state: 'failed', progress }, now);
   });
-}
-
-function forEach(before: ClusterState, step: (state: ClusterState, operation: Waiting) => Outcome): Outcome {
-  let state = before;
-  const effects: Effect[] = [];
-  for (const operation of waiting(before.durable)) {
-    const outcome = step(state, operation);
-    state = outcome.state;
-    effects.push(...outcome.effects);
-  }
-  return { state, effects };
 }
 
 function follow(state: ClusterState, operation: Waiting, now: number): Outcome {

@@ -207,11 +207,3 @@ export function standingsAfter(before: NodeLive | undefined, report: Report, now
   );
   return known !== undefined && haveSameEntries(told, known) ? known : told;
 }
-
-/** After a step of the coordinator's clock: what was so for some time has been so for as long, by the new time. */
-export function standingsMoved(standings: NodeLive['standings'], byMs: number, now: number): NodeLive['standings'] {
-  if (standings === undefined) return undefined;
-  return Object.fromEntries(
-    Object.entries(standings).map(([group, one]) => [group, { ...one, at: Math.min(now, one.at + byMs) }]),
-  );
-}

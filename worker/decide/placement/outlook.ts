@@ -17,10 +17,9 @@ import { memoized } from '../model/memo.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { alreadyRunning } from './already-running.ts';
 import { apartOn, canGiveWay, claimantOf, missingFor } from './displacement.ts';
-import { isOnItsWay } from './instance-rules.ts';
 import { precedenceOf } from './precedence.ts';
 import { areBesideEachOther, goingTo, holderOf, leadersOf, type Outlook, relationsOf, steadyNode } from './related.ts';
-import { objectionsOfNode } from './rules.ts';
+import { isOnItsWay, objectionsOfNode } from './rules.ts';
 import { rankBy, runsWhereItMayNot } from './scores.ts';
 
 const outlookBy = memoized((state, _name, now) => foresee(state, now));

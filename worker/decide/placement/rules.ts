@@ -7,9 +7,10 @@ import { refuses } from '../../../messages/refusals.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { GroupConfig } from '../../../schemas/document/config.ts';
 import { MAX_NODES } from '../../../schemas/limits.ts';
-import type { ResourceDeclaration } from '../../../schemas/resources/index.ts';
-import { knowsType, RESETS_ALWAYS, ROUTES } from '../../../schemas/wire/abilities.ts';
+import { missingCapabilities } from '../../../schemas/resources/index.ts';
+import { RESETS_ALWAYS } from '../../../schemas/wire/abilities.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
+import { canRunEverywhere, instanceOn } from '../instances/instances.ts';
 import { inFavourByScore, objectionsByScore } from '../instances/scores.ts';
 import { objectionByAbstention } from '../leases/abstentions.ts';
 import { inFavourByCopy, objectionsByCopy } from '../leases/copies.ts';
@@ -24,10 +25,9 @@ import type { ClusterState, GroupRecord, NodeRecord } from '../model/state.ts';
 import { alreadyRunning } from './already-running.ts';
 import { inFavourByWay, inTheWayOn, objectionsByApart } from './displacement.ts';
 import { failureInForce } from './failure.ts';
-import { inFavourByNear, mostByNear } from './near.ts';
 import { objectionsByNeeds, wayGiven } from './needs.ts';
-import { precedenceOf } from './precedence.ts';
-import { leadersOf, type Outlook, relationsOf } from './related.ts';
+import { choosesBefore, precedenceOf } from './precedence.ts';
+import { goingTo, leadersOf, type Outlook, relationsOf, steadyNode } from './related.ts';
 import { objectionByStray } from './strays.ts';
 
 /** Weights of what speaks for a node. Each is more than all below it together: the owner's grows by that of `near`, and a target has twice the owner's. */
@@ -127,13 +127,10 @@ function objectionByAgent(
   { abilities = [], agentVersion }: NodeRecord,
 ): Reason | undefined {
   if (agentVersion === null) return undefined;
-  const isRouted = (one: ResourceDeclaration) => one.type === 'vip' && (one.routes ?? one.rules) !== undefined;
-  const isNew = (one: ResourceDeclaration) => isRouted(one) && !abilities.includes(ROUTES);
-  const one = config?.resources.find((each) => isNew(each) || !knowsType(abilities, each));
-  if (one === undefined) return undefined;
-  const unknown = one.type === 'script' ? 'neither `onStart` nor `onStop` of a group' : 'no promotable agents';
-  const what = isRouted(one) ? 'no routes and rules of an address' : unknown;
-  return refuses('agent-too-old', one.id, `its agent knows ${what}; upgrade it`);
+  for (const resource of config?.resources ?? [])
+    for (const { refusal } of missingCapabilities(abilities, resource))
+      if (refusal !== undefined) return refuses('agent-too-old', resource.id, `its agent knows ${refusal}; upgrade it`);
+  return undefined;
 }
 
 /** Can `objectionsByGroups` object at all? Most groups have no such rules, and every node is judged for every group. */
@@ -232,4 +229,71 @@ export function adviceFor(reason: Reason, to: string | null): string | undefined
     default:
       return undefined;
   }
+}
+
+// Rules for everywhere groups.
+
+/** What is against a node that needs no lease: the rest of the rules is about grants. */
+const AGAINST: ReadonlySet<Reason['rule']> = new Set([
+  'not-joined',
+  'removed',
+  'declared-dead',
+  'agent-ended',
+  'not-started',
+  'unheard',
+  'lost',
+  'standby',
+  'leaving',
+  'refuses',
+]);
+/** An operator has taken the node out of service: it is not missing. */
+export const ASIDE: ReadonlySet<Reason['rule']> = new Set(['standby', 'leaving']);
+
+export function against(state: ClusterState, group: GroupRecord, node: string, now: number): Reason[] {
+  const found = objectionsOfNode(state, group, node, now).filter(({ rule }) => AGAINST.has(rule));
+  const isHere = found.length === 0 || found.every(({ rule }) => ASIDE.has(rule));
+  if (isHere && !canRunEverywhere(state, node) && currentOwner(state, group, now) !== node)
+    found.push(refuses('agent-too-old', 'everywhere', 'its agent is too old to run it without a lease; upgrade it'));
+  return found;
+}
+
+/** Is it being started, stopped, or about to be? */
+export function isOnItsWay(state: ClusterState, group: string, node: string, now: number): boolean {
+  const record = state.durable.groups[group];
+  if (record === undefined || against(state, record, node, now).length > 0) return false;
+  const told = instanceOn(state, group, node, now);
+  return told === undefined || !['failed', 'held'].includes(told.state);
+}
+
+// `near`: what speaks for a node because of the groups that run there, or are about to. It never speaks against one.
+
+/** For the last entry: more than `prefer`, a copy and `on` together. Each entry before it adds the same again. */
+const NEAR = 1_000;
+
+const entriesOf = ({ durable }: ClusterState, name: string) => durable.config?.groups[name]?.near ?? [];
+
+/** The weight of all entries of the group together. */
+function mostByNear(state: ClusterState, name: string): number {
+  const { length } = entriesOf(state, name);
+  return (NEAR * length * (length + 1)) / 2;
+}
+
+function inFavourByNear(state: ClusterState, name: string, node: string, now: number, outlook: Outlook): Reason[] {
+  return entriesOf(state, name).flatMap(({ group, not = false }, index, { length }): Reason[] => {
+    const nodes = nodesSeen(state, name, group, now, outlook);
+    if (nodes.length === 0 || nodes.includes(node) === not) return [];
+    const entry = `${not ? 'away from' : 'near'} ${group}`;
+    return [{ rule: 'prefer', entry, near: group, weight: NEAR * (length - index) }];
+  });
+}
+
+function nodesSeen(state: ClusterState, name: string, other: string, now: number, outlook: Outlook): readonly string[] {
+  if (choosesBefore(state, other, name)) return goingTo(outlook, other);
+  const node = steadyNode(state, other, now);
+  return node === undefined ? [] : [node];
+}
+
+/** Of an entry that closes a circle. It may keep its group from failing back, but never moves it: the groups would chase each other. */
+export function onlyHolds(state: ClusterState, name: string, reason: Reason): boolean {
+  return reason.rule === 'prefer' && reason.near !== undefined && !choosesBefore(state, reason.near, name);
 }

@@ -11,8 +11,8 @@ import { event } from '../model/outcome.ts';
 import { withGroup, withLease, withRenewal } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
 import { alreadyRunning } from '../placement/already-running.ts';
+import type { Wait } from './grant-conditions.ts';
 import { claimRefusal, isRepeated, successors } from './grant-conditions.ts';
-import type { Wait } from './waits.ts';
 
 type ClaimAnswer = Outcome & {
   readonly grant?: Grant;

@@ -1,15 +1,23 @@
 /** What follows when the coordinator's wall clock steps, or its process stands still: waits that counted by it begin anew (C4). */
 
+import { trialText } from '../../../messages/operations.ts';
+import type { Operation } from '../../../schemas/api/api.ts';
 import { restoredUntil, unasked } from '../leases/history.ts';
 import { timingOf } from '../leases/lease.ts';
-import { shiftTimes } from '../leases/maintenance.ts';
 import { doubtMs } from '../leases/short.ts';
-import { shiftOperations } from '../model/clock-shift.ts';
 import type { Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
-import { withDurable, withLease, withVolatile } from '../model/records.ts';
-import type { ClusterState, NodeLive } from '../model/state.ts';
-import { standingsMoved } from '../placement/needs.ts';
+import {
+  iso,
+  mapValues,
+  withChanged,
+  withDurable,
+  withGroup,
+  withLease,
+  withNode,
+  withVolatile,
+} from '../model/records.ts';
+import type { ClusterState, NodeLive, Pause } from '../model/state.ts';
 
 /** Steps smaller than this are ordinary slewing and rounding. */
 const CLOCK_STEP_MS = 10;
@@ -41,14 +49,12 @@ function restoredNoLater(state: ClusterState, now: number): ClusterState {
   return (state.durable.restored?.since ?? now) > now ? restoredAnew(state, now) : state;
 }
 
-/** The replication probes of different nodes are compared by when they were reported. */
-function probesMoved({ replication }: NodeLive, byMs: number, now: number): Pick<NodeLive, 'replication'> {
-  if (replication === undefined) return {};
-  const moved = Object.entries(replication).map(([group, probed]) => [
-    group,
-    probed && { ...probed, at: Math.min(now, probed.at + byMs) },
-  ]);
-  return { replication: Object.fromEntries(moved) };
+/** Shifts the times of needs and replication probes by the clock step, to preserve their ages. */
+function shiftProbes(live: NodeLive, byMs: number, now: number): NodeLive {
+  const shift = <T extends { readonly at: number }>(one: T): T => ({ ...one, at: Math.min(now, one.at + byMs) });
+  const standings = live.standings && mapValues(live.standings, shift);
+  const replication = live.replication && mapValues(live.replication, (probed) => probed && shift(probed));
+  return { ...live, standings, replication };
 }
 
 /** Called before every event. After a step back nobody knows how long ago a renewal was, so every wait begins anew. */
@@ -59,20 +65,12 @@ export function onClock(before: ClusterState, now: number): Outcome {
   // mutant: clock-back, clock-back/again
   const counted = restoredNoLater(suspectAll(before, now, { again: true }), now);
   const backMs = lastEventAt - now;
-  const suspected = shiftOperations(
-    shiftTimes(counted, () => backMs),
-    () => backMs,
-  );
-  const nodes = Object.fromEntries(
-    Object.entries(suspected.volatile.nodes).map(([name, live]) => {
-      const readyAt = Math.max(now, live.readyAt - backMs);
-      const standings = standingsMoved(live.standings, -backMs, now);
-      return [
-        name,
-        { ...live, lastSeenAt: Math.min(live.lastSeenAt, now), readyAt, standings, ...probesMoved(live, -backMs, now) },
-      ];
-    }),
-  );
+  const suspected = shiftTimes(counted, () => backMs);
+  const nodes = mapValues(suspected.volatile.nodes, (live) => ({
+    ...shiftProbes(live, -backMs, now),
+    lastSeenAt: Math.min(live.lastSeenAt, now),
+    readyAt: Math.max(now, live.readyAt - backMs),
+  }));
   return {
     state: withVolatile(suspected, {
       lastEventAt: now,
@@ -102,24 +100,14 @@ export function onLate(before: ClusterState, byMs: number, now: number): Outcome
     startedAt: heardAtLast - volatile.startedAt <= timing.leaseMs ? now : volatile.startedAt,
     // mutant: clock-late/doubt
     doubtUntil: heardAtLast < volatile.doubtUntil ? now + doubtMs(before) : volatile.doubtUntil,
-    nodes: Object.fromEntries(
-      Object.entries(volatile.nodes).map(([name, live]) => [
-        name,
-        live.ended === null && durable.nodes[name]?.lost === false
-          ? {
-              ...live,
-              lastSeenAt: now,
-              standings: standingsMoved(live.standings, byMs, now),
-              ...probesMoved(live, byMs, now),
-            }
-          : live,
-      ]),
+    nodes: mapValues(volatile.nodes, (live, name) =>
+      live.ended === null && durable.nodes[name]?.lost === false
+        ? { ...shiftProbes(live, byMs, now), lastSeenAt: now }
+        : live,
     ),
-    renewals: Object.fromEntries(
-      Object.entries(volatile.renewals).map(([name, renewal]) => [
-        name,
-        running(name) ? { ...renewal, at: now, madeAt: renewal.madeAt ?? renewal.at } : renewal, // mutant: clock-late
-      ]),
+    // mutant: clock-late
+    renewals: mapValues(volatile.renewals, (renewal, name) =>
+      running(name) ? { ...renewal, at: now, madeAt: renewal.madeAt ?? renewal.at } : renewal,
     ),
   });
   for (const group of Object.values(durable.groups)) {
@@ -129,4 +117,47 @@ export function onLate(before: ClusterState, byMs: number, now: number): Outcome
   }
   if (heardAtLast < restoredUntil(before)) state = restoredAnew(state, now); // mutant: clock-late/restored
   return { state, effects: [event(now, 'coordinator.clock-stepped/forward', { byMs })] };
+}
+
+/**
+ * After a step back of the clock, preserves the durations of pauses, failures, trials and drills. Scheduled times stay.
+ * @param backMs by how much, for something that began at this time.
+ */
+export function shiftTimes(before: ClusterState, backMs: (since: number) => number): ClusterState {
+  const moved = (pause: Pause | null): Pause | null => {
+    const ms = pause === null ? 0 : backMs(pause.since);
+    return pause === null || ms === 0 ? pause : { ...pause, since: pause.since - ms, until: pause.until - ms };
+  };
+  let state = before;
+  for (const group of Object.values(before.durable.groups)) {
+    const pause = moved(group.pause);
+    const late = Object.entries(group.failures).filter(([, failure]) => backMs(failure.at) > 0);
+    if (pause === group.pause && late.length === 0) continue;
+    const failures = { ...group.failures };
+    for (const [node, failure] of late) {
+      const ms = backMs(failure.at);
+      failures[node] = { ...failure, at: failure.at - ms, until: failure.until - ms };
+    }
+    state = withGroup(state, { ...group, pause, failures });
+  }
+  for (const node of Object.values(before.durable.nodes)) {
+    const maintenance = moved(node.maintenance);
+    if (maintenance !== node.maintenance) state = withNode(state, { ...node, maintenance });
+  }
+  for (const operation of Object.values(before.durable.operations)) {
+    const next = shifted(operation, backMs);
+    if (next !== operation) state = withChanged(state, next);
+  }
+  return state;
+}
+
+function shifted(operation: Operation, backMs: (since: number) => number): Operation {
+  const { trial, roundTrip, startedAt } = operation;
+  const ms = backMs(Date.parse(roundTrip?.since ?? startedAt));
+  const earlier = (time: string) => iso(Date.parse(time) - ms);
+  if (ms === 0) return operation;
+  if (roundTrip !== undefined) return { ...operation, roundTrip: { ...roundTrip, since: earlier(roundTrip.since) } };
+  if (trial === undefined) return operation;
+  const moved = { ...trial, until: earlier(trial.until) };
+  return { ...operation, trial: moved, startedAt: earlier(startedAt), progress: trialText(moved) };
 }

@@ -9,11 +9,11 @@ import type { Effect, Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
 import { haveSameEntries, withGroup, withOperation, withVolatile } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Volatile } from '../model/state.ts';
-import { onlyHolds } from '../placement/near.ts';
 import { outlookOf } from '../placement/outlook.ts';
 import { preferenceScore, rank } from '../placement/ranking.ts';
 import { goingTo } from '../placement/related.ts';
 import { isUp, notReady } from '../placement/relations.ts';
+import { onlyHolds } from '../placement/rules.ts';
 import { movesLately, steadyMs } from './giving-way.ts';
 import { reasonToLeave } from './release.ts';
 

@@ -4,11 +4,13 @@
  * off, and the primary goes on or is promoted again. A document or a rolling change cannot be called off, so for those the wait restarts.
  */
 import { formatDuration } from '../../../schemas/duration.ts';
+import { inTurn } from '../../../schemas/in-turn.ts';
 import { CATCH_UP_MS } from '../../../schemas/limits.ts';
 import { namesText } from '../../../schemas/phrases.ts';
 import { objectionToPromotion } from '../instances/eligibility.ts';
 import { instanceOn } from '../instances/instances.ts';
-import { versionSeen, withPoll } from '../instances/promotions.ts';
+import { versionSeen, withEnd, withPoll } from '../instances/promotions.ts';
+import { followBootstrap } from '../instances/quorum.ts';
 import {
   awaitsSuccessor,
   drainedLastCopy,
@@ -19,9 +21,11 @@ import {
 import { probedOn } from '../instances/standbys.ts';
 import { causeText, lastCopyText } from '../instances/words.ts';
 import { oldDataBlocker } from '../leases/history.ts';
+import { currentOwner } from '../leases/lease.ts';
 import { withRoles } from '../leases/role-lifetime.ts';
-import { isRunning } from '../leases/role-presence.ts';
-import { type Database, databasesOf, isDatabase, promoterOf } from '../model/databases.ts';
+import { isReporting, isRunning } from '../leases/role-presence.ts';
+import { isOver } from '../leases/things.ts';
+import { type Database, databasesOf, isDatabase, isMultiPrimary, primaryOf, promoterOf } from '../model/databases.ts';
 import type { Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
 import { isEqual, withGroup, withNode } from '../model/records.ts';
@@ -230,4 +234,40 @@ export function handoverProblem(state: ClusterState, promoter: string): string |
     handover?.phase === 'demoting' ? undefined : handover?.problem,
   );
   return problems.find((problem) => problem !== undefined);
+}
+
+// The conclusions that are drawn for each database after every event.
+
+export function followDatabases(before: ClusterState, now: number): Outcome {
+  return inTurn(before, Object.values(before.durable.groups).filter(isDatabase), (current, { name }) => {
+    const steps = isMultiPrimary(current, name) ? [followBootstrap] : [endSilentPromotion, followHandover];
+    return inTurn(current, steps, (state, step) => {
+      const database = state.durable.groups[name];
+      return isDatabase(database) ? step(state, database, now) : { state, effects: [] };
+    });
+  });
+}
+
+/** Ends a promotion whose node does not report its end, once the lease proves it. Until then the primary may live on promises. */
+function endSilentPromotion(state: ClusterState, database: Database, now: number): Outcome {
+  const hasEnded = state.durable.restored === null && isEndProven(state, database, now);
+  return withRoles(state, database, hasEnded ? withEnd(database.roles, true) : database.roles);
+}
+
+function isEndProven(state: ClusterState, database: Database, now: number): boolean {
+  const { roles } = database;
+  const promoter = promoterOf(state, database.name);
+  const primary = primaryOf(roles);
+  if (primary !== undefined)
+    return (
+      promoter?.lease != null &&
+      !isReporting(state, database, primary, now) &&
+      (promoter.lease.owner !== primary || isOver(state, promoter, now))
+    );
+  // a restore, or a node that was the primary, shows that there was a promotion of which there is no record
+  const members = Object.values(roles.members);
+  const isUnrecorded = roles.promotion === undefined && (roles.isDoubted || members.some(({ isHeld }) => isHeld));
+  const owner = promoter && currentOwner(state, promoter, now);
+  const isVacant = owner === undefined || roles.members[owner]?.role === 'promoting';
+  return isUnrecorded && isVacant && !members.some(({ role }) => role === 'promoted');
 }

@@ -15,7 +15,7 @@ import { gathers, isLater, learnOfOlder, otherHistory } from '../leases/history.
 import { freedom, timingOf } from '../leases/lease.ts';
 import { liveNode } from '../leases/liveness.ts';
 import { withRest } from '../leases/paused.ts';
-import type { Effect } from '../model/events.ts';
+import type { Effect, Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
 import { deadIncarnations, isDeclaredDead, isEqual, unlessEqual, withLive, withNode } from '../model/records.ts';
 import type { ClusterState, Lease, NodeLive, NodeRecord } from '../model/state.ts';
@@ -49,9 +49,7 @@ function changedFacts<Kept extends 'memory' | 'record'>(
   return Object.fromEntries(changed.map((fact) => [fact, report?.[fact]])) as Facts<Kept>;
 }
 
-interface Identified {
-  readonly state: ClusterState;
-  readonly effects: readonly Effect[];
+interface Identified extends Outcome {
   readonly problem?: NonNullable<Reply['problem']>;
 }
 
@@ -96,8 +94,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
   const refuse = (
     code: NonNullable<Reply['problem']>['code'],
     detail: string,
-    state = before,
-    effects: Effect[] = [],
+    { state, effects }: Outcome = { state: before, effects: [] },
   ): Identified => ({ state, effects, problem: { code, detail } });
   const version = versionProblem(report.version);
   if (version !== undefined) return refuse('version-unsupported', version);
@@ -117,8 +114,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
     return refuse(
       'history-mismatch',
       `this node belongs to history ${report.history} of the cluster, the coordinator has ${before.durable.history}; join it again`,
-      mismatch.state,
-      [...mismatch.effects],
+      mismatch,
     );
   }
   const live = before.volatile.nodes[report.node];
@@ -137,8 +133,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
     return refuse(
       'identity-conflict',
       `another incarnation of ${report.node} is alive or may still hold a lease; this one may act when that has ended`,
-      learned.state,
-      [...learned.effects],
+      learned,
     );
   }
 

@@ -16,21 +16,24 @@ import { frozenUntil, haltedReason, handsOff, startBlocker } from '../leases/mai
 import { isAbandoned } from '../leases/paused.ts';
 import { type CoveredThing, coveredElsewhere, isIncomplete, withheld } from '../leases/things.ts';
 import { promisingNodes } from '../leases/voters.ts';
+import type { Effect, Outcome } from '../model/events.ts';
 import { memoized } from '../model/memo.ts';
-import { iso, supports } from '../model/records.ts';
+import { event } from '../model/outcome.ts';
+import { iso, supports, withGroup } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
 import { firstOwnerBlocker } from '../placement/first-owner.ts';
 import { fitness, unmetText, wayGiven } from '../placement/needs.ts';
-import { rank } from '../placement/ranking.ts';
+import { chosen, rank } from '../placement/ranking.ts';
 import { notReady } from '../placement/relations.ts';
 import { objectionByStray } from '../placement/strays.ts';
 import { replacement } from '../reconcile/giving-way.ts';
+import { movedResourceWaits, type Wait, waitsOf } from '../reconcile/grant-conditions.ts';
 import { handoverProblem } from '../reconcile/handover.ts';
 import { awaitsStandby, leavingFirst, reasonToLeave } from '../reconcile/release.ts';
-import { movedResourceWaits, type Wait, waitsOf } from '../reconcile/waits.ts';
 import { everywhereState } from './instances.ts';
 import { mayLiveOn } from './outage.ts';
 import { needsPerson, withReplicationState } from './roles.ts';
+import { downWhileLeftAlone, lastServed } from './served.ts';
 
 /** The state of a group, and the reason in words. */
 export function groupState(
@@ -377,4 +380,40 @@ function stillMissing(state: ClusterState, group: GroupRecord, now: number): str
   if (held.length > 0) return held.map((one) => reasonText(heldText(state, one, now))).join('; ');
   const bar = withheld(state, group).size === 0 ? undefined : oldDataBlocker(state, now);
   return bar === undefined ? undefined : reasonText(bar);
+}
+
+export function updateGroupStates(before: ClusterState, now: number): Outcome {
+  let state = before;
+  const effects: Effect[] = [];
+  for (const group of Object.values(before.durable.groups)) {
+    const { state: shown, reason } = groupState(before, group, now);
+    const lastServedAt = lastServed(before, group, shown, now);
+    if (shown === group.shown && lastServedAt === group.lastServedAt) continue;
+    const { lastServedAt: _, lastServedBy = group.lease?.owner, ...known } = group;
+    const unserved = lastServedAt === undefined ? {} : { lastServedAt, lastServedBy };
+    state = withGroup(state, { ...known, ...unserved, shown, since: shown === group.shown ? group.since : now });
+    if (group.shown === 'failed') effects.push(...retried(state, group, now));
+    // a degraded group may cease to be served, or be served again, without a change of its state
+    if (shown === group.shown && shown !== 'degraded') continue;
+    const down = shown === 'degraded' ? downWhileLeftAlone(before, group, now) : [];
+    const about = { group: group.name, epoch: group.lease?.epoch };
+    const node = group.lease?.owner;
+    if (down.length > 0) effects.push(event(now, 'group.degraded/unmanaged', { ...about, node, down }));
+    else if (shown === 'running') effects.push(event(now, 'group.running', { ...about, node }));
+    else if (shown === 'degraded') effects.push(event(now, 'group.degraded', { ...about, node, reason }));
+    else if (shown === 'stopped') effects.push(event(now, 'group.stopped', about));
+    // a hold has an event of its own
+    else if (shown === 'waiting' || (shown === 'failed' && group.halt?.kind !== 'hold'))
+      effects.push(event(now, `group.${shown}`, { ...about, reason }));
+  }
+  return { state, effects };
+}
+
+/** An event for a group that had failed everywhere, when a node may try again. That node may have been granted it in the same step. */
+function retried(state: ClusterState, group: GroupRecord, now: number): Effect[] {
+  const node = currentOwner(state, group, now) ?? chosen(rank(state, group, now, { exceptOwner: true }));
+  const failure = node === undefined ? undefined : group.failures[node];
+  if (node === undefined || failure === undefined || now < failure.until) return [];
+  const { count, at, reason } = failure;
+  return [event(now, 'group.retried', { node, group: group.name, failures: count, failedAt: iso(at), reason })];
 }

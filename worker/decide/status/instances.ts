@@ -21,7 +21,7 @@ import { inForce } from '../leases/maintenance.ts';
 import { iso } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { awaitedOn } from '../placement/instance-order.ts';
-import { ASIDE, against, isOnItsWay } from '../placement/instance-rules.ts';
+import { ASIDE, against, isOnItsWay } from '../placement/rules.ts';
 import { successorProblem } from '../reconcile/handover.ts';
 import { countedNodes } from '../reconcile/turns.ts';
 
