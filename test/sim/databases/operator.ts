@@ -1,7 +1,7 @@
 /** A person who looks after the database, and does for it only what `status` says. */
 
 import { statusOf } from '../../../worker/decide/cluster-status.ts';
-import { isReporting, isRunning } from '../../../worker/decide/leases/role-presence.ts';
+import { instanceNodes, isReporting, isRunning } from '../../../worker/decide/leases/role-presence.ts';
 import { isDatabase, primaryOf } from '../../../worker/decide/model/databases.ts';
 import { DATA } from '../features.ts';
 import type { Database } from './database.ts';
@@ -21,22 +21,22 @@ type InstanceFault =
   | { readonly kind: 'crashed'; readonly group: string; readonly source: string | undefined }
   | { readonly kind: 'not-replicating' };
 
-/** The instance faults that `status` reports, by node. */
+/** The instance faults that `status` reports, by node, read from the records behind its text. */
 function instanceFaults({ cluster: { coordinator } }: Database): Map<string, InstanceFault> {
   const faults = new Map<string, InstanceFault>();
   const { state } = coordinator;
   if (state === undefined) return faults;
   const now = coordinator.wall();
-  for (const [group, { everywhere, reason }] of Object.entries(statusOf(state, now).groups)) {
+  for (const [group, { reason }] of Object.entries(statusOf(state, now).groups)) {
     const record = state.durable.groups[group];
     if (!isDatabase(record) || record.desired === 'stopped' || reason === undefined) continue;
-    const { writer } = record.roles;
+    const { writer, members } = record.roles;
     const hasPrimary = primaryOf(record.roles) !== undefined;
-    for (const [node, { replication }] of Object.entries(everywhere?.nodes ?? {})) {
-      if (replication === undefined || !isReporting(state, record, node, now)) continue;
-      const isStale = record.roles.members[node]?.standing === 'stale' && replication.error === undefined;
+    for (const [node, { probe, standing }] of Object.entries(members)) {
+      if (!instanceNodes(state, record).includes(node) || !isReporting(state, record, node, now)) continue;
+      const isStale = standing === 'stale' && probe?.error === undefined;
       // the command is the simulated driver's own text (pgsql.ts), which `status` has to pass on
-      if (replication.condition === 'crashed' && reason.includes(`rm ${LOCK}`))
+      if (probe?.condition?.kind === 'crashed' && reason.includes(`rm ${LOCK}`))
         faults.set(node, { kind: 'crashed', group, source: writer === node ? undefined : writer });
       else if (isStale && hasPrimary && isRunning(state, record, node, now))
         faults.set(node, { kind: 'not-replicating' });
