@@ -14,11 +14,6 @@ const migrations: readonly Migration[] = [
 const DELETIONS =
   'CREATE TABLE IF NOT EXISTS deletion (seq INTEGER PRIMARY KEY, name TEXT NOT NULL, at INTEGER NOT NULL, who TEXT NOT NULL)';
 
-interface Registered {
-  readonly name: string;
-  readonly createdAt: number;
-}
-
 export class Registry extends DurableObject<unknown> {
   constructor(ctx: DurableObjectState, env: unknown) {
     super(ctx, env);
@@ -59,7 +54,7 @@ export class Registry extends DurableObject<unknown> {
     return this.ctx.storage.sql.exec('SELECT 1 FROM cluster WHERE name = ?', name).toArray().length > 0;
   }
 
-  async list(): Promise<Registered[]> {
+  async list(): Promise<{ name: string; createdAt: number }[]> {
     if (versionOf(this.ctx.storage.sql) === 0) return [];
     const query = 'SELECT name, created_at AS createdAt FROM cluster ORDER BY name';
     return this.ctx.storage.sql.exec<{ name: string; createdAt: number }>(query).toArray();

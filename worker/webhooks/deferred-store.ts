@@ -1,6 +1,6 @@
 /** Stores deferred notices in the webhooks' database: finished failovers, and pending or sent alerts. */
 import type { Notice } from '../../schemas/api/webhook.ts';
-import type { Sql } from '../cluster/sql.ts';
+import { insert, type Sql } from '../cluster/sql.ts';
 import { attentionAfterMs, isOfFullDisk, isOfGroupState } from './attention.ts';
 import { endsAlarm, subjectOf } from './formats/index.ts';
 
@@ -76,13 +76,7 @@ export class DeferredStore {
       : sameDisk;
     for (const { seq } of waiting) this.#sql.exec('DELETE FROM trouble WHERE seq = ?', seq);
     const dueAt = Math.min(now + afterMs, ...waiting.map((row) => row.due_at));
-    this.#sql.exec(
-      'INSERT INTO trouble (seq, subject, notice, due_at) VALUES (?, ?, ?, ?)',
-      notice.seq,
-      subject,
-      JSON.stringify(notice),
-      dueAt,
-    );
+    insert(this.#sql, 'trouble', { seq: notice.seq, subject, notice: JSON.stringify(notice), due_at: dueAt });
     // Bound the table, because some alerts have no resolving event.
     this.#sql.exec(
       'DELETE FROM trouble WHERE seq IN (SELECT seq FROM trouble ORDER BY seq DESC LIMIT -1 OFFSET ?)',

@@ -120,17 +120,11 @@ async function sendDueAlerts(
   }
   if (waiting.length > 0) deferred.postpone(waiting, now, againAt);
   // Alarm receivers get one notice for each group; chat receivers get one for all groups.
-  const alarms = due.map((notice) => ({
-    notice,
-    isFor: (webhook: Filter) => keepsAlarms(webhook) && wantsAlert(notice)(webhook),
-  }));
+  const addressed = (notices: readonly Notice[], asAlarms: boolean): Addressed[] =>
+    notices.map((notice) => ({ notice, isFor: (to) => keepsAlarms(to) === asAlarms && wantsAlert(notice)(to) }));
   const sets = Object.values(Object.groupBy(due, messageKey)) as [Notice, ...Notice[]][];
-  const messages = sets.map(joined).map((notice) => ({
-    notice,
-    isFor: (webhook: Filter) => !keepsAlarms(webhook) && wantsAlert(notice)(webhook),
-  }));
   if (due.length > 0)
-    commit([...messages, ...alarms], () => {
+    commit([...addressed(sets.map(joined), false), ...addressed(due, true)], () => {
       for (const notice of due) deferred.markSent(notice);
     });
 }

@@ -15,24 +15,14 @@ const OF_A_GRANT: readonly string[] = ['group.granted', 'group.running', 'group.
 /** @param origin where people reach the coordinator. */
 export function noticeOf(cluster: string, { event, grant, lease }: RecordedEvent, origin: string): Notice {
   const base = `${origin}/v1/clusters/${cluster}`;
-  const { seq, kind, severity, detail, at, group, node, resource, epoch, code, params } = event;
+  const { seq, kind, group } = event;
   const change = grant !== null && OF_A_GRANT.includes(kind) ? changeOf(grant) : {};
   return {
     schema: 'holdfast/notice/v1',
     cluster,
-    seq,
-    kind,
-    severity,
+    ...event,
     summary: summaryOf(cluster, event, change),
-    detail,
-    at,
-    ...(group === undefined ? {} : { group }),
     ...(lease === undefined ? {} : { lease }),
-    ...(node === undefined ? {} : { node }),
-    ...(resource === undefined ? {} : { resource }),
-    ...(epoch === undefined ? {} : { epoch }),
-    ...(code === undefined ? {} : { code }),
-    ...(params === undefined ? {} : { params }),
     ...change,
     links: {
       events: `${base}/events?after=${seq - 1}`,

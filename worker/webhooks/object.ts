@@ -309,10 +309,9 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
       const isAsked = webhooks.some(({ events }) => events.includes(FAILOVER) || events.includes(ATTENTION));
       this.#store.transaction(() => {
         for (const recorded of events) {
-          const { event } = recorded;
           const notice = noticeOf(source.cluster, recorded, source.origin);
           for (const webhook of webhooks) {
-            if (!wants(webhook.events, event.kind) || !FORMATS[webhook.format].takes(event)) continue;
+            if (!wants(webhook.events, notice.kind) || !FORMATS[webhook.format].takes(notice)) continue;
             this.#store.enqueue(webhook.id, `msg_${randomHex(12)}`, notice, Date.now());
           }
           if (isAsked) this.#enqueue(trackEvent(this.#store.deferred, notice, ended, Date.now()));

@@ -74,7 +74,9 @@ const migrations: readonly Migration[] = [
 /** Newer formats have their own table: after a downgrade, an unknown value in `webhook` would stop all deliveries. */
 const SENDS_AS = 'CREATE TABLE IF NOT EXISTS sends_as (webhook TEXT PRIMARY KEY, format TEXT NOT NULL) WITHOUT ROWID';
 
-const WEBHOOKS = 'SELECT webhook.*, sends_as.format AS sendsAs FROM webhook LEFT JOIN sends_as ON webhook = id';
+const WEBHOOKS = `SELECT id, url, coalesce(sends_as.format, webhook.format) AS format, events, key, secret, disabled,
+  dropped, allow_private AS allowPrivate, previous_secret AS previousSecret, previous_until AS previousUntil,
+  created_at AS createdAt FROM webhook LEFT JOIN sends_as ON webhook = id`;
 
 export interface Source {
   readonly cluster: string;
@@ -111,7 +113,7 @@ export interface Message {
   readonly nextAt: number;
 }
 
-type WebhookRow = Record<string, string | number | null> & { id: string; url: string; events: string };
+type WebhookRow = Omit<Subscription, 'events' | 'allowPrivate'> & { events: string; allowPrivate: number };
 type MessageRow = { id: string; notice: string; attempts: number; nextAt: number };
 
 export class WebhookStore {
@@ -350,7 +352,6 @@ export class WebhookStore {
 
   /** When the next delivery of a webhook that is not `busy` is due, or null. */
   dueAt(busy: ReadonlySet<string>): number | null {
-    if (this.empty) return null;
     const times = this.webhooks()
       .filter(({ id, disabled }) => disabled === null && !busy.has(id))
       .flatMap(({ id }) => this.head(id)?.nextAt ?? []);
@@ -380,18 +381,5 @@ export class WebhookStore {
 }
 
 function toSubscription(row: WebhookRow): Subscription {
-  return {
-    id: row.id,
-    url: row.url,
-    format: (row.sendsAs ?? row.format) as Subscription['format'],
-    events: JSON.parse(row.events) as string[],
-    allowPrivate: row.allow_private === 1,
-    key: row.key as string | null,
-    secret: row.secret as string | null,
-    previousSecret: row.previous_secret as string | null,
-    previousUntil: row.previous_until as number | null,
-    createdAt: Number(row.created_at),
-    disabled: row.disabled as string | null,
-    dropped: Number(row.dropped),
-  };
+  return { ...row, events: JSON.parse(row.events) as string[], allowPrivate: row.allowPrivate === 1 };
 }

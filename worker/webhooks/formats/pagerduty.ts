@@ -27,30 +27,20 @@ export const pagerduty: Format = {
   takes: concernsAlarm,
   body: (notice, { key, url }) => {
     const { page } = notice.links;
+    const payload = { summary: notice.summary.slice(0, MAX_SUMMARY), timestamp: notice.at, custom_details: notice };
     if (notice.kind === FAILOVER && changesAt(new URL(url)) !== undefined)
-      return {
-        routing_key: key,
-        payload: {
-          summary: notice.summary.slice(0, MAX_SUMMARY),
-          source: notice.cluster,
-          timestamp: notice.at,
-          custom_details: notice,
-        },
-        links: linksOf(notice),
-      };
+      return { routing_key: key, payload: { ...payload, source: notice.cluster }, links: linksOf(notice) };
     return {
       routing_key: key,
       event_action: endsAlarm(notice.kind) ? 'resolve' : 'trigger',
       dedup_key: `holdfast/${notice.cluster}/${subjectOf(notice)}`.slice(0, MAX_KEY),
       payload: {
-        summary: notice.summary.slice(0, MAX_SUMMARY),
+        ...payload,
         source: notice.node ?? notice.cluster,
         severity: notice.severity === 'error' ? 'critical' : notice.severity,
-        timestamp: notice.at,
         component: notice.resource ?? notice.group ?? notice.node ?? notice.cluster,
         group: notice.cluster,
         class: notice.kind,
-        custom_details: notice,
       },
       ...(page === undefined ? {} : { client: 'Holdfast', client_url: page }),
       links: linksOf(notice),
