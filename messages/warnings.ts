@@ -1,4 +1,5 @@
 /** Texts of the warnings that `plan`, `status` and `doctor` share. */
+import type { Plan } from '../schemas/api/api.ts';
 import type { CoordinatorPlace, Doubt, Risk } from '../schemas/api/warnings.ts';
 import { namesText } from '../schemas/phrases.ts';
 import { adviceOf, noteOf, type Style, TERMINAL, type Wording } from './note.ts';
@@ -91,3 +92,7 @@ export function placeWording({ node, address }: CoordinatorPlace, { stress }: Pi
 
 export const placeWarnings = (place: CoordinatorPlace): string[] =>
   placesOf(place).map((one) => noteOf(placeWording(one, TERMINAL)).text);
+
+/** True if the effect stops a running service. */
+export const interrupts = (change: Plan['effects'][number]): boolean =>
+  change.interrupts ?? ['removed', 'restarts', 'moves'].includes(change.effect);

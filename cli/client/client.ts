@@ -91,6 +91,7 @@ export class Refused extends CliError {
   readonly problem: Problem;
   /** The request's credential: a token, or the local node's key. */
   readonly by: 'nothing' | 'token' | 'node';
+
   constructor(problem: Problem, by: Refused['by'], next = NEXT[problem.code]) {
     super(exitOf(problem), oneLine(problem.detail), { next });
     this.problem = problem;
@@ -270,15 +271,12 @@ function send(url: URL, options: RequestOptions, body: string | undefined, timeo
   return new Promise((resolve, reject) => {
     let connected = false;
     const outgoing = httpRequest(url, options);
-    const timer = setTimeout(
-      () =>
-        outgoing.destroy(new Error('no connection within 5 s: its machine is off, or a firewall on the way drops it')),
+    const failAfter = (ms: number, reason: string) => setTimeout(() => outgoing.destroy(new Error(reason)), ms);
+    const timer = failAfter(
       CONNECT_TIMEOUT_MS,
+      'no connection within 5 s: its machine is off, or a firewall on the way drops it',
     );
-    const answered = setTimeout(
-      () => outgoing.destroy(new Error(`it took the connection, and has not answered within ${timeoutMs / 1_000} s`)),
-      timeoutMs,
-    );
+    const answered = failAfter(timeoutMs, `it took the connection, and has not answered within ${timeoutMs / 1_000} s`);
     const fail = (error: Error) => {
       clearTimeout(timer);
       clearTimeout(answered);

@@ -121,19 +121,12 @@ function oneLineFrom(path: string, question: string, withinMs: number): Promise<
   });
 }
 
-/** True if this machine is a node and the user may read its identity. */
-async function hasJoined(stateDir: string): Promise<boolean> {
-  return (await readNodeFile(stateDir).catch(() => undefined)) !== undefined;
-}
-
 /** @returns why the local agent is queried instead; undefined for errors such as a rejected token. */
 function fallbackReason(failure: unknown): string | undefined {
-  if (failure instanceof NodeReadsUnsupported)
+  const rejected = failure instanceof Refused && failure.problem.code === 'unauthorized' ? failure.by : undefined;
+  if (failure instanceof NodeReadsUnsupported || rejected === 'nothing')
     return 'The coordinator tells nothing without a token, and none was given';
-  if (failure instanceof Refused && failure.problem.code === 'unauthorized') {
-    if (failure.by === 'nothing') return 'The coordinator tells nothing without a token, and none was given';
-    if (failure.by === 'node') return 'The coordinator does not know this machine any more, and tells it nothing';
-  }
+  if (rejected === 'node') return 'The coordinator does not know this machine any more, and tells it nothing';
   if (!(failure instanceof CliError)) return undefined;
   if (failure.exit === EXIT.unreachable) return 'The coordinator did not answer';
   return failure.exit === EXIT.notSetUp ? `The coordinator was not asked: ${oneLine(failure.message)}` : undefined;
@@ -169,7 +162,7 @@ async function printLocalStatus({ io, json, stateDir }: Setting, failure: unknow
   const why = fallbackReason(failure);
   const local = why === undefined ? undefined : await askLocalAgent(stateDir);
   if (local === undefined) {
-    if (why !== undefined && (await hasJoined(stateDir)))
+    if (why !== undefined && (await readNodeFile(stateDir).catch(() => undefined)) !== undefined)
       io.note('The agent on this machine does not answer either; look at it: systemctl status holdfast');
     return;
   }
@@ -230,14 +223,10 @@ function peerTable(peers: readonly (readonly [string, number | null])[]): string
 /** What will happen to each group that runs here while the coordinator is away. */
 export function outageLines({ groups = [], node = 'this node', connected }: LocalStatus, only?: string): string[] {
   const shown = groups.filter(({ group }) => only === undefined || group === only);
-  const needed =
-    connected === false
-      ? shown.filter(({ promisedTo, abstainsFrom }) => promisedTo != null && abstainsFrom == null)
-      : [];
-  const names = someOf(
-    needed.map(({ group }) => group),
-    ', ',
-  );
+  const needed = shown
+    .filter(({ promisedTo, abstainsFrom }) => connected === false && promisedTo != null && abstainsFrom == null)
+    .map(({ group }) => group);
+  const names = someOf(needed, ', ');
   return [
     ...shown.flatMap((group) => leaseLines(group, node, connected === false)),
     ...shown.flatMap((group) => waitsForOwner(group, connected !== false)),

@@ -5,6 +5,7 @@ import { Option } from 'commander';
 import { trialText } from '../../messages/operations.ts';
 import { refusalText } from '../../messages/refusals.ts';
 import { isServed } from '../../messages/takeover.ts';
+import { interrupts } from '../../messages/warnings.ts';
 import type { Plan, Trial } from '../../schemas/api/api.ts';
 import { UNABLE_RISK } from '../../schemas/api/warnings.ts';
 import { type Client, Refused } from '../client/client.ts';
@@ -52,9 +53,6 @@ export function planOf(client: Client, document: Written, { acceptRisk }: Accept
   const request = { query: { acceptRisk }, body: document.text };
   return explainingRefusal(document, () => client.call('planConfiguration', request));
 }
-
-/** Effects that interrupt a service. */
-const INTERRUPTING: readonly Plan['effects'][number]['effect'][] = ['removed', 'moves', 'restarts'];
 
 interface Applying extends Accepting {
   readonly yes: boolean;
@@ -111,9 +109,7 @@ function earlierTrialText(trial: Trial, isChanged: boolean, confirmMs: number | 
 }
 
 async function confirmInterruption(io: Io, planned: Plan, command: string): Promise<void> {
-  const interrupted = planned.effects
-    .filter(({ effect, interrupts }) => interrupts ?? INTERRUPTING.includes(effect))
-    .map(({ group }) => group);
+  const interrupted = planned.effects.filter(interrupts).map(({ group }) => group);
   if (interrupted.length === 0) return;
   const question = `This interrupts ${interrupted.join(', ')}.`;
   if (!io.mayAsk)

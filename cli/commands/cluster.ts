@@ -148,10 +148,6 @@ async function confirmHistory(setting: Setting): Promise<void> {
   printDone(setting, 'confirmed: groups may be granted again');
 }
 
-async function keys(setting: Setting): Promise<void> {
-  printKeys(setting, await setting.call('listKeys'));
-}
-
 async function rotateKey(setting: Setting): Promise<void> {
   printKeys(setting, await setting.call('rotateKey'));
   setting.io.note('nodes follow as they report; join tokens made before are not good any more: make them anew');
@@ -207,7 +203,7 @@ Example: holdfast cluster create shop --location weur   (western Europe)`,
     .command('keys')
     .description('Show the key by which nodes know the coordinator, and those before it')
     .addHelpText('after', '\nExample: holdfast cluster keys')
-    .action(action(keys));
+    .action(action(async (setting) => printKeys(setting, await setting.call('listKeys'))));
   cluster
     .command('rotate-key')
     .description('Make another key by which nodes know the coordinator')

@@ -12,10 +12,7 @@ import { oneLine } from '../text/format.ts';
 
 export type ShownEvent = ValueOf<'listEvents'>['events'][number];
 
-interface EventPage {
-  readonly events: readonly { readonly event: ShownEvent; readonly sent: object | undefined }[];
-  readonly next: number;
-}
+type EventPage = Awaited<ReturnType<typeof fetchEvents>>;
 
 /** How many events are shown by default. */
 const NEWEST = 50;
@@ -27,7 +24,7 @@ export async function fetchEvents(
   client: Client,
   query: { after?: number; limit?: number; wait?: number },
   signal?: AbortSignal,
-): Promise<EventPage> {
+) {
   const { value, sent } = await client.call('listEvents', { query, extraTimeMs: (query.wait ?? 0) * 1_000, signal });
   const bodies = (sent as { events: readonly object[] }).events;
   return { events: value.events.map((event, index) => ({ event, sent: bodies[index] })), next: value.next };
@@ -105,11 +102,7 @@ export function sinceMs(text: string, now: number): number {
 function eventLine(event: ShownEvent, { paint }: Pick<Io, 'paint'>): string {
   const who = [event.node, event.group, event.resource].filter((part) => part !== undefined).join('/');
   const kind =
-    event.severity === 'error'
-      ? paint('red', event.kind)
-      : event.severity === 'warning'
-        ? paint('yellow', event.kind)
-        : event.kind;
+    event.severity === 'info' ? event.kind : paint(event.severity === 'error' ? 'red' : 'yellow', event.kind);
   const severity = event.severity === 'info' ? '' : ` ${event.severity.toUpperCase()}`;
   // a group that runs everywhere has no lease
   const epoch = event.epoch === undefined || event.epoch === 0 ? '' : ` (epoch ${event.epoch})`;

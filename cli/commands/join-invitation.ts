@@ -127,10 +127,7 @@ function parseClusterUrl(text: string, given: string | undefined): { url: URL; c
   const last = segments.at(-1);
   if (last !== undefined && (cluster === undefined || last === cluster)) {
     cluster = last;
-    url.pathname = `/${segments
-      .slice(0, -1)
-      .map((segment) => `${segment}/`)
-      .join('')}`;
+    url.pathname = ['', ...segments.slice(0, -1), ''].join('/');
   }
   if (cluster === undefined)
     throw new CliError(EXIT.usage, 'which cluster?', {

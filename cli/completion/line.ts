@@ -102,10 +102,8 @@ export function readLine(program: Command, words: readonly string[]): Line {
   if (open !== undefined && !(open.variadic && dashed)) return { ...line, wanted: { kind: 'value', option: open } };
   if (dashed) {
     const { option, value } = optionAt(command, last);
-    if (value === undefined) return { ...line, wanted: { kind: 'option' } };
+    if (value === undefined || option === undefined) return { ...line, wanted: { kind: 'option' } };
     const prefix = last.slice(0, last.length - value.length);
-    // the value of an unknown option
-    if (option === undefined) return { ...line, wanted: { kind: 'option' } };
     return { ...line, prefix, fragment: value, wanted: { kind: 'value', option } };
   }
   if (argumentsSeen === 0 && visibleCommands(command).length > 0) return { ...line, wanted: { kind: 'command' } };

@@ -36,11 +36,7 @@ function lines(finding: Finding, next: Finding | undefined, { paint }: Paint): s
 
 export function summary(findings: readonly Finding[]): string {
   const of = (level: Level) => findings.filter((finding) => finding.level === level).length;
-  const parts = [
-    [of('error'), 'error'],
-    [of('warning'), 'warning'],
-  ] as const;
-  const counts = parts.flatMap(([number, noun]) => (number === 0 ? [] : [count(number, noun)]));
+  const counts = (['error', 'warning'] as const).flatMap((level) => (of(level) === 0 ? [] : count(of(level), level)));
   const unknown = of('unknown') === 0 ? [] : [`${of('unknown')} could not be looked at`];
   const all = [...counts, ...unknown];
   return all.length === 0

@@ -16,15 +16,11 @@ export function incidentTable(incidents: readonly Incident[]): string {
       one.lastServedAt ?? one.openedAt,
       someOf(one.groups ?? [one.group], ', '),
       one.unserved === undefined ? one.state : `${one.state}: ${someOf(one.unserved, ', ')}`,
-      outage(one),
+      one.outageMs === null ? '-' : lasting(one.outageMs),
       ownersText(one),
       oneLine(one.trigger),
     ]),
   );
-}
-
-function outage({ outageMs }: Incident): string {
-  return outageMs === null ? '-' : lasting(outageMs);
 }
 
 export function incidentText(story: IncidentStory): string {

@@ -14,16 +14,6 @@ type Paint = Pick<Io, 'paint'>;
 /** Up to this many changed groups are shown with their candidates; `--json` has them all. */
 const EXPLAINED_GROUPS = 3;
 
-const words: Readonly<Record<SimulatedEnd, string>> = {
-  stays: 'stays',
-  restarts: 'restarts',
-  moves: 'moves',
-  'fails-over': 'fails over',
-  starts: 'starts',
-  stops: 'stops',
-  down: 'DOWN',
-};
-
 export function simulationText(simulation: Simulation, io: Paint): string {
   const changed = Object.entries(simulation.groups)
     .filter(([, { how }]) => how !== 'stays')
@@ -113,8 +103,8 @@ function place(at: Group['before']): string {
 }
 
 function painted(how: SimulatedEnd, { paint }: Paint): string {
-  if (how === 'down') return paint('red', words[how]);
-  return how === 'starts' ? words[how] : paint('yellow', words[how]);
+  if (how === 'down') return paint('red', 'DOWN');
+  return how === 'starts' ? how : paint('yellow', how === 'fails-over' ? 'fails over' : how);
 }
 
 /** The length and cause of the group's interruption, or the reason why it stays down. */

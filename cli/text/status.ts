@@ -97,23 +97,18 @@ function bareState(group: GroupStatus, { paint }: Paint): string {
   const service = serviceOf(group);
   if (service === 'unheard') return paint('yellow', service);
   if (group.down !== undefined) return paint('red', service);
-  switch (group.state) {
-    case 'running':
-      return paint('green', group.state);
-    case 'failed':
-    case 'waiting':
-      return paint('red', group.state);
-    case 'degraded':
-    case 'starting':
-    case 'stopping':
-    case 'moving':
-      return paint('yellow', group.state);
-    case 'stopped':
-      return group.state;
-    default:
-      return group.state satisfies never;
-  }
+  return group.state === 'stopped' ? group.state : paint(STATE_COLOURS[group.state], group.state);
 }
+
+const STATE_COLOURS = {
+  running: 'green',
+  failed: 'red',
+  waiting: 'red',
+  degraded: 'yellow',
+  starting: 'yellow',
+  stopping: 'yellow',
+  moving: 'yellow',
+} as const;
 
 export function nodeTable(status: Status, io: Paint): string {
   const rows = Object.entries(status.nodes).map(([name, node]) => [

@@ -39,21 +39,13 @@ function Dialog({ question, view }: { question: Question; view: View }) {
     if (content === undefined) close();
   });
   if (content === undefined) return null;
-  const { title, body, command, go, isDangerous, request } = content;
+  const { body, command, request, ...labels } = content;
   const send = async () => {
     if (request !== undefined) await call(view.status.cluster, request.path, { body: request.body ?? {} });
     return undefined;
   };
   return (
-    <FormDialog
-      title={title}
-      go={go}
-      isDangerous={isDangerous}
-      isReady={request !== undefined}
-      onFill={fill}
-      onSend={send}
-      onClose={close}
-    >
+    <FormDialog {...labels} isReady={request !== undefined} onFill={fill} onSend={send} onClose={close}>
       {body}
       <Command text={command} />
     </FormDialog>

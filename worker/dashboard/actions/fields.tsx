@@ -80,11 +80,14 @@ export function Outcome({ view: { status }, assumed, nothing }: OutcomeProps) {
           );
         })}
       </ul>
-      {value.warnings.map((warning) => (
-        <p key={warning} class="row tight">
-          <Icon shape="warn" /> <span>{localTimes(warning, status.at)}</span>
-        </p>
-      ))}
+      <Warnings simulation={value} now={status.at} />
     </>
   );
 }
+
+export const Warnings = ({ simulation, now }: { simulation: Simulation; now: string }) =>
+  simulation.warnings.map((warning) => (
+    <p key={warning} class="row tight">
+      <Icon shape="warn" /> <span>{localTimes(warning, now)}</span>
+    </p>
+  ));

@@ -1,7 +1,7 @@
 /** The newest entries of the audit log, as sentences. */
 import type { AuditEntry } from '../../../schemas/api/access.ts';
 import { useAnswer } from '../coordinator/call.ts';
-import { Card, Command, Icon, Time } from '../parts/elements.tsx';
+import { Card, Command, Entry, Time } from '../parts/elements.tsx';
 import type { View } from '../view.ts';
 
 const SHOWN = 15;
@@ -16,30 +16,18 @@ export function Audit({ view: { status }, version }: { view: View; version: numb
       <ol class="why">
         {auditLines(value?.entries ?? [])
           .slice(0, SHOWN)
-          .map(({ seq, at, who, text, isRefused }) => (
-            <li key={seq}>
-              <Icon shape={isRefused ? 'warn' : 'ok'} tone={isRefused ? 'warn' : 'soft'} />
-              <div>
-                <b>{who}</b> {text}
-                <small class="line">
-                  <Time at={at} withDay />
-                </small>
-              </div>
-            </li>
+          .map(({ entry: { seq, at, who }, text, isRefused, times }) => (
+            <Entry key={seq} shape={isRefused ? 'warn' : 'ok'}>
+              <b>{who}</b> {times === 1 ? text : `${text}, ${times} times`}
+              <small class="line">
+                <Time at={at} withDay />
+              </small>
+            </Entry>
           ))}
       </ol>
       <Command text="holdfast audit verify" />
     </Card>
   );
-}
-
-interface AuditLine {
-  readonly seq: number;
-  readonly at: string;
-  readonly who: string;
-  /** Predicate: `moved web`. */
-  readonly text: string;
-  readonly isRefused: boolean;
 }
 
 const OF_GROUPS: Readonly<Record<string, string>> = {
@@ -67,19 +55,17 @@ const OF_NODES: Readonly<Record<string, string>> = {
 };
 
 /** Newest first, with consecutive identical actions of one user merged. @param entries oldest first. */
-function auditLines(entries: readonly AuditEntry[]): AuditLine[] {
-  const lines: (AuditLine & { readonly times: number; readonly plain: string })[] = [];
+function auditLines(entries: readonly AuditEntry[]) {
+  const lines: { entry: AuditEntry; text: string; isRefused: boolean; times: number }[] = [];
   for (const entry of entries.toReversed()) {
-    const { seq, at, who, status, problem, reason } = entry;
+    const { who, status, problem, reason } = entry;
     const isRefused = status === null || status >= 400;
     const why = reason === null ? '' : `: “${reason}”`;
     const outcome = status === null ? ', without a result' : isRefused ? `, refused: ${problem ?? status}` : '';
-    const plain = `${doneText(entry)}${why}${outcome}`;
+    const text = `${doneText(entry)}${why}${outcome}`;
     const last = lines.at(-1);
-    if (last?.who === who && last.plain === plain) {
-      const times = last.times + 1;
-      lines[lines.length - 1] = { ...last, times, text: `${plain}, ${times} times` };
-    } else lines.push({ seq, at, who, text: plain, plain, isRefused, times: 1 });
+    if (last?.entry.who === who && last.text === text) last.times += 1;
+    else lines.push({ entry, text, isRefused, times: 1 });
   }
   return lines;
 }

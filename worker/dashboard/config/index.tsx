@@ -3,7 +3,7 @@
 import { signal } from '@preact/signals';
 import { useRef, useState } from 'preact/hooks';
 import type * as z from 'zod';
-import type { Plan, Problem, revisionListSchema } from '../../../schemas/api/api.ts';
+import type { configurationSchema, Plan, Problem, revisionListSchema } from '../../../schemas/api/api.ts';
 import { may } from '../actions/question.tsx';
 import { CallError, call, useAnswer } from '../coordinator/call.ts';
 import { Card, Command, Time, Verdict } from '../parts/elements.tsx';
@@ -40,7 +40,8 @@ export function Config({ view }: { view: View }) {
   const field = useRef<HTMLTextAreaElement>(null);
   // After an apply, `read` is stale until the next status arrives.
   const inForce = (applied?.revision ?? 0) > (read?.revision ?? 0) ? applied : read;
-  if (inForce === undefined) return <ConfigHeadline unread={unread ?? 'Reading the configuration …'} />;
+  if (inForce === undefined)
+    return <Verdict tone="off" colour="soft" title={unread ?? 'Reading the configuration …'} />;
 
   const own = draft.value?.cluster === cluster ? draft.value : undefined;
   const text = own?.text ?? (inForce.revision === 0 ? FIRST : inForce.document);
@@ -155,11 +156,7 @@ function commandFor(cluster: string, own: Draft | undefined): string {
   return own.revision === undefined ? `holdfast apply ${cluster}.yaml` : `holdfast config rollback ${own.revision}`;
 }
 
-interface Configuration {
-  readonly revision: number;
-  readonly at: string | null;
-  readonly document: string;
-}
+type Configuration = z.infer<typeof configurationSchema>;
 
 /** The result of planning a text. `accepted` is the risk that the user accepted for the plan. */
 type PlanResult =
@@ -167,19 +164,16 @@ type PlanResult =
   | { readonly text: string; readonly problem: Problem | string };
 
 interface ConfigHeadlineProps {
-  readonly inForce?: Configuration;
-  readonly result?: PlanResult | undefined;
+  readonly inForce: Configuration;
+  readonly result: PlanResult | undefined;
   /** The revision that the draft is based on. */
-  readonly base?: number;
-  /** Why there is no configuration to show. */
-  readonly unread?: string;
+  readonly base: number;
 }
 
-function ConfigHeadline({ inForce, result, base, unread = '' }: ConfigHeadlineProps) {
-  if (inForce === undefined) return <Verdict tone="off" colour="soft" title={unread} />;
+function ConfigHeadline({ inForce, result, base }: ConfigHeadlineProps) {
   const { revision, at } = inForce;
   const state = revision === 0 ? 'Nothing is configured yet' : `Revision ${revision} is in force`;
-  const isOvertaken = base !== undefined && base !== revision;
+  const isOvertaken = base !== revision;
   if (result === undefined && isOvertaken)
     return (
       <Verdict tone="warn" title={`Somebody applied revision ${revision} meanwhile`}>

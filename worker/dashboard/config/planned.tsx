@@ -1,8 +1,9 @@
 /** The result of planning a document: its effects and diff, or its errors. */
 import { planNotes } from '../../../messages/findings/index.ts';
 import { adviceOf } from '../../../messages/note.ts';
+import { interrupts } from '../../../messages/warnings.ts';
 import type { Plan, Problem, ProblemError } from '../../../schemas/api/api.ts';
-import { Card, Icon, Rich } from '../parts/elements.tsx';
+import { Card, Entry, Icon, Rich } from '../parts/elements.tsx';
 import { localTimes, names, sentence } from '../words/format.ts';
 
 interface Props {
@@ -23,13 +24,10 @@ export function Planned({ plan, isAllowed, isBusy, now, onApply, onDiscard }: Pr
     <Card title="What this would do">
       <ul class="why">
         {changed.map((effect) => (
-          <li key={effect.group}>
-            <Icon shape={interrupts(effect) ? 'warn' : 'off'} tone={interrupts(effect) ? 'warn' : 'soft'} />
-            <div>
-              <b>{effect.group}</b> {EFFECTS[effect.effect]}
-              <small class="line">{localTimes(effect.detail, now)}</small>
-            </div>
-          </li>
+          <Entry key={effect.group} shape={interrupts(effect) ? 'warn' : 'off'}>
+            <b>{effect.group}</b> {EFFECTS[effect.effect]}
+            <small class="line">{localTimes(effect.detail, now)}</small>
+          </Entry>
         ))}
         {same === 0 ? null : (
           <li class="soft">
@@ -40,17 +38,14 @@ export function Planned({ plan, isAllowed, isBusy, now, onApply, onDiscard }: Pr
           </li>
         )}
         {planNotes(plan).map((note) => (
-          <li key={note.text}>
-            <Icon shape="warn" />
-            <div>
-              <Rich text={localTimes(note.text, now)} />
-              {adviceOf(note) === '' ? null : (
-                <small class="line">
-                  <Rich text={adviceOf(note)} />
-                </small>
-              )}
-            </div>
-          </li>
+          <Entry key={note.text} shape="warn">
+            <Rich text={localTimes(note.text, now)} />
+            {adviceOf(note) === '' ? null : (
+              <small class="line">
+                <Rich text={adviceOf(note)} />
+              </small>
+            )}
+          </Entry>
         ))}
       </ul>
       <div class="row">
@@ -97,9 +92,6 @@ const EFFECTS: Readonly<Record<Effect['effect'], string>> = {
   settings: 'gets other settings',
   unchanged: 'does not change',
 };
-
-const interrupts = ({ effect, interrupts: does }: Effect): boolean =>
-  does ?? ['removed', 'restarts', 'moves'].includes(effect);
 
 /** `remove reports and interrupt web`. Empty if no running group is stopped. */
 export function interruptions({ effects }: Plan): string {

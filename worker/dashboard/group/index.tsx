@@ -8,7 +8,7 @@ import { because } from '../../../schemas/phrases.ts';
 import { Ask } from '../actions/question.tsx';
 import { useAnswer } from '../coordinator/call.ts';
 import { Outages } from '../incidents/outages.tsx';
-import { Card, Command, Icon, Link, Rich, Time, Verdict } from '../parts/elements.tsx';
+import { Card, Command, Entry, Link, Rich, Time, Verdict } from '../parts/elements.tsx';
 import type { Group as Shown, View } from '../view.ts';
 import { localTimes, seconds, sentence } from '../words/format.ts';
 import { groupHeadline } from '../words/headline.ts';
@@ -23,7 +23,7 @@ export function Group({ view, name }: { view: View; name: string }) {
         It was removed, or has another name now. <Link to="now">All groups</Link>
       </Verdict>
     );
-  const { tone, colour, title, text } = groupHeadline(name, group, view);
+  const { tone, colour = tone, title, text } = groupHeadline(name, group, view);
   return (
     <>
       <Verdict tone={tone} colour={colour} title={title}>
@@ -92,29 +92,17 @@ function Candidates({ view, name, group }: Props) {
           const { node, eligible } = candidate;
           const isOwner = node === group.owner || group.everywhere?.nodes[node]?.served === true;
           const remedies = eligible || why === undefined ? [] : whatWouldChange(why, node);
+          const rank = node === next ? 'is next' : 'could, after the others';
           return (
-            <li key={node}>
-              <Icon shape={isOwner ? 'ok' : eligible ? 'off' : 'warn'} tone={eligible || isOwner ? 'soft' : 'warn'} />
-              <div>
-                <b>{node}</b>{' '}
-                {isOwner ? (
-                  'runs it'
-                ) : eligible ? (
-                  node === next ? (
-                    'is next'
-                  ) : (
-                    'could, after the others'
-                  )
-                ) : (
-                  <Rich text={objections(candidate, name, at).join('; ')} />
-                )}
-                {remedies.map((text) => (
-                  <small key={text} class="line">
-                    What would help: <Rich text={localTimes(text, at)} />
-                  </small>
-                ))}
-              </div>
-            </li>
+            <Entry key={node} shape={isOwner ? 'ok' : eligible ? 'off' : 'warn'}>
+              <b>{node}</b>{' '}
+              <Rich text={isOwner ? 'runs it' : eligible ? rank : objections(candidate, name, at).join('; ')} />
+              {remedies.map((text) => (
+                <small key={text} class="line">
+                  What would help: <Rich text={localTimes(text, at)} />
+                </small>
+              ))}
+            </Entry>
           );
         })}
       </ul>

@@ -6,7 +6,7 @@ import type { Webhook } from '../../../schemas/api/webhook.ts';
 import { count } from '../../../schemas/phrases.ts';
 import { may } from '../actions/question.tsx';
 import { useAnswer } from '../coordinator/call.ts';
-import { Card, Command, Icon, Link, Rich, Time, Verdict } from '../parts/elements.tsx';
+import { Card, Command, Entry, Link, Rich, Time, Verdict } from '../parts/elements.tsx';
 import type { View } from '../view.ts';
 import { day, seconds, span } from '../words/format.ts';
 import { beganAt, stepsOf, storyText } from '../words/incidents.ts';
@@ -141,26 +141,15 @@ function Choice({ story, now }: { story: IncidentStory; now: string }) {
         <div key={group}>
           {decisions.size === 1 ? null : <h3>{group}</h3>}
           <ul class="why">
-            {candidates.map((candidate) => (
-              <li key={candidate.node}>
-                <Icon
-                  shape={candidate.eligible ? (candidate.node === chosen ? 'ok' : 'off') : 'warn'}
-                  tone={candidate.eligible ? 'soft' : 'warn'}
-                />
-                <div>
-                  <b>{candidate.node}</b>{' '}
-                  {candidate.eligible ? (
-                    candidate.node === chosen ? (
-                      'was first in line'
-                    ) : (
-                      'would have been next'
-                    )
-                  ) : (
-                    <Rich text={objections(candidate, group, now).join('; ')} />
-                  )}
-                </div>
-              </li>
-            ))}
+            {candidates.map((candidate) => {
+              const { node, eligible } = candidate;
+              const rank = node === chosen ? 'was first in line' : 'would have been next';
+              return (
+                <Entry key={node} shape={eligible ? (node === chosen ? 'ok' : 'off') : 'warn'}>
+                  <b>{node}</b> <Rich text={eligible ? rank : objections(candidate, group, now).join('; ')} />
+                </Entry>
+              );
+            })}
           </ul>
         </div>
       ))}
@@ -185,17 +174,14 @@ function Deliveries({ view, story }: { view: View; story: IncidentStory }) {
           const first = attempts.find(({ ok }) => ok);
           const url = value?.webhooks.find((webhook) => webhook.id === id)?.url.replace(/^https?:\/\//, '');
           return (
-            <li key={id}>
-              <Icon shape={first === undefined ? 'warn' : 'ok'} tone={first === undefined ? 'warn' : 'soft'} />
-              <div>
-                <b>{url ?? id}</b>
-                <small class="line">
-                  {first === undefined
-                    ? `not reached in ${count(attempts.length, 'attempt')}`
-                    : `told after ${span(Date.parse(first.at) - begun)}`}
-                </small>
-              </div>
-            </li>
+            <Entry key={id} shape={first === undefined ? 'warn' : 'ok'}>
+              <b>{url ?? id}</b>
+              <small class="line">
+                {first === undefined
+                  ? `not reached in ${count(attempts.length, 'attempt')}`
+                  : `told after ${span(Date.parse(first.at) - begun)}`}
+              </small>
+            </Entry>
           );
         })}
       </ul>

@@ -148,7 +148,7 @@ function outageOf(incident: Incident, grants: readonly Decision[], t0: number): 
     up += ms;
     return up;
   });
-  const shown = {
+  return {
     group,
     from,
     to,
@@ -157,29 +157,23 @@ function outageOf(incident: Incident, grants: readonly Decision[], t0: number): 
     takenMs,
     cuts: cuts.filter((ms) => endedMs !== null && ms < endedMs),
     triesMs: tries.map(({ at }) => since(at)),
+    legend: legend(),
   };
-  if (takenMs === null || endedMs === null || taken === undefined) {
-    const text =
-      tries.length === 0
-        ? 'no node could run it'
-        : `tried ${count(tries.length, 'time')}, on ${names([...new Set(tries.map(({ node }) => node))])}`;
-    return { ...shown, legend: [{ kind: 'nobody', text }] };
+
+  function legend(): Outage['legend'] {
+    if (takenMs === null || endedMs === null || taken === undefined) {
+      const tried = `tried ${count(tries.length, 'time')}, on ${names([...new Set(tries.map(({ node }) => node))])}`;
+      return [{ kind: 'nobody', text: tries.length === 0 ? 'no node could run it' : tried }];
+    }
+    const why =
+      cause === 'lease-expired' ? `until it was sure that ${from} had let go` : `until ${taken.node} could take it`;
+    const [stopped, started] = [durationsText(taken.stops), durationsText(starts)];
+    return [
+      { kind: 'nobody', text: `${seconds(takenMs - beganMs)} ${why}${stopped && `, with its stop: ${stopped}`}` },
+      { kind: 'starts', text: `${seconds(endedMs - takenMs)} for the start${started && ` (${started})`}` },
+    ];
   }
-  const waited = seconds(takenMs - beganMs);
-  const why =
-    cause === 'lease-expired' ? `until it was sure that ${from} had let go` : `until ${taken.node} could take it`;
-  const stops = (taken.stops ?? [])
-    .filter(({ ms }) => ms >= SHOWN_MS)
-    .map(({ resource, ms }) => `${resource} ${seconds(ms)}`);
-  const each = starts.filter(({ ms }) => ms >= SHOWN_MS).map(({ resource, ms }) => `${resource} ${seconds(ms)}`);
-  return {
-    ...shown,
-    legend: [
-      { kind: 'nobody', text: `${waited} ${why}${stops.length === 0 ? '' : `, with its stop: ${stops.join(', ')}`}` },
-      {
-        kind: 'starts',
-        text: `${seconds(endedMs - takenMs)} for the start${each.length === 0 ? '' : ` (${each.join(', ')})`}`,
-      },
-    ],
-  };
 }
+
+const durationsText = (actions: Decision['starts'] = []) =>
+  actions.flatMap(({ resource, ms }) => (ms < SHOWN_MS ? [] : `${resource} ${seconds(ms)}`)).join(', ');

@@ -4,7 +4,7 @@ import { isServed, serviceOf } from '../../../messages/takeover.ts';
 import { Card, Icon, Link } from '../parts/elements.tsx';
 import type { View } from '../view.ts';
 import { localTimes } from '../words/format.ts';
-import { impactText, isDownThen } from '../words/impact.ts';
+import { type Impact, impactText, isDownThen } from '../words/impact.ts';
 
 /** Groups named for one failure; the rest are counted. */
 const NAMED = 5;
@@ -49,18 +49,11 @@ export function NextFailure({ view }: { view: View }) {
               {touched
                 .toSorted(([, a], [, b]) => Number(isDownThen(b)) - Number(isDownThen(a)))
                 .slice(0, NAMED)
-                .map(([group, impact]) => {
-                  const [text, out] = impactText(impact);
-                  return (
-                    <div key={group}>
-                      <b>{group}</b> {isDownThen(impact) ? <b class="bad">{text}</b> : text}
-                      {out === undefined ? null : <span class="soft">, {out}</span>}
-                      {impact.reason === undefined ? null : (
-                        <small class="line">{localTimes(impact.reason, status.at)}</small>
-                      )}
-                    </div>
-                  );
-                })}
+                .map(([group, impact]) => (
+                  <div key={group}>
+                    <b>{group}</b> <ImpactLines impact={impact} reason={impact.reason} now={status.at} />
+                  </div>
+                ))}
               {touched.length > NAMED ? <div class="soft">and {touched.length - NAMED} more</div> : null}
             </Row>
           ))}
@@ -83,6 +76,17 @@ export function NextFailure({ view }: { view: View }) {
         Before a reboot, drain the machine: press its name above. What it runs then moves at once, and is out for less.
       </p>
     </Card>
+  );
+}
+
+export function ImpactLines({ impact, reason, now }: { impact: Impact; reason: string | undefined; now: string }) {
+  const [text, out] = impactText(impact);
+  return (
+    <>
+      {isDownThen(impact) ? <b class="bad">{text}</b> : text}
+      {out === undefined ? null : <span class="soft">, {out}</span>}
+      {reason === undefined ? null : <small class="line">{localTimes(reason, now)}</small>}
+    </>
   );
 }
 

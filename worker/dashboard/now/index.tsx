@@ -5,7 +5,7 @@ import type { Usage } from '../../../schemas/api/usage.ts';
 import { Ask } from '../actions/question.tsx';
 import { Card, Command, Link, Time, Verdict } from '../parts/elements.tsx';
 import type { View } from '../view.ts';
-import { span } from '../words/format.ts';
+import { sentence, span } from '../words/format.ts';
 import { headlineOf } from '../words/headline.ts';
 import { beganAt, storyText } from '../words/incidents.ts';
 import { NextFailure } from './failures.tsx';
@@ -115,8 +115,7 @@ function UsageToday({ usage }: { usage: Usage }) {
       </ul>
       {usageRemarks(usage).map((remark) => (
         <p key={remark} class="soft">
-          {remark.charAt(0).toUpperCase()}
-          {remark.slice(1)}.
+          {sentence(remark)}.
         </p>
       ))}
     </Card>

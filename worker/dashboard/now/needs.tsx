@@ -67,14 +67,18 @@ const BUTTONS = {
   resume: 'End the pause …',
   cleanup: 'Try again …',
   ready: 'It is ready …',
-  'confirm-dead': 'It is off …',
 } as const;
 
 /** The fix as a button or a link if the dashboard supports it, else as text. */
 function Remedy({ view, need: { note } }: { view: View; need: Need }) {
   const { groups, nodes } = view.status;
   const { subject, command = '', on, advice } = note;
-  if (note.kind === 'lost') return isWaitedFor(view, subject) ? <Off view={view} node={subject} /> : null;
+  if (note.kind === 'lost')
+    return isWaitedFor(view, subject) ? (
+      <Ask view={view} question={{ kind: 'confirm-dead', node: subject }}>
+        It is off …
+      </Ask>
+    ) : null;
   const hasFailed = groups[subject]?.candidates.some(({ reasons }) =>
     reasons.some(({ rule }) => rule === 'failed-here'),
   );
@@ -110,12 +114,6 @@ function Remedy({ view, need: { note } }: { view: View; need: Need }) {
     </div>
   );
 }
-
-const Off = ({ view, node }: { view: View; node: string }) => (
-  <Ask view={view} question={{ kind: 'confirm-dead', node }}>
-    {BUTTONS['confirm-dead']}
-  </Ask>
-);
 
 /** True if a group waits for the node, so that `confirm-dead` would help. */
 function isWaitedFor({ status }: View, node: string): boolean {

@@ -56,6 +56,14 @@ export function Icon({ shape, tone = shape }: { shape: Tone; tone?: Tone | 'soft
   );
 }
 
+/** An item of a list with icons. Only warnings are coloured. */
+export const Entry = ({ shape, children }: { shape: Tone; children: ComponentChildren }) => (
+  <li>
+    <Icon shape={shape} tone={shape === 'warn' ? 'warn' : 'soft'} />
+    <div>{children}</div>
+  </li>
+);
+
 interface VerdictProps {
   readonly tone: Tone;
   /** Default: the colour of `tone`. */

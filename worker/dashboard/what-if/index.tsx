@@ -1,13 +1,15 @@
 /** The page that simulates failed or drained nodes, and shows the impact on each group. */
 import { useState } from 'preact/hooks';
 import type { Simulation } from '../../../schemas/api/api.ts';
+import { Warnings } from '../actions/fields.tsx';
 import { Ask } from '../actions/question.tsx';
 import { hrefOf } from '../address.ts';
 import { useAnswer } from '../coordinator/call.ts';
+import { ImpactLines } from '../now/failures.tsx';
 import { Card, Command, Icon, Link, Verdict } from '../parts/elements.tsx';
 import type { View } from '../view.ts';
-import { addressesOf, are, localTimes, names, span } from '../words/format.ts';
-import { impactOf, impactText, isDownThen } from '../words/impact.ts';
+import { addressesOf, are, names, span } from '../words/format.ts';
+import { impactOf, isDownThen } from '../words/impact.ts';
 
 const CHOICES = [
   ['up', 'as it is'],
@@ -19,6 +21,7 @@ export function WhatIf({ view, query }: { view: View; query: URLSearchParams }) 
   const { cluster, nodes, groups, at } = view.status;
   const listed = (name: string) => (query.get(name) ?? '').split(',').filter((node) => nodes[node] !== undefined);
   const [down, drained, isAway] = [listed('down'), listed('drained'), query.has('coordinator')];
+  const scenario = { down: down.join(','), drained: drained.join(',') };
   const isNothing = down.length === 0 && drained.length === 0 && !isAway;
   const assumed = { down, standby: drained, coordinatorDown: isAway };
   const [asked, again] = useState(0);
@@ -69,11 +72,7 @@ export function WhatIf({ view, query }: { view: View; query: URLSearchParams }) 
                     type="checkbox"
                     checked={isAway}
                     onChange={({ currentTarget }) =>
-                      go(cluster, {
-                        down: down.join(','),
-                        drained: drained.join(','),
-                        coordinator: currentTarget.checked ? 'down' : '',
-                      })
+                      go(cluster, { ...scenario, coordinator: currentTarget.checked ? 'down' : '' })
                     }
                   />
                   fails
@@ -87,27 +86,20 @@ export function WhatIf({ view, query }: { view: View; query: URLSearchParams }) 
         <Card title="Then">
           <table class="list">
             <tbody>
-              {hit.map(([name, group]) => {
-                const [text, out] = impactText(impactOf(group));
-                return (
-                  <tr key={name}>
-                    <th scope="row">
-                      {isDownThen(group) ? <Icon shape="bad" /> : <Icon shape="busy" tone="soft" />}{' '}
-                      <Link to="groups" subject={name}>
-                        {name}
-                      </Link>{' '}
-                      <small>{addressesOf(groups[name] ?? {})}</small>
-                    </th>
-                    <td>
-                      {isDownThen(group) ? <b class="bad">{text}</b> : text}
-                      {out === undefined ? null : <span class="soft">, {out}</span>}
-                      {group.after?.reason === undefined ? null : (
-                        <small class="line">{localTimes(group.after.reason, at)}</small>
-                      )}
-                    </td>
-                  </tr>
-                );
-              })}
+              {hit.map(([name, group]) => (
+                <tr key={name}>
+                  <th scope="row">
+                    {isDownThen(group) ? <Icon shape="bad" /> : <Icon shape="busy" tone="soft" />}{' '}
+                    <Link to="groups" subject={name}>
+                      {name}
+                    </Link>{' '}
+                    <small>{addressesOf(groups[name] ?? {})}</small>
+                  </th>
+                  <td>
+                    <ImpactLines impact={impactOf(group)} reason={group.after?.reason} now={at} />
+                  </td>
+                </tr>
+              ))}
               {hit.length === Object.keys(simulation.groups).length ? null : (
                 <tr>
                   <th scope="row">
@@ -118,11 +110,7 @@ export function WhatIf({ view, query }: { view: View; query: URLSearchParams }) 
               )}
             </tbody>
           </table>
-          {simulation.warnings.map((warning) => (
-            <p key={warning} class="row tight">
-              <Icon shape="warn" /> <span>{localTimes(warning, at)}</span>
-            </p>
-          ))}
+          <Warnings simulation={simulation} now={at} />
         </Card>
       )}
       <div class="row">

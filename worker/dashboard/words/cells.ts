@@ -15,8 +15,6 @@ export interface Cell {
 
 const NOTHING: Cell = { style: 'none', word: 'not meant for it' };
 
-const CHANGES = { starting: 'starting', stopping: 'stopping', moving: 'moving' } as const;
-
 export function isDown(group: Group): boolean {
   return serviceOf(group) === 'down' || group.halted?.kind === 'hold';
 }
@@ -40,7 +38,7 @@ export function cellOf(view: View, name: string, node: string): Cell {
 function ownerCell({ status }: View, group: Group): Cell {
   const detail = `for ${shortSpan(Date.parse(status.at) - Date.parse(group.since))}`;
   if (group.state === 'starting' || group.state === 'stopping' || group.state === 'moving')
-    return { style: 'changes', word: CHANGES[group.state], detail };
+    return { style: 'changes', word: group.state, detail };
   if (status.nodes[group.owner ?? '']?.state === 'lost') return { style: 'changes', word: 'nobody knows', detail };
   if (isDown(group)) return { style: 'cannot', word: 'failed here', isAlarm: true };
   return { style: 'has', word: group.state === 'degraded' ? 'runs in part' : 'runs here', detail };
@@ -53,6 +51,6 @@ function instanceCell(instance: Instance | undefined): Cell {
   const { served, state, reason, role } = instance;
   if (served && role !== undefined) return { style: 'has', word: 'runs here', detail: role };
   if (served) return { style: 'has', word: isServed(state ?? undefined) ? 'runs here' : 'served' };
-  if (state === 'starting' || state === 'stopping') return { style: 'changes', word: CHANGES[state] };
+  if (state === 'starting' || state === 'stopping') return { style: 'changes', word: state };
   return { style: 'cannot', word: 'not served', detail: reason === undefined ? 'silent' : 'see why', isAlarm: true };
 }

@@ -11,6 +11,8 @@ import { hasNoEligibleNode, needsOf, startsSoonOn } from './needs.ts';
 
 interface Headline {
   readonly tone: Tone;
+  /** Default: the colour of `tone`. */
+  readonly colour?: Tone | 'soft';
   readonly title: string;
   readonly text: string;
   /** The running operation, which the user can cancel. */
@@ -49,12 +51,15 @@ export function headlineOf(view: View): Headline {
 const elseServed = ({ status }: View) =>
   Object.values(status.groups).some(({ state }) => state !== 'stopped') ? 'Everything else is served. ' : '';
 
+/** The longest current outage among the groups, if any is known. */
+function unservedFor({ status }: View, groups: readonly (readonly [string, Group])[]): string | undefined {
+  const since = groups.flatMap(([, { unservedSince }]) => unservedSince ?? []).map(Date.parse);
+  return since.length === 0 ? undefined : span(Date.parse(status.at) - Math.min(...since));
+}
+
 function notServed(view: View, down: readonly (readonly [string, Group])[], all: number): Headline {
-  const now = Date.parse(view.status.at);
-  const since = down.flatMap(([, { unservedSince }]) =>
-    unservedSince === undefined ? [] : [Date.parse(unservedSince)],
-  );
-  const held = since.length === 0 ? '' : `For ${span(now - Math.min(...since))} now. `;
+  const outage = unservedFor(view, down);
+  const held = outage === undefined ? '' : `For ${outage} now. `;
   const stopped = Object.entries(view.status.groups).flatMap(([name, { state }]) =>
     state === 'stopped' ? [name] : [],
   );
@@ -84,20 +89,16 @@ function unheardText(unheard: readonly (readonly [string, Group])[]): Headline {
 }
 
 function changingText(view: View, changing: readonly (readonly [string, Group])[]): Headline {
-  const { status, operations } = view;
   const groups = changing.map(([name]) => name);
-  const operation = operations.find(
+  const operation = view.operations.find(
     (one) => isAtWork(one) && (one.kind === 'standby' || (one.group !== null && groups.includes(one.group))),
   );
   if (operation !== undefined) return { tone: 'busy', ...operationText(operation, view), operation };
-  const now = Date.parse(status.at);
-  const since = changing.flatMap(([, { unservedSince }]) =>
-    unservedSince === undefined ? [] : [Date.parse(unservedSince)],
-  );
+  const outage = unservedFor(view, changing);
   const so =
-    since.length === 0
+    outage === undefined
       ? 'That takes as long as the services need.'
-      : `Not served for ${span(now - Math.min(...since))} so far. You need not do anything yet.`;
+      : `Not served for ${outage} so far. You need not do anything yet.`;
   const [, first] = changing[0] ?? [];
   if (first?.state === 'stopping') return { tone: 'busy', title: `${are(groups)} being stopped`, text: so };
   const owners = new Set(changing.map(([, { owner }]) => owner));
@@ -182,14 +183,7 @@ function but(view: View, verdict: string): string {
   return needs === 1 ? 'but 1 thing needs a look' : `but ${needs} things need a look`;
 }
 
-interface GroupHeadline {
-  readonly tone: Tone;
-  readonly colour: Tone | 'soft';
-  readonly title: string;
-  readonly text: string;
-}
-
-export function groupHeadline(name: string, group: Group, view: View): GroupHeadline {
+export function groupHeadline(name: string, group: Group, view: View): Headline {
   const { status, operations } = view;
   const { state, owner, paused, reason, everywhere, unservedSince } = group;
   const now = Date.parse(status.at);
@@ -204,30 +198,20 @@ export function groupHeadline(name: string, group: Group, view: View): GroupHead
   if (isDown(group)) {
     const since = unservedSince === undefined ? '' : `For ${span(now - Date.parse(unservedSince))} now. `;
     const text = hasNoEligibleNode(group) ? 'No node can run it now. Below is why, and what would help.' : why;
-    return { tone: 'bad', colour: 'bad', title: `${name} is not served`, text: `${since}${text}` };
+    return { tone: 'bad', title: `${name} is not served`, text: `${since}${text}` };
   }
   const operation = operations.find((one) => isAtWork(one) && one.group === name);
-  if (operation !== undefined) return { tone: 'busy', colour: 'busy', ...operationText(operation, view) };
+  if (operation !== undefined) return { tone: 'busy', ...operationText(operation, view) };
   const address = addressesOf(group);
   const at = address === '' ? 'For' : `At ${address}, for`;
   const lasts = `${at} ${span(now - Date.parse(group.since))}.`;
   const done = ended(view, name);
   if (everywhere !== undefined) {
-    const isWhole = state === 'running';
-    return {
-      tone: isWhole ? 'ok' : 'warn',
-      colour: isWhole ? 'ok' : 'warn',
-      title: `${name} runs on ${shareText(everywhere)}`,
-      text: `${lasts} ${why}${done}`,
-    };
+    const title = `${name} runs on ${shareText(everywhere)}`;
+    return { tone: state === 'running' ? 'ok' : 'warn', title, text: `${lasts} ${why}${done}` };
   }
   if (!isServed(state))
-    return {
-      tone: 'busy',
-      colour: 'busy',
-      title: `${name} is ${state}${owner === null ? '' : ` on ${owner}`}`,
-      text: why,
-    };
+    return { tone: 'busy', title: `${name} is ${state}${owner === null ? '' : ` on ${owner}`}`, text: why };
   const title = `${name} runs ${state === 'degraded' ? 'in part ' : ''}on ${owner}`;
   if (paused !== undefined) {
     const until = `Paused until ${clock(paused.until, status.at)}: “${paused.reason}”. Nobody takes over.`;
@@ -236,7 +220,7 @@ export function groupHeadline(name: string, group: Group, view: View): GroupHead
   const next = staysPut(group, status.nodes) ? undefined : successor(group);
   const then = next === undefined ? 'No other node could take over now.' : `If ${owner} fails, ${next} takes over.`;
   const tone = next === undefined || state === 'degraded' ? 'warn' : 'ok';
-  return { tone, colour: tone, title, text: `${lasts} ${state === 'degraded' ? `${why} ` : ''}${then}${done}` };
+  return { tone, title, text: `${lasts} ${state === 'degraded' ? `${why} ` : ''}${then}${done}` };
 }
 
 /** How long a result stays in the heading. */
@@ -247,18 +231,13 @@ function operationText(operation: Operation, { status }: View): { title: string;
   const text = `${sentence(localTimes(progress), status)}.`;
   if (restart !== undefined) return { title: `${group} restarts`, text };
   if (operation.roundTrip !== undefined) return { title: `${group} is in a drill`, text };
-  switch (kind) {
-    case 'move':
-      return { title: `${group} is moving${node === null ? '' : ` to ${node}`}`, text };
-    case 'standby':
-      return { title: `${node} is being drained`, text };
-    case 'stop':
-      return { title: `${group} is being stopped`, text };
-    case 'start':
-      return { title: `${group} is starting`, text };
-    default:
-      return kind satisfies never;
-  }
+  const titles = {
+    move: `${group} is moving${node === null ? '' : ` to ${node}`}`,
+    standby: `${node} is being drained`,
+    stop: `${group} is being stopped`,
+    start: `${group} is starting`,
+  };
+  return { title: titles[kind], text };
 }
 
 /** The result of an operation that has just finished. @param of limits it to one group. */

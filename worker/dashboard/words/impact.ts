@@ -3,7 +3,10 @@
 import type { Failures, Simulation } from '../../../schemas/api/api.ts';
 import { seconds, span } from './format.ts';
 
-type Impact = Pick<Failures['failures'][number]['groups'][string], 'how' | 'to' | 'interruptedMs' | 'minInterruptedMs'>;
+export type Impact = Pick<
+  Failures['failures'][number]['groups'][string],
+  'how' | 'to' | 'interruptedMs' | 'minInterruptedMs'
+>;
 
 export const isDownThen = ({ how }: Pick<Impact, 'how'>): boolean => how === 'down';
 
