@@ -197,7 +197,7 @@ export async function readStateDir(path: string) {
   const identityProblem = await loadIdentity(path).then(
     () => undefined,
     (error: unknown) => {
-      if (error instanceof IdentityError) return error.message;
+      if (error instanceof IdentityError) return { message: error.message, fix: error.fix };
       throw error;
     },
   );
@@ -244,7 +244,8 @@ function* stateDirTroubles(facts: StateDirFacts, free: string) {
   if (uid !== 0) yield* say.error(path, `belongs to uid ${uid}, who could write the policy`, `chown root ${path}`);
   if ((mode & 0o022) !== 0)
     yield* say.error(path, 'can be written by group or others, who could replace the policy', `chmod go-w ${path}`);
-  if (facts.identityProblem !== undefined) yield* say.error(path, facts.identityProblem, identityFix(facts));
+  const { message, fix: remedy = 'holdfast node remove NODE, then join again' } = facts.identityProblem ?? {};
+  if (message !== undefined) yield* say.error(path, message, remedy);
   if (fileSystem === 'tmpfs' || fileSystem === 'ramfs')
     yield* say.error(
       path,
@@ -262,10 +263,6 @@ function* stateDirTroubles(facts: StateDirFacts, free: string) {
     yield* say.error(path, `${free}: no epoch can be written, so no group can be started here`, fix);
   else if (freeBytes < LOW_BYTES || freeFiles < 1_000)
     yield* say.warning(path, `${free}: when nothing is left no group can be started here`, fix);
-}
-
-function identityFix({ identityProblem = '' }: StateDirFacts): string {
-  return /chmod \d+ \S+$/.exec(identityProblem)?.[0] ?? 'holdfast node remove NODE, then join again';
 }
 
 export function agentProcess(stateDir: string, seen: readonly SeenProcess[]): SeenProcess | undefined {

@@ -198,10 +198,19 @@ const stateTable: readonly (readonly [string, Partial<StateDirFacts>, ...Expecte
   ],
   [
     'with a key that others may read',
-    { identityProblem: '/k can be read by others (mode 644), …: remove the node, or, if you are sure, chmod 600 /k' },
+    {
+      identityProblem: {
+        message: '/k can be read by others (mode 644), …: remove the node, or, if you are sure, chmod 600 /k',
+        fix: 'chmod 600 /k',
+      },
+    },
     [/^error .*can be read by others/, /^chmod 600 \/k$/],
   ],
-  ['with a damaged identity', { identityProblem: '/n is damaged' }, [/^error .*damaged/, /node remove/]],
+  [
+    'with a damaged identity',
+    { identityProblem: { message: '/n is damaged', fix: undefined } },
+    [/^error .*damaged/, /node remove/],
+  ],
   ['in memory', { fileSystem: 'tmpfs' }, [/^error .*forgotten at a reboot/, /move it to a disk/]],
   ['that is read-only', { readOnly: true }, [/^error .*read-only/, /dmesg/]],
   ['with little space', { freeBytes: 20 << 20 }, [/^warning .*20 MiB/, /df -h/]],

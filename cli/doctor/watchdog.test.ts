@@ -58,13 +58,13 @@ const table: readonly Row[] = [
   ],
   [
     'one that systemd has',
-    { devices: [softdog], chosen: 'watchdog', device: '/dev/watchdog1', holder: 'systemd (process 1)' },
+    { devices: [softdog], chosen: 'watchdog', device: '/dev/watchdog1', holder: { name: 'systemd', pid: 1 } },
     plain,
     [/^error watchdog1: .*in use by systemd \(process 1\)/, /RuntimeWatchdogSec=off/],
   ],
   [
     'one that somebody has, unused here',
-    { devices: [softdog], holder: 'sbd (process 70)' },
+    { devices: [softdog], holder: { name: 'sbd', pid: 70 } },
     plain,
     [/^ok watchdog1: .*in use by sbd/],
   ],

@@ -3,7 +3,7 @@
 import { LOAD_SOFTDOG } from '../../node-agent/leases/index.ts';
 import { resetFile } from '../../node-agent/state/index.ts';
 import type { WatchdogDevice } from '../../node-agent/system/index.ts';
-import { type SeenProcess, textAt, watchdogDevices, watchdogHolder } from '../../node-agent/system/index.ts';
+import { type SeenProcess, textAt, watchdogDevices, watchdogProcess } from '../../node-agent/system/index.ts';
 import { fencingProblem } from '../../schemas/wire/fencing.ts';
 import { guardProcess, optionIn } from './agent.ts';
 import type { Declared } from './declared.ts';
@@ -16,8 +16,8 @@ export function readWatchdogs(stateDir: string, seen: readonly SeenProcess[]) {
   const reset = optionIn(words, '--reset');
   return {
     devices: watchdogDevices(),
-    /** What has a watchdog open, other than the guard: `systemd (process 1)`. */
-    holder: watchdogHolder(guard?.pid),
+    /** What has a watchdog open, other than the guard. */
+    holder: watchdogProcess(guard?.pid),
     /** With which the running guard was started; without one, as chosen at `join`. */
     chosen: (['watchdog', 'sysrq'] as const).find((one) => one === reset) ?? ('none' as const),
     device: optionIn(words, '--watchdog') ?? '/dev/watchdog',
@@ -50,16 +50,17 @@ function deviceFinding(fact: WatchdogDevice, facts: WatchdogFacts, declared: Dec
   const mine =
     facts.chosen === 'watchdog' &&
     (facts.device === `/dev/${name}` || (facts.device === '/dev/watchdog' && name === 'watchdog0'));
+  const holder = facts.holder && `${facts.holder.name} (process ${facts.holder.pid})`;
   if (facts.holder !== undefined)
     return mine
       ? error(
           name,
-          `${what}; in use by ${facts.holder}`,
-          facts.holder.startsWith('systemd ')
+          `${what}; in use by ${holder}`,
+          facts.holder.name === 'systemd'
             ? 'RuntimeWatchdogSec=off in /etc/systemd/system.conf, and systemctl daemon-reexec'
-            : `end ${facts.holder}, or give the guard another one: --watchdog`,
+            : `end ${holder}, or give the guard another one: --watchdog`,
         )
-      : ok(name, `${what}; in use by ${facts.holder}`);
+      : ok(name, `${what}; in use by ${holder}`);
   if (flaw !== undefined)
     return mine
       ? error(name, `${what}; no watchdog for this: ${flaw}`, `give the guard another one: --watchdog; ${LOAD_SOFTDOG}`)

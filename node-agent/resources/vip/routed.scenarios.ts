@@ -60,7 +60,7 @@ export const routedScenarios: Readonly<Record<string, () => Promise<void>>> = {
       await new Promise((resolve) => setTimeout(resolve, 100));
       return rules().length + table().length === 2;
     });
-    assert.ok(warnings.some((line) => line.includes('was gone, and is back')));
+    await until('the repair is logged', () => warnings.some((line) => line.includes('was gone, and is back')));
     // another address goes, with its route
     ip('address', 'add', '10.9.0.1/16', 'dev', 'lan0');
     ip('address', 'delete', '10.9.0.1/16', 'dev', 'lan0');
