@@ -3,6 +3,7 @@ import { rmSync } from 'node:fs';
 import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import { Miniflare } from 'miniflare';
 import { LEASE_PROFILES, MAX_LEASE_MS } from '../../schemas/limits.ts';
 import { type Answer, readAnswer } from './answer.ts';
@@ -43,7 +44,6 @@ export interface Coordinator {
   close(): Promise<void>;
 }
 
-const EVICTION_TIMEOUT_MS = 120_000;
 const CLASSES = { CLUSTER: 'Cluster', WEBHOOKS: 'Webhooks' } as const;
 
 export async function startCoordinator(vars: Readonly<Record<string, string>> = {}): Promise<Coordinator> {
@@ -102,15 +102,9 @@ export async function startCoordinator(vars: Readonly<Record<string, string>> = 
       return (await storage.exec(query)) as Row[];
     },
     async evict(cluster, webSockets, object = 'CLUSTER') {
-      // Eviction waits for the tick timer, which is pending until every node is lost. On a busy machine each late tick
-      // restarts the nodes' timeouts, so that can take longer than workerd waits.
-      const deadline = performance.now() + EVICTION_TIMEOUT_MS;
-      for (;;)
-        try {
-          return await server.unsafeEvictDurableObject('coordinator', CLASSES[object], { name: cluster, webSockets });
-        } catch (error) {
-          if (!String(error).includes('still has active references') || performance.now() > deadline) throw error;
-        }
+      await server.unsafeEvictDurableObject('coordinator', CLASSES[object], { name: cluster, webSockets });
+      // That call blocks the event loop for seconds. Let fetch drop the connections that have expired meanwhile.
+      await setTimeout(1);
     },
     async objectCount() {
       return (await server.listDurableObjectIds('CLUSTER')).length;
