@@ -131,7 +131,14 @@ export type Severity = 'soft' | 'hard' | 'fatal';
 export type Outcome =
   /** `warning`: of a stop that has ended all the same: what did not work in it. */
   | { readonly ok: true; readonly warning?: string }
-  | { readonly ok: false; readonly severity: Severity; readonly reason: string; readonly output?: string };
+  /** `action`: the reason already begins with the name of this action. */
+  | {
+      readonly ok: false;
+      readonly severity: Severity;
+      readonly reason: string;
+      readonly action?: string;
+      readonly output?: string;
+    };
 
 /** Why a start would fail on this node now. */
 export interface Obstacle {

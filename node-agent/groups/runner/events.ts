@@ -38,8 +38,6 @@ export function fullReason({ reason, output = '' }: Failure): string {
 }
 
 /** Puts the failed action before the reason, unless it is there already: `start: …`, `onStart: …`. */
-export function during(action: string, reason: string): string {
-  return reason.toLowerCase().startsWith(`on${action}:`) || reason.startsWith(`${action}:`)
-    ? reason
-    : `${action}: ${reason}`;
+export function during(action: string, failure: Failure & { readonly action?: string }): Failure {
+  return failure.action === action ? failure : { ...failure, reason: `${action}: ${failure.reason}` };
 }

@@ -193,8 +193,7 @@ function onDown(state: RunState, want: 'down' | 'down-now'): RunOutcome {
 
 function onStarted(state: RunState, resource: RunResource, { outcome, obstacle }: Acted, nowMs: number): RunOutcome {
   if (resource.state.is !== 'starting') return { state, effects: [] };
-  if (!outcome.ok)
-    return failedByObstacle(state, resource, { ...outcome, reason: during('start', outcome.reason) }, obstacle, nowMs);
+  if (!outcome.ok) return failedByObstacle(state, resource, during('start', outcome), obstacle, nowMs);
   const change = { ...healthyNow(resource, nowMs), upSinceMs: nowMs, startMs: nowMs - resource.state.sinceMs };
   return { state: set(state, resource.key, change), effects: resource.isReported ? [recovered(resource.id)] : [] };
 }
@@ -204,8 +203,7 @@ function onRepaired(state: RunState, resource: RunResource, { outcome, obstacle 
   if (!outcome.ok && resource.state.surplus !== undefined)
     // the next monitor says whether the resource itself is healthy
     return { state: set(state, resource.key, { state: healthyNow(resource, nowMs).state }), effects: [] };
-  if (!outcome.ok)
-    return failedByObstacle(state, resource, { ...outcome, reason: during('repair', outcome.reason) }, obstacle, nowMs);
+  if (!outcome.ok) return failedByObstacle(state, resource, during('repair', outcome), obstacle, nowMs);
   const how = repairOf(resource, resource.state, nowMs);
   const repaired = resourceEvent('resource.repaired', 'warning', resource.id, how);
   const well = healthyNow(resource, nowMs);
@@ -251,7 +249,7 @@ function onStopped(
           : [resourceEvent('resource.stop-failed', 'warning', resource.id, `${warning}; it stops all the same`)],
     };
   }
-  const failure = { ...outcome, reason: during(method === 'stop' ? 'stop' : 'forced stop', outcome.reason) };
+  const failure = during(method === 'stop' ? 'stop' : 'forced stop', outcome);
   const off = whyUnmanaged(state);
   if (off !== undefined) return leaveAlone(state, resource, off, failure, nowMs);
   return method === 'stop'

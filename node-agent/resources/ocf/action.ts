@@ -8,7 +8,7 @@ import { type Ended, meaningOf } from './codes.ts';
 export const STATE_DIRECTORY = '/run/resource-agents';
 
 /** The result of an action: its exit code and what that means, or why there is none. */
-export type Answer = Ended | { readonly reason: string; readonly output?: string };
+export type Answer = Ended | Omit<Ended, 'code'>;
 
 export interface Action {
   readonly action: 'start' | 'stop' | 'monitor' | 'promote' | 'demote' | 'notify';
@@ -67,12 +67,12 @@ function environmentOf(
 function interpret(action: string, result: RunResult, timeoutMs: number): Answer {
   const output = result.output.trim() === '' ? {} : { output: result.output };
   const cleaned = result.unkillable ? ' and a process does not end after SIGKILL' : '; its processes were killed';
-  if (result.notStarted !== undefined) return { reason: `${action}: ${result.notStarted}` };
+  if (result.notStarted !== undefined) return { action, reason: `${action}: ${result.notStarted}` };
   if (result.timedOut) return { reason: `${action} did not end within ${timeoutMs / 1_000} s${cleaned}`, ...output };
   if (result.aborted) return { reason: `${action} was called off${cleaned}`, ...output };
   if (result.code === null)
     return { reason: `${action} was ended by ${result.signal ?? 'an unknown signal'}`, ...output };
   const said = [...result.output.matchAll(/^ocf-exit-reason:(.*)$/gm)].at(-1)?.[1]?.trim();
   const reason = `${action}: ${said || `${meaningOf(result.code)} (exit code ${result.code})`}`;
-  return { code: result.code, reason, ...output };
+  return { code: result.code, action, reason, ...output };
 }

@@ -10,6 +10,8 @@ export interface Ended {
   readonly code: number;
   /** The agent's own reason, or the code's meaning. */
   readonly reason: string;
+  /** As in `Outcome`. */
+  readonly action?: string;
   readonly output?: string;
 }
 
@@ -37,13 +39,17 @@ function unwelcome({ code, reason, output }: Ended) {
   return { severity, reason, ...(output === undefined ? {} : { output }) };
 }
 
+function failedOutcome(ended: Ended): Outcome {
+  return { ok: false, ...unwelcome(ended), ...(ended.action !== undefined && { action: ended.action }) };
+}
+
 export function startOutcome(ended: Ended): Outcome {
-  return ended.code === 0 || ended.code === 190 ? { ok: true } : { ok: false, ...unwelcome(ended) };
+  return ended.code === 0 || ended.code === 190 ? { ok: true } : failedOutcome(ended);
 }
 
 /** Stopping what is stopped succeeds, so that 7 is no failure here; the monitor that follows is what is believed. */
 export function stopOutcome(ended: Ended): Outcome {
-  return ended.code === 0 || ended.code === 7 ? { ok: true } : { ok: false, ...unwelcome(ended) };
+  return ended.code === 0 || ended.code === 7 ? { ok: true } : failedOutcome(ended);
 }
 
 /**

@@ -167,6 +167,7 @@ test('OCF', { skip: noCgroups() }, async (t) => {
         assert.ok(!outcome.ok);
         assert.equal(outcome.severity, severity);
         assert.equal(outcome.reason, `start: start was told to say ${code}`);
+        assert.equal(outcome.action, 'start');
         assert.match(outcome.output ?? '', /ocf-exit-reason:first/);
       },
     );

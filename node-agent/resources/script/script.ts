@@ -68,7 +68,7 @@ export class ScriptResource extends BaseResource<DeclarationOf<'script'>> implem
     const reason = this.#restarts ? 'restart' : 'start';
     const { onStart } = this.declared;
     const problem = onStart && (await this.#run('onStart', onStart, reason, this.times.startMs, signal));
-    if (problem !== undefined) return fail(problem);
+    if (problem !== undefined) return { ...fail(problem), action: 'start' };
     writeFileSync(this.#marks.done, '');
     return { ok: true };
   }

@@ -1,0 +1,21 @@
+import { deepEqual } from 'node:assert/strict';
+import { test } from 'node:test';
+import { EXAMINES } from './abilities.ts';
+import { dispatch } from './tasks.ts';
+
+const examine = { id: 'q', groups: [] };
+const urlOrder = { number: 1, url: 'https://coordinator.example/' };
+
+test('an agent receives only the tasks that it supports', () => {
+  const sources = { examine: () => examine, urlOrder: () => urlOrder };
+  deepEqual(dispatch({}, sources), {});
+  deepEqual(dispatch({ abilities: [EXAMINES] }, sources), { examine });
+  deepEqual(dispatch({ urlOrder: { done: 0 } }, sources), { urlOrder });
+});
+
+test('a source receives the result of each report, also its absence', () => {
+  const results: unknown[] = [];
+  for (const report of [{ urlOrder: { done: 3 } }, {}])
+    deepEqual(dispatch(report, { urlOrder: (result) => void results.push(result) }), {});
+  deepEqual(results, [{ done: 3 }, undefined]);
+});
