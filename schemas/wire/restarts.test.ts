@@ -1,6 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict';
 import { test } from 'node:test';
-import { dependenceOf, readResource } from '../resources/index.ts';
+import { dependenceOf, kindOf } from '../resources/index.ts';
 import { type Member, takenDown } from './restarts.ts';
 
 const DEPENDENCE: Readonly<Record<string, Member['dependence']>> = {
@@ -36,6 +36,6 @@ test('addresses are independent, also those of OCF agents', () => {
   const ocf = (agent: string) => dependenceOf({ type: 'ocf', agent, params: {} });
   equal(ocf('heartbeat:IPaddr2'), 'independent');
   equal(ocf('heartbeat:Filesystem'), undefined);
-  const [unit] = readResource('service', 'nginx', () => {}) ?? [];
+  const [unit] = [kindOf('service').read('nginx', () => {}, undefined)].flat();
   equal(unit && dependenceOf(unit), 'leaf');
 });
