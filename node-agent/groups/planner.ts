@@ -1,8 +1,8 @@
 /** Plans the groups of a configuration, and examines those of one that is not in force, by the policy of the node and what it has. */
 import { promotedBy } from '../../schemas/document/promotion.ts';
 import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
-import type { NodeConfig, NodeGroup, Question } from '../../schemas/wire/reply.ts';
-import type { Examined } from '../../schemas/wire/report.ts';
+import type { NodeConfig, NodeGroup } from '../../schemas/wire/reply.ts';
+import type { Examined, Question } from '../../schemas/wire/tasks.ts';
 import { follow as followCondition, lookOnce } from '../conditions/index.ts';
 import type { Instances } from '../resources/index.ts';
 import type { Log } from '../system/index.ts';

@@ -51,7 +51,6 @@ const timingSchema = z
     'a timing that breaks the protocol',
   );
 
-export type { Question } from './tasks.ts';
 export { nodeGroupSchema };
 export type NodeGroup = z.infer<typeof nodeGroupSchema>;
 

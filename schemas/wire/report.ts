@@ -30,8 +30,6 @@ import { peerEndpointSchema } from './peer.ts';
 import { roleReportSchema } from './roles.ts';
 import { taskResultFields } from './tasks.ts';
 
-export type { Examined } from './tasks.ts';
-
 export const epoch = z.int().nonnegative().max(MAX_EPOCH);
 const toldEpoch = z.int().nonnegative().max(MAX_TOLD_EPOCH);
 
