@@ -52,7 +52,7 @@ export function orUndefined<T>(attempt: Promise<T>, isExpected = (_: CliError) =
   });
 }
 
-/** As it is printed on standard error. */
+/** Formats an error for standard error. */
 export function errorText(error: CliError): string {
   const sentence = /[.!?]$/.test(error.message) ? error.message : `${error.message}.`;
   const next = error.next === undefined ? [] : [`Next: ${error.next}`];

@@ -1,5 +1,6 @@
 /** Input and output of the command line, passed in so that tests can read them. */
 import { createInterface } from 'node:readline/promises';
+import { buffer } from 'node:stream/consumers';
 import { styleText } from 'node:util';
 import { readText } from '../schemas/text.ts';
 import { writeOut } from './output-errors.ts';
@@ -61,15 +62,11 @@ export function processIo(): Io {
     mayAsk: stdin.isTTY === true && stderr.isTTY === true,
     rows: () => stdout.rows ?? 24,
     env,
-    readStdin,
+    readStdin: async () => decoded(await buffer(stdin)),
     stdinBytes: () => stdin,
     async ask(question) {
-      const lines = createInterface({ input: stdin, output: stderr });
-      try {
-        return await lines.question(question);
-      } finally {
-        lines.close();
-      }
+      using lines = createInterface({ input: stdin, output: stderr });
+      return await lines.question(question);
     },
     now: Date.now,
     exit: { code: 0 },
@@ -81,13 +78,7 @@ export function processIo(): Io {
   };
 }
 
-async function readStdin(): Promise<string> {
-  const parts: Uint8Array[] = [];
-  for await (const part of process.stdin) parts.push(part);
-  return decoded(Buffer.concat(parts));
-}
-
-/** What cannot be read is left for whoever checks it. */
+/** Decodes text. Invalid input is passed on as UTF-8, for the caller's validation to reject. */
 export function decoded(bytes: Uint8Array): string {
   const read = readText(bytes);
   return read.ok ? read.text : Buffer.from(bytes).toString();

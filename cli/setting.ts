@@ -1,4 +1,4 @@
-/** The setting in which a command runs: input and output, and a connection to the coordinator on demand. */
+/** The context of a command: input and output, and a connection to the coordinator on demand. */
 import type { Command } from 'commander';
 import { DEFAULT_STATE_DIR } from '../node-agent/state/index.ts';
 import { Client } from './client/client.ts';

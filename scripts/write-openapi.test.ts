@@ -4,7 +4,7 @@ import { Validator } from '@seriousme/openapi-schema-validator';
 import { documentedRoutes } from '../schemas/api/routes.ts';
 import { openapi, openapiText } from './write-openapi.ts';
 
-test('it is a valid OpenAPI 3.1 document', async () => {
+test('the generated document is valid OpenAPI 3.1', async () => {
   const { valid, errors } = await new Validator().validate(JSON.parse(openapiText()));
   ok(valid, JSON.stringify(errors));
 });
@@ -18,7 +18,7 @@ test('every operation has a name of its own and a summary', () => {
   );
 });
 
-test('every reference leads somewhere', () => {
+test('every reference resolves', () => {
   const { components } = openapi();
   const names = new Set([...openapiText().matchAll(/"#\/components\/schemas\/(\w+)"/g)].map(([, name]) => name));
   deepEqual(

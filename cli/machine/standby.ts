@@ -1,6 +1,6 @@
 /**
- * `holdfast serve --standby-of`: keeps a copy of every cluster of another coordinator, in the coordinator that runs beside it. It asks, and waits at that
- * coordinator for what is new. Whatever it answers instead, nothing, an error or an older state, the copies stay as they are.
+ * `holdfast serve --standby-of`: long-polls the primary coordinator, and writes a copy of each of its clusters into the
+ * local one. If the primary is silent, fails or returns older data, the copies stay unchanged.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { VERSION } from '../../node-agent/version.ts';
@@ -9,10 +9,10 @@ import { RELEASE_HEADER, releaseHeader } from '../../schemas/api/versions.ts';
 import { Client, Refused } from '../client/client.ts';
 
 export interface StandbyOptions {
-  /** The coordinator that is copied, and the one that runs here. */
+  /** The primary coordinator, and the local one. */
   readonly from: Access;
   readonly to: Access;
-  /** By this name the other coordinator tells people of the standby. */
+  /** The name of this standby in the primary's status. */
   readonly host: string;
   readonly say: (message: string) => void;
   readonly signal: AbortSignal;
@@ -20,25 +20,25 @@ export interface StandbyOptions {
 
 interface Access {
   readonly url: URL;
-  /** The administrator's. */
+  /** The administrator's token. */
   readonly token: string;
   readonly socketPath?: string;
 }
 
-/** Between two looks for new clusters. */
+/** The poll interval of the cluster list. */
 const LIST_MS = 5_000;
-/** Between two questions about a cluster: what changes meanwhile comes in one answer. */
+/** The pause between two polls of a cluster, which batches its changes. */
 const PAUSE_MS = 1_000;
-/** After a failure: this, and up to as much again, or more where there are many clusters, so that they do not all come back at once. */
-const AGAIN_MS = 2_000;
-const AGAIN_FOR_EACH_MS = 20;
-/** After a copy was refused here: it would be read whole each time. */
+/** The retry delay. Its jitter grows with the number of clusters, to spread their retries. */
+const RETRY_MS = 2_000;
+const JITTER_PER_CLUSTER_MS = 20;
+/** The retry delay after the local coordinator has refused a copy, because each retry reads everything. */
 const REFUSED_MS = 30_000;
-/** How long a question waits for something new. With many clusters longer, so that they stay below the limit of requests. */
+/** The long-poll timeout. It grows with the number of clusters, to stay below the rate limit. */
 const WAIT_S = 10;
 const LONGEST_WAIT_S = 25;
-/** The same while webhooks are telling something. */
-const TELLING_S = 2;
+/** The long-poll timeout while webhooks are being delivered. */
+const DELIVERING_WAIT_S = 2;
 const CLUSTERS_A_SECOND = 40;
 
 const ADVICE =
@@ -59,25 +59,25 @@ export async function standBy(options: StandbyOptions): Promise<void> {
   await Promise.all(following);
 }
 
-/** Whatever runs ends with an error when it is called off. */
+/** Ignores the error that the abort itself causes. */
 async function untilAborted(running: Promise<void>, signal: AbortSignal): Promise<void> {
   await running.catch((error: unknown) => {
     if (!signal.aborted) throw error;
   });
 }
 
-const hasNews = (pages: readonly CopyPage[]) => pages.some(({ anew, changes }) => anew || changes.length > 0);
+const hasChanges = (pages: readonly CopyPage[]) => pages.some(({ anew, changes }) => anew || changes.length > 0);
 
 class Standby {
   readonly #options: StandbyOptions;
   readonly #from: Client;
   readonly #to: Client;
-  /** By cluster, or '' for their list, what was said last: a trouble is told once. */
-  readonly #said = new Map<string, string>();
+  /** The last logged error by cluster, or under '' for the list. A repeated error is not logged again. */
+  readonly #lastError = new Map<string, string>();
   readonly #followed = new Set<string>();
-  /** Clusters that had something new when they were asked last: their webhooks may still have to tell it. */
-  readonly #telling = new Set<string>();
-  #isEmptySaid = false;
+  /** Clusters that changed at their last poll, and whose webhooks may still be delivering. */
+  readonly #delivering = new Set<string>();
+  #warnedEmpty = false;
 
   constructor(options: StandbyOptions) {
     this.#options = options;
@@ -89,8 +89,8 @@ class Standby {
   async run(following: Promise<void>[]): Promise<void> {
     for (;;) {
       const names = await this.#attempt('', () => this.#clusters(this.#from));
-      if (names?.length === 0) this.#sayEmpty();
-      // the other one may be gone for good, and this one have taken over before it was restarted
+      if (names?.length === 0) this.#warnEmpty();
+      // this coordinator may have replaced a lost primary before its own restart
       if (names === undefined && (await this.#hasTakenOver().catch(() => false))) {
         this.#options.say(`this is the coordinator itself now, and stands by no more: ${TAKE_OUT}`);
         return;
@@ -104,31 +104,31 @@ class Standby {
         following.push(followed.finally(first.resolve));
         await first.promise;
       }
-      await this.#pause(names === undefined ? this.#again() : LIST_MS);
+      await pause(names === undefined ? this.#retryDelayMs() : LIST_MS, undefined, this.#abortOption());
     }
   }
 
   async #clusters(of: Client): Promise<string[]> {
-    const { value } = await of.call('listClusters', this.#ends());
+    const { value } = await of.call('listClusters', this.#abortOption());
     return value.clusters.map(({ name }) => name);
   }
 
-  /** A wrong URL, that of this standby perhaps, may lead to a coordinator that answers and has nothing. */
-  #sayEmpty(): void {
+  /** A wrong URL, such as this standby's own, may lead to an empty coordinator. */
+  #warnEmpty(): void {
     const { say, from } = this.#options;
-    if (this.#isEmptySaid) return;
-    this.#isEmptySaid = true;
+    if (this.#warnedEmpty) return;
+    this.#warnedEmpty = true;
     say(`${from.url.origin} has no cluster: nothing is copied yet. If it should have one, look at the URL`);
   }
 
-  /** Has this coordinator clusters, and a copy of none? */
+  /** True if this coordinator has clusters, and none of them is a copy. */
   async #hasTakenOver(): Promise<boolean> {
     const names = await this.#clusters(this.#to);
     for (const name of names) if (!(await this.#isOwn(name))) return false;
     return names.length > 0;
   }
 
-  /** Copies a cluster until this coordinator has it itself. @param begun called after the first attempt. */
+  /** Copies a cluster until this coordinator adopts it. @param begun called after each attempt. */
   async #follow(cluster: string, begun: () => void): Promise<void> {
     const { say, from } = this.#options;
     const after: Record<CopiedPart, string | null> = { cluster: null, webhooks: null };
@@ -140,22 +140,22 @@ class Standby {
       }
       const read = isOwn === undefined ? undefined : await this.#attempt(cluster, () => this.#read(cluster, after));
       const isWritten = read !== undefined && (await this.#attempt(cluster, () => this.#write(cluster, read))) === true;
-      const wasRefused = this.#said.has(cluster);
+      const wasRefused = this.#lastError.has(cluster);
       if (isWritten && (after.cluster === null || wasRefused)) say(`has a copy of ${cluster}`);
-      if (isWritten) this.#said.delete(cluster);
-      // what was refused here is read anew
+      if (isWritten) this.#lastError.delete(cluster);
+      // after a refused write, start a full copy
       if (read !== undefined)
         for (const part of COPIED_PARTS) after[part] = isWritten ? (read[part].at(-1)?.next ?? after[part]) : null;
       begun();
-      const failedMs = read === undefined ? this.#again() : REFUSED_MS;
-      await this.#pause(isWritten ? PAUSE_MS : failedMs);
+      const failedMs = read === undefined ? this.#retryDelayMs() : REFUSED_MS;
+      await pause(isWritten ? PAUSE_MS : failedMs, undefined, this.#abortOption());
     }
   }
 
-  /** Has somebody made this the coordinator of the cluster? */
+  /** True if this coordinator has adopted the cluster. */
   async #isOwn(cluster: string): Promise<boolean> {
     try {
-      await this.#to.call('getStatus', { params: { cluster }, ...this.#ends() });
+      await this.#to.call('getStatus', { params: { cluster }, ...this.#abortOption() });
       return true;
     } catch (error) {
       if (error instanceof Refused && ['standby', 'cluster-unknown'].includes(error.problem.code)) return false;
@@ -164,23 +164,23 @@ class Standby {
   }
 
   /**
-   * Waits for what is new. The webhooks are asked only after a change, so that they can sleep. They are read before the end of the cluster's events, of which
-   * they know how many they have told.
+   * Waits for changes. The webhooks' object is polled only after a change, so that it can sleep. The cluster is read
+   * again afterwards, so that the copy has every event that the webhooks have delivered.
    */
   async #read(
     cluster: string,
     after: Readonly<Record<CopiedPart, string | null>>,
   ): Promise<Record<CopiedPart, CopyPage[]>> {
-    const isTelling = this.#telling.has(cluster);
-    const waitS = isTelling ? TELLING_S : this.#waitS();
-    const news = await this.#pages(cluster, 'cluster', after.cluster, after.cluster === null ? 0 : waitS);
-    if (!isTelling && !hasNews(news)) return { cluster: news, webhooks: [] };
+    const isDelivering = this.#delivering.has(cluster);
+    const waitS = isDelivering ? DELIVERING_WAIT_S : this.#waitS();
+    const changed = await this.#pages(cluster, 'cluster', after.cluster, after.cluster === null ? 0 : waitS);
+    if (!isDelivering && !hasChanges(changed)) return { cluster: changed, webhooks: [] };
     const webhooks = await this.#pages(cluster, 'webhooks', after.webhooks, 0);
-    // they are told of an event a moment after the copy is
-    if (hasNews(news) || hasNews(webhooks)) this.#telling.add(cluster);
-    else this.#telling.delete(cluster);
-    const rest = await this.#pages(cluster, 'cluster', news.at(-1)?.next ?? null, 0);
-    return { cluster: [...news, ...rest], webhooks };
+    // the webhooks learn of an event slightly later than the standby
+    if (hasChanges(changed) || hasChanges(webhooks)) this.#delivering.add(cluster);
+    else this.#delivering.delete(cluster);
+    const rest = await this.#pages(cluster, 'cluster', changed.at(-1)?.next ?? null, 0);
+    return { cluster: [...changed, ...rest], webhooks };
   }
 
   /** Reads until the copy is whole. */
@@ -193,7 +193,7 @@ class Standby {
         query: { part, after: after ?? undefined, wait: pages.length === 0 ? waitS : 0, standby: this.#options.host },
         headers: { [RELEASE_HEADER]: releaseHeader(VERSION) },
         extraTimeMs: waitS * 1_000,
-        ...this.#ends(),
+        ...this.#abortOption(),
       });
       pages.push(value);
       after = value.next;
@@ -204,30 +204,35 @@ class Standby {
   async #write(cluster: string, read: Readonly<Record<CopiedPart, CopyPage[]>>): Promise<true> {
     for (const part of COPIED_PARTS) {
       if (read[part].length === 0) continue;
-      await this.#to.call('writeCopy', { params: { cluster }, query: { part }, body: read[part], ...this.#ends() });
+      await this.#to.call('writeCopy', {
+        params: { cluster },
+        query: { part },
+        body: read[part],
+        ...this.#abortOption(),
+      });
     }
     return true;
   }
 
-  /** @returns undefined if it failed, which is said once; that the other coordinator does not answer, once for all clusters. */
+  /** @returns undefined on failure. Each error is logged once; an unreachable primary once for all clusters. */
   async #attempt<T>(about: string, act: () => Promise<T>): Promise<T | undefined> {
     const { signal, say } = this.#options;
     try {
       const result = await act();
-      if (about === '' && this.#said.delete('')) say(`${this.#options.from.url.origin} answers again`);
+      if (about === '' && this.#lastError.delete('')) say(`${this.#options.from.url.origin} answers again`);
       return result;
     } catch (error) {
       signal.throwIfAborted();
       const reason = error instanceof Error ? error.message : String(error);
       const isRefused = error instanceof Refused;
       const key = isRefused ? about : '';
-      if (this.#said.get(key) !== reason) say(isRefused ? refusedText(about, error) : `${reason}; ${ADVICE}`);
-      this.#said.set(key, reason);
+      if (this.#lastError.get(key) !== reason) say(isRefused ? refusedText(about, error) : `${reason}; ${ADVICE}`);
+      this.#lastError.set(key, reason);
       return undefined;
     }
   }
 
-  #ends(): { readonly signal: AbortSignal } {
+  #abortOption(): { readonly signal: AbortSignal } {
     return { signal: this.#options.signal };
   }
 
@@ -235,11 +240,7 @@ class Standby {
     return Math.min(LONGEST_WAIT_S, Math.max(WAIT_S, Math.ceil(this.#followed.size / CLUSTERS_A_SECOND)));
   }
 
-  #again(): number {
-    return AGAIN_MS + Math.random() * Math.max(AGAIN_MS, this.#followed.size * AGAIN_FOR_EACH_MS);
-  }
-
-  async #pause(ms: number): Promise<void> {
-    await pause(ms, undefined, this.#ends());
+  #retryDelayMs(): number {
+    return RETRY_MS + Math.random() * Math.max(RETRY_MS, this.#followed.size * JITTER_PER_CLUSTER_MS);
   }
 }

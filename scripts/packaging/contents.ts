@@ -1,9 +1,10 @@
 /** What the two packages consist of. */
 import { globSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { COMPLETIONS } from '../../cli/completion/scripts.ts';
+import { root } from './command.ts';
 import type { PackageSpec, Script } from './deb.ts';
 import { libraryDepends } from './elf.ts';
 import { manualPage } from './man-page.ts';
@@ -14,11 +15,10 @@ export interface Release {
   /** As dpkg compares it: a hyphen of a pre-release is a tilde. */
   readonly version: string;
   readonly architecture: string;
-  /** Seconds: when what is packaged was last changed. */
+  /** The date of the last change to the source, in seconds. */
   readonly epoch: number;
 }
 
-const root = resolve(import.meta.dirname, '../..');
 const LIB = '/usr/lib/holdfast';
 const UNITS = '/usr/lib/systemd/system';
 const SCRIPTS: readonly Script[] = ['postinst', 'prerm', 'postrm'];

@@ -1,4 +1,4 @@
-/** Plans and applies documents. The nodes are asked first whether they could run them. */
+/** Plans and applies documents, after a preflight on the nodes. */
 
 import { RpcTarget } from 'cloudflare:workers';
 import type { Operation, ProblemError, Revision } from '../../schemas/api/api.ts';
@@ -126,7 +126,7 @@ export class Documents extends RpcTarget {
     });
   }
 
-  /** Confirms the document on trial. A second confirmation gets the same answer; one that comes too late is told what happened. */
+  /** Confirms the document on trial. Idempotent; a late confirmation is refused with the trial's outcome. */
   confirm(revision: number | null): Promise<Result<Operation>> {
     return this.#deps.withEngine((engine) => {
       const { refused } = engine.perform({ type: 'confirm', revision });

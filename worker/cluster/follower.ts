@@ -51,10 +51,10 @@ export class Follower {
   async alertsOf(cluster: string, timeline: IncidentStory['timeline']): Promise<IncidentStory['alerts']> {
     const [first, last] = [timeline[0], timeline.at(-1)];
     if (first === undefined || last === undefined) return [];
-    const told = await this.#env.WEBHOOKS.get(this.#env.WEBHOOKS.idFromName(cluster)).told(first.seq, last.seq);
+    const deliveries = await this.#env.WEBHOOKS.get(this.#env.WEBHOOKS.idFromName(cluster)).told(first.seq, last.seq);
     const own = new Set(timeline.map(({ seq }) => seq));
     // the receiver's answer is shown to administrators alone
-    return told.filter(({ seq }) => own.has(seq)).map(({ said: _, ...alert }) => alert);
+    return deliveries.filter(({ seq }) => own.has(seq)).map(({ said: _, ...alert }) => alert);
   }
 
   /** Call it when there are new events. */
@@ -63,8 +63,8 @@ export class Follower {
     this.#more = true;
     if (this.#waking) return;
     this.#waking = true;
-    const told = this.#notify(this.#cluster);
-    this.#ctx.waitUntil(this.#meter?.during(told) ?? told);
+    const notified = this.#notify(this.#cluster);
+    this.#ctx.waitUntil(this.#meter?.during(notified) ?? notified);
   }
 
   async #notify(cluster: string): Promise<void> {

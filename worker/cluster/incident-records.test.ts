@@ -1,4 +1,4 @@
-/** Incidents of a full log, on real workerd: followed event by event, they are those that reading all of it would give. */
+/** On real workerd, the incidents tracked event by event equal those derived from the whole log. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { MAX_INCIDENTS_LISTED } from '../../schemas/api/incident.ts';
@@ -15,10 +15,10 @@ interface Logged {
   readonly group: string | null;
 }
 
-/** Events so far apart are no single incident of several groups. */
+/** Events this far apart are not joined into one incident. */
 const APART_MS = INCIDENT_TOGETHER_MS + 1_000;
 
-/** A cluster of a release before incidents were followed, with this log, brought up to date; each event is so much later than the one before. */
+/** Migrates a cluster with this log from a release without incident tracking. The events are evenly spaced. */
 async function clusterWith(name: string, events: readonly Logged[], stepMs = 1_000): Promise<void> {
   await coordinator.createCluster(name);
   for (const statement of [
@@ -57,7 +57,7 @@ interface Expected {
   readonly outageMs: number | null;
 }
 
-/** By reading the log from its beginning: newest first. */
+/** The expected incidents, derived from the whole log, newest first. */
 function byReadingAll(events: readonly Logged[], stepMs = 1_000): Expected[] {
   const found: { group: string; opening: number; sign: number | null; closing: number | null }[] = [];
   const open = new Map<string, (typeof found)[number]>();
@@ -88,7 +88,7 @@ function byReadingAll(events: readonly Logged[], stepMs = 1_000): Expected[] {
 
 const shown = ({ id, group, closedAt, outageMs }: Expected): Expected => ({ id, group, closedAt, outageMs });
 
-/** The same numbers each time. */
+/** A deterministic random number generator. */
 function chance(seed: number): (below: number) => number {
   let state = seed;
   return (below) => {
@@ -144,7 +144,7 @@ test('an old incident among events of quiet groups, one that goes on for the who
   match(body.detail, /^there has been no incident/);
 });
 
-test('a resource that failed long ago, and was restarted in place, is no sign of an incident of today', async () => {
+test('an old failure that was repaired in place does not mark the start of a new incident', async () => {
   const limit = INCIDENT_SIGN_MS / 1_000;
   const incident = (failures: readonly number[]): Logged[] => [
     ...failures.map((seq) => ({ seq, kind: 'resource.failed' as const, group: 'a' })),

@@ -4,23 +4,20 @@ import type { Decision } from '../../schemas/api/decisions.ts';
 import { type Incident, incidentIdPattern, MAX_INCIDENTS_LISTED } from '../../schemas/api/incident.ts';
 import { INCIDENT_TOGETHER_MS, MAX_GROUPS } from '../../schemas/limits.ts';
 import {
+  beginningOf,
   type Ended,
-  endedBetween,
-  gathered,
+  groupIntoIncidents,
   longestOf,
-  newestOver,
-  newestSpans,
-  openSince,
-  spansAround,
+  selectSpans,
   type TimedSpan,
 } from './incident-spans.ts';
 import { incidentOf, type Span, type Story, timelineOf, together } from './incidents.ts';
 import { type Records, timestamp } from './records.ts';
-import type { Sql } from './sql.ts';
+import { type Sql, select } from './sql.ts';
 
 /** How many events before the opening one are searched for what led to the incident. */
 const EVENTS_BEFORE = 200;
-/** Of a longer incident only the beginning is shown. */
+/** The timeline of a longer incident is truncated. */
 const MAX_EVENTS = 1_000;
 const MAX_DECISIONS = 100;
 /** How many outages the list reads: one incident may have an outage of every group. */
@@ -45,28 +42,28 @@ export interface PastOutage {
 }
 
 export type Outcome =
-  /** An outage of it goes on, or it is not stored any more. */
+  /** One of the incident's outages continues, or the incident is no longer stored. */
   | { readonly kind: 'open' }
-  /** It is over, and for this time another outage may still turn out to be part of it. */
+  /** All outages have ended, but another may still join the incident within this time. */
   | { readonly kind: 'settling'; readonly forMs: number }
   | {
       readonly kind: 'over';
-      /** Of the groups that run again; null: each was stopped. */
+      /** The incident of the groups that run again; null if all were stopped. */
       readonly incident: Incident | null;
       /** The outages of these groups. */
       readonly each: readonly Incident[];
       /** How many incidents the same groups had within OFTEN_MS, with this one. */
       readonly times: number;
-      /** All outages of it, by the events that opened them. */
+      /** The opening events of all the incident's outages. */
       readonly outages: readonly number[];
-      /** The event with which it was over. */
+      /** The event that ended the incident. */
       readonly last: number;
     };
 
 export class Incidents {
   readonly #sql: Sql;
   readonly #records: Records;
-  /** By the event that opened it: what is over changes no more, and is asked for with every scrape. */
+  /** Ended outages by opening event. Cached, because they never change and every metrics scrape reads them. */
   #past: ReadonlyMap<number, Omit<PastOutage, 'group'>> = new Map();
 
   constructor(sql: Sql, records: Records) {
@@ -74,22 +71,22 @@ export class Incidents {
     this.#records = records;
   }
 
-  /** By group that has an open incident, when that began: milliseconds. */
+  /** By group, the start time of its open incident. */
   openSince(): ReadonlyMap<string, number> {
-    return openSince(this.#sql);
+    return new Map(selectSpans(this.#sql, 'WHERE closing IS NULL').map((row) => [row.service_group, beginningOf(row)]));
   }
 
   /** Newest first. */
   newest(now: number): Incident[] {
-    const incidents = gathered(newestSpans(this.#sql, MAX_SPANS)).slice(0, MAX_INCIDENTS_LISTED);
+    const incidents = this.#latest(MAX_SPANS).slice(0, MAX_INCIDENTS_LISTED);
     return incidents.map((rows) => this.#incident(rows, now));
   }
 
-  /** The newest outage of each group that had one and is served again, or was stopped. */
+  /** The most recent ended outage of each group. */
   newestOfGroups(now: number): PastOutage[] {
-    const known = this.#past;
-    const found = newestOver(this.#sql).map((row) => {
-      const outage = known.get(row.opening) ?? pastOf(this.#outage(row, now).incident);
+    const newest = 'SELECT MAX(opening) FROM incident WHERE closing IS NOT NULL GROUP BY service_group';
+    const found = selectSpans(this.#sql, `WHERE opening IN (${newest})`).map((row) => {
+      const outage = this.#past.get(row.opening) ?? pastOf(this.#outage(row, now).incident);
       return { row, outage };
     });
     this.#past = new Map(found.map(({ row, outage }) => [row.opening, outage]));
@@ -99,20 +96,20 @@ export class Incidents {
   /** @param id of an incident, or of the outage of one of its groups; or `last`. @returns null when there is none. */
   story(id: string, now: number): Story | null {
     const seq = Number(incidentIdPattern.exec(id)?.[1] ?? 0);
-    const rows = id === 'last' ? newestSpans(this.#sql, 2 * MAX_GROUPS) : spansAround(this.#sql, seq, 2 * MAX_GROUPS);
-    const incidents = gathered(rows);
+    const incidents = id === 'last' ? this.#latest(2 * MAX_GROUPS) : this.#around(seq);
     const found = id === 'last' ? incidents[0] : incidents.find((one) => one.some(({ opening }) => opening === seq));
     return found === undefined ? null : this.#story(found, now);
   }
 
   /** The outages that the events between these sequence numbers ended, both included. */
   endedBetween(first: number, last: number): Ended[] {
-    return endedBetween(this.#sql, first, last);
+    const query = 'SELECT opening, closing FROM incident WHERE closing BETWEEN ? AND ? ORDER BY closing';
+    return select<Ended>(this.#sql, query, first, last);
   }
 
   /** What became of the incident to which this outage belongs. */
   outcome(opening: number, now: number): Outcome {
-    const incidents = gathered(spansAround(this.#sql, opening, 2 * MAX_GROUPS));
+    const incidents = this.#around(opening);
     const rows = incidents.find((one) => one.some((row) => row.opening === opening));
     const [first] = rows ?? [];
     if (rows === undefined || first === undefined || rows.some(({ closing }) => closing === null))
@@ -134,6 +131,17 @@ export class Incidents {
       outages: rows.map((row) => row.opening),
       last: Math.max(...closings.keys()),
     };
+  }
+
+  #latest(maxSpans: number): TimedSpan[][] {
+    return groupIntoIncidents(selectSpans(this.#sql, 'ORDER BY opening DESC LIMIT ?', maxSpans));
+  }
+
+  /** The incidents at and near this opening event, newest first. */
+  #around(opening: number): TimedSpan[][] {
+    const after = selectSpans(this.#sql, 'WHERE opening > ? ORDER BY opening LIMIT ?', opening, 2 * MAX_GROUPS);
+    const before = selectSpans(this.#sql, 'WHERE opening <= ? ORDER BY opening DESC LIMIT ?', opening, 2 * MAX_GROUPS);
+    return groupIntoIncidents([...after.reverse(), ...before]);
   }
 
   /** Reads only the first and the longest outage: a long list would delay renewals, which share the thread. */
@@ -174,7 +182,7 @@ export class Incidents {
     const events = this.#records.eventsBySeq([opening, closing ?? opening]);
     const opened = events.get(opening);
     if (opened === undefined) throw new Error(`event ${opening} opened an incident and is not stored`);
-    const begunAt = Math.min(signAt ?? row.opened_at, row.opened_at);
+    const begunAt = beginningOf(row);
     const decisions = this.#records.decisionsBetween(group, begunAt, row.closed_at ?? now, MAX_DECISIONS);
     const span: Span = {
       group,

@@ -33,14 +33,6 @@ export type Logged = {
   readonly epoch: number | null;
 };
 
-/** An incident by sequence numbers of its events; `sign_at` (milliseconds): when the group was last served, or a resource failed that led to it. */
-type SpanRow = {
-  readonly opening: number;
-  readonly service_group: string;
-  readonly sign_at: number | null;
-  readonly closing: number | null;
-};
-
 /**
  * Opens or closes incidents by an event. Call it with each event, in order, in the transaction that writes it.
  * @param lastServedAt when the group was last served, if it is not now.
@@ -48,7 +40,7 @@ type SpanRow = {
 export function followIncidents(sql: Sql, event: Logged, lastServedAt?: number): void {
   const { seq, at, kind, service_group: group } = event;
   if (group === null) return;
-  // an owner may tell late of a lease that it lost before another node served the group
+  // an owner may report a lost lease late, when another node has already served the group
   const isDown = lastServedAt !== undefined && lastServedAt <= at && UNSERVED.includes(kind);
   if (OPENING.includes(kind) || isByForce(sql, event) || isDown) {
     const sign = firstSign(sql, { seq, at, group });
@@ -63,8 +55,8 @@ export function followIncidents(sql: Sql, event: Logged, lastServedAt?: number):
 }
 
 /**
- * Whether the event grants a group that its last owner did not release. If that owner seemed to go on by the promises of voters, no incident
- * is open yet. A group that a person had stopped was not missed.
+ * True if the event grants a group that its last owner did not release. No incident is open yet if that owner seemed to
+ * run on promises. A group that an operator had stopped has no outage.
  */
 function isByForce(sql: Sql, { seq, kind, severity, service_group: group }: Logged): boolean {
   if (kind !== ('group.granted' satisfies EventKind) || severity !== 'warning') return false;
@@ -81,7 +73,7 @@ function isByForce(sql: Sql, { seq, kind, severity, service_group: group }: Logg
 /** Whether the owner was only silent: it still runs the group by the same grant, and nothing failed. Its clients noticed nothing. */
 function ranOn(sql: Sql, { kind, epoch }: Logged, group: string): boolean {
   if (kind === 'group.stopped' || epoch === null) return false;
-  const unheard = sql.exec(
+  const silent = sql.exec(
     `SELECT 1 FROM incident JOIN event ON seq = opening
      WHERE incident.service_group = ?1 AND closing IS NULL AND kind = 'group.waiting' AND epoch = ?2
        AND NOT EXISTS (SELECT 1 FROM event WHERE service_group = ?1 AND seq > opening AND kind = ?3)`,
@@ -89,7 +81,7 @@ function ranOn(sql: Sql, { kind, epoch }: Logged, group: string): boolean {
     epoch,
     SIGN,
   );
-  return unheard.toArray().length > 0;
+  return silent.toArray().length > 0;
 }
 
 /** When a resource first failed within INCIDENT_SIGN_MS before this event without recovering since; null: none did. */
@@ -108,62 +100,36 @@ function firstSign(sql: Sql, { seq, at, group }: { seq: number; at: number; grou
   return first;
 }
 
-/** Finds all incidents anew from the whole log. Call it in a transaction. */
+/** Rebuilds all incidents from the whole log. Call it in a transaction. */
 export function rebuildIncidents(sql: Sql): void {
   sql.exec('DELETE FROM incident');
-  const events = sql
-    .exec<Logged>('SELECT seq, at, kind, severity, service_group, epoch FROM event ORDER BY seq')
-    .toArray();
+  const events = select<Logged>(sql, 'SELECT seq, at, kind, severity, service_group, epoch FROM event ORDER BY seq');
   for (const event of events) followIncidents(sql, event);
 }
 
-/** An outage of one group, with when it was noticed and when it was over, in milliseconds, and the node where it was noticed. */
-export type TimedSpan = SpanRow & {
+/** The outage of one group. `opening` and `closing` are sequence numbers of events; times are in milliseconds. */
+export type TimedSpan = {
+  readonly opening: number;
+  readonly service_group: string;
+  /** When the group was last served, or when the resource failed that caused the outage. */
+  readonly sign_at: number | null;
+  readonly closing: number | null;
   readonly opened_at: number;
   readonly closed_at: number | null;
+  /** The node of the opening event. */
   readonly node: string | null;
 };
 
 const TIMED = `SELECT incident.*, opened.at AS opened_at, opened.node, closed.at AS closed_at FROM incident
   JOIN event opened ON opened.seq = opening LEFT JOIN event closed ON closed.seq = closing`;
 
-/** By group that has an open incident, when it was last served or a resource failed that led to it: milliseconds. */
-export function openSince(sql: Sql): ReadonlyMap<string, number> {
-  const rows = sql.exec<Pick<TimedSpan, 'service_group' | 'sign_at' | 'opened_at'>>(`${TIMED} WHERE closing IS NULL`);
-  return new Map(
-    rows.toArray().map((row) => [row.service_group, Math.min(row.sign_at ?? row.opened_at, row.opened_at)]),
-  );
-}
+export const selectSpans = (sql: Sql, condition: string, ...values: number[]): TimedSpan[] =>
+  select(sql, `${TIMED} ${condition}`, ...values);
+
+export const beginningOf = ({ sign_at, opened_at }: TimedSpan): number => Math.min(sign_at ?? opened_at, opened_at);
 
 /** An outage by its first and last event. */
-export interface Ended {
-  readonly opening: number;
-  readonly closing: number;
-}
-
-/** The outages that these events ended. */
-export function endedBetween(sql: Sql, first: number, last: number): Ended[] {
-  const query = 'SELECT opening, closing FROM incident WHERE closing BETWEEN ? AND ? ORDER BY closing';
-  return select<{ opening: number; closing: number }>(sql, query, first, last);
-}
-
-/** Newest first. */
-export function newestSpans(sql: Sql, limit: number): TimedSpan[] {
-  return sql.exec<TimedSpan>(`${TIMED} ORDER BY opening DESC LIMIT ?`, limit).toArray();
-}
-
-/** The newest of each group that is over. */
-export function newestOver(sql: Sql): TimedSpan[] {
-  const newest = 'SELECT MAX(opening) FROM incident WHERE closing IS NOT NULL GROUP BY service_group';
-  return sql.exec<TimedSpan>(`${TIMED} WHERE opening IN (${newest})`).toArray();
-}
-
-/** Those that were opened by this event, up to so many before it and so many after it; newest first. */
-export function spansAround(sql: Sql, opening: number, limit: number): TimedSpan[] {
-  const after = sql.exec<TimedSpan>(`${TIMED} WHERE opening > ? ORDER BY opening LIMIT ?`, opening, limit).toArray();
-  const before = sql.exec<TimedSpan>(`${TIMED} WHERE opening <= ? ORDER BY opening DESC LIMIT ?`, opening, limit);
-  return [...after.reverse(), ...before.toArray()];
-}
+export type Ended = { readonly opening: number; readonly closing: number };
 
 /**
  * Joins outages that were noticed within INCIDENT_TOGETHER_MS of each other: one cause has hit several groups. A second outage of the same
@@ -171,7 +137,7 @@ export function spansAround(sql: Sql, opening: number, limit: number): TimedSpan
  * @param spans newest first.
  * @returns incidents, newest first; the outages of each, oldest first.
  */
-export function gathered(spans: readonly TimedSpan[]): TimedSpan[][] {
+export function groupIntoIncidents(spans: readonly TimedSpan[]): TimedSpan[][] {
   const found: TimedSpan[][] = [];
   for (const span of spans.toReversed()) {
     const last = found.at(-1);
@@ -184,7 +150,7 @@ export function gathered(spans: readonly TimedSpan[]): TimedSpan[][] {
 function isPartOf(incident: readonly TimedSpan[], span: TimedSpan): boolean {
   const isNear = Math.abs(span.opened_at - (incident.at(-1)?.opened_at ?? 0)) <= INCIDENT_TOGETHER_MS;
   if (!isNear || incident.some((one) => one.service_group === span.service_group)) return false;
-  const begunAt = Math.min(span.sign_at ?? span.opened_at, span.opened_at);
+  const begunAt = beginningOf(span);
   return incident.some(
     ({ closed_at, node }) =>
       closed_at === null || closed_at >= begunAt || node === null || span.node === null || node === span.node,

@@ -49,7 +49,7 @@ test('the outage counts from the last renewal of the owner before', () => {
   match(incident.trigger, /^group\.lease-expired on alice: /);
 });
 
-test('an outage ends when the owner ran the group, not when the coordinator heard of it', () => {
+test('an outage ends when the owner ran the group, not when the coordinator received the report', () => {
   const closing = event(9, 'group.running', { epoch: 2 });
   const span = spanOf(expired, closing);
   equal(incidentOf(span, [{ ...grant, runningAt: time(8.75) }]).outageMs, 8_250);

@@ -11,7 +11,7 @@ import type { ClusterEvent } from '../../schemas/events.ts';
 /** From the event that opened the outage of a group to the one that ended it. */
 export interface Span {
   readonly group: string;
-  /** When it was last served, or a resource of it failed, if that was before the opening. */
+  /** When the group was last served or one of its resources failed, if that precedes the opening event. */
   readonly signAt: string | null;
   readonly opening: ClusterEvent;
   readonly closing: ClusterEvent | null;
@@ -20,7 +20,7 @@ export interface Span {
   readonly applied?: Incident['applied'] | null;
 }
 
-/** @param grants those made since it began, oldest first: the last is that in which it ran again. */
+/** @param grants the grants since the outage began, oldest first. The group recovered under the last one. */
 export function incidentOf(span: Span, grants: readonly Decision[]): Incident {
   const { group, signAt, opening, closing, servedBy = null } = span;
   const [first] = grants;
@@ -55,11 +55,11 @@ export function together(
   outages: readonly { readonly service_group: string; readonly closing: number | null }[],
 ): Incident {
   const { id, openedAt, trigger, triggerDetail, applied } = first;
-  const { applied: _, ...told } = longest;
+  const { applied: _, ...worst } = longest;
   const groups = outages.map((outage) => outage.service_group);
   const unserved = outages.filter(({ closing }) => closing === null).map((outage) => outage.service_group);
   return {
-    ...told,
+    ...worst,
     id,
     openedAt,
     trigger,
@@ -78,7 +78,7 @@ function servedAt(closing: ClusterEvent, ended: Decision | undefined): number {
 
 /**
  * The events of an incident: all about the group, and those about its nodes that concern no group.
- * @param calledFirst the group's name when the incident began; left out: the one that it has now.
+ * @param calledFirst the group's name when the incident began; by default its current name.
  */
 export function timelineOf(
   incident: Incident,

@@ -1,6 +1,7 @@
 /**
- * Tells the versions of a cluster's parts, restores it and deletes it. The last two end this instance of the object, so that no timer, socket or cache of the old data survives; the next request starts
- * another. The call that does it therefore throws, and the route asks the next instance for the outcome (worker/routes/clusters.ts).
+ * Reports component versions, and restores or deletes the cluster. A restore or deletion aborts this instance of the
+ * object, so that no timer, socket or cache of the old data survives. The call therefore throws, and the route asks the
+ * next instance for the outcome (worker/routes/clusters.ts).
  */
 import { RpcTarget } from 'cloudflare:workers';
 import {
@@ -23,22 +24,22 @@ import type { Engine } from './engine.ts';
 import type { Following } from './follower.ts';
 import type { People } from './people.ts';
 import { done, type Result, refuse } from './result.ts';
-import { type Database, keysOf, select } from './sql.ts';
+import { type Database, insert, keysOf, select } from './sql.ts';
 import { ClusterStorage } from './storage.ts';
 import type { Reporter } from './usage/reporter.ts';
 
-/** The rest of a restore, stored in its transaction: the webhooks have another database, and the audit hashes asynchronously. */
+/** Steps of a restore that cannot join its transaction: webhooks have another database, and audit hashing is async. */
 const UNFINISHED = 'CREATE TABLE unfinished_restore (id TEXT PRIMARY KEY, record TEXT NOT NULL)';
 const FINISH_AGAIN_MS = 5_000;
 
 export interface RestoreRequest {
-  /** Tells the outcome of this request from that of another. */
+  /** Matches the outcome to this request. */
   readonly id: string;
   readonly cluster: string;
   readonly dryRun: boolean;
   /** The operator has agreed to replace a cluster. */
   readonly confirmed: boolean;
-  /** Where people reach the coordinator. */
+  /** The coordinator's public origin. */
   readonly origin: string;
   readonly line: Begun;
 }
@@ -88,7 +89,7 @@ export class Lifecycle extends RpcTarget {
     const backup = await readBackup(body);
     if (!backup.ok) return backup;
     const { database: storage } = this.#parts;
-    const spare = dryRun ? await this.#spareRows(cluster) : null;
+    const spare = dryRun ? await this.#remainingRows(cluster) : null;
     const webhooks = webhooksIn(backup.value.webhooks);
     const removed = await this.#webhooks(cluster).planRestore(webhooks);
     return await this.#ctx.blockConcurrencyWhile(async () => {
@@ -116,11 +117,7 @@ export class Lifecycle extends RpcTarget {
           const rest = { id, result, line, webhooks: { pages: webhooks, cluster, origin, newest, keepsLogs } };
           storage.sql.exec('DROP TABLE IF EXISTS unfinished_restore');
           storage.sql.exec(UNFINISHED);
-          storage.sql.exec(
-            'INSERT INTO unfinished_restore VALUES (?, ?)',
-            id,
-            JSON.stringify(rest satisfies Unfinished),
-          );
+          insert(storage.sql, 'unfinished_restore', { id, record: JSON.stringify(rest satisfies Unfinished) });
         });
       } catch (error) {
         const reason = error instanceof Error ? error.message : String(error);
@@ -130,8 +127,8 @@ export class Lifecycle extends RpcTarget {
     });
   }
 
-  /** The rows that the free plan allows today beyond what the clusters will use at their pace. Null: there is no limit. */
-  async #spareRows(cluster: string): Promise<number | null> {
+  /** The rows left in today's free plan after the clusters' projected usage; null if there is no limit. */
+  async #remainingRows(cluster: string): Promise<number | null> {
     const rows = (await this.#parts.usage?.reportNow(cluster))?.measures.rowsWritten;
     if (rows === undefined || rows.limit === null) return null;
     return Math.max(0, Math.floor(rows.limit - (rows.forecast ?? rows.used)));
@@ -171,7 +168,7 @@ export class Lifecycle extends RpcTarget {
     return rest;
   }
 
-  /** What a deletion would remove, or why it is refused. @param nodesAreOff an operator says so. */
+  /** What a deletion would remove, or why it is refused. @param nodesAreOff as confirmed by the operator. */
   deletable(nodesAreOff: boolean): Result<Omit<Deletable, 'schema' | 'name'>> {
     const engine = this.#parts.engine();
     if (engine.ok) {
@@ -196,7 +193,7 @@ export class Lifecycle extends RpcTarget {
     return await this.#ctx.blockConcurrencyWhile(async () => {
       const allowed = this.deletable(nodesAreOff);
       if (!allowed.ok) return allowed;
-      // the webhooks first: after a break in between, no later cluster of this name inherits them
+      // erase the webhooks first, so that after a crash no later cluster of this name inherits them
       await this.#webhooks(cluster).erase();
       this.#parts.usage?.meter.wrote(rowsOfDeletion(this.#parts.database.sql));
       // this deletes the alarm too

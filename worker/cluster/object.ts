@@ -4,7 +4,6 @@
  */
 import { DurableObject } from 'cloudflare:workers';
 import { newEvent } from '../../messages/events/index.ts';
-import { withFindings } from '../../messages/findings/index.ts';
 import type { Failures, Operation, Simulation, Status, Why } from '../../schemas/api/api.ts';
 import type { CopyPage } from '../../schemas/api/copy.ts';
 import type { Incident, IncidentStory } from '../../schemas/api/incident.ts';
@@ -13,7 +12,15 @@ import type { ClusterEvent } from '../../schemas/events.ts';
 import { BACKSTOP_ALARM_MS } from '../../schemas/limits.ts';
 import { namesOffered } from '../../schemas/spelling.ts';
 import type { Adoption } from '../../schemas/wire/spare.ts';
-import { coordinatorPlace, emptyState, type NewEvent, statusOf, whyOf, withPlace } from '../decide/index.ts';
+import {
+  asNodesSay,
+  coordinatorPlace,
+  emptyState,
+  type NewEvent,
+  statusOf,
+  whyOf,
+  withPlace,
+} from '../decide/index.ts';
 import { Actions } from './actions.ts';
 import { Agents } from './agents.ts';
 import { now, realTime } from './clock.ts';
@@ -25,19 +32,19 @@ import { CopySource } from './copy/source.ts';
 import { Documents, type ReadDocument } from './documents.ts';
 import { randomHex } from './encoding.ts';
 import { Engine, type Surroundings } from './engine.ts';
-import { type EventsToTell, eventsToTell, type Taken } from './events-to-tell.ts';
 import type { AcceptedRisk } from './examinations.ts';
 import { Follower, type Following } from './follower.ts';
 import { Incidents, type Outcome, type PastOutage } from './incident-records.ts';
+import type { Ended } from './incident-spans.ts';
 import { Lifecycle } from './lifecycle.ts';
 import { People } from './people.ts';
 import { answerRead } from './reads.ts';
-import { Records, timestamp } from './records.ts';
+import { type RecordedEvent, Records, timestamp } from './records.ts';
 import { done, type Result, refuse, type With } from './result.ts';
 import { type Assumed, Simulations } from './simulations.ts';
 import { type Adopted, adopt } from './spares.ts';
 import type { Database } from './sql.ts';
-import { ClusterStorage } from './storage.ts';
+import { ClusterStorage, type NotOpen } from './storage.ts';
 import { MeteredStandbys, meterCalls, metered, reporterOf, type UsageEnv } from './usage/cluster-usage.ts';
 import type { Reporter } from './usage/reporter.ts';
 import { Waiters } from './waiters.ts';
@@ -51,13 +58,19 @@ export interface ClusterEnv extends Following, UsageEnv {
   readonly MACHINE?: string | null;
 }
 
-/** The cluster of the object; absent until it is made. */
-type Loaded =
-  | { readonly kind: 'absent' }
-  /** A standby's copy of the cluster, as of the time `at`. */
-  | { readonly kind: 'copy'; readonly at: number }
-  | { readonly kind: 'unusable'; readonly detail: string }
-  | { readonly kind: 'open'; readonly engine: Engine };
+type Loaded = NotOpen | { readonly kind: 'open'; readonly engine: Engine };
+
+/** The sequence number and time of the last event that the webhooks' object has read. */
+type EventCursor = { readonly taken: number; readonly takenAt: string | null };
+
+interface PendingEvents {
+  readonly newest: number;
+  /** The log was restored and no longer has the last event read, whose number may be reused. */
+  readonly restored: boolean;
+  readonly events: readonly RecordedEvent[];
+  /** The outages that these events ended. */
+  readonly ended: readonly Ended[];
+}
 
 export class Cluster extends DurableObject<ClusterEnv> {
   readonly #storage: ClusterStorage;
@@ -95,7 +108,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
     this.#records = new Records(database.sql);
     this.#incidents = new Incidents(database.sql, this.#records);
     this.#people = new People(database.sql, engine, () => this.#agents.spares.forget());
-    this.#agents = new Agents(ctx, database.sql, engine, (question) => this.#read(question), this.#usage?.time);
+    this.#agents = new Agents(ctx, database.sql, engine, (question) => answerRead(this, question), this.#usage?.time);
     this.#documents = new Documents({
       withEngine: this.#withEngine,
       records: this.#records,
@@ -128,7 +141,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
     const alarmArmed = alarmAt !== null && alarmAt <= Date.now() + BACKSTOP_ALARM_MS;
     this.#follower.set(this.#storage.followed() ? opened.durable.cluster : null);
     const heldAt = this.#storage.heldAt();
-    this.#start(Engine.resume(this.#surroundings(), opened.durable, instance, alarmArmed, heldAt), instance);
+    this.#start(Engine.resume(this.#dependencies(), opened.durable, instance, alarmArmed, heldAt), instance);
     // the previous instance may have ended between storing an event and waking the webhooks
     this.#follower.wake();
   }
@@ -163,7 +176,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
   };
 
   /** The engine's dependencies. */
-  #surroundings(): Surroundings {
+  #dependencies(): Surroundings {
     return {
       time: this.#usage?.time ?? realTime,
       sleeps: this.#usage !== undefined,
@@ -212,7 +225,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
     const instance = randomHex(8);
     const state = emptyState(name, randomHex(16), instance, createdAt);
     this.#storage.create(state.durable, createdAt, newEvent(createdAt, 'cluster.created', { cluster: name }));
-    this.#start(Engine.create(this.#surroundings(), state), instance);
+    this.#start(Engine.create(this.#dependencies(), state), instance);
     return done({ createdAt, existed: false });
   }
 
@@ -249,13 +262,6 @@ export class Cluster extends DurableObject<ClusterEnv> {
       ...(usage === undefined ? {} : { usage }),
     };
     return done(withPlace(extended, coordinatorPlace(state, this.#machine)));
-  }
-
-  /** The response to a node is signed here, so the Worker cannot add the findings as it does for a token. */
-  #read(question: Uint8Array): Promise<Result<string>> {
-    const status = () => this.status().then((result) => (result.ok ? done(withFindings(result.value)) : result));
-    const incidents = { incidents: this.incidents.bind(this), incident: this.incident.bind(this) };
-    return answerRead({ status, events: this.events.bind(this), why: this.why.bind(this), ...incidents }, question);
   }
 
   async why(group: string): Promise<Result<Why>> {
@@ -324,11 +330,19 @@ export class Cluster extends DurableObject<ClusterEnv> {
   }
 
   /** Events after the last one that the webhooks' object has read. */
-  async eventsToTell(last: Taken, limit: number): Promise<Result<EventsToTell>> {
+  async eventsToTell({ taken, takenAt }: EventCursor, limit: number): Promise<Result<PendingEvents>> {
     const opened = this.#engine();
     if (!opened.ok) return opened;
-    const { durable } = opened.value.state;
-    return done(eventsToTell({ records: this.#records, incidents: this.#incidents, durable }, last, limit));
+    const newest = this.#records.newestEvent();
+    const at = this.#records.eventsBySeq([taken]).get(taken)?.at;
+    const restored = newest < taken || (takenAt !== null && at !== undefined && at !== takenAt);
+    const events = this.#records.eventsWithGrants(taken, limit).map((recorded) => {
+      const { group } = recorded.event;
+      const lease = group === undefined ? undefined : asNodesSay(opened.value.state.durable, group);
+      return lease === group || lease === undefined ? recorded : { ...recorded, lease };
+    });
+    const ended = this.#incidents.endedBetween(taken + 1, events.at(-1)?.event.seq ?? 0);
+    return done({ newest, restored, events, ended });
   }
 
   /** The outcome of the incident that the event with this sequence number opened. */
@@ -370,12 +384,12 @@ export class Cluster extends DurableObject<ClusterEnv> {
     return refuse('incident-unknown', why);
   }
 
-  /** What standbys read, and what a standby writes. */
+  /** Replication to and from standbys. */
   get copies(): Copies {
     return this.#copies;
   }
 
-  /** Writes what a standby has read of its coordinator. */
+  /** Writes the pages that a standby has read from its primary. */
   #takeCopy(database: Database, pages: readonly CopyPage[]): Result<null> {
     const { kind } = this.#cluster;
     if (kind === 'open' || kind === 'unusable')

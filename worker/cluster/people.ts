@@ -1,7 +1,4 @@
-/**
- * Access tokens of a cluster, and the audit of what was done with them. The routes call it through the cluster's object (`cluster.people`), in
- * one call.
- */
+/** The RPC interface (`cluster.people`) for a cluster's access tokens and audit log. */
 import { RpcTarget } from 'cloudflare:workers';
 import type { AccessToken, AuditEntry, CreateAccessToken } from '../../schemas/api/access.ts';
 import { PROBLEMS } from '../../schemas/api/api.ts';
@@ -24,10 +21,7 @@ export class People extends RpcTarget {
   /** By token, when its last refusal was recorded. */
   readonly #refusedAt = new Map<string, number>();
 
-  /**
-   * @param open whether there is a cluster, or why not.
-   * @param onTokens called when there are others.
-   */
+  /** @param open fails if there is no usable cluster. @param onTokens called when the tokens change. */
   constructor(sql: Sql, open: () => Result<unknown>, onTokens: () => void) {
     super();
     this.#onTokens = onTokens;
@@ -83,7 +77,7 @@ export class People extends RpcTarget {
     });
   }
 
-  /** Records that a token was refused something: once a minute each, so that a token with few rights cannot fill the audit. */
+  /** Records a denied request, at most once a minute per token, so that an unprivileged token cannot fill the audit. */
   async auditRefused(begun: Begun, problem: string): Promise<void> {
     const last = this.#refusedAt.get(begun.whoId);
     if (last !== undefined && Math.abs(now() - last) < REFUSALS_EVERY_MS) return;

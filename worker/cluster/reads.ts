@@ -1,5 +1,6 @@
 /** Serves the read-only requests that a node signs for its local users (schemas/wire/read.ts), like a viewer's. */
 import type * as z from 'zod';
+import { withFindings } from '../../messages/findings/index.ts';
 import type { eventPageSchema, Status, Why } from '../../schemas/api/api.ts';
 import type { Incident, IncidentStory, incidentListSchema } from '../../schemas/api/incident.ts';
 import type { ClusterEvent } from '../../schemas/events.ts';
@@ -27,7 +28,11 @@ export async function answerRead(cluster: Readable, body: Uint8Array): Promise<R
 
 async function answer(cluster: Readable, { path, after, limit, wait = 0 }: Read): Promise<Result<unknown>> {
   const [what, name, more, ...rest] = path.split('/');
-  if (path === 'status') return await cluster.status();
+  if (path === 'status') {
+    // the object signs this response, so the Worker cannot add the findings as it does for a token
+    const status = await cluster.status();
+    return status.ok ? done(withFindings(status.value)) : status;
+  }
   if (path === 'events') {
     const waitMs = Math.min(wait * 1_000, LONG_POLL_MS);
     const events = await cluster.events(after ?? null, limit ?? MAX_EVENTS_PER_PAGE, waitMs);

@@ -5,7 +5,7 @@ export interface Refused extends Readonly<Pick<Problem, 'code' | 'detail' | 'unk
   readonly errors?: readonly ProblemError[];
 }
 
-/** What a call of the object answers. Exceptions lose their class on the way through RPC, so refusals travel as values. */
+/** The result of a call to the object. Exceptions lose their class over RPC, so refusals are values. */
 export type Result<T> = { readonly ok: true; readonly value: T } | { readonly ok: false; readonly problem: Refused };
 
 export function done<T>(value: T): { readonly ok: true; readonly value: T } {

@@ -69,7 +69,7 @@ export class Spares {
       cluster,
       history,
       revision,
-      nodes: membersOf(durable).map(({ name, publicKey, mode, maintenance, endpoint }) => ({
+      nodes: memberRecords(durable).map(({ name, publicKey, mode, maintenance, endpoint }) => ({
         name,
         publicKey,
         mode,
@@ -88,7 +88,7 @@ export class Spares {
   }
 }
 
-const membersOf = ({ nodes }: Durable) => Object.values(nodes).filter(({ removed }) => !removed);
+const memberRecords = ({ nodes }: Durable) => Object.values(nodes).filter(({ removed }) => !removed);
 
 export type Adopted = Omit<z.infer<typeof adoptedSchema>, 'schema' | 'cluster'>;
 
@@ -121,7 +121,7 @@ export function adopt(
     clusterKey: key?.publicKey ?? '',
     history,
     revision,
-    nodes: membersOf(engine.state.durable).map(({ name }) => name),
+    nodes: memberRecords(engine.state.durable).map(({ name }) => name),
     groups: Object.keys(groups).length,
     tokens: new AccessTokens(sql).list().length,
     lostWebhooks: webhooks && !hasWebhooks(sql),

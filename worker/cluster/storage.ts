@@ -73,11 +73,11 @@ export interface Change {
   readonly document?: { readonly text: string; readonly at: number };
 }
 
-type Opened =
+export type NotOpen =
   | { readonly kind: 'absent' }
+  /** A standby's copy of the cluster, as of the time `at`. */
   | { readonly kind: 'copy'; readonly at: number }
-  | { readonly kind: 'unusable'; readonly detail: string }
-  | { readonly kind: 'open'; readonly durable: Durable };
+  | { readonly kind: 'unusable'; readonly detail: string };
 
 export class ClusterStorage {
   readonly #storage: Database;
@@ -89,7 +89,7 @@ export class ClusterStorage {
   }
 
   /** Migrates the tables and reads the cluster. Makes no tables where there is no cluster, and leaves the copy of a standby as it is. */
-  open(): Opened {
+  open(): NotOpen | { readonly kind: 'open'; readonly durable: Durable } {
     const copy = copyIn(this.sql);
     if (copy !== null) return { kind: 'copy', at: copy.at };
     const version = versionOf(this.sql);

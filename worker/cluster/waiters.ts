@@ -1,36 +1,32 @@
 /** Long polls: requests that wait until something happens or their time is up. */
 import { realTime, type Time } from './clock.ts';
 
-interface Waiter {
-  readonly wake: (happened: boolean) => void;
-}
+type Waiter = (woken: boolean) => void;
 
 export class Waiters {
   readonly #waiting = new Map<string, Set<Waiter>>();
   readonly #maximum: number;
   readonly #time: Time;
 
-  /** @param maximum how many may wait for one topic; another one ends the oldest. */
+  /** @param maximum the number of waiters per topic; one more evicts the oldest. */
   constructor(maximum: number, time: Time = realTime) {
     this.#maximum = maximum;
     this.#time = time;
   }
 
-  /** @returns true when `topic` was woken, false when the time was up or a newer request took the place. */
+  /** @returns true if `topic` was woken; false on timeout or eviction. */
   wait(topic: string, milliseconds: number): Promise<boolean> {
     const waiting = this.#waiting.get(topic) ?? new Set<Waiter>();
     this.#waiting.set(topic, waiting);
-    const oldest = waiting.values().next().value;
-    if (oldest !== undefined && waiting.size >= this.#maximum) oldest.wake(false);
+    const [oldest] = waiting;
+    if (waiting.size >= this.#maximum) oldest?.(false);
     return new Promise((resolve) => {
-      const waiter: Waiter = {
-        wake: (happened) => {
-          cancel();
-          waiting.delete(waiter);
-          resolve(happened);
-        },
+      const waiter: Waiter = (woken) => {
+        cancel();
+        waiting.delete(waiter);
+        resolve(woken);
       };
-      const cancel = this.#time.after(milliseconds, () => waiter.wake(false));
+      const cancel = this.#time.after(milliseconds, () => waiter(false));
       waiting.add(waiter);
     });
   }
@@ -50,7 +46,7 @@ export class Waiters {
   wake(topic: string): number {
     const waiting = [...(this.#waiting.get(topic) ?? [])];
     this.#waiting.delete(topic);
-    for (const waiter of waiting) waiter.wake(true);
+    for (const waiter of waiting) waiter(true);
     return waiting.length;
   }
 }
