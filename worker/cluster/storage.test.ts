@@ -44,6 +44,8 @@ test('a database of version 1 is migrated: new fields are empty, and failures wi
   // the group is stopped and released, so neither time nor a silent node changes its record
   await coordinator.admin('POST', '/v1/clusters/older/groups/web/stop');
   await alice.signedPost('report', alice.report({ releases: [{ group: 'web', epoch: 1 }] }));
+  // wait until alice is lost: storing that event in the old tables would fail and abort the object
+  await coordinator.evict('older', 'close');
   // as version 1 wrote them
   const failure = { resource: 'ip', severity: 'hard', reason: 'no carrier', at: 1_700_000_000_000 };
   for (const statement of [
