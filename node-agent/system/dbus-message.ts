@@ -21,7 +21,7 @@ export type DbusMessage = {
 };
 
 export interface DbusCall {
-  /** Left out on a direct connection to a service. */
+  /** Absent on a direct connection to a service. */
   readonly destination?: string;
   readonly path: string;
   readonly interface: string;

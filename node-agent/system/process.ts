@@ -220,7 +220,7 @@ class Tail {
     }
   }
 
-  /** The kept end as text; a character that the cut went through is left out. */
+  /** The tail as text, without a partial first character. */
   text(): string {
     const all = Buffer.concat(this.#chunks);
     if (all.length <= this.#limit && !this.#dropped) return all.toString('utf8');

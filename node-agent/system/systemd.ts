@@ -1,6 +1,6 @@
 /**
- * A client of systemd: reads, starts, stops and kills units, and tells when one changes. One connection serves all units; it is opened when first
- * needed, and again after systemd has re-executed itself.
+ * A systemd client that reads, starts, stops, kills and watches units. One connection serves all units. It is opened
+ * on first use, and again after systemd has re-executed itself.
  * Source: org.freedesktop.systemd1(5).
  */
 

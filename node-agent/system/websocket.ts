@@ -58,7 +58,7 @@ export class TextWebSocket {
 
   /**
    * Opens a connection.
-   * @param options.agent decides which server is trusted; left out: any that an authority vouches for.
+   * @param options.agent decides which server is trusted; by default, any with a certificate from a known CA.
    * @param options.maxBytes a longer message ends the connection with 1009.
    * @throws {UpgradeRefused} when the server does not switch protocols; Error when it cannot be reached in time.
    */

@@ -1,6 +1,6 @@
 /**
- * Measures the round trip of each node. A reply tells a node when to report next; its report arrives one round trip after that moment, because
- * both the reply and the report have to travel. So nodes that are told the same moment arrive as far apart as their round trips differ.
+ * Measures the round trip of each node. A reply schedules the node's next report, which arrives one round trip late
+ * because both have to travel. So reports scheduled for the same moment arrive as far apart as the round trips differ.
  */
 import { gatherMs, isShort, type LeaseTiming } from '../../schemas/limits.ts';
 
