@@ -1,4 +1,4 @@
-/** What is not installed and its group can do without: nothing of it runs, and once it is there it is started as any other. */
+/** A non-critical resource that is not installed counts as stopped. Once installed, it behaves like any other. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { declare } from '../../schemas/resources/index.ts';
@@ -14,16 +14,16 @@ class Installed implements Resource {
   readonly type = 'service';
   readonly times = { startMs: 1, stopMs: 1, monitorMs: 1, monitorIntervalMs: 1 };
   runs = false;
-  tell: (what: string) => void = () => undefined;
+  emit: (what: string) => void = () => undefined;
   holdings = async () => [{ kind: 'cgroup', path: '/exporter' }] as const;
   probe = async () => ({ state: this.runs ? 'running' : 'stopped' }) as const;
   start = async () => this.#set(true);
   stop = async () => this.#set(false);
   forceStop = async () => this.#set(false);
   watch(changed: (what: string) => void) {
-    this.tell = changed;
+    this.emit = changed;
     return () => {
-      this.tell = () => undefined;
+      this.emit = () => undefined;
     };
   }
   #set(runs: boolean) {
@@ -43,7 +43,7 @@ function absent(processes: string[] = []) {
   return { found, resource: new AbsentResource(declaration, { problem, create: async () => found.is, cgroup }) };
 }
 
-test('a start says what is missing, and there is nothing to stop', async () => {
+test('a start reports the missing unit, and a stop succeeds', async () => {
   const { resource } = absent();
   deepEqual(await resource.probe({ recurring: false, signal }), { state: 'stopped' });
   deepEqual(await resource.holdings(), []);
@@ -52,32 +52,32 @@ test('a start says what is missing, and there is nothing to stop', async () => {
   deepEqual(await resource.stop(signal), { ok: true });
 });
 
-test('once it is there it is protected, started, watched and stopped as itself', async () => {
+test('once installed, the real resource is guarded, started, watched and stopped', async () => {
   const { found, resource } = absent();
-  const told: string[] = [];
-  const end = resource.watch((what) => told.push(what));
+  const events: string[] = [];
+  const end = resource.watch((what) => events.push(what));
   const installed = new Installed();
   found.is = installed;
   equal(await resource.obstacle(), undefined, 'it is tried again at once');
   deepEqual(await resource.holdings(), [{ kind: 'cgroup', path: '/exporter' }]);
   deepEqual(await resource.start(signal), { ok: true });
   deepEqual(await resource.probe({ recurring: true, signal }), { state: 'running' });
-  installed.tell('it has died');
+  installed.emit('it has died');
   end();
-  installed.tell('again');
-  deepEqual(told, ['it has died']);
+  installed.emit('again');
+  deepEqual(events, ['it has died']);
   await resource.stop(signal);
   deepEqual([installed.runs, resource.present], [false, installed]);
 });
 
-test('where nobody can tell whether it is there, it is not said to be down', async () => {
+test('the probe fails if it is unknown whether the resource is installed', async () => {
   const { found, resource } = absent();
   found.is = { problem: 'systemd does not answer' };
   const probe = await resource.probe({ recurring: false, signal });
   deepEqual(probe, { state: 'failed', severity: 'soft', reason: 'systemd does not answer' });
 });
 
-test('what an agent that was removed has left running is ended', async () => {
+test('the orphans of an uninstalled OCF agent are killed', async () => {
   const { resource } = absent(['exporter (7)']);
   const probe = await resource.probe({ recurring: false, signal });
   match(probe.state === 'failed' ? probe.reason : '', /does not exist on this node; and it has processes: exporter/);

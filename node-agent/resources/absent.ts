@@ -1,6 +1,6 @@
 /**
- * Replaces a resource that is not installed on this node and that its group does not need: the group runs, degraded. As soon as the unit or the agent is installed, it
- * passes every call on to the real resource.
+ * Placeholder for a non-critical resource that is not installed on this node: the group runs degraded. Once the unit or
+ * OCF agent is installed, every call is forwarded to the real resource.
  */
 import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
 import { kindOf } from '../../schemas/resources/index.ts';
@@ -47,7 +47,7 @@ export class AbsentResource implements Resource {
   }
 
   async holdings(): Promise<readonly Holding[]> {
-    const present = await this.#look();
+    const present = await this.#resolve();
     if (present !== undefined) return present.holdings();
     const { cgroup } = this.#options;
     return cgroup?.populated() === true ? [{ kind: 'cgroup', path: cgroup.path }] : [];
@@ -55,7 +55,7 @@ export class AbsentResource implements Resource {
 
   async probe(options: ProbeOptions): Promise<Probe> {
     try {
-      const present = await this.#look();
+      const present = await this.#resolve();
       if (present !== undefined) return await present.probe(options);
     } catch (error) {
       return couldNotLook(error);
@@ -68,17 +68,17 @@ export class AbsentResource implements Resource {
     return { state: 'stopped' };
   }
 
-  /** `holdings` was called before, and has looked for the real resource. */
+  /** The preceding `holdings` call has already tried to create the real resource. */
   async start(signal: AbortSignal): Promise<Outcome> {
     return this.#present?.start(signal) ?? fail(this.#problem, 'hard');
   }
 
   async stop(signal: AbortSignal, letGo?: LetGo): Promise<Outcome> {
-    return this.#present?.stop(signal, letGo) ?? this.#end();
+    return this.#present?.stop(signal, letGo) ?? this.#killOrphans();
   }
 
   async forceStop(signal: AbortSignal, letGo?: LetGo): Promise<Outcome> {
-    return this.#present?.forceStop(signal, letGo) ?? this.#end();
+    return this.#present?.forceStop(signal, letGo) ?? this.#killOrphans();
   }
 
   watch(changed: (what: string) => void, should?: 'run' | 'be down'): () => void {
@@ -94,9 +94,9 @@ export class AbsentResource implements Resource {
     };
   }
 
-  /** Called now and then while the group runs without it, so that it starts soon after it is installed. */
+  /** Polled while the group runs degraded, so that the resource starts soon after it is installed. */
   async obstacle(): Promise<Obstacle | undefined> {
-    const present = await this.#look();
+    const present = await this.#resolve();
     return present === undefined ? { reason: this.#problem } : present.obstacle?.();
   }
 
@@ -104,14 +104,14 @@ export class AbsentResource implements Resource {
     this.#present?.inherit?.(before);
   }
 
-  async #end(): Promise<Outcome> {
+  async #killOrphans(): Promise<Outcome> {
     const { cgroup } = this.#options;
     if (cgroup?.populated() !== true || (await cgroup.kill())) return { ok: true };
     return fail(`${cgroup.processNames().join(', ')} could not be killed`);
   }
 
   /** @returns the real resource, if it is installed. @throws if that could not be found out. */
-  async #look(): Promise<Resource | undefined> {
+  async #resolve(): Promise<Resource | undefined> {
     if (this.#present !== undefined) return this.#present;
     const created = await this.#options.create();
     if (this.#present !== undefined) return this.#present;

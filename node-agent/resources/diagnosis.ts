@@ -1,4 +1,4 @@
-/** What a type of resource is given and returns for `holdfast doctor`. A diagnosis changes nothing on the machine. */
+/** Inputs and results of a resource type's `holdfast doctor` checks. A diagnosis changes nothing on the machine. */
 
 import { accessSync, constants } from 'node:fs';
 import { join } from 'node:path';
@@ -25,7 +25,7 @@ export type Diagnosis = Partial<Record<Check, () => Finding[] | Promise<Finding[
 
 export interface DiagnosisContext {
   readonly timing: LeaseTiming;
-  /** Undefined: it does not run here. */
+  /** Undefined if systemd is not running. */
   readonly systemd: Systemd | undefined;
   /** True if the node's policy allows the resource. Otherwise no program that it names may be executed. */
   isAllowed(declaration: ResourceDeclaration): boolean;
@@ -34,7 +34,7 @@ export interface DiagnosisContext {
   askNeighbours(questions: readonly Question[]): Promise<Asked[]>;
 }
 
-/** The node that may have the address by its lease, as far as this node knows. */
+/** The node that holds the lease on the address, as far as this node knows. */
 export type Owner =
   | { readonly is: 'nobody' }
   | { readonly is: 'node'; readonly node: string; readonly running: boolean }
@@ -46,7 +46,7 @@ export interface Question {
   readonly address: string;
 }
 
-/** The neighbours' answer; undefined where no interface fits the address, so that nobody was asked. */
+/** The result of a conflict probe. Undefined if no interface fits the address, so that no probe was sent. */
 export type Asked =
   | { readonly taken: false }
   | { readonly taken: true; readonly mac: string }
@@ -71,7 +71,7 @@ export function isExecutable(name: string): boolean {
   return paths.some((path) => tolerating(refusals, () => accessSync(path, constants.X_OK), false) !== false);
 }
 
-/** @returns the command that sets them (`name=value`) now and at every boot. */
+/** @returns the command that applies the settings (`name=value`) now and at every boot. */
 export function setSysctls(settings: readonly string[]): string {
   const words = settings.join(' ');
   return `sysctl -w ${words} && printf '%s\\n' ${words} >>/etc/sysctl.d/90-holdfast.conf`;

@@ -1,4 +1,4 @@
-/** What keeps a node from starting something is told beforehand in the words of the start that would fail. */
+/** A blocker is reported in advance, with the same message as the start that would fail. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { declare } from '../../schemas/resources/index.ts';
@@ -17,7 +17,7 @@ const context: ResourceContext = {
   log: silent,
 };
 
-async function obstacleAndStart(created: Resource | { readonly problem: string }) {
+async function blockerAndStart(created: Resource | { readonly problem: string }) {
   if ('problem' in created) assert.fail(created.problem);
   const obstacle = await created.obstacle?.();
   const started = await created.start(AbortSignal.timeout(5_000));
@@ -41,23 +41,31 @@ test('vip: an interface without link, without an address of the subnet, or with 
   const cases = [
     {
       links: [{ ...eth0, up: false }],
-      says: /^the link of eth0 is down$/,
+      expected: /^the link of eth0 is down$/,
       passes: true,
     },
     {
       links: [{ ...eth0, up: false, addresses: [] }],
-      says: /no interface that is up has an address in the subnet of 192.0.2.10/,
+      expected: /no interface that is up has an address in the subnet of 192.0.2.10/,
       passes: true,
     },
-    { links: [{ ...eth0, addresses: [] }], says: /no interface that is up has an address in the subnet of 192.0.2.10/ },
-    { links: [{ ...eth0, up: false }], more: { interface: 'eth0' }, says: /the link of eth0 is down/, passes: true },
-    { links: [eth0], more: { interface: 'enp1s0' }, says: /there is no interface enp1s0/ },
+    {
+      links: [{ ...eth0, addresses: [] }],
+      expected: /no interface that is up has an address in the subnet of 192.0.2.10/,
+    },
+    {
+      links: [{ ...eth0, up: false }],
+      more: { interface: 'eth0' },
+      expected: /the link of eth0 is down/,
+      passes: true,
+    },
+    { links: [eth0], more: { interface: 'enp1s0' }, expected: /there is no interface enp1s0/ },
   ];
-  for (const { more, says, passes = false, links: seen } of cases) {
+  for (const { more, expected, passes = false, links: seen } of cases) {
     links = seen;
-    const { obstacle, start, ...found } = await obstacleAndStart(await vip(more));
+    const { obstacle, start, ...found } = await blockerAndStart(await vip(more));
     assert.equal(found.passes, passes);
-    assert.match(obstacle ?? '', says);
+    assert.match(obstacle ?? '', expected);
     assert.equal(start, obstacle);
   }
 
@@ -67,6 +75,6 @@ test('vip: an interface without link, without an address of the subnet, or with 
       comesLate: () => true,
     });
   links = [{ ...eth0, up: false }];
-  assert.match((await obstacleAndStart(await late())).obstacle ?? '', /the link of eth0 is down/);
-  assert.equal((await obstacleAndStart(await late({ interface: 'wg0' }))).obstacle, undefined, 'a VPN may bring it');
+  assert.match((await blockerAndStart(await late())).obstacle ?? '', /the link of eth0 is down/);
+  assert.equal((await blockerAndStart(await late({ interface: 'wg0' }))).obstacle, undefined, 'a VPN may bring it');
 });

@@ -7,7 +7,7 @@ import type { DeclarationOf, ResourceKind } from '../../schemas/resources/index.
 /** Keys below `allow` that hold a list. `ocf` holds parameters instead; scripts have their own section. */
 export type ListName = Exclude<ResourceKind, 'ocf' | 'promote' | 'script'> | 'check' | 'route';
 
-/** By list, what the node has, and may be asked for where the policy does not have the list. */
+/** For each list, the entries that this node allows if the policy omits the list. */
 export type NodeDefaults = Readonly<Partial<Record<ListName, readonly string[]>>>;
 
 /** One list of policy.yaml. */
@@ -39,7 +39,7 @@ export interface ListPermission {
   find(entries: readonly string[], node: NodeDefaults): { readonly by: string } | { readonly problem: string };
 }
 
-/** A permission that the first fitting entry grants. @param what its name in a refusal. */
+/** A permission that the first matching entry grants. @param what the subject's name in a refusal. */
 export function listPermission(
   list: ListName,
   entry: string,

@@ -9,8 +9,8 @@ import { parseDrbdConfig } from './config.ts';
 import { drbdSnapshot } from './state.ts';
 import { DrbdWatch } from './watch.ts';
 
-/** Its configuration can be read; whether the kernel freezes it says only when it is told to. */
-class Mute extends Drbd {
+/** The configuration is readable, but the fencing query times out until `answers` is set. */
+class SlowDrbd extends Drbd {
   answers: boolean | undefined;
   asked = 0;
 
@@ -32,12 +32,12 @@ class Mute extends Drbd {
   }
 }
 
-test('what was not answered in time is asked again ever later, and no more often than it is looked at anyway; an answer ends that', async (t) => {
+test('a query that times out is retried with backoff, up to the probe interval, until it succeeds', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout', 'setInterval'] });
   let nowMs = 0;
   t.mock.method(performance, 'now', () => nowMs);
-  const drbd = new Mute();
-  const attendance = new DrbdAttendance({
+  const drbd = new SlowDrbd();
+  const monitor = new DrbdAttendance({
     drbd,
     watch: new DrbdWatch(drbd),
     name: 'r0',
@@ -47,9 +47,9 @@ test('what was not answered in time is asked again ever later, and no more often
     tell: () => undefined,
     resume: () => drbd.adm(),
   });
-  t.after(() => attendance.end());
+  t.after(() => monitor.end());
   const settled = () => new Promise((resolve) => setImmediate(resolve));
-  /** Seconds from now at which it was asked. */
+  /** The times of the queries, in seconds from now. */
   const askedWithin = async (seconds: number): Promise<number[]> => {
     const at: number[] = [];
     for (let second = 1; second <= seconds; second++) {
@@ -71,14 +71,14 @@ test('what was not answered in time is asked again ever later, and no more often
 });
 
 test('a start that ends during a probe is not reported with the role from before it', async (t) => {
-  const drbd = new Mute();
+  const drbd = new SlowDrbd();
   let isStarting = true;
   t.mock.method(drbd, 'snapshot', async () => {
     isStarting = false;
     return { state: drbdSnapshot(`${events84({ role: 'Secondary' }).join('\n')}\n`) };
   });
   const roles: string[] = [];
-  const attendance = new DrbdAttendance({
+  const monitor = new DrbdAttendance({
     drbd,
     watch: new DrbdWatch(drbd),
     name: 'r0',
@@ -88,7 +88,7 @@ test('a start that ends during a probe is not reported with the role from before
     tell: ({ role }) => roles.push(role),
     resume: () => drbd.adm(),
   });
-  t.after(() => attendance.end());
-  await attendance.look();
+  t.after(() => monitor.end());
+  await monitor.look();
   deepEqual(roles, ['Promoting']);
 });

@@ -1,6 +1,6 @@
 /**
- * Looks after a DRBD replica on every node: brings it up where the kernel does not know it, and reports its state after each change. Never
- * promotes it. After a split brain or a manual disconnect it stays StandAlone; a `drbdadm up` that failed or was interrupted is completed.
+ * Monitors a DRBD replica on every node: brings it up, reports each change of state, and never promotes it. Completes a
+ * failed or interrupted `drbdadm up`. After a split brain or a manual disconnect the replica stays StandAlone.
  */
 import { COPY_LOOK_MS } from '../../../schemas/limits.ts';
 import type { Log, RunResult } from '../../system/index.ts';
@@ -11,20 +11,20 @@ import { type DrbdConfig, optionOf } from './config.ts';
 import { copyFrom, type DrbdResourceState, isHalfUp, type Meeting, meetingAfter } from './state.ts';
 import type { DrbdWatch } from './watch.ts';
 
-interface AttendOptions {
+interface MonitorOptions {
   readonly drbd: Drbd;
   readonly watch: DrbdWatch;
   readonly name: string;
   readonly host: string;
   readonly log: Log;
-  /** Whether a start is running: the kernel may make it Primary at any time. */
+  /** True during a start, when the kernel may make the resource Primary at any time. */
   readonly promoting: () => boolean;
   /** `drbdadm resume-io`, in the group's cgroup: without a lease nothing may be written. */
   readonly resume: () => Promise<RunResult>;
   readonly tell: (copy: CopyFacts) => void;
 }
 
-/** Whether the command is our fence-peer handler, which the kernel calls before a Primary goes on without a peer. */
+/** True for Holdfast's fence-peer handler, which the kernel calls before a Primary continues without a peer. */
 export function isOurHandler(command: string | undefined): boolean {
   return (
     command !== undefined && /(?:^|\/)holdfast-drbd(?:\s+--state-dir[\s=]\S+)?\s+(?:un)?fence-peer\b/.test(command)
@@ -59,47 +59,47 @@ function isStandAlone({ connections }: DrbdResourceState): boolean {
 /** For commands that a report can do without: the fence-peer handler, and with it every write, waits for the probe. */
 const OPTIONAL_COMMAND = { timeoutMs: 1_500 } as const;
 
-/** For commands that a report needs. Without their answer the copy is reported as `Unconfigured`, and if it is the Primary's, no peer may take over. */
+/** For commands that a report needs. A timeout reports `Unconfigured`, which on the Primary blocks every takeover. */
 const REQUIRED_COMMAND = { timeoutMs: COPY_LOOK_MS } as const;
 
-/** Pause before a command that timed out is repeated. It doubles each time, up to COPY_LOOK_MS, to spare a busy machine. */
-const UNANSWERED_MS = 1_000;
+/** Delay before a timed-out command is retried. Doubles up to the probe interval, to relieve a busy machine. */
+const RETRY_MS = 1_000;
 
-/** What changes only with the configuration. */
-interface Known {
+/** Facts that change only with the configuration. */
+interface ConfigFacts {
   readonly config: DrbdConfig | undefined;
   readonly guarded: boolean;
   readonly problem: string | undefined;
 }
 
 export class DrbdAttendance implements Attendance {
-  readonly #options: AttendOptions;
-  #known: Known | undefined;
+  readonly #options: MonitorOptions;
+  #known: ConfigFacts | undefined;
   #readMs = Number.NEGATIVE_INFINITY;
-  #raisedMs = Number.NEGATIVE_INFINITY;
-  #raiseProblem: string | undefined;
+  #lastUpMs = Number.NEGATIVE_INFINITY;
+  #upProblem: string | undefined;
   /** True until a probe has read the state of the kernel. */
   #isFirstProbe = true;
-  #meeting: Meeting = 'unknown';
+  #handshake: Meeting = 'unknown';
   #connectedMs = Number.NEGATIVE_INFINITY;
-  /** Looks run one after the other, so the last report is the newest. */
+  /** Probes are serialized, so the last report is the newest. */
   #busy: Promise<unknown> = Promise.resolve();
   #queued: Promise<boolean> | undefined;
   #ended = false;
-  /** The timer of an extra look, and how many of them have timed out in a row. */
-  #again: NodeJS.Timeout | undefined;
-  #unanswered = 0;
-  /** Looks in a row that failed. */
-  #unseen = 0;
-  #told = false;
+  /** The timer of the next retry, and the number of consecutive timeouts. */
+  #retryTimer: NodeJS.Timeout | undefined;
+  #timeouts = 0;
+  /** The number of consecutive failed probes. */
+  #failedProbes = 0;
+  #hasReported = false;
   frozen = false;
   readonly #timer: NodeJS.Timeout;
   readonly #unlisten: () => void;
 
-  constructor(options: AttendOptions) {
+  constructor(options: MonitorOptions) {
     this.#options = options;
     this.#unlisten = options.watch.listen(options.name, (resource) => {
-      this.#meeting = meetingAfter(this.#meeting, resource);
+      this.#handshake = meetingAfter(this.#handshake, resource);
       void this.look();
     });
     this.#timer = setInterval(() => void this.look(), COPY_LOOK_MS);
@@ -110,20 +110,20 @@ export class DrbdAttendance implements Attendance {
   end(): void {
     this.#ended = true;
     clearInterval(this.#timer);
-    clearTimeout(this.#again);
+    clearTimeout(this.#retryTimer);
     this.#unlisten();
   }
 
-  /** Joins a look that is queued, because that one will see the present state. */
+  /** Joins a queued probe, if any: that probe will see the current state. */
   look(): Promise<boolean> {
     if (this.#queued !== undefined) return this.#queued;
     const look = this.#busy.then(async () => {
       this.#queued = undefined;
       if (this.#ended) return false;
       try {
-        return await this.#look();
+        return await this.#probe();
       } catch (error) {
-        this.#options.log.warn(`drbd ${this.#options.name}: could not be looked at: ${textOf(error)}`);
+        this.#options.log.warn(`drbd ${this.#options.name}: probe failed: ${textOf(error)}`);
         return false;
       }
     });
@@ -132,29 +132,29 @@ export class DrbdAttendance implements Attendance {
     return look;
   }
 
-  async #look(): Promise<boolean> {
+  async #probe(): Promise<boolean> {
     const { drbd, name, host, promoting, tell } = this.#options;
     // a start may end while the state is being read
     const wasPromoting = promoting();
-    let known = await this.#read();
+    let known = await this.#readConfig();
     let seen = await this.#snapshot();
     if ('state' in seen && (await this.#takeDownDetached(seen.state.resources[name]))) seen = await this.#snapshot();
     if (
       'state' in seen &&
       this.#isDown(seen.state.resources[name]) &&
-      (await this.#raise(seen.state.resources[name], wasPromoting))
+      (await this.#bringUp(seen.state.resources[name], wasPromoting))
     ) {
-      known = await this.#read();
+      known = await this.#readConfig();
       seen = await this.#snapshot();
     }
     if ('state' in seen) this.#isFirstProbe = false;
     const cause = 'state' in seen ? this.#causeToConnect(seen.state.resources[name], known) : undefined;
     if (cause !== undefined && (await this.#connect(cause))) seen = await this.#snapshot();
     if (this.#ended) return false;
-    this.#unseen = 'problem' in seen ? this.#unseen + 1 : 0;
-    // one failed look (a command that timed out) says nothing about the copy, so the last report stands
-    if (this.#unseen === 1 && this.#told) return false;
-    this.#told = true;
+    this.#failedProbes = 'problem' in seen ? this.#failedProbes + 1 : 0;
+    // a single failed probe (a timeout) proves nothing about the replica, so the last report stays valid
+    if (this.#failedProbes === 1 && this.#hasReported) return false;
+    this.#hasReported = true;
     const { config, guarded } = known;
     const resource = 'state' in seen ? seen.state.resources[name] : undefined;
     if ('state' in seen) this.frozen = isFrozen(resource);
@@ -180,14 +180,14 @@ export class DrbdAttendance implements Attendance {
     return 'state' in seen;
   }
 
-  #problemOf(resource: DrbdResourceState | undefined, known: Known): string | undefined {
+  #problemOf(resource: DrbdResourceState | undefined, known: ConfigFacts): string | undefined {
     const { name } = this.#options;
-    const raiseProblem = this.#isDown(resource) ? this.#raiseProblem : undefined;
-    if (resource === undefined || (isHalfUp(resource) && this.#isDown(resource))) return raiseProblem;
+    const upProblem = this.#isDown(resource) ? this.#upProblem : undefined;
+    if (resource === undefined || (isHalfUp(resource) && this.#isDown(resource))) return upProblem;
     if (this.#isRefused(resource, known))
       return `${name} has refused its peer, usually because both were Primary; the agent reconnects every ${COPY_LOOK_MS / 1_000} s`;
-    // a split brain comes first: the repair of a missing disk could destroy a diverged copy
-    return troubleOf(name, resource) ?? raiseProblem;
+    // a split brain comes first: the repair of a missing disk could destroy a diverged replica
+    return connectionProblem(name, resource) ?? upProblem;
   }
 
   /** Reads the kernel's state, and deletes the pending steps that it shows as done. */
@@ -207,8 +207,8 @@ export class DrbdAttendance implements Attendance {
   }
 
   /**
-   * Only where the loss of a peer alone has frozen the writes, and our handler is configured: `resume-io` ends every freeze. Unnecessary when all
-   * peers are back.
+   * `resume-io` ends every freeze, so it runs only if a lost peer is the sole cause and Holdfast's handler is
+   * configured. It is unnecessary once all peers are back.
    */
   async thaw(isLeaseHeld: () => boolean): Promise<boolean> {
     const { drbd, name, log, resume } = this.#options;
@@ -224,20 +224,20 @@ export class DrbdAttendance implements Attendance {
     return resumed.code === 0;
   }
 
-  /** Reads the configuration, but not with every look, as it rarely changes. */
-  async #read(): Promise<Known> {
+  /** Reads the configuration. The result is cached between probes, as it rarely changes. */
+  async #readConfig(): Promise<ConfigFacts> {
     const { drbd, name } = this.#options;
     if (this.#known !== undefined && performance.now() - this.#readMs < COPY_LOOK_MS / 2) return this.#known;
     const read = await drbd.config(this.#known?.config === undefined ? REQUIRED_COMMAND : OPTIONAL_COMMAND);
-    // after a time-out the last known configuration stands
+    // after a timeout, keep the last known configuration
     const config = 'resources' in read ? read.resources.get(name) : this.#known?.config;
     const ours = config !== undefined && isOurHandler(optionOf(config, 'fence-peer', 'handlers'));
     const freezes = ours ? await drbd.freezesWithoutPeer(name, OPTIONAL_COMMAND) : false;
-    // and so does `guarded`, unless the configuration has changed since; one that is unknown counts as not guarded, and is read again soon
+    // keep `guarded` too, unless the configuration changed; unknown counts as false and is retried soon
     const before = config?.digest === this.#known?.config?.digest ? this.#known?.guarded : undefined;
     const guarded = freezes ?? before ?? false;
-    if (freezes === undefined) this.#lookAgain();
-    else this.#unanswered = 0;
+    if (freezes === undefined) this.#scheduleRetry();
+    else this.#timeouts = 0;
     const missing = `the DRBD configuration of this machine has no resource ${name} any more (drbdadm sh-resources)`;
     const problem = 'problem' in read ? read.problem : config === undefined ? missing : undefined;
     this.#known = { config, guarded, problem };
@@ -245,18 +245,18 @@ export class DrbdAttendance implements Attendance {
     return this.#known;
   }
 
-  #lookAgain(): void {
-    const pauseMs = UNANSWERED_MS * 2 ** this.#unanswered;
-    if (this.#again !== undefined || pauseMs > COPY_LOOK_MS) return;
-    this.#unanswered += 1;
-    this.#again = setTimeout(() => {
-      this.#again = undefined;
+  #scheduleRetry(): void {
+    const pauseMs = RETRY_MS * 2 ** this.#timeouts;
+    if (this.#retryTimer !== undefined || pauseMs > COPY_LOOK_MS) return;
+    this.#timeouts += 1;
+    this.#retryTimer = setTimeout(() => {
+      this.#retryTimer = undefined;
       void this.look();
     }, pauseMs);
-    this.#again.unref();
+    this.#retryTimer.unref();
   }
 
-  /** Takes it down if a forced stop has detached its disk, so that it can be brought up again. @returns whether that was tried. */
+  /** Takes the resource down after a forced detach, so that it can come up again. @returns true if attempted. */
   async #takeDownDetached(resource: DrbdResourceState | undefined): Promise<boolean> {
     const { drbd, name, log, promoting } = this.#options;
     if (this.#ended || !isDetachedSecondary(resource) || promoting() || !drbd.pending.isDue(name, 'down')) return false;
@@ -279,56 +279,56 @@ export class DrbdAttendance implements Attendance {
   }
 
   /**
-   * Whether a Primary has refused a second one, whose machine had hung and could not be demoted. DRBD then leaves both StandAlone for good, but
-   * guarded replicas have not diverged by that. With more than one peer, one of them may have been disconnected by hand.
+   * True if this Primary has rejected a second Primary, which had hung and could not be demoted. DRBD leaves both
+   * StandAlone, but guarded replicas have not diverged. Two hosts only: with more, one may be manually disconnected.
    */
-  #isRefused(resource: DrbdResourceState | undefined, { config, guarded }: Known): boolean {
+  #isRefused(resource: DrbdResourceState | undefined, { config, guarded }: ConfigFacts): boolean {
     return (
       resource !== undefined &&
       guarded &&
       config?.hosts.length === 2 &&
-      this.#meeting === 'refused' &&
+      this.#handshake === 'refused' &&
       isStandAlone(resource)
     );
   }
 
-  #causeToConnect(resource: DrbdResourceState | undefined, known: Known): string | undefined {
+  #causeToConnect(resource: DrbdResourceState | undefined, known: ConfigFacts): string | undefined {
     if (resource === undefined || isHalfUp(resource)) return undefined;
     const { drbd, name } = this.#options;
     if (drbd.pending.isDue(name, 'connect')) return 'drbdadm up has ended before it connected';
     return this.#isRefused(resource, known) ? 'has refused its peer' : undefined;
   }
 
-  /** @returns whether it succeeded now. */
+  /** @returns true if `drbdadm connect` ran and succeeded. */
   async #connect(cause: string): Promise<boolean> {
     const { drbd, name, log } = this.#options;
     if (this.#ended || performance.now() - this.#connectedMs < COPY_LOOK_MS / 2) return false;
     this.#connectedMs = performance.now();
     const connected = await drbd.adm(['connect', name]);
-    const said = connected.code === 0 ? 'connecting' : drbdTrouble(name, connected).reason;
-    log.info(`drbd ${name}: ${cause}; ${said}`);
+    const outcome = connected.code === 0 ? 'connecting' : drbdTrouble(name, connected).reason;
+    log.info(`drbd ${name}: ${cause}; ${outcome}`);
     if (connected.code === 0) drbd.pending.delete(name, 'connect');
     return connected.code === 0;
   }
 
-  /** Brings it up, or attaches the disks that an earlier `up` has not. @returns whether that succeeded now. */
-  async #raise(resource: DrbdResourceState | undefined, wasPromoting: boolean): Promise<boolean> {
+  /** Brings the resource up, or attaches the disks that an earlier `up` missed. @returns true on success. */
+  async #bringUp(resource: DrbdResourceState | undefined, wasPromoting: boolean): Promise<boolean> {
     const { drbd, name, log, promoting } = this.#options;
     if (this.#ended || drbd.pending.isUpRunning(name)) return false;
-    if (performance.now() - this.#raisedMs < COPY_LOOK_MS / 2) return false;
+    if (performance.now() - this.#lastUpMs < COPY_LOOK_MS / 2) return false;
     const hasConnected = drbd.pending.isDue(name, 'attach') && !drbd.pending.isDue(name, 'connect');
     const needsUp = resource === undefined || (isHalfUp(resource) && !hasConnected);
-    // a start brings it up by itself, and could lose its promotion to the `down` before an `up`
+    // a start runs its own `up`, and the `down` before this one could undo its promotion
     if (needsUp && (wasPromoting || promoting())) return false;
-    this.#raisedMs = performance.now();
+    this.#lastUpMs = performance.now();
     const failed = needsUp ? await this.#up(resource) : await this.#attach(resource);
     this.#known = undefined;
     const problem = failed && drbdTrouble(name, failed).reason;
-    if (problem !== this.#raiseProblem)
+    if (problem !== this.#upProblem)
       log[problem === undefined ? 'info' : 'warn'](
         `drbd ${name}: ${problem === undefined ? 'brought up' : `could not be brought up: ${problem}`}`,
       );
-    this.#raiseProblem = problem;
+    this.#upProblem = problem;
     return problem === undefined;
   }
 
@@ -358,7 +358,7 @@ export class DrbdAttendance implements Attendance {
 }
 
 /** Why a resource that is up is not connected, and what to do. */
-function troubleOf(name: string, resource: DrbdResourceState): string | undefined {
+function connectionProblem(name: string, resource: DrbdResourceState): string | undefined {
   const alone = Object.values(resource.connections).filter(({ connection }) => connection === 'StandAlone');
   if (alone.some(({ splitBrain }) => splitBrain))
     return `split brain: the two sides have diverged and DRBD keeps them apart; holdfast why shows both, holdfast drbd resolve-split-brain ${name} on the side whose writes may be lost`;

@@ -12,14 +12,14 @@ const MAX_CONFIG_BYTES = 4 * 1024 * 1024;
 const MAX_STATE_BYTES = 1024 * 1024;
 
 export interface DrbdPlaces {
-  /** Where the programs are looked for. */
+  /** Directories that are searched for the programs. */
   readonly programs: readonly string[];
   readonly proc: string;
   /** Directory of the {@link PendingSteps}. */
   readonly marks: string;
 }
 
-const PLACES: DrbdPlaces = { programs: ['/usr/sbin', '/sbin'], proc: '/proc/drbd', marks: '/run/holdfast/drbd' };
+const PATHS: DrbdPlaces = { programs: ['/usr/sbin', '/sbin'], proc: '/proc/drbd', marks: '/run/holdfast/drbd' };
 
 /** Limits of a command. Those of a start or stop run in the group's cgroup, where the guard can kill them. */
 export interface Bounds {
@@ -34,24 +34,24 @@ export type ReadConfig = { readonly resources: ReadonlyMap<string, DrbdConfig> }
 
 export class Drbd {
   readonly pending: PendingSteps;
-  readonly #places: DrbdPlaces;
+  readonly #paths: DrbdPlaces;
 
-  constructor(places: DrbdPlaces = PLACES) {
-    this.#places = places;
-    this.pending = new PendingSteps(places.marks);
+  constructor(paths: DrbdPlaces = PATHS) {
+    this.#paths = paths;
+    this.pending = new PendingSteps(paths.marks);
   }
 
   path(program: 'drbdadm' | 'drbdsetup'): string | undefined {
-    return this.#places.programs.map((place) => join(place, program)).find((path) => existsSync(path));
+    return this.#paths.programs.map((place) => join(place, program)).find((path) => existsSync(path));
   }
 
   get env(): Readonly<Record<string, string>> {
-    return { LC_ALL: 'C', PATH: [...this.#places.programs, '/usr/bin', '/bin'].join(':') };
+    return { LC_ALL: 'C', PATH: [...this.#paths.programs, '/usr/bin', '/bin'].join(':') };
   }
 
-  /** Of the kernel module: `8.4.11`, `9.2.14`. Undefined: it is not loaded. */
+  /** The kernel module's version: `8.4.11`, `9.2.14`. Undefined if the module is not loaded. */
   version(): { readonly text: string; readonly major: number; readonly minor: number } | undefined {
-    const text = tolerating(['ENOENT'], () => readFileSync(this.#places.proc, 'utf8'), '');
+    const text = tolerating(['ENOENT'], () => readFileSync(this.#paths.proc, 'utf8'), '');
     const found = /^version:\s*((\d+)\.(\d+)\S*)/m.exec(text);
     return found?.[1] === undefined ? undefined : { text: found[1], major: Number(found[2]), minor: Number(found[3]) };
   }
@@ -73,7 +73,7 @@ export class Drbd {
     }
   }
 
-  /** The state of all resources in the kernel: asked for one that it does not know, each version answers differently. */
+  /** Reads the state of all resources, because DRBD versions respond differently to an unknown resource name. */
   async snapshot(bounds: Bounds = {}): Promise<{ readonly state: DrbdState } | { readonly problem: string }> {
     // without the module there are no resources, and drbdsetup would try to load it
     if (this.version() === undefined) return { state: { ...NOTHING_TOLD, complete: true } };
@@ -85,14 +85,14 @@ export class Drbd {
     return state.complete ? { state } : { problem: `drbdsetup events2: ${lastLine(read)}` };
   }
 
-  /** Whether a lost peer freezes the writes, by the settings in the kernel and not in the file. Undefined: no answer in time. */
+  /** True if losing a peer freezes writes, by the kernel's settings rather than the file's. Undefined on timeout. */
   async freezesWithoutPeer(name: string, bounds: Bounds = {}): Promise<boolean | undefined> {
     const read = await this.#run('drbdsetup', ['show', name], { ...bounds, stdoutLimit: MAX_STATE_BYTES });
     if (read.timedOut || read.aborted) return undefined;
     return read.code === 0 && /\bfencing\s+resource-and-stonith\b/.test(read.stdout);
   }
 
-  /** Current, bitmap and history of the first volume, hexadecimal with colons. */
+  /** The current, bitmap and history UUIDs of the first volume, in hexadecimal and separated by colons. */
   async generation(name: string, bounds: Bounds = {}): Promise<string | undefined> {
     const read = await this.#run('drbdadm', ['get-gi', name], { ...bounds, stdoutLimit: MAX_STATE_BYTES });
     return /\b([0-9A-Fa-f]{16}(?::[0-9A-Fa-f]{16}){1,3})/.exec(read.stdout)?.[1];
@@ -132,12 +132,12 @@ export class Drbd {
 const NO_MODULE =
   'the kernel has no drbd module loaded (modprobe drbd; at boot by /etc/modules-load.d; Debian’s kernels bring it, cloud kernels too)';
 
-/** Explains why a command failed; with its own words where they are not known. */
+/** Explains why a command failed. An unknown error is quoted as printed. */
 export function drbdTrouble(name: string, result: RunResult): { readonly reason: string; readonly is: Trouble } {
   const text = result.output;
-  const known = TROUBLES.find(({ said }) => said.test(text));
+  const known = KNOWN_ERRORS.find(({ pattern }) => pattern.test(text));
   if (known !== undefined) return { is: known.is, reason: known.reason(name) };
-  const late = `drbdadm did not end in time for ${name}; what the kernel waits for: drbdadm status ${name}`;
+  const late = `drbdadm timed out for ${name}; what the kernel waits for: drbdadm status ${name}`;
   return { is: 'other', reason: result.timedOut || result.aborted ? late : `drbdadm: ${firstLine(result)}` };
 }
 
@@ -148,7 +148,7 @@ export function isDisklessClient({ output }: RunResult): boolean {
 
 /** For a promotion that waits for the fence-peer handler. */
 export function unfenced(name: string): { readonly reason: string; readonly is: 'unfenced' } {
-  const reason = `DRBD does not promote ${name} before its peer is outdated, and the fence-peer handler did not say so; handlers { fence-peer "/usr/lib/holdfast/holdfast-drbd fence-peer"; } in its configuration, and the coordinator has to be reached`;
+  const reason = `DRBD does not promote ${name} before its peer is outdated, and the fence-peer handler did not confirm that; handlers { fence-peer "/usr/lib/holdfast/holdfast-drbd fence-peer"; } in its configuration, and the coordinator has to be reached`;
   return { is: 'unfenced', reason };
 }
 
@@ -163,64 +163,64 @@ export type Trouble =
   | 'other';
 
 /** Texts of drbd_strings.c and drbdadm. */
-const TROUBLES: readonly {
-  readonly said: RegExp;
+const KNOWN_ERRORS: readonly {
+  readonly pattern: RegExp;
   readonly is: Trouble;
   readonly reason: (name: string) => string;
 }[] = [
   {
-    said: /Multiple primaries not allowed|Other vol primary on peer/,
+    pattern: /Multiple primaries not allowed|Other vol primary on peer/,
     is: 'two-primaries',
     reason: (name) =>
-      `${name} is still Primary on a peer, by what DRBD knows; where it should not be: drbdadm secondary ${name} there`,
+      `${name} is still Primary on a peer, according to DRBD; if it should not be: drbdadm secondary ${name} there`,
   },
   {
-    said: /Need access to UpToDate data/,
+    pattern: /Need access to UpToDate data/,
     is: 'data',
     reason: (name) =>
       `${name} has no UpToDate data here; it catches up when its peer is connected: drbdadm status ${name}`,
   },
   {
-    said: /Refusing to be Primary while peer is not outdated/,
+    pattern: /Refusing to be Primary while peer is not outdated/,
     is: 'unfenced',
     reason: (name) => unfenced(name).reason,
   },
   {
-    said: /held open by someone/,
+    pattern: /held open by someone/,
     is: 'in-use',
-    reason: (name) => `the device of ${name} is held open; lsof $(drbdadm sh-dev ${name}) tells by whom`,
+    reason: (name) => `the device of ${name} is held open; lsof $(drbdadm sh-dev ${name}) shows the process`,
   },
   {
-    said: /In transient state|Concurrent state changes/,
+    pattern: /In transient state|Concurrent state changes/,
     is: 'transient',
-    reason: (name) => `${name} is just changing its state`,
+    reason: (name) => `${name} is in the middle of a state change`,
   },
   {
-    said: /Failed to modprobe|Could not stat \/proc\/drbd|could not connect to 'drbd' generic netlink/i,
+    pattern: /Failed to modprobe|Could not stat \/proc\/drbd|could not connect to 'drbd' generic netlink/i,
     is: 'no-module',
     reason: () => NO_MODULE,
   },
   {
-    said: /not defined in your config|ignored, since this host/,
+    pattern: /not defined in your config|ignored, since this host/,
     is: 'undefined',
     reason: (name) =>
-      `the DRBD configuration has no resource ${name} for this machine; what there is: drbdadm sh-resources. Its \`on\` sections name machines as \`uname -n\` does`,
+      `the DRBD configuration has no resource ${name} for this machine; list the resources: drbdadm sh-resources. Its \`on\` sections name machines as \`uname -n\` does`,
   },
   {
-    said: /IP \S+ not found on this host/,
+    pattern: /IP \S+ not found on this host/,
     is: 'other',
     reason: (name) =>
       `the address that the configuration of ${name} has for this machine is on none of its interfaces: ip -br address; bring that network up, or correct the file`,
   },
   {
-    said: /No valid meta.?data|no suitable meta.?data|open\(.*\) failed: No such file|Can not open backing device/i,
+    pattern: /No valid meta.?data|no suitable meta.?data|open\(.*\) failed: No such file|Can not open backing device/i,
     is: 'other',
     reason: (name) =>
       `the disk of ${name} is missing or has no DRBD metadata; once, on a new disk: drbdadm create-md ${name}`,
   },
 ];
 
-/** drbdadm prints its complaint first, sometimes in two lines, and then its own command lines. */
+/** drbdadm prints its error first, sometimes in two lines, and then its own command lines. */
 function firstLine(result: RunResult): string {
   const lines = result.output
     .split('\n')

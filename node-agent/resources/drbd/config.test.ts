@@ -4,7 +4,7 @@ import { dumpXml } from '../testing/drbd.ts';
 import { isOurHandler } from './attend.ts';
 import { addressOf, hostAt, optionOf, parseDrbdConfig } from './config.ts';
 
-test('resources, their hosts and options, with those of common beneath', () => {
+test('parses resources, hosts and options, with defaults from common', () => {
   const read = parseDrbdConfig(dumpXml({ net: { timeout: '25' }, options: { 'auto-promote': 'no' } }));
   const r0 = read.get('r0');
   assert.ok(r0 !== undefined);
@@ -23,7 +23,7 @@ test('resources, their hosts and options, with those of common beneath', () => {
   assert.equal(optionOf(r0, 'quorum', 'options'), undefined);
 });
 
-test('a configuration is alike on two nodes, wherever its files lie, and not alike when something that matters differs', () => {
+test('the digest ignores file and disk paths, and changes with the shared settings', () => {
   const digest = (xml: string) => parseDrbdConfig(xml).get('r0')?.digest;
   const mine = digest(dumpXml());
   assert.equal(
@@ -35,18 +35,18 @@ test('a configuration is alike on two nodes, wherever its files lie, and not ali
   assert.notEqual(digest(dumpXml({ hosts: ['n1', 'n3'] })), mine);
 });
 
-test('characters that XML writes as entities', () => {
+test('decodes XML entities', () => {
   const r0 = parseDrbdConfig(dumpXml({ handlers: { 'fence-peer': 'a &amp;&amp; &quot;b&quot; &lt;c&gt;' } })).get('r0');
   assert.equal(r0?.options.handlers?.['fence-peer'], 'a && "b" <c>');
 });
 
-test('what is no whole configuration is an error', () => {
+test('an incomplete configuration is an error', () => {
   for (const text of ['', '<config file="x">', '<config><resource name="r0"></config>', 'no resources defined!'])
     assert.throws(() => parseDrbdConfig(text), /drbdadm dump-xml/, text);
   assert.equal(parseDrbdConfig('<config file="x">\n</config>').size, 0);
 });
 
-test('the machine of a connection, by its address or by its name', () => {
+test('finds the peer of a connection by address or by name', () => {
   const r0 = parseDrbdConfig(dumpXml()).get('r0');
   assert.ok(r0 !== undefined);
   assert.equal(addressOf('ipv4:10.77.0.2:7789'), '10.77.0.2');
@@ -61,7 +61,7 @@ test('the machine of a connection, by its address or by its name', () => {
   assert.equal(hostAt(three, 'n1', { address: '10.9.9.9', name: 'elsewhere' }), 'elsewhere');
 });
 
-test('the handler is ours wherever the executable lies', () => {
+test('recognizes the Holdfast handler at any path', () => {
   for (const ours of [
     '/usr/lib/holdfast/holdfast-drbd fence-peer',
     '/opt/holdfast-drbd --state-dir /srv/h fence-peer',

@@ -49,7 +49,7 @@ export function parseDrbdConfig(xml: string): Map<string, DrbdConfig> {
   return found;
 }
 
-/** @returns the value of an option, wherever the version has it: `fencing` is of `disk` in 8.4 and of `net` in 9. */
+/** @returns an option from the first section that has it: `fencing` is in `disk` in 8.4 and in `net` in 9. */
 export function optionOf(
   { options }: Pick<DrbdConfig, 'options'>,
   name: string,
@@ -62,7 +62,7 @@ export function optionOf(
   return undefined;
 }
 
-/** Finds the peer of a connection by its address, or by its name, which DRBD 9 tells. 8.4 tells neither, but has only one peer. */
+/** Finds a connection's peer by address or name, which DRBD 9 reports. 8.4 reports neither, but has only one peer. */
 export function hostAt(
   { hosts }: DrbdConfig,
   self: string,
@@ -99,7 +99,7 @@ function hostOf(element: Element): DrbdHost {
 
 type Sections = Record<string, Record<string, string>>;
 
-/** 8.4 may have options of the disk in its volumes. */
+/** In 8.4, disk options may be inside the volumes. */
 function sectionsOf(element: Element | undefined): Sections {
   const found: Sections = {};
   const walk = (part: Element) => {
@@ -126,7 +126,7 @@ function merged(common: Sections, own: Sections): Sections {
 
 /**
  * A hash of what all nodes must agree on: hosts, volumes, addresses, and how the connection works. Without the disks, whose names may differ, and
- * without startup options. An option that is left out counts as its default.
+ * without startup options. An absent option counts as its default.
  */
 function digestOf(config: Omit<DrbdConfig, 'digest'>): string {
   const hosts = config.hosts.toSorted((a, b) => (a.name < b.name ? -1 : 1));

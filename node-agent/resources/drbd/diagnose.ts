@@ -1,4 +1,4 @@
-/** Checks that DRBD promotes nothing by itself, asks the coordinator before it goes on alone, and notices a lost peer before the lease ends. */
+/** Checks that DRBD never promotes itself, asks before writing alone, and detects a lost peer within the lease. */
 
 import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -41,13 +41,13 @@ export interface DrbdFacts {
   readonly wanted: Wanted<'drbd'>;
   /** Or why it cannot be read: no drbd-utils, no such resource, no access to a file. */
   readonly config: DrbdConfig | ConfigProblem;
-  /** Of the kernel module; undefined: it is not loaded. */
+  /** The kernel module's version. Undefined if the module is not loaded. */
   readonly version: { readonly text: string; readonly major: number } | undefined;
   /** The settings in the kernel; undefined where it does not know the resource. */
   readonly kernel: { readonly freezes: boolean; readonly copy: Pick<Copy, 'disk' | 'frozen' | 'peers'> } | undefined;
   /** `uname -n` */
   readonly host: string;
-  /** Is there a program of this name? */
+  /** True if the program exists. */
   readonly exists: (path: string) => boolean;
 }
 
@@ -68,7 +68,7 @@ export function drbdFindings(facts: readonly DrbdFacts[], timing: LeaseTiming): 
     ];
     return orHealthy(
       found,
-      ok(subject, `${resource.resource} promotes nothing by itself and asks before it goes on without a peer`),
+      ok(subject, `${resource.resource} is never promoted automatically, and asks before it continues without a peer`),
     );
   });
 }
@@ -122,13 +122,13 @@ function* fencingFindings({ wanted, kernel, version, exists }: DrbdFacts, config
   if (policy !== 'resource-and-stonith')
     yield* error(
       subject,
-      `a Primary of ${name} that loses its peer writes on before the coordinator knows (fencing ${policy}); should it die then, older data may be served`,
+      `a Primary of ${name} that loses its peer keeps writing before the coordinator knows (fencing ${policy}); should it die then, older data may be served`,
       `${section} { fencing resource-and-stonith; } in its file, then: drbdadm adjust ${name}`,
     );
   else if (kernel !== undefined && !kernel.freezes)
     yield* error(
       subject,
-      `the kernel does not work by the file of ${name}: it has another fencing policy`,
+      `the fencing policy of ${name} in the kernel differs from its file`,
       `drbdadm adjust ${name}`,
     );
   for (const handler of ['fence-peer', 'unfence-peer'] as const) {
@@ -136,8 +136,8 @@ function* fencingFindings({ wanted, kernel, version, exists }: DrbdFacts, config
     const [program = ''] = command?.split(/\s+/) ?? [];
     const fix = `handlers { ${handler} "/usr/lib/holdfast/holdfast-drbd ${handler}"; } in its file, or in /etc/drbd.d/global_common.conf`;
     if (!isOurHandler(command)) {
-      const say = handler === 'fence-peer' ? error : warning;
-      yield* say(
+      const report = handler === 'fence-peer' ? error : warning;
+      yield* report(
         subject,
         `the handler ${handler} of ${name} is ${command === undefined ? 'not set' : `“${command}”`}, so DRBD does not ask the coordinator`,
         fix,
@@ -160,7 +160,7 @@ function* dataFindings(subject: string, config: DrbdConfig) {
   if (protocol !== 'C')
     yield* error(
       subject,
-      `${name} says that something is written before its peer has it (protocol ${protocol}): a failover loses that`,
+      `${name} acknowledges a write before its peer has it (protocol ${protocol}): a failover loses that`,
       'net { protocol C; } in its file',
     );
   for (const [option, harmless] of [
@@ -172,7 +172,7 @@ function* dataFindings(subject: string, config: DrbdConfig) {
     if (value === undefined || (harmless as readonly string[]).includes(value)) continue;
     yield* warning(
       subject,
-      `after a split brain ${name} throws one side away by itself (${option} ${value})`,
+      `after a split brain ${name} discards one side automatically (${option} ${value})`,
       `take ${option} out of its \`net\``,
     );
   }
@@ -202,15 +202,15 @@ function* stateFindings({ wanted, kernel, version }: DrbdFacts) {
   if (kernel === undefined)
     return yield* warning(subject, `${name} is not up`, `its agent brings it up; by hand: drbdadm up ${name}`);
   const { disk, frozen, peers } = kernel.copy;
-  if (disk !== 'UpToDate') yield* warning(subject, `the copy of ${name} here is ${disk}`, `drbdadm status ${name}`);
+  if (disk !== 'UpToDate') yield* warning(subject, `the local replica of ${name} is ${disk}`, `drbdadm status ${name}`);
   if (frozen === true)
     yield* error(
       subject,
       `writes of ${name} are frozen`,
-      `drbdadm status ${name}; they go on when the coordinator or the peer is back`,
+      `drbdadm status ${name}; they resume when the coordinator or the peer is back`,
     );
   if (peers.length === 0)
-    yield* error(subject, `${name} is not connected to anybody and does not try to be`, `drbdadm connect ${name}`);
+    yield* error(subject, `${name} has no peer and is not trying to connect`, `drbdadm connect ${name}`);
   for (const { host, connection, splitBrain } of peers) {
     if (connection === 'Connected') continue;
     const alone = connection === 'StandAlone';

@@ -16,7 +16,7 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
   const resourceOf = (fake: FakeDrbd, times = {}) => createdOn(fake, cgroups, times);
   const signal = () => AbortSignal.timeout(60_000);
 
-  /** What comes of an operation that is called off once DRBD has refused it and been asked again. */
+  /** The outcome of an operation that is cancelled after DRBD has refused it and it was retried. */
   async function triedAgain(fake: FakeDrbd, operate: (off: AbortSignal) => Promise<Outcome>): Promise<Outcome> {
     const off = new AbortController();
     const outcome = operate(off.signal);
@@ -30,7 +30,7 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
     assert.deepEqual(await resource.holdings(), [{ kind: 'drbd', resource: 'r0' }]);
   });
 
-  it('is refused with what to do where it cannot be run', async () => {
+  it('is refused, with a fix, on a node that cannot run it', async () => {
     const table: readonly [
       what: string,
       prepare: (fake: FakeDrbd) => void,
@@ -103,7 +103,7 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
     }
   });
 
-  it('waits for a Primary that DRBD still believes in, and says so when that lasts', async () => {
+  it('waits while DRBD still sees another Primary, and reports that when cancelled', async () => {
     const fake = fakeDrbd();
     const refused = `echo "0: State change failed: (-1) Multiple primaries not allowed by config" >&2; exit 11`;
     fake.answers('primary', refused);
@@ -116,7 +116,7 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
     assert.deepEqual(await start, { ok: true });
   });
 
-  it('says what DRBD lacks, with the next step', async () => {
+  it('explains DRBD errors, with the next step', async () => {
     const table: readonly [said: string, reason: RegExp][] = [
       [
         '0: State change failed: (-2) Need access to UpToDate data',
@@ -129,9 +129,9 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
       ],
       ["'r0' not defined in your config (for this host).", /no resource r0 for this machine.*sh-resources/],
     ];
-    for (const [said, reason] of table) {
+    for (const [stderr, reason] of table) {
       const fake = fakeDrbd();
-      fake.answers('primary', `echo "${said}" >&2; exit 17`);
+      fake.answers('primary', `echo "${stderr}" >&2; exit 17`);
       assert.match(reasonOf(await (await resourceOf(fake)).start(signal())), reason);
     }
     const fake = fakeDrbd();
@@ -141,7 +141,7 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
     assert.match(reasonOf(await (await resourceOf(fake)).start(signal())), /no drbd module loaded \(modprobe drbd/);
   });
 
-  it('a Consistent copy waits for the word of the handler, although DRBD only complains of the data', async () => {
+  it('a Consistent replica waits for the fence-peer handler, although DRBD reports a data error', async () => {
     const fake = fakeDrbd();
     fake.shows(events84({ disk: 'Consistent', connection: 'Connecting', peerDisk: 'DUnknown' }));
     fake.answers('primary', 'echo "0: State change failed: (-2) Need access to UpToDate data" >&2; exit 17');
@@ -149,7 +149,7 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
     assert.match(reasonOf(outcome), /^soft: DRBD does not promote r0 before its peer is outdated, and the fence-peer/);
   });
 
-  it('a start that is called off promotes nothing', async () => {
+  it('a cancelled start promotes nothing', async () => {
     const fake = fakeDrbd();
     fake.obeys();
     const outcome = await (await resourceOf(fake)).start(AbortSignal.abort());
@@ -157,7 +157,7 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
     assert.deepEqual(fake.log, []);
   });
 
-  it('a stop waits for who still has the device open', async () => {
+  it('a stop waits while the device is held open', async () => {
     const fake = fakeDrbd();
     fake.shows(events84({ role: 'Primary' }));
     fake.answers('secondary', 'echo "0: State change failed: (-12) Device is held open by someone" >&2; exit 11');
@@ -169,7 +169,7 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
     assert.deepEqual(await again, { ok: true });
   });
 
-  it('by force: 9 gives the role up, 8.4 lets a frozen disk go first, and what is not Primary is left alone', async () => {
+  it('forced stop: DRBD 9 demotes, 8.4 first detaches a frozen disk, and a Secondary is left alone', async () => {
     const forced = async (version: '8.4.11' | '9.2.14', shown: Shown) => {
       const fake = fakeDrbd(version);
       fake.obeys();
@@ -187,7 +187,7 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
     assert.deepEqual(await forced('8.4.11', { role: 'Secondary' }), []);
   });
 
-  it('by force: what is frozen stays so when its disk could not be detached', async () => {
+  it('forced stop: writes stay frozen if the disk could not be detached', async () => {
     const fake = fakeDrbd();
     fake.obeys();
     fake.shows(events84({ role: 'Primary', suspended: 'fencing', connection: 'Connecting', peerDisk: 'DUnknown' }));
@@ -196,7 +196,7 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
     assert.deepEqual(fake.log, ['drbdsetup detach 0 --force']);
   });
 
-  it('by force: not where a guard that has fired kills everything', async () => {
+  it('forced stop: commands run outside the cgroup that the guard kills', async () => {
     const fake = fakeDrbd();
     fake.obeys();
     fake.shows(events84({ role: 'Primary', suspended: 'fencing', connection: 'Connecting', peerDisk: 'DUnknown' }));
@@ -209,13 +209,13 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
     );
   });
 
-  it('a monitor tells what a Primary works with', async () => {
+  it('a monitor reports frozen writes and a missing disk on a Primary', async () => {
     const table: readonly [shown: Shown, expected: RegExp][] = [
       [
         { role: 'Primary', suspended: 'fencing', connection: 'Connecting', peerDisk: 'DUnknown' },
         /running.*writes of r0 are frozen \(fencing\).*coordinator/,
       ],
-      [{ role: 'Primary', disk: 'Diskless' }, /running.*its disk here is Diskless; it works by that of its peer/],
+      [{ role: 'Primary', disk: 'Diskless' }, /running.*its disk here is Diskless; I\/O goes to the disk of its peer/],
       [
         { role: 'Primary', disk: 'Failed', connection: 'Connecting', peerDisk: 'DUnknown' },
         /failed.*hard.*it has no data/,
@@ -229,19 +229,19 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
     }
   });
 
-  it('a Primary whose role or disk is lost is told of at once', async () => {
+  it('a Primary that loses its role or disk is reported at once', async () => {
     const fake = fakeDrbd();
     fake.shows(events84({ role: 'Primary' }));
     const resource = await resourceOf(fake);
-    const told: string[] = [];
-    const unwatch = resource.watch((what) => told.push(what));
+    const events: string[] = [];
+    const unwatch = resource.watch((what) => events.push(what));
     fake.shows(events84({ role: 'Secondary' }));
-    assert.match(await until('it is told', () => told[0]), /DRBD: Secondary/);
+    assert.match(await until('the event', () => events[0]), /DRBD: Secondary/);
     unwatch();
   });
 });
 
-it('the names in the configuration of this node are what its policy allows by default', async () => {
+it('the policy allows the locally configured DRBD resources by default', async () => {
   const fake = fakeDrbd();
   assert.deepEqual(await drbdResources(fake.drbd), ['r0']);
   fake.remove();

@@ -11,7 +11,7 @@ import { copyFrom, type DrbdResourceState, isHalfUp } from './state.ts';
 import { DrbdWatch } from './watch.ts';
 
 /** How long to wait for a change before a refused command is repeated. */
-const AGAIN_MS = 300;
+const RETRY_MS = 300;
 
 export interface DrbdOptions {
   readonly drbd?: Drbd;
@@ -41,7 +41,7 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
   readonly #group: GroupCgroup;
   readonly #drbd: Drbd;
   readonly #watch: DrbdWatch;
-  #attendance: DrbdAttendance | undefined;
+  #monitor: DrbdAttendance | undefined;
   #promoting = false;
 
   private constructor(
@@ -70,7 +70,7 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
     const { drbd = sharedDrbd, watch = sharedWatch, host = hostname() } = options;
     const { resource: name } = declaration;
     if (context.cgroups === undefined)
-      return { problem: `drbd ${name}: no cgroup v2, so that a promotion under way could not be ended` };
+      return { problem: `drbd ${name}: no cgroup v2, so a running promotion could not be killed` };
     const read = await drbd.config();
     if ('problem' in read) return { problem: `drbd ${name}: ${read.problem}` };
     const config = read.resources.get(name);
@@ -94,19 +94,19 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
   }
 
   protected async runProbe({ signal }: ProbeOptions): Promise<Probe> {
-    const seen = await this.#see({ signal });
+    const seen = await this.#readState({ signal });
     if ('problem' in seen) return failedProbe(seen.problem);
     const { resource } = seen;
     if (resource?.role !== 'Primary') return { state: 'stopped' };
     const { disk, peers } = copyFrom(resource, this.#config, this.#host);
-    if (resource.suspended !== 'no') return { state: 'running', note: this.#frozen(resource) };
+    if (resource.suspended !== 'no') return { state: 'running', note: this.#freezeNote(resource) };
     if (disk === 'UpToDate') return { state: 'running' };
     if (peers.some((peer) => peer.connection === 'Connected' && peer.disk === 'UpToDate'))
-      return { state: 'running', note: `its disk here is ${disk}; it works by that of its peer` };
+      return { state: 'running', note: `its disk here is ${disk}; I/O goes to the disk of its peer` };
     return failedProbe(`${this.#name} is Primary with its disk ${disk} and no UpToDate peer: it has no data`, 'hard');
   }
 
-  #frozen({ suspended }: DrbdResourceState): string {
+  #freezeNote({ suspended }: DrbdResourceState): string {
     const why = suspended.includes('fencing')
       ? 'it has lost a peer, and the coordinator has not been told yet'
       : suspended.includes('quorum')
@@ -124,29 +124,29 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
       return await this.#start(bounded);
     } finally {
       this.#promoting = false;
-      void this.#attendance?.look();
+      void this.#monitor?.look();
     }
   }
 
   async #start(signal: AbortSignal): Promise<Outcome> {
-    const raised = await this.#raise(signal);
-    if (!raised.ok) return raised;
+    const up = await this.#bringUp(signal);
+    if (!up.ok) return up;
     const startedAt = performance.now();
-    let why = `${this.#name} was not promoted: the start was called off`;
+    let why = `${this.#name} was not promoted: the start was cancelled`;
     for (;;) {
-      const seen = await this.#see({ signal });
+      const seen = await this.#readState({ signal });
       if (signal.aborted) return fail(why);
       if ('problem' in seen) return fail(seen.problem);
       const { resource } = seen;
       if (resource === undefined) return fail(`${this.#name} was taken down while it was being promoted`);
       if (resource.role === 'Primary') return { ok: true };
       const { disk, peers } = copyFrom(resource, this.#config, this.#host);
-      const young = raised.fresh && performance.now() - startedAt < COPY_CONNECT_MS;
+      const isFresh = up.fresh && performance.now() - startedAt < COPY_CONNECT_MS;
       if (
-        young &&
+        isFresh &&
         (disk === 'Attaching' || disk === 'Negotiating' || peers.some(({ connection }) => connection === 'Connecting'))
       ) {
-        await this.#change(signal);
+        await this.#awaitChange(signal);
         continue;
       }
       if (disk !== 'UpToDate' && disk !== 'Consistent')
@@ -159,7 +159,7 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
       if (!['two-primaries', 'transient', 'unfenced'].includes(refused.is))
         return fail(refused.reason, refused.is === 'data' ? 'hard' : 'soft');
       why = refused.reason;
-      await this.#change(signal);
+      await this.#awaitChange(signal);
     }
   }
 
@@ -169,20 +169,20 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
   ): Promise<{ readonly is: Trouble; readonly reason: string } | undefined> {
     const result = await this.#adm(['primary', this.#name], signal);
     if (result.code === 0) return undefined;
-    const trouble = drbdTrouble(this.#name, result);
-    // the handler's answer makes a Consistent disk UpToDate; without it DRBD complains of the data
-    return trouble.is === 'data' && disk === 'Consistent' ? unfenced(this.#name) : trouble;
+    const error = drbdTrouble(this.#name, result);
+    // the handler's confirmation makes a Consistent disk UpToDate; without it DRBD reports a data error
+    return error.is === 'data' && disk === 'Consistent' ? unfenced(this.#name) : error;
   }
 
-  /** Brings it up where it is not. `fresh`: just now, so it may still be looking for its peers. */
-  async #raise(
+  /** Brings the resource up if it is down. `fresh`: it has only just come up and may still be connecting. */
+  async #bringUp(
     signal: AbortSignal,
   ): Promise<(Outcome & { readonly ok: false }) | { readonly ok: true; readonly fresh: boolean }> {
-    // while the attendance's `drbdadm up` runs, the resource is half up and must not be taken down
+    // while the replica monitor's `drbdadm up` runs, the resource is half up and must not be taken down
     const wasUpRunning = this.#drbd.pending.isUpRunning(this.#name);
-    while (this.#drbd.pending.isUpRunning(this.#name) && !signal.aborted) await this.#change(signal);
-    if (signal.aborted) return fail(`${this.#name} was not promoted: the start was called off`);
-    const seen = await this.#see({ signal });
+    while (this.#drbd.pending.isUpRunning(this.#name) && !signal.aborted) await this.#awaitChange(signal);
+    if (signal.aborted) return fail(`${this.#name} was not promoted: the start was cancelled`);
+    const seen = await this.#readState({ signal });
     if ('problem' in seen) return fail(seen.problem);
     if (seen.resource !== undefined && !isHalfUp(seen.resource)) return { ok: true, fresh: wasUpRunning };
     if (seen.resource?.role === 'Primary') return fail(`${this.#name} is Primary with neither disk nor peer`, 'hard');
@@ -194,8 +194,8 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
       }),
     );
     if (result.code === 0) return { ok: true, fresh: true };
-    // the attendance may have brought it up meanwhile
-    const again = await this.#see({ signal });
+    // the replica monitor may have brought the resource up meanwhile
+    const again = await this.#readState({ signal });
     if ('resource' in again && again.resource !== undefined && !isHalfUp(again.resource))
       return { ok: true, fresh: true };
     return fail(drbdTrouble(this.#name, result).reason, 'soft', result.output);
@@ -206,22 +206,22 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
     try {
       return await this.#demote(() => this.#adm(['secondary', this.#name], bounded), bounded);
     } finally {
-      void this.#attendance?.look();
+      void this.#monitor?.look();
     }
   }
 
   async #demote(demote: () => Promise<RunResult>, signal: AbortSignal): Promise<Outcome> {
     for (let reason = `${this.#name} was not demoted in time`; ; ) {
-      const seen = await this.#see({});
+      const seen = await this.#readState({});
       if ('problem' in seen) return fail(seen.problem);
       if (seen.resource?.role !== 'Primary') return { ok: true };
       if (signal.aborted) return fail(reason);
       const result = await demote();
       if (result.code === 0) continue;
-      const trouble = drbdTrouble(this.#name, result);
-      if (!result.aborted) reason = trouble.reason;
-      if (trouble.is !== 'in-use' && trouble.is !== 'transient') return fail(reason, 'soft', result.output);
-      await this.#change(signal);
+      const error = drbdTrouble(this.#name, result);
+      if (!result.aborted) reason = error.reason;
+      if (error.is !== 'in-use' && error.is !== 'transient') return fail(reason, 'soft', result.output);
+      await this.#awaitChange(signal);
     }
   }
 
@@ -232,33 +232,35 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
    */
   protected async runForceStop(signal: AbortSignal): Promise<Outcome> {
     try {
-      const seen = await this.#see({});
+      const seen = await this.#readState({});
       if ('problem' in seen) return fail(seen.problem);
       const { resource } = seen;
       if (resource?.role !== 'Primary') return { ok: true };
       const version = this.#drbd.version();
       if (version !== undefined && version.major >= 9) return await this.#forceDemote(signal);
-      // by drbdsetup, because drbdadm reads files and starts other programs first, for which there may be no time
+      // drbdsetup, because drbdadm first reads files and starts other programs, which may take too long
       const minors = minorsOf(resource);
-      const kept = resource.suspended === 'no' ? undefined : await this.#detach(resource, signal);
-      if (kept !== undefined) return kept;
+      const detachFailure = resource.suspended === 'no' ? undefined : await this.#detach(resource, signal);
+      if (detachFailure !== undefined) return detachFailure;
       return await this.#demote(() => this.#setupEach(minors, (minor) => ['secondary', minor], signal), signal);
     } finally {
-      void this.#attendance?.look();
+      void this.#monitor?.look();
     }
   }
 
   /**
    * Fails the waiting writes, none of which was acknowledged.
-   * @returns the failure if the disk is still attached. Nothing is resumed then: the waiting writes would reach the disk, and the copies would
+   * @returns the failure if the disk is still attached. Nothing is resumed then: the waiting writes would reach the disk, and the replicas would
    * diverge.
    */
   async #detach(resource: DrbdResourceState, signal: AbortSignal): Promise<Outcome | undefined> {
     this.#drbd.pending.add(this.#name, 'down', this.#context.log);
-    // skips what an earlier try has detached, because all of it has to fit into the time of one try
-    const whole = minorsOf(resource, ({ disk }) => disk !== 'Diskless');
+    // skip volumes that an earlier attempt detached: the whole sequence must fit into one attempt
+    const attached = minorsOf(resource, ({ disk }) => disk !== 'Diskless');
     const detached =
-      whole.length === 0 ? undefined : await this.#setupEach(whole, (minor) => ['detach', minor, '--force'], signal);
+      attached.length === 0
+        ? undefined
+        : await this.#setupEach(attached, (minor) => ['detach', minor, '--force'], signal);
     if (detached !== undefined && detached.code !== 0)
       return fail(drbdTrouble(this.#name, detached).reason, 'soft', detached.output);
     await this.#setupEach(minorsOf(resource), (minor) => ['resume-io', minor], signal);
@@ -284,23 +286,23 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
   }
 
   watch(changed: (what: string) => void, should: 'run' | 'be down' = 'run'): () => void {
-    let well = true;
+    let healthy = true;
     return this.#watch.listen(this.#name, (resource) => {
-      const was = well;
+      const was = healthy;
       const primary = resource?.role === 'Primary';
-      well =
+      healthy =
         should === 'run'
           ? primary && Object.values(resource.devices).every(({ disk }) => disk === 'UpToDate')
           : !primary;
-      if (was && !well)
+      if (was && !healthy)
         changed(
           `DRBD: ${resource === undefined ? 'taken down' : `${resource.role}, ${copyFrom(resource, this.#config, this.#host).disk}`}`,
         );
     });
   }
 
-  attend(tell: (copy: CopyFacts) => void): Attendance {
-    const attendance = new DrbdAttendance({
+  attend(report: (copy: CopyFacts) => void): Attendance {
+    const monitor = new DrbdAttendance({
       drbd: this.#drbd,
       watch: this.#watch,
       name: this.#name,
@@ -308,13 +310,13 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
       log: this.#context.log,
       promoting: () => this.#promoting,
       resume: () => this.#adm(['resume-io', this.#name], AbortSignal.timeout(this.times.startMs)),
-      tell,
+      tell: report,
     });
-    this.#attendance = attendance;
-    return attendance;
+    this.#monitor = monitor;
+    return monitor;
   }
 
-  async #see(
+  async #readState(
     bounds: Bounds,
   ): Promise<{ readonly resource: DrbdResourceState | undefined } | { readonly problem: string }> {
     const seen = await this.#drbd.snapshot(bounds);
@@ -336,11 +338,11 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
     return this.#drbd.setup(args, { signal });
   }
 
-  /** Waits until DRBD reports a change, or for a moment. */
-  async #change(signal: AbortSignal): Promise<void> {
+  /** Waits until DRBD reports a change, at most RETRY_MS. */
+  async #awaitChange(signal: AbortSignal): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     const unlisten = this.#watch.listen(this.#name, () => resolve());
-    await Promise.race([promise, pause(AGAIN_MS, signal)]);
+    await Promise.race([promise, pause(RETRY_MS, signal)]);
     unlisten();
   }
 }

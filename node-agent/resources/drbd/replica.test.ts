@@ -13,27 +13,27 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
   const cgroups = noCgroups() === undefined ? testCgroups() : undefined;
   const signal = () => AbortSignal.timeout(60_000);
 
-  async function attended(fake: FakeDrbd) {
+  async function monitored(fake: FakeDrbd) {
     const resource = await createdOn(fake, cgroups);
-    const told: CopyFacts[] = [];
-    const attendance = resource.attend((copy) => told.push(copy));
-    after(() => attendance.end());
-    await attendance.look();
-    return { resource, told, attendance, last: () => told.at(-1) };
+    const reported: CopyFacts[] = [];
+    const monitor = resource.attend((copy) => reported.push(copy));
+    after(() => monitor.end());
+    await monitor.look();
+    return { resource, reported, monitor, last: () => reported.at(-1) };
   }
 
-  it('brings it up where nobody has, once in a while, and says what is in the way', async () => {
+  it('is brought up if down, at a limited rate, and a failure is reported', async () => {
     const fake = fakeDrbd();
     fake.obeys();
     fake.knowsNothing();
-    const { last } = await attended(fake);
+    const { last } = await monitored(fake);
     assert.deepEqual(fake.log, ['drbdadm up r0']);
     assert.equal(last()?.disk, 'UpToDate');
     const broken = fakeDrbd();
     broken.knowsNothing();
     broken.answers('up', 'echo "No valid meta data found" >&2; exit 20');
-    const { last: seen, attendance } = await attended(broken);
-    await attendance.look();
+    const { last: seen, monitor } = await monitored(broken);
+    await monitor.look();
     assert.deepEqual(broken.log, ['drbdadm up r0'], 'not again at once');
     assert.equal(seen()?.disk, 'Unconfigured');
     assert.match(seen()?.problem ?? '', /drbdadm create-md r0/);
@@ -47,10 +47,10 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
       fake.knowsNothing();
       const attach = `cat > "$1/state" <<'END'\n${events84(alone).join('\n')}\nEND\n`;
       fake.answers('up', by === 'a start' ? 'exit 0' : `${attach}exit 20`);
-      const { resource, attendance } = await attended(fake);
+      const { resource, monitor } = await monitored(fake);
       fake.answers('up', `${attach}exit 20`);
       if (by === 'a start') await resource.start(signal());
-      for (let probes = 0; probes < 2; probes++) await attendance.look();
+      for (let probes = 0; probes < 2; probes++) await monitor.look();
       assert.equal(fake.log.filter((line) => line === 'drbdadm connect r0').length, 1);
     });
 
@@ -60,7 +60,7 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
     fake.knowsNothing();
     fake.answers('up', 'kill -9 $$');
     if (by === 'a start') await (await createdOn(fake, cgroups)).start(signal());
-    else (await attended(fake)).attendance.end();
+    else (await monitored(fake)).monitor.end();
     fake.shows(left);
     return fake;
   }
@@ -76,28 +76,28 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
       it(`the next agent completes a drbdadm up by ${by} that left it ${state}; a later fault is not repaired`, async () => {
         const fake = await interruptUp(by, left);
         fake.answers(verb, becomes(events84()));
-        const { attendance, last } = await attended(fake);
+        const { monitor, last } = await monitored(fake);
         assert.deepEqual([last()?.disk, last()?.peers[0]?.connection], ['UpToDate', 'Connected']);
-        attendance.end();
+        monitor.end();
         fake.shows(left);
-        await attended(fake);
+        await monitored(fake);
         assert.deepEqual(fake.log, ['drbdadm up r0', `drbdadm ${verb} ${target}`]);
       });
 
   it('reports why an attach fails, and repeats it', async () => {
     const fake = await interruptUp('the agent', events84({ disk: 'Diskless' }));
     fake.answers('attach', 'echo "No valid meta data found" >&2; exit 1');
-    const { attendance, last } = await attended(fake);
+    const { monitor, last } = await monitored(fake);
     assert.match(last()?.problem ?? '', /drbdadm create-md r0/);
-    attendance.end();
+    monitor.end();
     fake.answers('attach', becomes(events84()));
-    assert.equal((await attended(fake)).last()?.disk, 'UpToDate');
+    assert.equal((await monitored(fake)).last()?.disk, 'UpToDate');
   });
 
   for (const connection of ['Connected', 'StandAlone'])
     it(`attaches no disk of a Primary that is ${connection}`, async () => {
       const fake = await interruptUp('the agent', events84({ role: 'Primary', disk: 'Diskless', connection }));
-      await attended(fake);
+      await monitored(fake);
       assert.deepEqual(fake.log, ['drbdadm up r0']);
     });
 
@@ -112,7 +112,7 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
       const refuse = 'grep -q connection "$1/state" && { echo "peer connection already exists" >&2; exit 10; }';
       fake.answers('up', `${refuse}\n${becomes(events84())}`);
       if (by === 'a start') assert.deepEqual(await (await createdOn(fake, cgroups)).start(signal()), { ok: true });
-      else assert.equal((await attended(fake)).last()?.disk, 'UpToDate');
+      else assert.equal((await monitored(fake)).last()?.disk, 'UpToDate');
       assert.deepEqual(fake.log.slice(0, 2), ['drbdsetup down r0', 'drbdadm up r0']);
     });
 
@@ -130,8 +130,8 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
     fake.knowsNothing();
     fake.answers('up', `while [ ! -e "$1/go" ]; do sleep 0.05; done\n${becomes(events84())}`);
     const resource = await createdOn(fake, cgroups);
-    const attendance = resource.attend(() => undefined);
-    after(() => attendance.end());
+    const monitor = resource.attend(() => undefined);
+    after(() => monitor.end());
     await until('drbdadm up runs', () => fake.log.length > 0);
     fake.shows(halfUp);
     const start = resource.start(signal());
@@ -155,17 +155,17 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
       await start;
       return stale;
     });
-    const attendance = resource.attend(() => undefined);
-    after(() => attendance.end());
-    await attendance.look();
+    const monitor = resource.attend(() => undefined);
+    after(() => monitor.end());
+    await monitor.look();
     assert.deepEqual(fake.log, ['drbdsetup down r0', 'drbdadm up r0', 'drbdadm primary r0']);
   });
 
   it('a later detach and disconnect of a resource that was up at the first probe are not undone', async () => {
     const fake = fakeDrbd();
-    const { attendance, last } = await attended(fake);
+    const { monitor, last } = await monitored(fake);
     fake.shows(halfUp);
-    await attendance.look();
+    await monitor.look();
     assert.deepEqual([last()?.disk, fake.log], ['Diskless', []]);
     assert.match(last()?.problem ?? '', /^StandAlone/);
   });
@@ -173,9 +173,9 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
   it('a volume that loses its disk is not attached with one whose attach is pending', async () => {
     const fake = await interruptUp('the agent', [secondVolume, ...events84()]);
     fake.answers('attach', 'exit 10');
-    (await attended(fake)).attendance.end();
+    (await monitored(fake)).monitor.end();
     fake.shows([secondVolume, ...events84({ disk: 'Diskless' })]);
-    await attended(fake);
+    await monitored(fake);
     assert.deepEqual(fake.log, ['drbdadm up r0', 'drbdadm attach r0/1', 'drbdadm attach r0/1']);
   });
 
@@ -183,10 +183,10 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
     const fake = fakeDrbd();
     fake.knowsNothing();
     const resource = await createdOn(fake, cgroups);
-    const attendance = resource.attend(() => undefined);
-    const probe = attendance.look();
+    const monitor = resource.attend(() => undefined);
+    const probe = monitor.look();
     await setImmediate();
-    attendance.end();
+    monitor.end();
     await probe;
     assert.deepEqual(fake.log, []);
   });
@@ -198,42 +198,42 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
   ] as const)
     it(`a disk that is lost after an interrupted up has made it ${disk} is attached ${commands.length} times`, async () => {
       const fake = await interruptUp('the agent', events84({ disk }));
-      const { attendance } = await attended(fake);
+      const { monitor } = await monitored(fake);
       fake.shows(events84({ disk: 'Diskless' }));
-      await attendance.look();
+      await monitor.look();
       assert.deepEqual(fake.log, ['drbdadm up r0', ...commands]);
     });
 
   it('an attach that keeps failing neither undoes nor hides a later disconnect', async () => {
     const fake = await interruptUp('the agent', [secondVolume, ...events84()]);
     fake.answers('attach', 'echo "No valid meta data found" >&2; exit 1');
-    (await attended(fake)).attendance.end();
+    (await monitored(fake)).monitor.end();
     fake.shows([secondVolume, ...events84({ connection: 'StandAlone' })]);
-    assert.match((await attended(fake)).last()?.problem ?? '', /^StandAlone/);
+    assert.match((await monitored(fake)).last()?.problem ?? '', /^StandAlone/);
     assert.deepEqual(fake.log, ['drbdadm up r0', 'drbdadm attach r0/1', 'drbdadm attach r0/1']);
   });
 
   it('a disconnect of a resource that has no disk yet is not undone', async () => {
     const fake = await interruptUp('the agent', events84({ disk: 'Diskless' }));
     fake.answers('attach', 'exit 10');
-    (await attended(fake)).attendance.end();
+    (await monitored(fake)).monitor.end();
     fake.shows(events84({ disk: 'Diskless', connection: 'StandAlone' }));
-    await attended(fake);
+    await monitored(fake);
     assert.deepEqual(fake.log, ['drbdadm up r0', 'drbdadm attach r0/0', 'drbdadm attach r0/0']);
   });
 
   it('reports the failed attach of one volume although the next succeeds', async () => {
     const fake = await interruptUp('the agent', [secondVolume, ...events84({ disk: 'Diskless' })]);
     fake.answers('attach', '[ "$3" = r0/1 ] || { echo "No valid meta data found" >&2; exit 10; }');
-    assert.match((await attended(fake)).last()?.problem ?? '', /drbdadm create-md r0/);
+    assert.match((await monitored(fake)).last()?.problem ?? '', /drbdadm create-md r0/);
     assert.deepEqual(fake.log, ['drbdadm up r0', 'drbdadm attach r0/0', 'drbdadm attach r0/1']);
   });
 
   it('a client that is configured without a disk has nothing to attach', async () => {
     const fake = await interruptUp('the agent', events84({ disk: 'Diskless' }));
     fake.answers('attach', 'echo "The attach command requires a local disk" >&2; exit 10');
-    (await attended(fake)).attendance.end();
-    assert.equal((await attended(fake)).last()?.problem, undefined);
+    (await monitored(fake)).monitor.end();
+    assert.equal((await monitored(fake)).last()?.problem, undefined);
     assert.deepEqual(fake.log, ['drbdadm up r0', 'drbdadm attach r0/0']);
   });
 
@@ -244,12 +244,12 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
     fake.answers('up', 'while [ ! -e "$1/go" ]; do sleep 0.05; done');
     const start = (await createdOn(fake, cgroups)).start(signal());
     await until('drbdadm up runs', () => fake.log.length > 0);
-    const { attendance } = await attended(fake);
+    const { monitor } = await monitored(fake);
     fake.shows(events84({ connection: 'StandAlone' }));
-    await attendance.look();
+    await monitor.look();
     writeFileSync(join(fake.dir, 'go'), '');
     assert.deepEqual(await start, { ok: true });
-    await attendance.look();
+    await monitor.look();
     assert.deepEqual(fake.log, ['drbdadm up r0', 'drbdadm primary r0']);
   });
 
@@ -258,32 +258,32 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
     writeFileSync(join(fake.dir, 'marks'), 'not a directory');
     fake.knowsNothing();
     fake.answers('up', `${becomes(events84({ connection: 'StandAlone' }))}exit 20`);
-    await (await attended(fake)).attendance.look();
+    await (await monitored(fake)).monitor.look();
     assert.deepEqual(fake.log, ['drbdadm up r0', 'drbdadm connect r0']);
   });
 
-  it('what was made and then failed is brought up again; what has lost its disk is not', async () => {
+  it('a half-up resource is brought up again; one that has lost its disk is not', async () => {
     const fake = fakeDrbd();
     fake.shows(events84({ disk: 'Diskless', connection: 'StandAlone', peerDisk: 'DUnknown' }));
     fake.answers('up', 'echo "No valid meta data found" >&2; exit 1');
-    const { last } = await attended(fake);
+    const { last } = await monitored(fake);
     assert.deepEqual(fake.log, ['drbdsetup down r0', 'drbdadm up r0']);
     assert.match(last()?.problem ?? '', /drbdadm create-md r0/);
     const lost = fakeDrbd();
     lost.shows(events84({ disk: 'Diskless' }));
-    await attended(lost);
+    await monitored(lost);
     assert.deepEqual(lost.log, []);
   });
 
-  it('takes down and up again what a forced stop has taken the disk from', async () => {
+  it('is taken down and up again after a forced stop has detached its disk', async () => {
     const fake = fakeDrbd();
     fake.obeys({ disk: 'Diskless' });
     fake.shows(events84({ role: 'Primary', suspended: 'fencing', connection: 'Connecting', peerDisk: 'DUnknown' }));
-    const { resource, attendance, last } = await attended(fake);
+    const { resource, monitor, last } = await monitored(fake);
     fake.answers('down', 'echo "exists -" > "$1/state"');
     assert.deepEqual(await resource.forceStop(signal()), { ok: true });
     fake.obeys();
-    await attendance.look();
+    await monitor.look();
     await until('it is up again', () => last()?.disk === 'UpToDate');
     assert.deepEqual(fake.log, [
       'drbdsetup detach 0 --force',
@@ -300,29 +300,29 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
     fake.shows(events84({ role: 'Primary', suspended: 'fencing', connection: 'Connecting', peerDisk: 'DUnknown' }));
     assert.deepEqual(await (await createdOn(fake, cgroups)).forceStop(signal()), { ok: true });
     fake.answers('down', 'exit 11');
-    const { attendance, last } = await attended(fake);
+    const { monitor, last } = await monitored(fake);
     assert.ok(fake.log.includes('drbdsetup down r0'));
     assert.equal(last()?.disk, 'Diskless');
     fake.obeys();
     fake.answers('down', 'echo "exists -" > "$1/state"');
-    await attendance.look();
+    await monitor.look();
     await until('it is up again', () => last()?.disk === 'UpToDate');
     const commands = fake.log.length;
     fake.shows(events84({ role: 'Secondary', disk: 'Diskless' }));
-    await attendance.look();
+    await monitor.look();
     assert.equal(last()?.disk, 'Diskless');
     assert.equal(fake.log.length, commands);
   });
 
   it('one failed probe does not change the report; the second reports the problem', async () => {
     const fake = fakeDrbd();
-    const { attendance, told, last } = await attended(fake);
-    await until('the watch has had it looked at as well', () => told.length >= 2);
-    await attendance.look();
+    const { monitor, reported, last } = await monitored(fake);
+    await until('the watch has also triggered a probe', () => reported.length >= 2);
+    await monitor.look();
     rmSync(join(fake.dir, 'state'));
-    assert.equal(await attendance.look(), false);
+    assert.equal(await monitor.look(), false);
     assert.deepEqual([last()?.disk, last()?.problem], ['UpToDate', undefined]);
-    assert.equal(await attendance.look(), false);
+    assert.equal(await monitor.look(), false);
     assert.match(last()?.problem ?? '', /events2/);
   });
 
@@ -331,19 +331,19 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
     const resource = await createdOn(fake, cgroups);
     fake.delayReads();
     const reports: CopyFacts[] = [];
-    const attendance = resource.attend((copy) => reports.push(copy));
-    after(() => attendance.end());
+    const monitor = resource.attend((copy) => reports.push(copy));
+    after(() => monitor.end());
     await until('it is reported', () => reports.length > 0, 30_000);
     assert.deepEqual([reports[0]?.disk, reports[0]?.problem], ['UpToDate', undefined]);
   });
 
-  it('reports the copy, whether it waits for the coordinator, and every change', async () => {
+  it('reports its state, whether it is guarded, and every change', async () => {
     const fake = fakeDrbd();
-    const { last } = await attended(fake);
-    const { config, ...told } = last() ?? assert.fail('nothing was told');
+    const { last } = await monitored(fake);
+    const { config, ...reported } = last() ?? assert.fail('nothing was reported');
     assert.match(config ?? '', /^[0-9a-f]{6}(\.[0-9a-f]{6}){8}$/);
     const peer = { host: 'n2', connection: 'Connected', role: 'Secondary', disk: 'UpToDate' };
-    assert.deepEqual(told, {
+    assert.deepEqual(reported, {
       name: 'r0',
       host: 'n1',
       role: 'Secondary',
@@ -352,20 +352,20 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
       peers: [peer],
     });
     fake.shows(events84({ connection: 'Connecting', peerDisk: 'DUnknown', peerRole: 'Unknown' }));
-    await until('the change is told', () => last()?.peers[0]?.connection === 'Connecting');
+    await until('the change is reported', () => last()?.peers[0]?.connection === 'Connecting');
   });
 
   it('is guarded only when the kernel freezes and the handler is ours', async () => {
     const handler = { 'fence-peer': '/usr/lib/drbd/crm-fence-peer.sh' };
     const other = fakeDrbd();
     other.configures(dumpXml({ handlers: handler }));
-    assert.equal((await attended(other)).last()?.guarded, false);
+    assert.equal((await monitored(other)).last()?.guarded, false);
   });
 
-  it('is not guarded while the kernel has never answered, which is asked again soon', async () => {
+  it('is not guarded until the fencing query succeeds, which is retried soon', async () => {
     const fake = fakeDrbd();
     fake.mutes(true);
-    const { last } = await attended(fake);
+    const { last } = await monitored(fake);
     assert.equal(last()?.guarded, false);
     fake.mutes(false);
     await until('the kernel has answered', () => last()?.guarded === true);
@@ -375,7 +375,7 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
     const fake = fakeDrbd();
     fake.generation('9F2C6B0D4E8A1357:1111111111111110:2222222222222222:3333333333333332:1:1:0:1:0:0:0');
     fake.shows(events84({ connection: 'StandAlone', peerDisk: 'DUnknown', peerRole: 'Unknown', outOfSync: 2048 }));
-    const { last } = await attended(fake);
+    const { last } = await monitored(fake);
     assert.equal(last()?.generation, '9F2C6B0D4E8A1357:1111111111111110:2222222222222222:3333333333333332');
     assert.equal(last()?.peers[0]?.behindKiB, 2048);
     assert.match(last()?.problem ?? '', /StandAlone.*drbdadm connect r0, on both nodes/);
@@ -386,28 +386,28 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
     const fake = fakeDrbd();
     const alone = events84({ role: 'Primary', connection: 'StandAlone', peerDisk: 'Outdated', peerRole: 'Unknown' });
     fake.shows(events84({ role: 'Primary', connection: 'Connecting', peerDisk: 'Outdated', peerRole: 'Unknown' }));
-    const { attendance, told, last } = await attended(fake);
-    await until('the watch has had it looked at as well', () => told.length >= 2);
+    const { monitor, reported, last } = await monitored(fake);
+    await until('the watch has also triggered a probe', () => reported.length >= 2);
     fake.shows(alone);
     await until('it reconnects', () => fake.log.includes('drbdadm connect r0'));
-    await attendance.look();
-    await attendance.look();
+    await monitor.look();
+    await monitor.look();
     assert.deepEqual(fake.log, ['drbdadm connect r0']);
     assert.match(last()?.problem ?? '', /refused its peer.*reconnects every 10 s/);
   });
 
-  it('a Primary that a person has disconnected from its peer is left so', async () => {
+  it('a Primary that was disconnected manually stays disconnected', async () => {
     const fake = fakeDrbd();
     fake.shows(events84({ role: 'Primary' }));
-    const { attendance, told, last } = await attended(fake);
-    await until('the watch has had it looked at as well', () => told.length >= 2);
+    const { monitor, reported, last } = await monitored(fake);
+    await until('the watch has also triggered a probe', () => reported.length >= 2);
     fake.shows(events84({ role: 'Primary', connection: 'StandAlone', peerDisk: 'Outdated', peerRole: 'Unknown' }));
     await until('it is reported', () => /drbdadm connect r0/.test(last()?.problem ?? ''));
-    await attendance.look();
+    await monitor.look();
     assert.deepEqual(fake.log, []);
   });
 
-  it('lets frozen writes go on by our word alone, and only where nothing else freezes them', async () => {
+  it('resumes writes only if the Holdfast handler is configured and fencing alone has frozen them', async () => {
     const lost = { role: 'Primary', suspended: 'fencing', connection: 'Connecting', peerDisk: 'DUnknown' } as const;
     const table: readonly [what: string, shown: Shown, frozen: boolean, goesOn: boolean][] = [
       ['a peer is lost', lost, true, true],
@@ -416,47 +416,47 @@ describe('a DRBD replica', { skip: noCgroups() ?? false }, () => {
       ['it has no disk to write to', { ...lost, suspended: 'no-data' }, false, false],
       ['it is being promoted', { ...lost, role: 'Secondary', suspended: 'no' }, false, false],
     ];
-    for (const [what, shown, frozen, goesOn] of table) {
+    for (const [what, shown, frozen, resumes] of table) {
       const fake = fakeDrbd();
       fake.shows(events84(shown));
-      const { attendance } = await attended(fake);
-      assert.equal(attendance.frozen, frozen, what);
-      assert.equal(await attendance.thaw?.(() => true), goesOn, what);
-      assert.deepEqual(fake.log, goesOn ? ['drbdadm resume-io r0'] : [], what);
+      const { monitor } = await monitored(fake);
+      assert.equal(monitor.frozen, frozen, what);
+      assert.equal(await monitor.thaw?.(() => true), resumes, what);
+      assert.deepEqual(fake.log, resumes ? ['drbdadm resume-io r0'] : [], what);
     }
     const third = fakeDrbd();
     const connected = 'exists connection name:r0 peer-node-id:2 conn-name:n3 connection:Connected role:Secondary';
     third.shows([...events84(lost).slice(0, -1), connected, 'exists -']);
-    assert.equal(await (await attended(third)).attendance.thaw?.(() => true), true, 'one of two peers is lost');
+    assert.equal(await (await monitored(third)).monitor.thaw?.(() => true), true, 'one of two peers is lost');
     const other = fakeDrbd();
     other.configures(dumpXml({ handlers: { 'fence-peer': '/usr/lib/drbd/crm-fence-peer.sh' } }));
     other.shows(events84(lost));
-    assert.equal(await (await attended(other)).attendance.thaw?.(() => true), false, 'another handler has the word');
+    assert.equal(await (await monitored(other)).monitor.thaw?.(() => true), false, 'another handler decides');
   });
 
   it('resumes no writes after the lease has expired', async () => {
     const fake = fakeDrbd();
     fake.shows(events84({ role: 'Primary', suspended: 'fencing', connection: 'Connecting', peerDisk: 'DUnknown' }));
-    const { attendance } = await attended(fake);
+    const { monitor } = await monitored(fake);
     let isLeaseHeld = true;
-    const resumed = attendance.thaw?.(() => isLeaseHeld);
+    const resumed = monitor.thaw?.(() => isLeaseHeld);
     isLeaseHeld = false;
     assert.equal(await resumed, false);
     assert.deepEqual(fake.log, []);
   });
 
-  it('says that it is about to be Primary before the kernel can make it so', async () => {
+  it('reports Promoting before the kernel can make it Primary', async () => {
     const fake = fakeDrbd();
     fake.answers('primary', 'while [ ! -e "$1/go" ]; do sleep 0.05; done');
-    const { resource, attendance, last } = await attended(fake);
-    const calledOff = new AbortController();
-    const start = resource.start(AbortSignal.any([calledOff.signal, signal()]));
+    const { resource, monitor, last } = await monitored(fake);
+    const cancelled = new AbortController();
+    const start = resource.start(AbortSignal.any([cancelled.signal, signal()]));
     await until('it is being promoted', () => fake.log.includes('drbdadm primary r0'));
-    await attendance.look();
+    await monitor.look();
     assert.equal(last()?.role, 'Promoting');
-    calledOff.abort();
+    cancelled.abort();
     await start;
-    await attendance.look();
+    await monitor.look();
     assert.equal(last()?.role, 'Secondary');
   });
 });

@@ -21,24 +21,24 @@ const EVENTS9 = `2026-11-29T03:12:51.123456+00:00 exists resource name:r0 role:P
 2026-11-29T03:12:51.123456+00:00 exists peer-device name:r0 peer-node-id:2 conn-name:n3 volume:1 replication:Off peer-disk:Outdated peer-client:no resync-suspended:no
 2026-11-29T03:12:51.123456+00:00 exists -`;
 
-const copyOf = (state: ReturnType<typeof drbdSnapshot>, of = config) => copyFrom(state.resources.r0, of, 'n1');
+const replicaOf = (state: ReturnType<typeof drbdSnapshot>, of = config) => copyFrom(state.resources.r0, of, 'n1');
 const peer = (connection: string, role: string, disk: string, host = 'n2') => ({ host, connection, role, disk });
 
-test('the first lines of 8.4: the one peer is the other machine of the configuration', () => {
+test('initial state of 8.4: the only peer is the other configured host', () => {
   const state = drbdSnapshot(events84().join('\n'));
   assert.ok(state.complete);
-  assert.deepEqual(copyOf(state), {
+  assert.deepEqual(replicaOf(state), {
     role: 'Secondary',
     disk: 'UpToDate',
     peers: [peer('Connected', 'Secondary', 'UpToDate')],
   });
 });
 
-test('the first lines of 9: of several volumes the worst counts, with times and without', () => {
+test('initial state of 9: the worst volume counts, with or without timestamps', () => {
   for (const text of [EVENTS9, EVENTS9.replaceAll(/^\S+ /gm, '')]) {
     const state = drbdSnapshot(text);
     assert.ok(state.complete);
-    assert.deepEqual(copyOf(state, three), {
+    assert.deepEqual(replicaOf(state, three), {
       role: 'Primary',
       disk: 'UpToDate',
       peers: [peer('Connected', 'Secondary', 'Inconsistent'), peer('Connecting', 'Unknown', 'Outdated', 'n3')],
@@ -48,8 +48,8 @@ test('the first lines of 9: of several volumes the worst counts, with times and 
 
 const ends = 'peer-node-id:0 conn-name:peer';
 
-test('what happens next, line by line', () => {
-  const story: readonly [line: string, expected: ReturnType<typeof copyOf>][] = [
+test('each event line updates the state', () => {
+  const steps: readonly [line: string, expected: ReturnType<typeof replicaOf>][] = [
     [
       `change connection name:r0 ${ends} connection:NetworkFailure role:Unknown`,
       { role: 'Secondary', disk: 'UpToDate', peers: [peer('NetworkFailure', 'Unknown', 'UpToDate')] },
@@ -91,34 +91,39 @@ test('what happens next, line by line', () => {
     ['destroy resource name:r0', { role: 'Unknown', disk: 'Unconfigured', peers: [] }],
   ];
   let state = drbdSnapshot(events84().join('\n'));
-  for (const [line, expected] of story) {
+  for (const [line, expected] of steps) {
     state = drbdLine(state, line);
-    assert.deepEqual(copyOf(state), expected, line);
+    assert.deepEqual(replicaOf(state), expected, line);
   }
 });
 
-test('a split brain that DRBD names is one until the connection is tried again', () => {
+test('a reported split brain lasts until the next connection attempt', () => {
   let state = drbdSnapshot(EVENTS9);
-  const says = (line: string) => {
+  const splitBrainAfter = (line: string) => {
     state = drbdLine(state, line);
-    return copyOf(state, three).peers.find(({ host }) => host === 'n3')?.splitBrain;
+    return replicaOf(state, three).peers.find(({ host }) => host === 'n3')?.splitBrain;
   };
   assert.equal(
-    says('change connection name:r0 peer-node-id:2 conn-name:n3 connection:StandAlone sync-state:SplitBrain'),
+    splitBrainAfter(
+      'change connection name:r0 peer-node-id:2 conn-name:n3 connection:StandAlone sync-state:SplitBrain',
+    ),
     true,
   );
-  assert.equal(says('change connection name:r0 peer-node-id:2 conn-name:n3 role:Unknown'), true);
-  assert.equal(says('change connection name:r0 peer-node-id:2 conn-name:n3 connection:Connecting'), undefined);
+  assert.equal(splitBrainAfter('change connection name:r0 peer-node-id:2 conn-name:n3 role:Unknown'), true);
+  assert.equal(
+    splitBrainAfter('change connection name:r0 peer-node-id:2 conn-name:n3 connection:Connecting'),
+    undefined,
+  );
 });
 
-test('what is written while they are apart is told, and not while they are connected', () => {
+test('out-of-sync data is reported only while the peer is disconnected', () => {
   const behind = (connection: string) =>
-    copyOf(drbdSnapshot(events84({ connection, outOfSync: 1024 }).join('\n'))).peers[0]?.behindKiB;
+    replicaOf(drbdSnapshot(events84({ connection, outOfSync: 1024 }).join('\n'))).peers[0]?.behindKiB;
   assert.equal(behind('StandAlone'), 1024);
   assert.equal(behind('Connected'), undefined);
 });
 
-test('what says nothing of a resource changes nothing', () => {
+test('irrelevant lines leave the state unchanged', () => {
   const state = drbdSnapshot(events84().join('\n'));
   for (const line of [
     '',
@@ -132,12 +137,12 @@ test('what says nothing of a resource changes nothing', () => {
     assert.equal(drbdLine(state, line), state, line);
 });
 
-test('a disk state that nobody knows is the worst of them', () => {
+test('an unknown disk state counts as the worst', () => {
   const state = drbdSnapshot(events84({ disk: 'UpToDate' }).join('\n'));
-  assert.equal(copyOf(drbdLine(state, 'exists device name:r0 volume:1 minor:1 disk:Quantum')).disk, 'Quantum');
+  assert.equal(replicaOf(drbdLine(state, 'exists device name:r0 volume:1 minor:1 disk:Quantum')).disk, 'Quantum');
 });
 
-/** Of the module 8.4.11: a resource without metadata, then with it; later a split brain, and what ends it. */
+/** Recorded from module 8.4.11: a resource without and then with metadata; later a split brain and its recovery. */
 const RECORDED = `create resource name:r0 role:Secondary suspended:no
 create device name:r0 volume:0 minor:0 disk:Diskless
 > Secondary Diskless; , half up
@@ -176,14 +181,14 @@ change device name:r0 volume:0 minor:0 disk:UpToDate
 change peer-device name:r0 peer-node-id:0 conn-name:peer volume:0 replication:Established
 > Secondary UpToDate; n2 Connected UpToDate`;
 
-test('a story that a kernel told', () => {
+test('replays events recorded from a real kernel', () => {
   let state = drbdSnapshot('exists -');
   for (const line of RECORDED.split('\n')) {
     if (!line.startsWith('> ')) {
       state = drbdLine(state, line);
       continue;
     }
-    const { role, disk, peers } = copyOf(state);
+    const { role, disk, peers } = replicaOf(state);
     const r0 = state.resources.r0;
     const half = r0 !== undefined && isHalfUp(r0) ? ' , half up' : '';
     const others = peers.map((one) => ` ${one.host} ${one.connection} ${one.disk}`).join(';');
@@ -191,7 +196,7 @@ test('a story that a kernel told', () => {
   }
 });
 
-test('who has refused a second Primary is told from who was disconnected, and from who has diverged', () => {
+test('distinguishes a rejected second Primary from a manual disconnect and from a split brain', () => {
   const peer = 'name:r0 peer-node-id:0 conn-name:peer';
   const seeks = [`change connection ${peer} connection:Unconnected`, `change connection ${peer} connection:Connecting`];
   const alone = [
@@ -201,20 +206,20 @@ test('who has refused a second Primary is told from who was disconnected, and fr
     `destroy connection ${peer}`,
   ];
   const connected = `change connection ${peer} connection:Connected`;
-  const told = `change connection ${peer} role:Primary`;
+  const peerRole = `change connection ${peer} role:Primary`;
   const after = (lines: readonly string[], role = 'Primary'): Meeting => {
     let state = drbdSnapshot(events84({ role, connection: 'Connecting', peerRole: 'Unknown' }).join('\n'));
-    return lines.reduce<Meeting>((meeting, line) => {
+    return lines.reduce<Meeting>((handshake, line) => {
       state = drbdLine(state, line);
-      return meetingAfter(meeting, state.resources.r0);
+      return meetingAfter(handshake, state.resources.r0);
     }, 'unknown');
   };
   assert.equal(after([...seeks, connected]), 'seeking');
-  assert.equal(after([...seeks, connected, told]), 'met');
+  assert.equal(after([...seeks, connected, peerRole]), 'met');
   assert.equal(after([...seeks, connected, ...alone]), 'refused');
   assert.equal(after([...seeks, ...alone, 'change resource name:r0 role:Secondary']), 'refused', 'demoted since');
   assert.equal(
-    after([...seeks, ...alone, ...seeks, connected, told, ...alone]),
+    after([...seeks, ...alone, ...seeks, connected, peerRole, ...alone]),
     'unknown',
     'met since, then disconnected',
   );

@@ -2,7 +2,7 @@
  * Parses the lines of `drbdsetup events2`, of DRBD 9 and, through drbd-utils 9, of 8.4.
  *
  * A line is `[time] exists|create|change|destroy OBJECT key:value…`; `exists -` ends the initial state. 9 names a connection after the peer, and
- * tells the addresses in objects of their own (`path`). 8.4 calls its only connection `peer`, and omits it while it is StandAlone. A `change` has
+ * reports the addresses in objects of their own (`path`). 8.4 calls its only connection `peer`, and omits it while it is StandAlone. A `change` has
  * only the changed keys, and sometimes none.
  */
 import type { Copy, CopyPeer } from '../../../schemas/wire/copies.ts';
@@ -67,13 +67,13 @@ export function drbdLine(state: DrbdState, line: string): DrbdState {
   if (action === 'rename') return renamed(state, name, values.new_name);
   const before = state.resources[name];
   if (object === 'resource' && action === 'destroy') return { ...state, resources: without(state.resources, name) };
-  const after = changed(before ?? NEW_RESOURCE, object, action === 'destroy', values);
+  const after = applyEvent(before ?? NEW_RESOURCE, object, action === 'destroy', values);
   return after === before || after === NEW_RESOURCE
     ? state
     : { ...state, resources: { ...state.resources, [name]: after } };
 }
 
-function changed(
+function applyEvent(
   resource: DrbdResourceState,
   object: string,
   gone: boolean,
@@ -98,7 +98,7 @@ function changed(
       if (gone) return { ...resource, connections: without(resource.connections, key) };
       const old = connectionAt(resource, key, values);
       const connection = values.connection ?? old.connection;
-      // told with each change while there is a split brain, and only then
+      // DRBD sends this with every change during a split brain, and only then
       const splitBrain = values['sync-state'] === 'SplitBrain' || (old.splitBrain && values.connection === undefined);
       const diverged = old.diverged && connection !== 'Connecting';
       return withConnection(resource, key, { ...old, connection, role: values.role ?? old.role, splitBrain, diverged });
@@ -134,7 +134,7 @@ function changed(
   }
 }
 
-/** The peer's node id; versions that tell none name the addresses. */
+/** The peer's node id, or the addresses in versions that report no id. */
 function connectionKey(values: Readonly<Record<string, string>>): string {
   return values['peer-node-id'] ?? `${values.local ?? ''} ${values.peer ?? ''}`;
 }
@@ -179,8 +179,8 @@ export function isHalfUp({ devices, connections }: DrbdResourceState): boolean {
 export type Meeting = 'unknown' | 'seeking' | 'met' | 'refused';
 
 /**
- * Follows the connection from state to state, because 8.4 does not tell why it is StandAlone. One that was disconnected by hand had met its peer
- * before; of a refused peer the role was never told.
+ * Tracks the handshake, because 8.4 does not report why a connection is StandAlone. A manual disconnect follows a
+ * completed handshake, whereas the role of a rejected peer is never reported.
  */
 export function meetingAfter(before: Meeting, resource: DrbdResourceState | undefined): Meeting {
   const connections = Object.values(resource?.connections ?? {});
@@ -220,7 +220,7 @@ function worst(disks: readonly string[]): string {
 }
 
 /**
- * The state of this copy and its peers; of several volumes the worst counts.
+ * The state of this replica and its peers; of several volumes the worst counts.
  * @param resource undefined: the kernel does not know it.
  * @param self the name of this machine in the configuration.
  */
@@ -233,14 +233,15 @@ export function copyFrom(
   const peers = Object.values(resource.connections).map((connection): CopyPeer => {
     const devices = Object.values(connection.devices);
     const behind = devices.reduce((sum, { behindKiB }) => sum + (behindKiB ?? 0), 0);
-    const told = connection.connection !== 'Connected' && devices.some(({ behindKiB }) => behindKiB !== undefined);
+    const isLagKnown =
+      connection.connection !== 'Connected' && devices.some(({ behindKiB }) => behindKiB !== undefined);
     return {
       host: hostAt(config, self, connection),
       connection: connection.connection,
       role: connection.role,
       disk: devices.length === 0 ? 'DUnknown' : worst(devices.map(({ disk }) => disk)),
       ...(connection.splitBrain ? { splitBrain: true } : {}),
-      ...(told ? { behindKiB: behind } : {}),
+      ...(isLagKnown ? { behindKiB: behind } : {}),
     };
   });
   return {

@@ -1,4 +1,4 @@
-/** The agent's only `drbdsetup events2` process, shared by all DRBD resources. It runs while somebody listens. */
+/** The agent's only `drbdsetup events2` process, shared by all DRBD resources. It runs while it has listeners. */
 import { type Followed, followLines } from '../../system/index.ts';
 import type { Drbd } from './command.ts';
 import { type DrbdResourceState, type DrbdState, drbdLine, NOTHING_TOLD } from './state.ts';
@@ -39,7 +39,7 @@ export class DrbdWatch {
         this.#state = NOTHING_TOLD;
       },
       onLine: (line) => this.#onLine(line),
-      // without the module it ends at once; those who need that module report it
+      // without the kernel module drbdsetup exits at once; the callers that need the module report that
       onEnd: () => {
         this.#state = NOTHING_TOLD;
       },

@@ -1,7 +1,7 @@
-/** Probes of a device before it is mounted, shared by the start, `obstacle` and `holdfast doctor`. */
+/** Probes of a device before it is mounted, shared by the start, `blocker` and `holdfast doctor`. */
 import { type FoundDevice, type MountTool, otherNamespaces, readMounts } from '../../system/index.ts';
 
-/** Of an ext2, ext3 or ext4 file system (Documentation/filesystems/ext4, "The Super Block"). */
+/** The state of an ext2, ext3 or ext4 file system (Documentation/filesystems/ext4, "The Super Block"). */
 export interface ExtState {
   /** It was unmounted cleanly, or only its journal has to be replayed. */
   readonly clean: boolean;
@@ -23,10 +23,7 @@ export function extState(start: Buffer): ExtState | undefined {
   };
 }
 
-/**
- * Whether it has to be checked before it is mounted. The kernel replays a journal itself, and quickly. A check is needed for known damage, and
- * without a journal after a crash.
- */
+/** True for known damage, or after a crash without a journal. The kernel replays a journal itself, and quickly. */
 export function needsCheck(state: ExtState): boolean {
   return state.errors || (!state.journal && !state.clean);
 }
@@ -44,11 +41,11 @@ export const blkidArguments = (path: string) => ['-p', '-o', 'value', '-s', 'TYP
 /** Why the name is not that of a block device. */
 export function deviceFault(name: string, found: Exclude<FoundDevice, { is: 'device' }>) {
   if (found.is === 'other') return { reason: found.what, fix: 'name a block device under /dev in the document' };
-  const fix = 'attach it, or correct the name in the document; what there is: lsblk -o NAME,FSTYPE,LABEL,PATH';
+  const fix = 'attach it, or correct the name in the document; list the devices: lsblk -o NAME,FSTYPE,LABEL,PATH';
   return { reason: `the device ${name} is not there`, fix };
 }
 
-/** `pid`: a process of the other mount namespace that has it. */
+/** `pid`: set if the mount is in another mount namespace, to a process in that namespace. */
 type MountPoint = { readonly path: string; readonly pid?: number };
 
 /** Where a device is mounted, in this mount namespace or another. */

@@ -78,7 +78,7 @@ async function readMount(one: Wanted<'mount'>, fstab: readonly FstabEntry[], sys
     /** What else is mounted on the mount point. */
     covered: here === undefined || inPlace ? undefined : `${here.source} (${here.fstype})`,
     fstab: fstab.filter((entry) => entry.directory === directory || isDevice(entry.spec, name, number)),
-    /** Its mount and automount units, by name; why systemd could not be asked. */
+    /** The directory's mount and automount units by name, or why systemd could not be queried. */
     units: await mountUnits(directory, systemd),
   };
 }
@@ -119,7 +119,7 @@ function contentFindings({ wanted, device, content, ext }: MountFacts): Finding[
     return error(
       subject,
       `${resource.device} has no file system on it, ${resource.fstype} was expected`,
-      `where nothing is lost by it, and on one node only if the disk is shared or mirrored: mkfs.${resource.fstype} ${shellWord(resource.device)}`,
+      `if it holds no data, and on one node only if the disk is shared or mirrored: mkfs.${resource.fstype} ${shellWord(resource.device)}`,
     );
   if (!typeFits(resource.fstype, content.type))
     return error(
@@ -163,9 +163,9 @@ function fstabFindings({ wanted, fstab }: MountFacts): Finding[] {
 
 function unitFindings({ wanted, units, fstab }: MountFacts): Finding[] {
   const { subject } = wanted;
-  if ('unreadable' in units) return unknown(subject, `mount units of systemd were not looked at: ${units.unreadable}`);
+  if ('unreadable' in units) return unknown(subject, `mount units of systemd were not checked: ${units.unreadable}`);
   return [...units].flatMap(([name, unit]) => {
-    // units that systemd has made from /etc/fstab go when their line does
+    // a unit generated from /etc/fstab disappears with its line
     if (unit.load !== 'loaded' || (unit.file === 'generated' && fstab.length > 0)) return [];
     if (name.endsWith('.automount') && unit.active === 'active')
       return error(
@@ -184,16 +184,16 @@ function unitFindings({ wanted, units, fstab }: MountFacts): Finding[] {
   });
 }
 
-export function* mountToolFindings(mounts: Mounts, lacks = (tool: MountTool) => mountToolPath(tool) === undefined) {
+export function* mountToolFindings(mounts: Mounts, isMissing = (tool: MountTool) => mountToolPath(tool) === undefined) {
   if (mounts.length === 0) return;
-  for (const tool of REQUIRED_TOOLS.filter(lacks)) yield* missingProgram(tool, packageOf(tool), mounts);
+  for (const tool of REQUIRED_TOOLS.filter(isMissing)) yield* missingProgram(tool, packageOf(tool), mounts);
   const optional = (tool: MountTool, why: string) =>
-    lacks(tool) ? sayer('packages').warning(tool, `is not installed; ${why}`, aptGet(packageOf(tool))) : [];
+    isMissing(tool) ? sayer('packages').warning(tool, `is not installed; ${why}`, aptGet(packageOf(tool))) : [];
   yield* optional('losetup', 'a loop device on the file system would keep it from being unmounted');
   yield* optional('swapoff', 'a swap file on the file system would keep it from being unmounted');
   const checked = mounts.filter(({ resource }) => /^ext\d$/.test(resource.fstype) && resource.fsck === 'auto');
   if (checked.length > 0)
-    yield* optional('e2fsck', `damage in ${subjectsOf(checked)} could not be mended before the mount`);
+    yield* optional('e2fsck', `damage in ${subjectsOf(checked)} could not be repaired before the mount`);
 }
 
 /** @param fileSystems those that the kernel has or can load; undefined: unknown. */
@@ -210,10 +210,10 @@ export function fileSystemFindings(mounts: Mounts, fileSystems: ReadonlySet<stri
     );
 }
 
-/** What an ordinary disk writes in a second. */
+/** The write throughput of an ordinary disk. */
 const DISK_BYTES_PER_S = 200_000_000;
 
-/** Late writes harm only a disk that another node reaches, too. */
+/** Late write-back harms only a shared disk. */
 export function writeBackFindings(mounts: Mounts, dirtyBytes: number | undefined, { stopMs }: LeaseTiming): Finding[] {
   const fits = Math.floor((stopMs / 1_000) * DISK_BYTES_PER_S);
   if (dirtyBytes === undefined || dirtyBytes <= fits) return [];
@@ -232,7 +232,7 @@ export function journalFindings({ wanted: { subject, resource }, ext }: Pick<Mou
   if (ext?.journal !== false || resource.fsck !== 'auto' || resource.times.startMs !== undefined) return [];
   return sayer('timing').warning(
     subject,
-    `${resource.device} has no journal: after every power loss all of it is checked before the mount, which is given up after the usual 60 s`,
+    `${resource.device} has no journal: after every power loss all of it is checked before the mount, which times out after the default 60 s`,
     `while it is unmounted: tune2fs -j ${resource.device}; or timeouts: { start: 30m } in the document`,
   );
 }
@@ -262,7 +262,7 @@ async function contentOf(
   if (result.code === 0) return { type: result.stdout.trim() };
   // EMEDIUMTYPE: a Secondary of DRBD cannot be read; its content is that of the Primary
   if (/Wrong medium type/.test(result.output)) return undefined;
-  // blkid(8) ends with 2 also when it cannot open the device
+  // blkid(8) also exits with 2 if it cannot open the device
   if (result.code === 2 && result.output.trim() === '') return { nothing: true };
   return {
     unreadable: result.timedOut

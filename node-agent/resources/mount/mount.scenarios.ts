@@ -1,4 +1,4 @@
-/** What a file system goes through, with the kernel of this machine: `node mount.scenarios.ts NAME` inside namespaces made by mount.test.ts. */
+/** Mount scenarios on the real kernel: `node mount.scenarios.ts NAME`, in namespaces created by mount.test.ts. */
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readlinkSync, symlinkSync, unlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,22 +24,21 @@ import {
 } from '../testing/mount.ts';
 
 export const scenarios: Scenarios = {
-  'a life: stopped, mounted, seen, unmounted; each action twice is fine, and a missing mount point is made':
-    async () => {
-      const resource = await make();
-      assert.deepEqual(await probe(resource), { state: 'stopped' });
-      assert.deepEqual(await resource.holdings(), [{ kind: 'mount', path: directory, device: number }]);
-      const from = performance.now();
-      for (let n = 0; n < 2; n++) assert.deepEqual(await resource.start(signal()), { ok: true });
-      console.log(`two starts: ${(performance.now() - from).toFixed(0)} ms`);
-      assert.deepEqual(mounted(), [directory]);
-      assert.deepEqual(await probe(resource), { state: 'running' });
-      assert.deepEqual(await probe(resource, true), { state: 'running' });
-      assert.deepEqual(await resource.holdings(), [{ kind: 'mount', path: directory, device: number }]);
-      for (let n = 0; n < 2; n++) await stopped(resource);
-    },
+  'lifecycle: start and stop are idempotent, and a missing mount point is created': async () => {
+    const resource = await make();
+    assert.deepEqual(await probe(resource), { state: 'stopped' });
+    assert.deepEqual(await resource.holdings(), [{ kind: 'mount', path: directory, device: number }]);
+    const from = performance.now();
+    for (let n = 0; n < 2; n++) assert.deepEqual(await resource.start(signal()), { ok: true });
+    console.log(`two starts: ${(performance.now() - from).toFixed(0)} ms`);
+    assert.deepEqual(mounted(), [directory]);
+    assert.deepEqual(await probe(resource), { state: 'running' });
+    assert.deepEqual(await probe(resource, true), { state: 'running' });
+    assert.deepEqual(await resource.holdings(), [{ kind: 'mount', path: directory, device: number }]);
+    for (let n = 0; n < 2; n++) await stopped(resource);
+  },
 
-  'the device is told by its number: a link to it will do, and so will a link that has moved on': async () => {
+  'the device is identified by number, even through a symlink that later changes': async () => {
     symlinkSync('disk0', '/dev/by-name');
     const resource = await started({ device: '/dev/by-name', options: 'noatime' });
     assert.deepEqual(await probe(resource), { state: 'running' });
@@ -51,7 +50,7 @@ export const scenarios: Scenarios = {
     await stopped(resource);
   },
 
-  'a successor takes over what is mounted, and lets go of it': async () => {
+  'the next agent adopts a mount and can unmount it': async () => {
     await started();
     const successor = await make();
     assert.deepEqual(await probe(successor), { state: 'running' });
@@ -77,7 +76,7 @@ export const scenarios: Scenarios = {
     await stopped(resource);
   },
 
-  'what is not the declared file system on the declared device is refused, and says what it is': async () => {
+  'a wrong file system or device is refused, with what was found': async () => {
     assert.match(
       reasonOf(await (await make({ fstype: 'xfs' })).start(signal())),
       /^hard: .* has a ext4 on it \(blkid\), not xfs/,
@@ -111,7 +110,7 @@ export const scenarios: Scenarios = {
     writeFileSync(join(root, 'file'), '');
     assert.match(
       reasonOf(await (await make({ directory: join(root, 'file') })).start(signal())),
-      /^hard: .*is no directory/,
+      /^hard: .*is not a directory/,
     );
     assert.deepEqual(mounted(), []);
   },
@@ -140,7 +139,7 @@ export const scenarios: Scenarios = {
     assert.ok(isAlive(pid));
   },
 
-  'another file system at the mount point, below or on top, is a hard failure with the command that mends it':
+  'another file system at the mount point, below or on top, is a hard failure with the command that fixes it':
     async () => {
       mkdirSync(directory);
       sh('mount', '-t', 'tmpfs', 'other', directory);
@@ -170,7 +169,7 @@ export const scenarios: Scenarios = {
     await stopped(resource);
   },
 
-  'made read-only by hand: the monitor says so, and one that was asked for is fine': async () => {
+  'a read-only remount fails the monitor, unless ro is declared': async () => {
     const resource = await started();
     sh('mount', '-o', 'remount,ro', directory);
     assert.match(reasonOf(await probe(resource, true)), /^soft: .*read-only/);
@@ -204,18 +203,15 @@ export const scenarios: Scenarios = {
     assert.match(log.warned.join(), /e2fsck -p/);
   },
 
-  'damage that needs a decision is refused with what e2fsck said': async () => {
+  'damage that needs manual repair fails the start with the output of e2fsck': async () => {
     for (const request of ['clri <2>', 'set_super_value state 2']) sh('debugfs', '-w', '-R', request, disk);
     const outcome = await (await make()).start(signal());
-    assert.match(
-      reasonOf(outcome),
-      /^hard: .*damaged beyond what is mended unasked; check it by hand: e2fsck \/dev\/disk0/,
-    );
+    assert.match(reasonOf(outcome), /^hard: .*damaged beyond automatic repair; check it by hand: e2fsck \/dev\/disk0/);
     assert.match('output' in outcome ? (outcome.output ?? '') : '', /INCONSISTENCY|Root inode/);
     assert.deepEqual(mounted(), []);
   },
 
-  'an option that the file system does not know fails the start with what mount says': async () => {
+  'an option that the file system does not know fails the start with the error from mount': async () => {
     assert.match(
       reasonOf(await (await make({ options: 'nonsense' })).start(signal())),
       /^soft: mount: .*(bad option|wrong fs type)/,

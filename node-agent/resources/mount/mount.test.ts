@@ -35,14 +35,14 @@ function unavailable(): string | false {
   return false;
 }
 
-/** Loop devices are the whole machine's: those of this test are told by the path of their files. */
+/** Loop devices are global, so this test identifies its own by their backing files. */
 function detachAllOf(root: string): void {
   for (const name of readdirSync('/sys/block').filter((block) => block.startsWith('loop'))) {
     let backing: string;
     try {
       backing = readFileSync(`/sys/block/${name}/loop/backing_file`, 'utf8');
     } catch {
-      continue; // nothing behind it
+      continue; // no backing file
     }
     if (backing.includes(root)) execFileSync('losetup', ['-d', `/dev/${name}`], { stdio: 'ignore' });
   }

@@ -46,9 +46,9 @@ export class MountResource extends BaseResource<DeclarationOf<'mount'>> implemen
   readonly #context: ResourceContext;
   readonly #group: GroupCgroup;
   #device: KnownDevice | undefined;
-  /** The last answer of `holdings`, which the guard was told. */
+  /** The device number that `holdings` last returned for the guard. */
   #planned: string | undefined;
-  /** Holdfast has mounted it, or a probe has seen it running: then every mount of it is unmounted, also bind mounts. */
+  /** True once started or probed as running. A stop then removes every mount of the device, including bind mounts. */
   #owned = false;
 
   private constructor(declaration: DeclarationOf<'mount'>, context: ResourceContext, group: GroupCgroup) {
@@ -57,7 +57,7 @@ export class MountResource extends BaseResource<DeclarationOf<'mount'>> implemen
     this.#group = group;
   }
 
-  /** @returns the resource, or why this node cannot run it. The device may be missing yet, as DRBD may bring it. */
+  /** @returns the resource, or why this node cannot run it. The device may be missing: DRBD may provide it later. */
   static async create(
     declaration: DeclarationOf<'mount'>,
     context: ResourceContext,
@@ -65,7 +65,7 @@ export class MountResource extends BaseResource<DeclarationOf<'mount'>> implemen
     const { directory } = declaration;
     if (context.cgroups === undefined)
       return {
-        problem: `mount ${directory}: no cgroup v2 to mount it in, so that a mount under way could not be ended`,
+        problem: `mount ${directory}: no cgroup v2 to mount it in, so a running mount command could not be killed`,
       };
     for (const tool of REQUIRED_TOOLS)
       if (mountToolPath(tool) === undefined)
@@ -133,8 +133,8 @@ export class MountResource extends BaseResource<DeclarationOf<'mount'>> implemen
 
   async obstacle(): Promise<Obstacle | undefined> {
     const found = this.#present();
-    const isHopeless = 'ok' in found && (found.severity === 'hard' || this.#context.comesLate?.(this.id) === false);
-    if ('ok' in found) return isHopeless ? { reason: found.reason } : undefined;
+    const isPermanent = 'ok' in found && (found.severity === 'hard' || this.#context.comesLate?.(this.id) === false);
+    if ('ok' in found) return isPermanent ? { reason: found.reason } : undefined;
     const taken = this.#taken(readMounts(), found);
     if (taken !== undefined) return { reason: taken.reason, passes: true };
     const nearest = await nearestDirectory(this.declared.directory);
@@ -171,7 +171,7 @@ export class MountResource extends BaseResource<DeclarationOf<'mount'>> implemen
     const mounts = readMounts();
     const taken = this.#taken(mounts, found);
     if (taken !== undefined) return taken;
-    if (topAt(mounts, directory) !== undefined) return this.#verified(found.number);
+    if (topAt(mounts, directory) !== undefined) return this.#verify(found.number);
     const where = mountedAt(found.number);
     if (where !== undefined) return fail(`${mountedElsewhere(name, where)}; it was not mounted again`, 'hard');
     if ((await deviceClaim(found.path)) === 'claimed') {
@@ -182,25 +182,25 @@ export class MountResource extends BaseResource<DeclarationOf<'mount'>> implemen
       );
     }
 
-    const place = await this.#preparePlace();
+    const place = await this.#prepareMountPoint();
     if (place !== undefined) return place;
     const content = await this.#checkContent(found.path, signal);
     if (content !== undefined) return content;
-    if (signal.aborted) return fail(`${directory} was not mounted: the start was called off`);
+    if (signal.aborted) return fail(`${directory} was not mounted: the start was cancelled`);
 
     const options = this.declared.options === undefined ? [] : ['-o', this.declared.options];
     // -i: no helper programs. -w: a device that cannot be written to is an error, not a reason to mount it read-only.
     const access = this.#readOnly() ? [] : ['-w'];
     const args = ['-i', ...access, '-t', fstype, ...options, '--', found.path, directory];
     const mounted = await this.#run('mount', args, signal);
-    const verified = await this.#verified(found.number);
+    const verified = await this.#verify(found.number);
     if (verified.ok || this.#at(readMounts(), found.number) !== undefined) return verified;
-    if (mounted.aborted || mounted.timedOut) return fail(`${directory} was not mounted: the start was called off`);
+    if (mounted.aborted || mounted.timedOut) return fail(`${directory} was not mounted: the start was cancelled`);
     return fail(`mount: ${mounted.code === 0 ? verified.reason : lastLine(mounted)}`, 'soft', mounted.output);
   }
 
   /** Checks that it is mounted as declared. */
-  async #verified(number: string): Promise<Outcome> {
+  async #verify(number: string): Promise<Outcome> {
     const { directory, fstype } = this.declared;
     const here = topAt(readMounts(), directory);
     if (here?.device !== number) return fail(`${directory} is not mounted after the mount`);
@@ -211,7 +211,7 @@ export class MountResource extends BaseResource<DeclarationOf<'mount'>> implemen
   }
 
   /** Creates a missing mount point, as heartbeat:Filesystem does. Refuses links in its path, which could lead to any directory. */
-  async #preparePlace(): Promise<Outcome | undefined> {
+  async #prepareMountPoint(): Promise<Outcome | undefined> {
     const { directory } = this.declared;
     const nearest = await nearestDirectory(directory);
     if ('problem' in nearest) return fail(nearest.problem, 'hard');
@@ -236,7 +236,7 @@ export class MountResource extends BaseResource<DeclarationOf<'mount'>> implemen
       return fail(`${name} cannot be read: ${textOf(error)}`);
     }
     const probed = await this.#run('blkid', blkidArguments(path), signal);
-    if (probed.aborted) return fail('the start was called off');
+    if (probed.aborted) return fail('the start was cancelled');
     const found = probed.stdout.trim();
     if (probed.code === 2)
       return fail(`${name} has no file system on it (blkid finds none), ${fstype} was expected`, 'hard');
@@ -245,36 +245,28 @@ export class MountResource extends BaseResource<DeclarationOf<'mount'>> implemen
     const state = extState(start);
     if (this.declared.fsck === 'never' || this.#readOnly() || state === undefined || !needsCheck(state))
       return undefined;
-    return this.#check(path, signal);
+    return this.#fsck(path, signal);
   }
 
-  /** Repairs what needs no decision, as at boot (e2fsck -p). */
-  async #check(path: string, signal: AbortSignal): Promise<Outcome | undefined> {
+  /** Repairs damage that is safe to fix automatically, as at boot (e2fsck -p). */
+  async #fsck(path: string, signal: AbortSignal): Promise<Outcome | undefined> {
     const { device: name } = this.declared;
     if (mountToolPath('e2fsck') === undefined)
       return fail(`${name} is not clean and e2fsck is not installed to check it (apt-get install e2fsprogs)`, 'hard');
     this.#context.log.warn(`${this.id}: ${name} is not clean; it is checked before the mount (e2fsck -p)`);
     const checked = await this.#run('e2fsck', ['-p', path], signal);
     if (checked.aborted || checked.timedOut)
-      return fail(
-        `the check of ${name} did not end in time; give it more (timeouts: { start: … })`,
-        'soft',
-        checked.output,
-      );
+      return fail(`the check of ${name} timed out; raise the timeout (timeouts: { start: … })`, 'soft', checked.output);
     // e2fsck(8): 1 errors corrected, 2 corrected and the system should be rebooted (a mounted root only).
     if (checked.code === 0 || checked.code === 1 || checked.code === 2) return undefined;
-    return fail(
-      `${name} is damaged beyond what is mended unasked; check it by hand: e2fsck ${name}`,
-      'hard',
-      checked.output,
-    );
+    return fail(`${name} is damaged beyond automatic repair; check it by hand: e2fsck ${name}`, 'hard', checked.output);
   }
 
   protected runStop(signal: AbortSignal): Promise<Outcome> {
     return this.#release(Math.min(MOUNT_TERM_MS, this.times.stopMs / 2), signal);
   }
 
-  /** Kills its users at once. A file system that cannot be unmounted then is reported: a lazy unmount would only hide its writers. */
+  /** Kills the users at once. Fails if the file system is still busy: a lazy unmount would only hide its writers. */
   protected runForceStop(signal: AbortSignal): Promise<Outcome> {
     return this.#release(0, signal);
   }
@@ -305,11 +297,11 @@ export class MountResource extends BaseResource<DeclarationOf<'mount'>> implemen
   watch(changed: (what: string) => void, should: 'run' | 'be down' = 'run'): () => void {
     if (should === 'run') return () => undefined;
     const { directory } = this.declared;
-    let well = true;
+    let healthy = true;
     return watchMounts((mounts) => {
-      const was = well;
-      well = topAt(mounts, directory) === undefined;
-      if (was && !well) changed(`something was mounted at ${directory}`);
+      const was = healthy;
+      healthy = topAt(mounts, directory) === undefined;
+      if (was && !healthy) changed(`something was mounted at ${directory}`);
     });
   }
 
@@ -317,7 +309,7 @@ export class MountResource extends BaseResource<DeclarationOf<'mount'>> implemen
     return this.declared.options?.split(',').includes('ro') ?? false;
   }
 
-  /** The device as it is, else as last seen. For a mount of an earlier agent: what is mounted under its name. */
+  /** The current or last seen device. For a mount by an earlier agent: the device mounted under the declared name. */
   #find(mounts: readonly MountEntry[]): KnownDevice | undefined {
     const { device: name, directory } = this.declared;
     const found = findDevice(name);
@@ -344,7 +336,7 @@ async function nearestDirectory(directory: string): Promise<{ readonly path: str
     try {
       const real = await realpath(path);
       if (real !== path) return { problem: `${path} is a link to ${real}; name that directory itself` };
-      if (!(await stat(path)).isDirectory()) return { problem: `${path} is no directory` };
+      if (!(await stat(path)).isDirectory()) return { problem: `${path} is not a directory` };
       return { path };
     } catch (error) {
       if (errnoOf(error) !== 'ENOENT') throw error;

@@ -1,8 +1,8 @@
 /**
- * Unmounts a file system although it is in use. The kernel does not say by whom, so its users are looked for, get SIGTERM, and after a while
- * SIGKILL; no other process does.
+ * Unmounts a busy file system. The kernel does not report its users, so they are searched for. They get SIGTERM, then
+ * SIGKILL after a grace period; no other process is signalled.
  *
- * Never by a lazy unmount: that removes the name and leaves the writers.
+ * A lazy unmount is never used: it removes the name and leaves the writers.
  */
 import { MOUNT_RETRY_MS, MOUNT_UNEXPLAINED_MS } from '../../../schemas/limits.ts';
 import {
@@ -37,7 +37,7 @@ export interface Releasing {
   readonly log: Log;
   /** Names the resource in the log. */
   readonly id: string;
-  /** Ends the tries. */
+  /** Aborts the retries. */
   readonly signal: AbortSignal;
 }
 
@@ -50,20 +50,20 @@ const TOOL_MS = 120_000;
  * and swap files on it.
  * @returns ok only when the kernel does not use the block device any more.
  */
-export async function releaseMount(releasing: Releasing): Promise<Outcome> {
-  const attempt = new Attempt(releasing);
-  const root = mountsWithAllUpon(readMounts(), releasing.number).find(({ mountPoint }) => mountPoint === '/');
-  if (root !== undefined) return fail(`${releasing.device} has the root of this node; it is left alone`, 'hard');
+export async function releaseMount(options: Releasing): Promise<Outcome> {
+  const attempt = new Attempt(options);
+  const root = mountsWithAllUpon(readMounts(), options.number).find(({ mountPoint }) => mountPoint === '/');
+  if (root !== undefined) return fail(`${options.device} has the root of this node; it is left alone`, 'hard');
   for (;;) {
     if (await attempt.dismantle()) return { ok: true };
-    if (releasing.signal.aborted) return fail(attempt.problem());
-    if (!(await attempt.moveUsers())) return fail(attempt.problem());
-    await pause(MOUNT_RETRY_MS, releasing.signal); // nothing tells the end of a process that is not a child
+    if (options.signal.aborted) return fail(attempt.problem());
+    if (!(await attempt.signalUsers())) return fail(attempt.problem());
+    await pause(MOUNT_RETRY_MS, options.signal); // poll: only the exit of a child process raises an event
   }
 }
 
 class Attempt {
-  readonly #releasing: Releasing;
+  readonly #options: Releasing;
   /** When each user got SIGTERM. */
   readonly #termed = new Map<string, number>();
   readonly #killed = new Set<string>();
@@ -72,20 +72,20 @@ class Attempt {
   #nested: string[] = [];
   #users: readonly MountUser[] = [];
   #unexplainedSince: number | undefined;
-  /** What the last program that failed said. */
-  #said = '';
+  /** The error message of the last failed program. */
+  #lastError = '';
 
-  constructor(releasing: Releasing) {
-    this.#releasing = releasing;
-    this.#devices = new Set([releasing.number]);
+  constructor(options: Releasing) {
+    this.#options = options;
+    this.#devices = new Set([options.number]);
   }
 
   /** Unmounts what can be unmounted now. @returns whether the device is free. */
   async dismantle(): Promise<boolean> {
-    const { number, signal } = this.#releasing;
+    const { number, signal } = this.#options;
     this.#mountPoints = [];
     this.#nested = [];
-    this.#said = '';
+    this.#lastError = '';
     await this.#unmountAll(number, 0);
     if (signal.aborted) return this.#isFree();
     if (!readMounts().some((entry) => entry.device === number)) await this.#unmountElsewhere();
@@ -101,12 +101,12 @@ class Attempt {
     this.#nested.push(...upon.filter((entry) => entry.device !== number).map((entry) => entry.mountPoint));
     for (const file of swapsOn(own)) await this.#run('swapoff', ['--', file]);
     for (const loop of layer < MAX_LAYERS ? loopsOn(own) : []) {
-      if (!(await this.#liesOn(loop.path, number))) continue;
+      if (!(await this.#isBackedBy(loop.path, number))) continue;
       await this.#unmountAll(loop.number, layer + 1);
       await this.#run('losetup', ['-d', loop.path]);
     }
     for (const entry of upon.toReversed()) {
-      if (this.#releasing.signal.aborted) return;
+      if (this.#options.signal.aborted) return;
       if (readMounts().some(({ id }) => id === entry.id)) await this.#run('umount', ['-i', '--', entry.mountPoint]);
     }
   }
@@ -114,33 +114,33 @@ class Attempt {
   /** A service with a private mount namespace has a mount of its own, which an unmount here does not always reach. */
   async #unmountElsewhere(): Promise<void> {
     for (const pid of otherNamespaces())
-      for (const entry of mountsWithAllUpon(readMounts(pid), this.#releasing.number).toReversed()) {
-        if (this.#releasing.signal.aborted) return;
-        if (entry.device === this.#releasing.number) this.#mountPoints.push(entry.mountPoint);
+      for (const entry of mountsWithAllUpon(readMounts(pid), this.#options.number).toReversed()) {
+        if (this.#options.signal.aborted) return;
+        if (entry.device === this.#options.number) this.#mountPoints.push(entry.mountPoint);
         await this.#run('umount', ['-i', '-N', `/proc/${pid}/ns/mnt`, '--', entry.mountPoint]);
       }
   }
 
   async #isFree(): Promise<boolean> {
-    const { number, device } = this.#releasing;
+    const { number, device } = this.#options;
     const isOn = (pid: number | 'self') => readMounts(pid).some((entry) => entry.device === number);
     if (isOn('self') || otherNamespaces().some(isOn)) return false;
     const claim = await deviceClaim(device);
     if (claim === 'claimed') {
       const holders = deviceHolders(number);
-      this.#said ||=
+      this.#lastError ||=
         holders.length === 0
           ? `it is mounted nowhere, but the kernel still has ${device}: it is being written out, or something keeps it`
-          : `${holders.join(', ')} has been made of it`;
+          : `${holders.join(', ')} is stacked on it`;
       return false;
     }
     // A device that cannot be opened has no file system in use: it is gone, or Secondary in DRBD.
     return true;
   }
 
-  /** Signals its users. @returns whether it is worth trying again. */
-  async moveUsers(): Promise<boolean> {
-    const { termMs, log, id } = this.#releasing;
+  /** Signals the processes that use the file system. @returns true if a retry may succeed. */
+  async signalUsers(): Promise<boolean> {
+    const { termMs, log, id } = this.#options;
     this.#users = await mountUsers({ devices: this.#devices, mountPoints: this.#mountPoints, nested: this.#nested });
     const now = performance.now();
     for (const user of this.#users) {
@@ -163,41 +163,41 @@ class Attempt {
   }
 
   problem(): string {
-    const where = this.#mountPoints.length === 0 ? this.#releasing.device : this.#mountPoints.join(', ');
+    const where = this.#mountPoints.length === 0 ? this.#options.device : this.#mountPoints.join(', ');
     if (this.#users.length > 0) {
       const names = this.#users.map(
         (user) => `${describeUser(user)}${user.spared ? ', which is never signalled' : ''}`,
       );
       return `${where} is still used by ${names.join('; ')}`;
     }
-    const why = this.#said || 'it is still there after the unmount';
+    const why = this.#lastError || 'it is still there after the unmount';
     return `${where} cannot be unmounted: ${why}; no process was found that uses it (an NFS export or an overlay mount shows in no process)`;
   }
 
-  /** Whether the file of the loop device is on this file system, by the loop device itself. */
-  async #liesOn(loop: string, number: string): Promise<boolean> {
+  /** True if the loop device reports that its backing file is on this file system. */
+  async #isBackedBy(loop: string, number: string): Promise<boolean> {
     const listed = await this.#run('losetup', ['--list', '--noheadings', '-O', 'BACK-MAJ:MIN', loop]);
     return listed.stdout.trim() === number;
   }
 
   async #run(tool: MountTool, args: readonly string[]): Promise<RunResult> {
-    const { group, signal } = this.#releasing;
+    const { group, signal } = this.#options;
     const result = await group.operate(({ path }) =>
       runMountTool(tool, args, { cgroup: path, timeoutMs: TOOL_MS, signal }),
     );
-    if (result.code !== 0 && !result.aborted) this.#said = lastLine(result);
+    if (result.code !== 0 && !result.aborted) this.#lastError = lastLine(result);
     return result;
   }
 }
 
-/** What a program said last, or how it ended. */
+/** A program's last line of output, or its exit status. */
 export function lastLine(result: RunResult): string {
   if (result.notStarted !== undefined) return result.notStarted;
-  const said = result.output
+  const last = result.output
     .trim()
     .split('\n')
     .filter((line) => !/^\s*dmesg\(1\)/.test(line))
     .at(-1)
     ?.trim();
-  return said || `it ended with ${result.signal ?? `exit code ${result.code}`}`;
+  return last || `it ended with ${result.signal ?? `exit code ${result.code}`}`;
 }

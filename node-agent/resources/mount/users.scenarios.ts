@@ -1,4 +1,4 @@
-/** Who and what is in the way of an unmount: `node users.scenarios.ts NAME` inside namespaces made by mount.test.ts. */
+/** Unmounting a busy file system: `node users.scenarios.ts NAME`, in namespaces created by mount.test.ts. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, readlinkSync } from 'node:fs';
@@ -25,13 +25,13 @@ import {
 } from '../testing/mount.ts';
 
 export const scenarios: Scenarios = {
-  'who uses it ends on SIGTERM: open file, working directory, root, program, socket; nobody else does': async () => {
+  'only users of the mount get SIGTERM: open file, working directory, root, program, socket': async () => {
     const resource = await started();
     mkdirSync(join(directory, 'dir'));
     sh('cp', '/bin/sleep', join(directory, 'program'));
     mkdirSync(`${directory}2`);
-    // They name the path, have a neighbour's path, or had a file open that they have closed.
-    const strangers = [
+    // These only name the path, use a similar path, or have already closed their file.
+    const bystanders = [
       await user(':', { args: [directory, `${directory}/file`] }),
       await user(`exec 9>${directory}2/file`, { cwd: `${directory}2` }),
       await user(`exec 9>${directory}/dir/closed; exec 9>&-`),
@@ -57,7 +57,7 @@ export const scenarios: Scenarios = {
     await new Promise((resolve) => socket.stdout.once('data', resolve));
     await stopped(resource);
     for (const pid of [...users, program.pid, socket.pid]) await gone(pid ?? 0);
-    for (const pid of strangers) assert.ok(isAlive(pid), `${pid} had nothing to do with it`);
+    for (const pid of bystanders) assert.ok(isAlive(pid), `${pid} had nothing to do with it`);
     assert.ok(!log.warned.some((text) => text.includes('SIGKILL')), log.warned.join('\n'));
     for (const what of ['its open file', 'its working directory', 'its program', 'a socket'])
       assert.ok(
@@ -96,7 +96,7 @@ export const scenarios: Scenarios = {
     assert.ok(existsSync('/bin/sh') && existsSync('/usr/bin'), 'what was bound into it is still where it belongs');
   },
 
-  'who ignores SIGTERM gets SIGKILL when its time is over': async () => {
+  'a process that ignores SIGTERM gets SIGKILL after the grace period': async () => {
     const resource = await started({ times: { stopMs: 1_000 } });
     const pid = await user(`trap '' TERM; exec 9>${directory}/open`);
     await stopped(resource);
@@ -105,17 +105,17 @@ export const scenarios: Scenarios = {
     assert.deepEqual(signals, ['SIGTERM', 'SIGKILL']);
   },
 
-  'a forced stop kills at once, and only who uses it': async () => {
+  'a forced stop kills at once, and only users of the mount': async () => {
     const resource = await started();
-    const stranger = await user(':', { cwd: root });
+    const bystander = await user(':', { cwd: root });
     const pid = await user(`trap '' TERM; exec 9>${directory}/open`);
     await stopped(resource, 'forceStop');
     await gone(pid);
-    assert.ok(isAlive(stranger));
+    assert.ok(isAlive(bystander));
     assert.match(log.warned.join(), /^mount-.*: SIGKILL to /);
   },
 
-  'what is mounted inside goes first, and a bind mount of the root inside kills nobody outside': async () => {
+  'nested mounts are unmounted first, and a nested bind mount of / kills no outside process': async () => {
     const resource = await started();
     const names = ['one', 'one/two', 'root'].map((name) => join(directory, name));
     const [one = '', two = '', bound = ''] = names;
@@ -126,14 +126,14 @@ export const scenarios: Scenarios = {
     mkdirSync(bound);
     sh('mount', '--bind', '/', bound);
     const inside = [await user(':', { cwd: two }), await user(':', { cwd: join(bound, 'usr') })];
-    const stranger = await user(':', { cwd: '/usr' });
+    const bystander = await user(':', { cwd: '/usr' });
     await stopped(resource);
     for (const pid of inside) await gone(pid);
-    assert.ok(isAlive(stranger), 'a process on the root file system has nothing to do with a bind mount of it');
+    assert.ok(isAlive(bystander), 'a process on the root file system has nothing to do with a bind mount of it');
     assert.ok(!readMounts().some((entry) => entry.source === 'nested'));
   },
 
-  'bind mounts of it elsewhere go too, also when it was unmounted by hand before': async () => {
+  'bind mounts are unmounted too, even after a manual unmount of the original': async () => {
     const resource = await started();
     const places = ['bound', 'part'].map((name) => join(root, name));
     const [bound = '', part = ''] = places;
@@ -151,7 +151,7 @@ export const scenarios: Scenarios = {
     await gone(pid);
   },
 
-  'a mount that a private namespace has kept goes too': async () => {
+  'a mount in a private namespace is unmounted too': async () => {
     const resource = await started();
     const pid = await user(`unshare -m --propagation private sh -c 'echo ready && exec sleep 1000'; exit`);
     const inside = () => sh('sh', '-c', `cat /proc/[0-9]*/mountinfo | grep -c ' ${number} ' || true`).trim();
@@ -180,7 +180,7 @@ export const scenarios: Scenarios = {
       assert.ok(!existsSync(`/sys/block/${path.slice(5)}/loop/backing_file`), `${path} has no file any more`);
   },
 
-  'a stop that has no time left says who is in the way; the next one goes on': async () => {
+  'a stop that times out names the blocking process, and a forced stop then succeeds': async () => {
     const resource = await started();
     const pid = await user(`trap '' TERM; exec 9>${directory}/open`);
     assert.match(

@@ -31,28 +31,28 @@ const { ok, warning, error, unknown } = sayer('units');
 export function unitFindings(facts: readonly UnitFacts[]): Finding[] {
   return facts.flatMap(({ wanted: { subject, resource, everywhere }, state, ...starters }) => {
     const { unit } = resource;
-    if ('unreadable' in state) return unknown(subject, `${unit} was not looked at: ${state.unreadable}`);
-    const trouble = serviceTrouble(unit, state, starters, everywhere);
-    if (trouble === undefined)
+    if ('unreadable' in state) return unknown(subject, `${unit} was not checked: ${state.unreadable}`);
+    const problem = serviceTrouble(unit, state, starters, everywhere);
+    if (problem === undefined)
       return ok(
         subject,
         everywhere === true ? `${unit} is there` : `${unit} is there, and nothing but a lease starts it`,
       );
-    const say = trouble.refused ? error : warning;
-    return say(subject, trouble.what, fixOf(unit, state, trouble.fix, subject));
+    const report = problem.refused ? error : warning;
+    return report(subject, problem.what, fixOf(unit, state, problem.fix, subject));
   });
 }
 
 function fixOf(unit: string, state: UnitState, usual: string, subject: string): string {
-  const brings = UNITS.find(([name]) => name.test(unit))?.[1];
-  if (state.load === 'not-found' && brings !== undefined)
-    return `${aptGet(brings)} && systemctl disable --now ${shellWord(unit)}`;
+  const packageName = UNITS.find(([name]) => name.test(unit))?.[1];
+  if (state.load === 'not-found' && packageName !== undefined)
+    return `${aptGet(packageName)} && systemctl disable --now ${shellWord(unit)}`;
   if (state.load === 'loaded' && state.id !== unit)
     return `write \`service: ${state.id}\` for ${subject} in the document`;
   return usual;
 }
 
-/** The Debian package that brings a unit. None is guessed for other units. */
+/** The Debian package that provides a unit. None is guessed for other units. */
 const UNITS: readonly (readonly [RegExp, string])[] = [
   [/^apache2(@.*)?\.service$/, 'apache2'],
   [/^haproxy\.service$/, 'haproxy'],

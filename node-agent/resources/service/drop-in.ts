@@ -1,7 +1,7 @@
 /**
- * What Holdfast changes about a unit while it runs it: a drop-in below /run, so that nothing survives a reboot. It stays for as long
- * as the configuration names the unit, not only while the unit runs, so that a takeover needs no daemon-reload, and `Restart=` is off
- * whoever started it.
+ * Holdfast's settings for a unit: a drop-in below /run, so that none survives a reboot. The drop-in stays while the
+ * configuration names the unit, even when it is stopped. A takeover therefore needs no daemon-reload, and `Restart=` is
+ * off however the unit was started.
  */
 import {
   existsSync,
@@ -19,16 +19,17 @@ import { type Systemd, tolerating, type UnitState } from '../../system/index.ts'
 import { isDown } from './state.ts';
 
 const RUN_UNITS = '/run/systemd/system';
-/** Sorts behind what `systemctl edit` writes (`override.conf`): the last word counts. */
+/** Sorts after the `override.conf` of `systemctl edit`: the last setting wins. */
 const FILE = 'zz-holdfast.conf';
 /** Stopped before the unit when the machine goes down, so that the group is taken down in its order. */
 export const AGENT_UNIT = 'holdfast.service';
-/** systemd's own patience ends after ours, whose end is reported with a reason. */
-const LONGER_MS = 5_000;
+/** Added to systemd's timeouts, so that the agent's timeout, which reports a reason, expires first. */
+const TIMEOUT_MARGIN_MS = 5_000;
 
 /** @param declared the times that the document gives; the others are the unit's own. */
 export function dropInText(declared: DeclaredTimes): string {
-  const limit = (name: string, ms: number | undefined) => (ms === undefined ? [] : [`${name}=${ms + LONGER_MS}ms`]);
+  const limit = (name: string, ms: number | undefined) =>
+    ms === undefined ? [] : [`${name}=${ms + TIMEOUT_MARGIN_MS}ms`];
   return [
     '# Written by Holdfast, which starts, watches and stops this unit; gone when the cluster’s configuration no longer names it.',
     '[Unit]',
@@ -42,7 +43,7 @@ export function dropInText(declared: DeclaredTimes): string {
   ].join('\n');
 }
 
-/** @returns whether it has changed; then systemd has to be told. */
+/** @returns true if the file has changed, which requires a daemon-reload. */
 export function writeDropIn(unit: string, text: string, root = RUN_UNITS): boolean {
   const directory = join(root, `${unit}.d`);
   const path = join(directory, FILE);
@@ -53,9 +54,10 @@ export function writeDropIn(unit: string, text: string, root = RUN_UNITS): boole
   return true;
 }
 
-/** Does what systemd has loaded agree with the drop-in? A later drop-in of somebody else may overrule it. */
+/** True if systemd's loaded settings match the drop-in. A later drop-in may override them. */
 export function dropInInForce(unit: string, declared: DeclaredTimes, state: UnitState, root = RUN_UNITS): boolean {
-  const agrees = (found: number, wanted: number | undefined) => wanted === undefined || found === wanted + LONGER_MS;
+  const agrees = (found: number, wanted: number | undefined) =>
+    wanted === undefined || found === wanted + TIMEOUT_MARGIN_MS;
   return (
     state.dropIns.includes(join(root, `${unit}.d`, FILE)) &&
     state.restart === 'no' &&
@@ -83,9 +85,9 @@ export function removeDropIn(unit: string, root = RUN_UNITS): void {
 }
 
 /**
- * Gives units back that the configuration does not name any more: their `Restart=` and time-outs are their own again. One that still
- * runs is not given back yet: nothing may revive it while it is being stopped. Speaks to systemd only when there is something to do.
- * @returns whether all are given back.
+ * Releases the units that the configuration no longer names, restoring their `Restart=` and timeouts. A running unit is
+ * skipped, so that it cannot restart while it is being stopped. Contacts systemd only if there are such units.
+ * @returns true if all are released.
  */
 export async function giveUnitsBack(kept: ReadonlySet<string>, systemd: Systemd): Promise<boolean> {
   const others = unitsWithDropIn().filter((unit) => !kept.has(unit));
@@ -96,7 +98,7 @@ export async function giveUnitsBack(kept: ReadonlySet<string>, systemd: Systemd)
   return down.length === others.length;
 }
 
-/** Makes them systemd's own again, though they run. */
+/** Removes the drop-ins of these units, even if they are running. */
 export async function leaveUnits(units: ReadonlySet<string>, systemd: Systemd): Promise<void> {
   const ours = unitsWithDropIn().filter((unit) => units.has(unit));
   for (const unit of ours) removeDropIn(unit);

@@ -20,8 +20,8 @@ for (const [what, change, reason] of [
   ['an end of which nothing is known any more', { conditions: false }, /by itself without an error/],
   ['no PIDFile=', { result: 'protocol', type: 'forking' }, /PIDFile=/],
   ['no READY=1', { result: 'protocol', type: 'notify', ...exited(0) }, /READY=1/],
-  ['memory', { result: 'oom-kill' }, /want of memory/],
-  ['a word of a later systemd', { result: 'bored', active: 'failed' }, /systemd says failed, result bored/],
+  ['memory', { result: 'oom-kill' }, /lack of memory/],
+  ['a result from a newer systemd', { result: 'bored', active: 'failed' }, /systemd says failed, result bored/],
 ] as const)
   test(`it is down because of ${what}`, () => {
     const found = whyDown('a.service', { ...healthy, active: 'inactive', ...change });
@@ -29,11 +29,11 @@ for (const [what, change, reason] of [
     assert.equal(found.severity, 'soft');
   });
 
-test('conditions that do not hold keep it from this node, but only right after a start are they known', () => {
+test('an unmet unit condition is a hard failure right after a start', () => {
   assert.equal(whyDown('a.service', { ...healthy, conditions: false }, { starting: true }).severity, 'hard');
 });
 
-test('a start that takes too long says what the type waits for', () => {
+test('a start timeout names what the service type waits for', () => {
   const late = (type: string) => whyNotActive({ ...healthy, active: 'activating', sub: 'start', type }, 1_500);
   assert.match(late('notify'), /within 1\.5 s \(systemd: activating, start\); Type=notify waits for READY=1/);
   assert.match(late('dbus'), /BusName=/);
@@ -43,10 +43,10 @@ test('a start that takes too long says what the type waits for', () => {
 const nginx = { path: '/usr/sbin/nginx', began: true, well: false, exitCode: 1 };
 const refused = { ...healthy, active: 'failed', result: 'exit-code', starts: [nginx] };
 
-test('what the unit says itself is the reason, and how it ended stands behind it', () => {
-  const words = 'nginx: [emerg] unknown directive "sever" in /etc/nginx/nginx.conf:12';
-  const said = whyDown('a.service', refused, { starting: true, words });
-  assert.deepEqual(said, { severity: 'soft', reason: `${words} (/usr/sbin/nginx ended with exit code 1)` });
+test('the reason is the unit’s own output, followed by its exit status', () => {
+  const causeLine = 'nginx: [emerg] unknown directive "sever" in /etc/nginx/nginx.conf:12';
+  const failure = whyDown('a.service', refused, { starting: true, causeLine });
+  assert.deepEqual(failure, { severity: 'soft', reason: `${causeLine} (/usr/sbin/nginx ended with exit code 1)` });
   assert.equal(
     whyDown('a.service', refused, { starting: true }).reason,
     '/usr/sbin/nginx ended with exit code 1; journalctl -u a.service',
@@ -54,19 +54,19 @@ test('what the unit says itself is the reason, and how it ended stands behind it
 });
 
 for (const [code, reason] of [
-  [200, /working directory is not there.*200\/CHDIR.*create it, or mend WorkingDirectory=: systemctl cat a\.service/],
-  [203, /program is not there.*203\/EXEC of \/usr\/sbin\/nginx.*mend the path in ExecStart=/],
+  [200, /working directory is not there.*200\/CHDIR.*create it, or fix WorkingDirectory=: systemctl cat a\.service/],
+  [203, /program is not there.*203\/EXEC of \/usr\/sbin\/nginx.*fix the path in ExecStart=/],
   [209, /standard output could not be opened.*209\/STDOUT.*StandardOutput=/],
-  [217, /user does not exist here.*217\/USER.*mend User=/],
+  [217, /user does not exist here.*217\/USER.*fix User=/],
   [226, /directory that it names is not there.*226\/NAMESPACE.*ReadWritePaths=/],
 ] as const)
-  test(`exit code ${code} of systemd is told by its meaning, and no restart here is tried`, () => {
+  test(`systemd exit code ${code} is explained, and is a hard failure`, () => {
     const found = whyDown('a.service', { ...refused, starts: [{ ...nginx, exitCode: code }] });
     assert.match(found.reason, reason);
     assert.equal(found.severity, 'hard');
   });
 
-test('while it starts, what it says of itself is told', () => {
+test('the progress of a start includes the unit’s status text', () => {
   const recovers = { ...healthy, active: 'activating', sub: 'start', mainPid: 7 };
   assert.equal(progressOf('start', recovers), 'it is still starting (systemd: activating, start)');
   assert.equal(

@@ -1,4 +1,4 @@
-/** Why a unit does not run, as its operator can use it: in the unit's own words where it has some. Pure. Source: systemd.service(5), systemd.exec(5). */
+/** Explains why a unit is down, quoting its output if possible. Pure. Source: systemd.service(5), systemd.exec(5). */
 import { constants } from 'node:os';
 import { logLine, shellWord, type UnitState } from '../../system/index.ts';
 import type { Severity } from '../resource.ts';
@@ -10,25 +10,25 @@ export interface Failure {
   readonly reason: string;
 }
 
-/** Has it probably said why? What a signal ends says nothing, and is started again the sooner. */
+/** True if the journal may have the cause. A unit killed by a signal logs none, so its restart need not wait. */
 export function mayHaveSaidWhy({ result }: UnitState): boolean {
   return result === 'exit-code' || result === 'protocol' || result === 'resources';
 }
 
 /**
- * Why a unit that should run does not.
- * @param starting right after its start, when systemd has just looked at its conditions.
- * @param words the line that says why, of what it has printed.
+ * Explains why a unit that should be running is down.
+ * @param starting true right after a start, when systemd has just evaluated the unit's conditions.
+ * @param causeLine the line of the unit's output that gives the cause.
  */
 export function whyDown(
   unit: string,
   state: UnitState,
-  { starting = false, words }: { readonly starting?: boolean; readonly words?: string | undefined } = {},
+  { starting = false, causeLine }: { readonly starting?: boolean; readonly causeLine?: string | undefined } = {},
 ): Failure {
   const soft = (reason: string): Failure => ({ severity: 'soft', reason });
   const log = `journalctl -u ${shellWord(unit)}`;
-  const said = (what: string) => soft(words === undefined ? `${what}; ${log}` : `${words} (${what})`);
-  const ended = howItEnded(state);
+  const withCause = (what: string) => soft(causeLine === undefined ? `${what}; ${log}` : `${causeLine} (${what})`);
+  const ended = exitText(state);
   switch (state.result) {
     case 'success':
       if (starting && !state.conditions)
@@ -42,9 +42,9 @@ export function whyDown(
         }`,
       );
     case 'protocol':
-      return said(
+      return withCause(
         state.type === 'notify' || state.type === 'notify-reload'
-          ? `${ended} before it said READY=1, which Type=${state.type} asks for`
+          ? `${ended} before it sent READY=1, which Type=${state.type} requires`
           : `it did not keep to Type=${state.type}: its main process could not be found (a wrong PIDFile=, or it does not put itself into the background)`,
       );
     case 'timeout':
@@ -54,10 +54,10 @@ export function whyDown(
       const code = command?.exitCode ?? (state.exit.how === 'exited' ? state.exit.status : 0);
       const spawn = spawnFailure(unit, code, command?.path);
       if (spawn !== undefined)
-        return { ...spawn, reason: words === undefined ? spawn.reason : `${spawn.reason} (${words})` };
-      if (code === 0) return said('one of its commands failed');
+        return { ...spawn, reason: causeLine === undefined ? spawn.reason : `${spawn.reason} (${causeLine})` };
+      if (code === 0) return withCause('one of its commands failed');
       const isMain = command === undefined || (state.exit.how === 'exited' && state.exit.status === code);
-      return said(
+      return withCause(
         isMain ? `its main process ended with exit code ${code}` : `${command.path} ended with exit code ${code}`,
       );
     }
@@ -67,17 +67,17 @@ export function whyDown(
     case 'watchdog':
       return soft('its watchdog (WatchdogSec=) was not fed in time');
     case 'oom-kill':
-      return soft('the kernel killed it for want of memory (oom-kill)');
+      return soft('the kernel killed it for lack of memory (oom-kill)');
     case 'start-limit-hit':
       return soft('systemd refuses to start it so often (StartLimitBurst=)');
     case 'resources':
-      return said('systemd could not set it up');
+      return withCause('systemd could not set it up');
     default:
       return soft(`systemd says ${state.active}, result ${state.result || 'unknown'}; ${log}`);
   }
 }
 
-function howItEnded({ exit }: UnitState): string {
+function exitText({ exit }: UnitState): string {
   switch (exit.how) {
     case 'exited':
       return `its main process ended with exit code ${exit.status}`;
@@ -94,13 +94,13 @@ function signalName(number: number): string {
   return Object.entries(constants.signals).find(([, value]) => value === number)?.[0] ?? `signal ${number}`;
 }
 
-/** How a start or a stop that takes its time gets on; empty once it is over. */
+/** The progress of a slow start or stop; empty once it has finished. */
 export function progressOf(what: 'start' | 'stop', { active, sub, job, statusText }: UnitState): string {
   const isWaiting = isDown(active) && job;
   if (!isWaiting && active !== 'activating' && active !== 'deactivating') return '';
-  const going = what === 'start' ? 'it is still starting' : 'it is still stopping';
-  if (isWaiting) return `${going}: it waits for another unit (systemctl list-jobs)`;
-  return statusText === '' ? `${going} (systemd: ${active}, ${sub})` : `${going}, and says: ${logLine(statusText)}`;
+  const prefix = what === 'start' ? 'it is still starting' : 'it is still stopping';
+  if (isWaiting) return `${prefix}: it waits for another unit (systemctl list-jobs)`;
+  return statusText === '' ? `${prefix} (systemd: ${active}, ${sub})` : `${prefix}, and says: ${logLine(statusText)}`;
 }
 
 /** Why a start took too long. */
@@ -111,7 +111,7 @@ export function whyNotActive(state: UnitState, afterMs: number): string {
   switch (state.type) {
     case 'notify':
     case 'notify-reload':
-      return `${waited}; Type=${state.type} waits for READY=1, which it has not said`;
+      return `${waited}; Type=${state.type} waits for READY=1, which it has not sent`;
     case 'forking':
       return `${waited}; Type=forking waits until the program has put itself into the background (and written its PIDFile=, where one is set)`;
     case 'dbus':

@@ -1,4 +1,4 @@
-/** What a service goes through, with a real systemd: `node service.scenarios.ts NAME` on a host made by test/lab/scenarios/resources/service.test.ts. */
+/** Run against a real systemd by test/lab/scenarios/resources/service.test.ts: `node service.scenarios.ts NAME`. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -29,7 +29,7 @@ import { unitFileScenarios } from './unit-files.scenarios.ts';
 export const scenarios: Readonly<Record<string, () => Promise<string | undefined>>> = {
   ...unitFileScenarios,
   ...slowReloadScenarios,
-  'starts, is seen, stops; each is idempotent, and nothing of it is left': async () => {
+  'lifecycle: start and stop are idempotent, and no process is left': async () => {
     const unit = install(`${SLEEP}\nRestart=always\nRestartSec=0`);
     const nginx = await service(unit);
     assert.deepEqual(await probe(nginx, false), { state: 'stopped' });
@@ -41,7 +41,7 @@ export const scenarios: Readonly<Record<string, () => Promise<string | undefined
     assert.deepEqual(await nginx.start(signal()), { ok: true });
     assert.deepEqual(await probe(nginx), { state: 'running' });
     assert.deepEqual(await probe(nginx, false), { state: 'running' });
-    assert.equal(planned, `/sys/fs/cgroup${property(unit, 'ControlGroup')}`, 'it runs where the guard was told');
+    assert.equal(planned, `/sys/fs/cgroup${property(unit, 'ControlGroup')}`, 'it runs in the guarded cgroup');
     assert.ok(cgroupAt(property(unit, 'ControlGroup'))?.populated());
     assert.equal(property(unit, 'Restart'), 'no');
     assert.match(property(unit, 'Before'), /holdfast\.service/);
@@ -76,10 +76,10 @@ export const scenarios: Readonly<Record<string, () => Promise<string | undefined
     assert.deepEqual(await nginx.stop(signal()), { ok: true });
     assert.deepEqual(await nginx.start(signal()), { ok: true });
     assert.deepEqual(await nginx.stop(signal()), { ok: true });
-    return `start ${startMs.toFixed(1)} ms; killed, then told after ${seenMs.toFixed(1)} ms (${what}), reason known after ${knownMs.toFixed(1)} ms`;
+    return `start ${startMs.toFixed(1)} ms; killed, then reported after ${seenMs.toFixed(1)} ms (${what}), reason known after ${knownMs.toFixed(1)} ms`;
   },
 
-  'a unit that dies is told within milliseconds, twenty times': async () => {
+  'a killed unit is reported within milliseconds, twenty times': async () => {
     const died = await service(install(`${SLEEP}\nRestart=always\nRestartForceExitStatus=SIGKILL`));
     const times: number[] = [];
     for (let n = 0; n < 20; n++) {
@@ -97,10 +97,10 @@ export const scenarios: Readonly<Record<string, () => Promise<string | undefined
       assert.deepEqual(await died.stop(signal()), { ok: true });
     }
     times.sort((a, b) => a - b);
-    return `told after: median ${times[10]?.toFixed(1)} ms, longest ${times[19]?.toFixed(1)} ms`;
+    return `reported after: median ${times[10]?.toFixed(1)} ms, longest ${times[19]?.toFixed(1)} ms`;
   },
 
-  'one that exits at once fails, and one that says so itself is told with its exit code': async () => {
+  'a unit that exits at once fails, with its exit code': async () => {
     const simple = await service(install('Type=exec\nExecStart=/bin/sh -c "exit 3"'));
     const outcome = await simple.start(signal());
     if (outcome.ok) await refusedWith(probe(simple), /exit code 3/);
@@ -109,7 +109,7 @@ export const scenarios: Readonly<Record<string, () => Promise<string | undefined
     const notify = await service(install('Type=notify\nExecStart=/bin/sh -c "exit 4"'));
     await refusedWith(notify.start(signal()), /exit code 4/);
     const quiet = await service(install('Type=notify\nExecStart=/bin/true'));
-    await refusedWith(quiet.start(signal()), /before it said READY=1/);
+    await refusedWith(quiet.start(signal()), /before it sent READY=1/);
     const before = await service(install(`ExecStartPre=/bin/false\n${SLEEP}`));
     await refusedWith(before.start(signal()), /one of its commands failed|exit code 1/);
     const missing = await service(install('Type=exec\nExecStart=/usr/sbin/holdfast-does-not-exist'));
@@ -119,7 +119,7 @@ export const scenarios: Readonly<Record<string, () => Promise<string | undefined
     return undefined;
   },
 
-  'one that never becomes active is killed at the time-out, with the reason': async () => {
+  'a unit that never becomes active is killed at the timeout, with the reason': async () => {
     const notify = install('Type=notify\nExecStart=/bin/sh -c "trap : TERM; sleep 1000 & while :; do wait; done"');
     const never = await service(notify, { times: { startMs: 2_000 } });
     await refusedWith(never.start(signal()), /did not become active within 2 s.*READY=1/);
@@ -131,14 +131,14 @@ export const scenarios: Readonly<Record<string, () => Promise<string | undefined
     return undefined;
   },
 
-  'one that extends its own time-out, or has none, is left to finish, and what it says of itself is told': async () => {
+  'a unit that extends or disables its timeout may finish, and its status text is reported': async () => {
     const ready = `/run/ready-${process.pid}`;
     const recovers = install(
       `Type=notify\nNotifyAccess=all\nTimeoutStartSec=2\nExecStart=/bin/sh -c 'while ! test -e ${ready}; do systemd-notify EXTEND_TIMEOUT_USEC=9000000 --status="redo in progress"; sleep 0.5; done; systemd-notify --ready; exec sleep 1000'`,
     );
     const resource = await service(recovers);
     const started = resource.start(signal());
-    await until('its words', () => resource.progress === 'it is still starting, and says: redo in progress');
+    await until('its status text', () => resource.progress === 'it is still starting, and says: redo in progress');
     const beganAt = Number(property(recovers, 'ExecMainStartTimestampMonotonic'));
     await until('its first time-out to be over', () => uptimeUs() - beganAt > 3_000_000);
     // an agent that starts meanwhile waits for it, and kills nothing
@@ -155,21 +155,21 @@ export const scenarios: Readonly<Record<string, () => Promise<string | undefined
     return undefined;
   },
 
-  'a start that is called off is left to whoever stops it next': async () => {
+  'a cancelled start is left to the following stop': async () => {
     const unit = install('ExecStartPre=/bin/sleep 1000\nExecStart=/bin/sleep 1000\nTimeoutStartSec=infinity');
     const resource = await service(unit);
-    const calledOff = new AbortController();
-    const started = resource.start(calledOff.signal);
+    const cancelled = new AbortController();
+    const started = resource.start(cancelled.signal);
     await until('it to begin', () => property(unit, 'ActiveState') === 'activating');
-    calledOff.abort();
-    await refusedWith(started, /called off/);
+    cancelled.abort();
+    await refusedWith(started, /cancelled/);
     assert.equal(property(unit, 'ActiveState'), 'activating');
     assert.deepEqual(await resource.stop(signal()), { ok: true });
     assert.deepEqual(await probe(resource, false), { state: 'stopped' });
     return undefined;
   },
 
-  'a main process that is dead is dead now, whatever its helpers do, and they are not waited for': async () => {
+  'a unit fails as soon as its main process dies, without waiting for its helpers': async () => {
     const unit = install(
       `ExecStart=/bin/sh -c '(trap "" TERM; while :; do sleep 1000; done) & exec sleep 1000'\nTimeoutStopSec=900`,
     );
@@ -191,7 +191,7 @@ export const scenarios: Readonly<Record<string, () => Promise<string | undefined
     return undefined;
   },
 
-  'one that daemonizes wrongly: in the foreground with Type=forking, in the background with Type=simple': async () => {
+  'wrong service type: foreground with Type=forking, background with Type=simple': async () => {
     const briefly = { times: { startMs: 2_000 } };
     const foreground = await service(install('Type=forking\nExecStart=/bin/sleep 1000'), briefly);
     await refusedWith(foreground.start(signal()), /put itself into the background/);
@@ -236,7 +236,7 @@ export const scenarios: Readonly<Record<string, () => Promise<string | undefined
     assert.deepEqual(await resource.start(signal()), { ok: true });
     const path = await cgroupOf(resource);
     const main = Number(property(leaves, 'MainPID'));
-    // what is left of them after the main process is a `sleep`, and not a shell that is about to become one
+    // wait until the child has executed `sleep` and is no longer a shell
     const others = () =>
       readFileSync(`${path}/cgroup.procs`, 'utf8')
         .split('\n')
@@ -257,13 +257,13 @@ export const scenarios: Readonly<Record<string, () => Promise<string | undefined
     const unit = install('ExecStart=/bin/sleep 1000\nExecReload=/bin/sleep 0.3\nExecStartPre=/bin/sleep 0.2');
     const resource = await service(unit);
     assert.deepEqual(await resource.start(signal()), { ok: true });
-    const told: string[] = [];
-    const unwatch = resource.watch((what) => told.push(what));
+    const reported: string[] = [];
+    const unwatch = resource.watch((what) => reported.push(what));
     systemctl('reload', '--no-block', unit);
     await until('it to reload', () => property(unit, 'ActiveState') === 'reloading');
     assert.deepEqual(await probe(resource), { state: 'running' });
     systemctl('restart', '--no-block', unit);
-    await until('news', () => told.length > 0);
+    await until('an event', () => reported.length > 0);
     assert.deepEqual(await probe(resource), { state: 'running' });
     unwatch();
     systemctl('stop', unit);
@@ -271,10 +271,10 @@ export const scenarios: Readonly<Record<string, () => Promise<string | undefined
     await until('it to begin', () => property(unit, 'ActiveState') === 'activating');
     assert.equal((await probe(resource, false)).state, 'running', 'without a lease it is stopped: it is not down');
     assert.deepEqual(await resource.stop(signal()), { ok: true });
-    return told.join('; ');
+    return reported.join('; ');
   },
 
-  'a oneshot that remains is running without a process, and Conditions that do not hold are told': async () => {
+  'a oneshot with RemainAfterExit runs without a process, and unmet conditions are reported': async () => {
     const oneshot = await service(install('Type=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true'));
     assert.deepEqual(await oneshot.start(signal()), { ok: true });
     assert.deepEqual(await probe(oneshot), { state: 'running' });
@@ -295,8 +295,8 @@ export const scenarios: Readonly<Record<string, () => Promise<string | undefined
     const resource = await service(unit);
     assert.deepEqual(await resource.start(signal()), { ok: true });
     const seen: string[] = [];
-    const letGo = async () => void seen.push(property(unit, 'ActiveState'));
-    await refusedWith(resource.forceStop(signal(200), letGo), /have not ended yet, and go on/);
+    const release = async () => void seen.push(property(unit, 'ActiveState'));
+    await refusedWith(resource.forceStop(signal(200), release), /are still running/);
     assert.deepEqual(seen, ['active'], 'the guard has forgotten it before they began');
     // as an agent that has started meanwhile
     assert.deepEqual(await (await service(unit)).forceStop(signal()), { ok: true });
@@ -313,7 +313,7 @@ export const scenarios: Readonly<Record<string, () => Promise<string | undefined
     return undefined;
   },
 
-  'what runs without a process of its own is told from what does': async () => {
+  'a unit that runs without a process of its own is detected': async () => {
     execFileSync('cp', ['/bin/sleep', '/run/docker']);
     for (const [body, outside] of [
       ['Type=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true', true],
@@ -321,8 +321,8 @@ export const scenarios: Readonly<Record<string, () => Promise<string | undefined
       [SLEEP, false],
     ] as const) {
       const resource = await service(install(body));
-      for (const look of [() => resource.start(signal()), () => probe(resource, false), () => probe(resource)]) {
-        await look();
+      for (const action of [() => resource.start(signal()), () => probe(resource, false), () => probe(resource)]) {
+        await action();
         assert.equal(resource.outside, outside, body);
       }
       assert.deepEqual(await resource.stop(signal()), { ok: true });
@@ -330,7 +330,7 @@ export const scenarios: Readonly<Record<string, () => Promise<string | undefined
     return undefined;
   },
 
-  'by way of the system bus, where systemd’s own socket is not to be had': async () => {
+  'works through the system bus if the private socket of systemd is unavailable': async () => {
     execFileSync('rm', ['/etc/systemd/system/dbus.service', '/etc/systemd/system/dbus.socket']);
     systemctl('daemon-reload');
     systemctl('start', 'dbus.service');
@@ -350,7 +350,7 @@ export const scenarios: Readonly<Record<string, () => Promise<string | undefined
     return undefined;
   },
 
-  'without systemd the unit is refused, and a forced stop still kills what it knows': async () => {
+  'without systemd the unit is refused, and a forced stop still kills its known cgroups': async () => {
     const nowhere = new Systemd({ log, sockets: [{ path: '/run/nowhere', bus: false }] });
     const refused = await ServiceResource.create(declare({ type: 'service', unit: 'x.service' }), context, {
       systemd: nowhere,
@@ -370,13 +370,13 @@ export const scenarios: Readonly<Record<string, () => Promise<string | undefined
   },
 
   // the last one: from here on the host has a journal
-  'what the unit has printed is the reason': async () => {
+  'the failure reason quotes the output of the unit': async () => {
     startJournal();
     const nginx = await service('nginx.service');
     const conf = readFileSync('/etc/nginx/nginx.conf', 'utf8');
     writeFileSync('/etc/nginx/nginx.conf', `sever {}\n${conf}`);
-    const told = /^[^|]*unknown directive "sever" in \/etc\/nginx\/nginx\.conf:1 \([^|]*exit code 1\)$/;
-    await refusedWith(nginx.start(signal()), told);
+    const reported = /^[^|]*unknown directive "sever" in \/etc\/nginx\/nginx\.conf:1 \([^|]*exit code 1\)$/;
+    await refusedWith(nginx.start(signal()), reported);
     writeFileSync('/etc/nginx/nginx.conf', conf);
     assert.deepEqual(await nginx.start(signal()), { ok: true });
     assert.deepEqual(await nginx.stop(signal()), { ok: true });
@@ -395,8 +395,8 @@ if (import.meta.main) {
   if (scenario === undefined) throw new Error(`no scenario ${JSON.stringify(name)}`);
   // As the agent's own timers do: a connection to systemd keeps no process alive.
   const alive = setInterval(() => undefined, 60_000);
-  const said = await scenario();
+  const summary = await scenario();
   clearInterval(alive);
-  if (said !== undefined) process.stdout.write(`${said}\n`);
+  if (summary !== undefined) process.stdout.write(`${summary}\n`);
   process.exit(0);
 }

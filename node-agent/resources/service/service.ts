@@ -44,24 +44,24 @@ export interface ServiceOptions {
   readonly systemd?: Systemd;
 }
 
-/** Without times in the document systemd limits a start and a stop (patience.ts). */
+/** If the document sets no timeouts, systemd limits a start and a stop (unit-control.ts). */
 const DEFAULT_TIMES: OperationTimes = {
   ...OPERATION_TIMES.service,
   startMs: Number.POSITIVE_INFINITY,
   stopMs: Number.POSITIVE_INFINITY,
 };
 /** How long processes may still run after a successful stop; then they are killed. */
-const LEFTOVER_GRACE_MS = 2_000;
+const ORPHAN_GRACE_MS = 2_000;
 /** How long undoing a start may take. */
 const UNDO_MS = 1_500;
 const SIGKILL = 9;
-const NO_ANSWER = 'systemd did not answer in time';
+const NO_REPLY = 'systemd did not answer in time';
 
 const sharedSystemd = new Systemd();
 /** The settings of each unit that was accepted, unless it has been refused since. */
 const acceptedUnits = new Map<string, UnitState>();
 
-const lifeOf = ({ up }: Activity) => (up === undefined ? {} : { life: up });
+const instanceIdOf = ({ up }: Activity) => (up === undefined ? {} : { life: up });
 
 /** Names of all units that have a file on this node. */
 export function unitFiles(): Promise<string[]> {
@@ -87,17 +87,17 @@ export class ServiceResource implements Resource {
   readonly #systemd: Systemd;
   readonly #control: UnitControl;
   readonly #cgroups: UnitCgroups;
-  readonly #patience: Readonly<Record<'start' | 'stop', Patience>>;
+  readonly #timeouts: Readonly<Record<'start' | 'stop', Patience>>;
   #progress = '';
   /** The last probe that systemd answered, or the result of a start since. A stop clears it. */
   #lastProbe: Probe | undefined;
   /** RemainAfterExit= and ExecStop=: the unit may be active with an empty cgroup. */
-  readonly #mayLast: boolean;
+  readonly #mayPersist: boolean;
   /** Empty cgroups would not prove a stop: a start job may be queued, or a container may outlive its client. */
   #needsConfirmation = false;
   outside = false;
-  /** What it has set up lasts without a process (oneshot). Only its own stop commands remove that, so they are not killed. */
-  #lasts: boolean;
+  /** The unit's effects persist without a process (oneshot). Only ExecStop= undoes them, so it is never killed. */
+  #persists: boolean;
 
   private constructor(
     declaration: DeclarationOf<'service'>,
@@ -112,12 +112,12 @@ export class ServiceResource implements Resource {
     this.#context = context;
     this.#systemd = systemd;
     this.#control = new UnitControl(systemd, this.#unit);
-    const patience = (what: 'start' | 'stop') => patienceOf(what, declaration.times, state);
-    this.#patience = { start: patience('start'), stop: patience('stop') };
+    const timeout = (what: 'start' | 'stop') => patienceOf(what, declaration.times, state);
+    this.#timeouts = { start: timeout('start'), stop: timeout('stop') };
     this.#cgroups = new UnitCgroups(this.#unit);
     this.#cgroups.update(state);
-    this.#lasts = lastsWithoutProcesses(state, this.#cgroups.populated());
-    this.#mayLast = lastsWithoutProcesses({ ...state, active: 'active' }, false);
+    this.#persists = lastsWithoutProcesses(state, this.#cgroups.populated());
+    this.#mayPersist = lastsWithoutProcesses({ ...state, active: 'active' }, false);
   }
 
   /**
@@ -146,7 +146,7 @@ export class ServiceResource implements Resource {
       if (context.looksOnly === true) return resource; // mutant: examine/looks
       if (writeDropIn(unit, dropInText(resource.#declared)) || !resource.#inForce(state)) {
         const reloaded = systemd.reload();
-        // leases that this agent has to take up do not wait for what has none; a start makes sure of it
+        // a group without a lease must not delay the adoption of leases; a start verifies the drop-in
         if (context.everywhere === true) reloaded.catch(() => undefined);
         else await reloaded;
       }
@@ -184,24 +184,28 @@ export class ServiceResource implements Resource {
   }
 
   async #probe({ recurring, signal }: ProbeOptions): Promise<Probe> {
-    // a unit that nobody has stopped has ended with its main process, not with the last helper
+    // a unit that fails by itself is down when its main process exits, not when its last helper does
     const isKnown = (now: Activity) => isSettled(now) || isEndingByItself(now);
     const known = recurring ? await this.#control.until(isKnown, signal) : undefined;
-    if (known !== undefined && isUp(known.active)) return { ...(await this.#inReach()), ...lifeOf(known) };
+    if (known !== undefined && isUp(known.active)) return { ...(await this.#probeCgroups()), ...instanceIdOf(known) };
     const state = await this.#systemd.unit(this.#unit);
     const { active, sub } = state;
     if (isUp(active))
-      return { ...(await this.#inReach()), ...lifeOf(state), ...(recurring ? {} : await this.#startedBy(state)) };
+      return {
+        ...(await this.#probeCgroups()),
+        ...instanceIdOf(state),
+        ...(recurring ? {} : await this.#startedBy(state)),
+      };
     if (recurring && isEndingByItself(state)) return { state: 'failed', ...(await this.#whyDown(state)), ended: true };
     // a unit between two states counts as running: without a lease it has to be stopped
     if (!isDown(active)) {
       if (active === 'activating') return { state: 'running', note: `systemd: ${active} (${sub})`, isStarting: true };
       if (!recurring) return { state: 'running', note: `systemd: ${active} (${sub})` };
-      return failedProbe(`it does not get out of state ${active} (${sub})`);
+      return failedProbe(`it is stuck in state ${active} (${sub})`);
     }
     const left = this.#cgroups.update(state).filter((cgroup) => cgroup.populated());
     if (left.length > 0) return failedProbe(`systemd says ${active}, but it has processes: ${namesOf(left)}`);
-    const behind = recurring || !this.#lasts ? undefined : leftBehind(this.#unit, state);
+    const behind = recurring || !this.#persists ? undefined : leftBehind(this.#unit, state);
     if (behind !== undefined) return failedProbe(behind);
     return recurring ? { state: 'failed', ...(await this.#whyDown(state)), ended: true } : { state: 'stopped' };
   }
@@ -211,10 +215,10 @@ export class ServiceResource implements Resource {
     return startedBy === undefined ? {} : { startedBy };
   }
 
-  /** Why the unit is down; from its own output, where that says so. */
+  /** Explains why the unit is down, from its own output if that gives the cause. */
   async #whyDown(state: UnitState, starting = false): Promise<Failure> {
     const printed = mayHaveSaidWhy(state) ? await printedBy(state.invocation, state.result) : [];
-    return whyDown(this.#unit, state, { starting, words: wordsOf(printed, starting) });
+    return whyDown(this.#unit, state, { starting, causeLine: wordsOf(printed, starting) });
   }
 
   get progress(): string {
@@ -222,19 +226,19 @@ export class ServiceResource implements Resource {
   }
 
   /** Runs a start or stop for as long as the document or systemd allows, and keeps `progress` up to date. */
-  async #patiently(
+  async #runJob(
     what: 'start' | 'stop',
-    calledOff: AbortSignal,
+    cancelled: AbortSignal,
     action: (signal: AbortSignal) => Promise<Outcome>,
   ): Promise<Outcome> {
     this.#lastProbe = undefined;
-    const look = async () => {
+    const poll = async () => {
       const state = await this.#systemd.unit(this.#unit);
       this.#progress = progressOf(what, state);
       return state;
     };
     try {
-      return await patiently(this.#patience[what], calledOff, look, action);
+      return await patiently(this.#timeouts[what], cancelled, poll, action);
     } catch (error) {
       return failure(error);
     } finally {
@@ -245,12 +249,12 @@ export class ServiceResource implements Resource {
   inherit(before: Resource): void {
     if (!(before instanceof ServiceResource)) return;
     this.#cgroups.inherit(before.#cgroups);
-    this.#lasts = before.#lasts;
+    this.#persists = before.#persists;
     this.#needsConfirmation = before.#needsConfirmation || before.outside;
   }
 
-  /** For a unit that runs: whether the guard can reach its processes. If its cgroup is empty, its main process may be in another one. */
-  async #inReach(): Promise<Probe> {
+  /** Checks that the guard can kill a running unit. If its cgroup is empty, its main process may be in another. */
+  async #probeCgroups(): Promise<Probe> {
     this.outside = runsOutside(this.#cgroups.known);
     if (this.#cgroups.populatedOutsideSessions()) return { state: 'running' };
     const state = await this.#systemd.unit(this.#unit);
@@ -259,7 +263,7 @@ export class ServiceResource implements Resource {
     if (!(await isAloneIn(stray.path, state.mainPid)))
       return {
         state: 'running',
-        note: `it runs in ${stray.path}, which may not be its alone: the guard cannot take it away; let the unit have User= instead of su`,
+        note: `it runs in ${stray.path}, which may contain other processes: the guard cannot kill it; use User= in the unit instead of su`,
       };
     this.#cgroups.addSession(stray);
     this.outside = false;
@@ -272,11 +276,11 @@ export class ServiceResource implements Resource {
   }
 
   start(signal: AbortSignal): Promise<Outcome> {
-    return this.#patiently('start', signal, (limited) => this.#start(limited, signal));
+    return this.#runJob('start', signal, (limited) => this.#start(limited, signal));
   }
 
-  /** @param signal ends with its time-out, or with `calledOff`. */
-  async #start(signal: AbortSignal, calledOff: AbortSignal): Promise<Outcome> {
+  /** @param signal fires on timeout, or with `cancelled`. */
+  async #start(signal: AbortSignal, cancelled: AbortSignal): Promise<Outcome> {
     const startedAt = performance.now();
     await this.#control.until(isSettled, signal);
     let state = await this.#systemd.unit(this.#unit);
@@ -284,16 +288,16 @@ export class ServiceResource implements Resource {
     if (problem !== undefined) return fail(problem, 'hard');
     if (writeDropIn(this.#unit, dropInText(this.#declared)) || !this.#inForce(state) || state.outdated) {
       await Promise.race([this.#systemd.reload(), aborted(signal)]);
-      if (signal.aborted) return fail('the start was called off');
+      if (signal.aborted) return fail('the start was cancelled');
       state = await this.#systemd.unit(this.#unit);
       if (!this.#inForce(state))
         return fail(
-          `systemd does not take what Holdfast sets for ${this.#unit} (Restart=${state.restart}): another drop-in overrules it; systemctl cat ${this.#unit}`,
+          `systemd does not apply what Holdfast sets for ${this.#unit} (Restart=${state.restart}): another drop-in overrules it; systemctl cat ${this.#unit}`,
           'hard',
         );
     }
-    if (isUp(state.active)) return this.#inItsPlace(state);
-    if (signal.aborted) return fail('the start was called off');
+    if (isUp(state.active)) return this.#verifyGuarded(state);
+    if (signal.aborted) return fail('the start was cancelled');
     const unguarded = this.#cgroups.unguarded(state);
     if (unguarded !== undefined)
       return fail(`it would run in ${unguarded}, which the guard does not hold (its Slice= has changed)`);
@@ -307,14 +311,14 @@ export class ServiceResource implements Resource {
       state = await this.#systemd.unit(this.#unit);
     }
     this.#needsConfirmation = state.job;
-    // the caller stops it next; or the agent ends, and leaves a recovering database to the next one
-    if (calledOff.aborted) return fail('the start was called off');
+    // the caller stops the unit next, or the agent exits and leaves a recovering database to its successor
+    if (cancelled.aborted) return fail('the start was cancelled');
     if (signal.aborted) {
       const undone = await this.forceStop(AbortSignal.timeout(UNDO_MS));
       const reason = whyNotActive(state, this.#declared.startMs ?? Math.round(performance.now() - startedAt));
       return fail(undone.ok ? reason : `${reason}; and it could not be stopped: ${undone.reason}`);
     }
-    if (isUp(state.active)) return this.#inItsPlace(state);
+    if (isUp(state.active)) return this.#verifyGuarded(state);
     if (result === 'dependency')
       return fail(`a unit that it requires did not start; systemctl list-dependencies ${this.#unit}`);
     if (result === 'canceled') return fail('its start was cancelled by another job of systemd (systemctl list-jobs)');
@@ -322,47 +326,47 @@ export class ServiceResource implements Resource {
   }
 
   /** Fails if the unit runs in a cgroup that the guard does not hold, where it could not kill it. */
-  #inItsPlace(state: UnitState): Outcome {
+  #verifyGuarded(state: UnitState): Outcome {
     const unguarded = this.#cgroups.unguarded(state);
     this.outside = runsOutside(this.#cgroups.known);
-    this.#lastProbe = { state: 'running', ...lifeOf(state) };
+    this.#lastProbe = { state: 'running', ...instanceIdOf(state) };
     if (unguarded === undefined) return { ok: true };
     return fail(
       `it runs in ${unguarded}, which the guard does not hold (its Slice= has changed); it has to be started again`,
     );
   }
 
-  stop(signal: AbortSignal, letGo?: LetGo): Promise<Outcome> {
-    return this.#patiently('stop', signal, (limited) => this.#stop(limited, letGo));
+  stop(signal: AbortSignal, release?: LetGo): Promise<Outcome> {
+    return this.#runJob('stop', signal, (limited) => this.#stop(limited, release));
   }
 
-  async #stop(signal: AbortSignal, letGo?: LetGo): Promise<Outcome> {
+  async #stop(signal: AbortSignal, release?: LetGo): Promise<Outcome> {
     const before = await this.#systemd.unit(this.#unit);
     const cgroups = this.#cgroups.update(before);
-    if (this.#lastsNow(before, cgroups)) await letGo?.();
+    if (this.#persistsNow(before, cgroups)) await release?.();
     if (!isDown(before.active) || before.job) {
-      await (this.#lasts ? this.#control.beginStop(signal) : this.#control.stop());
-      if (isEndingByItself(before) && before.mainPid === 0) await this.#endOrphans(cgroups, signal);
+      await (this.#persists ? this.#control.beginStop(signal) : this.#control.stop());
+      if (isEndingByItself(before) && before.mainPid === 0) await this.#killOrphans(cgroups, signal);
       await this.#control.until((state) => isDown(state.active) && !state.job, signal);
     }
     const { active, sub, job } = await this.#systemd.activity(this.#unit);
     this.#needsConfirmation &&= job || !isDown(active);
     if (!isDown(active)) return fail(`it does not stop: systemd says ${active} (${sub})`);
     for (const cgroup of cgroups) {
-      if (await cgroup.waitEmpty(LEFTOVER_GRACE_MS, signal)) continue;
+      if (await cgroup.waitEmpty(ORPHAN_GRACE_MS, signal)) continue;
       const left = namesOf([cgroup]);
       this.#context.log.warn(`${this.#unit}: its stop left ${left} (KillMode=?); killed`);
       if (!(await cgroup.kill())) return fail(`${left} does not end after SIGKILL`);
     }
-    return this.#lasts ? this.#goneByItsWord() : { ok: true };
+    return this.#persists ? this.#verifyStopCommands() : { ok: true };
   }
 
-  /** Kills what a dead main process has left soon after systemd's SIGTERM, without waiting for the unit's whole stop time. */
-  async #endOrphans(cgroups: readonly Cgroup[], signal: AbortSignal): Promise<void> {
-    const isTold = ({ active, sub }: Activity) => isDown(active) || sub.endsWith('-sigterm');
-    await this.#control.until(isTold, signal);
+  /** Kills the orphans of a dead main process soon after systemd's SIGTERM, without waiting for the stop timeout. */
+  async #killOrphans(cgroups: readonly Cgroup[], signal: AbortSignal): Promise<void> {
+    const isSignalled = ({ active, sub }: Activity) => isDown(active) || sub.endsWith('-sigterm');
+    await this.#control.until(isSignalled, signal);
     for (const cgroup of cgroups) {
-      if (await cgroup.waitEmpty(LEFTOVER_GRACE_MS, signal)) continue;
+      if (await cgroup.waitEmpty(ORPHAN_GRACE_MS, signal)) continue;
       // the unit's stop commands may run by now
       if (signal.aborted || !(await this.#systemd.activity(this.#unit)).sub.endsWith('-sigterm')) return;
       this.#context.log.warn(`${this.#unit}: its main process had left ${namesOf([cgroup])}; killed`);
@@ -370,34 +374,35 @@ export class ServiceResource implements Resource {
     }
   }
 
-  #lastsNow(state: UnitState, cgroups: readonly Cgroup[]): boolean {
+  #persistsNow(state: UnitState, cgroups: readonly Cgroup[]): boolean {
     const populated = cgroups.some((cgroup) => cgroup.populated());
     // only while it is up: later the processes may be those of its stop commands
-    if (isUp(state.active)) this.#lasts = lastsWithoutProcesses(state, populated);
-    return this.#lasts;
+    if (isUp(state.active)) this.#persists = lastsWithoutProcesses(state, populated);
+    return this.#persists;
   }
 
-  async #goneByItsWord(): Promise<Outcome> {
+  async #verifyStopCommands(): Promise<Outcome> {
     const behind = leftBehind(this.#unit, await this.#systemd.unit(this.#unit));
     return behind === undefined ? { ok: true } : fail(behind);
   }
 
-  /** Kills the processes by the cgroup, without systemd. Succeeds only if both systemd and the kernel say that nothing is left. */
-  async forceStop(signal: AbortSignal, letGo?: LetGo): Promise<Outcome> {
+  /** Kills the cgroup directly. Succeeds only if both systemd and the kernel confirm that nothing is left. */
+  async forceStop(signal: AbortSignal, release?: LetGo): Promise<Outcome> {
     this.#lastProbe = undefined;
-    if (this.#lasts) return this.#finish(signal, letGo).catch(failure);
+    if (this.#persists) return this.#runStopCommands(signal, release).catch(failure);
     const processes = this.#cgroups.populated();
     this.#needsConfirmation ||= processes && runsOutside(this.#cgroups.known);
     try {
       for (const cgroup of this.#cgroups.known) cgroup.killNow();
       const state = await Promise.race([this.#systemd.unit(this.#unit), aborted(signal)]);
-      if (state === undefined) return fail(NO_ANSWER);
-      if (!processes && this.#lastsNow(state, this.#cgroups.update(state))) return await this.#finish(signal, letGo);
-      return (await Promise.race([this.#force(state, signal), aborted(signal)])) ?? fail(NO_ANSWER);
+      if (state === undefined) return fail(NO_REPLY);
+      if (!processes && this.#persistsNow(state, this.#cgroups.update(state)))
+        return await this.#runStopCommands(signal, release);
+      return (await Promise.race([this.#force(state, signal), aborted(signal)])) ?? fail(NO_REPLY);
     } catch (error) {
       const { known } = this.#cgroups;
-      const empty = await Promise.all(known.map((cgroup) => cgroup.waitEmpty(LEFTOVER_GRACE_MS, signal)));
-      const needsSystemd = this.#needsConfirmation || this.outside || (this.#mayLast && !processes);
+      const empty = await Promise.all(known.map((cgroup) => cgroup.waitEmpty(ORPHAN_GRACE_MS, signal)));
+      const needsSystemd = this.#needsConfirmation || this.outside || (this.#mayPersist && !processes);
       const gone = !needsSystemd && known.length > 0 && empty.every((is) => is);
       if (!(error instanceof DbusError) || !gone) return failure(error);
       // nothing is left, and with Restart=no nothing comes back, with or without systemd
@@ -406,32 +411,30 @@ export class ServiceResource implements Resource {
     }
   }
 
-  /**
-   * Kills the processes of its start, and runs its stop commands. When the signal comes first, those go on.
-   */
-  async #finish(signal: AbortSignal, letGo?: LetGo): Promise<Outcome> {
+  /** Kills the unit's start processes and runs its stop commands, which keep running if the signal fires first. */
+  async #runStopCommands(signal: AbortSignal, release?: LetGo): Promise<Outcome> {
     const state = await Promise.race([this.#systemd.unit(this.#unit), aborted(signal)]);
-    if (state === undefined) return fail(NO_ANSWER);
+    if (state === undefined) return fail(NO_REPLY);
     const cgroups = this.#cgroups.update(state);
     if (state.active !== 'deactivating') {
       const left = await killAll(cgroups, signal);
       if (left !== undefined) return fail(`${namesOf([left])} does not end after SIGKILL`);
     }
-    await letGo?.();
+    await release?.();
     if (!isDown(state.active)) await this.#control.beginStop(signal);
     const ended = await this.#control.until((now) => isDown(now.active), signal);
-    if (ended === undefined) return fail('its stop commands (ExecStop=) have not ended yet, and go on');
+    if (ended === undefined) return fail('its stop commands (ExecStop=) are still running');
     for (const cgroup of cgroups)
       if (!(await cgroup.kill())) return fail(`${namesOf([cgroup])} does not end after SIGKILL`);
-    return this.#goneByItsWord();
+    return this.#verifyStopCommands();
   }
 
   async #force(state: UnitState, signal: AbortSignal): Promise<Outcome> {
     const cgroups = this.#cgroups.update(state);
     for (const cgroup of cgroups) cgroup.killNow();
     if (!isDown(state.active) || state.job) {
-      // What hangs in the kernel, as on a disk of DRBD that is frozen, the next agent may be the one to free. By the drop-in's `Before=` a stop of
-      // the unit that systemd waits for would hold up its start: none is left, and none is ordered before everything has ended.
+      // A process stuck in the kernel (on frozen DRBD, say) may need the next agent to free it. A pending stop job
+      // would block that agent's start (`Before=`), so cancel any job and queue none until all processes have exited.
       if (state.job) await this.#systemd.cancelJob(this.#unit);
       await this.#systemd.kill(this.#unit, SIGKILL).catch(() => undefined); // There is nothing to kill any more.
       const left = await killAll(cgroups, signal);
@@ -446,26 +449,26 @@ export class ServiceResource implements Resource {
     const { active, sub, job } = await this.#systemd.activity(this.#unit);
     this.#needsConfirmation &&= job || !isDown(active);
     for (const cgroup of cgroups)
-      if (!(await cgroup.waitEmpty(LEFTOVER_GRACE_MS, signal)))
+      if (!(await cgroup.waitEmpty(ORPHAN_GRACE_MS, signal)))
         return fail(`${namesOf([cgroup])} does not end after SIGKILL`);
     return isDown(active) ? { ok: true } : fail(`after its processes were killed systemd says ${active} (${sub})`);
   }
 
   watch(changed: (what: string) => void, should: 'run' | 'be down' = 'run'): () => void {
-    const asItShould = should === 'run' ? isUp : isDown;
-    let well = true;
+    const isExpected = should === 'run' ? isUp : isDown;
+    let healthy = true;
     const watchLeaving = () => (should === 'run' ? this.#watchLeaving(changed) : () => undefined);
     let unwatchLeaving = watchLeaving();
-    const unwatchUnit = this.#systemd.watch(this.#unit, (news) => {
-      if (news === 'lost') {
-        well = true;
-        changed('systemd was away; changes may have been missed');
+    const unwatchUnit = this.#systemd.watch(this.#unit, (event) => {
+      if (event === 'lost') {
+        healthy = true;
+        changed('the connection to systemd was lost; changes may have been missed');
         return;
       }
-      const was = well;
-      well = asItShould(news.active);
-      if (was && !well) changed(`systemd: ${news.active} (${news.sub})`);
-      if (was || !well) return;
+      const was = healthy;
+      healthy = isExpected(event.active);
+      if (was && !healthy) changed(`systemd: ${event.active} (${event.sub})`);
+      if (was || !healthy) return;
       // started by hand: its cgroup is a new one
       unwatchLeaving();
       unwatchLeaving = watchLeaving();
@@ -476,22 +479,22 @@ export class ServiceResource implements Resource {
     };
   }
 
-  /** A main process may open a login session just after its start; the guard has to be told of the new cgroup at once. */
+  /** A main process may open a login session just after its start; the guard needs the new cgroup at once. */
   #watchLeaving(changed: (what: string) => void): () => void {
     const emptied = async () => {
       if (this.#cgroups.stray(await this.#systemd.unit(this.#unit)) !== undefined)
         changed('its main process has left its control group');
     };
-    // without an answer the next monitor finds it
-    const look = () => void emptied().catch(() => undefined);
+    // if systemd does not reply, the next monitor detects the move
+    const poll = () => void emptied().catch(() => undefined);
     const [cgroup] = this.#cgroups.known;
-    if (cgroup?.populated() !== true) look();
-    return cgroup !== undefined && existsSync(cgroup.path) ? cgroup.watchEmpty(look) : () => undefined;
+    if (cgroup?.populated() !== true) poll();
+    return cgroup !== undefined && existsSync(cgroup.path) ? cgroup.watchEmpty(poll) : () => undefined;
   }
 
   async #problem(state: UnitState): Promise<string | undefined> {
-    const trouble = serviceTrouble(this.#unit, state, await startersOf(state, this.#systemd), this.#context.everywhere);
-    return trouble?.refused === true ? `${trouble.what}; ${trouble.fix}` : undefined;
+    const problem = serviceTrouble(this.#unit, state, await startersOf(state, this.#systemd), this.#context.everywhere);
+    return problem?.refused === true ? `${problem.what}; ${problem.fix}` : undefined;
   }
 
   #inForce(state: UnitState): boolean {

@@ -30,22 +30,22 @@ for (const [what, change, expected] of [
   ['a oneshot that remains', { type: 'oneshot', remainAfterExit: true }, undefined],
 ] as const)
   test(`${what} ${expected === undefined ? 'may run' : 'is refused, with what to do'}`, () => {
-    const trouble = serviceTrouble('a.service', { ...healthy, ...change }, { activators: [], pullers: [] });
-    if (expected === undefined) assert.equal(trouble, undefined);
-    else assert.match(`${trouble?.what}; ${trouble?.fix}`, expected);
+    const problem = serviceTrouble('a.service', { ...healthy, ...change }, { activators: [], pullers: [] });
+    if (expected === undefined) assert.equal(problem, undefined);
+    else assert.match(`${problem?.what}; ${problem?.fix}`, expected);
   });
 
 test('a database that Debian’s postgresql.service starts is refused, with what its generator reads', () => {
   const unit = 'postgresql@15-main.service';
   const starters = { activators: [], pullers: ['postgresql.service'] };
   const made = unitState(unit, { file: 'enabled-runtime', wantedBy: starters.pullers });
-  const trouble = serviceTrouble(unit, made, starters);
-  assert.equal(trouble?.refused, true);
-  assert.equal(trouble?.fix, 'echo manual > /etc/postgresql/15/main/start.conf && systemctl daemon-reload');
+  const problem = serviceTrouble(unit, made, starters);
+  assert.equal(problem?.refused, true);
+  assert.equal(problem?.fix, 'echo manual > /etc/postgresql/15/main/start.conf && systemctl daemon-reload');
   assert.equal(serviceTrouble(unit, made, { activators: [], pullers: [] }), undefined, 'nothing starts that at boot');
 });
 
-test('what is on its way is no answer yet, and neither is a state with a job to go', () => {
+test('a unit in transition or with a pending job is not settled', () => {
   for (const active of ['activating', 'deactivating', 'maintenance'])
     assert.equal(isSettled({ active, job: false }), false);
   for (const active of ['active', 'reloading', 'inactive', 'failed']) {
@@ -54,7 +54,7 @@ test('what is on its way is no answer yet, and neither is a state with a job to 
   }
 });
 
-test('a drop-in is written when it differs, and those of units that are not named can be removed, nobody else’s', () => {
+test('a drop-in is written only when it differs, and removal leaves other drop-ins alone', () => {
   const root = mkdtempSync(join(tmpdir(), 'holdfast-drop-in-'));
   try {
     const text = dropInText({ stopMs: 1_000 });
@@ -78,33 +78,33 @@ test('a drop-in is written when it differs, and those of units that are not name
   }
 });
 
-test('what goes down without a job was not asked to', () => {
+test('a unit that deactivates without a job is ending by itself', () => {
   assert.equal(isEndingByItself({ active: 'deactivating', job: false }), true);
   assert.equal(isEndingByItself({ active: 'deactivating', job: true }), false);
   assert.equal(isEndingByItself({ active: 'active', job: false }), false);
 });
 
-test('what stays without a process is what its stop commands take away, and a oneshot always', () => {
+test('a unit with RemainAfterExit and ExecStop persists if it is a oneshot or has no process', () => {
   const stops = [{ path: '/bin/rm', began: false, well: false }];
   const remains = { ...healthy, remainAfterExit: true, stops };
-  const lasts = (state: UnitState, processes: boolean) => lastsWithoutProcesses(state, processes);
-  assert.deepEqual([lasts(remains, false), lasts(remains, true)], [true, false]);
-  assert.equal(lasts({ ...remains, type: 'oneshot' }, true), true);
-  assert.equal(lasts({ ...remains, stops: [] }, false), false, 'nothing would take it away');
-  assert.equal(lasts({ ...remains, remainAfterExit: false }, false), false);
+  const persists = (state: UnitState, processes: boolean) => lastsWithoutProcesses(state, processes);
+  assert.deepEqual([persists(remains, false), persists(remains, true)], [true, false]);
+  assert.equal(persists({ ...remains, type: 'oneshot' }, true), true);
+  assert.equal(persists({ ...remains, stops: [] }, false), false, 'nothing would take it away');
+  assert.equal(persists({ ...remains, remainAfterExit: false }, false), false);
 });
 
-test('a unit whose stop commands did not end well is not gone, until somebody has looked and says so to systemd', () => {
-  const well = { path: '/bin/rm', began: true, well: true };
-  const badly = { ...well, well: false };
-  const failed: UnitState = { ...healthy, active: 'failed', stops: [well, badly] };
+test('a unit whose stop commands failed does not count as stopped until reset-failed', () => {
+  const succeeded = { path: '/bin/rm', began: true, well: true };
+  const unsuccessful = { ...succeeded, well: false };
+  const failed: UnitState = { ...healthy, active: 'failed', stops: [succeeded, unsuccessful] };
   assert.match(
     leftBehind('a.service', failed) ?? '',
-    /ExecStop=.*; see to it.*then: systemctl reset-failed a\.service/,
+    /ExecStop=.*; make sure.*then: systemctl reset-failed a\.service/,
   );
   assert.equal(leftBehind('a.service', { ...failed, active: 'inactive' }), undefined);
-  assert.equal(leftBehind('a.service', { ...failed, stops: [well] }), undefined, 'something else of it failed');
-  const never = { ...badly, began: false };
-  assert.notEqual(leftBehind('a.service', { ...failed, stops: [badly, never] }), undefined);
+  assert.equal(leftBehind('a.service', { ...failed, stops: [succeeded] }), undefined, 'something else of it failed');
+  const never = { ...unsuccessful, began: false };
+  assert.notEqual(leftBehind('a.service', { ...failed, stops: [unsuccessful, never] }), undefined);
   assert.equal(leftBehind('a.service', { ...failed, stops: [never] }), undefined, 'it had not started');
 });

@@ -1,10 +1,10 @@
-/** What the words of systemd mean for a service that Holdfast runs. Pure. Source: org.freedesktop.systemd1(5), systemd.service(5). */
+/** Interprets systemd's unit states. Pure. Source: org.freedesktop.systemd1(5), systemd.service(5). */
 
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Systemd, shellWord, type UnitOrigin, type UnitState } from '../../system/index.ts';
 
-/** Up, whatever it is busy with. */
+/** True if the unit is active, even while it reloads. */
 export function isUp(active: string): boolean {
   return active === 'active' || active === 'reloading' || active === 'refreshing';
 }
@@ -13,26 +13,26 @@ export function isDown(active: string): boolean {
   return active === 'inactive' || active === 'failed';
 }
 
-/** May something of it be there without a process, which only its stop commands take away? `processes`: its cgroup has some. */
+/** True if the unit's effects may persist without a process until ExecStop=. `processes`: its cgroup is populated. */
 export function lastsWithoutProcesses(state: UnitState, processes: boolean): boolean {
   if (!state.remainAfterExit || state.stops.length === 0) return false;
   return state.type === 'oneshot' || (isUp(state.active) && !processes);
 }
 
-/** Why a unit that lasts without processes is not gone although systemd calls it down, and the way out; undefined: it is gone. */
+/** For an inactive unit whose effects persist: why they may remain, and the fix. Undefined if they are gone. */
 export function leftBehind(unit: string, state: UnitState): string | undefined {
   const { active, stops } = state;
   // mutant: gone/by-stop-commands
   if (active !== 'failed' || !stops.some(({ began }) => began) || stops.every(({ well }) => well)) return undefined;
-  return `its stop commands (ExecStop=) did not end well (journalctl -u ${unit}), so what it has set up may still be there; see to it that it is gone, then: systemctl reset-failed ${shellWord(unit)}`;
+  return `its stop commands (ExecStop=) failed (journalctl -u ${unit}), so what it has set up may still be there; make sure that it is gone, then: systemctl reset-failed ${shellWord(unit)}`;
 }
 
-/** On its way to something else: not a failure, and no answer yet. A restart by hand is down for a moment, with its job still to go. */
+/** False during a transition, which is no failure yet: a manual restart is briefly down, with its job pending. */
 export function isSettled(state: Pick<UnitState, 'active' | 'job'>): boolean {
   return !state.job && (isUp(state.active) || isDown(state.active));
 }
 
-/** On its way down, and nobody has asked for that: its main process has ended, or systemd ends it for a reason of its own. */
+/** True if the unit is deactivating without a stop job: its main process exited, or systemd is terminating it. */
 export function isEndingByItself({ active, job }: Pick<UnitState, 'active' | 'job'>): boolean {
   return active === 'deactivating' && !job;
 }
@@ -43,14 +43,14 @@ export interface UnitTrouble {
   readonly fix: string;
 }
 
-function unitTrouble(unit: string, state: UnitState): UnitTrouble | undefined {
+function loadProblem(unit: string, state: UnitState): UnitTrouble | undefined {
   switch (state.load) {
     case 'loaded':
       break;
     case 'not-found':
       return {
         what: `${unit} does not exist on this node`,
-        fix: `install what brings it (systemctl cat ${shellWord(unit)})`,
+        fix: `install its package (systemctl cat ${shellWord(unit)})`,
       };
     case 'masked':
       return { what: `${unit} is masked on this node`, fix: `systemctl unmask ${shellWord(unit)}` };
@@ -69,8 +69,8 @@ function unitTrouble(unit: string, state: UnitState): UnitTrouble | undefined {
   return undefined;
 }
 
-/** Why it would come up with the machine, and nobody may then have a lease. */
-function bootTrouble(unit: string, state: UnitState): UnitTrouble | undefined {
+/** Detects a unit that would start at boot, without a lease. */
+function bootProblem(unit: string, state: UnitState): UnitTrouble | undefined {
   const starts = 'it would run without a lease after a reboot';
   const disable = `systemctl disable ${shellWord(unit)}`;
   if (state.file === 'enabled') return { what: `${unit} is enabled at boot: ${starts}`, fix: disable };
@@ -92,21 +92,21 @@ function isTarget(name: string): boolean {
   return name.endsWith('.target');
 }
 
-/** Does it come up with the machine? */
+/** True if the unit is enabled or wanted by a target. */
 function startsAtBoot({ file, wantedBy }: Pick<UnitOrigin, 'file' | 'wantedBy'>): boolean {
   return file === 'enabled' || wantedBy.some(isTarget);
 }
 
-/** Other services that pull the unit in when they start; only news when they start at boot. */
+/** Other services that pull the unit in. They are a problem only if they start at boot. */
 function pullersOf(state: UnitState): readonly string[] {
   return state.wantedBy.filter((name) => name.endsWith('.service'));
 }
 
 /**
- * `refused`: a generator has made that of a setting for the unit itself, which says that it is to start at boot. What another service only asks for is
- * stopped again where it has no lease.
+ * `refused` if a generator derived the dependency from the unit's own start-at-boot setting. A unit that another
+ * service merely wants is accepted, and stopped wherever it has no lease.
  */
-function pullerTrouble(unit: string, state: UnitState, by: string): UnitTrouble & { readonly refused: boolean } {
+function pullerProblem(unit: string, state: UnitState, by: string): UnitTrouble & { readonly refused: boolean } {
   const what = `${unit} is started by ${by}, which starts at boot: it would run without a lease`;
   if (state.file !== 'enabled-runtime')
     return {
@@ -122,14 +122,14 @@ function pullerTrouble(unit: string, state: UnitState, by: string): UnitTrouble 
   return { refused: true, what, fix };
 }
 
-/** What else starts the unit whenever it likes; only news when it is active. */
+/** Units that can trigger this unit at any time. They are a problem only while they are active. */
 function activatorsOf(state: UnitState): readonly string[] {
   return state.triggeredBy.filter((name) => /\.(socket|timer|path|automount)$/.test(name));
 }
 
-function activatorTrouble(unit: string, activator: string): UnitTrouble {
+function activatorProblem(unit: string, activator: string): UnitTrouble {
   return {
-    what: `${unit} is started by ${activator} whenever that sees fit, without a lease`,
+    what: `${unit} is started by ${activator} on demand, without a lease`,
     fix: `systemctl disable --now ${shellWord(activator)}`,
   };
 }
@@ -150,7 +150,7 @@ export async function startersOf(state: UnitState, systemd: Systemd): Promise<St
 }
 
 /**
- * `refused`: the node does not run the unit before that is mended.
+ * `refused`: the node does not run the unit until that is fixed.
  * @param everywhere its group needs no lease, so anything may start it.
  */
 export function serviceTrouble(
@@ -159,19 +159,19 @@ export function serviceTrouble(
   { activators, pullers }: Starters,
   everywhere = false,
 ): (UnitTrouble & { readonly refused: boolean }) | undefined {
-  const own = unitTrouble(unit, state) ?? (everywhere ? undefined : bootTrouble(unit, state));
+  const own = loadProblem(unit, state) ?? (everywhere ? undefined : bootProblem(unit, state));
   if (own !== undefined) return { ...own, refused: true };
   if (everywhere) return undefined;
   const [activator] = activators;
-  if (activator !== undefined) return { ...activatorTrouble(unit, activator), refused: true };
+  if (activator !== undefined) return { ...activatorProblem(unit, activator), refused: true };
   const [puller] = pullers;
-  return puller === undefined ? undefined : pullerTrouble(unit, state, puller);
+  return puller === undefined ? undefined : pullerProblem(unit, state, puller);
 }
 
 const CRONTAB = '/etc/crontab';
 const CRON = ['/etc/cron.d', '/etc/cron.hourly', '/etc/cron.daily', '/etc/cron.weekly', '/var/spool/cron/crontabs'];
 
-/** What has most likely started a unit that nobody should have: a line of cron that names it, or a service that is up and asks for it. */
+/** Guesses the cause of an unexpected start: a cron line that names the unit, or an active service that wants it. */
 export async function probableStarter(unit: string, state: UnitState, systemd: Systemd): Promise<string | undefined> {
   const stem = unit.replace(/\.service$/, '').replaceAll(/[^\w@-]/g, '\\$&');
   const starts = new RegExp(`^(?!\\s*#).*\\b(?:systemctl|service)\\b.*\\s${stem}(?:\\.service)?(?![\\w@.-])`, 'm');

@@ -57,7 +57,7 @@ export class UnitCgroups {
   /** @returns the paths that the guard has to hold; they count as held from now on. */
   handToGuard(state: UnitState): readonly string[] {
     this.#guarded = this.update(state).map(({ path }) => path);
-    // an ended session is named once more, so that the guard forgets it: the next one of that name is somebody else's
+    // list an ended session once more, so that the guard forgets it: an unrelated session may reuse the name
     for (const path of this.#sessions)
       if (this.#byPath.get(path)?.populated() !== true) {
         this.#byPath.delete(path);
@@ -74,7 +74,7 @@ export class UnitCgroups {
   }
 }
 
-/** Programs that only wait for what a daemon runs for them; it goes on without them. */
+/** Clients that only wait for a daemon's workload, which keeps running without them. */
 const CLIENTS: ReadonlySet<string> = new Set(['docker', 'docker-compose']);
 
 /** Whether a running resource has no process of its own in these cgroups, so that neither this agent nor the guard could kill it. */
@@ -82,12 +82,11 @@ export function runsOutside(cgroups: Iterable<Cgroup>): boolean {
   return [...cgroups].every((cgroup) => !cgroup.populated() || cgroup.consistsOf(CLIENTS));
 }
 
-// A unit whose main process opens a session, as `ExecStart=/bin/su - USER -c …` does: where logind runs, PAM has it
-// moved to the scope of that session. systemd still knows the process, but neither stops nor counts what it has
-// started there.
+// A unit's main process may open a session, as `ExecStart=/bin/su - USER -c …` does. With logind, PAM then moves it to
+// the session's scope. systemd still tracks that process, but neither stops nor counts its children.
 
 const LOGINCTL = '/usr/bin/loginctl';
-const ANSWER_MS = 2_000;
+const LOGINCTL_MS = 2_000;
 
 /** @returns the control group of the main process, when that is not in the unit's own. */
 export function strayOf({ mainPid, controlGroup }: Pick<UnitState, 'mainPid' | 'controlGroup'>): string | undefined {
@@ -95,7 +94,7 @@ export function strayOf({ mainPid, controlGroup }: Pick<UnitState, 'mainPid' | '
   return found === undefined || `${found}/`.startsWith(`${controlGroup}/`) ? undefined : found;
 }
 
-/** Is nothing in that control group but what the process has started? So it is in the scope of a session which the process itself has opened. */
+/** True if the cgroup is the scope of a session that this process opened, and so contains only its descendants. */
 export async function isAloneIn(controlGroup: string, mainPid: number): Promise<boolean> {
   const [, session] = /\/session-([^/]+)\.scope$/.exec(controlGroup) ?? [];
   return session !== undefined && (await leaderOf(session)) === mainPid;
@@ -106,13 +105,13 @@ function controlGroupOfProcess(pid: number): string | undefined {
   try {
     return /^0::(.*)$/m.exec(readFileSync(`/proc/${pid}/cgroup`, 'utf8'))?.[1];
   } catch {
-    return undefined; // It has ended.
+    return undefined; // The process has exited.
   }
 }
 
-/** Who has opened the session; undefined when logind does not say. */
+/** The process that opened the session. Undefined if logind does not report it. */
 async function leaderOf(session: string): Promise<number | undefined> {
-  const options = { env: { LC_ALL: 'C' }, timeoutMs: ANSWER_MS };
+  const options = { env: { LC_ALL: 'C' }, timeoutMs: LOGINCTL_MS };
   const { code, output } = await run([LOGINCTL, 'show-session', '--property=Leader', '--value', session], options);
   return code === 0 ? Number(output) : undefined;
 }

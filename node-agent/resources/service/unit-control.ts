@@ -1,4 +1,4 @@
-/** Orders and awaits changes of one unit, by systemd and by its cgroups. */
+/** Requests and awaits state changes of one unit, through systemd and through its cgroups. */
 
 import { OPERATION_TIMES } from '../../../schemas/limits.ts';
 import type { DeclaredTimes } from '../../../schemas/resources/index.ts';
@@ -20,12 +20,12 @@ export class UnitControl {
   /** Waits for a state of the unit. @returns it; undefined if the signal came first. */
   async until(condition: (state: Activity) => boolean, signal: AbortSignal): Promise<Activity | undefined> {
     const { promise, resolve, reject } = Promise.withResolvers<Activity | undefined>();
-    const judge = (state: Activity) => {
+    const check = (state: Activity) => {
       if (condition(state)) resolve(state);
     };
-    const look = () => void this.#systemd.activity(this.#unit).then(judge).catch(reject);
-    const unwatch = this.#systemd.watch(this.#unit, (news) => (news === 'lost' ? look() : judge(news)));
-    look();
+    const poll = () => void this.#systemd.activity(this.#unit).then(check).catch(reject);
+    const unwatch = this.#systemd.watch(this.#unit, (event) => (event === 'lost' ? poll() : check(event)));
+    poll();
     try {
       return await Promise.race([promise, aborted(signal)]);
     } finally {
@@ -34,16 +34,16 @@ export class UnitControl {
   }
 
   /**
-   * Orders the unit's stop. By the drop-in's `Before=` that waits for the agent's own stop. While the agent or the whole machine is being stopped, the
-   * agent would wait for itself, so systemd is told not to wait.
+   * Queues a stop job, which the drop-in's `Before=` orders after the agent's own stop. While the agent or the machine
+   * is stopping, the agent would wait for itself, so dependencies are then ignored.
    */
   async stop(): Promise<void> {
     const agent = await this.#systemd.activity(AGENT_UNIT);
-    const alone = agent.active === 'deactivating' || (await this.#systemd.isStopping());
-    await this.#systemd.enqueue('StopUnit', this.#unit, alone ? 'ignore-dependencies' : 'replace');
+    const isShuttingDown = agent.active === 'deactivating' || (await this.#systemd.isStopping());
+    await this.#systemd.enqueue('StopUnit', this.#unit, isShuttingDown ? 'ignore-dependencies' : 'replace');
   }
 
-  /** Has systemd begin to stop the unit, and removes the job: it would hold up the start of the next agent. The stop goes on without it. */
+  /** Begins the stop, then cancels the job, which would block the next agent's start. The stop itself continues. */
   async beginStop(signal: AbortSignal): Promise<void> {
     const { active } = await this.#systemd.activity(this.#unit);
     if (active !== 'deactivating') await this.stop();
@@ -64,59 +64,58 @@ export async function killAll(cgroups: readonly Cgroup[], signal: AbortSignal): 
   }
 }
 
-/** Of all processes. */
+/** The names of all processes in the cgroups. */
 export function namesOf(cgroups: readonly Cgroup[]): string {
   return cgroups.flatMap((cgroup) => cgroup.processNames()).join(', ');
 }
 
-// How long a start or a stop of a unit may take: as long as the document says; else as long as systemd lets it. Its
-// time-out is the unit's own, which the unit may extend while it goes on (EXTEND_TIMEOUT_USEC=) or have none of, as a
-// database that recovers does.
+// The timeout of a start or stop comes from the document, or else from systemd. A unit may extend systemd's timeout
+// (EXTEND_TIMEOUT_USEC=) or disable it, as a recovering database does.
 
-/** Between two looks at a unit that takes its time. */
-const LOOK_MS = 2_000;
-/** A time-out of the unit is systemd's to judge; what only waits for its turn there is not waited for much longer. */
+/** Polling interval during a slow start or stop. */
+const POLL_MS = 2_000;
+/** systemd enforces the unit's timeout. A job that is still queued is abandoned this much later. */
 const AFTER_SYSTEMD_MS = 2_000;
 
 export interface Patience {
-  /** Of the document. */
+  /** The timeout in the document. */
   readonly declaredMs: number | undefined;
-  /** How long it may wait for its turn. */
+  /** How long the job may stay queued. */
   readonly queuedMs: number;
 }
 
 export function patienceOf(what: 'start' | 'stop', declared: DeclaredTimes, unit: UnitState): Patience {
-  const [declaredMs, ownMs, otherwiseMs] =
+  const [declaredMs, ownMs, defaultMs] =
     what === 'start'
       ? [declared.startMs, unit.startTimeoutMs, OPERATION_TIMES.service.startMs]
       : [declared.stopMs, unit.stopTimeoutMs, OPERATION_TIMES.service.stopMs];
-  return { declaredMs, queuedMs: Number.isFinite(ownMs) && ownMs > 0 ? ownMs + AFTER_SYSTEMD_MS : otherwiseMs };
+  return { declaredMs, queuedMs: Number.isFinite(ownMs) && ownMs > 0 ? ownMs + AFTER_SYSTEMD_MS : defaultMs };
 }
 
 /**
- * Gives an action a signal that comes when its time is over, or with `calledOff`.
- * @param look reads the unit, now and then.
+ * Runs an action with a signal that fires on timeout, or with `cancelled`.
+ * @param poll reads the unit's state; called periodically.
  */
 export async function patiently<T>(
   { declaredMs, queuedMs }: Patience,
-  calledOff: AbortSignal,
-  look: () => Promise<UnitState>,
+  cancelled: AbortSignal,
+  poll: () => Promise<UnitState>,
   action: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const over = new AbortController();
+  const expiry = new AbortController();
   const beganAt = performance.now();
-  const judge = ({ active }: UnitState) => {
+  const check = ({ active }: UnitState) => {
     const isUnderWay = !isUp(active) && !isDown(active);
-    if (declaredMs === undefined && !isUnderWay && performance.now() - beganAt >= queuedMs) over.abort();
+    if (declaredMs === undefined && !isUnderWay && performance.now() - beganAt >= queuedMs) expiry.abort();
   };
-  // without an answer the next look judges
-  const timer = setInterval(() => void look().then(judge, () => undefined), Math.min(LOOK_MS, queuedMs));
+  // if systemd does not reply, the next poll decides
+  const timer = setInterval(() => void poll().then(check, () => undefined), Math.min(POLL_MS, queuedMs));
   const limits = declaredMs === undefined ? [] : [AbortSignal.timeout(declaredMs)];
   try {
-    return await action(anySignal([calledOff, over.signal, ...limits]));
+    return await action(anySignal([cancelled, expiry.signal, ...limits]));
   } finally {
     clearInterval(timer);
     // releases the listeners that the action left on its signal
-    over.abort();
+    expiry.abort();
   }
 }

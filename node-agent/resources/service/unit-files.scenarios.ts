@@ -1,4 +1,4 @@
-/** What unit files say: which units are refused, what starts one at boot, the drop-in, reloads and templates. */
+/** Unit file scenarios: refused units, starts at boot, the drop-in, reloads and templates. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -25,50 +25,49 @@ import { serviceTrouble, startersOf } from './state.ts';
 
 /** Run by service.scenarios.ts. */
 export const unitFileScenarios: Readonly<Record<string, () => Promise<string | undefined>>> = {
-  'missing, masked, broken, enabled, wanted, aliased and socket-activated units are named, with the way out':
-    async () => {
-      assert.match(await problemOf('holdfast-nowhere.service'), /does not exist on this node/);
-      assert.match(await problemOf('systemd-journald.service'), /is masked on this node; systemctl unmask/);
-      assert.match(await problemOf(install('Type=nonsense')), /cannot be loaded/);
-      assert.match(await problemOf(install('Type=oneshot\nExecStart=/bin/true')), /oneshot without RemainAfterExit/);
-      const enabled = install(`${SLEEP}\n[Install]\nWantedBy=multi-user.target`);
-      systemctl('enable', enabled);
-      assert.match(await problemOf(enabled), new RegExp(`enabled at boot.*; systemctl disable ${enabled}`));
-      systemctl('disable', enabled);
-      const fixed = await service(enabled);
-      assert.equal(await fixed.obstacle(), undefined);
-      systemctl('enable', enabled);
-      assert.match((await fixed.obstacle())?.reason ?? '', /enabled at boot/);
-      await refusedWith(fixed.start(signal()), /enabled at boot/, 'hard');
-      systemctl('disable', enabled);
-      assert.deepEqual(await fixed.start(signal()), { ok: true });
-      await fixed.stop(signal());
+  'missing, masked, broken, enabled, wanted, aliased and socket-activated units are refused, with a fix': async () => {
+    assert.match(await problemOf('holdfast-nowhere.service'), /does not exist on this node/);
+    assert.match(await problemOf('systemd-journald.service'), /is masked on this node; systemctl unmask/);
+    assert.match(await problemOf(install('Type=nonsense')), /cannot be loaded/);
+    assert.match(await problemOf(install('Type=oneshot\nExecStart=/bin/true')), /oneshot without RemainAfterExit/);
+    const enabled = install(`${SLEEP}\n[Install]\nWantedBy=multi-user.target`);
+    systemctl('enable', enabled);
+    assert.match(await problemOf(enabled), new RegExp(`enabled at boot.*; systemctl disable ${enabled}`));
+    systemctl('disable', enabled);
+    const fixed = await service(enabled);
+    assert.equal(await fixed.obstacle(), undefined);
+    systemctl('enable', enabled);
+    assert.match((await fixed.obstacle())?.reason ?? '', /enabled at boot/);
+    await refusedWith(fixed.start(signal()), /enabled at boot/, 'hard');
+    systemctl('disable', enabled);
+    assert.deepEqual(await fixed.start(signal()), { ok: true });
+    await fixed.stop(signal());
 
-      const wanted = install(SLEEP);
-      mkdirSync('/etc/systemd/system/lab.target.d');
-      writeFileSync('/etc/systemd/system/lab.target.d/wants.conf', `[Unit]\nWants=${wanted}\n`);
-      systemctl('daemon-reload');
-      assert.match(await problemOf(wanted), /is started by lab\.target/);
+    const wanted = install(SLEEP);
+    mkdirSync('/etc/systemd/system/lab.target.d');
+    writeFileSync('/etc/systemd/system/lab.target.d/wants.conf', `[Unit]\nWants=${wanted}\n`);
+    systemctl('daemon-reload');
+    assert.match(await problemOf(wanted), /is started by lab\.target/);
 
-      const real = install(`${SLEEP}\n[Install]\nAlias=other-name.service`);
-      execFileSync('ln', ['-sf', `/etc/systemd/system/${real}`, '/etc/systemd/system/second-name.service']);
-      systemctl('daemon-reload');
-      assert.match(await problemOf('second-name.service'), new RegExp(`another name of ${real}`));
+    const real = install(`${SLEEP}\n[Install]\nAlias=other-name.service`);
+    execFileSync('ln', ['-sf', `/etc/systemd/system/${real}`, '/etc/systemd/system/second-name.service']);
+    systemctl('daemon-reload');
+    assert.match(await problemOf('second-name.service'), new RegExp(`another name of ${real}`));
 
-      const bySocket = install(SLEEP, 'sock.service');
-      writeFileSync('/etc/systemd/system/sock.socket', '[Socket]\nListenStream=/run/sock.test\n');
-      systemctl('daemon-reload');
-      const quiet = await service(bySocket);
-      assert.deepEqual(await probe(quiet, false), { state: 'stopped' }, 'a socket that is not active does no harm');
-      systemctl('start', 'sock.socket');
-      assert.match(await problemOf(bySocket), /started by sock\.socket.*disable --now sock\.socket/);
-      systemctl('stop', 'sock.socket');
-      return undefined;
-    },
+    const bySocket = install(SLEEP, 'sock.service');
+    writeFileSync('/etc/systemd/system/sock.socket', '[Socket]\nListenStream=/run/sock.test\n');
+    systemctl('daemon-reload');
+    const quiet = await service(bySocket);
+    assert.deepEqual(await probe(quiet, false), { state: 'stopped' }, 'a socket that is not active does no harm');
+    systemctl('start', 'sock.socket');
+    assert.match(await problemOf(bySocket), /started by sock\.socket.*disable --now sock\.socket/);
+    systemctl('stop', 'sock.socket');
+    return undefined;
+  },
 
-  'whatever starts a unit at boot: what is advised ends it': async () => {
+  'the suggested fix disables each kind of start at boot': async () => {
     const boots = '[Install]\nWantedBy=lab.target';
-    const mended = async (unit: string, reason: RegExp) => {
+    const applyFix = async (unit: string, reason: RegExp) => {
       const problem = await problemOf(unit);
       assert.match(problem, reason);
       execFileSync('sh', ['-c', problem.slice(problem.indexOf('; ') + 2)], { stdio: 'pipe' });
@@ -76,15 +75,15 @@ export const unitFileScenarios: Readonly<Record<string, () => Promise<string | u
     };
     const enabled = install(`${SLEEP}\n${boots}`);
     systemctl('enable', enabled);
-    await mended(enabled, /enabled at boot/);
+    await applyFix(enabled, /enabled at boot/);
     systemctl('enable', '--runtime', enabled);
-    await mended(enabled, /started by lab\.target/);
+    await applyFix(enabled, /started by lab\.target/);
 
     const header =
       '### BEGIN INIT INFO\n# Provides: olddb\n# Default-Start: 2 3 4 5\n# Default-Stop: 0 1 6\n### END INIT INFO\n';
     writeFileSync('/etc/init.d/olddb', `#!/bin/sh\n${header}exit 0\n`, { mode: 0o755 });
     systemctl('enable', 'olddb');
-    await mended('olddb.service', /as a script in \/etc\/init\.d/);
+    await applyFix('olddb.service', /as a script in \/etc\/init\.d/);
 
     // as Debian's postgresql-common has it
     const conf = '/etc/postgresql/15/lab';
@@ -102,18 +101,18 @@ export const unitFileScenarios: Readonly<Record<string, () => Promise<string | u
     systemctl('daemon-reload');
     await service('postgresql@15-lab.service');
     systemctl('enable', 'postgresql.service');
-    await mended('postgresql@15-lab.service', /started by postgresql\.service/);
+    await applyFix('postgresql@15-lab.service', /started by postgresql\.service/);
 
     const asked = install(SLEEP);
     const app = install(`${SLEEP}\n${boots}\n[Unit]\nWants=${asked}`);
     systemctl('enable', app);
     const systemd = new Systemd({ log });
-    const trouble = async () => {
+    const currentProblem = async () => {
       const state = await systemd.unit(asked);
       return serviceTrouble(asked, state, await startersOf(state, systemd));
     };
     systemctl('start', app);
-    const found = await trouble();
+    const found = await currentProblem();
     assert.equal(found?.fix, `take it out of Wants= or Requires= there: systemctl edit --full ${app}`);
     assert.equal(found.refused, false);
     const startedBy = async () => {
@@ -125,12 +124,12 @@ export const unitFileScenarios: Readonly<Record<string, () => Promise<string | u
     assert.equal(await startedBy(), '/etc/cron.d/nightly');
     rmSync('/etc/cron.d/nightly');
     install(`${SLEEP}\n${boots}`, app);
-    assert.equal(await trouble(), undefined);
+    assert.equal(await currentProblem(), undefined);
     assert.equal(await startedBy(), undefined);
     return undefined;
   },
 
-  'what a refused unit runs without a lease can still be stopped': async () => {
+  'a refused unit that runs without a lease can still be stopped': async () => {
     const unit = install(`${SLEEP}\n[Install]\nWantedBy=multi-user.target`);
     systemctl('enable', '--now', unit);
     const refused = await ServiceResource.create(declare({ type: 'service', unit }), context, {
@@ -145,7 +144,7 @@ export const unitFileScenarios: Readonly<Record<string, () => Promise<string | u
     return undefined;
   },
 
-  'the drop-in is written once, told to systemd once, outlives reloads, and goes with the declaration': async () => {
+  'the drop-in is written and loaded once, survives reloads, and is removed with the declaration': async () => {
     const unit = install(`${SLEEP}\nRestart=always\nTimeoutStopSec=7`);
     const path = `/run/systemd/system/${unit}.d/zz-holdfast.conf`;
     mkdirSync(`/etc/systemd/system/${unit}.d`);
@@ -172,11 +171,11 @@ export const unitFileScenarios: Readonly<Record<string, () => Promise<string | u
     assert.ok(existsSync(path));
     await releaseUnits(new Set(), counting);
     assert.equal(existsSync(path), false);
-    assert.equal(property(unit, 'Restart'), 'on-failure', 'given back');
+    assert.equal(property(unit, 'Restart'), 'on-failure', 'released');
     return undefined;
   },
 
-  'daemon-reload and daemon-reexec: what runs goes on, news go on, a start in the middle arrives': async () => {
+  'units, events and a running start survive daemon-reload and daemon-reexec': async () => {
     const systemd = new Systemd({ log });
     const unit = install('ExecStartPre=/bin/sleep 0.5\nExecStart=/bin/sleep 1000');
     const resource = await service(unit, {}, systemd);
@@ -185,18 +184,18 @@ export const unitFileScenarios: Readonly<Record<string, () => Promise<string | u
     systemctl('daemon-reload');
     systemctl('daemon-reexec');
     assert.deepEqual(await starting, { ok: true });
-    const told: string[] = [];
-    const unwatch = resource.watch((what) => told.push(what));
+    const events: string[] = [];
+    const unwatch = resource.watch((what) => events.push(what));
     const before = performance.now();
     systemctl('daemon-reexec');
-    await until('the news that some may be missing', () => told.length > 0);
+    await until('the warning of missed events', () => events.length > 0);
     const awayMs = performance.now() - before;
-    assert.match(told[0] ?? '', /systemd was away/);
+    assert.match(events[0] ?? '', /connection to systemd was lost/);
     assert.deepEqual(await probe(resource), { state: 'running' });
     systemctl('daemon-reload');
-    told.length = 0;
+    events.length = 0;
     process.kill(Number(property(unit, 'MainPID')), 'SIGKILL');
-    await until('the news of its death', () => told.length > 0);
+    await until('the exit event', () => events.length > 0);
     await refusedWith(probe(resource), /SIGKILL/);
     assert.deepEqual(await resource.start(signal()), { ok: true });
     const stopping = resource.stop(signal());
@@ -219,7 +218,7 @@ export const unitFileScenarios: Readonly<Record<string, () => Promise<string | u
     return undefined;
   },
 
-  'a template’s instance runs in its own slice, where the guard was told': async () => {
+  'a template’s instance runs in its own slice, in the guarded cgroup': async () => {
     install('ExecStart=/bin/sleep %i', 'app@.service');
     const resource = await service('app@1000.service');
     const planned = await cgroupOf(resource);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { wordsOf } from './words.ts';
 
-for (const [who, printed, said] of [
+for (const [source, printed, expected] of [
   [
     'nginx',
     [
@@ -43,13 +43,13 @@ for (const [who, printed, said] of [
     ],
     '[ERROR] /usr/sbin/mariadbd: unknown variable "a=b"',
   ],
-  ['one that only says something', ['reading the state', 'state is of version 9', ' '], 'state is of version 9'],
-  ['one with colours and a bell', ['\u001b[31mERROR\u001b[0m no licence\u0007'], 'ERROR no licence?'],
-  ['one that says nothing', ['', '---'], undefined],
+  ['output without an error', ['reading the state', 'state is of version 9', ' '], 'state is of version 9'],
+  ['output with colours and a bell', ['\u001b[31mERROR\u001b[0m no licence\u0007'], 'ERROR no licence?'],
+  ['empty output', ['', '---'], undefined],
 ] as const)
-  test(`why a start failed, by ${who}`, () => assert.equal(wordsOf(printed, true), said));
+  test(`finds the cause of a failed start: ${source}`, () => assert.equal(wordsOf(printed, true), expected));
 
-test('of what had run for long, the last complaint counts', () => {
+test('for a unit that had been running, the last error counts', () => {
   const printed = ['error: a client went away', 'error: the disk is gone', 'bye'];
   assert.equal(wordsOf(printed, false), 'error: the disk is gone');
 });

@@ -1,62 +1,62 @@
-/** What a unit has printed itself, of which one line most often says why it does not run. */
+/** Reads a unit's output from the journal, and picks the line that most likely explains its failure. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { logLine, run } from '../../system/index.ts';
 
 const JOURNALCTL = '/usr/bin/journalctl';
 const LINES = 60;
-const ANSWER_MS = 1_000;
-/** systemd may tell that a program has ended before the journal has read what it printed. */
-const LOOK_AGAIN_MS = [30, 100] as const;
-const LONGEST = 400;
+const JOURNALCTL_MS = 1_000;
+/** systemd may report an exit before the journal has read the program's output. */
+const RETRY_MS = [30, 100] as const;
+const MAX_LENGTH = 400;
 
-/** By how sure it is that a line tells of the cause; the surest first. */
-const SIGNS = [
+/** Patterns of a line that gives the cause, most reliable first. */
+const CAUSE_PATTERNS = [
   /\[(?:emerg|alert|crit)\]|\b(?:emergency|fatal|panic|alert|critical)\b/i,
   /\berror\b/i,
   /fail|cannot|can't|could not|unable|invalid|denied|refused|not found|no such|unknown|unrecogni[sz]ed|already in use/i,
 ] as const;
 
-/** When and by which process: the journal knows that, and by it the same failure would be another one each time. */
-const WHEN = /^(?:\d{4}[-/]\d\d[-/]\d\d[ T])?\d\d:\d\d:\d\d(?:[.,]\d+)?(?: ?(?:Z|[+-]\d\d:?\d\d|[A-Z]{3,4})\b)? +/;
+/** Timestamp and PID are stripped: the journal has them, and they would make each repeat of a failure look new. */
+const TIMESTAMP = /^(?:\d{4}[-/]\d\d[-/]\d\d[ T])?\d\d:\d\d:\d\d(?:[.,]\d+)?(?: ?(?:Z|[+-]\d\d:?\d\d|[A-Z]{3,4})\b)? +/;
 const PROCESS = /^(?:\[\d+\] |\d+ (?=\[))|(?<=^\[\w+\] )\d+#\d+: /;
 
 /**
- * @param starting all of it was printed by a start: the first complaint is the cause of the others. Of what had run, the last one counts.
- * @returns the line that says why; undefined where nothing was printed.
+ * @param starting true for the output of a start, whose first error causes the others. Otherwise the last one counts.
+ * @returns the line that gives the cause; undefined if nothing was printed.
  */
 export function wordsOf(printed: readonly string[], starting: boolean): string | undefined {
   const lines = printed
-    .map((line) => logLine(line).replace(WHEN, '').replace(PROCESS, ''))
+    .map((line) => logLine(line).replace(TIMESTAMP, '').replace(PROCESS, ''))
     .filter((line) => /[\p{L}\p{N}]/u.test(line));
-  for (const sign of SIGNS) {
-    const tells = (line: string) => sign.test(line);
-    const index = starting ? lines.findIndex(tells) : lines.findLastIndex(tells);
+  for (const pattern of CAUSE_PATTERNS) {
+    const matches = (line: string) => pattern.test(line);
+    const index = starting ? lines.findIndex(matches) : lines.findLastIndex(matches);
     const line = lines[index];
     if (line === undefined) continue;
-    // Apache has what is wrong in the next line
-    return cut(line.endsWith(':') ? `${line} ${lines[index + 1] ?? ''}`.trim() : line);
+    // Apache prints the cause on the next line
+    return truncate(line.endsWith(':') ? `${line} ${lines[index + 1] ?? ''}`.trim() : line);
   }
   const last = lines.at(-1);
-  return last === undefined ? undefined : cut(last);
+  return last === undefined ? undefined : truncate(last);
 }
 
-function cut(line: string): string {
-  return line.length <= LONGEST ? line : `${line.slice(0, LONGEST - 1)}…`;
+function truncate(line: string): string {
+  return line.length <= MAX_LENGTH ? line : `${line.slice(0, MAX_LENGTH - 1)}…`;
 }
 
 /**
- * Reads from the journal what a run of a unit has printed.
- * @param result that of the unit. By `resources` nothing of it was run: then it is what systemd itself has said.
+ * Reads the output of one invocation of a unit from the journal.
+ * @param result the unit's result. With `resources` no process ran, so systemd's own messages are read instead.
  */
 export async function printedBy(invocation: string, result: string): Promise<readonly string[]> {
   if (invocation === '') return [];
   const match =
     result === 'resources' ? [`INVOCATION_ID=${invocation}`, '_PID=1'] : [`_SYSTEMD_INVOCATION_ID=${invocation}`];
-  for (const pauseMs of [0, ...LOOK_AGAIN_MS]) {
+  for (const pauseMs of [0, ...RETRY_MS]) {
     await sleep(pauseMs);
     const { stdout, code } = await run(
       [JOURNALCTL, '--quiet', '--no-pager', '--output=cat', `--lines=${LINES}`, ...match],
-      { env: { LC_ALL: 'C' }, timeoutMs: ANSWER_MS, stdoutLimit: 32_768 },
+      { env: { LC_ALL: 'C' }, timeoutMs: JOURNALCTL_MS, stdoutLimit: 32_768 },
     );
     if (code !== 0) return [];
     const lines = stdout.split('\n').filter((line) => line.trim() !== '');

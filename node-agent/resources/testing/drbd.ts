@@ -1,4 +1,4 @@
-/** For the tests of DRBD where there is none: programs of its names that answer from files, and what the real ones print. */
+/** Fake DRBD programs that reply from files, and samples of the real programs' output. */
 import { appendFileSync, chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -129,7 +129,7 @@ export class FakeDrbd {
     this.#write('config.err', text);
   }
 
-  /** What the kernel knows; the watch is told that something has changed. */
+  /** Sets the kernel's state, and emits it as events. */
   shows(lines: readonly string[]): void {
     this.#write('state', `${lines.join('\n')}\n`);
     appendFileSync(join(this.dir, 'events'), `${lines.join('\n')}\n`);
@@ -164,7 +164,7 @@ export class FakeDrbd {
     this.#write(`on-${command}`, script);
   }
 
-  /** `drbdadm primary` makes it so, and so on, as the real one does when nothing is in its way. */
+  /** Makes `primary`, `secondary` and `up` succeed and change the state, like the real commands. */
   obeys(shown: Shown = {}): void {
     const becomes = (role: string) => `cat > "$1/state" <<'END'\n${events84({ ...shown, role }).join('\n')}\nEND\n`;
     this.answers('primary', becomes('Primary'));

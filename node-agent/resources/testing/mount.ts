@@ -1,4 +1,4 @@
-/** For the scenarios of file systems: a file system on a loop device, a /dev of its own, and those who use it. */
+/** Fixtures for mount scenarios: a file system on a loop device, a private /dev, and processes that use the mount. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { join } from 'node:path';
@@ -57,11 +57,11 @@ function ownDev(): void {
 
 export async function make(
   more: Partial<DeclarationOf<'mount'>> = {},
-  around: Partial<ResourceContext> = {},
+  overrides: Partial<ResourceContext> = {},
 ): Promise<MountResource> {
   const resource = await MountResource.create(
     declare({ type: 'mount', device: disk, directory, fstype: 'ext4', fsck: 'auto', disk: 'local', ...more }),
-    { ...context, ...around },
+    { ...context, ...overrides },
   );
   if ('problem' in resource) throw new Error(resource.problem);
   return resource;
@@ -87,7 +87,7 @@ export const mounted = () =>
     .map((entry) => entry.mountPoint);
 export const children: ChildProcess[] = [];
 
-/** A process that does what the shell script says and then sleeps; resolves when it has said so. */
+/** Starts a process that runs the script and then sleeps. Resolves once the script has run. */
 export async function user(
   script: string,
   options: { readonly cwd?: string; readonly args?: readonly string[] } = {},
@@ -98,8 +98,8 @@ export async function user(
   });
   children.push(child);
   assert.ok(child.pid !== undefined);
-  const said = await new Promise((resolve) => child.stdout.once('data', (text: Buffer) => resolve(String(text))));
-  assert.equal(said, 'ready\n');
+  const output = await new Promise((resolve) => child.stdout.once('data', (text: Buffer) => resolve(String(text))));
+  assert.equal(output, 'ready\n');
   return child.pid;
 }
 
@@ -107,7 +107,7 @@ export async function gone(pid: number): Promise<void> {
   await until(`process ${pid} ends`, () => !isAlive(pid));
 }
 
-/** Stops it, and says how long that took. */
+/** Stops the resource, verifies that, and prints the duration. */
 export async function stopped(resource: MountResource, how: 'stop' | 'forceStop' = 'stop'): Promise<void> {
   const from = performance.now();
   assert.deepEqual(await resource[how](signal()), { ok: true });
@@ -119,7 +119,7 @@ export async function stopped(resource: MountResource, how: 'stop' | 'forceStop'
 
 export type Scenarios = Readonly<Record<string, () => Promise<void>>>;
 
-/** Plays the scenario that the command line names; none when it names none, as in mount.test.ts. */
+/** Runs the scenario named on the command line. Does nothing without one, as when mount.test.ts imports the file. */
 export async function play(scenarios: Scenarios): Promise<void> {
   const scenario = scenarios[process.argv[2] ?? ''];
   if (scenario === undefined) return;
@@ -136,6 +136,6 @@ export async function play(scenarios: Scenarios): Promise<void> {
     await all?.kill();
     all?.remove();
   }
-  // It is the first process of its namespace: with it ends everything that it has started.
+  // This is PID 1 of its namespace, so its exit kills all its descendants.
   process.exit(code);
 }

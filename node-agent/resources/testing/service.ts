@@ -53,7 +53,7 @@ export async function problemOf(unit: string): Promise<string> {
   return 'problem' in resource ? resource.problem : assert.fail(`${unit} was taken`);
 }
 
-/** Without the time since when it runs, which no test can know. */
+/** Probes the unit and drops the instance id, which no test can predict. */
 export async function probe(resource: ServiceResource, recurring = true): Promise<Probe> {
   const found = await resource.probe({ recurring, signal: signal() });
   if (found.state !== 'running') return found;
@@ -71,7 +71,7 @@ export async function refusedWith(outcome: Promise<Outcome | Probe>, reason: Reg
 /** Since the machine was started, as systemd counts. */
 export const uptimeUs = () => Number(readFileSync('/proc/uptime', 'utf8').split(' ')[0]) * 1e6;
 
-/** The hosts of the laboratory have none that runs. */
+/** Starts journald, which does not run on laboratory hosts. */
 export function startJournal(): void {
   for (const name of readdirSync('/etc/systemd/system').filter((file) => file.startsWith('systemd-journald')))
     rmSync(`/etc/systemd/system/${name}`);
@@ -94,7 +94,7 @@ export class AbsentSystemd extends Systemd {
   }
 }
 
-/** Counts what costs: a reload of all unit files. */
+/** Counts daemon-reloads, which are expensive. */
 export class CountingSystemd extends Systemd {
   reloads = 0;
   override reload(): Promise<void> {

@@ -20,12 +20,12 @@ export const there = (...args: string[]) => ip('-n', process.env.NEIGHBOUR ?? ''
 export const has = (address: string, where = 'lan0') =>
   new RegExp(` ${address}/`).test(ip('-o', 'address', 'show', 'dev', where));
 
-/** As what a lease has put there. */
+/** The attributes of a leased address. */
 export const LEASED = ['valid_lft', '60', 'preferred_lft', '60', 'metric', '7480'];
 /** As a DHCP client writes it. */
 export const BY_DHCP = ['valid_lft', '3600', 'preferred_lft', '3600'];
 
-/** Has the kernel take an address away that a lease has put on `lan0`, as it does when nobody extends its life. */
+/** Expires a leased address on `lan0`, as when its lifetime is not refreshed. */
 export function endLife(address: string): void {
   const shape = `${address}/${address.includes(':') ? 128 : 32}`;
   ip('address', 'change', shape, 'dev', 'lan0', 'valid_lft', '1', 'preferred_lft', '0', 'metric', '7480');
@@ -38,7 +38,7 @@ export function secondLink(name: string): void {
   ip('link', 'set', name, 'up');
 }
 
-/** Asks by the kernel's own neighbour discovery, as the guard does with packets of its own. */
+/** Probes through the kernel's neighbour discovery; the guard sends its own packets instead. */
 export class KernelAnnouncer implements Announcer {
   readonly announced: string[] = [];
   lastAt = 0;
@@ -54,7 +54,7 @@ export class KernelAnnouncer implements Announcer {
     let mac: string | undefined;
     try {
       socket.on('error', () => undefined); // "no route to host" is an answer as well
-      // the answer is there before the first look: its sender is on this machine
+      // the reply arrives before the first poll, because its sender is on this machine
       await new Promise<void>((sent) => socket.send('', 9, address, () => sent()));
       const end = performance.now() + timeoutMs;
       const answered = () => {

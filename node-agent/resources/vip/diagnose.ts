@@ -1,4 +1,4 @@
-/** Checks whether a virtual address can be added on this machine, and whether somebody else has it. */
+/** Checks whether a virtual address can be added on this machine, and whether another host has it. */
 
 import { join } from 'node:path';
 import { type Finding, sayer } from '../../../schemas/doctor.ts';
@@ -104,12 +104,12 @@ function placeFindings({ interfaces, macs }: NetworkFacts, facts: AddressFacts):
   }
   const place = choosePlace(interfaces, vip, resource.interface);
   if ('problem' in place) return error(subject, place.problem, fixOf(place, resource.address));
-  const stray = holders.find((holder) => holder.interface !== place.interface);
-  if (stray !== undefined)
+  const misplaced = holders.find((holder) => holder.interface !== place.interface);
+  if (misplaced !== undefined)
     return error(
       subject,
-      strayText(address, stray.interface, place.interface),
-      `ip address delete ${address}/${stray.entry.prefixLength} dev ${stray.interface}`,
+      strayText(address, misplaced.interface, place.interface),
+      `ip address delete ${address}/${misplaced.entry.prefixLength} dev ${misplaced.interface}`,
     );
   return conflictFinding(facts, place, holders.length > 0, macs);
 }
@@ -121,17 +121,14 @@ function conflictFinding(facts: AddressFacts, place: Place, here: boolean, macs:
   const on = place.interface;
   if (!place.neighbours) return ok(subject, `${address} goes to ${on}, where there are no neighbours to ask`);
   if (asked === undefined || 'notAsked' in asked)
-    return unknown(
-      subject,
-      `whether somebody else has ${address} was not asked: ${asked?.notAsked ?? 'no place to ask from'}`,
-    );
+    return unknown(subject, `no conflict probe for ${address} was sent: ${asked?.notAsked ?? 'no suitable interface'}`);
   if (asked.taken && !macs.has(asked.mac)) return takenFinding(facts, on, asked.mac, here);
   if (here) return ok(subject, `${address} is on ${on} here, and nobody else answers for it`);
   if (owner.is === 'node' && owner.running)
     return warning(
       subject,
       `${owner.node} runs the group, yet nobody answers for ${address} on ${on}: this node and ${owner.node} do not reach each other there`,
-      `look at the cables, the switch and the VLAN between ${on} and ${owner.node}: ping ${address}`,
+      `check the cables, the switch and the VLAN between ${on} and ${owner.node}: ping ${address}`,
     );
   return ok(subject, `nobody answers for ${address} on ${on}`);
 }
@@ -154,7 +151,7 @@ function takenFinding({ wanted, owner }: AddressFacts, on: string, mac: string, 
     case 'unknown':
       return unknown(
         subject,
-        `${mac} answers for ${address} on ${on}; whether that is the node that runs the group cannot be told: ${owner.why}`,
+        `${mac} answers for ${address} on ${on}; whether that is the node that runs the group is unknown: ${owner.why}`,
         'give a token, so that the coordinator can be asked: --token-file FILE',
       );
     default:
@@ -173,15 +170,14 @@ function namedFindings({ wanted, named }: AddressFacts): Finding[] {
 }
 
 function fixOf({ severity, down }: NoPlace, address: string): string {
-  if (down !== undefined)
-    return `look at its cable and its switch; if somebody has set it down: ip link set ${down} up`;
+  if (down !== undefined) return `check its cable and its switch; if somebody has set it down: ip link set ${down} up`;
   const named = `the document: vip: { address: "${address}", interface: … }`;
   return severity === 'hard'
     ? `name the interface in ${named}`
     : `give an interface an address of the subnet, or name it in ${named}`;
 }
 
-/** In the kernel's spelling. */
+/** The address without prefix length, in the kernel's notation. */
 function bare({ resource }: Wanted<'vip'>): string {
   const vip = parseVipAddress(resource.address);
   return 'problem' in vip ? resource.address : vip.address;
@@ -196,7 +192,7 @@ const NETWORK_DIRECTORIES = [
   '/etc/NetworkManager/system-connections',
 ];
 
-/** Lines of the node's network configuration in which the address stands as a whole word, comments left out. */
+/** Lines of the node's network configuration that contain the address as a whole word, ignoring comments. */
 function filesNaming(address: string): { path: string; line: number }[] {
   const word = new RegExp(`(?:^|[^0-9a-fA-F.:])${address.replaceAll('.', '\\.')}(?:[^0-9a-fA-F.:]|$)`, 'i');
   const files = [

@@ -5,16 +5,16 @@ export type AddressEvent = Parameters<Parameters<Addresses['watch']>[0]['notify'
 interface Options {
   readonly addresses: Pick<Addresses, 'watch'>;
   readonly address: string;
-  /** It is to be here, so its events count also while nobody watches. */
+  /** True while this node owns the address. Its events are then handled even without watchers. */
   readonly isOwned: () => boolean;
-  /** Where it is expected. */
+  /** The interface on which the address is expected. */
   readonly interface: () => string;
   readonly index: () => number | undefined;
-  /** @returns what the event means to those who watch; undefined: nothing yet. */
+  /** @returns the description of the event for watchers; undefined if they need not be notified yet. */
   readonly meaning: (event: AddressEvent, prefixLength: number | undefined) => string | undefined;
 }
 
-/** What the kernel tells of one address, for the resource and for those who watch it. */
+/** The kernel's events for one address, delivered to the resource and its watchers. */
 export class AddressEvents {
   readonly #options: Options;
   readonly #watchers = new Set<(what: string) => void>();
@@ -44,7 +44,7 @@ export class AddressEvents {
     };
   }
 
-  /** Begins or ends to listen, by whether anybody wants to know. */
+  /** Subscribes while the address is owned or watched, and unsubscribes otherwise. */
   listen(): void {
     const { addresses, address, isOwned, meaning, ...where } = this.#options;
     if (!isOwned() && this.#watchers.size === 0) {

@@ -1,4 +1,4 @@
-/** Leaves the address of a lease to whoever manages it next. */
+/** Hands a leased address over to its next manager. */
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
 import type { Addresses } from '../../system/index.ts';
 import { holdersOf, isLeased, parseVipAddress } from './place.ts';
@@ -18,7 +18,7 @@ export async function leaveAddress(declared: DeclarationOf<'vip'>, addresses: Ad
   for (const { interface: name, entry } of holdersOf(await addresses.read(), address, 'lo').filter(isLeased)) {
     const keep = () => addresses.keep(name, address, prefixLength);
     const remove = () => addresses.delete(name, address, entry.prefixLength);
-    // IPv6 allows an address only once, so it is away for a moment
+    // IPv6 allows an address only once, so it is briefly absent
     const reshape = entry.family === 6 ? [remove, keep] : [keep, remove];
     for (const change of entry.prefixLength === prefixLength ? [keep] : reshape) {
       const changed = await change();

@@ -17,19 +17,19 @@ export class Neighbours {
   }
 
   /**
-   * Asks the segment whether another machine has the address. A node that may soon start the group asks ahead, while it waits for the lease: only a fresh
-   * "nobody" counts then. The owner before may still have answered, so any other answer is asked for again.
+   * Probes for an address conflict in advance, while this node waits for the lease. Only a recent "free" result is
+   * reused. Any other result is probed again, because the previous owner may still have replied.
    */
   probeAhead(place: Place | NoPlace): void {
     if ('problem' in place || !place.neighbours) return;
-    const free = this.#ask(place.interface).then(
+    const free = this.#probe(place.interface).then(
       ({ taken }) => !taken,
       () => false,
     );
     this.#ahead = { interface: place.interface, askedMs: performance.now(), free };
   }
 
-  /** @returns who has the address, as a sentence; undefined: nobody, or there is nobody to ask. */
+  /** @returns a message that names the host with the address; undefined if it is free or there are no neighbours. */
   async stranger(place: Place | NoPlace): Promise<string | undefined> {
     if ('problem' in place || !place.neighbours) return undefined;
     const { interface: interfaceName } = place;
@@ -37,20 +37,20 @@ export class Neighbours {
     this.#ahead = undefined;
     const isFresh = ahead?.interface === interfaceName && performance.now() - ahead.askedMs <= CONFLICT_FRESH_MS;
     if (isFresh && (await ahead.free)) return undefined;
-    const answer = await this.#ask(interfaceName);
-    if (!answer.taken) return undefined;
-    const { mac } = answer;
+    const reply = await this.#probe(interfaceName);
+    if (!reply.taken) return undefined;
+    const { mac } = reply;
     const known = await this.#context.addresses.addressesOf(mac, interfaceName).catch(() => []);
     const other = known.find((one) => one !== this.#address);
     const who = other === undefined ? mac : `${mac}, which is ${other}`;
     return `${this.#address} is in use on the segment of ${interfaceName} by ${who}`;
   }
 
-  #ask(interfaceName: string) {
+  #probe(interfaceName: string) {
     return this.#context.announcer.probe(interfaceName, this.#address, CONFLICT_PROBE_MS);
   }
 
-  /** At once, and then as often as after a start. */
+  /** Announces the address now, and restarts the schedule of repeats. */
   beginAnnouncing(place: () => Place | undefined): void {
     this.endAnnouncing();
     this.#announce(0, place);
@@ -62,12 +62,15 @@ export class Neighbours {
   }
 
   /** Announcement number n; each one sets the timer of the next. */
-  #announce(n: number, whereNow: () => Place | undefined): void {
-    const place = whereNow();
+  #announce(n: number, currentPlace: () => Place | undefined): void {
+    const place = currentPlace();
     if (place === undefined) return;
     const at = ANNOUNCE_AFTER_MS[n] ?? 0;
     const next = ANNOUNCE_AFTER_MS[n + 1];
-    this.#timer = setTimeout(() => this.#announce(n + 1, whereNow), next === undefined ? ANNOUNCE_EVERY_MS : next - at);
+    this.#timer = setTimeout(
+      () => this.#announce(n + 1, currentPlace),
+      next === undefined ? ANNOUNCE_EVERY_MS : next - at,
+    );
     this.#timer.unref();
     if (!place.neighbours) return;
     this.#context.announcer.announce(place.interface, this.#address).catch((error: unknown) => {

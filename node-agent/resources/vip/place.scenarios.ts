@@ -25,7 +25,7 @@ import { leaveAddress } from './leave.ts';
 
 /** Run by vip.scenarios.ts. */
 export const placeScenarios: Readonly<Record<string, () => Promise<void>>> = {
-  'an address that is left to another manager stays for good, with its declared prefix length': async () => {
+  'an unmanaged address becomes permanent, with its declared prefix length': async () => {
     for (const address of [`${V4}/24`, `${V6}/64`]) {
       const declared = declare({ type: 'vip', address });
       assert.deepEqual(await leaveAddress(declared, addresses), [], 'where it is not, it is not added');
@@ -39,7 +39,7 @@ export const placeScenarios: Readonly<Record<string, () => Promise<void>>> = {
     }
   },
 
-  'an address on the loopback interface is nobody’s business': async () => {
+  'an address on the loopback interface is ignored': async () => {
     ip('address', 'add', `${V4}/32`, 'dev', 'lo');
     const resource = await vip();
     assert.deepEqual(await probe(resource), { state: 'stopped' });
@@ -57,8 +57,8 @@ export const placeScenarios: Readonly<Record<string, () => Promise<void>>> = {
     assert.deepEqual(await one.holdings(), [{ kind: 'vip', interface: 'alone0', address: `${first}/32` }]);
     await started(one);
     await started(two);
-    assert.deepEqual(announcer.announced, [], 'without ARP there is nobody to tell');
-    // one that the host gets later is the first of the subnet, and stays
+    assert.deepEqual(announcer.announced, [], 'without ARP there is no announcement');
+    // an address that the host gets later becomes the subnet's primary
     ip('address', 'add', '198.51.100.77/24', 'dev', 'alone0', ...BY_DHCP);
     const source = () => / src (\S+)/.exec(ip('route', 'get', '198.51.100.9'))?.[1];
     assert.equal(source(), '198.51.100.77');
@@ -86,35 +86,31 @@ export const placeScenarios: Readonly<Record<string, () => Promise<void>>> = {
     assert.match(ip('-6', 'route', 'show', 'dev', 'alone0'), /^2001:db8:5::\/64 /m);
   },
 
-  'an address that heartbeat:IPsrcaddr makes the source becomes the second of the host’s subnet, also where it runs already':
-    async () => {
-      const shown = () =>
-        ip('-o', '-4', 'address', 'show', 'to', V4).match(/192\.0\.2\.10\/\d+.* secondary/g)?.length ?? 0;
-      const resource = await started(await vip());
-      assert.equal(shown(), 0);
-      host.isSource = true;
-      ip('route', 'add', '10.77.0.0/16', 'via', '192.0.2.2', 'src', V4);
-      const found = await probe(resource, true);
-      assert.ok(found.state === 'running');
-      assert.match(
-        found.surplus ?? '',
-        /192\.0\.2\.10\/32, in whose place heartbeat:IPsrcaddr needs 192\.0\.2\.10\/24/,
-      );
-      assert.deepEqual(await resource.repair(signal()), { ok: true });
-      assert.equal(shown(), 1);
-      assert.ok(!ip('-o', 'address', 'show', 'to', V4).includes(`${V4}/32`));
-      assert.match(ip('route', 'show', '10.77.0.0/16'), / src 192\.0\.2\.10/, 'it was there all the time');
-      assert.deepEqual(await probe(resource, true), { state: 'running' });
-      assert.deepEqual(await resource.stop(signal()), { ok: true });
-      await started(resource);
-      assert.equal(shown(), 1);
-      // the host's own goes, and the kernel takes the second along: it must not become the first
-      ip('address', 'delete', '192.0.2.1/24', 'dev', 'lan0');
-      assert.deepEqual(await resource.repair(signal()), { ok: true });
-      ip('address', 'add', '192.0.2.1/24', 'dev', 'lan0');
-      assert.deepEqual(await resource.stop(signal()), { ok: true });
-      assert.ok(has('192.0.2.1'));
-    },
+  'an address that heartbeat:IPsrcaddr makes the source becomes a secondary, even while running': async () => {
+    const shown = () =>
+      ip('-o', '-4', 'address', 'show', 'to', V4).match(/192\.0\.2\.10\/\d+.* secondary/g)?.length ?? 0;
+    const resource = await started(await vip());
+    assert.equal(shown(), 0);
+    host.isSource = true;
+    ip('route', 'add', '10.77.0.0/16', 'via', '192.0.2.2', 'src', V4);
+    const found = await probe(resource, true);
+    assert.ok(found.state === 'running');
+    assert.match(found.surplus ?? '', /192\.0\.2\.10\/32, in whose place heartbeat:IPsrcaddr needs 192\.0\.2\.10\/24/);
+    assert.deepEqual(await resource.repair(signal()), { ok: true });
+    assert.equal(shown(), 1);
+    assert.ok(!ip('-o', 'address', 'show', 'to', V4).includes(`${V4}/32`));
+    assert.match(ip('route', 'show', '10.77.0.0/16'), / src 192\.0\.2\.10/, 'it was there all the time');
+    assert.deepEqual(await probe(resource, true), { state: 'running' });
+    assert.deepEqual(await resource.stop(signal()), { ok: true });
+    await started(resource);
+    assert.equal(shown(), 1);
+    // the kernel deletes the secondary with the host's own address; the repair must not make it the primary
+    ip('address', 'delete', '192.0.2.1/24', 'dev', 'lan0');
+    assert.deepEqual(await resource.repair(signal()), { ok: true });
+    ip('address', 'add', '192.0.2.1/24', 'dev', 'lan0');
+    assert.deepEqual(await resource.stop(signal()), { ok: true });
+    assert.ok(has('192.0.2.1'));
+  },
 
   'an address on a loopback interface goes where it is declared, and is seen there': async () => {
     const resource = await vip(`${V4}/24`, { interface: 'lo' });
@@ -129,7 +125,7 @@ export const placeScenarios: Readonly<Record<string, () => Promise<void>>> = {
     assert.deepEqual(announcer.announced, []);
   },
 
-  'a place that was not found for the guard is not used by a start behind its back': async () => {
+  'a start does not use an interface that was not registered with the guard': async () => {
     const resource = await vip('198.51.100.10/24');
     assert.deepEqual(await resource.holdings(), []);
     ip('address', 'add', '198.51.100.1/24', 'dev', 'lan0');
@@ -142,7 +138,7 @@ export const placeScenarios: Readonly<Record<string, () => Promise<void>>> = {
     assert.ok(has('198.51.100.10'));
   },
 
-  'addresses that an older agent has added as the first of a subnet do not take the host’s own along': async () => {
+  'removing primary addresses of an older agent keeps the host’s own address': async () => {
     secondLink('old0');
     const setting = (link: string) => `/proc/sys/net/ipv4/conf/${link}/promote_secondaries`;
     for (const link of ['all', 'old0']) writeFileSync(setting(link), '0');
@@ -162,7 +158,7 @@ export const placeScenarios: Readonly<Record<string, () => Promise<void>>> = {
     );
     assert.deepEqual(await one.repair(signal()), { ok: true });
     assert.deepEqual(shown(), ['198.51.100.10/32', '198.51.100.11/24', '198.51.100.50/24']);
-    // now the first
+    // this address has become the primary
     assert.deepEqual(await two.stop(signal()), { ok: true });
     assert.deepEqual(await one.stop(signal()), { ok: true });
     assert.deepEqual(shown(), ['198.51.100.50/24']);
@@ -170,32 +166,32 @@ export const placeScenarios: Readonly<Record<string, () => Promise<void>>> = {
     assert.equal(readFileSync(setting('old0'), 'latin1').trim(), '0', 'the host has its setting again');
   },
 
-  'an address keeps its way to the neighbours when the host loses its own one there': async () => {
+  'an address keeps its subnet route when the host loses its own address there': async () => {
     secondLink('lone0');
     const own = (verb: string) => ip('address', verb, '198.51.100.1/24', 'dev', 'lone0');
-    const ways = () => ip('route', 'show', '198.51.100.0/24').split('\n').filter(Boolean).length;
+    const routeCount = () => ip('route', 'show', '198.51.100.0/24').split('\n').filter(Boolean).length;
     own('add');
     const resource = await started(await vip('198.51.100.10/24'));
     await listening();
     // as a DHCP client does whose lease has ended
     own('delete');
-    await until('it has a route of its own', () => ways() === 1);
+    await until('it has a route of its own', () => routeCount() === 1);
     ip('route', 'delete', '198.51.100.0/24');
     assert.deepEqual(await probe(resource, true), { state: 'running' });
-    assert.equal(ways(), 1);
+    assert.equal(routeCount(), 1);
     own('add');
     assert.deepEqual(await probe(resource, true), { state: 'running' });
     assert.deepEqual(await resource.stop(signal()), { ok: true });
-    assert.equal(ways(), 1, 'the host has its own');
+    assert.equal(routeCount(), 1, 'the host has its own');
   },
 
-  'one of IPv6 gets another length for that': async () => {
+  'an IPv6 address changes its prefix length to keep the subnet route': async () => {
     secondLink('lone0');
     const own = (verb: string) => ip('address', verb, '2001:db8:5::1/64', 'dev', 'lone0', 'nodad');
     own('add');
     const resource = await started(await vip('2001:db8:5::10/64'));
-    const said: string[] = [];
-    const end = resource.watch((what) => said.push(what));
+    const events: string[] = [];
+    const end = resource.watch((what) => events.push(what));
     await listening();
     own('delete');
     const found = await probe(resource, true);
@@ -203,12 +199,12 @@ export const placeScenarios: Readonly<Record<string, () => Promise<void>>> = {
       found.state === 'running' ? (found.surplus ?? '') : '',
       /::10\/128, in whose place .* needs .*::10\/64$/,
     );
-    await until('it is told', () => said.length > 0);
+    await until('the event', () => events.length > 0);
     assert.deepEqual(await resource.repair(signal()), { ok: true });
     assert.match(ip('-6', 'route', 'show', 'dev', 'lone0'), /^2001:db8:5::\/64 /m);
     own('add');
     assert.deepEqual(await probe(resource, true), { state: 'running' });
-    assert.deepEqual(said, ['the host has lost its own address in the subnet']);
+    assert.deepEqual(events, ['the host has lost its own address in the subnet']);
     end();
     assert.deepEqual(await resource.stop(signal()), { ok: true });
     assert.ok(!has('2001:db8:5::10', 'lone0'));

@@ -33,7 +33,7 @@ const lo = link('lo', ['127.0.0.1/8']);
 const lan = link('eth0', ['192.0.2.1/24', '2001:db8::1/64', 'fe80::1/64']);
 const wan = link('eth1', ['198.51.100.1/24']);
 
-test('the interface is found by its subnet, and the address becomes a single one there', () => {
+test('the interface is found by subnet, and the address gets a host prefix', () => {
   assert.equal(choose('192.0.2.10/24', [lo, wan, lan]), 'eth0/32');
   assert.equal(choose('2001:DB8:0::0:10/64', [lo, wan, lan]), 'eth0/128');
   assert.equal(choose('192.0.2.10/32', [lan, wan]), 'eth0/32');
@@ -69,7 +69,7 @@ test('two interfaces in the subnet are refused by name unless one is declared', 
   );
 });
 
-test('where the host has no address of the subnet, a single one brings the route; IPv6 leaves that to the kernel', () => {
+test('a /32 gets a subnet route if the host has no address there; IPv6 leaves that to the kernel', () => {
   const brings = (vip: string, interfaces: readonly NetworkInterface[], wanted?: string) => {
     const parsed = parseVipAddress(vip);
     const place = 'problem' in parsed ? parsed : choosePlace(interfaces, parsed, wanted);

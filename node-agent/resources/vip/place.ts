@@ -8,7 +8,7 @@ import {
 } from '../../system/index.ts';
 import type { Severity } from '../resource.ts';
 
-/** A virtual address as it was declared, checked and in the kernel's spelling. */
+/** A declared virtual address, validated and in the kernel's notation. */
 export interface VipAddress {
   readonly address: string;
   readonly prefixLength: number;
@@ -18,20 +18,20 @@ export interface VipAddress {
 export interface Place {
   readonly interface: string;
   readonly prefixLength: number;
-  /** Other hosts of the segment can be asked and told about the address. */
+  /** True if conflict probes and announcements can reach other hosts on the segment. */
   readonly neighbours: boolean;
-  /** The subnet whose route comes and goes with the address: a single one brings none. */
+  /** The subnet whose route is added and removed with the address, because a /32 creates none. */
   readonly subnet?: string;
 }
 
 export interface NoPlace {
   readonly problem: string;
   readonly severity: Severity;
-  /** The interface where it would go, if its link were up. */
+  /** The interface that would get the address if its link were up. */
   readonly down?: string;
 }
 
-/** @returns the address, or why it is none that a cluster can move. */
+/** @returns the address, or why it cannot be a virtual address. */
 export function parseVipAddress(text: string): VipAddress | { readonly problem: string } {
   const refuse = (why: string) => ({ problem: `vip ${JSON.stringify(text)}: ${why}` });
   const match = /^([0-9a-fA-F.:]+)\/(\d{1,3})$/.exec(text);
@@ -61,10 +61,10 @@ function contains(network: string, prefixLength: number, address: string): boole
   return a.kind() === n.kind() && a.match(n, prefixLength);
 }
 
-/** Is the other address in the subnet that is declared with this one? */
+/** True if `other` is in the declared subnet of the virtual address. */
 export const isInSubnet = (vip: VipAddress, other: string): boolean => contains(vip.address, vip.prefixLength, other);
 
-/** The address where it is now. */
+/** An interface that currently has the address. */
 export interface Holder {
   readonly interface: string;
   readonly up: boolean;
@@ -91,13 +91,13 @@ export function holdersOf(
     );
 }
 
-/** Does it go with a lease? What DHCP or a router has given, or somebody has added, is the host's own. */
+/** True if the address belongs to a lease. One from DHCP, a router or an administrator is the host's own. */
 export const isLeased = ({ entry }: Pick<Holder, 'entry'>): boolean => entry.finite && entry.marked === true;
 
-/** Of an address that is there without a lease. */
+/** Describes an address that is present without a lease. */
 export function ownText({ interface: name, entry: { address, finite } }: Holder): string {
   if (finite) return `${address} is on ${name} without a lease: it is this node's own address, from DHCP or a router`;
-  return `${address} is configured on ${name} for good: it is this node's own address, or was added by hand or by a program such as keepalived`;
+  return `${address} is configured on ${name} permanently: it is this node's own address, or was added by hand or by a program such as keepalived`;
 }
 
 export function ownReason(own: Holder): string {
@@ -107,9 +107,9 @@ export function ownReason(own: Holder): string {
 }
 
 export const duplicateText = ({ interface: name, entry }: Holder): string =>
-  `${entry.address}/${entry.prefixLength} was added on ${name} for good, beside the address that goes with the lease`;
+  `${entry.address}/${entry.prefixLength} was added on ${name} permanently, beside the leased address`;
 
-/** What makes an address the group's without taking it away. Its lifetime is the time that a person has to apply the document. */
+/** The command that gives an address to the group in place. The document must be applied within its lifetime. */
 export function markCommand(name: string, address: string, prefixLength: number): string {
   return `ip address change ${address}/${prefixLength} dev ${name} metric ${LEASE_METRIC} valid_lft 3600 preferred_lft 3600`;
 }
@@ -118,7 +118,7 @@ export const linkDownReason = (name: string): string => `the link of ${name} is 
 
 export const linkDown = (name: string): NoPlace => ({ severity: 'soft', problem: linkDownReason(name), down: name });
 
-/** The link may have gone since the address was put there. */
+/** Rejects a place whose link has gone down since the address was added. */
 export function linked(place: Place | NoPlace, interfaces: readonly NetworkInterface[]): Place | NoPlace {
   if ('problem' in place) return place;
   const isDown = interfaces.some(({ name, up }) => name === place.interface && !up);
@@ -132,12 +132,12 @@ export function strayReason(address: string, found: string, expected: string | u
   return `${strayText(address, found, expected)}; remove it: ip address delete ${address} dev ${found}`;
 }
 
-/** An address of IPv6 that is to have a shorter length than it has now is to bring the route of its subnet. */
+/** True if an IPv6 address needs a shorter prefix, so that it provides the route to its subnet. */
 export function isToBringRoute(vip: VipAddress, now: { readonly prefixLength: number }, wanted: Place): boolean {
   return vip.address.includes(':') && wanted.prefixLength < now.prefixLength;
 }
 
-/** @returns why the address is to have the wanted length; undefined where it may stay as it is. */
+/** @returns why the address needs the wanted prefix length; undefined if it can stay as it is. */
 export function inWrongShape(
   vip: VipAddress,
   { interface: name, entry }: Pick<Holder, 'interface' | 'entry'>,
@@ -155,7 +155,7 @@ export function inWrongShape(
     : because(`${name}, where later addresses of the subnet would go with it,`);
 }
 
-/** @returns the interface that had this name: the same one as before, whatever it is called now, or else who has the name. */
+/** Finds the interface that had this name: by index, which survives a rename, or else by name. */
 export function sameLink(
   links: readonly NetworkInterface[],
   name: string | undefined,
@@ -167,8 +167,8 @@ export function sameLink(
 }
 
 /**
- * The address that goes with a lease, and the host's own copy beside it.
- * @param expected where the leased one is to be; undefined: anywhere.
+ * Finds the leased address together with an unleased duplicate.
+ * @param expected the interface of the leased address; undefined: any.
  */
 export function duplicateOf(
   holders: readonly Holder[],
@@ -182,9 +182,9 @@ export function duplicateOf(
 }
 
 /**
- * Does no route and no other address go with it? With the primary address of a subnet (IPv4), and the last one of a prefix, the route of the
- * subnet goes.
- * @param beside what its interface has.
+ * True if deleting the address removes no route and no other address. The subnet's route is removed with its primary
+ * address (IPv4), or with the last address of the prefix.
+ * @param beside all addresses of the interface.
  */
 export function isDispensable(entry: InterfaceAddress, beside: readonly InterfaceAddress[]): boolean {
   if (entry.prefixLength === fullLength(entry.address)) return true;
@@ -198,8 +198,8 @@ export function isDispensable(entry: InterfaceAddress, beside: readonly Interfac
 }
 
 /**
- * The host has the address a second time. The service does not notice, but that one would stay when the lease ends. One that somebody has added for good can
- * be removed (`surplus`) if no route and no other address goes with it.
+ * Describes a duplicate on this host. It does not affect the service, but would outlive the lease. A permanent
+ * duplicate can be removed (`surplus`) if no route and no other address depends on it.
  */
 export function duplicateFound(
   own: Holder,
@@ -216,11 +216,11 @@ export function duplicateFound(
 }
 
 /**
- * Chooses the interface, by name or by the subnet, among those that are up. An IPv4 address becomes a single one (/32), so that it is never the
- * first of its subnet, with which the host's own would go; where the host has none in the subnet, it brings a route of its own. One of IPv6 needs
- * that only where the host has another: the kernel keeps the route for as long as there is one.
- * @param isSource heartbeat:IPsrcaddr makes it the source of what the host sends. That agent takes every address of the interface that is not a
- * secondary one for the host's own, and could not stop; so it becomes the second of the host's subnet.
+ * Chooses an interface that is up, by name or by subnet. An IPv4 address becomes a /32, because deleting a subnet's
+ * primary address deletes the host's own too; it gets a route if the host has no address in the subnet. An IPv6 address
+ * becomes a /128 only if the host has another: the kernel keeps the route while any address remains.
+ * @param isSource heartbeat:IPsrcaddr makes this the host's source address. It takes every non-secondary address for
+ * the host's own and would fail to stop, so the address becomes a secondary in the host's subnet.
  */
 export function choosePlace(
   interfaces: readonly NetworkInterface[],
@@ -230,13 +230,13 @@ export function choosePlace(
 ): Place | NoPlace {
   const full = fullLength(vip.address);
   const others = (link: NetworkInterface) => link.addresses.filter((entry) => entry.address !== vip.address);
-  // The interface's own view of its network counts first; the declared one only where that finds nothing.
+  // Match by the interface's own prefixes first, and by the declared prefix only as a fallback.
   const covers = (link: NetworkInterface) =>
     others(link).some((entry) => entry.prefixLength < full && contains(entry.address, entry.prefixLength, vip.address));
   const inside = (link: NetworkInterface) =>
     others(link).some((entry) => contains(vip.address, vip.prefixLength, entry.address));
   const place = (link: NetworkInterface): Place => {
-    // another address that moves may leave before this one
+    // ignore other virtual addresses: they may move away first
     const own = { ...link, addresses: link.addresses.filter((entry) => entry.marked !== true) };
     const single = { interface: link.name, prefixLength: full, neighbours: link.neighbours };
     const first = own.addresses.find(
@@ -282,7 +282,7 @@ export function choosePlace(
 /**
  * Where the address is already, unless it has to be elsewhere.
  * @param chosen by `choosePlace`.
- * @param holders of the address; `ours`: those that go with the lease.
+ * @param holders of the address; `ours`: those that belong to the lease.
  * @param known the interface where this agent last put it.
  */
 export function presentPlace(
@@ -305,7 +305,7 @@ export function presentPlace(
 
 const NONE = 'no interface but loopback';
 
-/** Without their addresses, so that nodes of one kind say the same. */
+/** Omits the addresses, so that similar nodes report the same text. */
 const namesOf = (interfaces: readonly NetworkInterface[]): string =>
   interfaces.flatMap(({ name, loopback }) => (loopback ? [] : [name])).join(', ') || NONE;
 

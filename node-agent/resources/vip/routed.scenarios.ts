@@ -32,14 +32,14 @@ const monitored = (resource: RoutedVip) => resource.probe({ recurring: true, sig
 const TABLE = { routes: [{ to: 'default', via: '192.0.2.2', table: 100 }], rules: [{ from: V4, table: 100 }] };
 const rules = () => ip('rule', 'show').match(/from 192\.0\.2\.\d+ lookup \d+/g) ?? [];
 const table = (...family: string[]) => {
-  // a table without a route is none for `ip`
+  // `ip` treats an empty table as nonexistent
   const all = ip(...(family.length === 0 ? ['-4'] : family), 'route', 'show', 'table', 'all');
   return all.split('\n').filter((line) => line.includes(' table 100 '));
 };
 
 /** Run by vip.scenarios.ts. */
 export const routedScenarios: Readonly<Record<string, () => Promise<void>>> = {
-  'routes and rules come after the address, are put back, and go before it': async () => {
+  'routes and rules are added after the address, restored, and removed before it': async () => {
     const resource = await routed(`${V4}/24`, TABLE);
     assert.deepEqual(await resource.probe({ recurring: false, signal: signal() }), { state: 'stopped' });
     await resource.holdings();
@@ -47,11 +47,11 @@ export const routedScenarios: Readonly<Record<string, () => Promise<void>>> = {
     assert.deepEqual(rules(), [`from ${V4} lookup 100`]);
     assert.match(table().join('\n'), /^default via 192\.0\.2\.2 dev lan0 table 100 proto 74 src 192\.0\.2\.10 *$/);
     assert.match(ip('route', 'get', '203.0.113.1', 'from', V4), /via 192\.0\.2\.2 dev lan0 table 100/);
-    const said: string[] = [];
-    const end = resource.watch((what) => said.push(what));
+    const events: string[] = [];
+    const end = resource.watch((what) => events.push(what));
     // as a network daemon does when it starts
     await until('what is taken away is back', async () => {
-      // the first ones may go before anybody listens
+      // the first deletions may precede the subscription
       for (const what of [
         ['rule', 'delete', 'from', V4, 'table', '100'],
         ['route', 'delete', 'default', 'table', '100'],
@@ -65,12 +65,12 @@ export const routedScenarios: Readonly<Record<string, () => Promise<void>>> = {
     ip('address', 'add', '10.9.0.1/16', 'dev', 'lan0');
     ip('address', 'delete', '10.9.0.1/16', 'dev', 'lan0');
     assert.deepEqual(await monitored(resource), { state: 'running' });
-    assert.deepEqual(said, [], 'the address itself has lost nothing, and ten such losses would be a failure of it');
-    // the kernel forgets them with the link, and tells nobody
+    assert.deepEqual(events, [], 'the address itself has lost nothing, and ten such losses would be a failure of it');
+    // the kernel silently drops routes when the link goes down
     ip('link', 'set', 'lan0', 'down');
     ip('link', 'set', 'lan0', 'up');
     await until('its link is up', async () => (await monitored(resource)).state === 'running');
-    assert.deepEqual([rules().length, table().length], [1, 1], 'once each, however often it is looked at');
+    assert.deepEqual([rules().length, table().length], [1, 1], 'once each, however often it is probed');
     end();
     assert.deepEqual(await resource.stop(signal()), { ok: true });
     assert.deepEqual([rules().length, table().length, has(V4)], [0, 0, false]);
@@ -95,7 +95,7 @@ export const routedScenarios: Readonly<Record<string, () => Promise<void>>> = {
     assert.doesNotMatch(ip('-6', 'rule', 'show'), /lookup 100/);
   },
 
-  'a route that the host has is not touched, and the address does not stay without its own': async () => {
+  'a conflicting route of the host is left alone, and the start fails': async () => {
     ip('route', 'add', 'default', 'via', '192.0.2.3', 'table', '100');
     const resource = await routed(`${V4}/24`, TABLE);
     assert.match((await resource.obstacle())?.reason ?? '', /the host has such a route by itself$/);
@@ -113,7 +113,7 @@ export const routedScenarios: Readonly<Record<string, () => Promise<void>>> = {
     assert.deepEqual(rules(), []);
   },
 
-  'two addresses may have the same route, and neither takes that of the other along': async () => {
+  'two addresses may have the same route, and a stop removes only its own': async () => {
     const [one, two] = await Promise.all(
       [10, 11].map((last) => routed(`192.0.2.${last}/24`, { routes: TABLE.routes })),
     );
@@ -127,7 +127,7 @@ export const routedScenarios: Readonly<Record<string, () => Promise<void>>> = {
     assert.match(table().join('\n'), / src 192\.0\.2\.11 *$/);
   },
 
-  'what takes an address away by force leaves no route of it, and the next start finds what else is left': async () => {
+  'an expired address leaves no active route, and the next agent removes the orphans': async () => {
     const main = { to: '203.0.113.0/24', via: '192.0.2.2' };
     const four = await routed(`${V4}/24`, { ...TABLE, routes: [...TABLE.routes, main] });
     const six = await routed(`${V6}/64`, { routes: [{ to: 'default', via: '2001:db8::2', table: 100 }] });
@@ -150,7 +150,7 @@ export const routedScenarios: Readonly<Record<string, () => Promise<void>>> = {
     assert.deepEqual(table('-6'), []);
   },
 
-  'a table that the node does not know fails alone': async () => {
+  'an unknown table fails only the address that uses it': async () => {
     const resource = await routed(`${V4}/24`, { rules: [{ from: V4, table: 'nowhere' }] });
     const other = await vip('192.0.2.11/24');
     await Promise.all([resource.holdings(), other.holdings()]);
@@ -168,7 +168,7 @@ export const routedScenarios: Readonly<Record<string, () => Promise<void>>> = {
       );
   },
 
-  'the next agent leaves them alone, whether the table has a name or not': async () => {
+  'the next agent keeps routes and rules, whether the table has a name or not': async () => {
     // `ip netns exec` has given this process mounts of its own
     execFileSync('mount', ['-t', 'tmpfs', 'tables', '/etc/iproute2']);
     writeFileSync('/etc/iproute2/rt_tables', '254\tmain\n# by hand\n 100 provider # the second one\n');
@@ -187,7 +187,7 @@ export const routedScenarios: Readonly<Record<string, () => Promise<void>>> = {
     }
   },
 
-  'a route by another interface is back when that is': async () => {
+  'a route through another interface is restored when that interface returns': async () => {
     secondLink('wan0');
     const route = { to: 'default', via: '203.0.113.1', dev: 'wan0', table: 100 };
     const resource = await routed(`${V4}/24`, { routes: [route] });
@@ -224,7 +224,7 @@ export const routedScenarios: Readonly<Record<string, () => Promise<void>>> = {
     assert.match((await reasonFor({ to: 'default', dev: 'wan9' })) ?? '', /: there is no interface wan9$/);
     assert.equal(await reasonFor({ to: '198.51.100.0/24', table: 100 }, typo), undefined, 'the first leads there');
     ip('route', 'add', '198.51.100.1', 'dev', 'lan0', 'table', '100');
-    assert.equal(await reasonFor(typo), undefined, 'the host knows the way in that table');
+    assert.equal(await reasonFor(typo), undefined, 'the host has a route in that table');
   },
 
   'a gateway outside of every subnet, as hosting providers have it': async () => {
@@ -242,35 +242,35 @@ export const routedScenarios: Readonly<Record<string, () => Promise<void>>> = {
     assert.equal(ip('route', 'show', 'table', '100').trim(), '');
   },
 
-  'an interface that is made anew, as by a restart of the network, gets its address, route and rule back': async () => {
+  'an interface that is recreated, as by a restart of the network, gets its address, route and rule back': async () => {
     const make = () => {
       secondLink('lan5');
       ip('address', 'add', '203.0.113.2/24', 'dev', 'lan5');
     };
     make();
     const address = '203.0.113.10';
-    const ways = {
+    const routing = {
       routes: [{ to: 'default', via: '203.0.113.1', table: 100 }],
       rules: [{ from: address, table: 100 }],
     };
-    const resource = await routed(`${address}/24`, ways);
+    const resource = await routed(`${address}/24`, routing);
     await resource.holdings();
     assert.deepEqual(await resource.start(signal()), { ok: true });
-    const told: string[] = [];
-    const end = resource.watch((what) => told.push(what));
+    const events: string[] = [];
+    const end = resource.watch((what) => events.push(what));
     await listening();
     for (const round of [1, 2]) {
-      told.length = 0;
+      events.length = 0;
       ip('link', 'delete', 'lan5');
       make();
-      await until(`it is told, round ${round}`, () => told.length > 0);
+      await until(`it is reported, round ${round}`, () => events.length > 0);
       await until('it is back', async () => (await resource.repair(signal())).ok);
       assert.ok(has(address, 'lan5'));
       assert.deepEqual(await monitored(resource), { state: 'running' });
       assert.match(ip('route', 'show', 'table', '100'), /^default via 203\.0\.113\.1 dev lan5 /);
-      told.length = 0;
+      events.length = 0;
       ip('address', 'delete', `${address}/32`, 'dev', 'lan5');
-      await until('a deletion there is told as well', () => told.length > 0);
+      await until('a deletion there is reported as well', () => events.length > 0);
       assert.deepEqual(await resource.repair(signal()), { ok: true });
     }
     end();

@@ -15,22 +15,22 @@ import {
 import { choosePlace, isInSubnet, parseVipAddress } from './place.ts';
 import { VipResource } from './vip.ts';
 
-/** An address, with what belongs to it. */
+/** Creates a virtual address, with its routes and rules if it has any. */
 export async function createVip(declaration: DeclarationOf<'vip'>, context: ResourceContext): Promise<Created> {
   const vip = await VipResource.create(declaration, context);
   const isBare = declaration.routes === undefined && declaration.rules === undefined;
   return 'problem' in vip || isBare ? vip : new RoutedVip(vip, declaration, context);
 }
 
-interface Own extends Way {
-  /** As the document has it. */
+interface Entry extends Way {
+  /** As written in the document. */
   readonly text: string;
 }
 
 /**
- * An address with routes and rules of its own, which come after it and go before it. What takes the address away by force leaves nothing that harms: in the
- * table `main` the kernel drops routes of IPv4 with their source, but not in other tables, where only rules lead; those of IPv6 end by themselves within a
- * minute; and a rule for what comes from the address meets nothing any more. The agent deletes what is left when it starts.
+ * An address with routes and rules, which are added after it and removed before it. Fencing leaves only harmless
+ * orphans, which the agent deletes at startup: the kernel drops IPv4 routes in `main` with their source; only rules
+ * lead to other tables; a rule for traffic from the address matches nothing; IPv6 routes expire within a minute.
  */
 export class RoutedVip implements Resource {
   readonly id;
@@ -43,11 +43,11 @@ export class RoutedVip implements Resource {
   readonly #ip: string;
   readonly #routes: readonly Route[];
   readonly #rules: readonly Rule[];
-  readonly #ways: WaysOfAddress;
-  /** They were put there, or found, since the address was. */
+  readonly #routing: WaysOfAddress;
+  /** True once the routes and rules have been added or found for the current start. */
   #known = false;
-  /** What an earlier agent or document may have left was looked for. */
-  #tidied = false;
+  /** True once the orphans of an earlier agent or document have been removed. */
+  #orphansRemoved = false;
 
   constructor(vip: VipResource, declaration: DeclarationOf<'vip'>, context: ResourceContext) {
     ({ id: this.id, times: this.times, patienceMs: this.patienceMs } = vip);
@@ -57,23 +57,23 @@ export class RoutedVip implements Resource {
     this.#ip = declaration.address.slice(0, declaration.address.indexOf('/'));
     this.#routes = declaration.routes ?? [];
     this.#rules = declaration.rules ?? [];
-    this.#ways = context.addresses.ways.of(this.#ip);
+    this.#routing = context.addresses.ways.of(this.#ip);
   }
 
   /** @param at the interface of the address; undefined: to delete them, wherever they are. */
-  #own(at?: string): Own[] {
-    const six = this.#ip.includes(':');
-    const all = six ? '::/0' : '0.0.0.0/0';
-    const routes = this.#routes.map((route): Own => {
+  #entries(at?: string): Entry[] {
+    const isIpv6 = this.#ip.includes(':');
+    const all = isIpv6 ? '::/0' : '0.0.0.0/0';
+    const routes = this.#routes.map((route): Entry => {
       const { to, via, dev = at, table, metric, onlink } = route;
       const words = Object.entries({ via, dev, src: this.#ip, table, metric }).flatMap(([key, value]) =>
         value === undefined ? [] : [key, `${value}`],
       );
       if (onlink === true) words.push('onlink');
-      const expires = six && at !== undefined ? ['expires', `${this.#lifetimeSeconds()}`] : [];
+      const expires = isIpv6 && at !== undefined ? ['expires', `${this.#lifetimeSeconds()}`] : [];
       return { kind: 'route', words: [to === 'default' ? all : to, ...words, ...expires], text: routeText(route) };
     });
-    const rules = this.#rules.map((rule): Own => {
+    const rules = this.#rules.map((rule): Entry => {
       const { table, from = all, ...rest } = rule;
       const words = Object.entries({ from, ...rest }).flatMap(([key, value]) => [key, `${value}`]);
       return { kind: 'rule', words: [...words, 'table', `${table}`], text: ruleText(rule) };
@@ -81,15 +81,15 @@ export class RoutedVip implements Resource {
     return [...routes, ...rules];
   }
 
-  /** Until the monitor after the next one, and the end of the lease. */
+  /** The remaining lease time plus two monitor intervals. */
   #lifetimeSeconds(): number {
     return Math.ceil(this.#context.lifetimeSeconds() + (2 * this.times.monitorIntervalMs) / 1_000);
   }
 
   async #put(signal: AbortSignal): Promise<Outcome> {
     const { cgroups, group, log } = this.#context;
-    const own = this.#own(this.#vip.interfaceName);
-    const outcomes = await this.#ways.put(own, this.#known, { signal, cgroup: cgroups?.group(group) });
+    const own = this.#entries(this.#vip.interfaceName);
+    const outcomes = await this.#routing.put(own, this.#known, { signal, cgroup: cgroups?.group(group) });
     for (const [index, outcome] of outcomes.entries()) {
       const { kind, text = '' } = own[index] ?? {};
       if (!outcome.ok) return fail(`the ${kind} “${text}” could not be added: ${outcome.reason}`);
@@ -102,7 +102,7 @@ export class RoutedVip implements Resource {
 
   async #remove(signal: AbortSignal): Promise<Outcome> {
     this.#known = false;
-    const left = await this.#ways.remove(this.#own(), signal);
+    const left = await this.#routing.remove(this.#entries(), signal);
     return left === undefined ? { ok: true } : fail(`a route or a rule of ${this.#ip} could not be deleted: ${left}`);
   }
 
@@ -114,10 +114,10 @@ export class RoutedVip implements Resource {
     const { recurring, signal } = options;
     const found = await this.#vip.probe(options);
     try {
-      if (!this.#tidied) {
-        await this.#ways.tidy(this.#own(), signal);
+      if (!this.#orphansRemoved) {
+        await this.#routing.tidy(this.#entries(), signal);
         if (found.state === 'stopped') await this.#remove(signal);
-        this.#tidied = true;
+        this.#orphansRemoved = true;
       }
       if (!recurring || found.state !== 'running') return found;
       const put = await this.#put(signal);
@@ -151,14 +151,14 @@ export class RoutedVip implements Resource {
   async obstacle(): Promise<Obstacle | undefined> {
     const before = await this.#vip.obstacle();
     if (before !== undefined) return before;
-    const found = await this.#ways.obstacle(this.#own());
+    const found = await this.#routing.obstacle(this.#entries());
     if (found !== undefined)
       return { reason: `the ${found.way.kind} “${found.way.text}” cannot be added: ${found.why}` };
-    return this.#context.comesLate?.(this.id) === true ? undefined : this.#cutOff();
+    return this.#context.comesLate?.(this.id) === true ? undefined : this.#unreachableRoute();
   }
 
-  /** A route whose interface is not there, or whose gateway cannot be reached by it. */
-  async #cutOff(): Promise<Obstacle | undefined> {
+  /** Finds a route whose interface is missing or cannot reach the gateway. */
+  async #unreachableRoute(): Promise<Obstacle | undefined> {
     const vip = parseVipAddress(this.#declaration.address);
     if ('problem' in vip) return undefined;
     const links = await this.#context.addresses.read();
@@ -170,7 +170,7 @@ export class RoutedVip implements Resource {
       const cannot = `the route “${routeText(route)}” cannot be added`;
       const link = linkNamed(links, dev);
       if (link === undefined) return { reason: `${cannot}: there is no interface ${dev}` };
-      // the address brings the route to its subnet along, and so may one before this
+      // the gateway may be reachable through the address's own subnet, or through another declared route
       if (
         via === undefined ||
         route.onlink === true ||
@@ -178,12 +178,12 @@ export class RoutedVip implements Resource {
         this.#leadsTo(via)
       )
         continue;
-      if (await this.#ways.isNeighbour(via, link.name, `${table ?? 'main'}`)) continue;
-      const mayPass = !link.up || !link.addresses.some(({ family }) => (family === 6) === via.includes(':'));
+      if (await this.#routing.isNeighbour(via, link.name, `${table ?? 'main'}`)) continue;
+      const isTransient = !link.up || !link.addresses.some(({ family }) => (family === 6) === via.includes(':'));
       const other = links.find(({ addresses }) => addresses.some((entry) => isInSubnet(entry, via)));
       const fix = other === undefined ? '' : `, but ${other.name} is: write \`dev ${other.name}\``;
       const reason = `${cannot}: ${link.name} is in no subnet with ${via}${fix}`;
-      return { reason, ...(mayPass ? { passes: true } : {}) };
+      return { reason, ...(isTransient ? { passes: true } : {}) };
     }
     return undefined;
   }
@@ -200,7 +200,7 @@ export class RoutedVip implements Resource {
     if (!(before instanceof RoutedVip)) return;
     this.#vip.inherit(before.#vip);
     this.#known = before.#known;
-    this.#tidied = true;
+    this.#orphansRemoved = true;
   }
 
   stranger(): Promise<string | undefined> {
@@ -211,29 +211,29 @@ export class RoutedVip implements Resource {
     this.#vip.prepare();
   }
 
-  /** What is gone of its routes and rules is put back here: it is no failure of the address, and mostly it was that of another one. */
+  /** Restores deleted routes and rules. Their loss is no failure of this address; usually another one caused it. */
   watch(changed: (what: string) => void, should: 'run' | 'be down' = 'run'): () => void {
     const end = this.#vip.watch(changed, should);
     if (should !== 'run') return end;
     const over = new AbortController();
-    let asked = 0;
-    const putBack = async () => {
-      asked += 1;
-      if (asked > 1) return;
-      // what cannot be put back the next monitor reports
-      for (let done = 0; done < asked && !over.signal.aborted; ) {
-        done = asked;
+    let requested = 0;
+    const restore = async () => {
+      requested += 1;
+      if (requested > 1) return;
+      // the next monitor reports any that cannot be restored
+      for (let done = 0; done < requested && !over.signal.aborted; ) {
+        done = requested;
         await this.#put(over.signal).catch(failure);
       }
-      asked = 0;
+      requested = 0;
     };
-    // those by another interface may also go with its link or its address, of which the kernel tells nothing
+    // the kernel silently drops routes through another interface when that loses its link or address
     const isElsewhere = this.#routes.some(({ dev }) => dev !== undefined);
     const ends = [
       this.#context.addresses.ways.watch((dev) => {
-        if (isElsewhere || dev === undefined || dev === this.#vip.interfaceName) void putBack();
+        if (isElsewhere || dev === undefined || dev === this.#vip.interfaceName) void restore();
       }),
-      ...(isElsewhere ? [this.#context.addresses.watchHost(() => void putBack())] : []),
+      ...(isElsewhere ? [this.#context.addresses.watchHost(() => void restore())] : []),
       end,
     ];
     return () => {

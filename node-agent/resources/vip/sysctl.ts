@@ -1,7 +1,7 @@
 /**
- * Settings of the kernel that a virtual address depends on, and no others. Addresses are announced by the guard's own frames and asked
- * for by its own probes, and IPv6 ones are added without duplicate address detection, so that `arp_notify`, `ndisc_notify`,
- * `arp_announce`, `accept_dad` and `arp_accept` do not matter here. Source: Documentation/networking/ip-sysctl.rst.
+ * The sysctls that a virtual address depends on. The guard sends its own announcements and probes, and IPv6 addresses
+ * skip duplicate address detection, so `arp_notify`, `ndisc_notify`, `arp_announce`, `accept_dad` and `arp_accept` do
+ * not matter. Source: Documentation/networking/ip-sysctl.rst.
  */
 import { type Finding, type Level, sayer } from '../../../schemas/doctor.ts';
 import { textAt } from '../../system/index.ts';
@@ -18,7 +18,7 @@ interface Setting {
 }
 
 const announcementsDropped: Setting['why'] = (address, on) =>
-  `announcements are dropped on ${on}: after a takeover this node would go on sending to the old place of ${address}`;
+  `announcements are dropped on ${on}: after a takeover this node would keep sending to the previous owner of ${address}`;
 
 const SETTINGS: readonly Setting[] = [
   {
@@ -46,7 +46,7 @@ function readSetting(family: 4 | 6, scope: string, key: string): number | undefi
 
 export type Placed = { readonly wanted: Wanted<'vip'>; readonly place: Place };
 
-const say = sayer('network-settings');
+const report = sayer('network-settings');
 
 /** @param places where each address would be put; an address without a place is left out. */
 export function networkSettingFindings(places: readonly Placed[], read = readSetting): Finding[] {
@@ -64,11 +64,11 @@ export function networkSettingFindings(places: readonly Placed[], read = readSet
       const names = wrong.map(({ scope }) => `${sysctlName(family, scope, setting.key)}=0`);
       const [first] = wrong;
       const detail = `${sysctlName(family, first?.scope ?? place.interface, setting.key)} is ${first?.value}: ${setting.why(address, place.interface)}`;
-      return say[setting.level](wanted.subject, detail, setSysctls(names));
+      return report[setting.level](wanted.subject, detail, setSysctls(names));
     });
   });
   if (found.length > 0 || places.length === 0) return found;
-  return say.ok('sysctl', 'the settings that virtual addresses depend on are as they should be');
+  return report.ok('sysctl', 'the settings that virtual addresses depend on are as they should be');
 }
 
 /** A dot in the name of an interface is written as a slash (sysctl(8)). */

@@ -91,22 +91,22 @@ function findNetwork(declared: string, entries: readonly string[], ownSubnets: r
   const vip = parseVipAddress(declared);
   if ('problem' in vip) return vip;
   const address = ipaddr.parse(vip.address);
-  const around = (networks: readonly string[]) =>
+  const containing = (networks: readonly string[]) =>
     networks
       .map(parseNetwork)
       .filter((network) => 'text' in network)
       .filter((network) => network.address.kind() === address.kind() && address.match(network.address, network.length));
-  const found = around(entries);
+  const found = containing(entries);
   const [first] = found;
   if (first === undefined) return { problem: `${vip.address} is in none of ${entries.join(', ') || 'no networks'}` };
-  if ([...found, ...around(ownSubnets)].every((network) => network.length > vip.prefixLength))
+  if ([...found, ...containing(ownSubnets)].every((network) => network.length > vip.prefixLength))
     return { problem: `/${vip.prefixLength} reaches beyond ${first.text} and beyond every subnet of this node` };
   return { by: first.text };
 }
 
-/** What leaves with the address as its source; the default route of the host; rules about other traffic. */
+/** `own`: traffic from the address. `default`: the host's default route. `rules`: rules for other traffic. */
 const ROUTE_ENTRIES = ['own', 'default', 'rules'];
-/** A network that is wider than this, with its sisters, is as good as a default route. */
+/** A shorter prefix counts as a default route, because a few such routes cover all addresses. */
 const WIDEST = 8;
 
 export const ROUTE_LIST: AllowList = {

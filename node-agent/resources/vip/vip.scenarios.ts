@@ -1,4 +1,4 @@
-/** What a virtual address goes through, with the kernel of this machine: `node vip.scenarios.ts NAME` inside a namespace made by vip.test.ts. */
+/** Address scenarios on the real kernel: `node vip.scenarios.ts NAME`, in a namespace created by vip.test.ts. */
 import assert from 'node:assert/strict';
 import { mock } from 'node:test';
 import { declare } from '../../../schemas/resources/index.ts';
@@ -33,7 +33,7 @@ import { VipResource } from './vip.ts';
 export const scenarios: Readonly<Record<string, () => Promise<void>>> = {
   ...placeScenarios,
   ...routedScenarios,
-  'an IPv4 address comes with a finite life as a single address, is announced, and goes': async () => {
+  'an IPv4 address is added as a /32 with a finite lifetime, announced, and removed': async () => {
     const resource = await vip();
     assert.equal(resource.id, `vip-${V4}`);
     assert.deepEqual(await probe(resource), { state: 'stopped' });
@@ -46,16 +46,16 @@ export const scenarios: Readonly<Record<string, () => Promise<void>>> = {
     assert.deepEqual(await resource.holdings(), [{ kind: 'vip', interface: 'lan0', address: `${V4}/32` }]);
     assert.equal(announcer.announced[0], `lan0 ${V4}`);
     await until('the second announcement', () => announcer.announced.length >= 2);
-    const told = announcer.announced.length;
+    const announcements = announcer.announced.length;
     await started(resource);
-    assert.ok(announcer.announced.length > told, 'at once again, because a start says that it is here');
+    assert.ok(announcer.announced.length > announcements, 'at once again, because a start says that it is here');
     for (let n = 0; n < 2; n += 1) assert.deepEqual(await resource.stop(signal()), { ok: true });
     assert.ok(!has(V4));
     assert.deepEqual(await probe(resource), { state: 'stopped' });
     assert.ok(ip('route').includes('192.0.2.0/24'), 'the route of the subnet is still there');
   },
 
-  'dozens of addresses come and go together, and one that a stranger has is named': async () => {
+  'dozens of addresses start and stop together, and a conflict on one is reported': async () => {
     there('address', 'add', '192.0.2.40/24', 'dev', 'lan0');
     const all = await Promise.all(Array.from({ length: 40 }, (_, n) => vip(`192.0.2.${n + 20}/24`)));
     await Promise.all(all.map((resource) => resource.holdings()));
@@ -84,14 +84,14 @@ export const scenarios: Readonly<Record<string, () => Promise<void>>> = {
     assert.ok(!has(V6));
   },
 
-  'an address that a stranger answers for is not added, and his hardware address is told': async () => {
+  'an address that another host uses is not added, and its MAC address is reported': async () => {
     const mac = /link\/ether (\S+)/.exec(there('link', 'show', 'lan0'))?.[1];
     there('address', 'add', `${V4}/32`, 'dev', 'lan0');
     there('address', 'add', `${V6}/128`, 'dev', 'lan0', 'nodad');
     for (const address of [V4, V6]) {
       const resource = await vip(`${address}/${address === V4 ? 24 : 64}`);
       await resource.holdings();
-      // the first is known as his by now
+      // the neighbour table now has the IPv4 address of that host
       const who = address === V4 ? mac : `${mac}, which is ${V4}`;
       assert.equal(
         reasonOf(await resource.start(signal())),
@@ -116,7 +116,7 @@ export const scenarios: Readonly<Record<string, () => Promise<void>>> = {
     assert.ok(!has(V4));
   },
 
-  'a deleted address is told and put back within milliseconds': async () => {
+  'a deleted address is reported and restored within milliseconds': async () => {
     for (const address of [V4, V6]) {
       const length = address === V4 ? 32 : 128;
       const resource = await started(await vip(`${address}/${address === V4 ? 24 : 64}`));
@@ -157,47 +157,47 @@ export const scenarios: Readonly<Record<string, () => Promise<void>>> = {
     }
   },
 
-  'the end of the life of an address is an event like a deletion': async () => {
-    const said: string[] = [];
+  'the expiry of an address is reported as a deletion': async () => {
+    const events: string[] = [];
     const resource = await started(await vip());
-    const end = resource.watch((what) => said.push(what));
+    const end = resource.watch((what) => events.push(what));
     await listening();
     endLife(V4);
-    await until('the kernel has taken it away', () => said.includes('address deleted'));
+    await until('the kernel has taken it away', () => events.includes('address deleted'));
     assert.deepEqual(await probe(resource), { state: 'stopped' });
     end();
   },
 
-  'refreshing the lifetime disturbs nobody': async () => {
+  'refreshing the lifetime raises no event': async () => {
     const resource = await started(await vip());
-    const said: string[] = [];
-    const end = resource.watch((what) => said.push(what));
+    const events: string[] = [];
+    const end = resource.watch((what) => events.push(what));
     await listening();
     for (let n = 0; n < 50; n += 1)
       ip('address', 'change', `${V4}/32`, 'dev', 'lan0', 'valid_lft', '60', 'preferred_lft', '60');
     ip('address', 'delete', `${V4}/32`, 'dev', 'lan0');
-    await until('the deletion is told', () => said.length > 0);
-    assert.deepEqual(said, ['address deleted']);
+    await until('the deletion is reported', () => events.length > 0);
+    assert.deepEqual(events, ['address deleted']);
     end();
   },
 
-  'two resources share one monitor, which is started again when it dies and then tells to look': async () => {
+  'two resources share one ip monitor, which restarts after a crash and triggers a probe': async () => {
     const first = await started(await vip());
     const second = await started(await vip(`${V6}/64`));
-    const said: string[] = [];
-    const ends = [first.watch((what) => said.push(`1 ${what}`)), second.watch((what) => said.push(`2 ${what}`))];
+    const events: string[] = [];
+    const ends = [first.watch((what) => events.push(`1 ${what}`)), second.watch((what) => events.push(`2 ${what}`))];
     await listening();
     const pid = addresses.monitorPid;
     assert.ok(pid !== undefined);
     process.kill(pid, 'SIGKILL');
-    await until('both are told', () => said.length === 2);
-    assert.deepEqual(said, ['1 address events may have been missed', '2 address events may have been missed']);
+    await until('both are reported', () => events.length === 2);
+    assert.deepEqual(events, ['1 address events may have been missed', '2 address events may have been missed']);
     assert.notEqual(addresses.monitorPid, pid);
     assert.match(warnings.join(), /ip monitor ended \(SIGKILL\)/);
     await listening();
     ip('address', 'delete', `${V4}/32`, 'dev', 'lan0');
-    await until('the new monitor sees a deletion', () => said.includes('1 address deleted'));
-    assert.ok(!said.includes('2 address deleted'));
+    await until('the new monitor sees a deletion', () => events.includes('1 address deleted'));
+    assert.ok(!events.includes('2 address deleted'));
     for (const end of ends) end();
     await first.stop(signal());
     await second.stop(signal());
@@ -206,18 +206,18 @@ export const scenarios: Readonly<Record<string, () => Promise<void>>> = {
 
   'a link that goes down is a failure and an event; when it is back the address is announced again': async () => {
     const resource = await started(await vip());
-    const said: string[] = [];
-    const end = resource.watch((what) => said.push(what));
+    const events: string[] = [];
+    const end = resource.watch((what) => events.push(what));
     await listening();
     there('link', 'set', 'lan0', 'down');
-    await until('down is told', () => said.includes('link of lan0 is down'));
+    await until('down is reported', () => events.includes('link of lan0 is down'));
     assert.deepEqual(await probe(resource), { state: 'failed', severity: 'soft', reason: 'the link of lan0 is down' });
     const before = announcer.announced.length;
     there('link', 'set', 'lan0', 'up');
-    await until('up is told', () => said.includes('link of lan0 is up'));
+    await until('up is reported', () => events.includes('link of lan0 is up'));
     assert.ok(announcer.announced.length > before);
     assert.deepEqual(await probe(resource), { state: 'running' });
-    // as a network daemon does, and the host's own address told where this one belongs
+    // as a network daemon does; this removes the host address by which the interface was chosen
     ip('link', 'set', 'lan0', 'down');
     ip('address', 'flush', 'dev', 'lan0');
     assert.deepEqual(await resource.obstacle(), { reason: 'the link of lan0 is down', passes: true });
@@ -269,10 +269,10 @@ export const scenarios: Readonly<Record<string, () => Promise<void>>> = {
     ip('link', 'set', 'old0', 'name', 'new0');
     ip('link', 'set', 'new0', 'up');
     await until('it is up', async () => (await probe(resource, true)).state === 'running');
-    const said: string[] = [];
-    const end = resource.watch((what) => said.push(what));
+    const events: string[] = [];
+    const end = resource.watch((what) => events.push(what));
     ip('address', 'delete', '198.51.100.10/32', 'dev', 'new0');
-    await until('the deletion is told', () => said.includes('address deleted'));
+    await until('the deletion is reported', () => events.includes('address deleted'));
     end();
     assert.deepEqual(await resource.repair(signal()), { ok: true });
     assert.ok(has('198.51.100.10', 'new0'));
@@ -284,38 +284,37 @@ export const scenarios: Readonly<Record<string, () => Promise<void>>> = {
     assert.ok(!has('198.51.100.10', 'newer0'));
   },
 
-  'an address that was added by hand, and failed duplicate detection, is taken away; a start waits until the stranger is gone':
-    async () => {
-      there('address', 'add', `${V6}/128`, 'dev', 'lan0', 'nodad');
-      const resource = await vip(`${V6}/64`);
-      ip('address', 'add', `${V6}/128`, 'dev', 'lan0');
-      await until('detection has failed', () => ip('address', 'show', 'to', V6).includes('dadfailed'));
-      assert.match(JSON.stringify(await probe(resource)), /"failed"/);
-      assert.deepEqual(await resource.stop(signal()), { ok: true });
-      await resource.holdings();
-      assert.match(reasonOf(await resource.start(signal())), /is in use on the segment/);
-      assert.ok(!has(V6));
-      there('address', 'delete', `${V6}/128`, 'dev', 'lan0');
-      ip('neighbour', 'flush', 'all');
-      await started(resource);
-      assert.doesNotMatch(ip('address', 'show', 'to', V6), /tentative|dadfailed/);
-      assert.deepEqual(await probe(resource), { state: 'running' });
-    },
+  'a manual address that failed duplicate detection is removed; a start fails while the conflict lasts': async () => {
+    there('address', 'add', `${V6}/128`, 'dev', 'lan0', 'nodad');
+    const resource = await vip(`${V6}/64`);
+    ip('address', 'add', `${V6}/128`, 'dev', 'lan0');
+    await until('detection has failed', () => ip('address', 'show', 'to', V6).includes('dadfailed'));
+    assert.match(JSON.stringify(await probe(resource)), /"failed"/);
+    assert.deepEqual(await resource.stop(signal()), { ok: true });
+    await resource.holdings();
+    assert.match(reasonOf(await resource.start(signal())), /is in use on the segment/);
+    assert.ok(!has(V6));
+    there('address', 'delete', `${V6}/128`, 'dev', 'lan0');
+    ip('neighbour', 'flush', 'all');
+    await started(resource);
+    assert.doesNotMatch(ip('address', 'show', 'to', V6), /tentative|dadfailed/);
+    assert.deepEqual(await probe(resource), { state: 'running' });
+  },
 
-  'a start that is called off while the neighbours are asked adds nothing': async () => {
+  'a start that is cancelled during the conflict probe adds nothing': async () => {
     const abort = new AbortController();
     announcer.beforeAnswer = () => abort.abort();
     const resource = await vip();
     await resource.holdings();
-    assert.match(reasonOf(await resource.start(abort.signal)), /called off/);
+    assert.match(reasonOf(await resource.start(abort.signal)), /cancelled/);
     assert.ok(!has(V4));
-    assert.match(reasonOf(await resource.repair(abort.signal)), /called off/);
+    assert.match(reasonOf(await resource.repair(abort.signal)), /cancelled/);
     assert.ok(!has(V4));
     assert.match(reasonOf(await resource.start(abort.signal)), /./);
     assert.deepEqual(announcer.announced, []);
   },
 
-  'what was asked ahead counts for one start, and only if nobody answered': async () => {
+  'an advance conflict probe counts for one start, and only if the address was free': async () => {
     let asked = 0;
     announcer.beforeAnswer = () => {
       asked += 1;
@@ -333,7 +332,7 @@ export const scenarios: Readonly<Record<string, () => Promise<void>>> = {
     await started(resource);
     assert.equal(asked, 2);
     assert.deepEqual(await resource.stop(signal()), { ok: true });
-    // the owner before, or a stranger
+    // the previous owner, or an unrelated host
     there('address', 'add', `${V4}/32`, 'dev', 'lan0');
     ip('neighbour', 'flush', 'all'); // the kernel still waits for the answer to its last question
     resource.prepare();
@@ -344,7 +343,7 @@ export const scenarios: Readonly<Record<string, () => Promise<void>>> = {
     assert.equal(asked, 4);
   },
 
-  'an address that the node has for good is its own, and never taken for a virtual one': async () => {
+  'a permanent address of the node is refused as a virtual address': async () => {
     const own = (await addresses.read())
       .filter(({ loopback }) => !loopback)
       .flatMap((link) => link.addresses)
@@ -352,16 +351,16 @@ export const scenarios: Readonly<Record<string, () => Promise<void>>> = {
     assert.ok(own !== undefined);
     const resource = await VipResource.create(declare({ type: 'vip', address: `${own.address}/24` }), context);
     assert.ok('problem' in resource);
-    assert.match(resource.problem, /for good/);
+    assert.match(resource.problem, /permanently/);
   },
 
-  'an address that somebody adds is news where there is to be none, and is taken away': async () => {
+  'an address that is added manually while it should be down is reported and removed': async () => {
     const resource = await vip();
-    const said: string[] = [];
-    const end = resource.watch((what) => said.push(what), 'be down');
+    const events: string[] = [];
+    const end = resource.watch((what) => events.push(what), 'be down');
     await listening();
     ip('address', 'add', `${V4}/24`, 'dev', 'lan0');
-    await until('it is told', () => said.includes(`${V4} is on lan0`));
+    await until('it is reported', () => events.includes(`${V4} is on lan0`));
     assert.match(JSON.stringify(await probe(resource)), /"failed".*"hard".*own address, or was added by hand/);
     assert.deepEqual(await resource.forceStop(signal()), { ok: true });
     assert.ok(!has(V4));
@@ -389,7 +388,7 @@ export const scenarios: Readonly<Record<string, () => Promise<void>>> = {
         await assert.rejects(vip(`${address}/${length}`), /without a lease: it is this node's own address, from DHCP/);
         // the client had its answer only after this agent had started
         assert.match(JSON.stringify(await probe(early)), /"failed".*this node's own address/);
-        assert.deepEqual(await early.holdings(), [], 'the guard is told of nothing');
+        assert.deepEqual(await early.holdings(), [], 'nothing is registered with the guard');
         assert.match(reasonOf(await early.start(signal())), /^hard: .*this node's own address/);
         assert.match(reasonOf(await early.stop(signal())), /not deleted/);
         assert.match(reasonOf(await early.forceStop(signal())), /not deleted/);
@@ -408,29 +407,29 @@ export const scenarios: Readonly<Record<string, () => Promise<void>>> = {
     assert.match(reasonOf(await resource.forceStop(signal())), /not deleted/);
   },
 
-  'a duplicate beside the address of the lease is no reason to refuse, and goes without a disturbance': async () => {
+  'a duplicate of the leased address causes no refusal, and is removed without disruption': async () => {
     const first = await started(await vip());
     ip('address', 'add', `${V4}/24`, 'dev', 'lan0');
     const resource = await vip();
-    const said: string[] = [];
-    const end = resource.watch((what) => said.push(what));
+    const events: string[] = [];
+    const end = resource.watch((what) => events.push(what));
     const found = await probe(resource, true);
     assert.ok(found.state === 'running');
-    assert.match(found.surplus ?? '', /192\.0\.2\.10\/24 was added on lan0 for good/);
+    assert.match(found.surplus ?? '', /192\.0\.2\.10\/24 was added on lan0 permanently/);
     assert.deepEqual(await resource.holdings(), [{ kind: 'vip', interface: 'lan0', address: `${V4}/32` }]);
     await listening();
     assert.deepEqual(await resource.repair(signal()), { ok: true });
     assert.deepEqual(ip('-o', 'address', 'show', 'to', V4).match(/192\.0\.2\.10\/\d+/g), [`${V4}/32`]);
     assert.ok(ip('route').includes('192.0.2.0/24'), 'the route of the subnet is still there');
     ip('address', 'delete', `${V4}/32`, 'dev', 'lan0');
-    await until('the deletion is told', () => said.length > 0);
-    assert.deepEqual(said, ['address deleted'], 'that of the duplicate was none');
+    await until('the deletion is reported', () => events.length > 0);
+    assert.deepEqual(events, ['address deleted'], 'that of the duplicate was none');
     end();
     await first.stop(signal());
     await resource.stop(signal());
   },
 
-  'a duplicate that brings the route of its subnet is left, and told': async () => {
+  'a duplicate that provides the subnet route is kept and reported': async () => {
     secondLink('alone0');
     const resource = await started(await vip('198.51.100.10/24', { interface: 'alone0' }));
     ip('address', 'add', '198.51.100.10/25', 'dev', 'alone0');
@@ -441,14 +440,14 @@ export const scenarios: Readonly<Record<string, () => Promise<void>>> = {
     assert.ok(!has('198.51.100.10', 'alone0'));
   },
 
-  'an announcer that fails costs an announcement, not the address': async () => {
-    const deaf: Announcer = {
+  'a failed announcement does not fail the address': async () => {
+    const failing: Announcer = {
       announce: () => Promise.reject(new Error('the guard does not answer')),
       probe: async () => ({ taken: false }),
     };
     const resource = await VipResource.create(declare({ type: 'vip', address: `${V4}/24` }), {
       ...context,
-      announcer: deaf,
+      announcer: failing,
     });
     assert.ok(!('problem' in resource));
     await started(resource);

@@ -33,7 +33,7 @@ function wire(node: string, neighbour: string): void {
   }
 }
 
-test('what cannot be the name of an interface is refused before ip is asked anything', async (t) => {
+test('an invalid interface name is refused before ip runs', async (t) => {
   const addresses = new Addresses(silent);
   const read = t.mock.method(addresses, 'read');
   const announcer = { announce: () => Promise.resolve(), probe: () => Promise.resolve({ taken: false } as const) };

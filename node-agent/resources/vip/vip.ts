@@ -28,8 +28,8 @@ import {
   type VipAddress,
 } from './place.ts';
 
-/** How long a look at the interfaces counts for a start. */
-const GLANCE_MS = 2 * PREPARE_MS;
+/** How long a start may reuse the cached list of interfaces. */
+const LINK_CACHE_MS = 2 * PREPARE_MS;
 
 /**
  * An address that moves between nodes. It has a finite lifetime, which the guard refreshes, so that the kernel removes it if agent and guard are both gone.
@@ -43,21 +43,21 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
   #wanted: string | undefined;
   readonly #context: ResourceContext;
   readonly #events: AddressEvents;
-  /** The last answer of `holdings`. `start` uses the same place, because the guard was told of it. */
+  /** The place that `holdings` last returned. `start` must use it, because the guard holds that place. */
   #planned: Place | NoPlace | undefined;
   /** Where the address is, or was last put. */
   #place: Place | undefined;
   /** Its interface, as it was last seen. */
   #link: NetworkInterface | undefined;
-  /** From a start or a good monitor to the next stop. */
+  /** True from a start or a successful monitor until the next stop. */
   #owned = false;
-  /** From a start or a good monitor until it is verified to be gone. Until then duplicates are removed with it. */
+  /** Like `#owned`, but true until the address is verified to be gone. Until then a stop removes duplicates too. */
   #wasOwned = false;
   /** `found`: a duplicate can be removed. `failed`: removing it has failed, so it is only reported. `shape`: the address needs another prefix length. */
   #surplus: 'none' | 'found' | 'failed' | 'shape' = 'none';
   readonly #neighbours: Neighbours;
   /** All interfaces, as they were read for a start. */
-  #glance: { readonly links: readonly NetworkInterface[]; readonly atMs: number } | undefined;
+  #linkCache: { readonly links: readonly NetworkInterface[]; readonly atMs: number } | undefined;
 
   private constructor(declaration: DeclarationOf<'vip'>, vip: VipAddress, context: ResourceContext) {
     super(declaration);
@@ -73,7 +73,7 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
       interface: interfaceName,
       isOwned: () => this.#owned,
       index: () => (this.#link?.name === interfaceName() ? this.#link.index : undefined),
-      meaning: (event, prefixLength) => this.#meaningOf(event, prefixLength),
+      meaning: (event, prefixLength) => this.#onEvent(event, prefixLength),
     });
   }
 
@@ -93,7 +93,7 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
       };
     const resource = new VipResource(declaration, vip, context);
     const found = await resource.#find();
-    // beside one that goes with a lease it is a duplicate, which somebody has added since
+    // beside a leased address, an unleased one is only a duplicate that was added later
     const [own] = found.some(isLeased) ? [] : found; // mutant: own/refused
     return own === undefined ? resource : { problem: `vip ${ownReason(own)}` };
   }
@@ -105,8 +105,8 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
 
   /** Reads the interfaces, and follows that of the address if the host has renamed it. */
   async #read(options: { readonly only?: string; readonly signal?: AbortSignal | undefined } = {}) {
-    // whoever looks again may see something else
-    this.#glance = undefined;
+    // a new read invalidates the cache
+    this.#linkCache = undefined;
     const links = await this.#context.addresses.read(options);
     const named = this.#named === undefined ? undefined : linkNamed(links, this.#named);
     if (named !== undefined) this.#wanted = named.name;
@@ -118,7 +118,7 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
     return links;
   }
 
-  /** Where it is, or was last put. */
+  /** The interface that has the address, or last had it. */
   get interfaceName(): string | undefined {
     return this.#place?.interface;
   }
@@ -135,16 +135,16 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
     return entry.finite && name === place?.interface && entry.prefixLength === place.prefixLength;
   }
 
-  /** One address, in the exact shape that it has or will get on the interface. None where no place for it was found; a start then fails with the reason. */
+  /** The address with its actual or planned prefix length. Empty if no interface fits; a start then reports why. */
   async holdings(): Promise<readonly Holding[]> {
-    this.#planned = this.#plan(await this.#lookToStart());
+    this.#planned = this.#plan(await this.#readCached());
     if ('problem' in this.#planned) return [];
     const { interface: name, prefixLength } = this.#planned;
     return [{ kind: 'vip', interface: name, address: `${this.#vip.address}/${prefixLength}` }];
   }
 
   protected async runProbe({ recurring, signal }: ProbeOptions): Promise<Probe> {
-    // all interfaces: the host's other addresses tell whether this one needs a route of its own
+    // all interfaces: the host's other addresses decide whether this one needs a route of its own
     const links = recurring ? await this.#read({ signal }) : [];
     const all = recurring ? this.#holders(links) : await this.#find(signal);
     const found = all.filter((holder) => this.#isOurs(holder));
@@ -154,27 +154,27 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
     if (found.length === 0) return failedProbe(ownReason(own), 'hard'); // mutant: own/adopted
     const expected = await this.#expectedInterface(signal);
     const duplicate = duplicateOf(all, expected);
-    const stray = found.find((holder) => expected !== undefined && holder.interface !== expected);
-    if (stray !== undefined && duplicate === undefined)
-      return failedProbe(strayReason(this.#vip.address, stray.interface, expected), 'hard');
+    const misplaced = found.find((holder) => expected !== undefined && holder.interface !== expected);
+    if (misplaced !== undefined && duplicate === undefined)
+      return failedProbe(strayReason(this.#vip.address, misplaced.interface, expected), 'hard');
     const holder = duplicate?.leased ?? found[0];
     if (holder === undefined) return { state: 'stopped' };
     if (!holder.up) return failedProbe(linkDownReason(holder.interface));
     this.#place ??= await this.#placeOf(holder, signal);
     if (recurring) {
       if (!this.#owned) this.#announceFromNow();
-      const anew = this.#placeAt(holder.interface, links);
-      if (!('problem' in anew) && anew.prefixLength === holder.entry.prefixLength) this.#place = anew;
-      // the route goes when the link is set down, or with the host's own address that brought it
+      const current = this.#placeAt(holder.interface, links);
+      if (!('problem' in current) && current.prefixLength === holder.entry.prefixLength) this.#place = current;
+      // the route disappears when the link is set down, or with the host's own address in the subnet
       const routed = await this.#context.addresses.route({ ...this.#place, address: this.#vip.address }, signal);
       if (!routed.ok) return failedProbe(routed.reason);
     }
     if (duplicate !== undefined) return this.#withDuplicate(duplicate.own, signal);
-    return recurring ? this.#inShape(holder, links) : { state: 'running' };
+    return recurring ? this.#checkPrefix(holder, links) : { state: 'running' };
   }
 
-  /** It may have been added by an older agent, before the group had the agent that needs it in another shape, or while the host had an address there. */
-  #inShape(holder: Holder, links: readonly NetworkInterface[]): Probe {
+  /** The prefix length may be stale: set by an older agent, before IPsrcaddr, or while the host was in the subnet. */
+  #checkPrefix(holder: Holder, links: readonly NetworkInterface[]): Probe {
     const wanted = this.#placeAt(holder.interface, links);
     if ('problem' in wanted || wanted.prefixLength === holder.entry.prefixLength) return { state: 'running' };
     const surplus = inWrongShape(this.#vip, holder, wanted, this.#context.isSource(this.#vip.address));
@@ -200,14 +200,14 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
     const cut = links.find(({ name, up }) => !up && name === this.#place?.interface);
     const place = cut === undefined ? linked(this.#plan(links), links) : linkDown(cut.name);
     if (!('problem' in place)) return undefined;
-    // an interface that only lacks its link is there already; no other resource will bring one
+    // an interface whose link is down already exists, so no earlier resource will provide it
     const isThere = !('problem' in this.#plan(links.map((link) => ({ ...link, up: true }))));
     if (isThere) return { reason: place.problem, passes: true };
     if (this.#context.comesLate?.(this.id) === true) return undefined;
     // many network daemons remove the addresses while the link is down
     const isBare = ({ up, loopback, addresses }: NetworkInterface) => !up && !loopback && addresses.length === 0;
-    const mayPass = this.#wanted === undefined && links.some(isBare);
-    return { reason: place.problem, ...(mayPass ? { passes: true } : {}) };
+    const isTransient = this.#wanted === undefined && links.some(isBare);
+    return { reason: place.problem, ...(isTransient ? { passes: true } : {}) };
   }
 
   async stranger(): Promise<string | undefined> {
@@ -216,30 +216,32 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
   }
 
   prepare(): void {
-    this.#lookToStart().then(
+    this.#readCached().then(
       (links) => this.#neighbours.probeAhead(linked(this.#plan(links), links)),
-      () => undefined, // the start says why
+      () => undefined, // the start reports the error
     );
   }
 
-  /** One look serves the preparation, the guard and the start, which follow each other at once. */
-  async #lookToStart(signal?: AbortSignal): Promise<readonly NetworkInterface[]> {
-    if (this.#glance !== undefined && performance.now() - this.#glance.atMs <= GLANCE_MS) return this.#glance.links;
+  /** `prepare`, `holdings` and `start` run in quick succession and share one read. */
+  async #readCached(signal?: AbortSignal): Promise<readonly NetworkInterface[]> {
+    if (this.#linkCache !== undefined && performance.now() - this.#linkCache.atMs <= LINK_CACHE_MS)
+      return this.#linkCache.links;
     const atMs = performance.now();
     const links = await this.#read({ signal });
-    this.#glance = { links, atMs };
+    this.#linkCache = { links, atMs };
     return links;
   }
 
   protected async runStart(signal: AbortSignal): Promise<Outcome> {
     const { addresses } = this.#context;
-    const interfaces = await this.#lookToStart(signal);
-    this.#glance = undefined;
+    const interfaces = await this.#readCached(signal);
+    this.#linkCache = undefined;
     const place = linked(this.#planned ?? this.#plan(interfaces), interfaces);
     if ('problem' in place) return { ok: false, severity: place.severity, reason: place.problem };
     const found = this.#holders(interfaces).filter((holder) => this.#isOurs(holder));
-    const stray = found.find((holder) => holder.interface !== place.interface);
-    if (stray !== undefined) return fail(strayReason(this.#vip.address, stray.interface, place.interface), 'hard');
+    const misplaced = found.find((holder) => holder.interface !== place.interface);
+    if (misplaced !== undefined)
+      return fail(strayReason(this.#vip.address, misplaced.interface, place.interface), 'hard');
     const here = found[0]?.entry;
     if (here !== undefined) {
       this.#place = { ...place, prefixLength: here.prefixLength };
@@ -251,11 +253,11 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
     const stranger = await this.#neighbours.stranger(place);
     if (stranger !== undefined) return fail(`${stranger}; it was not added`);
     // the lease may have ended meanwhile
-    if (signal.aborted) return fail(`${this.#vip.address} was not added: the start was called off`);
+    if (signal.aborted) return fail(`${this.#vip.address} was not added: the start was cancelled`);
     return this.#put(place, signal);
   }
 
-  /** Adds the address, looks whether it is really there, announces it. */
+  /** Adds the address, announces it, and verifies that it is present. */
   async #put(place: Place, signal: AbortSignal): Promise<Outcome> {
     const { addresses, cgroups, group } = this.#context;
     const lifetimeSeconds = this.#context.lifetimeSeconds();
@@ -295,7 +297,7 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
     const { addresses } = this.#context;
     const found = await this.#find(signal);
     const expected = everywhere || found.length === 0 ? undefined : await this.#expectedInterface(signal);
-    const kept = await this.#keeps(found, signal);
+    const kept = await this.#holdersToKeep(found, signal);
     let problem = '';
     for (const holder of found) {
       const { interface: name, entry } = holder;
@@ -318,7 +320,7 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
   }
 
   /** Removes a duplicate beside the address of the lease. If that fails, the next monitor reports it. */
-  async #tidy(signal: AbortSignal): Promise<Outcome> {
+  async #removeDuplicate(signal: AbortSignal): Promise<Outcome> {
     this.#surplus = 'none';
     const own = duplicateOf(await this.#find(signal), await this.#expectedInterface(signal))?.own;
     if (own === undefined || own.entry.finite) return { ok: true };
@@ -332,7 +334,7 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
    * The holders that are the host's own, and stay: an address from DHCP or a router; and a permanent one that brings the route of its subnet, without
    * which the host might become unreachable. It may have been configured after this agent started.
    */
-  async #keeps(found: readonly Holder[], signal: AbortSignal): Promise<readonly Holder[]> {
+  async #holdersToKeep(found: readonly Holder[], signal: AbortSignal): Promise<readonly Holder[]> {
     const own = found.filter((holder) => !this.#isOurs(holder));
     if (own.length === 0) return own;
     const links = await this.#read({ signal });
@@ -342,18 +344,16 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
     );
   }
 
-  /**
-   * Puts a deleted address back where it was, without a conflict check, as the lease is valid. Then removes a duplicate.
-   */
+  /** Restores a deleted address, without a conflict probe because the lease is valid. Then removes any duplicate. */
   async repair(signal: AbortSignal): Promise<Outcome> {
     if (this.#surplus === 'shape' && this.#place !== undefined)
-      return this.#reshape(this.#place, signal).catch(failure);
-    const repaired = await this.#putBack(signal);
-    return repaired.ok && this.#surplus === 'found' ? this.#tidy(signal).catch(failure) : repaired;
+      return this.#changePrefix(this.#place, signal).catch(failure);
+    const repaired = await this.#restore(signal);
+    return repaired.ok && this.#surplus === 'found' ? this.#removeDuplicate(signal).catch(failure) : repaired;
   }
 
-  async #putBack(signal: AbortSignal): Promise<Outcome> {
-    if (signal.aborted) return fail('the repair was called off');
+  async #restore(signal: AbortSignal): Promise<Outcome> {
+    if (signal.aborted) return fail('the repair was cancelled');
     const before = this.#place;
     if (before === undefined) return this.start(signal);
     const links = await this.#read({ signal });
@@ -361,12 +361,12 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
     const link = links.find((candidate) => candidate.name === place.interface);
     if (link?.up !== true) return fail(linkDownReason(place.interface));
     // the host's own address that brought the route may be gone, too
-    const anew = this.#placeAt(place.interface, links);
-    return this.#put('problem' in anew ? place : anew, signal).catch(failure);
+    const current = this.#placeAt(place.interface, links);
+    return this.#put('problem' in current ? place : current, signal).catch(failure);
   }
 
   /** Changes the prefix length. The new address is added first, so that its users notice nothing; but IPv6 allows an address only once. */
-  async #reshape(before: Place, signal: AbortSignal): Promise<Outcome> {
+  async #changePrefix(before: Place, signal: AbortSignal): Promise<Outcome> {
     this.#surplus = 'none';
     const leave = () =>
       this.#context.addresses.delete(before.interface, this.#vip.address, before.prefixLength, signal);
@@ -374,13 +374,13 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
       // so that the deletion does not count as a loss
       this.#place = { ...before, prefixLength: this.#vip.prefixLength };
       await leave();
-      return this.#putBack(signal);
+      return this.#restore(signal);
     }
-    const added = await this.#putBack(signal);
+    const added = await this.#restore(signal);
     const place = this.#place;
     if (!added.ok || place === undefined || place.prefixLength === before.prefixLength) return added;
     const left = await leave();
-    // the old address took the route along
+    // deleting the old address also removed the route
     const done = left.ok ? await this.#context.addresses.route({ ...place, address: this.#vip.address }) : left;
     return done.ok ? done : fail(done.reason);
   }
@@ -389,7 +389,7 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
     return this.#events.watch(changed, should);
   }
 
-  #meaningOf(event: AddressEvent, prefixLength: number | undefined): string | undefined {
+  #onEvent(event: AddressEvent, prefixLength: number | undefined): string | undefined {
     const name = this.#place?.interface ?? this.#wanted ?? '';
     switch (event) {
       case 'deleted':
@@ -398,7 +398,7 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
           ? 'address deleted'
           : undefined;
       case 'other deleted':
-        this.#keepWay().catch(() => undefined);
+        this.#restoreRoute().catch(() => undefined);
         return undefined;
       case 'link up':
         if (this.#owned) this.#announceFromNow();
@@ -424,14 +424,14 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
   }
 
   /** Restores the route of the subnet, which may have gone with the host's own address. If this fails, the next monitor finds out. */
-  async #keepWay(): Promise<void> {
+  async #restoreRoute(): Promise<void> {
     const { addresses } = this.#context;
     const links = await this.#read();
     const place = this.#place;
-    const anew = place && this.#placeAt(place.interface, links);
-    if (!this.#owned || !anew || 'problem' in anew) return;
-    if (anew.prefixLength === place.prefixLength) await addresses.route({ ...anew, address: this.#vip.address });
-    else if (isToBringRoute(this.#vip, place, anew)) {
+    const current = place && this.#placeAt(place.interface, links);
+    if (!this.#owned || !current || 'problem' in current) return;
+    if (current.prefixLength === place.prefixLength) await addresses.route({ ...current, address: this.#vip.address });
+    else if (isToBringRoute(this.#vip, place, current)) {
       this.#surplus = 'shape';
       this.#events.tell('the host has lost its own address in the subnet');
     }
