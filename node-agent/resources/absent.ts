@@ -61,11 +61,8 @@ export class AbsentResource implements Resource {
       return couldNotLook(error);
     }
     const { cgroup } = this.#options;
-    if (cgroup?.populated() === true) {
-      const reason = `${this.#problem}; and it has processes: ${cgroup.processNames().join(', ')}`;
-      return failedProbe(reason);
-    }
-    return { state: 'stopped' };
+    if (cgroup?.populated() !== true) return { state: 'stopped' };
+    return failedProbe(`${this.#problem}; and it has processes: ${cgroup.processNames().join(', ')}`);
   }
 
   /** The preceding `holdings` call has already tried to create the real resource. */

@@ -28,8 +28,7 @@ export { Instances, type PromotionContext } from './ocf/promotable/instances.ts'
 export { type InstanceMachine, instanceMachine } from './ocf/promotable/machine.ts';
 export * from './permission.ts';
 export type * from './resource.ts';
-export { AGENT_UNIT, leaveUnits } from './service/drop-in.ts';
-export { releaseUnits } from './service/service.ts';
+export { AGENT_UNIT, leaveUnits, releaseUnits } from './service/drop-in.ts';
 export { leaveAddress } from './vip/leave.ts';
 export { holdersOf, isLeased } from './vip/place.ts';
 export { ROUTE_LIST } from './vip/type.ts';

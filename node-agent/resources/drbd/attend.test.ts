@@ -7,7 +7,6 @@ import { DrbdAttendance } from './attend.ts';
 import { Drbd, type ReadConfig } from './command.ts';
 import { parseDrbdConfig } from './config.ts';
 import { drbdSnapshot } from './state.ts';
-import { DrbdWatch } from './watch.ts';
 
 /** The configuration is readable, but the fencing query times out until `answers` is set. */
 class SlowDrbd extends Drbd {
@@ -39,7 +38,6 @@ test('a query that times out is retried with backoff, up to the probe interval, 
   const drbd = new SlowDrbd();
   const monitor = new DrbdAttendance({
     drbd,
-    watch: new DrbdWatch(drbd),
     name: 'r0',
     host: 'n1',
     log: silent,
@@ -80,7 +78,6 @@ test('a start that ends during a probe is not reported with the role from before
   const roles: string[] = [];
   const monitor = new DrbdAttendance({
     drbd,
-    watch: new DrbdWatch(drbd),
     name: 'r0',
     host: 'n1',
     log: silent,

@@ -9,11 +9,9 @@ import type { Attendance, CopyFacts } from '../resource.ts';
 import { type Drbd, drbdTrouble, isDisklessClient } from './command.ts';
 import { type DrbdConfig, optionOf } from './config.ts';
 import { copyFrom, type DrbdResourceState, isHalfUp, type Meeting, meetingAfter } from './state.ts';
-import type { DrbdWatch } from './watch.ts';
 
 interface MonitorOptions {
   readonly drbd: Drbd;
-  readonly watch: DrbdWatch;
   readonly name: string;
   readonly host: string;
   readonly log: Log;
@@ -98,7 +96,7 @@ export class DrbdAttendance implements Attendance {
 
   constructor(options: MonitorOptions) {
     this.#options = options;
-    this.#unlisten = options.watch.listen(options.name, (resource) => {
+    this.#unlisten = options.drbd.watch.listen(options.name, (resource) => {
       this.#handshake = meetingAfter(this.#handshake, resource);
       void this.look();
     });

@@ -6,6 +6,7 @@ import { lastLine } from '../mount/release.ts';
 import { type DrbdConfig, parseDrbdConfig } from './config.ts';
 import { PendingSteps } from './pending-steps.ts';
 import { type DrbdResourceState, type DrbdState, drbdSnapshot, NOTHING_TOLD } from './state.ts';
+import { DrbdWatch } from './watch.ts';
 
 const COMMAND_MS = 20_000;
 const MAX_CONFIG_BYTES = 4 * 1024 * 1024;
@@ -34,6 +35,7 @@ export type ReadConfig = { readonly resources: ReadonlyMap<string, DrbdConfig> }
 
 export class Drbd {
   readonly pending: PendingSteps;
+  readonly watch: DrbdWatch = new DrbdWatch(this);
   readonly #paths: DrbdPlaces;
 
   constructor(paths: DrbdPlaces = PATHS) {

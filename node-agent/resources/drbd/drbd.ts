@@ -5,23 +5,14 @@ import { anySignal, type GroupCgroup, pause, type RunResult } from '../../system
 import type { Attendance, CopyFacts, Holding, Outcome, Probe, Resource, ResourceContext } from '../resource.ts';
 import { BaseResource, fail, failedProbe, type ProbeOptions } from '../resource.ts';
 import { DrbdAttendance } from './attend.ts';
-import { type Bounds, Drbd, drbdTrouble, type Trouble, unfenced } from './command.ts';
+import { type Bounds, Drbd, drbdTrouble, unfenced } from './command.ts';
 import type { DrbdConfig } from './config.ts';
 import { copyFrom, type DrbdResourceState, isHalfUp } from './state.ts';
-import { DrbdWatch } from './watch.ts';
 
 /** How long to wait for a change before a refused command is repeated. */
 const RETRY_MS = 300;
 
-export interface DrbdOptions {
-  readonly drbd?: Drbd;
-  readonly watch?: DrbdWatch;
-  /** `uname -n` of this machine. */
-  readonly host?: string;
-}
-
 const sharedDrbd = new Drbd();
-const sharedWatch = new DrbdWatch(sharedDrbd);
 
 /** @returns the names of the resources in this node's DRBD configuration; none where there is no DRBD. */
 export async function drbdResources(drbd = sharedDrbd): Promise<string[]> {
@@ -40,7 +31,6 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
   readonly #context: ResourceContext;
   readonly #group: GroupCgroup;
   readonly #drbd: Drbd;
-  readonly #watch: DrbdWatch;
   #monitor: DrbdAttendance | undefined;
   #promoting = false;
 
@@ -49,7 +39,7 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
     context: ResourceContext,
     group: GroupCgroup,
     config: DrbdConfig,
-    options: Required<DrbdOptions>,
+    options: { readonly drbd: Drbd; readonly host: string },
   ) {
     super(declaration);
     this.#name = declaration.resource;
@@ -57,7 +47,6 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
     this.#group = group;
     this.#config = config;
     this.#drbd = options.drbd;
-    this.#watch = options.watch;
     this.#host = options.host;
   }
 
@@ -65,9 +54,8 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
   static async create(
     declaration: DeclarationOf<'drbd'>,
     context: ResourceContext,
-    options: DrbdOptions = {},
+    { drbd = sharedDrbd, host = hostname() } = {},
   ): Promise<DrbdResource | { readonly problem: string }> {
-    const { drbd = sharedDrbd, watch = sharedWatch, host = hostname() } = options;
     const { resource: name } = declaration;
     if (context.cgroups === undefined)
       return { problem: `drbd ${name}: no cgroup v2, so a running promotion could not be killed` };
@@ -86,7 +74,7 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
       };
     if (config.hosts.length < 2)
       return { problem: `drbd ${name}: only ${host} is configured for it; it needs an \`on\` section for each node` };
-    return new DrbdResource(declaration, context, context.cgroups.group(context.group), config, { drbd, watch, host });
+    return new DrbdResource(declaration, context, context.cgroups.group(context.group), config, { drbd, host });
   }
 
   holdings(): Promise<readonly Holding[]> {
@@ -163,10 +151,7 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
     }
   }
 
-  async #promote(
-    disk: string,
-    signal: AbortSignal,
-  ): Promise<{ readonly is: Trouble; readonly reason: string } | undefined> {
+  async #promote(disk: string, signal: AbortSignal) {
     const result = await this.#adm(['primary', this.#name], signal);
     if (result.code === 0) return undefined;
     const error = drbdTrouble(this.#name, result);
@@ -287,7 +272,7 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
 
   watch(changed: (what: string) => void, should: 'run' | 'be down' = 'run'): () => void {
     let healthy = true;
-    return this.#watch.listen(this.#name, (resource) => {
+    return this.#drbd.watch.listen(this.#name, (resource) => {
       const was = healthy;
       const primary = resource?.role === 'Primary';
       healthy =
@@ -304,7 +289,6 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
   attend(report: (copy: CopyFacts) => void): Attendance {
     const monitor = new DrbdAttendance({
       drbd: this.#drbd,
-      watch: this.#watch,
       name: this.#name,
       host: this.#host,
       log: this.#context.log,
@@ -341,7 +325,7 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
   /** Waits until DRBD reports a change, at most RETRY_MS. */
   async #awaitChange(signal: AbortSignal): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
-    const unlisten = this.#watch.listen(this.#name, () => resolve());
+    const unlisten = this.#drbd.watch.listen(this.#name, () => resolve());
     await Promise.race([promise, pause(RETRY_MS, signal)]);
     unlisten();
   }

@@ -15,8 +15,10 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import type { DeclaredTimes } from '../../../schemas/resources/index.ts';
-import { type Systemd, tolerating, type UnitState } from '../../system/index.ts';
+import { Systemd, tolerating, type UnitState } from '../../system/index.ts';
 import { isDown } from './state.ts';
+
+export const sharedSystemd = new Systemd();
 
 const RUN_UNITS = '/run/systemd/system';
 /** Sorts after the `override.conf` of `systemctl edit`: the last setting wins. */
@@ -89,7 +91,7 @@ export function removeDropIn(unit: string, root = RUN_UNITS): void {
  * skipped, so that it cannot restart while it is being stopped. Contacts systemd only if there are such units.
  * @returns true if all are released.
  */
-export async function giveUnitsBack(kept: ReadonlySet<string>, systemd: Systemd): Promise<boolean> {
+export async function releaseUnits(kept: ReadonlySet<string>, systemd = sharedSystemd): Promise<boolean> {
   const others = unitsWithDropIn().filter((unit) => !kept.has(unit));
   const activities = await Promise.all(others.map((unit) => systemd.activity(unit)));
   const down = others.filter((_, index) => isDown(activities[index]?.active ?? ''));

@@ -7,7 +7,7 @@ import {
   type Cgroup,
   cgroupAt,
   DbusError,
-  Systemd,
+  type Systemd,
   textOf,
   type UnitState,
 } from '../../system/index.ts';
@@ -23,7 +23,7 @@ import type {
   ResourceContext,
 } from '../resource.ts';
 import { couldNotLook, fail, failedProbe, failure, type ProbeOptions, timesWith } from '../resource.ts';
-import { dropInInForce, dropInText, giveUnitsBack, hasDropIn, writeDropIn } from './drop-in.ts';
+import { dropInInForce, dropInText, hasDropIn, sharedSystemd, writeDropIn } from './drop-in.ts';
 import { type Failure, mayHaveSaidWhy, progressOf, whyDown, whyNotActive } from './end.ts';
 import {
   isDown,
@@ -40,10 +40,6 @@ import { isAloneIn, runsOutside, UnitCgroups } from './unit-cgroups.ts';
 import { killAll, namesOf, type Patience, patienceOf, patiently, UnitControl } from './unit-control.ts';
 import { printedBy, wordsOf } from './words.ts';
 
-export interface ServiceOptions {
-  readonly systemd?: Systemd;
-}
-
 /** If the document sets no timeouts, systemd limits a start and a stop (unit-control.ts). */
 const DEFAULT_TIMES: OperationTimes = {
   ...OPERATION_TIMES.service,
@@ -57,21 +53,10 @@ const UNDO_MS = 1_500;
 const SIGKILL = 9;
 const NO_REPLY = 'systemd did not answer in time';
 
-const sharedSystemd = new Systemd();
 /** The settings of each unit that was accepted, unless it has been refused since. */
 const acceptedUnits = new Map<string, UnitState>();
 
 const instanceIdOf = ({ up }: Activity) => (up === undefined ? {} : { life: up });
-
-/** Names of all units that have a file on this node. */
-export function unitFiles(): Promise<string[]> {
-  return sharedSystemd.unitFiles();
-}
-
-/** @returns whether every unit that is not kept has been given back. */
-export function releaseUnits(kept: ReadonlySet<string>, systemd = sharedSystemd): Promise<boolean> {
-  return giveUnitsBack(kept, systemd);
-}
 
 /**
  * A unit of systemd. Holdfast decides when systemd starts and stops it. `Restart=` is off, so that systemd does not start again what the guard has killed; the guard finds
@@ -127,9 +112,8 @@ export class ServiceResource implements Resource {
   static async create(
     declaration: DeclarationOf<'service'>,
     context: ResourceContext,
-    options: ServiceOptions = {},
+    { systemd = sharedSystemd } = {},
   ): Promise<ServiceResource | (Refused & { readonly resource?: ServiceResource })> {
-    const systemd = options.systemd ?? sharedSystemd;
     const { unit } = declaration;
     if (context.cgroups === undefined || cgroupAt('/') === undefined)
       return { problem: `service ${unit}: no cgroup v2, so the guard could not kill it with all its children` };

@@ -19,7 +19,8 @@ import {
   systemctl,
 } from '../testing/service.ts';
 import { SLOW_GENERATOR, slowGeneratorCommand } from '../testing/slow-generator.ts';
-import { releaseUnits, type ServiceResource } from './service.ts';
+import { releaseUnits } from './drop-in.ts';
+import type { ServiceResource } from './service.ts';
 
 /** Runs `during` while systemd reloads for so long. */
 async function whileReloading(seconds: number, during: () => Promise<unknown>): Promise<void> {

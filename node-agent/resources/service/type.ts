@@ -4,7 +4,8 @@ import type { DeclarationOf } from '../../../schemas/resources/index.ts';
 import { listPermission } from '../permission.ts';
 import type { ResourceType } from '../resource.ts';
 import { diagnose } from './diagnose.ts';
-import { ServiceResource, unitFiles } from './service.ts';
+import { sharedSystemd } from './drop-in.ts';
+import { ServiceResource } from './service.ts';
 
 export const service: ResourceType<DeclarationOf<'service'>> = {
   create: ServiceResource.create,
@@ -22,7 +23,7 @@ export const service: ResourceType<DeclarationOf<'service'>> = {
   async alternatives(declared) {
     const bare = (unit: string) => unit.slice(0, -'.service'.length);
     const instance = /@(.+)\.service$/.exec(declared.unit)?.[1];
-    const units = (await unitFiles())
+    const units = (await sharedSystemd.unitFiles())
       .filter((file) => file.endsWith('.service') && (instance !== undefined || !file.endsWith('@.service')))
       .map((file) => file.replace(/@\.service$/, `@${instance}.service`));
     const names = units.map((unit) => ({ name: bare(unit), word: bare(unit), declared: { ...declared, unit } }));

@@ -20,7 +20,8 @@ import {
   signal,
   systemctl,
 } from '../testing/service.ts';
-import { releaseUnits, ServiceResource } from './service.ts';
+import { releaseUnits } from './drop-in.ts';
+import { ServiceResource } from './service.ts';
 import { serviceTrouble, startersOf } from './state.ts';
 
 /** Run by service.scenarios.ts. */

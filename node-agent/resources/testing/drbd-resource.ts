@@ -36,7 +36,6 @@ function contextOf(cgroups: ResourceContext['cgroups']): ResourceContext {
 export const create = (fake: FakeDrbd, cgroups: ResourceContext['cgroups'], host = 'n1', resource = 'r0', times = {}) =>
   DrbdResource.create(declare({ type: 'drbd', resource, times }), contextOf(cgroups), {
     drbd: fake.drbd,
-    watch: fake.watch,
     host,
   });
 

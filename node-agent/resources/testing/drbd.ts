@@ -3,7 +3,6 @@ import { appendFileSync, chmodSync, existsSync, mkdtempSync, readFileSync, rmSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Drbd } from '../drbd/command.ts';
-import { DrbdWatch } from '../drbd/watch.ts';
 
 const HANDLERS = {
   'fence-peer': '/usr/lib/holdfast/holdfast-drbd fence-peer',
@@ -104,11 +103,9 @@ exit 0
 export class FakeDrbd {
   readonly dir: string = mkdtempSync(join(tmpdir(), 'hf-drbd-'));
   readonly drbd: Drbd;
-  readonly watch: DrbdWatch;
 
   constructor(version: '8.4.11' | '9.2.14' = '8.4.11') {
     this.drbd = new Drbd({ programs: [this.dir], proc: join(this.dir, 'proc'), marks: join(this.dir, 'marks') });
-    this.watch = new DrbdWatch(this.drbd);
     for (const program of ['drbdadm', 'drbdsetup']) {
       writeFileSync(join(this.dir, program), PROGRAM);
       chmodSync(join(this.dir, program), 0o755);

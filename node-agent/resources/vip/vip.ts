@@ -237,7 +237,7 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
     const interfaces = await this.#readCached(signal);
     this.#linkCache = undefined;
     const place = linked(this.#planned ?? this.#plan(interfaces), interfaces);
-    if ('problem' in place) return { ok: false, severity: place.severity, reason: place.problem };
+    if ('problem' in place) return fail(place.problem, place.severity);
     const found = this.#holders(interfaces).filter((holder) => this.#isOurs(holder));
     const misplaced = found.find((holder) => holder.interface !== place.interface);
     if (misplaced !== undefined)
