@@ -1,4 +1,4 @@
-/** The simulator would hide much if every restart of an agent restarted its resources. */
+/** The simulator would hide many bugs if every agent restart also restarted the resources. */
 import { deepEqual, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import { Cluster } from './cluster.ts';

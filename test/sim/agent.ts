@@ -1,4 +1,4 @@
-/** The agent of a simulated host: the product's own loop, with a machine that is made of chance (machine.ts). */
+/** The agent of a simulated host: the product's own loop on a simulated machine (machine.ts). */
 import { AgentLoop } from '../../node-agent/agent/loop.ts';
 import type { Link, Machine } from '../../node-agent/agent/machine.ts';
 import type { FenceVerdict } from '../../node-agent/groups/index.ts';
@@ -22,9 +22,9 @@ export class Agent {
   readonly guard: Guard;
   readonly process: Process;
   readonly disk: ProcessDisk;
-  /** What was last decided of each group. */
+  /** The latest runner state of each group. */
   readonly runs = new Map<string, RunState>();
-  /** What its lease keeper knows; undefined while it starts. */
+  /** The lease keeper's state; undefined while the agent starts. */
   keep: KeepState | undefined;
   /** Undefined while the agent starts. */
   #loop: AgentLoop | undefined;
@@ -35,12 +35,12 @@ export class Agent {
   onPolicy: (() => void) | undefined;
   /** Answers an OCF agent's calls of Pacemaker's tools. */
   answerCall: ((call: Call) => Promise<Said>) | undefined;
-  /** It goes down on purpose. */
+  /** True while the agent shuts down on purpose. */
   ending = false;
-  /** True time of its start, or of the last reply that its keeper took. */
+  /** True time of the agent's start, or of the last reply that its keeper accepted. */
   answeredAt: number;
-  /** Questions of DRBD's handler that end with it. */
-  readonly #questions = new Set<() => void>();
+  /** Pending requests of DRBD's fence-peer handler, which end when the agent dies. */
+  readonly #fenceRequests = new Set<() => void>();
 
   constructor(host: Host, guard: Guard) {
     this.host = host;
@@ -50,7 +50,7 @@ export class Agent {
     this.disk = new ProcessDisk(host.disk, this.process, host.troubles);
   }
 
-  /** A start that fails, as when the disk is full, ends the process; the unit starts it again. */
+  /** A failed start (a full disk, for example) ends the process, and the unit restarts it. */
   start(): void {
     const { host, process } = this;
     const log = (message: string) => host.world.note(host.name, () => message);
@@ -58,9 +58,9 @@ export class Agent {
     AgentLoop.start({ ...options, log: { info: log, warn: log } }, this.machine()).then(
       (loop) => {
         this.#loop = loop;
-        void loop.ended.then(({ reason }) => this.#ends(reason));
+        void loop.ended.then(({ reason }) => this.#exit(reason));
       },
-      (error: unknown) => process.act(() => this.#ends(String(error))),
+      (error: unknown) => process.act(() => this.#exit(String(error))),
     );
   }
 
@@ -72,20 +72,20 @@ export class Agent {
     return machineOf(this);
   }
 
-  #ends(reason: string): void {
+  #exit(reason: string): void {
     if (this.process.dead) return;
     if (this.#onDown === undefined) this.host.killAgent(reason, true);
     else this.#onDown();
   }
 
-  /** It is killed. */
+  /** Kills the agent. */
   die(): void {
     this.process.dead = true;
     this.disk.abandon();
-    for (const end of this.#questions) end();
+    for (const end of this.#fenceRequests) end();
   }
 
-  /** What carries its reports. By WebSocket, and by HTTP as well when they are repeated. */
+  /** The link to the coordinator. A retried report is sent twice, as over both WebSocket and HTTP. */
   link(options: TransportOptions): Link {
     this.#link = options;
     const { host, process } = this;
@@ -102,7 +102,7 @@ export class Agent {
     const link = this.#link;
     if (link?.identity.url !== url) return;
     this.process.act(() => {
-      if (message.type === 'not-a-member') link.onRefused({ code: 'node-removed', detail: 'it is no member' });
+      if (message.type === 'not-a-member') link.onRefused({ code: 'node-removed', detail: 'the node is not a member' });
       else if (message.type === 'nudge') link.onNudge();
       else if (message.type === 'renewals') link.onRenewals(message.renewals);
       else link.onReply(asParsed(message));
@@ -117,7 +117,7 @@ export class Agent {
     this.process.act(() => this.peers?.receive(message));
   }
 
-  /** The host goes down: everything here is to be handed over. @param down called when it is. */
+  /** Hands all groups over for a host shutdown. @param down called when the handover is complete. */
   handOver(down: () => void): void {
     this.process.act(() => {
       if (this.#loop === undefined || this.ending) return;
@@ -140,10 +140,10 @@ export class Agent {
   fencePeer(resource: string): Promise<Pick<FenceVerdict, 'verdict'>> {
     return new Promise((resolve) => {
       const end = (verdict: Pick<FenceVerdict, 'verdict'> = { verdict: 'pending' }) => {
-        this.#questions.delete(end);
+        this.#fenceRequests.delete(end);
         resolve(verdict);
       };
-      this.#questions.add(end);
+      this.#fenceRequests.add(end);
       this.process.act(() => void (this.#loop?.fencePeer(resource) ?? Promise.resolve(undefined)).then(end));
     });
   }
@@ -159,14 +159,14 @@ export class Agent {
   }
 }
 
-/** The key of a resource depends on the order of its fields, which the schema gives it both on the wire and on disk. */
+/** A resource's key depends on the order of its fields, which the schema fixes both on the wire and on disk. */
 function asParsed(reply: Reply): Reply {
   return reply.config === undefined ? reply : { ...reply, config: nodeConfigSchema.parse(reply.config) };
 }
 
-/** Without what agents of that version did not tell. */
+/** The report without the fields and capabilities that agents of this version lack. */
 function asSentBy(version: Version, report: Report): Report {
-  const { abilities = [], things: _has, newestOnly: _takes, ...first } = report;
+  const { abilities = [], things: _keys, newestOnly: _newestOnly, ...first } = report;
   if (version !== 'second release') return version === 'older' ? first : report;
   const newer: readonly string[] = [DEFERS_STARTS, DELAYS_ABSTENTION, RELEASES_ON_REQUEST];
   return { ...report, abilities: abilities.filter((one) => !newer.includes(one)) };

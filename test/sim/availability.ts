@@ -1,6 +1,6 @@
 /**
- * What an outage of the coordinator may cost: nothing, while the voters of a group are up and hear each other. The watch is set when an
- * outage begins with nothing else wrong, and lifted when it is over.
+ * Checks that a coordinator outage stops no group whose voters are up and reach each other. The watch is set when an
+ * outage begins with no other fault, and lifted when it ends.
  */
 import { LEASE_PROFILES } from '../../schemas/limits.ts';
 import { isSuperseded } from '../../worker/decide/leases/lease.ts';
@@ -10,7 +10,10 @@ import type { Host } from './host.ts';
 interface Watched {
   readonly host: string;
   readonly resources: readonly string[];
-  /** True if a guard has killed the agent of the owner or of a voter since, over a forced stop that `requires: uplink` caused and `lan` left no time for. */
+  /**
+   * True if a guard has since killed the agent of the owner or of a voter, because `requires: uplink` caused a stop for
+   * which the `lan` profile left no time.
+   */
   readonly isCollateral: () => boolean;
 }
 
@@ -23,13 +26,13 @@ export class Availability {
     cluster.world.referee.onDown = (group, resource, host) => this.#onDown(group, resource, host);
   }
 
-  /** The coordinator is about to be away. Groups that run, by a lease that has nothing else in its way, are to run on. */
+  /** Call before a coordinator outage. Running groups with no pending change must keep running. */
   watch(): void {
     const { world, groups } = this.#cluster;
     for (const group of groups) {
       const lease = this.#cluster.leaseOf(group);
       const [place, ...others] = world.referee.where(lease);
-      if (place === undefined || others.length > 0 || !this.#mayOutlive(group, lease, place.host)) continue;
+      if (place === undefined || others.length > 0 || !this.#mustSurvive(group, lease, place.host)) continue;
       const guards = this.#votersOf(lease, place.host).map((host) => this.#watchGuard(host));
       this.#watched.set(lease, { ...place, isCollateral: () => guards.some((hasFired) => hasFired()) });
       world.count('outage watched');
@@ -55,7 +58,7 @@ export class Availability {
     return () => toStop.some(([, { firedAtMs }]) => firedAtMs !== undefined);
   }
 
-  #mayOutlive(group: string, lease: string, hostName: string): boolean {
+  #mustSurvive(group: string, lease: string, hostName: string): boolean {
     const { hosts, coordinator } = this.#cluster;
     const host = hosts.find(({ name }) => name === hostName);
     const keep = host?.agent?.keep;
@@ -63,17 +66,17 @@ export class Availability {
     if (host === undefined || keep === undefined || held === undefined) return false;
     if (held.phase !== 'active' || keep.groups[lease]?.requiresUplink === true) return false;
     const record = coordinator.state?.durable.groups[group];
-    // an order may be on its way: a move, a stop, the end of a group, a rolling change
+    // an order may be in flight: a move, a stop, the removal of a group, a rolling change
     if (record === undefined || record.target !== null || record.desired === 'stopped' || record.halt !== null)
       return false;
-    // a person has vouched for a node that knew a later epoch
+    // an operator has vouched for a node that knew a later epoch
     if (coordinator.state !== undefined && isSuperseded(coordinator.state, record)) return false;
     const { groups = {}, config } = coordinator.state?.durable ?? {};
-    const hasTurn = Object.values(groups).some(({ everywhere }) => everywhere?.turn?.node === host.node);
-    if (hasTurn && config?.groups[group]?.with.length !== 0) return false;
-    // its voters have been asked, and have answered
-    const hadMs = coordinator.wall() - (record.lease?.grantedAt ?? coordinator.wall());
-    if (record.lease?.epoch !== held.epoch || hadMs < 1_000 + 2 * keep.timing.renewMs) return false;
+    const hasRolloutSlot = Object.values(groups).some(({ everywhere }) => everywhere?.turn?.node === host.node);
+    if (hasRolloutSlot && config?.groups[group]?.with.length !== 0) return false;
+    // the voters must have had time to reply
+    const heldMs = coordinator.wall() - (record.lease?.grantedAt ?? coordinator.wall());
+    if (record.lease?.epoch !== held.epoch || heldMs < 1_000 + 2 * keep.timing.renewMs) return false;
     return held.voters.names.every((name) => hosts.some(({ node, agent }) => node === name && agent !== undefined));
   }
 
@@ -81,11 +84,11 @@ export class Availability {
     const watched = this.#watched.get(group);
     if (watched?.host !== host || !watched.resources.includes(resource)) return;
     const held = this.#cluster.hosts.find(({ name }) => name === host)?.agent?.keep?.leases[group];
-    // draining: the coordinator had ordered it before it went away
+    // the coordinator ordered the drain before the outage
     if (held?.phase === 'draining' || watched.isCollateral()) {
       this.#watched.delete(group);
       return;
     }
-    throw this.#cluster.world.violated(`${group} goes down on ${host}, although nothing but the coordinator is away`);
+    throw this.#cluster.world.violated(`${group} goes down on ${host}, although only the coordinator is unreachable`);
   }
 }

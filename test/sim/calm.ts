@@ -1,4 +1,7 @@
-/** How a cluster is healed; and what is played on a healed one, with nothing else wrong, to see that it costs what `status` says and no more. */
+/**
+ * Heals a cluster, and injects single faults into the healthy cluster to check that each costs no more than `status`
+ * predicts.
+ */
 
 import { successor } from '../../messages/takeover.ts';
 import { TAKE_PATIENCE_MS } from '../../schemas/limits.ts';
@@ -10,18 +13,18 @@ import type { Host } from './host.ts';
 import { isInstanceBlocked, statusNow } from './liveness.ts';
 import { isApplied, Operator } from './operator.ts';
 
-/** In the calm everything comes up before the coordinator goes away. */
+/** Time for all groups to start before the single fault is injected. */
 const SETTLE_MS = 30_000;
 const OUTAGE_LONGEST_MS = 3_600_000;
-/** How old a copy of the coordinator's data is, on average. */
+/** The mean age of a restored snapshot of the coordinator's data. */
 const RESTORED_AGO_MS = 120_000;
-/** No outage of a failover is longer: it is what `abstainAfter: never` is tried with. */
+/** The longest outage around a failover; `abstainAfter: never` is tested with this value. */
 const SHORT_OUTAGE_MS = 60_000;
 
-/** What `status` has said before an owner died. */
+/** The takeover that `status` predicted before an owner died. */
 interface Takeover {
   readonly owner: Host;
-  /** By group that has yet to start elsewhere, its successor. */
+  /** The successor of each group that has yet to start elsewhere. */
   readonly named: Map<string, string | undefined>;
   /** An outage stops and moves other groups as well. */
   readonly hasOutage: boolean;
@@ -30,7 +33,7 @@ interface Takeover {
   readonly until: number;
 }
 
-/** True if a node is about to become a better successor: its quarantine lasts, or its copy is being synchronised. */
+/** True if a node is about to become a better successor: it is in quarantine, or its replica is resynchronising. */
 function isRecovering({ coordinator, drbd }: Cluster): boolean {
   const nodes = Object.values(coordinator.state?.volatile.nodes ?? {});
   return drbd?.problem !== undefined || nodes.some(({ readyAt }) => readyAt > coordinator.wall());
@@ -49,7 +52,7 @@ export class Calm {
     this.#operator = new Operator(faults.cluster, () => this.#availability.lift());
   }
 
-  /** Every fault ends, whatever its own time. @param dead this machine loses power, or does not get it back. */
+  /** Ends all faults now. @param dead this machine loses power, or stays off. */
   endFaults(dead?: Host): void {
     const { cluster } = this.#faults;
     cluster.world.note('FAULT', () => `all faults end${dead === undefined ? '' : `, and ${dead.name} stays dead`}`);
@@ -72,30 +75,32 @@ export class Calm {
     for (const host of cluster.hosts) host.heal();
   }
 
-  /** The same, and a person comes. */
+  /** Ends all faults and calls in the operator. */
   heal(): void {
     this.endFaults();
     this.#operator.come();
   }
 
-  /** Calm, then the coordinator is away, by one way or another. Nothing else is wrong, or the nodes that own nothing fail one after the other. */
+  /**
+   * A coordinator outage in a healthy cluster. In half of the cases the nodes that own nothing then fail one by one.
+   */
   outage(): void {
     this.#inCalm('outages', () => {
       const windows = Object.values(statusNow(this.#faults.cluster)?.groups ?? {}).flatMap(
         ({ outage }) => outage?.windows ?? [],
       );
       const delays = windows.map(({ abstainAfterMs }) => abstainAfterMs ?? Number.POSITIVE_INFINITY);
-      this.#awayForAWhile(() => this.#away());
+      this.#runOutage(() => this.#beginOutage());
       if (this.#faults.random.chance(0.5)) this.#loseStandbys(Math.max(0, ...delays));
     });
   }
 
-  /** A1: when `status` has said that their owners do without them. Some stay away until everything is healed. */
+  /** A1: powers standbys off once `status` says that the owners do not need them. Some stay off until the healing. */
   #loseStandbys(abstainAfterMs: number): void {
     const { cluster, random } = this.#faults;
     const { hosts, world, timing } = cluster;
     if (!Number.isFinite(abstainAfterMs)) return;
-    // by what the nodes have: the coordinator, which knows the groups by their newest names, is away
+    // read the nodes' leases: the coordinator, which knows the groups' current names, is unreachable
     const owners = hosts.filter(({ agent }) =>
       Object.values(agent?.keep?.leases ?? {}).some(({ phase }) => phase !== 'lost' && phase !== 'stuck'),
     );
@@ -112,11 +117,11 @@ export class Calm {
     }
   }
 
-  /** The same, and it comes back with an older copy of its data; after a while somebody applies the newest configuration. */
+  /** An outage after which the coordinator returns with older data. The newest configuration is applied later. */
   restore(): void {
     const { cluster, random } = this.#faults;
     this.#inCalm('restores', () =>
-      this.#awayForAWhile(() => {
+      this.#runOutage(() => {
         const { world, coordinator, timing } = cluster;
         const isChange = !isApplied(cluster);
         coordinator.crash();
@@ -133,8 +138,8 @@ export class Calm {
   }
 
   /**
-   * Calm, then an owner loses power: by itself, or around an outage of the coordinator that is shorter than the wait of its voters. Each of its groups has to
-   * start on the node that `status` has named, without a person.
+   * An owner in a healthy cluster loses power, alone or around a coordinator outage that is shorter than its voters'
+   * wait. Each of its groups must start, without an operator, on the node that `status` has named.
    */
   failover(): void {
     const { cluster, random } = this.#faults;
@@ -156,15 +161,15 @@ export class Calm {
       const outageMs = random.chance(0.3)
         ? 0
         : Math.max(0, random.next() * Math.min(...waits, SHORT_OUTAGE_MS) - timing.leaseMs);
-      if (named.size === 0) return this.#over();
+      if (named.size === 0) return this.#endCalm();
       world.note(
         'FAULT',
         () => `${owner.name} dies around an outage of ${Math.round(outageMs)} ms; status names ${[...named].join(' ')}`,
       );
       world.count(outageMs === 0 ? 'failover as status says' : 'failover around a short outage');
-      // an asynchronous standby that is not heard beside a healthy primary counts as not replicating
-      const back = outageMs === 0 ? () => undefined : this.#away(cluster.database?.kind.store.isSynchronous === false);
-      world.after(outageMs, back);
+      // an asynchronous standby that is out of contact while the primary is healthy counts as not replicating
+      const endOutage = outageMs === 0 ? () => undefined : this.#beginOutage(cluster.database?.kind.store.isSynchronous === false);
+      world.after(outageMs, endOutage);
       const diesInMs = random.between(0, outageMs + timing.renewMs);
       world.after(diesInMs, () => world.quiet || owner.powerOff());
       const withinMs =
@@ -186,12 +191,12 @@ export class Calm {
     for (const [name, node] of named) {
       const host = cluster.hosts.find((one) => one !== owner && one.holdsAny(cluster.leaseOf(name)));
       if (host !== undefined && isExact && host.node !== node)
-        throw world.violated(`status has named ${node} to take ${name} over, and ${host.node} does`);
-      // a group that the outage has stopped may have taken the successor, and nothing gives way unless the document says so
+        throw world.violated(`status named ${node} as the successor for ${name}, but ${host.node} took over`);
+      // a group that the outage stopped may have taken the successor, and yields only if the document says so
       const { candidates = [] } = groups[name] ?? {};
       const { reasons = [] } = candidates.find((one) => one.node === node) ?? {};
       const isTaken = reasons.some(({ rule }) => rule === 'not-apart');
-      // or it has stopped a primary there by force, whose instance then needs the repair that `status` names
+      // or the outage has force-stopped a primary there, whose instance needs the repair that `status` names
       const isBlocked =
         reasons.some((reason) => reason.rule === 'refuses' && reason.code === 'companion-down') &&
         isInstanceBlocked(cluster, node ?? '');
@@ -199,7 +204,7 @@ export class Calm {
         hasOutage && world.now > until && (isTaken || isBlocked) && !candidates.some(({ eligible }) => eligible);
       if (host !== undefined || isExcused) named.delete(name);
       else if (world.now > until)
-        throw world.violated(`status has named ${node} to take ${name} over, and nobody does: ${groups[name]?.reason}`);
+        throw world.violated(`status named ${node} as the successor for ${name}, but no node took over: ${groups[name]?.reason}`);
     }
     if (named.size > 0) world.after(1_000, () => this.#expect(takeover));
     else this.#faults.later(5_000, () => this.#revive(owner));
@@ -207,10 +212,10 @@ export class Calm {
 
   #revive(host: Host): void {
     host.powerOn();
-    this.#over();
+    this.#endCalm();
   }
 
-  #inCalm(kind: string, play: () => void): void {
+  #inCalm(kind: string, inject: () => void): void {
     const { cluster, random } = this.#faults;
     const { world } = cluster;
     if (this.#faults.calm) return;
@@ -221,29 +226,29 @@ export class Calm {
       this.#operator.go();
       world.count('fault');
       world.count(`fault: ${kind}`);
-      play();
+      inject();
     });
   }
 
-  /** @param begin returns what ends it. */
-  #awayForAWhile(begin: () => () => void): void {
+  /** @param begin starts the outage, and returns a function that ends it. */
+  #runOutage(begin: () => () => void): void {
     const { cluster, random } = this.#faults;
     const { world } = cluster;
     const lengthMs = random.chance(0.02) ? random.between(600_000, OUTAGE_LONGEST_MS) : random.exponential(50_000);
     this.#availability.watch();
-    world.note('FAULT', () => `the coordinator is away for ${Math.round(lengthMs / 1_000)} s`);
-    const back = begin();
+    world.note('FAULT', () => `the coordinator is unreachable for ${Math.round(lengthMs / 1_000)} s`);
+    const endOutage = begin();
     const end = () => {
-      back();
+      endOutage();
       this.#outages += 1;
       world.note('FAULT', () => 'the coordinator is back');
-      world.after(random.between(5_000, 20_000), () => this.#over());
+      world.after(random.between(5_000, 20_000), () => this.#endCalm());
     };
     this.#faults.lastingFor(lengthMs, () => undefined, end);
   }
 
   /** @param isUniform all uplinks fail in the same direction. */
-  #away(isUniform = false): () => void {
+  #beginOutage(isUniform = false): () => void {
     const { cluster, random } = this.#faults;
     const { coordinator, hosts } = cluster;
     if (random.chance(0.5)) {
@@ -253,13 +258,13 @@ export class Calm {
     const directions = () => random.pick([['up', 'down'], ['up'], ['down']] as const);
     const common = isUniform ? directions() : undefined;
     const cuts = hosts.flatMap((host) => wanCuts(this.#faults, host, common ?? directions()));
-    const mend = cuts.map((cut) => cut());
+    const repairs = cuts.map((cut) => cut());
     return () => {
-      for (const end of mend) end();
+      for (const end of repairs) end();
     };
   }
 
-  #over(): void {
+  #endCalm(): void {
     this.#availability.lift();
     this.#faults.calm = false;
   }

@@ -1,11 +1,11 @@
-/** CLOCK_BOOTTIME of one host: it runs while the host runs or sleeps, a little too fast or too slow, and knows nothing of other clocks. */
+/** CLOCK_BOOTTIME of one host. It also runs during suspend, slightly fast or slow, independent of other clocks. */
 import { CLOCK_GRANULARITY_MS, CLOCK_RATE_ERROR } from '../../schemas/limits.ts';
 import type { World } from './world.ts';
 
 export class HostClock {
   readonly #world: World;
   #rate: number;
-  /** True time and own time at which the present rate began. */
+  /** The true time and the clock's reading when the current rate began. */
   #since = 0;
   #atMs = 0;
 
@@ -14,13 +14,13 @@ export class HostClock {
     this.#rate = world.random.pick([1 - CLOCK_RATE_ERROR, 1, 1 + CLOCK_RATE_ERROR]);
   }
 
-  /** It counts from the boot; how long that takes differs. */
+  /** Restarts the clock, with a random boot duration. */
   boot(): void {
     this.#since = this.#world.now;
     this.#atMs = this.#world.random.between(1_000, 20_000);
   }
 
-  /** Another rate, within what the protocol tolerates. */
+  /** Picks a new rate within the protocol's tolerance. */
   drift(): void {
     this.#atMs = this.#reading();
     this.#since = this.#world.now;
@@ -31,17 +31,17 @@ export class HostClock {
     return this.#atMs + (this.#world.now - this.#since) * this.#rate;
   }
 
-  /** As the kernel and the guard read it, whole ms. */
+  /** The time as the kernel and the guard read it, in whole ms. */
   exactMs(): number {
     return Math.floor(this.#reading());
   }
 
-  /** As the agent reads it. */
+  /** The time as the agent reads it. */
   bootMs(): number {
     return Math.floor(this.#reading() / CLOCK_GRANULARITY_MS) * CLOCK_GRANULARITY_MS;
   }
 
-  /** How long so many milliseconds of this clock really are. */
+  /** Converts a duration on this clock to true time. */
   trueMs(ms: number): number {
     return ms / this.#rate;
   }

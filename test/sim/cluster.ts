@@ -1,4 +1,4 @@
-/** A cluster of the simulator: its hosts and its coordinator, and the wires between them. */
+/** A simulated cluster: its hosts, its coordinator and the networks between them. */
 
 import type { Place } from '../../node-agent/link/index.ts';
 import type { Config } from '../../schemas/document/config.ts';
@@ -21,45 +21,45 @@ import { Random } from './random.ts';
 import { World, type WorldOptions } from './world.ts';
 
 export interface ClusterOptions extends WorldOptions {
-  /** An operator edits its document at random. */
+  /** An operator edits the document at random. */
   readonly edited?: boolean;
-  /** It runs a replicated database. */
+  /** The cluster runs a replicated database. */
   readonly database?: boolean;
-  /** The coordinator sleeps and is hibernated, as on Cloudflare. Left out: in every other seed. */
+  /** The coordinator sleeps and is hibernated, as on Cloudflare. Default: in every other seed. */
   readonly sleeps?: boolean;
   /** Without the features that a seed draws (features.ts). */
   readonly plain?: boolean;
 }
 
-/** Features are drawn by a chance of their own, so that a new one changes nothing else of a seed. */
+/** Features have their own random generator, so that a new feature changes nothing else in a seed. */
 const FEATURES_SEED = 2 ** 30;
 
 export class Cluster {
   readonly world: World;
   readonly kind: ClusterKind;
   readonly features: Features;
-  /** Of the document that it begins with. */
+  /** The timing of the initial document. */
   readonly timing: LeaseTiming;
-  /** The one that people talk to. */
+  /** The coordinator that operators talk to. */
   coordinator: Coordinator;
-  /** With those that it has replaced. */
+  /** All coordinators, including replaced ones. */
   readonly coordinators: Coordinator[] = [];
   readonly wan: Network;
   readonly lan: Network;
   readonly hosts: Host[];
   readonly database: Database | undefined;
   readonly drbd: Device | undefined;
-  /** Other machines with the name of a node: copies of its disk, and those whose name another machine has taken. */
+  /** Extra machines that use a node's name: clones of its disk, and machines that were replaced. */
   readonly clones: Host[] = [];
   /** Hosts whose reports still reach an instance that was replaced. */
   readonly staleFor = new Set<string>();
-  /** Where each node last spoke from. */
+  /** The host from which each node last reported. */
   readonly #sockets = new Map<string, Host>();
-  /** With which instance of the coordinator each host has its session. */
+  /** The coordinator instance with which each host has a session. */
   readonly #sessions = new Map<Host, string>();
-  /** How often a reply that carries a grant gets lost. */
+  /** The probability that a reply with a grant is lost. */
   grantsLost = 0;
-  /** What an incarnation said that is over may arrive long after it. */
+  /** Reports of an incarnation may arrive long after it has ended. */
   lateIncarnations = false;
   /** The coordinator is lost, or about to be, and the next one is not there yet. */
   isReplacing = false;
@@ -80,14 +80,14 @@ export class Cluster {
     this.lan = new Network(this.world, 0.1, 2);
     this.#sleeps = options.sleeps ?? options.seed % 2 === 1;
     this.coordinator = this.newCoordinator(FIRST_PLACE, this.config);
-    this.#played(this.kind.document());
+    this.#countKeys(this.kind.document());
     this.hosts = hosts.map((name) => this.#host(name));
     this.database = this.kind instanceof DatabaseKind ? new Database(this, this.kind) : undefined;
     const [first, second] = this.hosts.filter(({ node }) => this.features.replicas.includes(node));
     this.drbd = first && second && new Device(this, [first, second]);
   }
 
-  /** Of the document that is wanted. */
+  /** The desired configuration. */
   get config(): Config {
     return configOf(this.features.addTo(this.kind.document()));
   }
@@ -96,14 +96,14 @@ export class Cluster {
     return Object.keys(this.config.groups);
   }
 
-  /** @param trialMs it is rolled back unless somebody confirms it within this time. */
+  /** @param trialMs the document is rolled back unless it is confirmed within this time. */
   apply(document = this.kind.document(), trialMs?: number): void {
     const config = configOf(this.features.addTo(document));
     const trial = trialMs === undefined ? {} : { trial: { forMs: trialMs, operation: this.operation() } };
-    if (this.coordinator.act({ type: 'apply', config, ...trial })) this.#played(document);
+    if (this.coordinator.act({ type: 'apply', config, ...trial })) this.#countKeys(document);
   }
 
-  #played(document: Document): void {
+  #countKeys(document: Document): void {
     for (const key of new Set(keysOf(this.features.addTo(document)))) this.world.count(`key: ${key}`);
   }
 
@@ -112,18 +112,18 @@ export class Cluster {
     return [...this.hosts, ...this.clones].every((host) => host.node !== node || !host.powered);
   }
 
-  /** Only if it is true. */
+  /** Confirms a node dead, but only if it really is off. */
   confirmDead(node: string): void {
     if (this.isOff(node)) this.coordinator.act({ type: 'confirm-dead', node });
   }
 
-  /** @param config left out: it has no cluster. */
+  /** @param config absent: the coordinator has no cluster. */
   newCoordinator(place: Place, config?: Config): Coordinator {
-    const tell = (node: string, message: DownMessage) => {
+    const send = (node: string, message: DownMessage) => {
       const host = this.#sockets.get(node);
       if (host !== undefined) this.#toHost(host, message, place.url);
     };
-    const coordinator = new Coordinator(this.world, config, tell, { sleeps: this.#sleeps, place });
+    const coordinator = new Coordinator(this.world, config, send, { sleeps: this.#sleeps, place });
     this.coordinators.push(coordinator);
     return coordinator;
   }
@@ -144,23 +144,23 @@ export class Cluster {
     return this.coordinators.find(({ place }) => place.url === url);
   }
 
-  /** @param receive who gets the answer in place of the agent. */
+  /** @param receive gets the reply instead of the agent. */
   send(from: Host, report: Report, url: string, receive?: (message: Received) => void): void {
     const sentAt = this.world.now;
     const { agent } = from;
-    const answer = (message: Received) => this.#toHost(from, message, url, receive);
-    // a refusal ends the connection of the process that has asked, and names no report
+    const reply = (message: Received) => this.#toHost(from, message, url, receive);
+    // a refusal closes the connection of the sending process, and names no report
     const refuse = () =>
       this.#toHost(from, { type: 'not-a-member' }, url, receive ?? ((one) => agent?.receive(one, url)));
     this.wan.carry(from.name, COORDINATOR, () => {
       const coordinator = this.#at(url);
-      if (coordinator === undefined || (!this.lateIncarnations && this.#isOutlived(from, report, sentAt))) return;
+      if (coordinator === undefined || (!this.lateIncarnations && this.#isFromEndedIncarnation(from, report, sentAt))) return;
       const verdict = authenticate(from, coordinator);
       if (verdict === 'removed') refuse();
       if (verdict !== 'member' && (verdict !== 'absent' || !this.staleFor.has(from.name))) return;
       this.#sockets.set(from.node, from);
-      this.#opensSession(from, coordinator);
-      coordinator.receive(report, answer, this.staleFor.has(from.name));
+      this.#openSession(from, coordinator);
+      coordinator.receive(report, reply, this.staleFor.has(from.name));
     });
   }
 
@@ -173,16 +173,16 @@ export class Cluster {
     return { generation: state.durable.generation, instance: state.volatile.instance };
   }
 
-  /** A coordinator that began anew knows no session of before: the host opens one, and what is under way no longer counts. */
-  #opensSession(host: Host, coordinator: Coordinator): void {
+  /** A restarted coordinator has no sessions: the host opens a new one, and messages in flight no longer count. */
+  #openSession(host: Host, coordinator: Coordinator): void {
     const instance = coordinator.state?.volatile.instance;
     if (instance === undefined || this.#sessions.get(host) === instance) return;
     this.#sessions.set(host, instance);
     host.changesWay();
   }
 
-  /** Its incarnation was over before it arrived, and another one speaks for the host by now. */
-  #isOutlived({ guard }: Host, { incarnation, leaseMs }: Report, sentAt: number): boolean {
+  /** True if the report is late, and a newer incarnation runs on the host by now. */
+  #isFromEndedIncarnation({ guard }: Host, { incarnation, leaseMs }: Report, sentAt: number): boolean {
     if (guard?.incarnation === undefined || guard.incarnation === incarnation) return false;
     return this.world.now - sentAt > leaseMs / 2;
   }
@@ -195,7 +195,7 @@ export class Cluster {
       this.world.random.chance(this.grantsLost)
     ) {
       this.world.count('grant lost');
-      this.world.note(host.name, () => 'the answer with its grant gets lost');
+      this.world.note(host.name, () => 'the reply with its grant is lost');
       return;
     }
     this.wan.carry(COORDINATOR, host.name, () => receive(message));
@@ -213,7 +213,7 @@ export class Cluster {
     return clone;
   }
 
-  /** A new machine takes the place of this one, which goes on as it is. It has yet to join. */
+  /** Replaces a machine with a new one, which has yet to join. The old machine keeps running. */
   replace(old: Host): Host {
     const host = this.#host(`${old.node}${this.clones.length + 2}`, old.node);
     Object.assign(host, { hasLeft: true, isLeader: old.isLeader });
@@ -223,18 +223,18 @@ export class Cluster {
     return host;
   }
 
-  /** Of an action of an operator. */
+  /** A new id for an operator's operation. */
   operation(): string {
     this.#operations += 1;
     return `op-${this.#operations}`;
   }
 
-  /** What hosts call a group that the document calls so. */
+  /** The lease name under which hosts know this group. */
   leaseOf(group: string): string {
     return this.coordinator.state?.durable.groups[group]?.id ?? group;
   }
 
-  /** Who has the group now, by its own word. */
+  /** The host that believes it holds the group's lease. */
   ownerOf(group: string): Host | undefined {
     const lease = this.leaseOf(group);
     return this.hosts.find(({ agent }) => {

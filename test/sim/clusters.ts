@@ -1,4 +1,4 @@
-/** What clusters the simulator runs: each seed draws its hosts, its timing, its groups with their rules, and their failure policies. */
+/** The simulated clusters: each seed draws hosts, timing, groups, their constraints and their failure policies. */
 import { ON_FAIL } from '../../schemas/resources/index.ts';
 import { type Document, LEASES, type WrittenGroup, type WrittenLease, type WrittenResource } from './document.ts';
 import type { Version } from './host.ts';
@@ -8,7 +8,7 @@ const GROUPS = ['db', 'log'] as const;
 type Rules = Readonly<Record<(typeof GROUPS)[number], Partial<WrittenGroup>>>;
 
 const NONE: Rules = { db: {}, log: {} };
-/** What the two groups may have to do with each other. `log` may not run everywhere, so `db` can follow it and not the reverse. */
+/** Constraints between the two groups. `log` may not run everywhere, so `db` can follow it but not the reverse. */
 const RULES: Readonly<Record<string, Rules>> = {
   'log after db': { db: {}, log: { after: ['db'] } },
   'db with log': { db: { with: ['log'] }, log: {} },
@@ -26,7 +26,7 @@ const RULES: Readonly<Record<string, Rules>> = {
   'near each other': { db: { near: ['log'], failback: '3s' }, log: { near: ['db'], failback: '3s' } },
   'db avoids log': { db: { near: [{ not: 'log' }], failback: '3s' }, log: {} },
 };
-/** By how often they are drawn. The seeds of seeds.ts depend on these places. */
+/** Repeats act as weights. The seeds in seeds.ts depend on this order. */
 const RULES_DRAWN: readonly string[] = [
   ...['log after db', 'log optionally after db'],
   ...['db with log', 'db with log'],
@@ -37,19 +37,19 @@ const RULES_DRAWN: readonly string[] = [
   ...['manual failover', 'db after and with log'],
 ];
 
-/** What a seed draws of a cluster before anything runs, and what its document says by now. */
+/** The cluster layout that a seed draws before the run, and its current document. */
 export interface ClusterKind {
   readonly hosts: readonly string[];
   /** '' for none. */
   readonly ruleName: string;
   versionOf(host: string): Version;
-  /** The one that is wanted. */
+  /** The desired document. */
   document(): Document;
-  /** Another one, for a while. */
+  /** A different document, to apply temporarily. */
   otherDocument(): Document;
 }
 
-/** What of its configuration changes while a cluster runs. */
+/** The parts of the configuration that change during a run. */
 export interface Variant {
   readonly lease: WrittenLease;
   /** `db` has other resources. */
@@ -58,22 +58,22 @@ export interface Variant {
   readonly requiresUplink: boolean;
   /** `on` without the last node. */
   readonly fewer: boolean;
-  /** What `db` has beside its address belongs to `log`. */
+  /** The resource `web` belongs to `log` instead of `db`. */
   readonly moved: boolean;
-  /** `log` is called otherwise. */
+  /** `log` has another name. */
   readonly renamed: boolean;
 }
 
-/** An address for each resource: by what it consists of, a group is known again. */
+/** Each resource has its own address, because a group is recognised by its resources. */
 const ADDRESSES: Readonly<Record<string, string>> = {
   'db/ip': '192.0.2.10/24',
   'log/ip': '192.0.2.11/24',
   web: '192.0.2.12/24',
   mail: '192.0.2.13/24',
 };
-/** Those of a document that is edited at random (editor.ts). */
+/** The resources of a randomly edited document (editor.ts). */
 export const LOOSE: readonly string[] = ['r1', 'r2', 'r3', 'r4', 'r5', 'r6'];
-/** Resources that go from one group to another. */
+/** Resources that move between groups. */
 export const MOVING: readonly string[] = ['web', ...LOOSE];
 
 type Policy = Pick<WrittenResource, 'onFail' | 'critical' | 'fall' | 'rise'>;
@@ -143,7 +143,7 @@ export class VariedKind implements ClusterKind {
     };
   }
 
-  /** Most often the default, else one drawn for each resource. */
+  /** The failure policy of a resource, drawn once: the default in half of the cases. */
   #policyOf(id: string): Policy {
     const random = this.#random;
     const known = this.#policies.get(id);

@@ -1,6 +1,6 @@
 /**
- * The coordinator's disk: the product's own tables on Node's SQLite. A write takes its time, may fail, and may be lost with whoever wrote it;
- * the data may be put back to an older copy.
+ * The coordinator's disk: the product's own tables on Node's SQLite. A write takes time, may fail, and may be lost with
+ * its writer. The data may be restored from an older snapshot.
  */
 import type { CopyPage } from '../../schemas/api/copy.ts';
 import type { Config } from '../../schemas/document/config.ts';
@@ -12,10 +12,10 @@ import { newDatabase, store } from '../../worker/cluster/testing/storage.ts';
 import type { Durable } from '../../worker/decide/index.ts';
 import type { World } from './world.ts';
 
-/** Copies of the data that a restore may go back to. */
-const COPIES = 64;
+/** The number of snapshots kept for restores. */
+const MAX_SNAPSHOTS = 64;
 
-/** Stands for the text of a document: what reads it again needs no parser. */
+/** A stand-in for a document's text that can be read back without the document parser. */
 export const textOf = (config: Config | null) => JSON.stringify(config);
 
 export class StorageError extends Error {}
@@ -30,7 +30,7 @@ export interface Writer {
 interface Write {
   readonly by: Writer;
   readonly change: Change;
-  /** What leaves when it is on disk. */
+  /** Messages to send once the write is on disk. */
   readonly messages: (() => void)[];
 }
 
@@ -39,27 +39,27 @@ export class CoordinatorDisk {
   #database = newDatabase();
   #rows = new ClusterStorage(this.#database);
   #durable: Durable | undefined;
-  #copies: { readonly at: number; readonly durable: Durable }[] = [];
+  #snapshots: { readonly at: number; readonly durable: Durable }[] = [];
   #writer: Writer | undefined;
   #writing: Write[] = [];
   #lastWriteAt = 0;
   slowMs = 0;
-  /** The next write fails, and nobody knows whether it is there. */
+  /** The next write fails, and the writer cannot know whether it was stored. */
   failsNext = false;
-  /** Told how many rows each write has changed, without those of indexes. */
+  /** Called with the number of rows that each write has changed, excluding indexes. */
   onRows: ((rows: number) => void) | undefined;
 
-  /** An empty one. */
+  /** Creates an empty disk. */
   constructor(world: World) {
     this.#world = world;
   }
 
-  /** For what the Durable Object reads and writes past the engine. */
+  /** For the Durable Object's reads and writes that bypass the engine. */
   get database(): Database {
     return this.#database;
   }
 
-  /** As it was last stored. */
+  /** The last stored state. */
   get durable(): Durable | undefined {
     return this.#durable;
   }
@@ -68,12 +68,12 @@ export class CoordinatorDisk {
     return this.#rows;
   }
 
-  /** No write is under way, so the tables are as the engine has them. */
+  /** True if no write is in flight, so the tables match the engine's state. */
   get isSettled(): boolean {
     return this.#writing.length === 0;
   }
 
-  /** Puts this cluster in the place of whatever is there. */
+  /** Replaces the disk's contents with this cluster. */
   fill(durable: Durable): void {
     this.#durable = durable;
     this.#database = newDatabase();
@@ -88,7 +88,7 @@ export class CoordinatorDisk {
     return pages;
   }
 
-  /** Only this one writes from now on. @returns what it finds. */
+  /** Makes this instance the only writer. @returns the stored state. */
   open(writer: Writer): Durable {
     this.#writer = writer;
     const opened = this.#rows.open();
@@ -100,12 +100,12 @@ export class CoordinatorDisk {
     return this.#rows.heldAt();
   }
 
-  /** Every write that is under way ends now. */
+  /** Completes all writes in flight. */
   flush(): void {
     for (const write of this.#writing) this.#end(write);
   }
 
-  /** The writer is gone: the first of what it was writing are there, the others not. */
+  /** The writer has ended: a random prefix of its pending writes is stored. */
   close(): void {
     for (const { by, change } of this.#writing) {
       if (this.#world.random.chance(0.5)) break;
@@ -115,23 +115,23 @@ export class CoordinatorDisk {
     this.#writer = undefined;
   }
 
-  /** Data from before: what was written since is lost. @returns of which time it is. */
+  /** Restores an older snapshot; later writes are lost. @returns the snapshot's time. */
   restore(agoMs: number): number | undefined {
-    // what a coordinator had before it adopted the cluster is no copy of this cluster's data
-    const copies = this.#copies.filter(({ durable }) => durable.history === this.durable?.history);
-    const older = copies.findLast(({ at }) => at <= this.#world.now - agoMs) ?? copies[0];
+    // data from before an adoption is not a snapshot of this cluster
+    const snapshots = this.#snapshots.filter(({ durable }) => durable.history === this.durable?.history);
+    const older = snapshots.findLast(({ at }) => at <= this.#world.now - agoMs) ?? snapshots[0];
     if (older === undefined) return undefined;
     this.fill(older.durable);
-    this.#copies = this.#copies.filter(({ at }) => at <= older.at);
+    this.#snapshots = this.#snapshots.filter(({ at }) => at <= older.at);
     return older.at;
   }
 
-  /** As the engine of this instance sees the disk. */
+  /** The storage interface for this instance's engine. */
   storageFor(by: Writer): Surroundings['storage'] {
     return { transaction: (body) => body(), save: (change) => this.#begin({ by, change, messages: [] }) };
   }
 
-  /** The output gate: a message leaves when all that its sender has written before is on disk. */
+  /** The output gate: a message is sent once all earlier writes of its sender are on disk. */
   gate(sender: Writer, message: () => void): void {
     const gated = !this.#world.product.without.has('output-gate');
     const write = gated ? this.#writing.findLast(({ by }) => by === sender) : undefined;
@@ -146,7 +146,7 @@ export class CoordinatorDisk {
       this.failsNext = false;
       throw new StorageError('disk I/O error');
     }
-    // in the order in which they were begun
+    // writes complete in order
     const takesMs = random.between(1, 8) + (this.slowMs === 0 ? 0 : this.slowMs * random.next());
     this.#lastWriteAt = Math.max(this.#lastWriteAt, now + takesMs);
     this.#world.after(this.#lastWriteAt - now, () => this.#end(write));
@@ -156,7 +156,7 @@ export class CoordinatorDisk {
     const { by, change, messages } = write;
     if (by.ended || !this.#writing.includes(write)) return;
     const isStale = by !== this.#writer;
-    // C5: what was replaced writes nothing, and finds out by that
+    // C5: a replaced instance learns of its replacement when its write fails
     if (isStale ? !this.#world.product.without.has('one-instance') : this.failsNext) {
       if (!isStale) this.failsNext = false;
       by.fails();
@@ -180,9 +180,9 @@ export class CoordinatorDisk {
     const { groups } = this.#durable ?? {};
     this.#world.startOrder.stored(this.#durable, after);
     this.#durable = after;
-    // a copy has one revision, and a trial needs two
-    if (after.fallback === undefined) this.#copies.push({ at: this.#world.now, durable: after });
-    if (this.#copies.length > COPIES) this.#copies.shift();
+    // a snapshot has one revision, and a trial needs two
+    if (after.fallback === undefined) this.#snapshots.push({ at: this.#world.now, durable: after });
+    if (this.#snapshots.length > MAX_SNAPSHOTS) this.#snapshots.shift();
     if (after.groups === groups) return;
     for (const { name, id = name, lease } of Object.values(after.groups))
       if (lease !== null) this.#world.referee.granted(id, lease.epoch, lease.owner);

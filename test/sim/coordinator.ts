@@ -1,7 +1,8 @@
 /**
- * Where the coordinator runs: the product's engine in the place of a Durable Object, with a wall clock that steps, timers and alarms that
- * are late, and a disk of its own. There is one instance at a time, which may end at any moment; one that was replaced may not know it for a
- * while. On Cloudflare the engine sleeps, and an instance with no timer is hibernated when nothing has happened for ten seconds.
+ * The coordinator's runtime: the product's engine without a Durable Object, with a wall clock that steps, late timers
+ * and alarms, and its own disk. There is one instance at a time, which may end at any moment; a replaced instance may
+ * not notice for a while. On Cloudflare the engine sleeps, and an instance with no timer is hibernated after ten idle
+ * seconds.
  */
 import type { Place } from '../../node-agent/link/index.ts';
 import type { CopyPage } from '../../schemas/api/copy.ts';
@@ -24,12 +25,12 @@ import { FIRST_PLACE } from './host.ts';
 import { operationsOf } from './played.ts';
 import { Timer, type World } from './world.ts';
 
-/** An alarm for which no instance is there comes again after so long. */
-const ALARM_AGAIN_MS = 1_000;
+/** The retry delay of an alarm that finds no instance. */
+const ALARM_RETRY_MS = 1_000;
 
 interface Instance extends Writer {
   ended: boolean;
-  /** Undefined while it begins. */
+  /** Undefined while the instance starts. */
   engine: Engine | undefined;
   /** How many of its timers are pending. */
   timers: number;
@@ -37,20 +38,20 @@ interface Instance extends Writer {
   reporter?: Reporter | undefined;
 }
 
-/** Left out: the coordinator runs on a machine of one's own. */
+/** The defaults describe a self-hosted coordinator. */
 export interface Platform {
   readonly sleeps?: boolean;
-  /** Its wall clock when the world begins. */
+  /** The wall clock at the start of the run. */
   readonly beginsAt?: number;
-  /** Left out: the first coordinator of its cluster. */
+  /** Default: the address of the cluster's first coordinator. */
   readonly place?: Place;
-  /** Makes what counts the use of an instance. */
+  /** Creates the usage reporter of an instance. */
   readonly reporter?: (time: Time) => Reporter;
 }
 
 export class Coordinator {
   readonly #world: World;
-  readonly #tell: (node: string, message: DownMessage) => void;
+  readonly #send: (node: string, message: DownMessage) => void;
   readonly #decisions: Decisions;
   readonly #rate: number;
   readonly #alarm: Timer;
@@ -58,28 +59,28 @@ export class Coordinator {
   readonly #idle: Timer;
   readonly disk: CoordinatorDisk;
   #offset: number;
-  /** What an engine has last set the alarm to. */
+  /** The time for which an engine last set the alarm. */
   #alarmAt = 0;
   #current: Instance | undefined;
   #stale: Instance | undefined;
-  /** It is switched off for good. */
+  /** The coordinator is switched off for good. */
   isRetired = false;
-  /** There is no instance, and the next event begins one. */
+  /** There is no instance, and the next event starts one. */
   #isHibernated = false;
   timersLateMs = 0;
 
-  /** @param config left out: it has no cluster yet, and begins when it is given one. */
+  /** @param config absent: the coordinator has no cluster yet, and starts when it is given one. */
   constructor(
     world: World,
     config: Config | undefined,
-    tell: (node: string, message: DownMessage) => void,
+    send: (node: string, message: DownMessage) => void,
     platform: Platform = {},
   ) {
     this.#world = world;
     this.#platform = platform;
     this.#offset = platform.beginsAt ?? 1_700_000_000_000;
     this.#idle = new Timer(world, () => this.#hibernate());
-    this.#tell = tell;
+    this.#send = send;
     this.#decisions = watchedDecisions(world);
     this.#rate = world.random.between(1 - 1e-3, 1 + 1e-3);
     this.#alarm = new Timer(world, () => this.alarm());
@@ -123,7 +124,7 @@ export class Coordinator {
     if (this.#current !== undefined || this.isRetired) return;
     this.#isHibernated = false;
     const name = `i${this.#world.newId()}`;
-    this.#world.note('coordinator', () => `begins as instance ${name}`);
+    this.#world.note('coordinator', () => `starts as instance ${name}`);
     const instance: Instance = {
       ended: false,
       engine: undefined,
@@ -136,22 +137,22 @@ export class Coordinator {
     const stored = this.disk.open(instance);
     this.#run(instance, () => {
       const alarmArmed = this.alarmInMs <= BACKSTOP_ALARM_MS;
-      instance.engine = Engine.resume(this.#surroundings(instance), stored, name, alarmArmed, this.disk.heldAt());
+      instance.engine = Engine.resume(this.#dependencies(instance), stored, name, alarmArmed, this.disk.heldAt());
     });
   }
 
-  #surroundings(instance: Instance): Surroundings {
-    const tell = (node: string, message: DownMessage) =>
+  #dependencies(instance: Instance): Surroundings {
+    const send = (node: string, message: DownMessage) =>
       this.disk.gate(instance, () => {
-        if (!instance.ended) this.#tell(node, message);
+        if (!instance.ended) this.#send(node, message);
       });
     return {
       time: instance.reporter?.time ?? this.#timeOf(instance),
       sleeps: this.#platform.sleeps === true,
       storage: this.disk.storageFor(instance),
       decisions: this.#decisions,
-      nudge: (node) => tell(node, { type: 'nudge' }),
-      tell,
+      nudge: (node) => send(node, { type: 'nudge' }),
+      tell: send,
       lost: () => undefined,
       stored: () => undefined,
       setAlarm: (afterMs) => {
@@ -170,25 +171,25 @@ export class Coordinator {
       now: () => this.wall(),
       elapsed: () => world.now,
       after: (ms, act) => {
-        let isOff = false;
-        const off = () => {
-          if (!isOff) instance.timers -= 1;
-          isOff = true;
+        let isCancelled = false;
+        const cancel = () => {
+          if (!isCancelled) instance.timers -= 1;
+          isCancelled = true;
         };
         instance.timers += 1;
-        // what is gathered is written in time: a process that is put to sleep has nothing to write
+        // batched renewals are written on time: a process that is put to sleep has nothing to write
         const isLate = this.timersLateMs > 0 && ms > RENEWAL_GATHER_MS;
         world.after(ms + (isLate ? world.random.between(0, this.timersLateMs) : 0), () => {
-          if (isOff) return;
-          off();
+          if (isCancelled) return;
+          cancel();
           this.#run(instance, act);
         });
-        return off;
+        return cancel;
       },
     };
   }
 
-  /** The runtime: it ends an instance whose storage fails, and says so to nobody. */
+  /** Like the runtime, ends an instance silently when its storage fails. */
   #run(instance: Instance, act: () => void): void {
     if (instance.ended) return;
     if (this.#platform.sleeps === true && instance === this.#current)
@@ -209,7 +210,7 @@ export class Coordinator {
     this.#world.note('coordinator', () => 'is hibernated');
   }
 
-  /** The instance that gets an event. */
+  /** The current instance, woken from hibernation if necessary. */
   #woken(): Instance | undefined {
     if (this.#isHibernated) this.begin();
     return this.#current;
@@ -220,7 +221,7 @@ export class Coordinator {
     return this.#woken()?.engine?.state;
   }
 
-  /** An error means unknown, not undone: the next instance reads what is there. */
+  /** After a storage error the outcome is unknown: the next instance reads whatever was stored. */
   #fails(instance: Instance): void {
     instance.ended = true;
     if (instance !== this.#current) return;
@@ -235,7 +236,7 @@ export class Coordinator {
     this.disk.close();
   }
 
-  /** Ends without a word. */
+  /** Ends the instance abruptly. */
   crash(): void {
     this.#isHibernated = false;
     if (this.#current === undefined) return;
@@ -249,7 +250,7 @@ export class Coordinator {
     this.isRetired = true;
   }
 
-  /** `holdfast cluster restore`, also where there is no cluster yet. @returns whether it was done. */
+  /** `holdfast cluster restore`, also without an existing cluster. @returns true on success. */
   restoreBackup(pages: readonly CopyPage[]): boolean {
     this.crash();
     const { database } = this.disk;
@@ -264,7 +265,7 @@ export class Coordinator {
     return plan.ok;
   }
 
-  /** `holdfast coordinator adopt`, as the Durable Object does it: with an empty disk, a standby's copy or a cluster. @returns whether it was done. */
+  /** `holdfast coordinator adopt` on an empty disk, a standby's snapshot or a cluster. @returns true on success. */
   adopt(adoption: Adoption): boolean {
     const { rows } = this.disk;
     const { kind } = rows.open();
@@ -277,12 +278,12 @@ export class Coordinator {
     const document = state !== undefined && takesSpare(state, adopted).document ? kept.value.document : undefined;
     const config = JSON.parse(adoption.spare.document || 'null');
     const isAccepted = this.act({ type: 'adopt', adoption: adopted, config }, document);
-    // the command goes on only with the answer
+    // the command waits for the response
     this.disk.flush();
     return isAccepted && this.state !== undefined;
   }
 
-  /** Another instance begins elsewhere; the one that is replaced is not told, and goes on hearing what is sent to it. */
+  /** Starts another instance. The replaced instance is not notified, and still receives the messages sent to it. */
   replace(): void {
     if (this.#current === undefined) return;
     this.endStale();
@@ -297,7 +298,7 @@ export class Coordinator {
     this.#stale = undefined;
   }
 
-  /** Begins anew with data from before: what was written since is lost. */
+  /** Restarts with older data; later writes are lost. */
   restore(agoMs: number): void {
     this.crash();
     const at = this.disk.restore(agoMs);
@@ -308,24 +309,24 @@ export class Coordinator {
     this.begin();
   }
 
-  /** @param stale it arrives at the instance that was replaced, if there is one. */
-  receive(report: Report, answer: (message: DownMessage) => void, stale: boolean): void {
+  /** @param stale the report arrives at the replaced instance, if there is one. */
+  receive(report: Report, respond: (message: DownMessage) => void, stale: boolean): void {
     const instance = stale && this.#stale?.ended === false ? this.#stale : this.#woken();
     const engine = instance?.engine;
     if (instance === undefined || engine === undefined) return;
     instance.reporter?.meter.message();
-    const withSpare = (reply: Reply): Reply => {
-      // the document is read from the tables; a spare is repeated until the node has it
+    const withSnapshot = (reply: Reply): Reply => {
+      // the document is read from the tables; a recovery snapshot is repeated until the node has it
       const isReadable = reply.problem === undefined && instance === this.#current && this.disk.isSettled;
       const spare = isReadable ? instance.spares.for(engine.state, report, this.wall()) : undefined;
       return spare === undefined ? reply : { ...reply, spare };
     };
     this.#run(instance, () =>
-      engine.report(report, (reply) => this.disk.gate(instance, () => answer(withSpare(reply)))),
+      engine.report(report, (reply) => this.disk.gate(instance, () => respond(withSnapshot(reply)))),
     );
   }
 
-  /** What people ask for. @returns whether it was accepted; the write may still fail. */
+  /** Performs an operator's request. @returns whether it was accepted; the write may still fail. */
   act(event: CoordinatorEvent, document = event.type === 'apply' ? textOf(event.config) : undefined): boolean {
     const instance = this.#woken();
     const engine = instance?.engine;
@@ -340,11 +341,11 @@ export class Coordinator {
     return isAccepted;
   }
 
-  /** The stored alarm fires: in time, late, or once more. */
+  /** The stored alarm fires: on time, late, or a second time. */
   alarm(): void {
     const instance = this.#woken();
     instance?.reporter?.meter.request();
-    if (instance === undefined && !this.isRetired) this.#alarm.set(this.#world.now + ALARM_AGAIN_MS);
+    if (instance === undefined && !this.isRetired) this.#alarm.set(this.#world.now + ALARM_RETRY_MS);
     if (instance !== undefined) this.#run(instance, () => instance.engine?.alarm());
   }
 }

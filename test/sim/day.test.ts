@@ -1,4 +1,7 @@
-/** What a cluster uses of Cloudflare, and what sleeping does to a failover, in simulated time. `npm run bench:cloudflare` plays more days. */
+/**
+ * A cluster's Cloudflare usage, and the effect of sleeping on a failover, in simulated time. `npm run bench:cloudflare`
+ * simulates more days.
+ */
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
@@ -11,14 +14,14 @@ const MINUTE_MS = 60_000;
 const ALWAYS_AWAKE_GB_S = (DAY_MS / 1_000) * OBJECT_GB;
 const { wan, default: usual } = LEASE_PROFILES;
 
-/** A cluster that is past its start. */
+/** A cluster that has finished starting. */
 async function settled(options: Partial<DayOptions>): Promise<Day> {
   const day = new Day({ seed: 1, timing: usual, tripsMs: [20, 25, 30], ...options });
   await day.pass(15 * (options.timing ?? usual).leaseMs);
   return day;
 }
 
-function about(value: number, wanted: number, share: number): void {
+function assertNear(value: number, wanted: number, share: number): void {
   ok(Math.abs(value - wanted) <= share * wanted, `${value} is not within ${100 * share} % of ${wanted}`);
 }
 
@@ -26,15 +29,15 @@ const isLost = ({ coordinator }: Day, node = '') => coordinator.state?.durable.n
 
 test('nodes whose round trips are far apart share one row, and fit the free plan', async () => {
   const used = await (await settled({ tripsMs: [20, 90, 200] })).pass(2 * MINUTE_MS);
-  about(used.rowsWritten, DAY_MS / usual.renewMs + DAY_MS / BACKSTOP_ALARM_MS, 0.02);
+  assertNear(used.rowsWritten, DAY_MS / usual.renewMs + DAY_MS / BACKSTOP_ALARM_MS, 0.02);
   ok(used.rowsWritten < FREE_A_DAY.rowsWritten);
 });
 
 test('a node that is too far to wait for gets a row of its own, and keeps its place', async () => {
   const day = await settled({ tripsMs: [20, 120, 400] });
   const used = await day.pass(MINUTE_MS);
-  about(used.rowsWritten, (2 * DAY_MS) / usual.renewMs, 0.05);
-  about(used.requests, (3 * DAY_MS) / usual.renewMs / MESSAGES_PER_REQUEST + DAY_MS / BACKSTOP_ALARM_MS, 0.1);
+  assertNear(used.rowsWritten, (2 * DAY_MS) / usual.renewMs, 0.05);
+  assertNear(used.requests, (3 * DAY_MS) / usual.renewMs / MESSAGES_PER_REQUEST + DAY_MS / BACKSTOP_ALARM_MS, 0.1);
   equal(day.world.counts.get('lease lost'), undefined);
 });
 
@@ -51,7 +54,7 @@ for (const [name, options] of Object.entries({
 
 test('an engine that keeps its timer is billed for the whole day', async () => {
   const used = await (await settled({ timing: wan, sleeps: false })).pass(MINUTE_MS);
-  about(used.durationGbS, ALWAYS_AWAKE_GB_S, 0.01);
+  assertNear(used.durationGbS, ALWAYS_AWAKE_GB_S, 0.01);
 });
 
 test('a failover takes as long with a coordinator that sleeps as with one that does not', async () => {
@@ -64,11 +67,11 @@ test('a failover takes as long with a coordinator that sleeps as with one that d
   };
   const [asleep, awake] = [await took(true), await took(false)];
   // timers drift against the coordinator's clock
-  for (const [step, ms] of asleep.entries()) about(ms, awake[step], 0.01);
+  for (const [step, ms] of asleep.entries()) assertNear(ms, awake[step], 0.01);
 });
 
 for (const groups of [1, 0])
-  test(`when all nodes fall silent at once, the alarm has them lost (groups: ${groups})`, async () => {
+  test(`when all nodes fall silent at once, the alarm marks them lost (groups: ${groups})`, async () => {
     const day = await settled({ groups });
     for (const host of day.hosts) host.powerOff();
     await day.until(() => day.hosts.every(({ name }) => isLost(day, name)), BACKSTOP_ALARM_MS + 2 * usual.leaseMs);
@@ -76,7 +79,7 @@ for (const groups of [1, 0])
     deepEqual(Object.values(await day.pass(10 * MINUTE_MS)), [0, 0, 0, 0], 'then it uses nothing');
   });
 
-test('an object that was hibernated lets a whole wait pass before it grants', async () => {
+test('a hibernated object waits the full takeover time before it grants', async () => {
   const day = await settled({ timing: wan, tripsMs: [20, 30] });
   const other = day.hosts.find((host) => host !== day.owner);
   for (const host of day.hosts) host.powerOff();
@@ -86,21 +89,21 @@ test('an object that was hibernated lets a whole wait pass before it grants', as
   ok((await day.until(() => day.owner === other, MINUTE_MS)) >= wan.takeoverMs);
 });
 
-test('two nodes whose reports are rare let the object sleep, and fail over as soon as otherwise', async () => {
-  const play = async (sleeps: boolean) => {
+test('two nodes whose reports are rare let the object sleep, and fail over just as fast', async () => {
+  const measureFailover = async (sleeps: boolean) => {
     const day = new Day({ seed: 1, timing: customTiming(120_000, 30_000), tripsMs: [20, 30], sleeps });
     await day.pass(8 * MINUTE_MS);
     const { durationGbS } = await day.pass(2 * MINUTE_MS);
     day.owner?.powerOff();
     return { durationGbS, tookMs: await day.until(() => day.owner !== undefined, 5 * MINUTE_MS) };
   };
-  const [asleep, awake] = [await play(true), await play(false)];
+  const [asleep, awake] = [await measureFailover(true), await measureFailover(false)];
   ok(asleep.durationGbS < ALWAYS_AWAKE_GB_S / 20, `${asleep.durationGbS} GB-s`);
   equal(asleep.tookMs, awake.tookMs);
 });
 
 /** All nodes are off, and an operation waits for a time that is ten minutes away. */
-async function deserted(kind: 'trial' | 'schedule', { sleeps = true, restarts = false } = {}) {
+async function withAllNodesOff(kind: 'trial' | 'schedule', { sleeps = true, restarts = false } = {}) {
   const day = new Day({ seed: 1, timing: wan, tripsMs: [20, 30], sleeps });
   await day.pass(MINUTE_MS);
   const { coordinator } = day;
@@ -126,26 +129,26 @@ async function deserted(kind: 'trial' | 'schedule', { sleeps = true, restarts = 
 }
 
 test('while all nodes are off, alarms keep the object in memory for a rollback, which comes on time', async () => {
-  const { day, endsLateMs } = await deserted('trial');
+  const { day, endsLateMs } = await withAllNodesOff('trial');
   ok((await day.pass(4 * MINUTE_MS)).durationGbS < ALWAYS_AWAKE_GB_S / 20);
   const lateMs = await endsLateMs();
   // the simulated wall clock drifts against the timer of the last two minutes
   ok(lateMs >= 0 && lateMs < 200, `${lateMs} ms late`);
 });
 
-test('an object that has heard no node uses nothing until a scheduled operation fails, on time', async () => {
-  const { day, endsLateMs } = await deserted('schedule', { restarts: true });
+test('an object to which no node has reported uses nothing until a scheduled operation fails, on time', async () => {
+  const { day, endsLateMs } = await withAllNodesOff('schedule', { restarts: true });
   deepEqual(Object.values(await day.pass(4 * MINUTE_MS)), [0, 0, 0, 0]);
-  about(await endsLateMs(), SCHEDULE_GRACE_MS, 0.001);
+  assertNear(await endsLateMs(), SCHEDULE_GRACE_MS, 0.001);
 });
 
-test('an engine that does not sleep keeps its timer for a far tick', async () => {
-  const { day } = await deserted('schedule', { sleeps: false });
-  about((await day.pass(4 * MINUTE_MS)).durationGbS, ALWAYS_AWAKE_GB_S, 0.01);
+test('an engine that does not sleep keeps its timer for a distant tick', async () => {
+  const { day } = await withAllNodesOff('schedule', { sleeps: false });
+  assertNear((await day.pass(4 * MINUTE_MS)).durationGbS, ALWAYS_AWAKE_GB_S, 0.01);
 });
 
-test('an alarm for a far tick gives way to the backstop when a node returns', async () => {
-  const { day } = await deserted('trial', { restarts: true });
+test('an alarm for a distant tick yields to the backstop when a node returns', async () => {
+  const { day } = await withAllNodesOff('trial', { restarts: true });
   ok(day.coordinator.alarmInMs > MINUTE_MS);
   day.hosts[0]?.powerOn();
   await day.until(() => day.coordinator.state !== undefined, MINUTE_MS);
@@ -170,8 +173,8 @@ test('a whole day of rare reports: alarms keep the object in memory, and the for
   equal(day.world.counts.get('hibernated'), undefined);
   const [morning, evening] = [0.25, 0.99].map((share) => day.shown.findLast(({ atMs }) => atMs < share * DAY_MS));
   for (const measure of ['rowsWritten', 'requests', 'durationGbS'] as const)
-    about(morning?.usage.measures[measure].forecast ?? 0, evening?.usage.measures[measure].used ?? 0, 0.03);
-  ok((day.shown.at(-1)?.usage.measures.rowsWritten.used ?? 1e9) < 200, 'the next day begins with nothing');
+    assertNear(morning?.usage.measures[measure].forecast ?? 0, evening?.usage.measures[measure].used ?? 0, 0.03);
+  ok((day.shown.at(-1)?.usage.measures.rowsWritten.used ?? 1e9) < 200, 'the next day starts from zero');
   ok(day.shown.every(({ usage }) => usage.exceeds === undefined));
 });
 

@@ -1,6 +1,6 @@
 /**
- * A day on Cloudflare in simulated time: the product's agents, engine, tables, meter and ledger, with nodes at different distances. It begins at
- * 00:00 UTC, and tells what the day has used.
+ * A day on Cloudflare in simulated time: the product's agents, engine, tables, meter and ledger, with nodes at
+ * different distances. The day begins at 00:00 UTC, and its usage is measured.
  */
 import type { Usage } from '../../schemas/api/usage.ts';
 import { type Amounts, amountsOf, DAY_MS, NOTHING } from '../../schemas/cloudflare.ts';
@@ -20,11 +20,11 @@ import { World } from './world.ts';
 export interface DayOptions {
   readonly seed: number;
   readonly timing: LeaseTiming;
-  /** One node for each: its round trip to the coordinator, ms. Each way varies by a fifth. */
+  /** Each node's round trip to the coordinator. Each direction varies by a fifth. */
   readonly tripsMs: readonly number[];
-  /** Left out: true. False: the engine keeps its timer, as on a machine of one's own. */
+  /** Default: true. False: the engine keeps its timer, as when self-hosted. */
   readonly sleeps?: boolean;
-  /** Left out: 1. */
+  /** Default: 1. */
   readonly groups?: number;
 }
 
@@ -37,7 +37,7 @@ export class Day {
   readonly #tripsMs: readonly number[];
   #reporter: Reporter | undefined;
   #entry: Entry | undefined;
-  /** All that was entered in the ledger, of whichever day. */
+  /** The sum of all ledger entries, across days. */
   #total = NOTHING;
 
   constructor({ seed, timing, tripsMs, sleeps = true, groups = 1 }: DayOptions) {
@@ -45,9 +45,9 @@ export class Day {
     this.#tripsMs = tripsMs;
     const nodes = tripsMs.map((_, index) => `n${index}`);
     const named = (name: string) => this.hosts.find((host) => host.name === name);
-    const tell = (node: string, message: DownMessage) => this.#down(named(node), message);
+    const send = (node: string, message: DownMessage) => this.#down(named(node), message);
     const reporter = (time: Time) => this.#newReporter(time);
-    this.coordinator = new Coordinator(this.world, configOf(nodes, timing, groups), tell, {
+    this.coordinator = new Coordinator(this.world, configOf(nodes, timing, groups), send, {
       sleeps,
       reporter,
       beginsAt: Date.UTC(2026, 11, 1),
@@ -78,17 +78,17 @@ export class Day {
     return this.#reporter;
   }
 
-  #wayMs(host: Host): number {
+  #oneWayMs(host: Host): number {
     return ((this.#tripsMs[this.hosts.indexOf(host)] ?? 0) / 2) * this.world.random.between(0.8, 1.2);
   }
 
   #up(from: Host, report: Report): void {
-    const answer = (message: DownMessage) => this.#down(from, message);
-    this.world.after(this.#wayMs(from), () => this.coordinator.receive(report, answer, false));
+    const reply = (message: DownMessage) => this.#down(from, message);
+    this.world.after(this.#oneWayMs(from), () => this.coordinator.receive(report, reply, false));
   }
 
   #down(host: Host | undefined, message: DownMessage): void {
-    if (host !== undefined) this.world.after(this.#wayMs(host), () => host.receive(message));
+    if (host !== undefined) this.world.after(this.#oneWayMs(host), () => host.receive(message));
   }
 
   /** Everything that was counted so far. */
@@ -97,7 +97,7 @@ export class Day {
     return amountsOf((measure) => this.#total[measure] + unreported[measure]);
   }
 
-  /** Lets this much time pass. @returns what a whole day at that pace uses. @throws Violation. */
+  /** Advances time. @returns the usage of a whole day at that rate. @throws Violation. */
   async pass(ms: number): Promise<Amounts> {
     const before = this.used;
     await outsideOfMicrotasks(() => this.world.run(this.world.now + ms));
@@ -105,13 +105,13 @@ export class Day {
     return amountsOf((measure) => ((after[measure] - before[measure]) * DAY_MS) / ms);
   }
 
-  /** Lets time pass until this is so. @returns how long that took, ms. */
-  until(isSo: () => boolean, withinMs: number): Promise<number> {
+  /** Advances time until the condition holds. @returns the elapsed time, in ms. */
+  until(condition: () => boolean, withinMs: number): Promise<number> {
     const { world } = this;
     const began = world.now;
     return outsideOfMicrotasks(() => {
-      while (!isSo()) {
-        if (world.now - began > withinMs) throw new Error(`not within ${withinMs} ms: ${isSo}`);
+      while (!condition()) {
+        if (world.now - began > withinMs) throw new Error(`not within ${withinMs} ms: ${condition}`);
         world.run(world.now + 10);
       }
       return world.now - began;

@@ -1,4 +1,4 @@
-/** The coordinator's decisions as its engine gets them in the simulator: each is counted, noted and judged. */
+/** Wraps the coordinator's decisions, so that the simulator counts, logs and checks each of them. */
 import type { Decisions } from '../../worker/cluster/engine.ts';
 import type { ClusterState, Effect, Outcome, Pause } from '../../worker/decide/index.ts';
 import type { World } from './world.ts';
@@ -10,7 +10,7 @@ export function watchedDecisions(world: World): Decisions {
     buildReply,
     decide: (state, event, now) => {
       const outcome = decide(state, event, now);
-      judgePauses(world, state, outcome, now);
+      checkPauses(world, state, outcome, now);
       for (const effect of outcome.effects) observe(world, effect);
       return outcome;
     },
@@ -27,32 +27,32 @@ function observe(world: World, effect: Effect): void {
 }
 
 /**
- * What is paused changes no owner, nor is anything given to a node in maintenance. Its owner is told to leave it alone, and to give it back
- * only when the host goes down; never to act.
+ * A paused group keeps its owner, and a node in maintenance is granted nothing. The owner of a paused group is only
+ * ever ordered to pause, or to release the group when its host shuts down.
  */
-function judgePauses(world: World, before: ClusterState, { state, verdicts }: Outcome, now: number): void {
-  const rests = (pause: Pause | null | undefined) => pause != null && now < pause.until;
+function checkPauses(world: World, before: ClusterState, { state, verdicts }: Outcome, now: number): void {
+  const isPaused = (pause: Pause | null | undefined) => pause != null && now < pause.until;
   for (const group of Object.values(before.durable.groups)) {
     const { name, id = name } = group;
     const after = Object.values(state.durable.groups).find((one) => (one.id ?? one.name) === id);
     const owner = after?.lease?.owner ?? '';
-    // an owner that restored data did not know is entered, not granted
-    const given =
+    // an owner unknown to restored data is recorded without a grant
+    const isGranted =
       after?.lease?.epoch !== group.lease?.epoch && verdicts?.grants.some((grant) => grant.group === id) === true;
-    // a step of the clock back brings the end nearer, and is seen with the event itself
-    if (given && rests(before.durable.nodes[owner]?.maintenance) && rests(state.durable.nodes[owner]?.maintenance))
-      throw world.violated(`${name} is given to ${owner} although that is in maintenance`);
-    if (!rests(group.pause) || !rests(after?.pause)) continue;
-    if (given) throw world.violated(`${name} is given to ${owner} although it is paused`);
+    // a backward clock step shortens a pause, and is detected with the event itself
+    if (isGranted && isPaused(before.durable.nodes[owner]?.maintenance) && isPaused(state.durable.nodes[owner]?.maintenance))
+      throw world.violated(`${name} is granted to ${owner}, which is in maintenance`);
+    if (!isPaused(group.pause) || !isPaused(after?.pause)) continue;
+    if (isGranted) throw world.violated(`${name} is paused, but is granted to ${owner}`);
     world.count('event while paused');
     const leaving = state.volatile.nodes[owner]?.leaving === true;
-    for (const answer of verdicts?.leases ?? [])
+    for (const lease of verdicts?.leases ?? [])
       if (
-        answer.group === id &&
-        answer.verdict === 'renewed' &&
-        answer.order !== 'pause' &&
-        !(leaving && answer.order === 'release')
+        lease.group === id &&
+        lease.verdict === 'renewed' &&
+        lease.order !== 'pause' &&
+        !(leaving && lease.order === 'release')
       )
-        throw world.violated(`${name} is paused and its owner is told to ${answer.order}`);
+        throw world.violated(`${name} is paused, but its owner is ordered to ${lease.order}`);
   }
 }

@@ -1,4 +1,4 @@
-/** The disk of a host: what survives its agent and its power. The product's own state file writes to it (node-agent/state/state-file.ts). */
+/** A host's disk, which survives agent crashes and power loss. node-agent/state/state-file.ts writes to it. */
 import { type Disk, type Epochs, epochsIn } from '../../node-agent/state/index.ts';
 import { FileWriteError } from '../../node-agent/system/index.ts';
 import type { Process } from './process.ts';
@@ -17,19 +17,19 @@ export class HostDisk {
     this.#files.set(path, text);
   }
 
-  /** All of it as it is now, to go back to. */
+  /** A snapshot of the disk. */
   copy(): HostDisk {
     const copy = new HostDisk();
     copy.#files = new Map(this.#files);
     return copy;
   }
 
-  /** Everything is lost, or as it once was. */
+  /** Replaces the contents, to simulate a lost or rolled-back disk. */
   become(other: HostDisk): void {
     this.#files = new Map(other.#files);
   }
 
-  /** The highest epoch of the group that is on it. */
+  /** The group's highest stored epoch. */
   epochOf(group: string): number {
     const text = this.#files.get('epochs.json');
     if (text !== this.#epochs.text)
@@ -38,10 +38,10 @@ export class HostDisk {
   }
 }
 
-interface Speed {
-  /** What a write takes at most. */
+interface DiskFaults {
+  /** The maximum duration of a write. */
   readonly persistMs: number;
-  /** It is full, or read-only. */
+  /** The disk is full or read-only. */
   readonly diskFails: boolean;
 }
 
@@ -49,13 +49,13 @@ interface Speed {
 export class ProcessDisk implements Disk {
   readonly #disk: HostDisk;
   readonly #process: Process;
-  readonly #speed: Speed;
+  readonly #faults: DiskFaults;
   readonly #writing = new Set<() => void>();
 
-  constructor(disk: HostDisk, process: Process, speed: Speed) {
+  constructor(disk: HostDisk, process: Process, faults: DiskFaults) {
     this.#disk = disk;
     this.#process = process;
-    this.#speed = speed;
+    this.#faults = faults;
   }
 
   read(path: string): Promise<string | undefined> {
@@ -66,16 +66,16 @@ export class ProcessDisk implements Disk {
     const store = () => this.#disk.write(path, text);
     this.#writing.add(store);
     return new Promise((resolve, reject) =>
-      this.#process.later(this.#process.random.between(1, this.#speed.persistMs), () => {
+      this.#process.later(this.#process.random.between(1, this.#faults.persistMs), () => {
         this.#writing.delete(store);
-        if (this.#speed.diskFails) return reject(new FileWriteError(path, FULL));
+        if (this.#faults.diskFails) return reject(new FileWriteError(path, FULL));
         store();
         resolve();
       }),
     );
   }
 
-  /** The process has ended: what it was writing is there, or not. */
+  /** The process has ended: each pending write may or may not be stored. */
   abandon(): void {
     for (const store of this.#writing) if (this.#process.random.chance(0.5)) store();
     this.#writing.clear();

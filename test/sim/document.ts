@@ -1,4 +1,4 @@
-/** Documents as the simulated operator writes them. The product's own parser reads them, so no seed plays what a person could not apply. */
+/** The simulated operator's documents. The product's parser reads them, so seeds run only valid documents. */
 import type * as z from 'zod';
 import type { Config, documentSchema } from '../../schemas/document/config.ts';
 import { parseDocument } from '../../schemas/document/document.ts';
@@ -9,7 +9,7 @@ export type WrittenGroup = Groups[string];
 export type WrittenResource = NonNullable<WrittenGroup['resources']>[number];
 export type WrittenLease = NonNullable<Document['lease']>;
 
-/** By how often they are drawn. A storm is as many leases long with each, and its faults as many leases apart. */
+/** Repeats act as weights. A storm's length and the gaps between its faults scale with the lease. */
 export const LEASES: readonly WrittenLease[] = [
   ...new Array<WrittenLease>(8).fill('default'),
   ...new Array<WrittenLease>(7).fill('wan'),
@@ -19,16 +19,16 @@ export const LEASES: readonly WrittenLease[] = [
 ];
 
 const parsed = new Map<string, Config>();
-const REMEMBERED = 200;
+const CACHE_SIZE = 200;
 
-/** @throws if the product refuses it. */
+/** @throws if the product rejects the document. */
 export function configOf(document: Document): Config {
   const text = JSON.stringify(document);
   const known = parsed.get(text);
   if (known !== undefined) return known;
   const result = parseDocument(text);
   if (!result.ok) throw new Error(`the simulator has written ${text}: ${JSON.stringify(result.errors)}`);
-  if (parsed.size >= REMEMBERED) parsed.clear();
+  if (parsed.size >= CACHE_SIZE) parsed.clear();
   parsed.set(text, result.config);
   return result.config;
 }
@@ -36,7 +36,7 @@ export function configOf(document: Document): Config {
 /** Mappings whose keys are names that people choose. */
 const BY_NAME = ['nodes', 'groups', 'groups.resources.ocf.params'];
 
-/** The keys that it uses, as paths such as `groups.after.optional`. */
+/** The keys that a document uses, as paths such as `groups.after.optional`. */
 export function keysOf(value: unknown, path = '', isByName = false): string[] {
   if (Array.isArray(value)) return value.flatMap((item) => keysOf(item, path));
   if (typeof value !== 'object' || value === null) return [];

@@ -1,4 +1,4 @@
-/** A cluster whose document an operator edits at random: what its groups are called, what they consist of and where they may run. */
+/** A cluster whose document an operator edits at random: the names, resources and nodes of its groups. */
 import { type ClusterKind, LOOSE } from './clusters.ts';
 import {
   LEASES,
@@ -18,14 +18,14 @@ interface Group {
 }
 type Document = readonly Group[];
 
-/** More than there can be groups. */
+/** More names than there can be groups. */
 const NAMES = ['db', 'log', 'web', 'mail', 'shop', 'files', 'queue'];
-/** A new group gets one of so few names that those of earlier groups come back. */
+/** A new group picks from only a few names, so that the names of earlier groups are reused. */
 const NAMES_TRIED = 2;
 /** How many documents an operator may go back. */
-const REMEMBERED = 4;
+const HISTORY_LENGTH = 4;
 
-/** What is done to a group and another one, which may be a new one. A group that is left without resources is removed. */
+/** An edit of two groups, of which the second may be new. A group that is left without resources is removed. */
 type Edit = (group: Group, other: Group, unused: readonly string[]) => void;
 
 const EDITS: Readonly<Record<string, Edit>> = {
@@ -63,9 +63,9 @@ const EDITS: Readonly<Record<string, Edit>> = {
   },
 };
 
-/** Of each group, by the others. */
+/** The constraints of a group, derived from the document. */
 const RULES: Readonly<Record<string, (group: Group, document: Document) => Partial<WrittenGroup>>> = {
-  // in the order of their resources, so that none waits for itself
+  // ordered by resources, so that there is no cycle
   'one after the other': (group, document) => ({
     after: document.filter(({ resources }) => String(resources) < String(group.resources)).map(({ name }) => name),
   }),
@@ -132,19 +132,19 @@ export class EditedKind implements ClusterKind {
       .join(', ');
   }
 
-  /** @returns what was done. */
+  /** @returns the names of the edits made. */
   edit(): readonly string[] {
     const random = this.#random;
     if (random.chance(0.1)) {
       this.#document = random.pick(this.#documents);
       return ['go back'];
     }
-    const what = random.pick(Object.keys(EDITS));
-    const edited = this.#edited(EDITS[what]);
+    const editName = random.pick(Object.keys(EDITS));
+    const edited = this.#edited(EDITS[editName]);
     if (edited.length > 0) this.#document = edited;
-    this.#documents = [...this.#documents, this.#document].slice(-REMEMBERED);
-    // often more than one thing is changed at a time
-    return random.chance(0.3) ? [what, ...this.edit()] : [what];
+    this.#documents = [...this.#documents, this.#document].slice(-HISTORY_LENGTH);
+    // one document often contains several edits
+    return random.chance(0.3) ? [editName, ...this.edit()] : [editName];
   }
 
   #edited(edit: Edit | undefined): Document {
@@ -163,7 +163,7 @@ export class EditedKind implements ClusterKind {
     return groups.filter(({ resources }) => resources.length > 0);
   }
 
-  /** Some of them, each first as often as the others. */
+  /** A random subset of the nodes, in which each node is equally likely to come first. */
   #nodes(): readonly string[] {
     const { hosts } = this;
     const first = Math.floor(this.#random.between(0, hosts.length));
@@ -172,7 +172,7 @@ export class EditedKind implements ClusterKind {
   }
 }
 
-/** Volumes and services by turns, so that resources need those before them; the last two are addresses. */
+/** Alternates volumes and services, so that resources need their predecessors; the last two are addresses. */
 function stacked(id: string): WrittenResource {
   const index = LOOSE.indexOf(id);
   if (index >= LOOSE.length - 2) return vip(id);

@@ -1,12 +1,12 @@
 /**
- * What a seed adds to a cluster of any kind, so that it meets that kind's rules, edits and databases: when voters abstain, `needs`, watchdogs, and the group
- * `data`, which has DRBD, a check and scripts.
+ * Features that a seed adds to any kind of cluster, to combine them with that kind's constraints, edits and databases:
+ * `abstainAfter`, `needs`, watchdogs, and the group `data`, which has DRBD, a check and scripts.
  */
 import type { Document, WrittenGroup, WrittenResource } from './document.ts';
 import type { Random } from './random.ts';
 
 export const DATA = 'data';
-/** The ids of its resources: DRBD, and a volume group, which stays active whatever the guard does. */
+/** The resource ids of `data`: DRBD, and a volume group, which the guard cannot deactivate. */
 export const DISK = 'disk';
 export const VOLUME = 'volume';
 export const VOLUME_AGENT = 'heartbeat:LVM-activate';
@@ -35,17 +35,17 @@ const CHECKS: readonly WrittenResource['check'][] = [
 export class Features {
   /** The hosts whose guard has a watchdog. */
   readonly watchdogs: readonly string[];
-  /** The two hosts that have a copy of the DRBD resource; none without it. */
+  /** The two hosts with a DRBD replica; empty without DRBD. */
   readonly replicas: readonly string[];
-  /** The hosts that may run `data`; none without it. */
+  /** The hosts that may run `data`; empty without that group. */
   readonly dataOn: readonly string[];
   readonly #outage: Pick<Document, 'outage'>;
-  /** Of the first and of the last group of a document. */
+  /** Additions to the first and the last group of a document. */
   readonly #first: Partial<WrittenGroup>;
   readonly #last: Partial<WrittenGroup>;
   readonly #data: WrittenGroup | undefined;
 
-  /** @param isCurrent whether all agents and guards know all of this. */
+  /** @param isCurrent whether all agents and guards support these features. */
   constructor(random: Random, hosts: readonly string[], isCurrent: boolean) {
     const draws = (chance: number) => isCurrent && random.chance(chance);
     const abstainAfter = random.pick(['', '', '', '0s', '0s', '6s', 'never']);
@@ -83,14 +83,14 @@ export class Features {
     };
   }
 
-  /** The document with all of this. */
+  /** The document with the features added. */
   addTo(document: Document): Document {
     const names = Object.keys(document.groups).filter((name) => document.groups[name]?.everywhere !== true);
     const groups = Object.entries(document.groups).map(([name, group]) => [
       name,
       { ...group, ...(name === names[0] ? this.#first : {}), ...(name === names.at(-1) ? this.#last : {}) },
     ]);
-    // no watchdog fits into these
+    // these leases are too short for a watchdog
     const isShort = this.watchdogs.length > 0 && (document.lease === 'fast' || document.lease === 'lan');
     return {
       ...document,

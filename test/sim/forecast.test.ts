@@ -1,5 +1,6 @@
 /**
- * Forecasts from states that storms bring about. `HOLDFAST_FORECAST_SEED=n` replays one seed, `HOLDFAST_FORECAST_SEEDS=n` runs more.
+ * Forecasts from the states that storms produce. `HOLDFAST_FORECAST_SEED=n` replays one seed,
+ * `HOLDFAST_FORECAST_SEEDS=n` runs more.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -10,12 +11,12 @@ import { watchStorm } from './storm.ts';
 
 const MINUTES = 3;
 const EVERY_MS = 1_700;
-/** Three nodes and two groups never need more: far below where a forecast is ended for its size. */
-const MOST_EVENTS = 6_000;
+/** Enough for three nodes and two groups, and far below a forecast's own limit. */
+const MAX_EVENTS = 6_000;
 const only = process.env.HOLDFAST_FORECAST_SEED;
 const seeds = Number(process.env.HOLDFAST_FORECAST_SEEDS ?? 12);
 
-function someWhatIf(random: Random, state: ClusterState): WhatIf {
+function randomWhatIf(random: Random, state: ClusterState): WhatIf {
   const { config, nodes } = state.durable;
   const some = (chance: number) =>
     Object.values(nodes).flatMap(({ name, removed }) => (!removed && random.chance(chance) ? [name] : []));
@@ -45,38 +46,38 @@ function assertOneOwner(forecast: Forecast): void {
   if (new Set(everywhere).size < everywhere.length) assert.fail(`two nodes have one group: ${everywhere.toSorted()}`);
 }
 
-test('a forecast from any state ends, never shows two owners, leaves its state alone, and is the same again', async (t) => {
+test('a forecast from any state ends, never shows two owners, leaves the state unchanged, and is repeatable', async (t) => {
   let forecasts = 0;
   let most = 0;
   const counts = new Map<string, number>();
   for (let seed = Number(only ?? 1); seed <= Number(only ?? seeds); seed++) {
     const random = new Random(seed + 5_000);
     await watchStorm({ seed, stormMs: MINUTES * 60_000 }, EVERY_MS, (state, now) => {
-      const some = someWhatIf(random, state);
-      // a group that no other node can have is not moved, nor one stopped that the document no longer has
+      const some = randomWhatIf(random, state);
+      // drop refused orders: a move with no possible target, or a stop of a group that the document lacks
       const isOrdered = some.move.length + some.stop.length > 0;
       const whatIf =
         isOrdered && !('forecast' in beginForecast(state, some, now)) ? { ...some, move: [], stop: [] } : some;
       const before = JSON.stringify(state);
-      const told = () => `seed ${seed} at ${now}: ${JSON.stringify({ ...whatIf, config: whatIf.config?.groups })}`;
+      const context = () => `seed ${seed} at ${now}: ${JSON.stringify({ ...whatIf, config: whatIf.config?.groups })}`;
       const run = (watch: boolean) => {
         const begun = beginForecast(state, whatIf, now);
-        if (!('forecast' in begun)) assert.fail(told());
+        if (!('forecast' in begun)) assert.fail(context());
         let events = 0;
         while (!begun.forecast.advance(1)) {
           events += 1;
           if (watch) assertOneOwner(begun.forecast);
-          if (events >= MOST_EVENTS) assert.fail(`does not end: ${told()}`);
+          if (events >= MAX_EVENTS) assert.fail(`does not end: ${context()}`);
         }
         most = Math.max(most, events);
         return begun.forecast.result();
       };
       const simulation = simulationSchema.parse(run(true));
       forecasts += 1;
-      if (!simulation.settled) assert.fail(`${told()}: ${simulation.warnings.join('; ')}`);
+      if (!simulation.settled) assert.fail(`${context()}: ${simulation.warnings.join('; ')}`);
       for (const { how } of Object.values(simulation.groups)) counts.set(how, (counts.get(how) ?? 0) + 1);
-      if (forecasts % 20 === 0) assert.deepEqual(run(false), simulation, told());
-      if (JSON.stringify(state) !== before) assert.fail(`the state was changed: ${told()}`);
+      if (forecasts % 20 === 0) assert.deepEqual(run(false), simulation, context());
+      if (JSON.stringify(state) !== before) assert.fail(`the state was changed: ${context()}`);
     });
   }
   t.diagnostic(`${forecasts} forecasts, at most ${most} events: ${[...counts].map((one) => one.join(' ')).join(', ')}`);

@@ -1,4 +1,4 @@
-/** The agent's connection to the simulated guard. Requests and answers keep their order; between any two the agent may lose the processor. */
+/** The agent's connection to the simulated guard. Messages stay in order; the agent may be preempted between them. */
 import type { Guard as GuardPort } from '../../node-agent/agent/machine.ts';
 import { GuardError, type GuardLease, type GuardPromise, type GuardVoters } from '../../node-agent/guard/index.ts';
 import type { Holding } from '../../node-agent/resources/index.ts';
@@ -12,24 +12,24 @@ export class GuardConnection implements GuardPort {
   readonly #guard: Guard;
   readonly #process: Process;
   readonly #requests: Stream;
-  readonly #answers: Stream;
+  readonly #replies: Stream;
 
   constructor(guard: Guard, process: Process) {
     this.#guard = guard;
     this.#process = process;
     this.#requests = new Stream(process);
-    this.#answers = new Stream(process);
+    this.#replies = new Stream(process);
   }
 
-  #ask<T>(act: (guard: Guard) => T): Promise<T> {
+  #request<T>(act: (guard: Guard) => T): Promise<T> {
     return new Promise((resolve, reject) =>
       this.#requests.add(() => {
         try {
           if (!this.#guard.alive) throw new GuardError('lost', 'it is lost');
-          const answer = act(this.#guard);
-          this.#answers.add(() => resolve(answer));
+          const reply = act(this.#guard);
+          this.#replies.add(() => resolve(reply));
         } catch (error) {
-          this.#answers.add(() => reject(error));
+          this.#replies.add(() => reject(error));
         }
       }),
     );
@@ -41,7 +41,7 @@ export class GuardConnection implements GuardPort {
 
   hello() {
     const { passes } = this.#process.host;
-    return this.#ask(() => ({
+    return this.#request(() => ({
       pid: 1,
       startedAtMs: 0,
       weaknesses: [],
@@ -53,47 +53,47 @@ export class GuardConnection implements GuardPort {
   }
 
   state() {
-    return this.#ask((guard) => guard.state());
+    return this.#request((guard) => guard.state());
   }
 
   note(key: string, value: string) {
     const { without } = this.#process.host.world.product;
     const kept = key === 'quarantine' && without.has('quarantine') ? '0' : value;
-    return this.#ask((guard) => void guard.notes.set(key, kept));
+    return this.#request((guard) => void guard.notes.set(key, kept));
   }
 
   setIncarnation(id: string) {
-    return this.#ask((guard) => {
+    return this.#request((guard) => {
       guard.incarnation = id;
     });
   }
 
   arm(lease: GuardLease, voters: GuardVoters) {
-    return this.#ask((guard) => guard.arm(lease, voters)).then(() => lease);
+    return this.#request((guard) => guard.arm(lease, voters)).then(() => lease);
   }
 
   pet(lease: GuardLease) {
-    return this.#ask((guard) => guard.pet(lease)).then(() => lease);
+    return this.#request((guard) => guard.pet(lease)).then(() => lease);
   }
 
   rest(lease: GuardLease) {
-    return this.#ask((guard) => guard.rest(lease));
+    return this.#request((guard) => guard.rest(lease));
   }
 
   promise({ group, ...promise }: GuardPromise & { readonly group: string }) {
-    return this.#ask((guard) => guard.promise(group, promise));
+    return this.#request((guard) => guard.promise(group, promise));
   }
 
   hold(group: string) {
-    return this.#ask((guard) => guard.hold(group));
+    return this.#request((guard) => guard.hold(group));
   }
 
   unhold(group: string, holding: Holding) {
-    return this.#ask((guard) => guard.unhold(group, resourceOf(holding)));
+    return this.#request((guard) => guard.unhold(group, resourceOf(holding)));
   }
 
   disarm(group: string, epoch: number) {
-    return this.#ask((guard) => guard.disarm(group, epoch));
+    return this.#request((guard) => guard.disarm(group, epoch));
   }
 
   async resetReport() {
@@ -105,17 +105,17 @@ export class GuardConnection implements GuardPort {
   }
 
   setReset(timeoutSeconds: number, latencyMs: number) {
-    return this.#ask(
+    return this.#request(
       ({ watchdog }) => void Object.assign(watchdog ?? {}, { timeoutMs: 1_000 * timeoutSeconds, latencyMs }),
     );
   }
 
   end(group: string, epoch: number, how: 'sweep' | 'reset') {
-    return this.#ask((guard) => guard.end(group, epoch, how));
+    return this.#request((guard) => guard.end(group, epoch, how));
   }
 
   fire(group: string, epoch: number) {
-    return this.#ask((guard) => guard.fireNow(group, epoch));
+    return this.#request((guard) => guard.fireNow(group, epoch));
   }
 
   async announce(): Promise<void> {}

@@ -1,4 +1,4 @@
-/** The guard of a host, as dist/holdfast-guard behaves: same refusals, same memory, same order when it fires. */
+/** A host's guard. It behaves like dist/holdfast-guard: same refusals, same state, same order when it fires. */
 
 import {
   GuardError,
@@ -16,7 +16,7 @@ import type { Host } from './host.ts';
 import { Watchdog, type Watched } from './watchdog.ts';
 import { Timer } from './world.ts';
 
-/** What the forced release takes at most: below the smallest δ of the profiles. */
+/** The maximum duration of a forced release: below the smallest δ of the profiles. */
 const RELEASE_MS = 45;
 
 interface Term {
@@ -26,13 +26,13 @@ interface Term {
 
 interface Guarded extends Term {
   epoch: number;
-  /** What renewals have given. */
+  /** The term from renewals alone. */
   readonly renewed: Term;
-  /** Until when the group is left alone, because it is paused. */
+  /** The pause extension: until then the guard leaves the paused group running. */
   rest: Term;
   voters: Voters;
   firedAtMs: number | undefined;
-  /** Only a reset ends it. */
+  /** Only a reset ends the group. */
   byReset: boolean;
   readonly watch: Timer;
 }
@@ -41,7 +41,7 @@ function refuse(code: GuardErrorCode, why: string = code): never {
   throw new GuardError(code, why);
 }
 
-/** How the guard is told of a resource. */
+/** The holding that represents a resource in the guard. */
 export function holdingOf(resource: string): Holding {
   return { kind: 'vip', interface: 'eth0', address: `${resource}/32` };
 }
@@ -72,7 +72,7 @@ export class Guard {
     );
   }
 
-  /** It is killed, or hangs for good. */
+  /** The guard is killed, or hangs for good. */
   die(): void {
     this.alive = false;
     this.watchdog?.starve();
@@ -87,14 +87,14 @@ export class Guard {
     this.#host.afterOwn(0, () => this.#fire(group, lease, RELEASE_MS));
   }
 
-  /** Forgets a paused group, and takes nothing away. */
+  /** Forgets a paused group without stopping it. */
   abandon(group: string): void {
     this.#guarded(group).watch.set(Number.POSITIVE_INFINITY);
     this.groups.delete(group);
     this.watchdog?.follow();
   }
 
-  /** A promise for the group is over with it. @throws GuardError, as all that follow. */
+  /** Also ends any promise for the group. @throws GuardError, as do the following methods. */
   arm({ group, epoch, deadlineMs, fireAtMs }: GuardLease, voters: Voters): void {
     const now = this.#host.clock.exactMs();
     const known = this.groups.get(group);
@@ -130,7 +130,7 @@ export class Guard {
     this.#extend(known, deadlineMs, fireAtMs);
   }
 
-  /** The group is paused: nobody else gets it until then. Zeros: no more. */
+  /** Sets the pause extension, during which no other node gets the group. Zeros clear it. */
   rest({ group, epoch, deadlineMs, fireAtMs }: GuardLease): void {
     const known = this.#guarded(group, epoch);
     const now = this.#host.clock.exactMs();
@@ -143,31 +143,31 @@ export class Guard {
     if (this.#tooLate(this.#guarded(group), this.#host.clock.exactMs())) refuse('late');
   }
 
-  /** @param resource what was released. */
+  /** @param resource the released resource. */
   unhold(group: string, resource: string): void {
     this.#guarded(group);
     if (this.#host.world.referee.isUp(group, resource, this.#host.name)) refuse('held');
   }
 
-  /** A group that runs here is not promised to anybody, nor a lower epoch while a higher one is. */
+  /** Refuses a promise for a group that is armed here, or for an epoch below that of an unexpired promise. */
   promise(group: string, { epoch, owner, untilMs }: GuardPromise): void {
     if (this.groups.has(group)) refuse('armed');
     const known = this.promises.get(group);
     const runs = known !== undefined && known.untilMs > this.#host.clock.exactMs();
     if (runs && epoch < known.epoch) refuse('epoch', 'a promise of a higher epoch runs');
-    // the owner may rely on the longest
+    // the owner may rely on the longest promise
     const longest = runs && epoch === known.epoch ? Math.max(untilMs, known.untilMs) : untilMs;
     this.promises.set(group, { epoch, owner, untilMs: longest });
   }
 
-  /** It goes on while something of it is still held. */
+  /** Refused while any resource of the group is still up. */
   disarm(group: string, epoch: number): void {
     this.#guarded(group, epoch);
     if (this.#host.holdsAny(group)) refuse('held');
     this.abandon(group);
   }
 
-  /** What an agent finds that starts. */
+  /** The state that a starting agent reads. */
   state(): GuardState {
     const now = this.#host.clock.exactMs();
     const lies = this.#host.world.product.without.has('promises-in-guard');
@@ -199,13 +199,13 @@ export class Guard {
     return known;
   }
 
-  /** The host slept: the kernel's timers that are due come before anything else. */
+  /** On resume from suspend, expired kernel timers fire before anything else runs. */
   wake(): void {
     for (const [group, lease] of this.groups)
       if (this.#host.clock.exactMs() >= lease.fireAtMs) this.#fire(group, lease, 0);
   }
 
-  /** Its clock runs at another rate. */
+  /** Resets the timers after the clock rate has changed. */
   rewatch(): void {
     for (const lease of this.groups.values()) this.#watch(lease);
   }
@@ -223,7 +223,7 @@ export class Guard {
     this.#watch(lease);
   }
 
-  /** A timer on the instant, as late as the machine lets it be, W at the most. */
+  /** Sets the timer for the firing time, with a random lateness of at most W. */
   #watch(lease: Guarded): void {
     this.watchdog?.follow();
     if (lease.firedAtMs !== undefined) return;
@@ -238,8 +238,8 @@ export class Guard {
     else this.#fire(group, lease, this.#host.world.random.between(1, RELEASE_MS));
   }
 
-  /** An agent that is not kept from it pets in time: what it holds with time left is never taken from it. */
-  #judge(group: string, lease: Guarded): void {
+  /** An unimpeded agent pets in time, so the guard must never fire for a lease on which that agent has time left. */
+  #checkFiring(group: string, lease: Guarded): void {
     const { agent, clock, name } = this.#host;
     if (agent === undefined || agent.process.paused || agent.process.behind) return;
     const { keep } = agent;
@@ -255,17 +255,17 @@ export class Guard {
     const leftMs = stopInstant(keep, held) - clock.bootMs();
     if (leftMs > 0)
       throw this.#host.world.violated(
-        `the guard of ${name} takes ${group} (epoch ${lease.epoch}) from its agent, which runs and need not stop it for ${leftMs} ms`,
+        `the guard of ${name} fires for ${group} (epoch ${lease.epoch}), although the agent is running and need not stop the group for ${leftMs} ms`,
       );
   }
 
-  /** Nobody petted: the agent dies first, then everything of the group. @param takesMs 0: as the host resumes. */
+  /** Fires for lack of a pet: kills the agent, then the group's resources. @param takesMs 0 on resume from suspend. */
   #fire(group: string, lease: Guarded, takesMs: number): void {
     const { world, name } = this.#host;
     if (!this.alive || this.groups.get(group) !== lease || lease.firedAtMs !== undefined) return;
     if (world.product.without.has('guard')) return;
     // an agent may have been suspended just before its pet
-    if (takesMs > 0) this.#judge(group, lease);
+    if (takesMs > 0) this.#checkFiring(group, lease);
     lease.firedAtMs = this.#host.clock.exactMs();
     this.watchdog?.follow();
     world.count('guard fired');

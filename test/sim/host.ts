@@ -1,7 +1,8 @@
 /**
- * One machine of the simulator: its clock, its disk, what runs on it, its guard and its agent.
+ * A simulated machine: its clock, disk, processes, guard and agent.
  *
- * A resource counts as up from the first moment its start script runs until its stop has succeeded: that is when it could do harm.
+ * A resource counts as up from the moment its start script runs until its stop has succeeded, because it could do harm
+ * during all of that time.
  */
 
 import type { FenceVerdict } from '../../node-agent/groups/index.ts';
@@ -25,68 +26,69 @@ import type { World } from './world.ts';
 /** An action of a resource, as a process on this host. */
 export interface Operation {
   readonly group: string;
-  /** Ends it as a signal would; its outcome is then a failure. */
+  /** Aborts the action as a signal would, which makes it fail. */
   readonly abort: () => void;
-  /** The processes are gone. */
+  /** Kills the action's processes at once. */
   readonly kill: () => void;
 }
 
-const NO_TROUBLES = {
-  /** Starts fail this often. */
+const NO_FAULTS = {
+  /** The probability that a start fails. */
   startFails: 0,
-  /** Stops hang this often, also forced ones: only the guard helps. */
+  /** The probability that a stop hangs, even a forced one, so that only the guard can end it. */
   stopHangs: 0,
-  /** Resources die by themselves this often, once per monitor. */
+  /** The probability per monitor that a resource dies. */
   dies: 0,
-  /** A durable write takes at most so long. */
+  /** The maximum duration of a durable write. */
   persistMs: 20,
   diskFails: false,
-  /** The agent may lose the processor for so long between any two steps. */
+  /** The agent may be preempted for this long between any two steps. */
   busyMs: 0,
-  /** It is stopped (SIGSTOP) this often between two steps, … */
+  /** The probability that the agent is stopped (SIGSTOP) between two steps. */
   freezes: 0,
-  /** … or ends there. */
+  /** The probability that the agent crashes between two steps. */
   crashes: 0,
-  /** The guard is as late as it may be. */
+  /** The guard may use its full allowed lateness. */
   guardLate: false,
-  /** It meets none of the `needs` of groups. */
+  /** The host meets no group's `needs`. */
   needsFail: false,
   checksFail: false,
 };
 
 /**
- * Of its agent and its guard. An older guard cannot pass things from one group to another; an agent of the second release abstains at once, and is not asked to
- * release; an older agent does not tell what it can do, nor what it has.
+ * The version of a host's agent and guard. An older guard cannot pass resources between groups. An agent of the second
+ * release abstains at once, and is not asked to release. An older agent reports neither its capabilities nor its
+ * exclusive keys.
  */
 export type Version = 'new' | 'older guard' | 'second release' | 'older';
 
 type Found = Omit<Extract<Elsewhere, { generation: number }>, 'identity'>;
 
-/** From the coordinator: a message, or its refusal of a node that is no member. */
+/** A message from the coordinator, or its refusal of a non-member. */
 export type Received = DownMessage | { readonly type: 'not-a-member' };
 
-/** Of the coordinator that a cluster begins with. */
+/** The address of a cluster's first coordinator. */
 export const FIRST_PLACE: Place = { url: 'http://first.invalid/', clusterKey: 'first' };
 
 /** How the host reaches others. */
 export interface Wires {
   readonly report: (from: Host, report: Report, url: string) => void;
-  /** What answers at this URL, as `findElsewhere` says it. Left out: there is one coordinator. */
+  /** The coordinator at this URL, as `findElsewhere` returns it. Absent if there is only one coordinator. */
   readonly find?: (from: Host, url: string) => Found | { readonly problem: string };
-  /** To whoever has this address. */
+  /** Sends a message to the host with this address. */
   readonly lan: (from: Host, address: string, message: LanMessage) => void;
 }
 
 export class Host {
   readonly world: World;
-  /** Of the machine. */
+  /** The machine's name. */
   readonly name: string;
-  /** Who it says it is: a clone has the name of another. */
+  /** The node name that the machine uses; a clone uses that of its original. */
   readonly node: string;
   readonly wires: Wires;
   readonly clock: HostClock;
   readonly disk: HostDisk;
-  readonly troubles = { ...NO_TROUBLES };
+  readonly troubles = { ...NO_FAULTS };
   /** Addresses, and the resource of the instances, that the policy of the node forbids. */
   readonly refuses = new Set<string>();
   readonly version: Version;
@@ -94,27 +96,27 @@ export class Host {
   readonly runtime = new Map<string, string>();
   readonly processes = new ProcessTable();
   readonly #operations = new Set<Operation>();
-  #held: (() => void)[] = [];
-  /** Of each guard since the boot. */
+  #deferred: (() => void)[] = [];
+  /** The watchdog of each guard since the boot. */
   readonly #watchdogs: Watchdog[] = [];
   #boots = 0;
   /** Only in a cluster with a database. */
   server: Server | undefined;
-  /** Only where it has a copy of a DRBD resource. */
+  /** Only on a host with a DRBD replica. */
   drbd: { readonly device: Device; readonly replica: Replica } | undefined;
   hasWatchdog = false;
-  /** It meets what only one node at a time does. */
+  /** The host meets leader-only conditions. */
   isLeader = false;
-  /** On its disk: who it is, where its coordinator is, and whether it has left the cluster. */
+  /** Stored on disk: the node's identity, its coordinator's address, and whether it has left the cluster. */
   credentials: Credentials;
   place = FIRST_PLACE;
   hasLeft = false;
-  /** By this its peers know it. */
+  /** The key by which peers authenticate the host. */
   readonly peerKey: string;
   guard: Guard | undefined;
   agent: Agent | undefined;
   powered = false;
-  /** It is broken, or thrown away: nothing switches it on. */
+  /** The machine is broken or retired: nothing powers it on. */
   staysOff = false;
   asleep = false;
 
@@ -137,23 +139,23 @@ export class Host {
     this.disk = original === undefined ? new HostDisk() : original.disk.copy();
   }
 
-  /** In the LAN. The schemas of the state files refuse one of a single letter. */
+  /** The LAN address. The schemas of the state files reject a single letter. */
   get address(): string {
     return `${this.name}.lan`;
   }
 
-  /** Whether its guard can pass things from one group to another. */
+  /** True if the guard can pass resources between groups. */
   get passes(): boolean {
     return this.version === 'new' || this.version === 'second release';
   }
 
-  /** Now, or when the host has been woken. */
+  /** Runs `act` now, or when the host resumes. */
   whenAwake(act: () => void): void {
-    if (this.asleep) this.#held.push(act);
+    if (this.asleep) this.#deferred.push(act);
     else act();
   }
 
-  /** After that many milliseconds of this host's clock, if it is still the same boot. */
+  /** Runs `act` after `ms` on this host's clock, unless the host has lost power since. */
   afterOwn(ms: number, act: () => void): void {
     const boot = this.#boots;
     this.world.after(this.clock.trueMs(ms), () => {
@@ -174,7 +176,7 @@ export class Host {
     if (!this.powered) return;
     this.world.note(this.name, () => 'loses power');
     this.asleep = false;
-    this.#held = [];
+    this.#deferred = [];
     this.killAgent('power', true);
     for (const operation of [...this.#operations]) operation.kill();
     this.powered = false;
@@ -187,7 +189,7 @@ export class Host {
     this.world.referee.wakes(this.name);
   }
 
-  /** By its watchdog. */
+  /** A watchdog reset. */
   reset(): void {
     this.world.count('watchdog reset');
     this.world.note(this.name, () => 'is reset by its watchdog');
@@ -198,7 +200,7 @@ export class Host {
     });
   }
 
-  /** To memory: nothing runs, and the clock goes on. */
+  /** Suspend to RAM: nothing runs, but the clock keeps counting. */
   suspend(): void {
     if (!this.powered || this.asleep) return;
     this.world.note(this.name, () => 'is suspended');
@@ -212,15 +214,15 @@ export class Host {
     this.asleep = false;
     this.guard?.wake();
     this.world.referee.wakes(this.name);
-    const held = this.#held;
-    this.#held = [];
-    for (const act of held) {
+    const deferred = this.#deferred;
+    this.#deferred = [];
+    for (const act of deferred) {
       this.whenAwake(act);
       runMicrotasks();
     }
   }
 
-  /** May it be suspended? Not while something is up that no guard answers for: after waking it would be up for a while. */
+  /** True if the host may be suspended. A resource that no guard covers would stay up for a while after the resume. */
   get guarded(): boolean {
     const { guard, agent } = this;
     if (!this.powered || guard === undefined || agent?.ending === true || this.hasWatchdog) return false;
@@ -234,7 +236,7 @@ export class Host {
     this.agent.start();
   }
 
-  /** The one that runs, or a new one. */
+  /** Returns the running guard, or starts one. */
   startGuard(): Guard {
     if (this.guard === undefined) {
       this.guard = new Guard(this);
@@ -247,7 +249,7 @@ export class Host {
     return new Agent(this, guard);
   }
 
-  /** @param withOperations its scripts die with it, as under the guard's hand; alone, they may go on. */
+  /** @param withOperations the agent's scripts die too, as when the guard fires; otherwise they may survive. */
   killAgent(why: string, withOperations: boolean): void {
     const { agent } = this;
     if (agent === undefined) return;
@@ -259,7 +261,7 @@ export class Host {
     this.afterOwn(this.world.random.between(100, 3_000), () => this.startAgent());
   }
 
-  /** It is killed, and nobody protects what runs any more. */
+  /** Kills the guard, which leaves running resources unprotected. */
   loseGuard(): void {
     const { agent } = this;
     this.world.note(this.name, () => 'the guard is lost');
@@ -272,12 +274,12 @@ export class Host {
     this.guard = undefined;
   }
 
-  /** @param url of the coordinator that has sent it. */
+  /** @param url the URL of the sending coordinator. */
   receive(message: Received, url = FIRST_PLACE.url): void {
     if (!this.asleep) this.agent?.receive(message, url);
   }
 
-  /** The question of DRBD's fence-peer handler. */
+  /** A request of DRBD's fence-peer handler. */
   fencePeer(resource: string): Promise<Pick<FenceVerdict, 'verdict'>> {
     return this.agent?.fencePeer(resource) ?? Promise.resolve({ verdict: 'pending' });
   }
@@ -294,7 +296,7 @@ export class Host {
     return this.world.referee.on(group, this.name).length > 0;
   }
 
-  /** The guard's own system calls, which take everything away but a volume group. */
+  /** The guard's own system calls, which stop every resource except a volume group. */
   forceDown(group: string): void {
     for (const operation of [...this.#operations]) if (operation.group === group) operation.kill();
     for (const process of this.processes.below(`/${group}`)) process.kill();
@@ -306,7 +308,7 @@ export class Host {
     for (const group of this.world.referee.groups) this.forceDown(group);
   }
 
-  /** A process that ends after its time, or is ended. */
+  /** Starts a process that ends after `ms` unless it is aborted. */
   operate(group: string, ms: number, done: (ended: 'done' | 'aborted') => void): Operation {
     let open = true;
     const end = (ended: 'done' | 'aborted') => {
@@ -318,7 +320,7 @@ export class Host {
     const operation: Operation = {
       group,
       abort: () => this.afterOwn(this.world.random.between(1, 5), () => end('aborted')),
-      // its parent, where that lives, sees it end
+      // the parent, if alive, sees the process end
       kill: () => end('aborted'),
     };
     this.#operations.add(operation);
@@ -326,15 +328,15 @@ export class Host {
     return operation;
   }
 
-  /** The host is as it should be. */
+  /** Clears all faults of the host. */
   heal(): void {
-    Object.assign(this.troubles, NO_TROUBLES);
+    Object.assign(this.troubles, NO_FAULTS);
     this.refuses.clear();
     this.powerOn();
     this.wake();
     if (this.guard?.alive !== false) this.agent?.process.resume();
     if (this.agent?.ending === true) {
-      // a shutdown that has begun comes to its end
+      // complete a shutdown that has begun
       this.powerOff();
       this.powerOn();
     }

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { Cluster } from './cluster.ts';
 import { outsideOfMicrotasks } from './microtasks.ts';
 
-test('an overtaken reply replaces neither the peers, nor the spare, nor the permission to abstain', () =>
+test('an overtaken reply replaces neither the peers, nor the recovery snapshot, nor the permission to abstain', () =>
   outsideOfMicrotasks(() => {
     const { hosts, world, timing, coordinator } = new Cluster({ seed: 2, plain: true });
     const [host] = hosts;

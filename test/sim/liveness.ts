@@ -1,6 +1,7 @@
 /**
- * The referee's judgement of a cluster that nobody attends to: when the faults have ended, every group that could run does so within `unattendedMs`, and
- * `status` shows where. Only the reasons listed here excuse one that does not, and each is held against what is really so.
+ * The liveness check of an unattended cluster: once the faults have ended, every group that could run does so within
+ * `unattendedMs`, and `status` shows where. Only the reasons listed here excuse a group, and each is checked against
+ * the true state.
  */
 
 import { isObjection } from '../../messages/reasons.ts';
@@ -17,7 +18,10 @@ import { waitReasons } from '../../worker/decide/status/group-state.ts';
 import type { Cluster } from './cluster.ts';
 import { isMember } from './membership.ts';
 
-/** A node that does not claim is passed over after `TAKE_PATIENCE_MS`; leases run out, quarantines end, and groups start one after the other. */
+/**
+ * The time allowed for recovery: a node that does not claim is skipped after `TAKE_PATIENCE_MS`, leases expire,
+ * quarantines end, and groups start one after the other.
+ */
 export function unattendedMs({ leaseMs }: LeaseTiming): number {
   return 2 * TAKE_PATIENCE_MS + 5 * leaseMs;
 }
@@ -31,7 +35,7 @@ export function reasonOf(cluster: Cluster, group: string): string | undefined {
   return statusNow(cluster)?.groups[group]?.reason;
 }
 
-/** True if no machine is there that the coordinator could hear under this name. */
+/** True if no machine could report to the coordinator under this name. */
 function isAbsent({ hosts, coordinator }: Cluster, node: string): boolean {
   const host = hosts.find((one) => one.node === node);
   return (
@@ -43,8 +47,8 @@ function isAbsent({ hosts, coordinator }: Cluster, node: string): boolean {
   );
 }
 
-/** True if nobody can tell the coordinator that a lease of this node is over: the machine that had it is absent, or its agent is too old to be asked. */
-function isMute(cluster: Cluster, node: string): boolean {
+/** True if this node cannot report the end of a lease: the machine that held it is absent, or its agent is too old. */
+function cannotRelease(cluster: Cluster, node: string): boolean {
   const isOlder = cluster.hosts.some(
     (host) => host.node === node && (host.version === 'older' || host.version === 'second release'),
   );
@@ -62,7 +66,7 @@ export function isInstanceBlocked({ coordinator }: Cluster, node: string): boole
 
 const isStoreStopped = ({ coordinator }: Cluster) => coordinator.state?.durable.groups.store?.desired === 'stopped';
 
-/** Whether this objection keeps a group from a node for good reason. @param owner who had it last. */
+/** True if this reason justifies keeping a group off a node. @param owner the group's last owner. */
 function excuses(cluster: Cluster, node: string, owner: string | undefined, reason: Reason): boolean {
   switch (reason.rule) {
     case 'lost':
@@ -75,15 +79,15 @@ function excuses(cluster: Cluster, node: string, owner: string | undefined, reas
     case 'not-voter':
       return owner !== undefined;
     case 'refuses':
-      if (reason.abstains !== undefined) return reason.code === 'abstains-rejoined' || isMute(cluster, reason.abstains);
+      if (reason.abstains !== undefined) return reason.code === 'abstains-rejoined' || cannotRelease(cluster, reason.abstains);
       if (reason.code === 'companion-down' && (isStoreStopped(cluster) || isInstanceBlocked(cluster, node)))
         return true;
-      // a database judges its copies itself (databases/ledger.ts)
+      // database replicas have their own check (databases/ledger.ts)
       return (
         reason.code === 'not-promotable' ||
         (reason.code === 'not-leader' && !cluster.hosts.some((host) => host.node === node && host.isLeader))
       );
-    // by the document or by an operator
+    // imposed by the document or by an operator
     case 'not-listed':
     case 'standby':
     case 'maintenance':
@@ -91,7 +95,7 @@ function excuses(cluster: Cluster, node: string, owner: string | undefined, reas
     case 'not-with':
     case 'not-apart':
     case 'no-watchdog':
-    // it is tried again after a time that doubles
+    // retried with exponential backoff
     case 'failed-here':
     // newer data is elsewhere
     case 'copy-behind':
@@ -103,7 +107,7 @@ function excuses(cluster: Cluster, node: string, owner: string | undefined, reas
   }
 }
 
-/** @returns what is wrong with one group; undefined: it runs, or may not. */
+/** @returns the group's problem; undefined if it runs or is not allowed to. */
 function problemOf(cluster: Cluster, name: string, shown: Status['groups'][string]): string | undefined {
   const { coordinator, world, hosts } = cluster;
   const state = coordinator.state;
@@ -115,38 +119,38 @@ function problemOf(cluster: Cluster, name: string, shown: Status['groups'][strin
     .map(({ host }) => hosts.find((one) => one.name === host)?.node);
   const now = coordinator.wall();
   const isOrdered = startBlocker(state, group, now) !== undefined || group.halt !== null || group.desired === 'stopped';
-  // a restore is judged by itself
+  // a restore is checked separately
   if (isOrdered || state.durable.restored !== null) return undefined;
   if (isServed(shown.state)) {
-    const isTrue = shown.state === 'degraded' || (shown.owner !== null && places.includes(shown.owner));
-    return isTrue ? undefined : `status shows it on ${shown.owner}, and it is on ${places.join() || 'no node'}`;
+    const isAccurate = shown.state === 'degraded' || (shown.owner !== null && places.includes(shown.owner));
+    return isAccurate ? undefined : `status shows it on ${shown.owner}, but it is on ${places.join() || 'no node'}`;
   }
   if (state.durable.config?.groups[name] === undefined)
-    return owner !== undefined && (isMute(cluster, owner) || group.lease?.barred[owner] !== undefined)
+    return owner !== undefined && (cannotRelease(cluster, owner) || group.lease?.barred[owner] !== undefined)
       ? undefined
-      : 'it was removed, and is still on record';
+      : 'it was removed, but is still on record';
   if (waitReasons(state, name, now).length > 0) return undefined;
-  if (group.lease?.rest !== undefined && owner !== undefined && isMute(cluster, owner)) return undefined;
-  const able = shown.candidates.filter(
+  if (group.lease?.rest !== undefined && owner !== undefined && cannotRelease(cluster, owner)) return undefined;
+  const eligible = shown.candidates.filter(
     ({ node, reasons }) => !reasons.some((reason) => isObjection(reason) && excuses(cluster, node, owner, reason)),
   );
-  return able.length === 0 ? undefined : `${able.map(({ node }) => node)} could run it`;
+  return eligible.length === 0 ? undefined : `${eligible.map(({ node }) => node)} could run it`;
 }
 
-/** @returns what still needs a person, and should not; undefined: nothing does. */
+/** @returns a problem that should have resolved without an operator, if there is one. */
 export function unattendedProblem(cluster: Cluster): string | undefined {
   const status = statusNow(cluster);
   const { state } = cluster.coordinator;
   if (status === undefined || state === undefined) return 'the coordinator does not run';
   if (state.durable.restored !== null) {
     const { waitingFor, revision, gathers } = missingSinceRestore(state);
-    const needsPerson =
+    const needsOperator =
       revision !== undefined || gathers?.later !== undefined || waitingFor.some((node) => isAbsent(cluster, node));
-    if (!needsPerson) return `without a person the restore does not end: it waits for ${waitingFor}`;
+    if (!needsOperator) return `without an operator the restore does not end: it waits for ${waitingFor}`;
   }
   for (const [name, shown] of Object.entries(status.groups)) {
     const problem = problemOf(cluster, name, shown);
-    if (problem !== undefined) return `without a person ${name} stays ${shown.state} (${shown.reason}): ${problem}`;
+    if (problem !== undefined) return `without an operator ${name} stays ${shown.state} (${shown.reason}): ${problem}`;
   }
   return undefined;
 }

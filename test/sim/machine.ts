@@ -1,4 +1,4 @@
-/** The machine of a simulated host, as the agent on it is given it: what the product's loop would else reach by system calls. */
+/** The `Machine` of a simulated host: it replaces the system calls of the product's agent loop. */
 
 import { generateKeyPairSync } from 'node:crypto';
 import type { Machine } from '../../node-agent/agent/machine.ts';
@@ -47,7 +47,7 @@ export function machineOf(agent: Agent): Machine {
     cgroups: host.server && new SimulatedCgroups(process),
     newId: () => host.world.newId(),
     saveHistory: (history) => disk.write(HISTORY, history ?? ''),
-    // whoever joins restarts the agent
+    // the simulated join restarts the agent
     joinedSince: async () => undefined,
     peerKey: async () => KEY,
     upgradeGuard: async () => undefined,
@@ -62,7 +62,7 @@ export function machineOf(agent: Agent): Machine {
     addresses: {
       read: ({ only = '' } = {}) => process.answer(() => interfacesWith(host, only)),
       mark: async () => ({ ok: true }),
-      // what is left, of a resource that is in no plan any more, is ended by force, and mostly that helps
+      // an orphaned resource is stopped by force, which usually succeeds
       delete: (_interface, address) =>
         process.answer(() => {
           if (host.world.random.chance(0.3)) return { ok: false, reason: 'it stays' };
@@ -77,7 +77,7 @@ export function machineOf(agent: Agent): Machine {
     moves: {
       find: (place) =>
         process.answer(() => {
-          const found = host.wires.find?.(host, place.url) ?? { problem: 'there is one alone' };
+          const found = host.wires.find?.(host, place.url) ?? { problem: 'there is no other coordinator' };
           return 'problem' in found ? found : { ...found, identity: { ...identityOf(host), ...place } };
         }),
       save: async ({ url, clusterKey = host.place.clusterKey }) => {
@@ -138,7 +138,7 @@ function resourceOf(agent: Agent, declared: ResourceDeclaration, group: GroupCon
   return new (declared.id === 'ip' ? RepairableResource : SimulatedResource)(agent, declared, group);
 }
 
-/** Only the check of a resource has a time of grace. */
+/** Only a resource's check has a grace period. */
 function isMet({ troubles, isLeader }: Host, condition: Condition | Need): boolean {
   if ('graceMs' in condition) return !troubles.checksFail;
   return !troubles.needsFail && (isLeader || !('leader' in condition));
@@ -170,7 +170,7 @@ function policyOf({ refuses }: Host): Policy {
   );
 }
 
-/** On this host. */
+/** The groups that have this resource up on this host. */
 function groupsWith({ world, name }: Host, resource: string): string[] {
   return world.referee.groups.filter((group) => world.referee.isUp(group, resource, name));
 }

@@ -1,7 +1,8 @@
 /**
- * `npm run sim`: the decision code of coordinator and agents in simulated clusters, one after the other, each out of one seed (docs/simulator.md).
+ * `npm run sim`: runs the decision code of coordinator and agents in simulated clusters, seed by seed
+ * (docs/simulator.md).
  *
- * `npm run sim -- --seed 42` replays one seed and tells its last moments.
+ * `npm run sim -- --seed 42` replays one seed and prints the end of its timeline.
  */
 import { parseArgs } from 'node:util';
 import { DATABASE } from './faults/databases.ts';
@@ -12,19 +13,19 @@ import { kindsOf, type StormOptions, storm } from './storm.ts';
 
 const USAGE = `npm run sim [-- OPTION…]
   --hours N         simulate N cluster-hours (10), seed by seed
-  --seeds N         … or so many seeds
+  --seeds N         … or N seeds
   --seed S          begin with this seed (1); without --hours and --seeds: this seed alone, with its timeline
   --edited          clusters whose document an operator edits at random; without it, every third seed runs one of them as well
   --database        clusters with a replicated database; without it, every third seed runs one of them as well
   --only KIND,…     these kinds of fault, all of them in every seed: ${kindsOf({}).join(', ')}; with --database also ${Object.keys(DATABASE).join(', ')}
-  --mutant NAME     take a guard away, until a seed fails: ${Object.keys(MUTANTS).join(', ')}
-  --mutants         each of them in turn, at most --seeds N (300) seeds each
+  --mutant NAME     remove a safety check, and run until a seed fails: ${Object.keys(MUTANTS).join(', ')}
+  --mutants         every mutant in turn, at most --seeds N (300) seeds each
   --json            the summary as JSON`;
 
 const PROGRESS_MS = 5_000;
 const MUTANT_SEEDS = 300;
 const DEFAULT_HOURS = 10;
-/** One seed of so many also gives a cluster whose document is edited, and the next one a cluster with a database. */
+/** Every nth seed also runs a cluster whose document is edited, and the next seed a cluster with a database. */
 const EDITED_IN = 3;
 
 class UsageError extends Error {}
@@ -33,7 +34,7 @@ function numberOf(option: string, text: string | undefined): number | undefined 
   if (text === undefined) return undefined;
   const value = Number(text);
   if (!(value >= 0) || (option !== 'hours' && !Number.isInteger(value)))
-    throw new UsageError(`--${option} ${text}: a number is wanted`);
+    throw new UsageError(`--${option} ${text}: expected a number`);
   return value;
 }
 
@@ -57,7 +58,7 @@ function optionsOf(argv: readonly string[]) {
   for (const kind of only ?? [])
     if (!kindsOf(values).includes(kind)) throw new UsageError(`--only ${kind}: no such kind`);
   if (values.mutant !== undefined && !(values.mutant in MUTANTS))
-    throw new UsageError(`--mutant ${values.mutant}: there are ${Object.keys(MUTANTS).join(', ')}`);
+    throw new UsageError(`--mutant ${values.mutant}: expected one of ${Object.keys(MUTANTS).join(', ')}`);
   return {
     ...values,
     hours: numberOf('hours', values.hours),
@@ -81,7 +82,7 @@ function stormOptions({ only, mutant, edited, database }: Options, seed: number)
   };
 }
 
-/** With what a seed is run, one after the other. */
+/** The storms that a seed runs. */
 function stormsOf(options: Options, seed: number): readonly StormOptions[] {
   const one = stormOptions(options, seed);
   const drawn = !options.edited && !options.database && one.only === undefined && options.mutant === undefined;
@@ -103,7 +104,7 @@ function print(text: string): void {
   process.stdout.write(`${text}\n`);
 }
 
-/** One seed, with its last moments. @returns whether it failed. */
+/** Runs one seed and prints the end of its timeline. @returns whether it failed. */
 async function replay(options: Options, seed: number): Promise<boolean> {
   const { timeline, violation } = await storm({ ...stormOptions(options, seed), record: true });
   print(timeline);
@@ -111,15 +112,15 @@ async function replay(options: Options, seed: number): Promise<boolean> {
   return violation !== undefined;
 }
 
-/** Seed by seed, until there is enough of it or one has failed. */
+/** Runs seeds until the limit is reached or a seed fails. */
 async function simulate(options: Options, limit: { readonly hours: number; readonly seeds: number }): Promise<Tally> {
   const tally = new Tally();
-  let toldAt = performance.now();
+  let printedAt = performance.now();
   for (let seed = options.seed; tally.hours < limit.hours && tally.seeds < limit.seeds; seed++) {
     for (const one of stormsOf(options, seed)) if (tally.failed === undefined) tally.add(one, await storm(one));
     if (tally.failed !== undefined) break;
-    if (performance.now() - toldAt < PROGRESS_MS) continue;
-    toldAt = performance.now();
+    if (performance.now() - printedAt < PROGRESS_MS) continue;
+    printedAt = performance.now();
     process.stderr.write(`${tally.line()}\n`);
   }
   return tally;
@@ -137,13 +138,13 @@ async function simulateAll(options: Options): Promise<number> {
   }
   print(options.json ? JSON.stringify(tally.json(), null, 2) : tally.text());
   if (options.mutant !== undefined) {
-    print(failed === undefined ? `${options.mutant} survives` : `${options.mutant} is found out`);
+    print(failed === undefined ? `${options.mutant} survives` : `${options.mutant} is killed`);
     return failed === undefined ? 1 : 0;
   }
   return failed === undefined ? 0 : 1;
 }
 
-/** Every guard taken away in turn. @returns 0 if each was missed. */
+/** Runs every mutant. @returns 0 if all were killed. */
 async function simulateMutants(options: Options): Promise<number> {
   let survivors = 0;
   for (const [name, { rule, about }] of Object.entries(MUTANTS)) {
@@ -176,7 +177,7 @@ async function main(argv: readonly string[]): Promise<number> {
   }
 }
 
-// a violation that is thrown inside one of the product's promises has ended its run, and is reported with it
+// a violation thrown inside one of the product's promises has already ended its run, which reports it
 process.on('unhandledRejection', (error) => {
   if (!(error instanceof Violation)) throw error;
 });

@@ -1,6 +1,6 @@
 /**
- * Who a machine is to the coordinator and to its peers, in the place of keys and signatures (worker/cluster/authentication.ts): a key is a name, and a signature
- * fits if the names are equal.
+ * Authentication of machines without real keys and signatures (worker/cluster/authentication.ts): a key is a name, and
+ * a signature is valid if the names are equal.
  */
 import { type Durable, isNews } from '../../worker/decide/index.ts';
 import { memberSince } from '../../worker/decide/model/records.ts';
@@ -10,14 +10,14 @@ import type { Host } from './host.ts';
 export interface Credentials {
   /** The newest first: there are two while the key is being changed. */
   keys: readonly string[];
-  /** The cluster's statement, since when the node is a member with this key. */
+  /** The cluster's proof of membership: since when the node has been a member with this key. */
   member?: { readonly publicKey: string; readonly since: number; readonly clusterKey: string } | undefined;
 }
 
-/** `stranger`: its signature fits no key of that node. `absent`: no instance of the coordinator runs. */
+/** `stranger`: the signature matches no key of the node. `absent`: no instance of the coordinator runs. */
 export type Verdict = 'member' | 'removed' | 'stranger' | 'absent';
 
-/** As a request of this host is judged. A node that the data does not know is taken up again by its statement (C7). */
+/** Authenticates a request of this host. A node missing from the data is readmitted by its proof of membership (C7). */
 export function authenticate({ node, credentials }: Host, coordinator: Coordinator): Verdict {
   const known = () => coordinator.state?.durable.nodes[node];
   if (coordinator.wake() === undefined) return 'absent';

@@ -1,13 +1,13 @@
 /**
- * The product's shells are asynchronous, the simulated world is not: after each event everything runs that has only waited for promises. So a run
- * of the world depends on its seed alone. Nothing of it may wait for a real timer or for real input.
+ * The product's shells are asynchronous, but the simulated world is not: all microtasks are drained after each event,
+ * so a run depends on its seed alone. No simulated code may wait for a real timer or for real input.
  */
 import { setFlagsFromString } from 'node:v8';
 
-// it stays on: a function that was not called for a while is compiled anew
+// the flag stays on, because V8 recompiles a function that was not called for a while
 setFlagsFromString('--allow-natives-syntax');
 
-/** Runs all microtasks, and those that come of them, to their end. Does nothing when it is called from one. */
+/** Drains the microtask queue. Does nothing when called from a microtask. */
 export const runMicrotasks = new Function('%PerformMicrotaskCheckpoint()') as () => void;
 
 /** Calls a function in which `runMicrotasks` works: from the event loop itself, not from a promise. */

@@ -1,6 +1,6 @@
 /**
- * Guards of the decision code and of its shells, each taken away inside the simulation: what the referee sees then shows that he would see
- * it. Most wrap the product's own functions and lie to them; the rest are steps that the shells leave out.
+ * Each mutant removes one safety check from the decision code or its shells, to show that the referee detects the loss.
+ * Most wrap the product's functions and lie to them; the rest make the shells skip a step.
  */
 import type { KeepEvent, KeepState } from '../../node-agent/leases/keeper/keeper.ts';
 import type { ClusterState, GroupRecord, Lease, Outcome } from '../../worker/decide/index.ts';
@@ -8,22 +8,22 @@ import { freedom, timingOf } from '../../worker/decide/leases/lease.ts';
 import { PRODUCT, type Product, type ShellGuard } from './product.ts';
 
 export interface Mutant {
-  /** As docs/model.md and protocol.md name it. */
+  /** The rule's name in docs/model.md and protocol.md. */
   readonly rule: string;
   readonly about: string;
-  /** Found with these kinds of fault; left out: with what the seeds draw. */
+  /** The kinds of fault that kill the mutant. Default: those that the seeds draw. */
   readonly only?: readonly string[];
   readonly product: Product;
 }
 
 const withoutShell = (guard: ShellGuard): Product => ({ ...PRODUCT, without: new Set([guard]) });
 
-/** The keeper is told something else than what it knows, before it hears of an event. */
+/** Falsifies the keeper's state before each event. */
 function lyingKeeper(lie: (state: KeepState, event: KeepEvent, nowMs: number) => KeepState): Product {
   return { ...PRODUCT, keep: (state, event, nowMs) => PRODUCT.keep(lie(state, event, nowMs), event, nowMs) };
 }
 
-/** What was decided is changed afterwards. */
+/** Falsifies the outcome of each decision. */
 function lyingCoordinator(lie: (before: ClusterState, outcome: Outcome, now: number) => Outcome): Product {
   return { ...PRODUCT, decide: (state, event, now) => lie(state, PRODUCT.decide(state, event, now), now) };
 }
@@ -38,7 +38,7 @@ function withLeases(state: ClusterState, change: (lease: Lease, group: GroupReco
   return { ...state, durable: { ...state.durable, groups } };
 }
 
-/** Of every lease, as if this node were one of its voters. */
+/** Makes this node a voter of every lease. */
 function openTo(state: ClusterState, node: string): ClusterState {
   return withLeases(state, (lease) => ({
     ...lease,
@@ -50,10 +50,10 @@ function openTo(state: ClusterState, node: string): ClusterState {
 }
 
 /**
- * A claimant that believes the coordinator's clock: its own wait is a second lock for much that is asked of coordinator and voters, which has to
- * be open to see what else goes wrong.
+ * A claimant that trusts the coordinator's clock. The claimant's own wait backs up many checks of coordinator and
+ * voters, so it must be disabled to expose their loss.
  */
-const CREDULOUS: Pick<Product, 'buildReply' | 'compose'> = {
+const TRUSTING_CLAIMANT: Pick<Product, 'buildReply' | 'compose'> = {
   buildReply: (state, report, verdicts, now) => {
     const reply = PRODUCT.buildReply(state, report, verdicts, now);
     const observed = reply.observed.map((seen) => {
@@ -75,7 +75,7 @@ const noPromises = (state: KeepState): KeepState => ({ ...state, promises: {} })
 export const MUTANTS: Readonly<Record<string, Mutant>> = {
   'send-time': {
     rule: 'O1',
-    about: 'a lease counts from the receipt of the answer',
+    about: 'a lease counts from the receipt of the reply',
     only: ['wan-delays', 'isolation', 'hanging-stops'],
     product: lyingKeeper((state, event, nowMs) => {
       if (event.type !== 'reply') return state;
@@ -102,7 +102,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   'promise-check': {
     rule: 'P2, P4',
-    about: 'a promise keeps nobody from claiming and taking up the group',
+    about: 'a node claims and starts a group despite its promise',
     product: {
       ...lyingKeeper((state, event) => (event.type === 'reply' ? noPromises(state) : state)),
       compose: (state, ...rest) => PRODUCT.compose(noPromises(state), ...rest),
@@ -110,7 +110,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   'release-clean': {
     rule: 'O5',
-    about: 'a lease is given back while an older one may live on a promise',
+    about: 'a lease is released while an older one may live on a promise',
     product: lyingKeeper((state, event) =>
       event.type === 'stopped' || event.type === 'reply' ? { ...noPromises(state), quarantineEndMs: 0 } : state,
     ),
@@ -124,7 +124,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
       decide: (state, event, now) => {
         if (event.type !== 'report' || event.report.claims.length === 0) return PRODUCT.decide(state, event, now);
         const outcome = PRODUCT.decide(openTo(state, event.report.node), event, now);
-        // who votes is as it was, where nothing was granted
+        // restore the voters of leases that were not granted
         const closed = withLeases(outcome.state, (lease, { name }) => {
           const before = state.durable.groups[name]?.lease;
           if (before?.epoch !== lease.epoch) return lease;
@@ -137,7 +137,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   'asked-all-the-time': {
     rule: 'O2',
-    about: 'nobody is asked for a promise',
+    about: 'no voter is asked for a promise',
     only: ['outages'],
     product: { ...PRODUCT, composeAsks: (state, _, nowMs) => ({ state: { ...state, askedMs: nowMs }, questions: [] }) },
   },
@@ -160,7 +160,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   'removed-group': {
     rule: 'C2',
     about:
-      'a group that is in no configuration any more is forgotten with its lease, and with it whose promises its owner lives on',
+      'a removed group is forgotten with its lease, including the voters on whose promises its owner lives',
     only: ['group-removed', 'chains', 'wan-cut'],
     product: lyingCoordinator((_, outcome, now) => {
       const { durable, volatile } = outcome.state;
@@ -184,7 +184,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     about: 'neither the coordinator nor a claimant waits for the lease to end',
     product: {
       ...PRODUCT,
-      ...CREDULOUS,
+      ...TRUSTING_CLAIMANT,
       decide: (state, event, now) => {
         if (event.type !== 'report' || event.report.claims.length === 0) return PRODUCT.decide(state, event, now);
         return PRODUCT.decide(
@@ -197,11 +197,11 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   'restart-doubt': {
     rule: 'C4',
-    about: 'an instance that has just begun takes what it knows for the newest (and a claimant believes it)',
+    about: 'a new instance assumes that its data is current (and a claimant believes it)',
     only: ['chains', 'reboot', 'agent-crash', 'lan-cut'],
     product: {
       ...PRODUCT,
-      ...CREDULOUS,
+      ...TRUSTING_CLAIMANT,
       restart: (...all) => {
         const outcome = PRODUCT.restart(...all);
         return { ...outcome, state: withLeases(outcome.state, (lease) => ({ ...lease, suspectSince: null })) };
@@ -210,7 +210,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   'things-stay': {
     rule: 'C8',
-    about: 'a lease covers what the document says of its group by now, whatever its owner still runs',
+    about: 'a lease covers the resources of the current document, whatever its owner still runs',
     only: ['resource-moved', 'wan-delays', 'hanging-stops'],
     product: lyingCoordinator((_, outcome) => ({
       ...outcome,
@@ -222,14 +222,14 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     about:
       'a new incarnation forgets that the one before may have promised (and a claimant believes the coordinator’s clock)',
     only: ['chains', 'reboot', 'agent-crash', 'lan-cut'],
-    product: { ...withoutShell('quarantine'), ...CREDULOUS },
+    product: { ...withoutShell('quarantine'), ...TRUSTING_CLAIMANT },
   },
   'promises-in-guard': {
     rule: 'P1',
     about:
-      'a next agent does not know what the one before has promised (and a claimant believes the coordinator’s clock)',
+      'a restarted agent forgets its promises (and a claimant believes the coordinator’s clock)',
     only: ['chains', 'reboot', 'agent-crash', 'lan-cut'],
-    product: { ...withoutShell('promises-in-guard'), ...CREDULOUS },
+    product: { ...withoutShell('promises-in-guard'), ...TRUSTING_CLAIMANT },
   },
   guard: {
     rule: 'O4',
@@ -239,7 +239,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   pets: {
     rule: 'O4',
-    about: 'now and then, for as long as two leases, the guard does not hear of renewals',
+    about: 'now and then, for as long as two leases, the guard is not petted',
     only: ['wan-delays'],
     product: {
       ...PRODUCT,
@@ -253,12 +253,12 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   'output-gate': {
     rule: 'C1, C2',
-    about: 'what is answered may not be on disk',
+    about: 'a reply is sent before its write is on disk',
     product: withoutShell('output-gate'),
   },
   'one-instance': {
     rule: 'C5',
-    about: 'an instance that was replaced goes on answering',
+    about: 'a replaced instance keeps replying',
     product: withoutShell('one-instance'),
   },
 };

@@ -1,6 +1,6 @@
 /**
- * The two networks of the simulator, with all that goes wrong in them: the way of each host to the coordinator and back (`wan`), and the
- * ways between the hosts (`lan`). Whatever is carried may be lost, doubled, delayed, overtaken, cut off in one direction or held back.
+ * The simulator's two networks and their faults: between each host and the coordinator (`wan`), and between hosts
+ * (`lan`). A message may be lost, duplicated, delayed, reordered or withheld, and a path may be cut in one direction.
  */
 import type { World } from './world.ts';
 
@@ -8,19 +8,19 @@ type Arrival = () => void;
 
 export const COORDINATOR = 'coordinator';
 
-/** Troubles that are not those of one way. */
+/** Faults that affect all paths. */
 export interface Weather {
   /** Share of messages that get lost. */
   loss: number;
   /** Share that arrive twice. */
   duplicates: number;
-  /** One in ten takes longer by about so much, so that later ones overtake it. */
+  /** The mean extra delay of one message in ten, so that later ones overtake it. */
   delayMs: number;
   /** Share that are held up, or come again, by up to SPIKE_MS. */
   spikes: number;
 }
 
-const FAIR: Weather = { loss: 0, duplicates: 0, delayMs: 0, spikes: 0 };
+const NO_IMPAIRMENTS: Weather = { loss: 0, duplicates: 0, delayMs: 0, spikes: 0 };
 /** Beyond every lease, and within what a recorded or delayed message may take. */
 export const SPIKE_MS = 60_000;
 const WITHHELD_SHARE = 0.3;
@@ -29,12 +29,12 @@ export class Network {
   readonly #world: World;
   readonly #fastestMs: number;
   readonly #slowestMs: number;
-  readonly weather: Weather = { ...FAIR };
-  /** By way, how many cuts of it there are. */
+  readonly weather: Weather = { ...NO_IMPAIRMENTS };
+  /** The number of active cuts of each path. */
   #cuts = new Map<string, number>();
-  /** By way, what waits for it to be free again. */
+  /** The messages queued on each jammed path. */
   #jams = new Map<string, Arrival[]>();
-  /** By way, the messages that `withhold` has taken out. */
+  /** The messages that `withhold` has taken from each path. */
   readonly #withheld = new Map<string, Arrival[]>();
   #clears = 0;
 
@@ -44,7 +44,7 @@ export class Network {
     this.#slowestMs = slowestMs;
   }
 
-  /** Sends something on its way. */
+  /** Sends a message. */
   carry(from: string, to: string, arrive: Arrival): void {
     const { random } = this.#world;
     const { loss, duplicates, delayMs, spikes } = this.weather;
@@ -60,47 +60,47 @@ export class Network {
     }
   }
 
-  #carryOn(way: string, ms: number, arrive: Arrival): void {
-    if (this.#cuts.has(way)) return;
-    const isWithheld = this.#withheld.has(way) && this.#world.random.chance(WITHHELD_SHARE);
-    const waiting = (isWithheld ? this.#withheld : this.#jams).get(way);
+  #carryOn(path: string, ms: number, arrive: Arrival): void {
+    if (this.#cuts.has(path)) return;
+    const isWithheld = this.#withheld.has(path) && this.#world.random.chance(WITHHELD_SHARE);
+    const waiting = (isWithheld ? this.#withheld : this.#jams).get(path);
     if (waiting === undefined) this.#world.after(ms, arrive);
     else waiting.push(arrive);
   }
 
-  /** @returns what mends it; two cuts of one way need two. */
+  /** @returns a function that repairs this cut. Each cut of a path needs its own repair. */
   cut(from: string, to: string): () => void {
-    const way = `${from}>${to}`;
+    const path = `${from}>${to}`;
     const clears = this.#clears;
-    this.#cuts.set(way, (this.#cuts.get(way) ?? 0) + 1);
-    let mended = false;
+    this.#cuts.set(path, (this.#cuts.get(path) ?? 0) + 1);
+    let isRepaired = false;
     return () => {
-      if (mended || clears !== this.#clears) return;
-      mended = true;
-      const left = (this.#cuts.get(way) ?? 1) - 1;
-      if (left === 0) this.#cuts.delete(way);
-      else this.#cuts.set(way, left);
+      if (isRepaired || clears !== this.#clears) return;
+      isRepaired = true;
+      const left = (this.#cuts.get(path) ?? 1) - 1;
+      if (left === 0) this.#cuts.delete(path);
+      else this.#cuts.set(path, left);
     };
   }
 
   /** Slow but alive: nothing is lost, and all of it arrives at once when the jam is over. */
   jam(from: string, to: string): () => void {
-    const way = `${from}>${to}`;
-    if (!this.#jams.has(way)) this.#jams.set(way, []);
+    const path = `${from}>${to}`;
+    if (!this.#jams.has(path)) this.#jams.set(path, []);
     return () => {
-      const waiting = this.#jams.get(way) ?? [];
-      this.#jams.delete(way);
+      const waiting = this.#jams.get(path) ?? [];
+      this.#jams.delete(path);
       for (const arrive of waiting) this.#world.after(this.#world.random.between(0, 20), arrive);
     };
   }
 
-  /** Takes some messages out of one way, while the others pass. @returns what ends that, and gives the messages to the caller. */
+  /** Withholds some messages of one path. @returns a function that ends the fault and returns those messages. */
   withhold(from: string, to: string): () => readonly Arrival[] {
-    const way = `${from}>${to}`;
-    if (!this.#withheld.has(way)) this.#withheld.set(way, []);
+    const path = `${from}>${to}`;
+    if (!this.#withheld.has(path)) this.#withheld.set(path, []);
     return () => {
-      const withheld = this.#withheld.get(way) ?? [];
-      this.#withheld.delete(way);
+      const withheld = this.#withheld.get(path) ?? [];
+      this.#withheld.delete(path);
       return withheld;
     };
   }
@@ -109,13 +109,13 @@ export class Network {
     return this.#cuts.has(`${from}>${to}`);
   }
 
-  /** All troubles end. */
+  /** Ends all faults. */
   clear(): void {
     this.#clears += 1;
     this.#cuts.clear();
     for (const waiting of this.#jams.values())
       for (const arrive of waiting) this.#world.after(this.#world.random.between(0, 20), arrive);
     this.#jams.clear();
-    Object.assign(this.weather, FAIR);
+    Object.assign(this.weather, NO_IMPAIRMENTS);
   }
 }

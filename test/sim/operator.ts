@@ -1,4 +1,4 @@
-/** A person who comes when the faults have ended, and does what the manual says until everything runs. */
+/** An operator who arrives when the faults have ended, and follows the manual until everything runs. */
 
 import { isDeepStrictEqual } from 'node:util';
 import { incarnationsAlone } from '../../worker/decide/leases/abstentions.ts';
@@ -12,13 +12,13 @@ import { adoptFrom } from './faults/replacement.ts';
 import { isMember, join } from './membership.ts';
 
 const ROUND_MS = 10_000;
-/** What is not up this long, and so many leases, after everything was healed does not come up by itself. */
+/** A group that is still down this long (plus `STRANDED_LEASES`) after the healing will not start by itself. */
 const STRANDED_MS = 15_000;
 const STRANDED_LEASES = 1.5;
-/** How long a person waits for a primary before giving up writes. */
-const PATIENCE_MS = 45_000;
+/** How long the operator waits for a primary before accepting the loss of writes. */
+const PRIMARY_TIMEOUT_MS = 45_000;
 
-/** True if the document that is wanted is in force, and no node has a later one. */
+/** True if the desired document is in force, and no node has a later one. */
 export function isApplied({ coordinator, config: wanted }: Cluster): boolean {
   const { config = null, restored, revision = 0 } = coordinator.state?.durable ?? {};
   const isSame = isDeepStrictEqual(JSON.parse(JSON.stringify(config)), JSON.parse(JSON.stringify(wanted)));
@@ -28,8 +28,8 @@ export function isApplied({ coordinator, config: wanted }: Cluster): boolean {
 export class Operator {
   readonly #cluster: Cluster;
   readonly #onPowerCycle: () => void;
-  #cameAt = 0;
-  /** Counts the visits: the rounds of an earlier one end. */
+  #arrivedAt = 0;
+  /** Counts visits, so that the rounds of an earlier visit stop. */
   #visit = 0;
 
   /** @param onPowerCycle called before a machine is switched off on purpose. */
@@ -40,8 +40,8 @@ export class Operator {
 
   come(): void {
     const { world, coordinator, kind } = this.#cluster;
-    this.#cameAt = world.now;
-    // what an edited document has left behind has to come right without a new one
+    this.#arrivedAt = world.now;
+    // an edited cluster must recover without a new document
     if (kind instanceof VariedKind) this.#cluster.apply();
     for (const operation of Object.keys(coordinator.state?.durable.operations ?? {}))
       coordinator.act({ type: 'cancel', operation });
@@ -56,24 +56,24 @@ export class Operator {
     if (visit !== this.#visit) return;
     const { kind, world, coordinator, groups } = this.#cluster;
     coordinator.wake();
-    this.#gatherNodes();
+    this.#rejoinNodes();
     this.#undoOrders();
     // A start can time out without a fault too. A cleanup makes owners report everything again, so edited clusters must recover without repeated ones.
-    if (world.now === this.#cameAt || !(kind instanceof EditedKind))
+    if (world.now === this.#arrivedAt || !(kind instanceof EditedKind))
       for (const group of groups) coordinator.act({ type: 'cleanup', group });
-    if (world.now - this.#cameAt >= STRANDED_MS + STRANDED_LEASES * this.#cluster.timing.leaseMs) this.#freeStranded();
-    this.#attendDatabase();
+    if (world.now - this.#arrivedAt >= STRANDED_MS + STRANDED_LEASES * this.#cluster.timing.leaseMs) this.#freeStranded();
+    this.#repairDatabase();
     world.after(ROUND_MS, () => this.#round(visit));
   }
 
-  /** Every machine is a member, and talks to the present coordinator. */
-  #gatherNodes(): void {
+  /** Makes every machine a member that talks to the current coordinator. */
+  #rejoinNodes(): void {
     const { coordinator, hosts, clones, world } = this.#cluster;
     const { state } = coordinator;
     if (state === undefined) return;
     const later = state.durable.restored === null ? undefined : missingSinceRestore(state).gathers?.later;
-    // its own statement makes a member of most
-    const isOverdue = world.now > this.#cameAt;
+    // most nodes are readmitted by their proof of membership
+    const isOverdue = world.now > this.#arrivedAt;
     for (const host of hosts.filter(({ powered }) => powered)) {
       const { node } = host;
       if (node === later || (isOverdue && host.place.url !== coordinator.place.url)) adoptFrom(host, coordinator);
@@ -82,15 +82,18 @@ export class Operator {
         (host.place.url !== coordinator.place.url && host.disk.read('spare.json') === undefined);
       if ((host.hasLeft || (isOverdue && isLost)) && !join(host, coordinator)) this.#powerCycle(node);
       const live = coordinator.state?.volatile.nodes[node];
-      const isHeard =
+      const isInContact =
         live?.incarnation === host.guard?.incarnation &&
         coordinator.wall() - (live?.lastSeenAt ?? 0) < 100 + this.#cluster.timing.renewMs;
-      if (isHeard && live?.ended === null && clones.some((one) => one.node === node))
+      if (isInContact && live?.ended === null && clones.some((one) => one.node === node))
         coordinator.act({ type: 'confirm-dead', node });
     }
   }
 
-  /** Also those that a restore has brought back; and the document that is wanted, which may have been refused, rolled back or lost. */
+  /**
+   * Undoes all orders, including those that a restore has brought back. Applies the desired document, which may have
+   * been refused, rolled back or lost.
+   */
   #undoOrders(): void {
     const cluster = this.#cluster;
     const { coordinator } = cluster;
@@ -100,22 +103,22 @@ export class Operator {
       if (!removed && (mode !== 'ready' || maintenance !== null)) coordinator.act({ type: 'node-ready', node: name });
     if (Object.values(groups).some(({ pause }) => pause !== null)) coordinator.act({ type: 'resume', group: null });
     for (const group of cluster.groups)
-      if (cluster.world.now === this.#cameAt || groups[group]?.desired === 'stopped')
+      if (cluster.world.now === this.#arrivedAt || groups[group]?.desired === 'stopped')
         coordinator.act({ type: 'group-start', group, operation: cluster.operation() });
   }
 
-  #attendDatabase(): void {
+  #repairDatabase(): void {
     const { database, world } = this.#cluster;
     if (database === undefined) return;
     repairInstances(database);
     moveIfAsked(database);
-    if (world.now - this.#cameAt > PATIENCE_MS) acceptLoss(database);
+    if (world.now - this.#arrivedAt > PRIMARY_TIMEOUT_MS) acceptLoss(database);
   }
 
   /**
-   * A group whose owner never gave it back may be taken by the voters of then alone, and where rules keep those away, by nobody
-   * (docs/handbook.md). A removed one is taken by nobody, and keeps its resources from other groups. What helps is that its last owner is
-   * switched off, and said to be.
+   * If an owner never released a group, only the voters of that lease may take over, and constraints may exclude them
+   * all (docs/handbook.md). No node takes a removed group, which keeps its resources from other groups. The fix is to
+   * power the last owner off and confirm it dead.
    */
   #freeStranded(): void {
     const { coordinator, groups, hosts } = this.#cluster;

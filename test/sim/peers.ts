@@ -1,6 +1,7 @@
 /**
- * What carries messages between the agents of the simulator, in the place of node-agent/peers/socket.ts. A message is authentic if both sides
- * know each other's key; an old question is heard only within the product's replay window. Answers come late and twice.
+ * The transport between simulated agents, instead of node-agent/peers/socket.ts. A message is authentic if both sides
+ * know each other's key; an old request is accepted only within the product's replay window. Replies may arrive late or
+ * twice.
  */
 import type { PeerSocket, PeersOptions } from '../../node-agent/peers/index.ts';
 import { ReplayWindow } from '../../node-agent/peers/replay-window.ts';
@@ -12,7 +13,7 @@ type Ask = Pick<PeerAsk, 'type' | 'id' | 'from' | 'to' | 'incarnation' | 'sequen
 
 type Message = Ask | PeerAnswer | Omit<PeerWhere, 'id'> | Omit<PeerThere, 'id'>;
 
-/** With the address that an answer goes to, and the two keys that make it authentic. */
+/** A message with its reply address and the two keys that authenticate it. */
 export type LanMessage = Message & { readonly source: string; readonly keys: readonly [string, string | undefined] };
 
 export class SimulatedPeers implements PeerSocket {
@@ -73,7 +74,7 @@ export class SimulatedPeers implements PeerSocket {
   #send(address: string, message: Message): void {
     const { host, process } = this.#agent;
     const keys = [host.peerKey, this.#keyOf(message.to)] as const;
-    // the process may lose the processor before the first byte leaves
+    // the process may be preempted before it sends the first byte
     process.soon(() => host.wires.lan(host, address, { ...message, source: host.address, keys }));
   }
 

@@ -1,26 +1,26 @@
 /**
- * What the simulator has to play: every operation of the API and every key of the document. A run counts each as `operation: ID` and `key: PATH`, and
- * storm.test.ts fails for one that no seed has played, unless it is listed here.
+ * The coverage required of the simulator: every API operation and every document key. A run counts them as `operation:
+ * ID` and `key: PATH`. storm.test.ts fails if no seed covers one that is not exempt here.
  */
 import * as z from 'zod';
 import { documentedRoutes } from '../../schemas/api/routes.ts';
 import { documentSchema } from '../../schemas/document/config.ts';
 import type { CoordinatorEvent } from '../../worker/decide/index.ts';
 
-/** By a pattern of the route, or of the key's path: why no seed plays it. */
+/** The reason for each exemption, by a pattern of the route or key path. */
 const EXEMPT: Readonly<Record<string, string>> = {
   '^GET ': 'reads change nothing; the referee reads `status`',
   '/(config/plan|simulate)$': 'forecasts change nothing; forecast.test.ts runs them on states of the simulator',
   '/(tokens|webhooks|standbys)\\b': 'no lease and no decision depends on them',
   '/(keys/rotate|node-url)$': 'they change the wire, which is not simulated',
   '^(POST|DELETE) /v1/clusters(/:cluster)?$': 'a seed is the life of one cluster',
-  '^groups\\.resources\\.(mount|service\\.|vip\\.)': 'what a type of resource does is played in the laboratory',
+  '^groups\\.resources\\.(mount|service\\.|vip\\.)': 'the laboratory tests the behaviour of resource types',
   '^groups\\.resources\\.ocf\\.(replicationScript|acceptRisk)': 'they need a real agent, as in the laboratory',
   '^groups\\.resources\\.timeouts\\.(promote|demote)': 'the simulated agents have the times of their meta-data',
-  '\\.(check|needs)\\.(status|contains|host)$': 'they only say how an answer over HTTP is read',
+  '\\.(check|needs)\\.(status|contains|host)$': 'they only define how an HTTP response is read',
 };
 
-/** The operations of the API that bring each event about; none: it is no request of a person. */
+/** The API operations that cause this event; empty if it is not an operator's request. */
 export function operationsOf(event: CoordinatorEvent): readonly string[] {
   switch (event.type) {
     case 'schedule':
@@ -78,8 +78,8 @@ function keysIn(schema: JsonSchema | boolean | undefined, path: string): string[
   ];
 }
 
-/** All that there is, by the name under which a run counts it, with what the patterns are matched against. */
-function everything(): Map<string, string> {
+/** All operations and keys: from the counter's name to the text that exemptions are matched against. */
+function allCounters(): Map<string, string> {
   const keys = keysIn(JSON.parse(JSON.stringify(z.toJSONSchema(documentSchema, { io: 'input' }))), '');
   return new Map([
     ...documentedRoutes().map(([id, { method, path }]) => [`operation: ${id}`, `${method} ${path}`] as const),
@@ -87,14 +87,14 @@ function everything(): Map<string, string> {
   ]);
 }
 
-/** What has to be played. */
+/** The counters that the seeds must reach. */
 export function toPlay(): string[] {
   const patterns = Object.keys(EXEMPT).map((pattern) => new RegExp(pattern));
-  return [...everything()].flatMap(([name, text]) => (patterns.some((pattern) => pattern.test(text)) ? [] : [name]));
+  return [...allCounters()].flatMap(([name, text]) => (patterns.some((pattern) => pattern.test(text)) ? [] : [name]));
 }
 
 /** Exemptions that match nothing any more. */
 export function staleExemptions(): string[] {
-  const all = [...everything().values()];
+  const all = [...allCounters().values()];
   return Object.keys(EXEMPT).filter((pattern) => !all.some((text) => new RegExp(pattern).test(text)));
 }

@@ -1,6 +1,6 @@
 /**
- * The agent's process: whatever it waits for, a timer or an answer, comes as one event, so it can be stopped (SIGSTOP) or killed between any two
- * of them; what is pending then happens when it goes on, or never.
+ * The agent's process. Each timer or reply is one event, so the process can be stopped (SIGSTOP) or killed between any
+ * two. Pending events then run when it resumes, or never.
  */
 import type { Clock, Timer } from '../../node-agent/system/index.ts';
 import { GUARD_LATENESS_MS } from '../../schemas/limits.ts';
@@ -8,8 +8,8 @@ import type { Host } from './host.ts';
 import { runMicrotasks } from './microtasks.ts';
 import type { Random } from './random.ts';
 
-/** Made once: an exception for each would cost more than most of what it ends. */
-const OVERTIME = new Error('it took too long');
+/** Created once: a new exception would cost more than most of the actions that it aborts. */
+const TIMED_OUT = new Error('it took too long');
 
 class ProcessTimer implements Timer {
   isOff = false;
@@ -39,15 +39,15 @@ export class Process {
 
   #clock(): Clock {
     const { clock } = this.host;
-    const again = (timer: ProcessTimer, act: () => void, ms: number, repeats: boolean) =>
+    const schedule = (timer: ProcessTimer, act: () => void, ms: number, repeats: boolean) =>
       this.later(ms, () => {
         if (timer.isOff) return;
-        if (repeats) again(timer, act, ms, repeats);
+        if (repeats) schedule(timer, act, ms, repeats);
         act();
       });
     const begin = (act: () => void, ms: number, repeats: boolean): Timer => {
       const timer = new ProcessTimer();
-      again(timer, act, Math.max(1, ms), repeats);
+      schedule(timer, act, Math.max(1, ms), repeats);
       return timer;
     };
     return {
@@ -59,7 +59,7 @@ export class Process {
       sleep: (ms) => new Promise((resolve) => begin(resolve, ms, false)),
       limit: (ms) => {
         const limit = new AbortController();
-        begin(() => limit.abort(OVERTIME), ms, false);
+        begin(() => limit.abort(TIMED_OUT), ms, false);
         return limit.signal;
       },
       random: () => this.random.next(),
@@ -70,12 +70,12 @@ export class Process {
     return this.#waiting !== undefined;
   }
 
-  /** Steps of a busy time are still to come. */
+  /** True while steps may still be delayed by load or by a recent pause. */
   get behind(): boolean {
     return this.host.troubles.busyMs > 0 || this.host.world.now <= this.#behindUntil;
   }
 
-  /** Now, or as soon as the process runs; never, if it is killed before. */
+  /** Runs `act` now or when the process resumes; never if it is killed first. */
   act(act: () => void): void {
     if (this.dead) return;
     if (this.#waiting !== undefined) this.#waiting.push(act);
@@ -83,15 +83,12 @@ export class Process {
     else act();
   }
 
-  /** After that many milliseconds of the host's clock. */
+  /** Runs `act` after `ms` on the host's clock. */
   later(ms: number, act: () => void): void {
     this.host.world.after(this.host.clock.trueMs(ms), () => this.act(act));
   }
 
-  /**
-   * Between two steps that follow each other at once, unless the process loses the processor just there: then everything may happen in
-   * between.
-   */
+  /** Runs the next step at once, unless the process is preempted here, in which case anything may happen first. */
   soon(act: () => void): void {
     const { busyMs, freezes, crashes } = this.host.troubles;
     if (freezes > 0 && this.random.chance(freezes)) this.#freeze();
@@ -106,7 +103,7 @@ export class Process {
     else this.act(act);
   }
 
-  /** What somebody outside of the process answers: the process may lose the processor before it reads that. */
+  /** A result from outside the process, which may be preempted before it reads the result. */
   answer<T>(ask: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
       try {
@@ -123,7 +120,7 @@ export class Process {
     this.host.world.after(this.random.exponential(2_000), () => this.resume());
   }
 
-  /** Only after this event: whoever called goes on to its end. */
+  /** Runs after the current event, so that the caller completes. */
   #crash(): void {
     if (!this.dead) this.host.killAgent('crash between two steps', false);
   }
@@ -133,7 +130,7 @@ export class Process {
     this.#waiting ??= [];
   }
 
-  /** SIGCONT: everything that came meanwhile happens now, in order. */
+  /** SIGCONT: runs all pending events, in order. */
   resume(): void {
     const waiting = this.#waiting;
     if (this.dead || waiting === undefined) return;
@@ -147,7 +144,7 @@ export class Process {
   }
 }
 
-/** Steps of a process that follow each other on one connection: none overtakes another, however late each is. */
+/** Steps of a process on one connection, which stay in order however late each is. */
 export class Stream {
   readonly #process: Process;
   readonly #steps: (() => void)[] = [];

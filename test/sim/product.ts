@@ -1,21 +1,21 @@
 /**
- * The decision code under test. The simulator runs the product's own; a mutant (mutants.ts) wraps some of it, or takes a guard of the
- * shells away, to show that the simulator sees what goes wrong without.
+ * The decision code under test, normally the product's own. A mutant (mutants.ts) wraps part of it or removes a safety
+ * check of the shells, to show that the simulator detects the loss.
  */
 import { compose, composeAsks, keep } from '../../node-agent/leases/keeper/keeper.ts';
 import { buildReply, decide, restart } from '../../worker/decide/index.ts';
 
-/** What the shells, which the simulator plays itself, are trusted with. */
+/** The safety checks of the shells, which the simulator implements itself. */
 export type ShellGuard =
-  /** An agent that starts anew finds the promises of the one before in the guard (P1). */
+  /** A restarted agent finds its predecessor's promises in the guard (P1). */
   | 'promises-in-guard'
   /** A new incarnation activates nothing for as long as a promise may last (P3). */
   | 'quarantine'
-  /** What an agent does not do in time, the guard does (O4). */
+  /** The guard stops a group that the agent does not stop in time (O4). */
   | 'guard'
   /** Nothing leaves the coordinator before it is on disk (C). */
   | 'output-gate'
-  /** What an instance that was replaced writes is not written, and nothing it answers leaves (C5). */
+  /** A replaced instance can neither write nor reply (C5). */
   | 'one-instance';
 
 export interface Product {

@@ -1,4 +1,4 @@
-/** Chance that can be replayed: the same seed gives the same numbers on every machine. */
+/** A seeded random generator: the same seed gives the same numbers on every machine. */
 export class Random {
   #state: number;
 
@@ -23,7 +23,7 @@ export class Random {
     return low + this.next() * (high - low);
   }
 
-  /** Intervals of events that come independently of each other. */
+  /** The interval between independent events. */
   exponential(mean: number): number {
     return -Math.log(1 - this.next()) * mean;
   }

@@ -1,11 +1,11 @@
 /**
- * The referee sees every host at once, and judges by true time: one host per group, epochs that only rise, nothing without a durable
- * grant, nothing before its epoch is on disk and its guard armed.
+ * The referee sees all hosts at once and checks, in true time: one host per group, epochs that only rise, and no start
+ * before the grant is durable, the epoch is on disk and the guard is armed.
  */
 import { MOVING } from './clusters.ts';
 import type { World } from './world.ts';
 
-/** What must never happen has happened. */
+/** A safety or liveness property is violated. */
 export class Violation extends Error {
   override name = 'Violation';
 }
@@ -13,7 +13,7 @@ export class Violation extends Error {
 export interface Activation {
   readonly epoch: number;
   readonly host: string;
-  /** Who the host says it is. */
+  /** The node name that the host uses. */
   readonly node: string;
   readonly incarnation: string;
   /** The highest epoch of the group on the host's disk. */
@@ -24,28 +24,28 @@ export interface Activation {
 
 export class Referee {
   readonly #world: World;
-  /** What is up, by group: host → resources. */
+  /** The resources that are up, by group and host. */
   readonly #up = new Map<string, Map<string, Set<string>>>();
   readonly #activations = new Map<string, Activation>();
   readonly #granted = new Set<string>();
   /** The last activation of each group on each host. */
   readonly #activationsByHost = new Map<string, Activation>();
-  /** Hosts that are suspended: what is up there answers nobody. */
+  /** Suspended hosts, whose resources serve no client. */
   readonly #asleep = new Set<string>();
   /** Hosts whose name another machine has taken. */
   readonly #replaced = new Set<string>();
   /** The last activations at the time of a restore, whose epochs the coordinator may have lost. */
   #restoredAfter: readonly Activation[] = [];
-  /** Groups of which never two are on one host. */
+  /** Groups that must never share a host. */
   apart: readonly string[] = [];
-  /** Told of whatever goes down. */
+  /** Called when a resource goes down. */
   onDown: ((group: string, resource: string, host: string) => void) | undefined;
 
   constructor(world: World) {
     this.#world = world;
   }
 
-  /** All that ever had something up, by the names of their leases. */
+  /** The lease names of all groups that ever had a resource up. */
   get groups(): readonly string[] {
     return [...this.#up.keys()];
   }
@@ -65,21 +65,21 @@ export class Referee {
     this.#replaced.add(host);
   }
 
-  /** The coordinator's data is older from now on. */
+  /** The coordinator's data was restored from an older snapshot. */
   restored(): void {
     this.#restoredAfter = [...this.#activations.values()];
   }
 
-  /** Something of the group is up from now on. */
-  up(group: string, resource: string, now: Activation): void {
-    const { epoch, host } = now;
-    this.#judgePlace(group, now);
-    this.#judgeThing(group, resource, now);
-    this.#judgeEpoch(group, now);
+  /** A resource of the group comes up. */
+  up(group: string, resource: string, activation: Activation): void {
+    const { epoch, host } = activation;
+    this.#checkPlacement(group, activation);
+    this.#checkResource(group, resource, activation);
+    this.#checkEpoch(group, activation);
     const last = this.#activations.get(group);
     if (last !== undefined && last.host !== host) this.#world.count('change of host');
-    this.#activations.set(group, now);
-    this.#activationsByHost.set(`${group} ${host}`, now);
+    this.#activations.set(group, activation);
+    this.#activationsByHost.set(`${group} ${host}`, activation);
     this.#world.count('start');
     const hosts = this.#up.get(group) ?? new Map<string, Set<string>>();
     this.#up.set(group, hosts);
@@ -87,8 +87,8 @@ export class Referee {
     this.#world.note(host, () => `UP   ${group}/${resource} epoch ${epoch}`);
   }
 
-  /** Whatever group it belongs to by now, and also on one host: it is one thing. */
-  #judgeThing(group: string, resource: string, { epoch, host }: Activation): void {
+  /** A resource must not be up in two groups, even on the same host. */
+  #checkResource(group: string, resource: string, { epoch, host }: Activation): void {
     if (!MOVING.includes(resource)) return;
     for (const [other, hosts] of this.#up)
       for (const [place, resources] of hosts)
@@ -98,7 +98,7 @@ export class Referee {
           );
   }
 
-  #judgePlace(group: string, { epoch, host }: Activation): void {
+  #checkPlacement(group: string, { epoch, host }: Activation): void {
     for (const [other, resources] of this.#up.get(group) ?? [])
       if (other !== host && resources.size > 0 && !this.#asleep.has(other))
         throw this.#world.violated(
@@ -109,7 +109,7 @@ export class Referee {
         throw this.#world.violated(`${group} comes up on ${host} beside ${other}, from which it is kept apart`);
   }
 
-  #judgeEpoch(group: string, { epoch, host, node, incarnation, onDisk, armed }: Activation): void {
+  #checkEpoch(group: string, { epoch, host, node, incarnation, onDisk, armed }: Activation): void {
     if (!this.#granted.has(`${group} ${epoch} ${node}`))
       throw this.#world.violated(`${host} starts ${group} in epoch ${epoch}, which was never durably granted to it`);
     if (onDisk < epoch)
@@ -118,7 +118,7 @@ export class Referee {
       );
     if (armed !== epoch)
       throw this.#world.violated(
-        `${host} starts ${group} in epoch ${epoch}, and its guard has ${armed ?? 'nothing'} armed`,
+        `${host} starts ${group} in epoch ${epoch}, but its guard has ${armed ?? 'nothing'} armed`,
       );
     const newest = this.#activations.get(group);
     // an epoch that only the lost data and a replaced machine knew may be granted again, but no host goes back
@@ -139,18 +139,18 @@ export class Referee {
     this.onDown?.(group, resource, host);
   }
 
-  /** Another group of the host has it from now on, as it runs. */
+  /** The running resource passes to another group on the same host. */
   passed(group: string, resource: string, host: string): void {
     this.#up.get(group)?.get(host)?.delete(resource);
     this.#world.note(host, () => `PASS ${group}/${resource}`);
   }
 
-  /** The host is suspended: nothing of it answers, and nothing of it goes on. */
+  /** The host is suspended: its resources neither run nor serve clients. */
   sleeps(host: string): void {
     this.#asleep.add(host);
   }
 
-  /** It goes on, and its guard, which comes first, has acted: what is up there now must be its own. */
+  /** The host resumes and its guard has acted: a group that is still up there must be up nowhere else. */
   wakes(host: string): void {
     this.#asleep.delete(host);
     for (const [group, hosts] of this.#up) {
@@ -166,12 +166,12 @@ export class Referee {
     return this.#up.get(group)?.get(host)?.has(resource) ?? false;
   }
 
-  /** What of the group is up on this host. */
+  /** The group's resources that are up on this host. */
   on(group: string, host: string): readonly string[] {
     return [...(this.#up.get(group)?.get(host) ?? [])];
   }
 
-  /** Hosts on which something of the group is up, with what. */
+  /** The hosts on which the group has resources up, with those resources. */
   where(group: string): { host: string; resources: string[] }[] {
     return [...(this.#up.get(group) ?? [])]
       .filter(([, resources]) => resources.size > 0)

@@ -1,8 +1,8 @@
-/** What many seeds came to. */
+/** The totals of many seeds. */
 import type { StormOptions, StormResult } from './storm.ts';
 
 const MS_PER_HOUR = 3_600_000;
-/** The first lines of the summary; the rest follows as it was counted. */
+/** The counters that the summary lists first; the others follow by name. */
 const FIRST = [
   'fault',
   'change of host',
@@ -16,7 +16,7 @@ const FIRST = [
 ];
 const FAULT = 'fault: ';
 /** Only `--json` lists these (played.ts). */
-const PLAYED = ['key: ', 'operation: '];
+const COVERAGE = ['key: ', 'operation: '];
 
 export class Tally {
   readonly #counts = new Map<string, number>();
@@ -31,7 +31,7 @@ export class Tally {
   add({ seed, edited = false, database = false }: StormOptions, { counts, violation, simulatedMs }: StormResult): void {
     this.#seeds.add(seed);
     this.#simulatedMs += simulatedMs;
-    for (const [what, times] of counts) this.#counts.set(what, (this.#counts.get(what) ?? 0) + times);
+    for (const [counter, times] of counts) this.#counts.set(counter, (this.#counts.get(counter) ?? 0) + times);
     if (violation !== undefined) this.failed = { seed, edited, database, violation };
   }
 
@@ -43,11 +43,11 @@ export class Tally {
     return this.#simulatedMs / MS_PER_HOUR;
   }
 
-  count(what: string): number {
-    return this.#counts.get(what) ?? 0;
+  count(counter: string): number {
+    return this.#counts.get(counter) ?? 0;
   }
 
-  /** Simulated cluster-hours per second on the clock, and per second of one processor. */
+  /** Simulated cluster-hours per wall-clock second and per CPU second. */
   get #speed(): { readonly wall: number; readonly core: number } {
     const { user, system } = process.cpuUsage(this.#cpu);
     return {
@@ -62,20 +62,20 @@ export class Tally {
 
   text(): string {
     const { wall, core } = this.#speed;
-    const row = (what: string, value: string | number) => `  ${what.padEnd(28)} ${value}`;
+    const row = (counter: string, value: string | number) => `  ${counter.padEnd(28)} ${value}`;
     const others = [...this.#counts].filter(
-      ([what]) => !FIRST.includes(what) && ![FAULT, ...PLAYED].some((kind) => what.startsWith(kind)),
+      ([counter]) => !FIRST.includes(counter) && ![FAULT, ...COVERAGE].some((kind) => counter.startsWith(kind)),
     );
-    const faults = [...this.#counts].filter(([what]) => what.startsWith(FAULT));
+    const faults = [...this.#counts].filter(([counter]) => counter.startsWith(FAULT));
     return [
       row('simulated cluster-hours', this.hours.toFixed(1)),
       row('  per second', `${wall.toFixed(2)} (${core.toFixed(2)} per second of a core)`),
       row('seeds', this.seeds),
-      ...FIRST.map((what) => row(what, this.count(what))),
-      ...others.toSorted(byName).map(([what, times]) => row(what, times)),
+      ...FIRST.map((counter) => row(counter, this.count(counter))),
+      ...others.toSorted(byName).map(([counter, times]) => row(counter, times)),
       `faults: ${faults
         .toSorted(byName)
-        .map(([what, times]) => `${what.slice(FAULT.length)} ${times}`)
+        .map(([counter, times]) => `${counter.slice(FAULT.length)} ${times}`)
         .join(', ')}`,
       row('violations', this.failed === undefined ? 0 : `1: ${this.failed.violation}`),
     ].join('\n');

@@ -1,4 +1,4 @@
-/** A resource of the simulator: an address that takes chance's time to come up and to go, fails, hangs and dies. */
+/** A simulated resource: an address that takes a random time to start and stop, and may fail, hang or die. */
 
 import type { GroupContext } from '../../node-agent/groups/machine.ts';
 import type { Holding, Outcome, Probe, Resource } from '../../node-agent/resources/index.ts';
@@ -9,11 +9,11 @@ import type { Agent } from './agent.ts';
 import { MOVING } from './clusters.ts';
 import { holdingOf } from './guard.ts';
 
-/** Longer than some leases, so that a lease may end under any of them, ms. */
+/** Longer than some leases, so that a lease may expire during any action. */
 const TIMES = { startMs: 3_000, stopMs: 2_500, monitorMs: 1_000, monitorIntervalMs: 10_000 };
 const FAILED = { ok: false, severity: 'soft', reason: 'failed' } as const;
 
-/** From now on it could do harm. */
+/** Records the resource as up: from now on it could do harm. */
 export function comesUp({ host: { world, name: host, node, disk }, guard, keep }: Agent, group: string, id: string) {
   const epoch = keep?.leases[group]?.epoch ?? 0;
   const armed = guard.groups.get(group)?.epoch;
@@ -66,7 +66,7 @@ export class SimulatedResource implements Resource {
   }
 
   protected async startAgain(signal: AbortSignal): Promise<Outcome> {
-    this.#begins();
+    this.#markUp();
     return (await this.#operate(this.#duration(TIMES.startMs), signal)) ? { ok: true } : FAILED;
   }
 
@@ -81,7 +81,7 @@ export class SimulatedResource implements Resource {
   async #stop(ms: number, signal: AbortSignal): Promise<Outcome> {
     const { world, troubles } = this.#agent.host;
     const hangs = this.#agent.guard.alive && this.isUp && world.random.chance(troubles.stopHangs);
-    if (!(await this.#operate(hangs ? Number.POSITIVE_INFINITY : ms, signal, () => this.#ends()))) return FAILED;
+    if (!(await this.#operate(hangs ? Number.POSITIVE_INFINITY : ms, signal, () => this.#markDown()))) return FAILED;
     return { ok: true };
   }
 
@@ -91,7 +91,7 @@ export class SimulatedResource implements Resource {
     return chance < 0.9 ? 20 + 300 * chance : chance * timeoutMs * 1.05;
   }
 
-  /** @param done what has become of it, whether or not its agent sees that. @returns whether it came to its end. */
+  /** @param done applies the action's effect, even if the agent has died. @returns whether the action completed. */
   #operate(ms: number, signal: AbortSignal, done = () => {}): Promise<boolean> {
     const { host, process } = this.#agent;
     return new Promise((resolve) => {
@@ -104,7 +104,7 @@ export class SimulatedResource implements Resource {
     });
   }
 
-  /** What it ran under another group of this host it runs under this one. */
+  /** Takes over the running resource from another group on this host. */
   inherit(): void {
     const { world, name } = this.#agent.host;
     const before = world.referee.groups.find(
@@ -113,22 +113,22 @@ export class SimulatedResource implements Resource {
     if (before === undefined) return;
     world.count('passed on');
     world.referee.passed(before, this.id, name);
-    this.#begins();
+    this.#markUp();
   }
 
-  #begins(): void {
+  #markUp(): void {
     comesUp(this.#agent, this.#group, this.id);
   }
 
-  /** One thing of the host goes down, whichever of its groups started it. */
-  #ends(): void {
+  /** The resource goes down on this host, whichever group started it. */
+  #markDown(): void {
     const { world, name: host } = this.#agent.host;
     const groups = MOVING.includes(this.id) ? world.referee.groups : [this.#group];
     for (const group of groups) world.referee.down(group, this.id, host);
   }
 }
 
-/** One that can be put back without a restart of its group. */
+/** A resource that can be repaired without a restart of its group. */
 export class RepairableResource extends SimulatedResource {
   repair(signal: AbortSignal): Promise<Outcome> {
     return this.startAgain(signal);

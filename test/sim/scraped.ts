@@ -1,10 +1,10 @@
-/** A cluster of real agents under the real engine, and what a Prometheus that scrapes its coordinator has of it: hours in a second. */
+/** The series that Prometheus would scrape from a simulated cluster with the real agents and engine. */
 import { statusOf } from '../../worker/decide/index.ts';
 import { metricsText } from '../../worker/routes/metrics-text.ts';
 import { Cluster } from './cluster.ts';
 import { outsideOfMicrotasks } from './microtasks.ts';
 
-/** Two nodes, leases by default, no rules between the groups. */
+/** Two nodes, default leases, no constraints between the groups. */
 const SEED = 25;
 const EVERY_MS = 15_000;
 const TARGET = 'job="holdfast",instance="192.0.2.1:8443"';
@@ -62,11 +62,11 @@ export class Scraped {
   }
 }
 
-/** @param happen what becomes of the cluster, whose agents have not started yet. */
-export async function scraped(happen: (watched: Scraped) => void): Promise<Scraped> {
+/** @param scenario drives the cluster, whose agents have not started yet. */
+export async function scraped(scenario: (watched: Scraped) => void): Promise<Scraped> {
   return await outsideOfMicrotasks(() => {
     const watched = new Scraped();
-    happen(watched);
+    scenario(watched);
     return watched;
   });
 }

@@ -6,7 +6,7 @@ import { FAILED } from './seeds.ts';
 import { storm } from './storm.ts';
 
 for (const { bug, ...options } of FAILED)
-  test(`seed ${options.seed} holds, which failed once: ${bug}`, async () => {
+  test(`seed ${options.seed} no longer fails: ${bug}`, async () => {
     const { violation } = await storm(options);
     if (violation !== undefined) assert.fail(await explain(options));
   });

@@ -2,11 +2,11 @@
 export interface FailedSeed {
   readonly bug: string;
   readonly seed: number;
-  /** Of a cluster whose document is edited. */
+  /** The cluster's document is edited. */
   readonly edited?: true;
-  /** Of a cluster with a replicated database. */
+  /** The cluster has a replicated database. */
   readonly database?: true;
-  /** Left out: with what the seed draws. */
+  /** Default: the faults that the seed draws. */
   readonly only?: readonly string[];
 }
 
@@ -22,44 +22,44 @@ export const FAILED: readonly FailedSeed[] = [
     only: ['restore-older-copy', 'chains', 'wan-cut', 'lan-cut', 'reboot'],
   },
   {
-    bug: 'a copy that was taken while an earlier restore was waited out remembered who had reported then, and ended its own wait without them',
+    bug: 'a snapshot taken during an earlier restore kept the list of nodes that had reported, and its own restore did not wait for them',
     seed: 41,
     only: ['restore-older-copy', 'chains', 'wan-cut', 'lan-cut', 'reboot'],
   },
   {
-    bug: 'an older copy took the newest owner, a new incarnation, for a stranger, and did not hear what it had seen: an epoch granted twice',
+    bug: 'restored data rejected the newest owner, a new incarnation, and ignored its epochs: an epoch was granted twice',
     seed: 10,
     only: ['restore-older-copy', 'chains', 'wan-cut', 'lan-cut', 'reboot'],
   },
   {
-    bug: 'a group on hold was stopped; what did not stop was not forced, for the hold of before was taken for one of now: stopping for ever',
+    bug: 'a group on hold was stopped, but the stale hold prevented a forced stop: the group stayed stopping for ever',
     seed: 1882,
   },
   {
-    bug: 'a node that was still taking down what it had lost was granted what must not run beside it',
+    bug: 'a node that was still stopping a lost group was granted a group that must be kept apart from it',
     seed: 37,
   },
   {
-    bug: 'a grant that was lost and had run out was repeated beside what the group is kept apart from',
+    bug: 'a lost and expired grant was repeated to a node that ran a group to be kept apart',
     seed: 821,
   },
   {
-    bug: 'after a restore the number of a revision stood for two documents: a resource was free by the lost one, and ran twice',
+    bug: 'after a restore one revision stood for two documents: a resource was free in the lost one, and ran twice',
     seed: 1,
     only: ['restore-and-apply'],
   },
   {
-    bug: 'an owner was believed to have what restored data said: a resource that a lost document had moved was started beside itself',
+    bug: 'restored data was trusted about an owner’s resources: a resource that a lost document had moved ran twice',
     seed: 48,
     only: ['restore-and-apply', 'hanging-stops'],
   },
   {
-    bug: 'a group was given back while a resource was to leave it, and its stop never ended',
+    bug: 'a group was released while a resource was to leave it, and its stop never ended',
     seed: 84,
     only: ['restore-and-apply', 'resource-moved', 'group-renamed', 'move'],
   },
   {
-    bug: 'after a start of the coordinator nobody knew what an agent of an older version had let go of: another group waited for it for ever',
+    bug: 'a restarted coordinator did not know which resources an older agent had released: another group waited for ever',
     seed: 100,
     edited: true,
     only: ['edits'],
@@ -83,11 +83,11 @@ export const FAILED: readonly FailedSeed[] = [
   },
   { bug: 'an agent restarted after a change to a shorter lease, and its guard fired by the longer one', seed: 105_058 },
   {
-    bug: 'the node that had written last to DRBD was removed, and a copy that lacked its writes was promoted',
+    bug: 'the node that had written last to DRBD was removed, and a replica that lacked its writes was promoted',
     seed: 105_079,
     database: true,
   },
-  { bug: 'a late report undid, after a restart of the coordinator, that a copy of DRBD was behind', seed: 115_125 },
+  { bug: 'after a coordinator restart, a late report cleared the record that a DRBD replica was behind', seed: 115_125 },
   { bug: 'status named a successor as if the owner’s other groups stayed where they were', seed: 105_123 },
   { bug: 'every voter of an unconfirmed lease had joined again, and confirm-dead freed it for nobody', seed: 115_135 },
   {
@@ -96,14 +96,14 @@ export const FAILED: readonly FailedSeed[] = [
   },
   { bug: 'status said that a boot ends an abstention for an owner that had joined again', seed: 120_125 },
   {
-    bug: 'the node with the newest copy of Redis was removed, and a crashed primary was promoted',
+    bug: 'the node with the newest Redis replica was removed, and a crashed primary was promoted',
     seed: 125_034,
     database: true,
   },
   { bug: 'status named a successor of a group that was after one without another node', seed: 201_018, edited: true },
   { bug: 'a reply that was a minute late brought back the address of a replaced peer', seed: 228_072 },
   {
-    bug: 'a late reply confirmed a copy of DRBD that a later report had withdrawn, and it was never reported again',
+    bug: 'a late reply confirmed a DRBD replica that a later report had withdrawn, and it was never reported again',
     seed: 245_054,
   },
   {
@@ -111,11 +111,11 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 220_059,
     edited: true,
   },
-  { bug: 'an adoption dropped the lease of a group whose name the spare gave to another', seed: 210_003, edited: true },
+  { bug: 'an adoption dropped the lease of a group whose name the recovery snapshot gave to another', seed: 210_003, edited: true },
   { bug: 'two reports in one moment made a voter abstain with abstainAfter 0s', seed: 215_029 },
   { bug: 'a restore never ended, because its last tick was cancelled', seed: 243_024, edited: true },
   {
-    bug: 'the node with the only copy of Redis in memory was removed, and an empty primary was promoted',
+    bug: 'the node with the only Redis replica in memory was removed, and an empty primary was promoted',
     seed: 240_073,
     database: true,
   },
@@ -124,9 +124,9 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 308_050,
     database: true,
   },
-  { bug: 'after a change to a longer lease, a late answer extended the lease and not the guard', seed: 317_016 },
+  { bug: 'after a change to a longer lease, a late reply extended the lease and not the guard', seed: 317_016 },
   {
-    bug: 'a late answer began the rest of a lease again after its pause, and two nodes ran the group',
+    bug: 'a late reply renewed a pause extension after the pause, and two nodes ran the group',
     seed: 358_018,
     database: true,
   },
@@ -136,7 +136,7 @@ export const FAILED: readonly FailedSeed[] = [
     database: true,
   },
   {
-    bug: 'after a restore a rolling change stopped the last copy of Redis, whose probe failed',
+    bug: 'after a restore a rolling change stopped the last Redis replica, whose probe failed',
     seed: 350_014,
     database: true,
   },
@@ -157,7 +157,7 @@ export const FAILED: readonly FailedSeed[] = [
     database: true,
   },
   {
-    bug: 'the last copy in memory was given up with a removed node whose instance had started unreported',
+    bug: 'the last replica in memory was given up with a removed node whose instance had started unreported',
     seed: 1_114_042,
     database: true,
   },
@@ -177,12 +177,12 @@ export const FAILED: readonly FailedSeed[] = [
     database: true,
   },
   {
-    bug: 'the ledger counted the copy of a removed node that only an unfinished adoption had as a member',
+    bug: 'the ledger counted the replica of a removed node that only an unfinished adoption had as a member',
     seed: 2_122_162,
     database: true,
   },
   {
-    bug: 'the ledger looked for a reused timeline in the branch that a promotion begins, not in the copy that was promoted',
+    bug: 'the ledger looked for a reused timeline in the branch that a promotion begins, not in the replica that was promoted',
     seed: 3_530_242,
     database: true,
   },

@@ -1,5 +1,6 @@
 /**
- * What agents decide, watched: some of it must never be, and some is worth counting, because a storm that never reaches it proves nothing about it.
+ * Wraps the agents' decisions to check invariants and count situations: a storm proves nothing about a situation that
+ * it never reaches.
  */
 
 import type { Decisions } from '../../node-agent/agent/machine.ts';
@@ -13,7 +14,7 @@ import type { Reply } from '../../schemas/wire/reply.ts';
 import type { Agent } from './agent.ts';
 import type { Host } from './host.ts';
 
-/** The lease keeper of this agent, which always knows its state. */
+/** The agent's lease keeper, wrapped to keep `agent.keep` current. */
 export function watchedKeeper(agent: Agent): Decisions {
   const { host, runs } = agent;
   const { keep, compose, composeAsks } = host.world.product;
@@ -23,13 +24,13 @@ export function watchedKeeper(agent: Agent): Decisions {
       agent.keep = outcome.state;
       if (outcome.state.unanswered < before.unanswered) agent.answeredAt = host.world.now;
       if (event.type === 'ask' && outcome.state.abstentions !== before.abstentions)
-        judgeAbstention(agent, before, outcome.state);
+        checkAbstention(agent, before, outcome.state);
       for (const effect of outcome.effects) observeEffect(host, outcome.state, effect);
       if (event.type === 'reply' && event.reply.grants.length > 0)
         observeGrant(host, before, outcome.state, event.reply);
       if (event.type === 'stuck') host.world.count('stuck');
       if (event.type === 'stopped' && runs.get(event.group)?.want === 'up')
-        throw host.world.violated(`${event.group} is given back by ${host.name} while its runner is bringing it up`);
+        throw host.world.violated(`${event.group} is released by ${host.name} while its runner is starting it`);
       return outcome;
     },
     compose: (...all) => {
@@ -69,16 +70,16 @@ function broken({ world, name }: Host, effect: Broken): Error {
   return world.violated(`${effect.group} on ${name}: ${brokenText(effect, effect.event)}`);
 }
 
-/** A1, by true time. */
-function judgeAbstention({ host, answeredAt }: Agent, before: KeepState, state: KeepState): void {
+/** Checks A1 in true time. */
+function checkAbstention({ host, answeredAt }: Agent, before: KeepState, state: KeepState): void {
   const { world, name } = host;
   if (Object.entries(state.abstentions).every(([group, one]) => one === before.abstentions[group])) return;
-  const isGoing = state.shutdown !== undefined || state.isLeaving === true;
-  world.count(isGoing ? 'abstention of a leaving node' : 'abstention');
+  const isShuttingDown = state.shutdown !== undefined || state.isLeaving === true;
+  world.count(isShuttingDown ? 'abstention of a leaving node' : 'abstention');
   world.note(name, () => `abstains from ${Object.keys(state.abstentions)}`);
   const silentMs = (world.now - answeredAt) * (1 + CLOCK_RATE_ERROR) + CLOCK_GRANULARITY_MS;
-  if (!isGoing && silentMs < state.abstainAfterMs)
-    throw world.violated(`${name} abstains ${Math.round(silentMs)} ms after the coordinator has answered it`);
+  if (!isShuttingDown && silentMs < state.abstainAfterMs)
+    throw world.violated(`${name} abstains ${Math.round(silentMs)} ms after the last reply of the coordinator`);
 }
 
 function observeEffect(host: Host, state: KeepState, effect: KeepEffect): void {
@@ -118,13 +119,13 @@ function observeEffect(host: Host, state: KeepState, effect: KeepEffect): void {
   }
 }
 
-/** What a grant found here when it was taken up. */
+/** Logs each grant, and counts the situations in which it was accepted. */
 function observeGrant(host: Host, before: KeepState, after: KeepState, reply: Reply): void {
   const { world, name, clock } = host;
   for (const { group, epoch, released } of reply.grants) {
-    const taken = before.leases[group] === undefined && after.leases[group]?.epoch === epoch;
-    world.note(name, () => `hears of its grant of ${group} epoch ${epoch}${taken ? '' : ', and does not take it up'}`);
-    if (!taken) continue;
+    const isAccepted = before.leases[group] === undefined && after.leases[group]?.epoch === epoch;
+    world.note(name, () => `receives its grant of ${group} epoch ${epoch}${isAccepted ? '' : ', and ignores it'}`);
+    if (!isAccepted) continue;
     const promise = before.promises[group];
     const runs = promise !== undefined && clock.bootMs() < promise.untilMs;
     if (runs && released !== null) world.count('move past a promise');

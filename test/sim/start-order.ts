@@ -1,4 +1,7 @@
-/** Judges starts after an edit: when a volume moves to a group that its old one is `after`, the old one starts nothing before the new one has the volume. */
+/**
+ * Checks the start order after an edit: if a volume moves to a group that its old group is `after`, the old group
+ * starts nothing until the new group has the volume up.
+ */
 import type { RunOutcome, RunState } from '../../node-agent/groups/runner/runner.ts';
 import { DEFERS_STARTS } from '../../schemas/wire/abilities.ts';
 import { documentRevision } from '../../schemas/wire/revisions.ts';
@@ -25,7 +28,7 @@ export class StartOrder {
     this.#world = world;
   }
 
-  /** The coordinator has stored a change. Only the moves of the newest document are judged. */
+  /** The coordinator has stored a change. Only the moves of the newest document are checked. */
   stored(before: Durable | undefined, after: Durable): void {
     if (before === undefined || after.restored !== null || before.restored !== null) this.#moves = [];
     else if (after.revision !== before.revision)

@@ -12,7 +12,7 @@ const SEEDS_OF_EDITED = 8;
 /** Redis without persistence, and with a journal under manual failover; synchronous PostgreSQL. */
 const SEEDS_OF_DATABASES = [3, 2, 6];
 const AIMED_SEEDS = 40;
-/** What has to come up in a storm that is worth its name. */
+/** The situations that the storms must reach. */
 const REACHED = [
   'grant: lease-expired',
   'grant: released',
@@ -42,7 +42,7 @@ const REACHED = [
   'coordinator replaced',
   'DRBD goes on without its peer',
 ];
-/** Those of `REACHED` that few seeds draw, with the faults that bring them about. */
+/** The situations of `REACHED` that few seeds draw, with the faults that cause them. */
 const AIMS = {
   stuck: ['hanging-stops', 'move', 'dying-resources', 'group-stop'],
   'failover as status says': ['failovers'],
@@ -52,73 +52,73 @@ const AIMS = {
   'outage watched': ['outages'],
   'grant lost': ['chains'],
 };
-/** What has to come up at least once, with the faults that bring it about. */
+/** Situations that must occur at least once, with the faults that cause them. */
 const RARE = {
   'left with groups running': ['leave'],
   'guard replaced in a pause': ['hands-off', 'guard-lost'],
   'watchdog reset': ['kernel-hangs', 'agent-pause', 'hanging-stops', 'isolation'],
 };
-/** For what only the documents of a few seeds have. */
+/** For the keys that only a few seeds' documents have. */
 const SHORT_STORMS = { seeds: 200, stormMs: 20_000 };
 
-/** The sum of all storms that `play` has run. */
-const played = new Tally();
+/** The totals of all storms that `runStorm` has run. */
+const total = new Tally();
 
-async function play(tally: Tally, options: StormOptions): Promise<void> {
+async function runStorm(tally: Tally, options: StormOptions): Promise<void> {
   const result = await storm(options);
   if (result.violation !== undefined) assert.fail(await explain(options));
-  for (const one of new Set([tally, played])) one.add(options, result);
+  for (const one of new Set([tally, total])) one.add(options, result);
 }
 
-/** Some things are so rare that a few seeds miss them by chance. This adds storms that aim at one, until it has come up so often. */
-async function aimAt(tally: Tally, what: string, times: number, aim: Omit<StormOptions, 'seed'>): Promise<void> {
-  for (let seed = 1; seed <= AIMED_SEEDS && tally.count(what) < times; seed++) await play(tally, { ...aim, seed });
+/** A few seeds may miss a rare situation. Adds storms that aim at it until it has occurred `times` times. */
+async function aimAt(tally: Tally, counter: string, times: number, aim: Omit<StormOptions, 'seed'>): Promise<void> {
+  for (let seed = 1; seed <= AIMED_SEEDS && tally.count(counter) < times; seed++) await runStorm(tally, { ...aim, seed });
 }
 
 test('no storm makes two hosts run a group at once, lets an outage of the coordinator cost anything, or leaves a group down after it', async (t) => {
   const tally = new Tally();
-  for (let seed = 1; seed <= SEEDS; seed++) await play(tally, { seed });
-  for (const [what, only] of Object.entries(AIMS)) await aimAt(tally, what, SEEDS / 10, { only });
-  for (const [what, only] of Object.entries(RARE)) {
-    await aimAt(tally, what, 1, { only });
-    assert.ok(tally.count(what) > 0, `no “${what}”`);
+  for (let seed = 1; seed <= SEEDS; seed++) await runStorm(tally, { seed });
+  for (const [counter, only] of Object.entries(AIMS)) await aimAt(tally, counter, SEEDS / 10, { only });
+  for (const [counter, only] of Object.entries(RARE)) {
+    await aimAt(tally, counter, 1, { only });
+    assert.ok(tally.count(counter) > 0, `no “${counter}”`);
   }
-  // every change of the product changes what a seed plays
-  const missing = () => REACHED.filter((what) => tally.count(what) < SEEDS / 10);
-  for (let seed = SEEDS + 1; seed <= SEEDS + AIMED_SEEDS && missing().length > 0; seed++) await play(tally, { seed });
+  // every change to the product changes the course of a seed
+  const missing = () => REACHED.filter((counter) => tally.count(counter) < SEEDS / 10);
+  for (let seed = SEEDS + 1; seed <= SEEDS + AIMED_SEEDS && missing().length > 0; seed++) await runStorm(tally, { seed });
   t.diagnostic(tally.text());
   assert.deepEqual(missing(), [], 'the storms hardly reach these');
 });
 
 test('the same holds where an operator edits the document at random, beside agents of an older version', async (t) => {
   const tally = new Tally();
-  for (let seed = 1; seed <= SEEDS_OF_EDITED; seed++) await play(tally, { seed, edited: true });
+  for (let seed = 1; seed <= SEEDS_OF_EDITED; seed++) await runStorm(tally, { seed, edited: true });
   await aimAt(tally, 'passed on', SEEDS_OF_EDITED / 8, { edited: true, only: ['edits'] });
   t.diagnostic(tally.text());
-  for (const what of ['fault: edits', 'change of host', 'passed on'])
-    assert.ok(tally.count(what) >= SEEDS_OF_EDITED / 8, `hardly any “${what}”`);
+  for (const counter of ['fault: edits', 'change of host', 'passed on'])
+    assert.ok(tally.count(counter) >= SEEDS_OF_EDITED / 8, `hardly any “${counter}”`);
 });
 
 test('a replicated database loses no write that it may not lose, and has a primary again after the faults', async (t) => {
   const tally = new Tally();
-  for (const seed of SEEDS_OF_DATABASES) await play(tally, { seed, database: true });
+  for (const seed of SEEDS_OF_DATABASES) await runStorm(tally, { seed, database: true });
   await aimAt(tally, 'planned promotion', 1, { database: true, only: ['move'] });
   await aimAt(tally, 'promotion after a failure', 1, { database: true, only: ['reboot'] });
   t.diagnostic(tally.text());
-  for (const what of ['write acknowledged', 'planned promotion', 'promotion after a failure'])
-    assert.ok(tally.count(what) >= 1, `no “${what}”`);
+  for (const counter of ['write acknowledged', 'planned promotion', 'promotion after a failure'])
+    assert.ok(tally.count(counter) >= 1, `no “${counter}”`);
 });
 
-test('every operation of the API and every key of the document is played, or exempt with a reason', async () => {
+test('every operation of the API and every key of the document is covered, or exempt with a reason', async () => {
   const wanted = toPlay();
-  const missing = () => wanted.filter((what) => played.count(what) === 0);
+  const missing = () => wanted.filter((counter) => total.count(counter) === 0);
   for (let seed = SEEDS + 1; seed <= SHORT_STORMS.seeds && missing().length > 0; seed++)
-    await play(played, { seed, stormMs: SHORT_STORMS.stormMs });
-  assert.deepEqual(missing(), [], 'play these in test/sim, or name them in played.ts');
+    await runStorm(total, { seed, stormMs: SHORT_STORMS.stormMs });
+  assert.deepEqual(missing(), [], 'cover these in test/sim, or exempt them in played.ts');
   assert.deepEqual(staleExemptions(), []);
 });
 
-/** Some that are found out soon, each with the seed to try first; all of them: `npm run sim -- --mutants`. */
+/** Mutants that are killed quickly, each with the seed to try first. `npm run sim -- --mutants` runs all. */
 for (const [name, first] of Object.entries({ 'promise-check': 4, 'all-voters': 28, 'asked-all-the-time': 1, pets: 1 }))
   test(`without ${name} a storm fails: ${MUTANTS[name]?.about}`, async () => {
     const mutant = MUTANTS[name];
@@ -128,5 +128,5 @@ for (const [name, first] of Object.entries({ 'promise-check': 4, 'all-voters': 2
       const { violation } = await storm({ seed, product, ...(only === undefined ? {} : { only }) });
       if (violation !== undefined) return;
     }
-    assert.fail(`${name} is not missed in 40 seeds`);
+    assert.fail(`${name} survives 40 seeds`);
   });

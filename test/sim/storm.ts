@@ -1,6 +1,6 @@
 /**
- * One seed of the simulator: a cluster, faults of a few kinds that the seed chooses, and the referee who looks at every event; then quiet,
- * in which every group has to come up somewhere again.
+ * One seed of the simulator: a cluster under a few kinds of fault, with the referee checking every event. A quiet
+ * period follows, in which every group must start again.
  */
 
 import type { ClusterState } from '../../worker/decide/index.ts';
@@ -14,22 +14,22 @@ import { reasonOf, unattendedMs, unattendedProblem } from './liveness.ts';
 import { outsideOfMicrotasks } from './microtasks.ts';
 import { Violation } from './referee.ts';
 
-/** In the quiet every group is up again after this time and so many leases at the latest: those run out, quarantines and back-offs end. */
+/** The length of the quiet period, plus `QUIET_LEASES`: time for leases, quarantines and back-offs to expire. */
 const QUIET_MS = 75_000;
 const QUIET_LEASES = 5;
 const GRACE = 10;
-/** With a database: its agent's time-outs are minutes, and a person has to act. */
+/** With a database: the OCF agent's timeouts are minutes, and an operator has to act. */
 const DATABASE_GRACE = 240;
 const GRACE_MS = 2_000;
 const UNATTENDED_STEP_MS = 10_000;
 /** A database takes longer to come up than an address. */
 const DATABASE_PACE = 3;
-/** Beside the kinds of fault: what `--only` knows as well. */
+/** Scenarios that `--only` accepts besides the kinds of fault. */
 export const CHAINS = 'chains';
 export const OUTAGES = 'outages';
 export const RESTORES = 'restores';
 export const FAILOVERS = 'failovers';
-/** One seed of so many. */
+/** Every nth seed includes restores. */
 const RESTORES_IN = 4;
 
 type Layout = Pick<ClusterOptions, 'edited' | 'database'>;
@@ -37,15 +37,15 @@ type Layout = Pick<ClusterOptions, 'edited' | 'database'>;
 const coveredIn = ({ edited, database }: Layout) =>
   database === true ? COVERED_WITH_DATABASE : edited === true ? COVERED_WITH_EDITS : COVERED;
 
-/** All that there is, the uncovered ones last. */
+/** All kinds of fault, the uncovered ones last. */
 export function kindsOf(layout: Layout): readonly string[] {
   return [...Object.keys(coveredIn(layout)), CHAINS, OUTAGES, RESTORES, FAILOVERS, ...Object.keys(UNCOVERED)];
 }
 
 export interface StormOptions extends ClusterOptions {
-  /** Left out: the seed draws it. */
+  /** Default: drawn by the seed. */
   readonly stormMs?: number;
-  /** These kinds of fault, all of them. Left out: the seed draws some of those that are covered. */
+  /** Injects all of these kinds of fault. Default: the seed draws some of the covered kinds. */
   readonly only?: readonly string[];
 }
 
@@ -75,47 +75,47 @@ export class Storm {
     this.#quietMs = QUIET_MS + QUIET_LEASES * this.cluster.timing.leaseMs;
   }
 
-  /** Each seed draws its own few kinds: rare combinations come up that a mixture of everything would drown. */
+  /** Each seed draws a few kinds of fault, to reach rare combinations that a mix of all kinds would mask. */
   #begin(): void {
     const { random } = this.cluster.world;
     const { only, database } = this.#options;
     const covered = coveredIn(this.#options);
-    // some seeds leave a cluster hardly any peace, others let it settle in between
+    // some seeds inject faults almost constantly, others let the cluster settle in between
     const pace = random.pick([0.5, 1, 2, 4]) * (database === true ? DATABASE_PACE : 1);
     const share = random.pick([0.15, 0.3, 0.6]);
     const isDrawn = (name: string, chance: number) =>
       only === undefined ? random.chance(chance) && name in covered : only.includes(name);
-    for (const [name, strike] of Object.entries({ ...covered, ...UNCOVERED })) {
-      const isRoutine = strike === edits || name === 'repair';
+    for (const [name, inject] of Object.entries({ ...covered, ...UNCOVERED })) {
+      const isRoutine = inject === edits || name === 'repair';
       if (!isRoutine && !isDrawn(name, share)) continue;
       const meanMs = (name === 'repair' ? 0.5 : pace) * random.between(8_000, 60_000) * this.#faults.scale;
-      this.#again(meanMs, () => {
-        this.#struck(name);
-        strike(this.#faults);
+      this.#repeat(meanMs, () => {
+        this.#recordFault(name);
+        inject(this.#faults);
       });
     }
     const directed = only === undefined ? random.chance(0.5) : only.includes(CHAINS);
     if (directed) new Director(this.#faults).begin();
     const outages = only === undefined ? random.chance(0.3) : only.includes(OUTAGES);
-    if (outages) this.#again(120_000 * this.#faults.scale, () => this.#calm.outage());
+    if (outages) this.#repeat(120_000 * this.#faults.scale, () => this.#calm.outage());
     const failovers = only === undefined ? random.chance(0.3) : only.includes(FAILOVERS);
-    if (failovers) this.#again(120_000 * this.#faults.scale, () => this.#calm.failover());
+    if (failovers) this.#repeat(120_000 * this.#faults.scale, () => this.#calm.failover());
     const restores = only === undefined ? this.#options.seed % RESTORES_IN === 0 : only.includes(RESTORES);
-    // what a lost document has given to an agent that does not tell what it has, nobody knows
+    // an older agent does not report its resources, so those from a lost document would be unknown
     const known = this.cluster.hosts.every(({ version }) => version !== 'older');
-    if (restores && known) this.#again(120_000 * this.#faults.scale, () => this.#calm.restore());
+    if (restores && known) this.#repeat(120_000 * this.#faults.scale, () => this.#calm.restore());
   }
 
-  #again(meanMs: number, strike: () => void): void {
+  #repeat(meanMs: number, inject: () => void): void {
     const { world } = this.cluster;
     world.after(world.random.exponential(meanMs), () => {
       if (world.quiet) return;
-      if (!this.#faults.calm) strike();
-      this.#again(meanMs, strike);
+      if (!this.#faults.calm) inject();
+      this.#repeat(meanMs, inject);
     });
   }
 
-  #struck(kind: string): void {
+  #recordFault(kind: string): void {
     const { world } = this.cluster;
     world.count('fault');
     world.count(`fault: ${kind}`);
@@ -132,7 +132,7 @@ export class Storm {
   #violation(): string | undefined {
     const { world, hosts } = this.cluster;
     try {
-      // V is asymmetric at first: who comes later is no voter yet
+      // V is asymmetric at first: a node that boots late is not a voter yet
       const late = world.random.chance(0.5);
       for (const host of hosts)
         if (late && host !== hosts[1] && world.random.chance(0.4))
@@ -148,17 +148,20 @@ export class Storm {
       this.#calm.heal();
       const end = world.now + this.#quietMs;
       world.run(end);
-      // something may be starting just now
+      // a group may be starting just now
       const grace = this.cluster.database === undefined ? GRACE : DATABASE_GRACE;
-      for (let again = 1; this.#unhealed() !== undefined && again <= grace; again++) world.run(end + again * GRACE_MS);
-      return this.#unhealed();
+      for (let attempt = 1; this.#remainingProblem() !== undefined && attempt <= grace; attempt++) world.run(end + attempt * GRACE_MS);
+      return this.#remainingProblem();
     } catch (error) {
       if (error instanceof Violation) return error.message;
       throw error;
     }
   }
 
-  /** The faults end, but in every other seed for one machine that stays dead; and nobody comes. @returns what is wrong after the time that this may take. */
+  /**
+   * Ends the faults without an operator; in half of the seeds one machine stays dead.
+   * @returns the problem that remains after the time allowed for recovery.
+   */
   #unattended(): string | undefined {
     const { world, hosts, timing, database } = this.cluster;
     const dead = world.random.chance(0.5) ? world.random.pick(hosts) : undefined;
@@ -181,7 +184,7 @@ export class Storm {
     world.run(this.#stormMs + world.random.between(0, 4_000));
   }
 
-  #unhealed(): string | undefined {
+  #remainingProblem(): string | undefined {
     const { world, coordinator, database, drbd } = this.cluster;
     const problem = database && problemOf(database);
     if (problem !== undefined) return problem;
@@ -191,11 +194,11 @@ export class Storm {
       if (everywhere !== true && place?.resources.length !== resources.length)
         return `${group} is not up ${this.#quietMs / 1_000} s after the last fault (${JSON.stringify(place ?? 'nowhere')}, shown as ${shown}: ${reasonOf(this.cluster, group)})`;
       if (shown !== 'running')
-        return `${group} runs on ${place?.host ?? 'every host'} and is shown as ${shown}: ${reasonOf(this.cluster, group)}`;
+        return `${group} runs on ${place?.host ?? 'every host'} but is shown as ${shown}: ${reasonOf(this.cluster, group)}`;
     }
     for (const { node } of this.cluster.hosts)
       if (coordinator.state?.volatile.nodes[node]?.epochsKnown !== true)
-        return `${node} can take nothing over: the coordinator has not heard which epochs it knows`;
+        return `${node} cannot take over: the coordinator has not received its epochs`;
     return drbd?.problem;
   }
 }
@@ -204,22 +207,22 @@ export function storm(options: StormOptions): Promise<StormResult> {
   return outsideOfMicrotasks(() => new Storm(options).run());
 }
 
-/** A storm in which somebody looks at what the coordinator knows, every so often, while it runs. */
+/** Runs a storm, and calls `inspect` periodically with the coordinator's state. */
 export function watchStorm(
   options: StormOptions,
   everyMs: number,
-  look: (state: ClusterState, now: number) => void,
+  inspect: (state: ClusterState, now: number) => void,
 ): Promise<void> {
   return outsideOfMicrotasks(() => {
-    const weather = new Storm(options);
-    const { world } = weather.cluster;
+    const running = new Storm(options);
+    const { world } = running.cluster;
     const next = () =>
       world.after(everyMs, () => {
-        const { coordinator } = weather.cluster;
-        if (coordinator.state !== undefined) look(coordinator.state, coordinator.wall());
+        const { coordinator } = running.cluster;
+        if (coordinator.state !== undefined) inspect(coordinator.state, coordinator.wall());
         next();
       });
     next();
-    weather.run();
+    running.run();
   });
 }

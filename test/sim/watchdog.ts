@@ -1,11 +1,14 @@
-/** The watchdog of a host, as its guard pets it (node-agent/guard/reset.c): only while the reset that would follow is over by the deadline of every lease. */
+/**
+ * A host's watchdog. As in node-agent/guard/reset.c, the guard pets it only while the resulting reset would complete by
+ * the deadline of every lease.
+ */
 import type { Host } from './host.ts';
 import { Timer } from './world.ts';
 
 /** A lease as the watchdog sees it; times are those of the host's clock. */
 export interface Watched {
   readonly deadlineMs: number;
-  /** When the guard fired for it and left something, or left it to a reset. */
+  /** When the guard fired for the lease and left a resource up, or left the group to a reset. */
   readonly abandonedAtMs: number | undefined;
 }
 
@@ -35,7 +38,7 @@ export class Watchdog {
     return this.#leases().length > 0;
   }
 
-  /** Nobody pets it any more. */
+  /** The guard no longer pets the watchdog. */
   starve(): void {
     if (this.isArmed) this.#starvedAtMs ??= this.#host.clock.exactMs();
     this.follow();

@@ -1,7 +1,7 @@
 /**
- * The world of the simulator: true time, an order of events, chance, and the referee who sees every host at once.
+ * The simulated world: true time, the event queue, the random generator and the referee.
  *
- * Nobody in the world reads true time. Hosts and the coordinator have clocks of their own; only the referee judges by what is really so.
+ * Hosts and the coordinator read only their own clocks. The referee alone uses true time.
  */
 import { runMicrotasks } from './microtasks.ts';
 import { PRODUCT, type Product } from './product.ts';
@@ -22,7 +22,7 @@ export interface WorldOptions {
   readonly seed: number;
   /** Keep a timeline; costs time, so it is done only to explain a seed that failed. */
   readonly record?: boolean;
-  /** The decision code under test; left out: the product's own. */
+  /** The decision code under test. Default: the product's own. */
   readonly product?: Product;
 }
 
@@ -60,7 +60,7 @@ export class World {
     while (index > 0) {
       const above = (index - 1) >> 1;
       const parent = heap[above];
-      // what comes later in the order is never sooner at the same time
+      // at equal times, the entry scheduled later never comes first
       if (parent === undefined || parent.at <= at) break;
       heap[index] = parent;
       index = above;
@@ -68,12 +68,12 @@ export class World {
     heap[index] = entry;
   }
 
-  /** When something is due next; infinite: never. */
+  /** The time of the next event; infinite if there is none. */
   get nextAt(): number {
     return this.#heap[0]?.at ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Lets everything happen that is due until then. @throws Violation. */
+  /** Runs all events that are due by `until`. @throws Violation. */
   run(until: number): void {
     this.#settle();
     for (;;) {
@@ -87,32 +87,32 @@ export class World {
     this.now = until;
   }
 
-  /** What an event sets going in the product's shells comes before the next event. */
+  /** Completes the asynchronous work that an event has triggered before the next event runs. */
   #settle(): void {
     runMicrotasks();
     if (this.#violation !== undefined) throw this.#violation;
   }
 
-  /** What must never happen has happened. It ends the run, whoever catches what is thrown. @returns what to throw. */
-  violated(what: string): Violation {
-    this.#violation ??= new Violation(what);
+  /** Records a violation, which ends the run even if the error is caught. @returns the error to throw. */
+  violated(text: string): Violation {
+    this.#violation ??= new Violation(text);
     return this.#violation;
   }
 
-  /** An id that was never before. */
+  /** A unique id. */
   newId(): string {
     this.#ids += 1;
     return String(this.#ids);
   }
 
-  /** How often something happened: a storm that never reaches the protocol proves nothing. */
-  count(what: string, times = 1): void {
-    this.counts.set(what, (this.counts.get(what) ?? 0) + times);
+  /** Counts a situation: a storm that never exercises the protocol proves nothing. */
+  count(text: string, times = 1): void {
+    this.counts.set(text, (this.counts.get(text) ?? 0) + times);
   }
 
-  note(who: string, what: () => string): void {
+  note(source: string, text: () => string): void {
     if (this.#timeline === undefined) return;
-    this.#timeline.push(`${(this.now / 1_000).toFixed(3).padStart(9)} ${who.padEnd(11)} ${what()}`);
+    this.#timeline.push(`${(this.now / 1_000).toFixed(3).padStart(9)} ${source.padEnd(11)} ${text()}`);
     if (this.#timeline.length > TIMELINE_LINES) this.#timeline.shift();
   }
 
@@ -148,8 +148,8 @@ function sooner(a: Scheduled, b: Scheduled): boolean {
 }
 
 /**
- * One moment at which something is to be done next, set again and again. An event that was scheduled for an earlier moment is left where
- * it is and only looks again: most moments are moved before they come.
+ * A timer that can be reset cheaply. An event scheduled for an earlier time stays in the queue and only checks the
+ * deadline again, because most deadlines move before they are due.
  */
 export class Timer {
   readonly #world: World;
@@ -162,7 +162,7 @@ export class Timer {
     this.#act = act;
   }
 
-  /** @param at true time; infinite: not at all. */
+  /** @param at true time; infinite cancels the timer. */
   set(at: number): void {
     this.#wanted = at;
     if (at < this.#next) this.#schedule(at);

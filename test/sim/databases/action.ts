@@ -95,7 +95,7 @@ export class Script implements Member {
     try {
       comesUp(this.#agent, lease, 'primary');
     } catch (error) {
-      // the world has noted it
+      // the world has recorded the violation
       if (!(error instanceof Violation)) throw error;
     }
   }
@@ -106,12 +106,12 @@ export class Script implements Member {
     for (;;) {
       const { agent } = host;
       const answer = agent?.answerCall;
-      let said: Said | undefined;
+      let reply: Said | undefined;
       const call = { tool, args, seen: this.#environment.HOLDFAST_SEEN ?? '' };
-      if (answer !== undefined) agent?.process.act(() => void answer(call).then((one) => (said = one)));
+      if (answer !== undefined) agent?.process.act(() => void answer(call).then((one) => (reply = one)));
       for (let ms = 2; ; ms = Math.min(250, 4 * ms)) {
         await this.sleep(ms);
-        if (said !== undefined) return said;
+        if (reply !== undefined) return reply;
         if (ms === 250 && (answer === undefined || host.agent !== agent)) break;
       }
     }
@@ -123,7 +123,7 @@ export class Script implements Member {
     return code === 0 ? output : undefined;
   }
 
-  /** Until it has succeeded. */
+  /** Retries until the write succeeds. */
   async write(name: string, value: string | null, ...where: string[]): Promise<void> {
     const change = value === null ? ['-D'] : ['-v', value];
     while ((await this.call('crm_attribute', ...where, '-n', name, ...change)).code !== 0) await this.sleep(1_000);

@@ -1,11 +1,11 @@
-/** The cgroups of a simulated host, as far as databases use them: which processes are where. They outlast the agent. */
+/** The cgroups of a simulated host, as far as databases use them: process membership, which outlasts the agent. */
 import { type Cgroup, Cgroups, GroupCgroup } from '../../../node-agent/system/cgroup.ts';
 import type { Process } from '../process.ts';
 
 export interface Member {
   /** Path of its cgroup. */
   cgroup: string;
-  /** SIGKILL. It leaves the table by that. */
+  /** SIGKILL, which removes the process from the table. */
   kill(): void;
 }
 
@@ -42,7 +42,7 @@ export class ProcessTable {
   }
 }
 
-/** As the agent with this process sees it. */
+/** A cgroup as seen by one agent process. */
 export class SimulatedCgroup extends GroupCgroup {
   readonly #table: ProcessTable;
   readonly #process: Process;

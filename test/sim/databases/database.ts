@@ -6,10 +6,10 @@ import { ADDRESS, type DatabaseKind } from './kind.ts';
 import { Ledger } from './ledger.ts';
 import { type Link, Server } from './server.ts';
 
-/** `wal_sender_timeout` and `repl-timeout`, as they are by default. */
+/** The default of `wal_sender_timeout` and `repl-timeout`. */
 const LINK_TIMEOUT_MS = 60_000;
 const TICK_MS = 200;
-/** How often in a tick a standby tries to connect, a slow one makes progress, and a snapshot or the journal is written. */
+/** Probabilities per tick: a standby tries to connect, a slow standby advances, a snapshot or journal is written. */
 const CHANCES = { connect: 0.3, slow: 0.05, snapshot: 0.003, journal: 0.2 };
 
 export class Database {
@@ -27,7 +27,7 @@ export class Database {
     this.#tick();
   }
 
-  /** Not an earlier one whose host is suspended: its guard kills it when that wakes. */
+  /** The last promoted server. An earlier primary on a suspended host does not count: its guard kills it on resume. */
   get primary(): Server | undefined {
     const last = this.ledger.lastPromoted;
     return last?.isPrimary === true && last.promotedIn !== undefined ? last : undefined;
@@ -63,7 +63,7 @@ export class Database {
     }
     const { synchronous, unacknowledged } = server;
     const confirming = this.standbysOf(server).filter(
-      (one) => synchronous?.includes(one.name) === true && one.link?.isUp === true && this.#passes(one, server),
+      (one) => synchronous?.includes(one.name) === true && one.link?.isUp === true && this.#canReach(one, server),
     );
     const waiting = unacknowledged.findIndex(
       (write) => synchronous !== undefined && !confirming.some(({ copy }) => contains(copy, write)),
@@ -73,7 +73,7 @@ export class Database {
   }
 
   /** True if packets pass between the standby and the host of the source. */
-  #passes(standby: Server, { host }: Server): boolean {
+  #canReach(standby: Server, { host }: Server): boolean {
     const { lan } = this.cluster;
     if (!host.powered || host.asleep || standby.host.asleep || standby.troubles.cannotConnect) return false;
     if (standby.follows === ADDRESS && !this.hasAddress(host)) return false;
@@ -88,7 +88,7 @@ export class Database {
       return;
     }
     const { source } = link;
-    if (!this.#passes(standby, source)) {
+    if (!this.#canReach(standby, source)) {
       if (now - link.heardAt > LINK_TIMEOUT_MS) standby.link = undefined;
       return;
     }
@@ -99,14 +99,14 @@ export class Database {
       this.#receive(standby, link);
   }
 
-  /** PostgreSQL refuses a history that lacks its own; Redis drops its own. */
+  /** If the source lacks writes of the standby, PostgreSQL refuses to follow, whereas Redis drops those writes. */
   #connect(standby: Server): Link | undefined {
     const { now, random } = this.cluster.world;
     const { follows } = standby;
     const source = this.servers.find(({ name, host }) =>
       follows === ADDRESS ? this.hasAddress(host) : name === follows,
     );
-    if (source === undefined || source === standby || source.state !== 'up' || !this.#passes(standby, source))
+    if (source === undefined || source === standby || source.state !== 'up' || !this.#canReach(standby, source))
       return undefined;
     const accepts =
       this.kind.store.agent === 'pgsql' ? contains(source.copy, standby.copy) : source.isPrimary || source.link?.isUp;

@@ -1,15 +1,15 @@
-/** The data of a simulated database: a tree of histories, in which a copy is one place. */
+/** The data of a simulated database: a tree of histories, in which each replica's data is one position. */
 
 export interface Branch {
-  /** Its timeline. Two may have the same, as in PostgreSQL. */
+  /** The timeline. Two branches may share one, as in PostgreSQL. */
   readonly id: string;
-  /** What it continues. */
+  /** The point at which the branch forks. */
   readonly from: Copy | undefined;
   /** Its server counts positions from here, and knows nothing of the branches before. */
   readonly base: number;
 }
 
-/** Everything up to a position. A write is the copy that ends with it. */
+/** All data up to a position. A write is represented by the data that ends with it. */
 export interface Copy {
   readonly branch: Branch;
   readonly position: number;

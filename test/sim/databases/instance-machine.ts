@@ -1,4 +1,4 @@
-/** What the product's instances get of a simulated host. */
+/** The `InstanceMachine` of a simulated host. */
 import type { InstanceMachine } from '../../../node-agent/resources/index.ts';
 import type { Agent } from '../agent.ts';
 import { SimulatedCgroup } from './cgroups.ts';

@@ -34,7 +34,7 @@ const RULES: Readonly<Record<string, { db?: Partial<WrittenGroup>; log?: Partial
   'log with store': { log: { with: ['store'] } },
 };
 
-/** What of the document changes while the cluster runs. */
+/** The parts of the document that change during a run. */
 export interface Variant {
   readonly lease?: WrittenLease;
   /** The instances have another parameter, so they restart one after the other. */
@@ -101,7 +101,7 @@ export class DatabaseKind implements ClusterKind {
   }
 
   document({ lease = this.lease, tuned, without, barred, renamed, removed }: Variant = {}): Document {
-    const called = (name: string) =>
+    const nameOf = (name: string) =>
       name === renamed && (name === 'db' || this.#storeChanges === 'name') ? `${name}-2` : name;
     const rules = RULES[this.ruleName];
     const on = this.hosts.filter((host) => host !== without);
@@ -112,18 +112,18 @@ export class DatabaseKind implements ClusterKind {
       store: { on, resources: [server], everywhere: true },
       db: {
         ...rules?.db,
-        resources: [{ promote: called('store'), id: 'primary' }, vip(ADDRESS, 10)],
+        resources: [{ promote: nameOf('store'), id: 'primary' }, vip(ADDRESS, 10)],
         on: on.filter((host) => host !== barred),
         ...((without ?? barred) === PREFERRED ? { prefer: [] } : {}),
       },
       log: { ...rules?.log, resources: [vip('mail', 11)] },
     };
     const named = (names: unknown) =>
-      (Array.isArray(names) ? names : []).filter((name) => name !== removed).map(called);
+      (Array.isArray(names) ? names : []).filter((name) => name !== removed).map(nameOf);
     const groups = Object.entries(all)
       .filter(([name]) => name !== removed)
       .map(([name, group]) => [
-        called(name),
+        nameOf(name),
         name === 'log' ? { ...group, with: named(group.with), after: named(group.after) } : group,
       ]);
     return { cluster: 'storm', nodes: [...this.hosts], lease, groups: Object.fromEntries(groups) };

@@ -1,10 +1,11 @@
 /**
- * The referee of the data. It knows every acknowledged write, and judges each promotion by what the new primary lacks:
- * - A planned change loses nothing.
- * - With synchronous replication a failure loses nothing that any copy still has.
- * - Otherwise a failure loses only what no standby had that was in contact, and nothing from before the primary was last seen healthy for a while.
- * A write is gone without blame when the last copy of it crashes, or when a person accepts the loss. That there are never two primaries the referee of
- * the leases judges.
+ * The referee for data. It records every acknowledged write, and checks which writes each new primary lacks:
+ * - A planned switchover loses nothing.
+ * - With synchronous replication, a failover loses no write that any replica still has.
+ * - Otherwise a failover loses only writes that no standby in contact had, and none from before the primary was last
+ *   seen healthy for a while.
+ * A loss is excused if the last replica with the write crashes, or if an operator accepts it. The lease referee checks
+ * that there are never two primaries.
  */
 import { whyStops } from '../../../node-agent/groups/runner/state.ts';
 import { REPLICATION_PROBE_MS, STANDBY_LAG_MS } from '../../../schemas/limits.ts';
@@ -15,9 +16,9 @@ import type { Database } from './database.ts';
 import { type Branch, type Copy, contains } from './history.ts';
 import type { Server } from './server.ts';
 
-/** For how long, beside two renewals, the coordinator has to hear a healthy primary to notice any standby that does not replicate. */
+/** How long (plus two renewals) a primary must report healthy until a standby that does not replicate is noticed. */
 const NOTICED_MS = 3 * STANDBY_LAG_MS;
-/** How long an order to stop an instance may be on its way. */
+/** How long an order to stop an instance may be in flight. */
 const STOP_ORDER_MS = 60_000;
 /** From the start of a server until a follower has taken over its data. */
 const START_RACE_MS = 10_000;
@@ -34,18 +35,21 @@ export class Ledger {
   /** When each standby was last down, starting, refusing several probes, or out of the coordinator's contact. */
   readonly #absentAt = new Map<Server, number>();
   readonly #probedAt = new Map<Server, number>();
-  /** When the policy of each node last forbade a resource. The stop that this begins may outlast it. */
+  /** When each node's policy last forbade a resource. The resulting stop may outlast the refusal. */
   readonly #refusedAt = new Map<Server, number>();
-  /** Since when each removed node is no member. */
+  /** When each node was removed. */
   readonly #removedAt = new Map<Server, number>();
-  /** Since when the coordinator has heard a healthy primary without a break; and before when it has had the time to judge every write. */
-  #heardSince = 0;
-  #judgedBefore = 0;
-  /** A person has chosen this node's data, whatever it lacks. */
+  /**
+   * Since when the primary has reported healthy without a gap; and up to when the coordinator has had time to check the
+   * replication of every write.
+   */
+  #healthySince = 0;
+  #checkedBefore = 0;
+  /** An operator has chosen this node's data, whatever it lacks. */
   accepted: string | undefined;
-  /** The branches that such a choice has begun. */
+  /** The branches begun by such forced promotions. */
   readonly #forced = new Set<Branch>();
-  /** When an instance last failed, or was taken down by a person. An order to stop another one may have been on its way. */
+  /** When an instance last failed or an operator stopped it. An order to stop another may have been in flight. */
   #excusedAt = Number.NEGATIVE_INFINITY;
   #primaryCrashedAt = Number.NEGATIVE_INFINITY;
 
@@ -74,7 +78,7 @@ export class Ledger {
     const { cluster, servers, primary } = this.#database;
     const { now } = this.#world;
     const [state, wall] = [cluster.coordinator.state, cluster.coordinator.wall()];
-    // a replaced coordinator goes on deciding for the nodes that have not gone over
+    // a replaced coordinator keeps deciding for the nodes that have not switched
     const deciding = cluster.coordinators.filter(({ isRetired }) => !isRetired);
     // older data makes a removed node a member again, but the other nodes do not know that until they have reported
     const isRestoring = cluster.coordinator.disk.durable?.restored != null;
@@ -92,17 +96,17 @@ export class Ledger {
     if (last?.handsOver === true && phase === 'lost') last.handsOver = false;
     const { renewMs } = state?.durable.config?.timing ?? cluster.timing;
     const { at = 0, health } = Object.values(state?.volatile.nodes[primary?.name ?? '']?.replication ?? {})[0] ?? {};
-    const isHeard =
-      health !== undefined && Math.abs(wall - at) < 2 * renewMs && health.forMs >= now - this.#heardSince - NOTICED_MS;
+    const isReported =
+      health !== undefined && Math.abs(wall - at) < 2 * renewMs && health.forMs >= now - this.#healthySince - NOTICED_MS;
     if (
-      !isHeard ||
+      !isReported ||
       primary?.state !== 'up' ||
       health.agoMs > STANDBY_LAG_MS ||
       !this.#database.hasAddress(primary.host)
     )
-      this.#heardSince = now;
-    const judged = now - NOTICED_MS - 2 * renewMs;
-    if (judged > this.#heardSince) this.#judgedBefore = judged;
+      this.#healthySince = now;
+    const checked = now - NOTICED_MS - 2 * renewMs;
+    if (checked > this.#healthySince) this.#checkedBefore = checked;
   }
 
   #isAbsent(server: Server): boolean {
@@ -113,7 +117,7 @@ export class Ledger {
     return !isRunning || !isProbed || state === undefined || isGone(state, server.name, coordinator.wall());
   }
 
-  /** A person stops this group, or starts it again. */
+  /** An operator stops or starts this group. */
   ordered(group: string): void {
     if (group === 'store') this.#excusedAt = this.#world.now;
   }
@@ -135,26 +139,26 @@ export class Ledger {
       if (this.#last.servedAt > this.#primaryCrashedAt) this.#primaryCrashedAt = this.#world.now;
       this.#last.handsOver = false;
     }
-    this.#forgetLastCopy(server);
+    this.#forgetLastReplica(server);
   }
 
   stopped(server: Server): void {
-    const lost = this.#inNoCopy();
+    const lost = this.#inNoReplica();
     const { agent, refuses } = server.host;
     const hasFailed = [...(agent?.runs.values() ?? [])].some((run) => whyStops(run) === 'failure');
     const { nodes, groups } = this.#database.cluster.coordinator.state?.durable ?? {};
-    // the last primary keeps its copy unless a person has stopped its group
-    const mayGo = this.#last?.server !== server || groups?.db?.desired === 'stopped';
-    const isTakenOut = (nodes?.[server.name]?.mode !== 'ready' || !this.#isListed(server)) && mayGo;
+    // the last primary keeps its data unless an operator has stopped its group
+    const mayStop = this.#last?.server !== server || groups?.db?.desired === 'stopped';
+    const isTakenOut = (nodes?.[server.name]?.mode !== 'ready' || !this.#isListed(server)) && mayStop;
     if (agent?.ending !== false || hasFailed || refuses.size > 0 || isTakenOut) this.#excusedAt = this.#world.now;
     this.#excusedAt = Math.max(this.#excusedAt, this.#refusedAt.get(server) ?? Number.NEGATIVE_INFINITY);
     if (lost.length > 0 && this.#world.now - this.#excusedAt > STOP_ORDER_MS && this.accepted === undefined)
       this.#violated(`${server.name} is stopped with the last copy of`, lost);
-    if (this.#database.kind.store.disk === 'none') this.#forgetLastCopy(server);
+    if (this.#database.kind.store.disk === 'none') this.#forgetLastReplica(server);
     else this.#forget(lost, 'write lost with its last copy');
   }
 
-  /** A person has given up the copy of a standby that the document had dropped before, or that was removed while the primary went on. */
+  /** True if an operator has given up this standby: dropped from the document, or removed while the primary served. */
   #isGivenUp(server: Server): boolean {
     return server !== this.#last?.server && (!this.#isListed(server) || this.#wasRemovedInService(server));
   }
@@ -168,20 +172,20 @@ export class Ledger {
     return (this.#removedAt.get(server) ?? Number.POSITIVE_INFINITY) <= (this.#last?.servedAt ?? 0);
   }
 
-  #forgetLastCopy(server: Server): void {
+  #forgetLastReplica(server: Server): void {
     const counted = this.#database.servers.filter((one) => !this.#isGivenUp(one));
-    const lostHere = this.#inNoCopy(counted).filter((write) => contains(server.copy, write));
-    this.#forget([...new Set([...this.#inNoCopy(), ...lostHere])], 'write lost with its last copy');
+    const lostHere = this.#inNoReplica(counted).filter((write) => contains(server.copy, write));
+    this.#forget([...new Set([...this.#inNoReplica(), ...lostHere])], 'write lost with its last copy');
   }
 
   /** A standby has dropped its own data for that of the source. */
   overwritten(server: Server, before: Copy, source: Server): void {
     const kept = this.#database.primary?.copy ?? source.copy;
     const lost = this.#writes.filter((write) => contains(before, write) && !contains(kept, write));
-    // a removed node that still runs goes on following its primary, and nobody can detach it
+    // a removed node that still runs keeps following its primary, and cannot be detached
     const isExcused = this.accepted === source.name || this.#wasRemovedInService(server) || this.#startedBeside(source);
     if (lost.length > 0 && !isExcused) this.#violated(`${source.name} wipes from ${server.name}`, lost);
-    this.#forget(this.#inNoCopy(), 'write given up by a person');
+    this.#forget(this.#inNoReplica(), 'write given up by a person');
   }
 
   promoted(server: Server, lease: string): void {
@@ -195,7 +199,7 @@ export class Ledger {
     else if (this.#isTimelineAmbiguous(server, lost)) this.#forget(lost, 'write lost on a reused timeline');
     else if (lost.length > 0) {
       const lacks = `${server.name} is promoted without`;
-      if (isPlanned) this.#violated(`in a planned change ${lacks}`, lost);
+      if (isPlanned) this.#violated(`in a planned switchover ${lacks}`, lost);
       if (this.#database.kind.store.isSynchronous) this.#violated(`with synchronous replication ${lacks}`, lost);
       const [first] = lost;
       const better = this.#database.servers.find(
@@ -207,7 +211,7 @@ export class Ledger {
           contains(one.copy, first),
       );
       if (better !== undefined) this.#violated(`although ${better.name} has them, ${lacks}`, lost);
-      if ((first?.at ?? 0) < this.#judgedBefore)
+      if ((first?.at ?? 0) < this.#checkedBefore)
         this.#violated(`although it had long stopped replicating, ${lacks}`, lost);
       this.#forget(lost, 'write lost in a failover');
     }
@@ -216,7 +220,7 @@ export class Ledger {
     this.#last = { server, lease, servedAt: this.#world.now, handsOver: false };
   }
 
-  /** True if a forced promotion has reused the timeline of this copy, and a restore has lost which of the two came later. */
+  /** True if a forced promotion has reused this replica's timeline, and a restore has lost which branch is newer. */
   #isTimelineAmbiguous({ copy }: Server, lost: readonly Copy[]): boolean {
     const groups = Object.values(this.#database.cluster.coordinator.state?.durable.groups ?? {});
     // the promotion has already begun a branch of its own
@@ -236,7 +240,7 @@ export class Ledger {
     return config == null || Object.values(config.groups).some(({ everywhere, on }) => everywhere && on.includes(name));
   }
 
-  #inNoCopy(servers = this.#database.servers): Write[] {
+  #inNoReplica(servers = this.#database.servers): Write[] {
     return this.#writes.filter((write) => !servers.some(({ data }) => contains(data, write)));
   }
 
@@ -248,8 +252,8 @@ export class Ledger {
     this.#world.note('LEDGER', () => `${lost.length} × ${why}`);
   }
 
-  #violated(what: string, [first, ...more]: readonly Write[]): void {
+  #violated(prefix: string, [first, ...more]: readonly Write[]): void {
     const write = `${first?.branch.id}/${first?.position} of ${((first?.at ?? 0) / 1_000).toFixed(3)}`;
-    this.#world.violated(`${what} ${more.length + 1} acknowledged writes, the first ${write}`);
+    this.#world.violated(`${prefix} ${more.length + 1} acknowledged writes, the first ${write}`);
   }
 }

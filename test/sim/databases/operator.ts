@@ -1,4 +1,4 @@
-/** A person who looks after the database, and does for it only what `status` says. */
+/** A database operator who does only what `status` advises. */
 
 import { statusOf } from '../../../worker/decide/cluster-status.ts';
 import { instanceNodes, isReporting, isRunning } from '../../../worker/decide/leases/role-presence.ts';
@@ -9,7 +9,7 @@ import { contains } from './history.ts';
 import { LOCK } from './pgsql.ts';
 import type { Server } from './server.ts';
 
-/** What `status` says of all groups. */
+/** The reason texts of all groups in `status`. Advised moves have no code, so their commands are read from here. */
 function reasons({ cluster: { coordinator } }: Database): string {
   const { state } = coordinator;
   const groups = state === undefined ? [] : Object.values(statusOf(state, coordinator.wall()).groups);
@@ -75,18 +75,18 @@ function copyFrom(primary: Server, server: Server): void {
   server.files.clear();
 }
 
-/** Moves the primary where `status` asks for that. */
+/** Moves the primary if `status` advises it. */
 export function moveIfAsked(database: Database): void {
   const { cluster } = database;
   const [, group, to = null] = /`holdfast move ([\w-]+)(?: --to (\w+))?`/.exec(reasons(database)) ?? [];
   if (group !== undefined) cluster.coordinator.act({ type: 'move', group, to, operation: cluster.operation() });
 }
 
-/** Gives up writes where `status` offers that. */
+/** Accepts the loss of writes if `status` offers it. */
 export function acceptLoss(database: Database): void {
   const { cluster, ledger } = database;
   const [, group, to] = /holdfast move ([\w-]+) --to (\w+) --accept-risk/.exec(reasons(database)) ?? [];
-  // DRBD's newer copy comes back
+  // DRBD's newer replica will return
   if (group === undefined || to === undefined || group === DATA) return;
   if (cluster.coordinator.state?.durable.groups[group]?.target != null) return;
   cluster.world.count('loss accepted by a person');

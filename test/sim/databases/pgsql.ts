@@ -6,7 +6,7 @@ import { ADDRESS, INSTANCE } from './kind.ts';
 import type { Link, Server } from './server.ts';
 
 export const LOCK = 'PGSQL.lock';
-/** Marks a primary that was shut down in order. */
+/** Marks a primary that was shut down cleanly. */
 const CLEAN = 'shut-down';
 const SCORE = scoreName(INSTANCE);
 const NEVER = '-INFINITY';
@@ -18,7 +18,7 @@ const forever = (node: string) => ['-N', node, '-l', 'forever'];
 const othersOf = (server: Server) => server.database.servers.filter((one) => one !== server);
 const setScore = (script: Script, score: string) => script.write(SCORE, score, ...untilBoot(script.server.name));
 
-async function judge(script: Script, node: string, status: string, score: string): Promise<void> {
+async function scoreStandby(script: Script, node: string, status: string, score: string): Promise<void> {
   if ((await script.read('data-status', ...forever(node))) !== status)
     await script.write('data-status', status, ...forever(node));
   const before = await script.read(SCORE, ...untilBoot(node));
@@ -35,27 +35,27 @@ async function controlStandbys(script: Script): Promise<void> {
     const { name } = standby;
     const mode = synchronous.includes(name) ? 'SYNC' : 'ASYNC';
     const status = connected.includes(standby) ? `STREAMING|${mode}` : 'DISCONNECT';
-    const isFit =
+    const isPromotable =
       status === 'STREAMING|SYNC' || (status !== 'DISCONNECT' && !isSynchronous && database.servers.length === 2);
-    await judge(script, name, status, isFit ? '100' : NEVER);
+    await scoreStandby(script, name, status, isPromotable ? '100' : NEVER);
     if (!isSynchronous || !server.isPrimary) continue;
     if (status !== 'DISCONNECT') server.synchronous ??= [name];
     else if (server.synchronous?.includes(name)) server.synchronous = undefined;
   }
 }
 
-/** Without a primary, the standby with the highest position that has stood for some monitors gives itself a score. */
-async function claimRight(script: Script): Promise<void> {
+/** Without a primary, the most advanced standby scores itself once the positions are stable for a few monitors. */
+async function scoreSelf(script: Script): Promise<void> {
   const { server } = script;
   const { name, files, database } = server;
   const status = await script.read('data-status', ...forever(name));
-  const fit = [
+  const promotable = [
     undefined,
     'LATEST',
     'STREAMING|SYNC',
     ...(database.kind.store.isSynchronous ? [] : ['STREAMING|ASYNC']),
   ];
-  if (!fit.includes(status)) return;
+  if (!promotable.includes(status)) return;
   await script.write('xlog-loc', String(server.copy.position), ...untilBoot(name));
   const positions: number[] = [];
   for (const one of database.servers)
@@ -111,13 +111,13 @@ export const PGSQL: Behaviour = {
         if ((await script.read('data-status', ...forever(name))) !== 'LATEST')
           await script.write('data-status', 'LATEST', ...forever(name));
         await controlStandbys(script);
-      } else if (!(await script.isAnyPromoted())) await claimRight(script);
+      } else if (!(await script.isAnyPromoted())) await scoreSelf(script);
       return isPrimary ? CODES.promoted : CODES.ok;
     },
     async promote(script) {
       const { server } = script;
       script.beginPromotion();
-      for (const { name } of othersOf(server)) await judge(script, name, 'DISCONNECT', NEVER);
+      for (const { name } of othersOf(server)) await scoreStandby(script, name, 'DISCONNECT', NEVER);
       if (server.state !== 'up') return CODES.error;
       server.files.set(LOCK, '');
       Object.assign(server, { isPrimary: true, follows: null, link: undefined });
@@ -152,7 +152,7 @@ export const PGSQL: Behaviour = {
   },
   driver: (server, answer) => {
     const sample = () => ({ timeline: server.data.branch.id, persistence: 'crash' }) as const;
-    /** The connection of a standby by the last probe, and whether it had not advanced since the one before. */
+    /** A standby's connection at the last probe, and whether it had stalled since the previous probe. */
     let receiver: { link: Link; position: number; isStalled: boolean } | undefined;
     return {
       startsAsStandby: true,

@@ -71,7 +71,7 @@ function sampleOf({ copy: { branch, position }, isPrimary, link, synchronous, da
 
 export const REDIS: Behaviour = {
   actions: {
-    /** As a primary, with whatever is on its disk, until the agent has demoted it. */
+    /** Redis starts as a primary with the data on its disk, until the agent demotes it. */
     async start(script) {
       const { server } = script;
       if (server.state !== 'down') return CODES.ok;

@@ -13,7 +13,7 @@ import { SimulatedCgroups } from './cgroups.ts';
 import { PGSQL } from './pgsql.ts';
 import { REDIS } from './redis.ts';
 
-/** Those that the real agents advertise. */
+/** The timeouts that the real agents advertise. */
 const TIMES = { startMs: 120_000, stopMs: 120_000, monitorMs: 30_000 };
 const ROLE_TIMES = { promoteMs: 120_000, demoteMs: 120_000, notifyMs: 90_000 };
 const FAILED = { ok: false, severity: 'soft', reason: 'failed' } as const;

@@ -9,7 +9,7 @@ export interface Link {
   readonly source: Server;
   /** The `starts` of the source. */
   readonly start: number;
-  /** Until then it copies the data. */
+  /** The end of the initial synchronisation. */
   readonly syncsUntil: number;
   isUp: boolean;
   /** When the last packet passed. Neither end detects a pulled cable before its time-out. */
@@ -26,9 +26,9 @@ export class Server implements Member {
   startedAt = 0;
   /** From the beginning of its agent's start until the next monitor. */
   isStarting = false;
-  /** It takes writes. */
+  /** The server accepts writes. */
   isPrimary = false;
-  /** What is in memory; the same a moment ago, which is what has reached the network; and what is on the disk. */
+  /** The data in memory; the data a moment ago, which has reached the network; and the data on disk. */
   copy: Copy = EMPTY;
   sent: Copy = EMPTY;
   disk: Copy = EMPTY;
@@ -37,7 +37,7 @@ export class Server implements Member {
   link: Link | undefined;
   /** A write is acknowledged when one of these has it. Undefined: at once. */
   synchronous: readonly string[] | undefined;
-  /** Writes that wait for that. */
+  /** Writes that await a synchronous standby. */
   unacknowledged: Copy[] = [];
   /** The lease under which it is promoted, or being promoted. */
   promotedIn: string | undefined;
@@ -54,7 +54,7 @@ export class Server implements Member {
     return this.host.name;
   }
 
-  /** What it has, or would have after a start. */
+  /** The server's current data, or the data that it would start with. */
   get data(): Copy {
     return this.state === 'down' ? this.disk : this.copy;
   }
@@ -70,7 +70,7 @@ export class Server implements Member {
     this.load();
   }
 
-  /** It answers nobody for a while. */
+  /** Makes the server unresponsive for a while. */
   load(): void {
     const { world } = this.host;
     const { starts } = this;
@@ -89,7 +89,7 @@ export class Server implements Member {
     if (this.database.kind.store.disk !== 'none') this.disk = this.copy;
   }
 
-  /** It takes no more writes. */
+  /** Stops accepting writes. */
   stepDown(): void {
     const { world, name } = this.host;
     if (this.promotedIn !== undefined) world.referee.down(this.promotedIn, 'primary', name);
@@ -116,7 +116,7 @@ export class Server implements Member {
     return true;
   }
 
-  note(what: string): void {
-    this.host.world.note(this.name, () => `SERVER ${what} at ${this.data.branch.id}/${this.data.position}`);
+  note(text: string): void {
+    this.host.world.note(this.name, () => `SERVER ${text} at ${this.data.branch.id}/${this.data.position}`);
   }
 }

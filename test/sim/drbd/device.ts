@@ -1,6 +1,7 @@
 /**
- * A DRBD resource on two hosts, with protocol C and `fencing resource-and-stonith`, and a client that writes to its Primary. It replicates over the LAN. The
- * ledger is one number: no copy may become Primary that lacks an acknowledged write.
+ * A DRBD resource on two hosts, with protocol C and `fencing resource-and-stonith`, and a client that writes to its
+ * Primary. It replicates over the LAN. One counter serves as the ledger: a replica that lacks an acknowledged write
+ * must not become Primary.
  */
 import type { CopyFacts } from '../../../node-agent/resources/index.ts';
 import type { Cluster } from '../cluster.ts';
@@ -10,7 +11,7 @@ import type { Host } from '../host.ts';
 const TICK_MS = 400;
 /** DRBD notices a lost peer within `ping-int` and `ping-timeout`. */
 const NOTICED_WITHIN_MS = 10_500;
-const HANDLER_AGAIN_MS = 250;
+const HANDLER_RETRY_MS = 250;
 
 export class Replica {
   readonly host: Host;
@@ -19,23 +20,23 @@ export class Replica {
   disk: 'UpToDate' | 'Consistent' | 'Inconsistent' = 'UpToDate';
   /** The kernel knows the resource: the first agent after a boot brings it up. */
   isConfigured = false;
-  /** As this side believes. */
+  /** The connection state as this side sees it. */
   isConnected = false;
-  /** When this side notices that the connection is lost; undefined: it is not. */
+  /** When this side notices the lost connection; undefined while the connection is intact. */
   noticesAt: number | undefined;
-  /** The handler has said that the peer is kept out. It is on disk. */
+  /** The fence-peer handler has reported the peer as fenced. Stored on disk. */
   isPeerOutdated = false;
   isFrozen = false;
   isPromoting = false;
   wasPromoted = false;
-  /** Of the agent that attends to it. */
+  /** Notifies the agent that monitors the replica. */
   onChange: (() => void) | undefined;
 
   constructor(host: Host) {
     this.host = host;
   }
 
-  /** Whoever takes the resource down, agent or guard, demotes it. */
+  /** Stopping the resource demotes it, whether the agent or the guard does so. */
   get isPrimary(): boolean {
     return this.wasPromoted && this.host.world.referee.isUp(DATA, DISK, this.host.name);
   }
@@ -50,7 +51,7 @@ export class Replica {
     if (this.disk === 'UpToDate' && !this.isPeerOutdated) this.disk = 'Consistent';
   }
 
-  /** The fence-peer handler has said so. */
+  /** Applies the fence-peer handler's verdict. */
   outdatePeer(): void {
     if (this.isConnected) return;
     this.isPeerOutdated = true;
@@ -95,17 +96,17 @@ export class Device {
 
   promote(replica: Replica): void {
     const { world } = this.#cluster;
-    const lacks = this.#acknowledged - replica.writes;
-    if (lacks > 0)
-      throw world.violated(`DRBD becomes Primary on ${replica.host.name}, which lacks ${lacks} acknowledged writes`);
+    const missing = this.#acknowledged - replica.writes;
+    if (missing > 0)
+      throw world.violated(`DRBD becomes Primary on ${replica.host.name}, which lacks ${missing} acknowledged writes`);
     replica.wasPromoted = true;
     world.count('DRBD promoted');
   }
 
-  /** What is wrong with it when everything should be healthy. */
+  /** The problem, if any, of a device that should be healthy. */
   get problem(): string | undefined {
     const behind = this.replicas.find(({ disk, isConnected }) => disk !== 'UpToDate' || !isConnected);
-    if (behind !== undefined) return `the copy on ${behind.host.name} is ${behind.disk}, or not connected`;
+    if (behind !== undefined) return `the replica on ${behind.host.name} is ${behind.disk}, or not connected`;
     return this.#cluster.world.now - this.lastWriteAt > 5_000 ? 'DRBD acknowledges no write' : undefined;
   }
 
@@ -114,7 +115,7 @@ export class Device {
     return this.replicas.every((one) => one.isRunning && !lan.isCut(one.host.name, this.peerOf(one).host.name));
   }
 
-  /** Both sides are connected, and right about it. */
+  /** True if both sides believe that they are connected, and really are. */
   get isWhole(): boolean {
     return (
       this.#isLinked && this.replicas.every(({ isConnected, noticesAt }) => isConnected && noticesAt === undefined)
@@ -160,7 +161,10 @@ export class Device {
     if (replica.isFrozen) void this.#runHandler(replica);
   }
 
-  /** It asks again while the agent is not there or has no answer. Any other verdict leaves the writes to the agent (drbd-thaw.ts). */
+  /**
+   * Retries while the agent is down or has no verdict. Unless the verdict is `outdated`, resuming the writes is left to
+   * the agent (drbd-thaw.ts).
+   */
   async #runHandler(replica: Replica): Promise<void> {
     const { host } = replica;
     while (replica.isFrozen) {
@@ -170,7 +174,7 @@ export class Device {
         replica.outdatePeer();
       }
       if (verdict !== 'pending') return;
-      await new Promise<void>((again) => host.afterOwn(HANDLER_AGAIN_MS, again));
+      await new Promise<void>((resolve) => host.afterOwn(HANDLER_RETRY_MS, resolve));
     }
   }
 

@@ -1,4 +1,4 @@
-/** The `drbd` resource of a simulated host, in the place of node-agent/resources/drbd: it promotes as DRBD lets it, and reports its copy. */
+/** The simulated counterpart of node-agent/resources/drbd: promotes when DRBD allows it, and reports the replica. */
 
 import type { GroupContext } from '../../../node-agent/groups/machine.ts';
 import type { Attendance, CopyFacts, Outcome, Probe } from '../../../node-agent/resources/index.ts';
@@ -9,7 +9,7 @@ import { DISK, DRBD_RESOURCE } from '../features.ts';
 import { SimulatedResource } from '../resource.ts';
 import type { Device, Replica } from './device.ts';
 
-const AGAIN_MS = 300;
+const RETRY_MS = 300;
 const NO_VERDICT = { verdict: 'none' } as const;
 
 export class SimulatedDrbd extends SimulatedResource {
@@ -24,7 +24,7 @@ export class SimulatedDrbd extends SimulatedResource {
     this.#replica = replica;
   }
 
-  /** A promotion that ended with its agent has left it Secondary. */
+  /** A promotion that died with its agent leaves the replica Secondary. */
   override async probe(how: Parameters<SimulatedResource['probe']>[0]): Promise<Probe> {
     const found = await super.probe(how);
     if (found.state !== 'running' || this.#replica.isPrimary) return found;
@@ -46,39 +46,39 @@ export class SimulatedDrbd extends SimulatedResource {
   async #promote(signal: AbortSignal): Promise<Outcome> {
     const { host, process } = this.#agent;
     const replica = this.#replica;
-    const isCalledOff = () => signal.aborted || !this.isUp;
-    while (!isCalledOff()) {
+    const isCancelled = () => signal.aborted || !this.isUp;
+    while (!isCancelled()) {
       if (replica.disk === 'Inconsistent') return { ok: false, severity: 'hard', reason: 'its copy is Inconsistent' };
       if (!replica.isConnected && !replica.isPeerOutdated) {
         const { verdict } = await Promise.race([host.fencePeer(DRBD_RESOURCE), aborted(signal).then(() => NO_VERDICT)]);
-        if (verdict === 'outdated' && !isCalledOff()) replica.outdatePeer();
+        if (verdict === 'outdated' && !isCancelled()) replica.outdatePeer();
       }
-      // over a connection DRBD asks the peer, which has to answer, and not be Primary
+      // when connected, DRBD asks the peer, which must reply and must not be Primary
       const isAgreed = this.#device.isWhole && !this.#device.peerOf(replica).isPrimary;
-      if (isCalledOff()) break;
+      if (isCancelled()) break;
       if (replica.disk === 'UpToDate' && (replica.isConnected ? isAgreed : replica.isPeerOutdated)) {
         this.#device.promote(replica);
         return { ok: true };
       }
-      await process.clock.sleep(AGAIN_MS);
+      await process.clock.sleep(RETRY_MS);
     }
     return { ok: false, severity: 'soft', reason: 'it was not promoted' };
   }
 
-  attend(tell: (copy: CopyFacts) => void): Attendance {
+  attend(report: (copy: CopyFacts) => void): Attendance {
     const { process } = this.#agent;
     const replica = this.#replica;
     let seen: CopyFacts | undefined;
-    const look = () => {
+    const poll = () => {
       const facts = this.#device.factsOf(replica);
-      if (JSON.stringify(facts) !== JSON.stringify(seen)) tell(facts);
+      if (JSON.stringify(facts) !== JSON.stringify(seen)) report(facts);
       seen = facts;
       return true;
     };
-    const onChange = () => process.act(look);
+    const onChange = () => process.act(poll);
     Object.assign(replica, { isConfigured: true, isPromoting: false, onChange });
     return {
-      look: () => process.answer(look),
+      look: () => process.answer(poll),
       get frozen() {
         return seen?.frozen === true;
       },

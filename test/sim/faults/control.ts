@@ -1,11 +1,11 @@
-/** What people ask for at the worst moment. */
+/** Operator commands at the worst moment. */
 import type { Faults, Kinds } from './faults.ts';
 
 const LONG_PAUSE_MS = 90_000;
 
-/** Done by an operator, and taken back after a while. */
-function forAWhile(faults: Faults, meanMs: number, act: () => void, back: () => void): void {
-  faults.lasting(meanMs, act, back);
+/** An operator's action that is undone after a while. */
+function forAWhile(faults: Faults, meanMs: number, act: () => void, undo: () => void): void {
+  faults.lasting(meanMs, act, undo);
 }
 
 export const CONTROL: Kinds = {
@@ -34,7 +34,7 @@ export const CONTROL: Kinds = {
     forAWhile(faults, 5_000, act('group-stop'), act('group-start'));
   },
   cleanup: (faults) => faults.act({ type: 'cleanup', group: faults.group() }),
-  // half of them end by themselves; the others are long enough for their groups to outlive a guard
+  // half of the pauses expire; the others are long enough for their groups to outlive a guard
   'hands-off': (faults) => {
     const group = faults.random.pick([...faults.cluster.groups, null]);
     const forMs = Math.ceil(faults.random.exponential(30_000));

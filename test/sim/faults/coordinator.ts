@@ -1,7 +1,7 @@
-/** What goes wrong where the coordinator runs. */
+/** Faults of the coordinator and its platform. */
 import type { Kinds } from './faults.ts';
 
-/** It comes back at once, again and again: an object that hibernates and is woken. */
+/** The number of immediate restarts, as of an object that hibernates and is woken. */
 const WAKES = 4;
 
 export const COORDINATOR_FAULTS: Kinds = {
@@ -55,7 +55,7 @@ export const COORDINATOR_FAULTS: Kinds = {
       },
       () => {
         coordinator.timersLateMs = 0;
-        // what was still to come late comes now
+        // run the work of the delayed timers now
         coordinator.alarm();
       },
     );
@@ -80,10 +80,10 @@ export const COORDINATOR_FAULTS: Kinds = {
   },
 };
 
-/** Beyond what the protocol covers (docs/simulator.md): only by name. */
+/** Not covered by the protocol (docs/simulator.md): injected only with `--only`. */
 export const UNCOVERED_COORDINATOR_FAULTS: Kinds = {
   'restore-older-copy': ({ cluster, random }) => cluster.coordinator.restore(random.exponential(30_000)),
-  // the document that is lost and the one that is applied at once have the same number
+  // the lost document and the next one applied have the same revision
   'restore-and-apply': (faults) => {
     const { coordinator, kind, world } = faults.cluster;
     const copiedAt = world.now;

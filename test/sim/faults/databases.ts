@@ -1,4 +1,4 @@
-/** What goes wrong with a replicated database, and what people do to it. */
+/** Faults of a replicated database, and operator actions on it. */
 import type { Database } from '../databases/database.ts';
 import { INSTANCE, type Variant } from '../databases/kind.ts';
 import { acceptLoss, repairInstances } from '../databases/operator.ts';
@@ -10,13 +10,13 @@ function databaseOf({ cluster }: Faults): Database {
   return cluster.database;
 }
 
-/** The primary as often as any. */
+/** A random server, biased towards the primary. */
 function server(faults: Faults): Server {
   const { primary, servers } = databaseOf(faults);
   return primary !== undefined && faults.random.chance(0.3) ? primary : faults.random.pick(servers);
 }
 
-function trouble(faults: Faults, key: keyof Server['troubles'], meanMs: number): void {
+function serverFault(faults: Faults, key: keyof Server['troubles'], meanMs: number): void {
   const { troubles } = faults.random.pick(databaseOf(faults).servers);
   if (troubles[key]) return;
   faults.lasting(
@@ -26,7 +26,7 @@ function trouble(faults: Faults, key: keyof Server['troubles'], meanMs: number):
   );
 }
 
-/** The document says something else for a while. */
+/** Applies a different document for a while. */
 function variant(faults: Faults, changed: Variant): void {
   faults.applyForAWhile(30_000, databaseOf(faults).kind.document(changed));
 }
@@ -38,9 +38,9 @@ export const DATABASE: Kinds = {
     const one = server(faults);
     if (one.state === 'up' && one.database.kind.store.agent === 'pgsql') one.load();
   },
-  'broken-replication': (faults) => trouble(faults, 'cannotConnect', 40_000),
-  'slow-replication': (faults) => trouble(faults, 'isSlow', 20_000),
-  'probe-failure': (faults) => trouble(faults, 'refusesProbes', 30_000),
+  'broken-replication': (faults) => serverFault(faults, 'cannotConnect', 40_000),
+  'slow-replication': (faults) => serverFault(faults, 'isSlow', 20_000),
+  'probe-failure': (faults) => serverFault(faults, 'refusesProbes', 30_000),
   'instances-refused': (faults) => {
     const host = faults.host();
     const review = (change: 'add' | 'delete') => () => {

@@ -1,6 +1,7 @@
 /**
- * Drives a cluster into chains of takeovers: an owner that loses its uplink lives on the promises of its voters; then those are silenced,
- * restarted or replaced, grants get lost, and the owner comes back at the worst moment. What random faults alone hardly ever reach.
+ * Drives a cluster into chains of takeovers, which random faults rarely reach. An owner loses its uplink and lives on
+ * its voters' promises; then voters are silenced, restarted or replaced, grants are lost, and the owner returns at the
+ * worst moment.
  */
 import type { Host } from '../host.ts';
 import type { Faults } from './faults.ts';
@@ -12,14 +13,14 @@ type Act = (chain: Chain) => void;
 interface Chain {
   readonly faults: Faults;
   readonly group: string;
-  /** Who has it by its own word. */
+  /** The host that believes it holds the lease. */
   readonly owner: Host;
-  /** Somebody else. */
+  /** Any other host. */
   readonly other: Host;
 }
 
-/** Who has it by the word of the coordinator. */
-function granted({ faults, group }: Chain): Host | undefined {
+/** The owner according to the coordinator. */
+function grantee({ faults, group }: Chain): Host | undefined {
   const owner = faults.cluster.coordinator.state?.durable.groups[group]?.lease?.owner;
   return faults.cluster.hosts.find(({ node }) => node === owner);
 }
@@ -33,9 +34,9 @@ function reboot(faults: Faults, host: Host): void {
 }
 
 const ACTS: Readonly<Record<string, Act>> = {
-  'a voter is not heard by the owner': ({ faults, owner, other }) =>
+  'a voter cannot reach the owner': ({ faults, owner, other }) =>
     faults.allLasting(5_000, [() => faults.cluster.lan.cut(other.name, owner.name)]),
-  'a voter does not hear the owner': ({ faults, owner, other }) =>
+  'the owner cannot reach a voter': ({ faults, owner, other }) =>
     faults.allLasting(5_000, [() => faults.cluster.lan.cut(owner.name, other.name)]),
   'a voter is stopped': ({ faults, other: { agent } }) => {
     if (agent === undefined || agent.ending) return;
@@ -69,17 +70,17 @@ const ACTS: Readonly<Record<string, Act>> = {
       },
     );
   },
-  'who was granted it loses its uplink': (chain) => {
-    const host = granted(chain);
+  'the grantee loses its uplink': (chain) => {
+    const host = grantee(chain);
     if (host !== undefined) chain.faults.allLasting(4_000, wanCuts(chain.faults, host, ['up', 'down']));
   },
-  'who was granted it reboots': (chain) => {
-    const host = granted(chain);
+  'the grantee reboots': (chain) => {
+    const host = grantee(chain);
     if (host !== undefined) reboot(chain.faults, host);
   },
-  'who was granted it is declared dead': (chain) => {
+  'the grantee is declared dead': (chain) => {
     const { faults } = chain;
-    const host = granted(chain);
+    const host = grantee(chain);
     if (host === undefined) return;
     faults.lasting(
       6_000,
@@ -101,7 +102,7 @@ const ACTS: Readonly<Record<string, Act>> = {
     faults.act({ type: 'move', group, to: other.node, operation: faults.cluster.operation() }),
 };
 
-const WAYS = [['up', 'down'], ['up', 'down'], ['up'], ['down']] as const;
+const DIRECTIONS = [['up', 'down'], ['up', 'down'], ['up'], ['down']] as const;
 
 export class Director {
   readonly #faults: Faults;
@@ -121,11 +122,11 @@ export class Director {
     });
   }
 
-  #struck(what: string): void {
+  #recordFault(description: string): void {
     const { world } = this.#faults.cluster;
     world.count('fault');
     world.count('fault: chains');
-    world.note('DIRECTOR', () => what);
+    world.note('DIRECTOR', () => description);
   }
 
   #chain(): void {
@@ -144,19 +145,19 @@ export class Director {
     this.#cutOff(chain);
   }
 
-  /** Somebody leaves, is no voter any more, and comes back when the owner is out of reach: it has promised nothing. */
+  /** A node leaves, stops being a voter, and returns when the owner is unreachable, so it has promised nothing. */
   #leaver(chain: Chain): void {
     const { cluster, random, scale } = this.#faults;
     const leaver = random.pick(cluster.hosts.filter((host) => host !== chain.owner));
-    this.#struck(`${leaver.name} leaves`);
+    this.#recordFault(`${leaver.name} leaves`);
     shutDown(this.#faults, leaver);
     this.#after(2_000 * scale, () => (this.#faults.calm ? this.#chain() : this.#cutOff({ ...chain, other: leaver })));
   }
 
   #cutOff(chain: Chain): void {
     const { random } = this.#faults;
-    this.#struck(`the owner of ${chain.group} loses its uplink`);
-    this.#faults.allLasting(12_000, wanCuts(this.#faults, chain.owner, random.pick(WAYS)));
+    this.#recordFault(`the owner of ${chain.group} loses its uplink`);
+    this.#faults.allLasting(12_000, wanCuts(this.#faults, chain.owner, random.pick(DIRECTIONS)));
     this.#next(chain, 1 + Math.floor(random.between(1, 7)));
   }
 
@@ -170,8 +171,8 @@ export class Director {
     this.#after(random.pick([0.2, 1]) * leaseMs, () => {
       if (!this.#faults.calm) {
         const other = random.pick(cluster.hosts.filter((host) => host !== chain.owner));
-        const [what, act] = random.pick(Object.entries(ACTS));
-        this.#struck(what);
+        const [description, act] = random.pick(Object.entries(ACTS));
+        this.#recordFault(description);
         act({ ...chain, other });
       }
       this.#next(chain, left - 1);

@@ -1,10 +1,10 @@
-/** What people do to the document, while some of the nodes hear of it late, or not at all. */
+/** Document changes, which some nodes receive late or never. */
 import { type Variant, VariedKind } from '../clusters.ts';
 import { LEASES } from '../document.ts';
 import { EditedKind } from '../editor.ts';
 import type { Faults, Kinds } from './faults.ts';
 
-/** The document says something else for a while. */
+/** Applies a different document for a while. */
 function variant(faults: Faults, meanMs: number, change: (kind: VariedKind) => Partial<Variant> | undefined): void {
   const { kind } = faults.cluster;
   if (!(kind instanceof VariedKind)) return;
@@ -12,7 +12,7 @@ function variant(faults: Faults, meanMs: number, change: (kind: VariedKind) => P
   if (changed !== undefined) faults.applyForAWhile(meanMs, kind.document({ ...kind.first, ...changed }));
 }
 
-/** Of a document that has variants. */
+/** The changes for a document with variants. */
 export const VARIANTS: Kinds = {
   'config-change': (faults) =>
     variant(faults, 20_000, ({ first, hosts }) => ({
@@ -24,15 +24,15 @@ export const VARIANTS: Kinds = {
   'resource-moved': (faults) => variant(faults, 8_000, () => ({ moved: true })),
   'group-renamed': (faults) =>
     variant(faults, 8_000, ({ ruleName }) => (ruleName === '' ? { renamed: true } : undefined)),
-  // what is in no configuration any more is kept apart from nothing
+  // `apart` no longer applies to a removed group
   'group-removed': (faults) =>
     variant(faults, 8_000, ({ ruleName }) => (ruleName.includes('apart') ? undefined : { withoutLog: true })),
 };
 
-/** Between documents that come in a row, ms. */
+/** Gaps between consecutive documents. */
 const GAPS_MS = [5, 60, 600, 3_000];
 
-/** An operator edits the document at random, up to four times in a row; now and then the coordinator starts anew meanwhile. */
+/** An operator makes up to four random edits in a row; sometimes the coordinator restarts meanwhile. */
 export function edits({ cluster, random }: Faults): void {
   const { kind, world, coordinator } = cluster;
   if (!(kind instanceof EditedKind)) return;
@@ -41,9 +41,9 @@ export function edits({ cluster, random }: Faults): void {
   for (let document = 0; document < documents; document++)
     world.after(document * gapMs, () => {
       if (world.quiet) return;
-      const what = kind.edit();
-      for (const edit of what) world.count(`edit: ${edit}`);
-      world.note('EDITOR', () => `${what.join(', ')}: ${kind.text}`);
+      const names = kind.edit();
+      for (const edit of names) world.count(`edit: ${edit}`);
+      world.note('EDITOR', () => `${names.join(', ')}: ${kind.text}`);
       cluster.apply();
     });
   if (random.chance(0.2))

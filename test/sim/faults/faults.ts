@@ -1,4 +1,4 @@
-/** What every kind of fault works with: the cluster that it strikes, chance, and faults that last for a while and can all be ended. */
+/** The context of every fault: the cluster, the random generator, and the active faults, which can all be ended. */
 
 import { LEASE_PROFILES } from '../../../schemas/limits.ts';
 import type { Cluster } from '../cluster.ts';
@@ -6,7 +6,7 @@ import type { Document } from '../document.ts';
 import type { Host } from '../host.ts';
 import type { Random } from '../random.ts';
 
-/** Strikes once; what lasts ends by itself. */
+/** Injects a fault once; a lasting fault ends by itself. */
 export type Strike = (faults: Faults) => void;
 /** By name, as `--only` takes them. */
 export type Kinds = Readonly<Record<string, Strike>>;
@@ -15,7 +15,7 @@ export class Faults {
   readonly cluster: Cluster;
   readonly random: Random;
   readonly #lasting = new Set<() => void>();
-  /** Nothing new strikes. */
+  /** No new faults are injected. */
   calm = false;
 
   constructor(cluster: Cluster) {
@@ -23,12 +23,12 @@ export class Faults {
     this.random = cluster.world.random;
   }
 
-  /** @param meanMs how long it lasts, on average; mostly less, sometimes much more. */
+  /** @param meanMs the mean of the fault's exponentially distributed duration. */
   lasting(meanMs: number, begin: () => void, end: () => void): void {
     this.lastingFor(this.random.exponential(meanMs * this.scale), begin, end);
   }
 
-  /** How much longer everything takes than with leases of four seconds, for which the times of the faults are made. */
+  /** The factor for fault durations, which are written for leases of four seconds. */
   get scale(): number {
     return this.cluster.timing.leaseMs / LEASE_PROFILES.default.leaseMs;
   }
@@ -42,7 +42,7 @@ export class Faults {
     this.cluster.world.after(ms, over);
   }
 
-  /** Several, which end together. */
+  /** Injects several faults that end together. */
   allLasting(meanMs: number, faults: readonly (() => () => void)[]): void {
     let ends: readonly (() => void)[] = [];
     this.lasting(
@@ -70,7 +70,7 @@ export class Faults {
     return this.random.pick(this.cluster.hosts);
   }
 
-  /** One whose agent runs and does not end on purpose. */
+  /** A random host, if its agent is running and not shutting down. */
   hostWithAgent(): Host | undefined {
     const host = this.host();
     return host.agent === undefined || host.agent.ending || host.asleep ? undefined : host;
@@ -84,7 +84,7 @@ export class Faults {
     return this.cluster.coordinator.act(event);
   }
 
-  /** The document says something else for a while. */
+  /** Applies a different document for a while. */
   applyForAWhile(meanMs: number, document: Document): void {
     this.lasting(
       meanMs,

@@ -11,7 +11,7 @@ import { NODE, UNCOVERED_NODE_FAULTS } from './node.ts';
 import { OPERATIONS } from './operations.ts';
 import { REPLACEMENT } from './replacement.ts';
 
-const EVERYWHERE: Kinds = {
+const COMMON: Kinds = {
   ...NETWORK,
   ...COORDINATOR_FAULTS,
   ...REPLACEMENT,
@@ -20,13 +20,13 @@ const EVERYWHERE: Kinds = {
   ...CONTROL,
   ...OPERATIONS,
 };
-/** Against all of these the protocol holds. */
-export const COVERED: Kinds = { ...EVERYWHERE, ...VARIANTS };
+/** The faults that the protocol tolerates. */
+export const COVERED: Kinds = { ...COMMON, ...VARIANTS };
 /** The same where the document is edited at random. */
-export const COVERED_WITH_EDITS: Kinds = { ...EVERYWHERE, edits };
+export const COVERED_WITH_EDITS: Kinds = { ...COMMON, edits };
 /** The same with a replicated database. */
-export const COVERED_WITH_DATABASE: Kinds = { ...EVERYWHERE, ...DATABASE };
-/** Against these it does not, or not always: they strike only when they are asked for. */
+export const COVERED_WITH_DATABASE: Kinds = { ...COMMON, ...DATABASE };
+/** Faults that the protocol does not always tolerate: injected only on request. */
 export const UNCOVERED: Kinds = {
   ...UNCOVERED_COORDINATOR_FAULTS,
   ...UNCOVERED_NODE_FAULTS,

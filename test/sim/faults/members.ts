@@ -10,17 +10,23 @@ import { join, rekey } from '../membership.ts';
 import type { Faults, Kinds } from './faults.ts';
 import { lanCuts, wanCuts } from './network.ts';
 
-/** Machines beside the nodes that a run may have. */
+/** The maximum number of extra machines in a run. */
 const MAX_CLONES = 3;
-const LEAVE_ANSWER_MS = 10_000;
+const LEAVE_TIMEOUT_MS = 10_000;
 
-/** Agents of the first release have no proof of their membership, and tell too little for a new machine to be told from the old one. */
+/**
+ * Skips agents of the first release: they have no proof of membership, and report too little to distinguish a new
+ * machine from the old one.
+ */
 function member(faults: Faults): Host | undefined {
   const host = faults.hostWithAgent();
   return host?.version === 'older' ? undefined : host;
 }
 
-/** A coordinator that has lost its data does not know what a machine may still run: to remove or replace one then is to vouch for it (docs/safety.md). */
+/**
+ * A coordinator that has lost its data does not know which groups a machine may still run. Removing or replacing the
+ * machine then means vouching for it (docs/safety.md).
+ */
 function knowsItsOwners({ coordinator, coordinators, isReplacing }: Cluster): boolean {
   const isAlone = coordinators.every((one) => one === coordinator || one.isRetired);
   return isAlone && !isReplacing && coordinator.disk.durable?.restored === null;
@@ -65,7 +71,7 @@ function leave({ cluster }: Faults, host: Host, left: () => void): void {
   cluster.send(host, report, place.url, (message) =>
     end(message.type === 'reply' && abandonmentProblem(report, message) === undefined),
   );
-  world.after(LEAVE_ANSWER_MS, () => end(false));
+  world.after(LEAVE_TIMEOUT_MS, () => end(false));
 }
 
 export const MEMBERS: Kinds = {
@@ -74,14 +80,14 @@ export const MEMBERS: Kinds = {
     if (host !== undefined && host.place.url === faults.cluster.coordinator.place.url)
       rekey(host, faults.cluster.coordinator);
   },
-  // the same machine joins again later, with what it has on its disk
+  // the same machine rejoins later, with its disk intact
   'node-removed': (faults) => {
     const host = member(faults);
     if (host === undefined || !knowsItsOwners(faults.cluster)) return;
     if (!faults.act({ type: 'node-remove', node: host.node, force: faults.random.chance(0.7) })) return;
     faults.later(15_000, () => host.powered && !host.hasLeft && join(host, faults.cluster.coordinator));
   },
-  // the machine that had the name is only cut off, and may run its groups on until it is found and switched off
+  // the old machine is only cut off, and may keep running its groups until it is found and powered off
   'node-replaced': (faults) => {
     const { cluster, random } = faults;
     const old = member(faults);
@@ -106,14 +112,14 @@ export const MEMBERS: Kinds = {
     const { cluster } = faults;
     const host = member(faults);
     if (host === undefined || !faults.act({ type: 'pause', group: null, forMs: PAUSE_MAX_MS, reason: 'leave' })) return;
-    const takeBack = () => {
+    const bringBack = () => {
       host.powerOff();
       cluster.confirmDead(host.node);
       host.hasLeft = false;
       host.powerOn();
     };
     cluster.world.after(3 * cluster.timing.renewMs, () => {
-      if (!faults.calm && !cluster.world.quiet) leave(faults, host, () => faults.later(40_000, takeBack));
+      if (!faults.calm && !cluster.world.quiet) leave(faults, host, () => faults.later(40_000, bringBack));
     });
     faults.later(12_000, () => faults.act({ type: 'resume', group: null }));
   },

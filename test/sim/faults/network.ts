@@ -1,18 +1,18 @@
-/** What goes wrong between the machines. */
+/** Network faults. */
 import type { Host } from '../host.ts';
 import { COORDINATOR, type Network, type Weather } from '../network.ts';
 import type { Faults, Kinds } from './faults.ts';
 
 type Direction = 'up' | 'down';
 
-/** Ways of a host to the coordinator and back. */
+/** Cuts of the paths between a host and the coordinator. */
 export function wanCuts({ cluster }: Faults, { name }: Host, directions: readonly Direction[]): (() => () => void)[] {
   return directions.map(
     (direction) => () => (direction === 'up' ? cluster.wan.cut(name, COORDINATOR) : cluster.wan.cut(COORDINATOR, name)),
   );
 }
 
-/** Everything between this host and the others in the LAN. */
+/** Cuts of all LAN paths to and from this host. */
 export function lanCuts({ cluster }: Faults, { name }: Host): (() => () => void)[] {
   return cluster.hosts.flatMap((other) =>
     other.name === name ? [] : [() => cluster.lan.cut(name, other.name), () => cluster.lan.cut(other.name, name)],
@@ -21,7 +21,7 @@ export function lanCuts({ cluster }: Faults, { name }: Host): (() => () => void)
 
 const BOTH = ['up', 'down'] as const;
 
-function weather(faults: Faults, network: Network, key: keyof Weather, value: number, meanMs: number): void {
+function impair(faults: Faults, network: Network, key: keyof Weather, value: number, meanMs: number): void {
   faults.lasting(
     meanMs,
     () => {
@@ -33,23 +33,23 @@ function weather(faults: Faults, network: Network, key: keyof Weather, value: nu
   );
 }
 
-/** Up and down again, faster than anybody settles. */
+/** Cuts and repairs a path faster than the cluster can settle. */
 function flap(faults: Faults, cut: () => () => void): void {
   const { random, cluster } = faults;
   let over = false;
-  let mend: (() => void) | undefined;
-  const turn = () => {
+  let repair: (() => void) | undefined;
+  const toggle = () => {
     if (over) return;
-    if (mend === undefined) mend = cut();
+    if (repair === undefined) repair = cut();
     else {
-      mend();
-      mend = undefined;
+      repair();
+      repair = undefined;
     }
-    cluster.world.after(random.exponential(700 * faults.scale), turn);
+    cluster.world.after(random.exponential(700 * faults.scale), toggle);
   };
-  faults.lasting(10_000, turn, () => {
+  faults.lasting(10_000, toggle, () => {
     over = true;
-    mend?.();
+    repair?.();
   });
 }
 
@@ -85,15 +85,15 @@ function deliverLate(faults: Faults, direction: Direction, host = faults.host())
 }
 
 export const NETWORK: Kinds = {
-  'wan-loss': (faults) => weather(faults, faults.cluster.wan, 'loss', 0.3, 10_000),
-  'lan-loss': (faults) => weather(faults, faults.cluster.lan, 'loss', faults.random.pick([0.1, 0.5]), 15_000),
-  'wan-duplicates': (faults) => weather(faults, faults.cluster.wan, 'duplicates', 0.3, 20_000),
-  'lan-duplicates': (faults) => weather(faults, faults.cluster.lan, 'duplicates', 0.3, 20_000),
+  'wan-loss': (faults) => impair(faults, faults.cluster.wan, 'loss', 0.3, 10_000),
+  'lan-loss': (faults) => impair(faults, faults.cluster.lan, 'loss', faults.random.pick([0.1, 0.5]), 15_000),
+  'wan-duplicates': (faults) => impair(faults, faults.cluster.wan, 'duplicates', 0.3, 20_000),
+  'lan-duplicates': (faults) => impair(faults, faults.cluster.lan, 'duplicates', 0.3, 20_000),
   // later messages overtake those that are delayed
-  'wan-delays': (faults) => weather(faults, faults.cluster.wan, 'delayMs', 2_000 * faults.scale, 15_000),
-  'lan-delays': (faults) => weather(faults, faults.cluster.lan, 'delayMs', 1_500 * faults.scale, 15_000),
-  'wan-spikes': (faults) => weather(faults, faults.cluster.wan, 'spikes', 0.1, 15_000),
-  'lan-spikes': (faults) => weather(faults, faults.cluster.lan, 'spikes', 0.1, 15_000),
+  'wan-delays': (faults) => impair(faults, faults.cluster.wan, 'delayMs', 2_000 * faults.scale, 15_000),
+  'lan-delays': (faults) => impair(faults, faults.cluster.lan, 'delayMs', 1_500 * faults.scale, 15_000),
+  'wan-spikes': (faults) => impair(faults, faults.cluster.wan, 'spikes', 0.1, 15_000),
+  'lan-spikes': (faults) => impair(faults, faults.cluster.lan, 'spikes', 0.1, 15_000),
   'late-reports': (faults) => deliverLate(faults, 'up'),
   'late-replies': (faults) => deliverLate(faults, 'down'),
   'wan-cut': (faults) => faults.allLasting(10_000, wanCuts(faults, faults.host(), BOTH)),
@@ -133,10 +133,10 @@ export const NETWORK: Kinds = {
   },
 };
 
-/** Against this the code does not hold yet (docs/simulator.md): only by name. */
+/** Not yet tolerated by the code (docs/simulator.md): injected only with `--only`. */
 export const BROKEN_NETWORK: Kinds = {
   'late-incarnations': (faults) => {
     faults.cluster.lateIncarnations = true;
-    weather(faults, faults.cluster.wan, 'spikes', 0.1, 15_000);
+    impair(faults, faults.cluster.wan, 'spikes', 0.1, 15_000);
   },
 };

@@ -1,11 +1,11 @@
-/** What goes wrong on a machine of the cluster. */
+/** Faults of a node. */
 import { HostDisk } from '../disk.ts';
 import type { Host } from '../host.ts';
 import type { Faults, Kinds } from './faults.ts';
 
-type Troubles = Host['troubles'];
+type HostFaults = Host['troubles'];
 
-function trouble<K extends keyof Troubles>(faults: Faults, key: K, value: Troubles[K], meanMs = 15_000): void {
+function hostFault<K extends keyof HostFaults>(faults: Faults, key: K, value: HostFaults[K], meanMs = 15_000): void {
   const { troubles } = faults.host();
   const normal = troubles[key];
   if (normal === value) return;
@@ -20,17 +20,17 @@ function trouble<K extends keyof Troubles>(faults: Faults, key: K, value: Troubl
   );
 }
 
-function off(faults: Faults, meanMs: number, leastMs = 0): Host {
+function powerCycle(faults: Faults, meanMs: number, minMs = 0): Host {
   const host = faults.host();
   faults.lastingFor(
-    leastMs + faults.random.exponential(meanMs * faults.scale),
+    minMs + faults.random.exponential(meanMs * faults.scale),
     () => host.powerOff(),
     () => host.powerOn(),
   );
   return host;
 }
 
-/** Its host is shut down in order: everything is handed over first, unless that takes too long. */
+/** A clean shutdown: all groups are handed over first, unless that takes too long. */
 export function shutDown(faults: Faults, host: Host): void {
   const { agent } = host;
   const { world } = faults.cluster;
@@ -49,7 +49,7 @@ export function shutDown(faults: Faults, host: Host): void {
   };
   agent.handOver(() => end('handed over'));
   world.after(60_000, () => {
-    // an agent that was still starting has not heard of it, and all faults may have ended since
+    // an agent that was still starting has missed the request, and all faults may have ended since
     if (agent.ending) end('shut down too late');
   });
 }
@@ -65,20 +65,20 @@ export const NODE: Kinds = {
     );
   },
   // between decide and start, start and stop, grant and disk, …
-  'pauses-between-steps': (faults) => trouble(faults, 'freezes', 0.02),
-  'crashes-between-steps': (faults) => trouble(faults, 'crashes', 0.01),
+  'pauses-between-steps': (faults) => hostFault(faults, 'freezes', 0.02),
+  'crashes-between-steps': (faults) => hostFault(faults, 'crashes', 0.01),
   'agent-crash': (faults) => faults.hostWithAgent()?.killAgent('crash', false),
   // as for an upgrade
   'agent-restart': (faults) => faults.hostWithAgent()?.agent?.restart(),
   reboot: (faults) => {
-    off(faults, faults.random.pick([500, 8_000]));
+    powerCycle(faults, faults.random.pick([500, 8_000]));
   },
-  // longer than a voter that is not heard of stays one
+  // longer than the voter timeout
   'long-absence': (faults) => {
-    off(faults, 20_000, 61_000);
+    powerCycle(faults, 20_000, 61_000);
   },
   shutdown: (faults) => shutDown(faults, faults.host()),
-  // unless nobody is left who could stop what runs: that is not covered (docs/safety.md)
+  // only while the agent can still stop the groups: the loss of both is not covered (docs/safety.md)
   'guard-lost': (faults) => {
     const host = faults.hostWithAgent();
     if (host === undefined || host.guard === undefined || host.asleep) return;
@@ -87,14 +87,14 @@ export const NODE: Kinds = {
       return;
     host.loseGuard();
   },
-  // agent and guard stand still, and what runs goes on: only a watchdog covers that
+  // agent and guard hang while resources keep running: only a watchdog covers that
   'kernel-hangs': (faults) => {
     const { guard, agent } = faults.hostWithAgent() ?? {};
     if (guard?.watchdog?.isArmed !== true) return;
     agent?.process.pause();
     guard.die();
   },
-  'guard-late': (faults) => trouble(faults, 'guardLate', true, 60_000),
+  'guard-late': (faults) => hostFault(faults, 'guardLate', true, 60_000),
   'clock-rate': (faults) => {
     const host = faults.host();
     host.clock.drift();
@@ -109,14 +109,14 @@ export const NODE: Kinds = {
       () => host.wake(),
     );
   },
-  'busy-agent': (faults) => trouble(faults, 'busyMs', faults.random.pick([30, 400])),
-  'slow-disk': (faults) => trouble(faults, 'persistMs', 2_000),
-  'full-disk': (faults) => trouble(faults, 'diskFails', true, 8_000),
-  'failing-starts': (faults) => trouble(faults, 'startFails', 0.5),
-  'hanging-stops': (faults) => trouble(faults, 'stopHangs', 0.4),
-  'dying-resources': (faults) => trouble(faults, 'dies', 0.5),
-  'needs-unmet': (faults) => trouble(faults, 'needsFail', true),
-  'failing-checks': (faults) => trouble(faults, 'checksFail', true, 30_000),
+  'busy-agent': (faults) => hostFault(faults, 'busyMs', faults.random.pick([30, 400])),
+  'slow-disk': (faults) => hostFault(faults, 'persistMs', 2_000),
+  'full-disk': (faults) => hostFault(faults, 'diskFails', true, 8_000),
+  'failing-starts': (faults) => hostFault(faults, 'startFails', 0.5),
+  'hanging-stops': (faults) => hostFault(faults, 'stopHangs', 0.4),
+  'dying-resources': (faults) => hostFault(faults, 'dies', 0.5),
+  'needs-unmet': (faults) => hostFault(faults, 'needsFail', true),
+  'failing-checks': (faults) => hostFault(faults, 'checksFail', true, 30_000),
   'leader-changes': ({ cluster, random }) => {
     const leader = random.pick(cluster.features.dataOn.length === 0 ? [''] : cluster.features.dataOn);
     for (const host of cluster.hosts) host.isLeader = host.node === leader;
@@ -139,7 +139,7 @@ export const NODE: Kinds = {
   },
 };
 
-/** Beyond what the protocol covers (docs/simulator.md): only by name. */
+/** Not covered by the protocol (docs/simulator.md): injected only with `--only`. */
 export const UNCOVERED_NODE_FAULTS: Kinds = {
   'cloned-identity': (faults) => {
     const original = faults.host();

@@ -1,4 +1,4 @@
-/** Operations that go on by the coordinator's clock: restarts, drills, schedules and trials. */
+/** Operations driven by the coordinator's clock: restarts, drills, schedules and trials. */
 import type { Schedulable } from '../../../worker/decide/model/events.ts';
 import type { Faults, Kinds } from './faults.ts';
 
@@ -37,7 +37,7 @@ export const OPERATIONS: Kinds = {
     const [action, operation] = [anySchedulable(faults), cluster.operation()];
     const inMs = Math.ceil(random.between(1_000, 30_000) * faults.scale);
     faults.act({ type: 'schedule', action, at: cluster.coordinator.wall() + inMs, operation });
-    // whatever has become of it, it is taken back in the end
+    // the operation is cancelled in the end, whatever its state
     faults.lastingFor(
       inMs + random.exponential(15_000 * faults.scale),
       () => undefined,

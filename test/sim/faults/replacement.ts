@@ -13,14 +13,17 @@ import type { Faults, Kinds } from './faults.ts';
 
 const MAX_COORDINATORS = 4;
 
-/** Agents of the first release keep no spare, follow no new coordinator, and do not tell what a lost document has given them. */
+/**
+ * Agents of the first release keep no recovery snapshot, follow no new coordinator, and do not report the resources
+ * that a lost document has given them.
+ */
 const isPossible = ({ hosts }: Cluster) => hosts.every(({ version }) => version !== 'older');
 
 /** What `holdfast coordinator adopt` reads from the disk of this node. */
 function adoptionOn({ powered, asleep, disk }: Host): Adoption | undefined {
-  const [spare, seen] = [disk.read('spare.json'), epochsIn(disk.read('epochs.json') ?? '')];
-  if (!powered || asleep || spare === undefined) return undefined;
-  return { spare: JSON.parse(spare), epochs: seen?.epochs ?? {}, coordinator: seen?.coordinator };
+  const [snapshot, seen] = [disk.read('spare.json'), epochsIn(disk.read('epochs.json') ?? '')];
+  if (!powered || asleep || snapshot === undefined) return undefined;
+  return { spare: JSON.parse(snapshot), epochs: seen?.epochs ?? {}, coordinator: seen?.coordinator };
 }
 
 /** `holdfast coordinator adopt` on this node. @returns whether the coordinator has accepted it. */
@@ -32,28 +35,29 @@ export function adoptFrom(host: Host, coordinator: Coordinator): boolean {
   return true;
 }
 
-/** True if the node is in the spare on this host. */
-const isInSpare = ({ node }: Host, host: Host) =>
+/** True if the node is in this host's recovery snapshot. */
+const isInSnapshot = ({ node }: Host, host: Host) =>
   adoptionOn(host)?.spare.nodes.some(({ name }) => name === node) === true;
 
 /**
- * A machine that was removed, whose name another has, or that joined unknown to the adopting node and its peers, is waited for by nobody. If no voter knows of its lease either, only the lost data did: the manual says
- * to switch it off first (docs/safety.md).
+ * The new coordinator does not wait for a machine that was removed or replaced, or that joined unknown to the adopting
+ * node and its peers. If no voter knows of its lease either, only the lost data did, and the manual says to power it
+ * off first (docs/safety.md).
  * @returns whether there is such a machine.
  */
-function switchOffOutcasts({ hosts, clones, coordinator }: Cluster, adopting: Host): boolean {
-  const isKnown = (host: Host) => hosts.some((peer) => isInSpare(peer, adopting) && isInSpare(host, peer));
-  const outcasts = [...clones, ...hosts.filter((host) => !isMember(host, coordinator.disk.durable) || !isKnown(host))];
-  for (const host of outcasts) {
+function powerOffUnknownHosts({ hosts, clones, coordinator }: Cluster, adopting: Host): boolean {
+  const isKnown = (host: Host) => hosts.some((peer) => isInSnapshot(peer, adopting) && isInSnapshot(host, peer));
+  const unknownHosts = [...clones, ...hosts.filter((host) => !isMember(host, coordinator.disk.durable) || !isKnown(host))];
+  for (const host of unknownHosts) {
     const leases = [...(host.guard?.groups.values() ?? [])];
     if (!leases.some(({ voters, rest }) => voters.names.length === 1 || rest.deadlineMs > 0)) continue;
     host.powerOff();
     if (hosts.includes(host)) host.powerOn();
   }
-  return outcasts.length > 0;
+  return unknownHosts.length > 0;
 }
 
-/** @param prepare puts the rows of the lost coordinator on the disk of the next one. Left out: that is empty, and has a key of its own. */
+/** @param prepare writes the lost coordinator's rows to the new disk. Default: an empty disk and a new cluster key. */
 function replace(faults: Faults, prepare?: (next: Coordinator, pages: readonly CopyPage[]) => void): void {
   const { cluster, random } = faults;
   const { world, coordinator: lost } = cluster;
@@ -63,23 +67,23 @@ function replace(faults: Faults, prepare?: (next: Coordinator, pages: readonly C
   const pages = prepare === undefined ? [] : lost.disk.pages();
   const takeOver = () => {
     cluster.isReplacing = false;
-    const able = cluster.hosts.filter((host) => adoptionOn(host) !== undefined && !host.hasLeft);
-    if (able.length === 0) return lost.begin();
-    const adopting = random.pick(able);
-    const hasOutcasts = switchOffOutcasts(cluster, adopting);
-    if (hasOutcasts) world.referee.forgetEpochs();
+    const candidates = cluster.hosts.filter((host) => adoptionOn(host) !== undefined && !host.hasLeft);
+    if (candidates.length === 0) return lost.begin();
+    const adopting = random.pick(candidates);
+    const hasUnknownHosts = powerOffUnknownHosts(cluster, adopting);
+    if (hasUnknownHosts) world.referee.forgetEpochs();
     const url = `http://next-${world.newId()}.invalid/`;
     const next = cluster.newCoordinator({ url, clusterKey: prepare === undefined ? url : lost.clusterKey });
     prepare?.(next, pages);
     if (!adoptFrom(adopting, next)) throw world.violated('the new coordinator refuses to take over');
     cluster.coordinator = next;
     world.count('coordinator replaced');
-    // it may come back, and serve the nodes that have not gone over
+    // the old coordinator may return, and serve the nodes that have not switched
     if (random.chance(0.5)) faults.later(10_000, () => lost.begin());
     faults.later(random.pick([100, 30_000]), () => {
       lost.retire();
-      // it may have granted them further epochs
-      if (hasOutcasts) world.referee.forgetEpochs();
+      // it may have granted further epochs to the unknown machines
+      if (hasUnknownHosts) world.referee.forgetEpochs();
     });
   };
   faults.later(10_000, () => {
