@@ -1,6 +1,7 @@
 /**
- * This version opens the data that each release has stored, and restores its backup. The data lies beside the repository, in a folder for each commit;
- * `HOLDFAST_RELEASED_DATA` names another place. It has webhooks with pending notices, so a coordinator gets it only in a network namespace of its own.
+ * This version opens the data that each release has stored, and restores its backup. The data is beside the repository,
+ * in a folder for each commit; `HOLDFAST_RELEASED_DATA` overrides the path. It has webhooks with pending notifications,
+ * so a coordinator may open it only in its own network namespace.
  */
 import { deepEqual, equal, ok, partialDeepStrictEqual } from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
@@ -38,7 +39,7 @@ async function coordinatorDir(): Promise<string> {
   return dir;
 }
 
-/** What depends neither on the clock nor on reports of the nodes. */
+/** The part of the status that depends neither on the clock nor on node reports. */
 const storedPartOf = ({ cluster, revision, groups, nodes }: Status) => ({
   cluster,
   revision,
@@ -51,14 +52,14 @@ const storedPartOf = ({ cluster, revision, groups, nodes }: Status) => ({
   })),
 });
 
-/** Serves `dir/coordinator`, and compares the answers with those of the release in `folder`. */
+/** Serves `dir/coordinator`, and compares the responses with those of the release in `folder`. */
 async function assertServed(folder: string, dir: string, ...backup: readonly string[]): Promise<void> {
   const program = [process.execPath, join(import.meta.dirname, 'serve-isolated.ts'), await coordinatorDir()];
   await mustRun(
-    ['unshare', ...IN_NAMESPACE, ...program, join(dir, 'coordinator'), join(dir, 'answers.json'), ...backup],
+    ['unshare', ...IN_NAMESPACE, ...program, join(dir, 'coordinator'), join(dir, 'responses.json'), ...backup],
     { deadlineMs: 120_000 },
   );
-  const { status, events, incidents, webhooks } = jsonOf(dir, 'answers.json');
+  const { status, events, incidents, webhooks } = jsonOf(dir, 'responses.json');
   const before: Status = jsonOf(folder, 'status.json');
   deepEqual(storedPartOf(status), storedPartOf(before));
   for (const [name, { paused }] of Object.entries(before.groups))
@@ -75,7 +76,7 @@ async function assertServed(folder: string, dir: string, ...backup: readonly str
 
 for (const release of RELEASES) {
   const folder = join(ROOT, release.commit);
-  const absent = !existsSync(folder) && `${folder} is not there`;
+  const absent = !existsSync(folder) && `${folder} does not exist`;
   const skip = absent || noNamespace;
 
   test(`the coordinator opens the data directory of ${release.name}`, { skip }, async () => {

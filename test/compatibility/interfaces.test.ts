@@ -1,4 +1,4 @@
-/** Scripts, API clients and documents that were written for a release still work: its commands, routes and configuration keys are all there. */
+/** Scripts, API clients and documents written for a release still work: its commands, routes and keys all exist. */
 import { deepEqual, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import { commandReference } from '../../scripts/command-reference.ts';
@@ -39,7 +39,7 @@ function requestOf({ parameters, requestBody }: Operation): Schema {
   };
 }
 
-function answerFieldsOf({ operationId, responses }: Operation): string[] {
+function responseFieldsOf({ operationId, responses }: Operation): string[] {
   const fields = Object.entries(responses).flatMap(([status, { content = {} }]) =>
     Object.entries(content).flatMap(([type, { schema }]) => fieldsOf(schema, `${status} ${type} `)),
   );
@@ -47,14 +47,14 @@ function answerFieldsOf({ operationId, responses }: Operation): string[] {
 }
 
 interface Usage {
-  /** Of each positional argument: whether it is required. */
+  /** Whether each positional argument is required. */
   readonly args: readonly boolean[];
-  readonly mostArgs: number;
+  readonly maxArgs: number;
   /** Flags, with `<>` if they require a value. */
   readonly options: readonly string[];
 }
 
-/** @param reference the text of commands.md. @returns by command, with those above it. */
+/** @param reference the text of commands.md. @returns the usage of each command, by its full name. */
 function commandsOf(reference: string): Map<string, Usage> {
   const sections = reference.split(/^## /m).slice(1);
   return new Map(
@@ -66,7 +66,7 @@ function commandsOf(reference: string): Map<string, Usage> {
       );
       return [
         section.slice(0, section.indexOf('\n')),
-        { args, mostArgs: usage.includes('...') ? Infinity : args.length, options },
+        { args, maxArgs: usage.includes('...') ? Infinity : args.length, options },
       ];
     }),
   );
@@ -82,7 +82,7 @@ for (const release of RELEASES) {
   // decide. It accepts all input of the first, so its input schemas stand for both.
   const comparesInput = release !== FIRST_RELEASE;
 
-  test(`the routes of ${release.name} are there, with their fields`, { skip }, async () => {
+  test(`the routes of ${release.name} still exist, with their fields`, { skip }, async () => {
     // git does not keep openapi.json, so the release's own script generates it
     const script = await releasedModule<{ openapi: typeof openapi }>(release, 'scripts/write-openapi.ts');
     const [before, today] = [operationsOf(script.openapi()), operationsOf(openapi())];
@@ -92,7 +92,7 @@ for (const release of RELEASES) {
       if (now === undefined) return [`${route} is gone`];
       return [
         ...(comparesInput ? rejections(requestOf(old), requestOf(now), 'forbidden', `${route} `) : []),
-        ...missing(answerFieldsOf(old), answerFieldsOf(now)).map((field) => `${route} lacks ${field}`),
+        ...missing(responseFieldsOf(old), responseFieldsOf(now)).map((field) => `${route} lacks ${field}`),
       ];
     });
     deepEqual(breaks, []);
@@ -107,7 +107,7 @@ for (const release of RELEASES) {
       if (now === undefined) return [`${command} is gone`];
       return [
         ...missing(old.options, now.options).map((option) => `${command} lacks ${option}`),
-        ...(now.mostArgs < old.mostArgs ? [`${command} takes fewer arguments`] : []),
+        ...(now.maxArgs < old.maxArgs ? [`${command} takes fewer arguments`] : []),
         ...(now.args.some((isRequired, at) => isRequired && old.args[at] !== true)
           ? [`${command} requires another argument`]
           : []),

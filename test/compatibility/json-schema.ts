@@ -31,7 +31,7 @@ export function dereferenced<Document>(document: Document): Document {
   );
 }
 
-/** The members of a union; a schema that is no union is its own only member. */
+/** The members of a union; any other schema is its own only member. */
 function alternatives(schema: Schema): readonly Schema[] {
   const { anyOf, oneOf, ...common } = schema;
   const members = anyOf ?? oneOf ?? (Array.isArray(schema.type) ? schema.type.map((type) => ({ type })) : undefined);
@@ -95,7 +95,7 @@ function ofChildren(written: Schema, read: Schema, unknownFields: 'dropped' | 'f
   ];
 }
 
-/** Each field at any depth, as `PATH: TYPE`, and also as `PATH: required` where it is. */
+/** Each field at any depth, as `PATH: TYPE`, and also as `PATH: required` if it is required. */
 export function fieldsOf(schema: Schema, path = ''): string[] {
   return alternatives(schema).flatMap(({ type, required = [], properties = {}, additionalProperties, items }) => [
     `${path}: ${type}`,

@@ -1,7 +1,8 @@
 /**
- * For data.test.ts: serves a data directory, restores a backup if one is given, and writes the answers of the API about the cluster `lab` to a file.
+ * For data.test.ts: serves a data directory, restores a backup if one is given, and writes the API's responses about
+ * the cluster `lab` to a file.
  *
- * @example node serve-isolated.ts COORDINATOR_DIR DATA_DIR ANSWERS_FILE [BACKUP]
+ * @example node serve-isolated.ts COORDINATOR_DIR DATA_DIR RESPONSES_FILE [BACKUP]
  */
 import { deepEqual, equal } from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
@@ -17,7 +18,7 @@ deepEqual(
   'the data has live webhooks: run this in a network namespace of its own',
 );
 
-const [coordinatorDir = '', data = '', answersFile = '', backup] = process.argv.slice(2);
+const [coordinatorDir = '', data = '', responsesFile = '', backup] = process.argv.slice(2);
 const listen = '127.0.0.1:8787';
 const origin = `http://${listen}`;
 
@@ -37,12 +38,12 @@ if (backup !== undefined) {
   equal(exit, 0, err);
 }
 
-const answers: Record<string, unknown> = {};
+const responses: Record<string, unknown> = {};
 for (const path of ['status', 'events?after=0', 'incidents', 'webhooks']) {
-  const answer = await fetch(`${origin}/v1/clusters/lab/${path}`, { headers: { authorization: `Bearer ${token}` } });
-  const text = await answer.text();
-  equal(answer.status, 200, `${path}: ${text}`);
-  answers[path.replace(/\?.*/, '')] = JSON.parse(text);
+  const response = await fetch(`${origin}/v1/clusters/lab/${path}`, { headers: { authorization: `Bearer ${token}` } });
+  const text = await response.text();
+  equal(response.status, 200, `${path}: ${text}`);
+  responses[path.replace(/\?.*/, '')] = JSON.parse(text);
 }
-await writeFile(answersFile, JSON.stringify(answers));
+await writeFile(responsesFile, JSON.stringify(responses));
 process.exit(0);

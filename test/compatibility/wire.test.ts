@@ -1,4 +1,4 @@
-/** Machines are upgraded one by one, and back: this version and the releases read each other's messages and state files. */
+/** For rolling upgrades and downgrades, this version and the releases read each other's messages and state files. */
 import { deepEqual, equal, match, ok, partialDeepStrictEqual } from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -53,13 +53,16 @@ function configOf(version: Version) {
   return parsed.config;
 }
 
-/** A coordinator of one version serves agents with the abilities of another: a promotion, a pause and a move of the primary. */
+/**
+ * A coordinator of one version serves agents with the capabilities of another, through a promotion, a pause and a move
+ * of the primary.
+ */
 function exchange(coordinator: Version, agents: Version) {
   const replies: Reply[] = [];
   const cluster = new coordinator.ClusterWithAgents(configOf(coordinator));
-  const answer = cluster.report.bind(cluster);
+  const handleReport = cluster.report.bind(cluster);
   cluster.report = (node, fields) => {
-    const reply = answer(node, fields);
+    const reply = handleReport(node, fields);
     replies.push(reply);
     return reply;
   };
@@ -139,7 +142,7 @@ test('the schemas of this version accept every message that the second release c
     deepEqual(rejections(jsonSchema(old[name]), jsonSchema(today[name]), 'forbidden', name), []);
 });
 
-// replies are left out, because a coordinator fits them to the abilities of the agent
+// replies are not compared, because a coordinator adapts them to the agent's capabilities
 test('the schemas of the second release accept every report and peer message that this agent can send', {
   skip,
 }, async () => {
@@ -191,7 +194,7 @@ for (const direction of ['downgrade', 'upgrade'] as const)
       version: 'p1',
       list: [{ node: 'alice', addresses: ['192.0.2.2'], port: 7480, key: 'k'.repeat(43) }],
     };
-    const spare: Spare = {
+    const snapshot: Spare = {
       version: `1.1.${'0'.repeat(16)}`,
       cluster: 'shop',
       history: 'h1',
@@ -207,7 +210,7 @@ for (const direction of ['downgrade', 'upgrade'] as const)
       writer.saveEpochs(epochs),
       writer.saveEverywhere(everywhere),
       writer.savePeers(peers),
-      writer.saveSpare(spare),
+      writer.saveSpare(snapshot),
     ]);
 
     const read = (files: StateFile) =>
@@ -217,7 +220,7 @@ for (const direction of ['downgrade', 'upgrade'] as const)
       Object.fromEntries(groups.map(({ name, resources }) => [name, resources.map(({ id }) => id)]));
     deepEqual(found[0] && resourcesOf(found[0]), resourcesOf(config));
     equal(found[2].length, 3);
-    partialDeepStrictEqual([found[1], found[3], found[4]], [epochs, peers, spare]);
+    partialDeepStrictEqual([found[1], found[3], found[4]], [epochs, peers, snapshot]);
     // this version may know more fields
     partialDeepStrictEqual(await read(current), await read(old));
   });

@@ -168,7 +168,8 @@ export class Calm {
       );
       world.count(outageMs === 0 ? 'failover as status says' : 'failover around a short outage');
       // an asynchronous standby that is out of contact while the primary is healthy counts as not replicating
-      const endOutage = outageMs === 0 ? () => undefined : this.#beginOutage(cluster.database?.kind.store.isSynchronous === false);
+      const endOutage =
+        outageMs === 0 ? () => undefined : this.#beginOutage(cluster.database?.kind.store.isSynchronous === false);
       world.after(outageMs, endOutage);
       const diesInMs = random.between(0, outageMs + timing.renewMs);
       world.after(diesInMs, () => world.quiet || owner.powerOff());
@@ -204,7 +205,9 @@ export class Calm {
         hasOutage && world.now > until && (isTaken || isBlocked) && !candidates.some(({ eligible }) => eligible);
       if (host !== undefined || isExcused) named.delete(name);
       else if (world.now > until)
-        throw world.violated(`status named ${node} as the successor for ${name}, but no node took over: ${groups[name]?.reason}`);
+        throw world.violated(
+          `status named ${node} as the successor for ${name}, but no node took over: ${groups[name]?.reason}`,
+        );
     }
     if (named.size > 0) world.after(1_000, () => this.#expect(takeover));
     else this.#faults.later(5_000, () => this.#revive(owner));

@@ -154,7 +154,8 @@ export class Cluster {
       this.#toHost(from, { type: 'not-a-member' }, url, receive ?? ((one) => agent?.receive(one, url)));
     this.wan.carry(from.name, COORDINATOR, () => {
       const coordinator = this.#at(url);
-      if (coordinator === undefined || (!this.lateIncarnations && this.#isFromEndedIncarnation(from, report, sentAt))) return;
+      if (coordinator === undefined || (!this.lateIncarnations && this.#isFromEndedIncarnation(from, report, sentAt)))
+        return;
       const verdict = authenticate(from, coordinator);
       if (verdict === 'removed') refuse();
       if (verdict !== 'member' && (verdict !== 'absent' || !this.staleFor.has(from.name))) return;

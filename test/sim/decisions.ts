@@ -40,7 +40,11 @@ function checkPauses(world: World, before: ClusterState, { state, verdicts }: Ou
     const isGranted =
       after?.lease?.epoch !== group.lease?.epoch && verdicts?.grants.some((grant) => grant.group === id) === true;
     // a backward clock step shortens a pause, and is detected with the event itself
-    if (isGranted && isPaused(before.durable.nodes[owner]?.maintenance) && isPaused(state.durable.nodes[owner]?.maintenance))
+    if (
+      isGranted &&
+      isPaused(before.durable.nodes[owner]?.maintenance) &&
+      isPaused(state.durable.nodes[owner]?.maintenance)
+    )
       throw world.violated(`${name} is granted to ${owner}, which is in maintenance`);
     if (!isPaused(group.pause) || !isPaused(after?.pause)) continue;
     if (isGranted) throw world.violated(`${name} is paused, but is granted to ${owner}`);

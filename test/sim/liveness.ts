@@ -79,7 +79,8 @@ function excuses(cluster: Cluster, node: string, owner: string | undefined, reas
     case 'not-voter':
       return owner !== undefined;
     case 'refuses':
-      if (reason.abstains !== undefined) return reason.code === 'abstains-rejoined' || cannotRelease(cluster, reason.abstains);
+      if (reason.abstains !== undefined)
+        return reason.code === 'abstains-rejoined' || cannotRelease(cluster, reason.abstains);
       if (reason.code === 'companion-down' && (isStoreStopped(cluster) || isInstanceBlocked(cluster, node)))
         return true;
       // database replicas have their own check (databases/ledger.ts)

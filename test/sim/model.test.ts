@@ -1,6 +1,6 @@
 /**
- * A small part of `npm run model` (docs/model.md): the protocol within small bounds, and some guards without which it fails. And the
- * product's decision code beside the model, step by step.
+ * A small part of `npm run model` (docs/model.md): the protocol within small bounds, and some guards without which it
+ * fails. Also runs the product's decision code in lockstep with the model.
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
@@ -30,7 +30,7 @@ describe('the lease protocol, exhaustively within small bounds', () => {
     'proof-base',
   ];
   for (const guard of SAMPLE)
-    test(`without ${guard} two do`, () => {
+    test(`without ${guard}, two nodes run the group`, () => {
       const mutant = MUTANTS.find(({ drop }) => drop.length === 1 && drop[0] === guard);
       ok(mutant, `no mutant without ${guard}`);
       equal(check(mutant.bounds, mutant.drop).violation, 'two');
@@ -58,8 +58,8 @@ describe('the lease protocol, exhaustively within small bounds', () => {
   });
 });
 
-describe('the decision code beside the model', () => {
-  test('does step by step what the model does, and nothing that the model forbids', (t) => {
+describe('the decision code in lockstep with the model', () => {
+  test('follows each step of the model, and does nothing that the model forbids', (t) => {
     const done = new Map<string, number>();
     for (const [nodes, voters, seeds] of [
       [2, 2, 35],
@@ -79,14 +79,13 @@ describe('the decision code beside the model', () => {
       'is proven dead',
       'gives back',
     ] as const;
-    for (const wanted of [...moves, ...SITUATIONS])
-      ok((done.get(wanted) ?? 0) > 0, `no walk in which something “${wanted}”`);
+    for (const wanted of [...moves, ...SITUATIONS]) ok((done.get(wanted) ?? 0) > 0, `no walk reaches “${wanted}”`);
   });
 
-  /** The step at which the code no longer goes along, or after which it is in another state than the mutant, and why. */
+  /** The step that the code refuses, or after which its state differs from the mutant's, and why. */
   const REFUSED: readonly (readonly [readonly GuardName[], RegExp])[] = [
-    [['send-time'], /extends epoch 1: what remains of the lease on alice: 2 in the model, 1 in the code/],
-    [['request-ids'], /hears the promise of bob, .*: nothing-sent/],
+    [['send-time'], /extends epoch 1: remaining lease on alice: 2 in the model, 1 in the code/],
+    [['request-ids'], /receives the promise of bob, .*: nothing-sent/],
     [['all-voters'], /time passes: the group on alice: 2 in the model, 0 in the code/],
     [['lost-is-lost', 'refuse-lower', 'refuse-holder'], /bob promises alice .*: held/],
     [['stop-at-deadline', 'fuse'], /time passes: the group on alice: 2 in the model, 0 in the code/],
@@ -94,16 +93,16 @@ describe('the decision code beside the model', () => {
     [['fuse-margin'], /time passes: the group on alice: 2 in the model, 0 in the code/],
     [['arm-first'], /time passes: the group on bob: 1 in the model, 0 in the code/],
     [['release-stopped'], /sends its release .*: the group on alice: 2 in the model, 0 in the code/],
-    [['release-final'], /alice hears that it was granted epoch 1 .*: not-adopted/],
-    [['promise-length'], /bob hears that it was granted epoch 2 .*: not-adopted/],
-    [['start-valid'], /bob hears that it was granted epoch 2 .*: not-adopted/],
-    [['promise-check'], /bob hears that it was granted epoch 2 .*: not-adopted/],
-    [['void-by-release'], /bob hears that it was granted epoch 2 .*: not-adopted/],
-    // nobody is heard as a node whose incarnation before was heard within a lease
+    [['release-final'], /alice receives the grant of epoch 1 .*: not-adopted/],
+    [['promise-length'], /bob receives the grant of epoch 2 .*: not-adopted/],
+    [['start-valid'], /bob receives the grant of epoch 2 .*: not-adopted/],
+    [['promise-check'], /bob receives the grant of epoch 2 .*: not-adopted/],
+    [['void-by-release'], /bob receives the grant of epoch 2 .*: not-adopted/],
+    // a new incarnation is refused if the previous one has reported within a lease
     [['quarantine'], /GRANTS epoch 2 to bob .*: nothing-sent/],
     [['quarantine-length'], /GRANTS epoch 2 to bob .*: nothing-sent/],
     [['restart-stops'], /guard on alice dies.*: the group on alice: 2 in the model, 0 in the code/],
-    [['guard-keeps-promise'], /starts again .*: what remains of the promise of bob: 0 in the model, 2 in the code/],
+    [['guard-keeps-promise'], /starts again .*: remaining promise of bob: 0 in the model, 2 in the code/],
     [['guard-keeps-lease'], /starts again .*: epoch of the lease on alice: undefined in the model, 1 in the code/],
     [['guard-keeps-voters'], /starts again .*: version of the voters on alice: 1 in the model, 2 in the code/],
     [['incarnation', 'highest-durable'], /alice boots .*: highest epoch that alice has seen: 0 in the model, 1 in the/],
@@ -112,7 +111,7 @@ describe('the decision code beside the model', () => {
     [['wait-coordinator', 'wait-claimant'], /GRANTS epoch 2 to bob after the wait, .*: lease-runs, coordinator/],
     [['wait-claimant'], /GRANTS epoch 2 to bob after the wait, .*: lease-runs, claimant/],
     [['takeover-length'], /GRANTS epoch 2 to bob after the wait, .*: lease-runs, coordinator/],
-    [['repeat-renews'], /alice hears an answer .*: nothing-sent/],
+    [['repeat-renews'], /alice receives a reply .*: nothing-sent/],
     [['restart-doubt'], /GRANTS epoch 2 to bob after the wait, .*: lease-runs, coordinator/],
     [['eligible'], /GRANTS epoch 2 to carol .*: not-voter/],
     [['current-voters'], /GRANTS epoch 3 to carol .*: not-voter/],
@@ -121,13 +120,13 @@ describe('the decision code beside the model', () => {
     [['proof-true'], /told that alice is off.*: node-alive/],
     [['proof-base'], /GRANTS epoch 3 to carol after the proof of death, .*: not-voter/],
     [['abstention-durable'], /GRANTS epoch 2 to bob .*: lease-runs, claimant/],
-    [['abstainer-starts-nothing'], /bob hears that it was granted epoch 2 .*: not-adopted/],
-    [['count-newer'], /alice hears that bob abstains .*: not-counted/],
-    // another process does not know the question
-    [['count-from-start'], /alice hears that bob abstains .*: nothing-sent/],
+    [['abstainer-starts-nothing'], /bob receives the grant of epoch 2 .*: not-adopted/],
+    [['count-newer'], /alice learns that bob abstains .*: not-counted/],
+    // the new process does not know the request
+    [['count-from-start'], /alice learns that bob abstains .*: nothing-sent/],
     [['free-when-guarded'], /voters that alice does without: bob in the model, {2}in the code/],
-    [['free-by-number'], /bob hears that it is free, .*: not-free/],
-    [['free-promises'], /bob hears that it is free, .*: what remains of the promise of bob: 1 in the model, 2 in/],
+    [['free-by-number'], /bob learns that it is free, .*: not-free/],
+    [['free-promises'], /bob learns that it is free, .*: remaining promise of bob: 1 in the model, 2 in/],
     [['over-known'], /silence for the end of epoch 1.*: not-over/],
     [['followed-confirmed'], /an epoch above 1 has begun.*: not-over/],
   ];
@@ -136,31 +135,37 @@ describe('the decision code beside the model', () => {
       match(refusal(dropped, true), expected);
     });
 
-  /** The code takes up only what it may start upon. No counterexample without one of these is left then: it never comes to them. */
-  const SPARE: readonly GuardName[] = [
+  /** The code accepts only a grant that it can start at once, so it never reaches a state that needs these guards. */
+  const UNREACHED: readonly GuardName[] = [
     'release-clean',
     'refuse-lower',
     'highest-durable',
     'proof-waits',
     'proof-clean',
   ];
-  for (const guard of SPARE)
-    test(`does not come to where ${guard} is needed: it ignores the grant on the way there`, () => {
-      match(refusal([guard], false), /bob hears that it was granted epoch 2 .*: not-adopted/);
+  for (const guard of UNREACHED)
+    test(`never needs ${guard}, because it ignores the preceding grant`, () => {
+      match(refusal([guard], false), /bob receives the grant of epoch 2 .*: not-adopted/);
     });
 
-  test('is shown every mutant but those of the shells', () => {
+  test('is replayed against every mutant except those of the shells', () => {
     const shells: readonly GuardName[] = ['output-gate', 'one-instance'];
-    // takes too long to find here; nor would the code come to it, for the reason above
+    // too slow to find here; the code would not reach it either, for the reason above
     const rare: readonly GuardName[] = ['higher-promises'];
-    // the code beside the model has no copies of its data: worker/decide/leases/history.test.ts, and mutants of the product
+    // the replay has no restores: worker/decide/leases/history.test.ts and the product's mutants cover these
     const restored = MUTANTS.flatMap(({ drop, bounds }) =>
       bounds.faults.restore + bounds.faults.replace > 0 ? drop : [],
     );
-    const shown = new Set([...REFUSED.map(([dropped]) => dropped.join()), ...SPARE, ...shells, ...rare, ...restored]);
+    const replayed = new Set([
+      ...REFUSED.map(([dropped]) => dropped.join()),
+      ...UNREACHED,
+      ...shells,
+      ...rare,
+      ...restored,
+    ]);
     const killed = MUTANTS.filter(({ redundant }) => redundant !== true).map(({ drop }) => drop.join());
     deepEqual(
-      killed.filter((dropped) => !shown.has(dropped)),
+      killed.filter((dropped) => !replayed.has(dropped)),
       [],
     );
   });
@@ -169,7 +174,7 @@ describe('the decision code beside the model', () => {
     const mutant = MUTANTS.find(({ drop }) => drop.join() === dropped.join());
     ok(mutant, `no mutant without ${dropped.join(', ')}`);
     const { refused, steps } = show({ ...mutant.bounds, strict }, dropped);
-    ok(refused, `the code went along with all ${steps} steps`);
+    ok(refused, `the code followed all ${steps} steps`);
     return `${refused.step}: ${refused.why}`;
   }
 });

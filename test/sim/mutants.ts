@@ -159,8 +159,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   'removed-group': {
     rule: 'C2',
-    about:
-      'a removed group is forgotten with its lease, including the voters on whose promises its owner lives',
+    about: 'a removed group is forgotten with its lease, including the voters on whose promises its owner lives',
     only: ['group-removed', 'chains', 'wan-cut'],
     product: lyingCoordinator((_, outcome, now) => {
       const { durable, volatile } = outcome.state;
@@ -226,8 +225,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   'promises-in-guard': {
     rule: 'P1',
-    about:
-      'a restarted agent forgets its promises (and a claimant believes the coordinator’s clock)',
+    about: 'a restarted agent forgets its promises (and a claimant believes the coordinator’s clock)',
     only: ['chains', 'reboot', 'agent-crash', 'lan-cut'],
     product: { ...withoutShell('promises-in-guard'), ...TRUSTING_CLAIMANT },
   },

@@ -61,7 +61,8 @@ export class Operator {
     // A start can time out without a fault too. A cleanup makes owners report everything again, so edited clusters must recover without repeated ones.
     if (world.now === this.#arrivedAt || !(kind instanceof EditedKind))
       for (const group of groups) coordinator.act({ type: 'cleanup', group });
-    if (world.now - this.#arrivedAt >= STRANDED_MS + STRANDED_LEASES * this.#cluster.timing.leaseMs) this.#freeStranded();
+    if (world.now - this.#arrivedAt >= STRANDED_MS + STRANDED_LEASES * this.#cluster.timing.leaseMs)
+      this.#freeStranded();
     this.#repairDatabase();
     world.after(ROUND_MS, () => this.#round(visit));
   }

@@ -87,7 +87,10 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 105_079,
     database: true,
   },
-  { bug: 'after a coordinator restart, a late report cleared the record that a DRBD replica was behind', seed: 115_125 },
+  {
+    bug: 'after a coordinator restart, a late report cleared the record that a DRBD replica was behind',
+    seed: 115_125,
+  },
   { bug: 'status named a successor as if the owner’s other groups stayed where they were', seed: 105_123 },
   { bug: 'every voter of an unconfirmed lease had joined again, and confirm-dead freed it for nobody', seed: 115_135 },
   {
@@ -111,7 +114,11 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 220_059,
     edited: true,
   },
-  { bug: 'an adoption dropped the lease of a group whose name the recovery snapshot gave to another', seed: 210_003, edited: true },
+  {
+    bug: 'an adoption dropped the lease of a group whose name the recovery snapshot gave to another',
+    seed: 210_003,
+    edited: true,
+  },
   { bug: 'two reports in one moment made a voter abstain with abstainAfter 0s', seed: 215_029 },
   { bug: 'a restore never ended, because its last tick was cancelled', seed: 243_024, edited: true },
   {

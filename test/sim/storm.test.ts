@@ -72,7 +72,8 @@ async function runStorm(tally: Tally, options: StormOptions): Promise<void> {
 
 /** A few seeds may miss a rare situation. Adds storms that aim at it until it has occurred `times` times. */
 async function aimAt(tally: Tally, counter: string, times: number, aim: Omit<StormOptions, 'seed'>): Promise<void> {
-  for (let seed = 1; seed <= AIMED_SEEDS && tally.count(counter) < times; seed++) await runStorm(tally, { ...aim, seed });
+  for (let seed = 1; seed <= AIMED_SEEDS && tally.count(counter) < times; seed++)
+    await runStorm(tally, { ...aim, seed });
 }
 
 test('no storm makes two hosts run a group at once, lets an outage of the coordinator cost anything, or leaves a group down after it', async (t) => {
@@ -85,7 +86,8 @@ test('no storm makes two hosts run a group at once, lets an outage of the coordi
   }
   // every change to the product changes the course of a seed
   const missing = () => REACHED.filter((counter) => tally.count(counter) < SEEDS / 10);
-  for (let seed = SEEDS + 1; seed <= SEEDS + AIMED_SEEDS && missing().length > 0; seed++) await runStorm(tally, { seed });
+  for (let seed = SEEDS + 1; seed <= SEEDS + AIMED_SEEDS && missing().length > 0; seed++)
+    await runStorm(tally, { seed });
   t.diagnostic(tally.text());
   assert.deepEqual(missing(), [], 'the storms hardly reach these');
 });

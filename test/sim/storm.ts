@@ -150,7 +150,8 @@ export class Storm {
       world.run(end);
       // a group may be starting just now
       const grace = this.cluster.database === undefined ? GRACE : DATABASE_GRACE;
-      for (let attempt = 1; this.#remainingProblem() !== undefined && attempt <= grace; attempt++) world.run(end + attempt * GRACE_MS);
+      for (let attempt = 1; this.#remainingProblem() !== undefined && attempt <= grace; attempt++)
+        world.run(end + attempt * GRACE_MS);
       return this.#remainingProblem();
     } catch (error) {
       if (error instanceof Violation) return error.message;

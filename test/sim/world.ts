@@ -106,8 +106,8 @@ export class World {
   }
 
   /** Counts a situation: a storm that never exercises the protocol proves nothing. */
-  count(text: string, times = 1): void {
-    this.counts.set(text, (this.counts.get(text) ?? 0) + times);
+  count(counter: string, times = 1): void {
+    this.counts.set(counter, (this.counts.get(counter) ?? 0) + times);
   }
 
   note(source: string, text: () => string): void {

@@ -97,7 +97,9 @@ export class Ledger {
     const { renewMs } = state?.durable.config?.timing ?? cluster.timing;
     const { at = 0, health } = Object.values(state?.volatile.nodes[primary?.name ?? '']?.replication ?? {})[0] ?? {};
     const isReported =
-      health !== undefined && Math.abs(wall - at) < 2 * renewMs && health.forMs >= now - this.#healthySince - NOTICED_MS;
+      health !== undefined &&
+      Math.abs(wall - at) < 2 * renewMs &&
+      health.forMs >= now - this.#healthySince - NOTICED_MS;
     if (
       !isReported ||
       primary?.state !== 'up' ||

@@ -47,7 +47,10 @@ const isInSnapshot = ({ node }: Host, host: Host) =>
  */
 function powerOffUnknownHosts({ hosts, clones, coordinator }: Cluster, adopting: Host): boolean {
   const isKnown = (host: Host) => hosts.some((peer) => isInSnapshot(peer, adopting) && isInSnapshot(host, peer));
-  const unknownHosts = [...clones, ...hosts.filter((host) => !isMember(host, coordinator.disk.durable) || !isKnown(host))];
+  const unknownHosts = [
+    ...clones,
+    ...hosts.filter((host) => !isMember(host, coordinator.disk.durable) || !isKnown(host)),
+  ];
   for (const host of unknownHosts) {
     const leases = [...(host.guard?.groups.values() ?? [])];
     if (!leases.some(({ voters, rest }) => voters.names.length === 1 || rest.deadlineMs > 0)) continue;

@@ -1,9 +1,10 @@
 /**
- * A voter that keeps out of a lease until that is known to be over, and an owner that lives on without it (A1 to A5). The numbers of the
- * protocol say only whether an abstention is above all that its owner has taken back, so that is what is kept of them.
+ * A voter abstains from a lease until the lease is known to be over, and the owner continues without it (A1 to A5). The
+ * protocol's numbers only decide whether an abstention is above all that the owner has revoked, so the model keeps only
+ * that fact.
  *
- * An abstention from a lease that nobody holds any more binds nobody but the voter. It is forgotten at once, which covers every way to learn
- * of that end: a release, a proof of death, the owner's next incarnation.
+ * An abstention from a lease that no node holds binds only the voter. It is forgotten at once, which covers every way
+ * to learn of the lease's end: a release, a proof of death, the owner's next incarnation.
  */
 import { ABSTENTION, CAUSE, GROUP } from './layout.ts';
 import type { Machine, Rule } from './machine.ts';
@@ -35,7 +36,7 @@ export function endAbstention(m: Machine, node: number): void {
   m.put(m.at.abstention + node, ABSTENTION.none);
 }
 
-/** A2: would the owner count on what this voter says? */
+/** A2: true if the owner would rely on this voter's abstention. */
 export function counts(m: Machine, state: Uint8Array, owner: number, voter: number): boolean {
   const { at } = m;
   if (!m.abstains || state[at.abstained + voter] !== state[at.held + owner]) return false;
@@ -44,7 +45,7 @@ export function counts(m: Machine, state: Uint8Array, owner: number, voter: numb
   return phase !== ABSTENTION.none && !m.guards['count-newer'];
 }
 
-/** What an ask does to the voter's abstention, before it answers. The ask names what the owner has taken back. */
+/** Applies a promise request to the voter's abstention, before the reply. The request names the revoked numbers. */
 export function hearAsk(m: Machine, voter: number, epoch: number): void {
   const { at } = m;
   if (m.next(at.abstained + voter) !== epoch) endAbstention(m, voter);
@@ -56,7 +57,7 @@ function wipe(m: Machine, voter: number): void {
   else m.put(m.at.abstention + voter, ABSTENTION.wiped);
 }
 
-/** A1, after `hearAsk`. */
+/** A1, after `receiveAsk`. */
 export function abstain(m: Machine, voter: number, epoch: number): void {
   const { at } = m;
   const before = m.next(at.abstention + voter);
@@ -65,7 +66,7 @@ export function abstain(m: Machine, voter: number, epoch: number): void {
   m.put(at.abstention + voter, undermined ? ABSTENTION.undermined : ABSTENTION.stands);
 }
 
-/** A2. Where only lengthening is delivered at once, this is. */
+/** A2. With eager delivery, normalisation takes this step instead. */
 export const countOn: Rule = (m) => {
   const { at } = m;
   if (!m.abstains || m.eager) return;
@@ -82,7 +83,7 @@ export const countOn: Rule = (m) => {
   }
 };
 
-/** A4: the guard has the voter again, which leaves the deadline that it had; then the owner says so. */
+/** A4: the guard requires the voter again and keeps its deadline; then the owner notifies the voter. */
 export const takeBack: Rule = (m) => {
   const { at } = m;
   if (!m.abstains) return;
@@ -92,7 +93,7 @@ export const takeBack: Rule = (m) => {
     for (let voter = 0; voter < at.nodes; voter++) {
       if (!m.doesWithout(m.from, node, voter)) continue;
       m.begin();
-      if (m.guards['free-when-guarded']) needAgain(m, node, voter);
+      if (m.guards['free-when-guarded']) requireVoter(m, node, voter);
       if (m.get(at.abstained + voter) === held && m.get(at.abstention + voter) !== ABSTENTION.wiped)
         m.put(at.abstention + voter, ABSTENTION.takenBack);
       m.take(TAKES_BACK, node, voter, held);
@@ -100,13 +101,13 @@ export const takeBack: Rule = (m) => {
   }
 };
 
-function needAgain(m: Machine, node: number, voter: number): void {
+function requireVoter(m: Machine, node: number, voter: number): void {
   const { at } = m;
   m.put(at.lease + node, Math.max(m.next(at.lease + node), Math.min(m.L, m.byPromises(m.to, node))));
   m.put(at.without + node * at.nodes + voter, 0);
 }
 
-/** C3: the abstention of a node that votes no more is taken back. */
+/** C3: revokes the abstention of a node that is no longer a voter. */
 export function keepAbstainers(m: Machine, node: number): void {
   const { at } = m;
   const held = m.next(at.held + node);
@@ -118,13 +119,16 @@ export function keepAbstainers(m: Machine, node: number): void {
   }
 }
 
-/** The guard says whom the owner lives without. All other numbers are taken back by an agent that starts anew: it counts from its own start. */
+/**
+ * A restarted agent reads from the guard which voters it does without. It revokes all other numbers, because it counts
+ * from its own start.
+ */
 export function restartOwner(m: Machine, node: number): void {
   const { at } = m;
   const held = m.next(at.held + node);
   if (!m.abstains || held === 0) return;
   for (let voter = 0; voter < at.nodes; voter++) {
-    if (m.doesWithout(m.to, node, voter) && !m.guards['count-when-guarded']) needAgain(m, node, voter);
+    if (m.doesWithout(m.to, node, voter) && !m.guards['count-when-guarded']) requireVoter(m, node, voter);
     if (m.next(at.abstained + voter) !== held || m.doesWithout(m.to, node, voter)) continue;
     const phase = m.next(at.abstention + voter);
     if (m.guards['count-from-start']) {
@@ -133,7 +137,7 @@ export function restartOwner(m: Machine, node: number): void {
   }
 }
 
-/** A4, A5: word arrives that ends an abstention, however late. */
+/** A4, A5: a message that ends an abstention arrives, however late. */
 export const hearEnd: Rule = (m) => {
   const { at } = m;
   if (!m.abstains) return;
@@ -143,13 +147,13 @@ export const hearEnd: Rule = (m) => {
     const phase = m.get(at.abstention + voter);
     if (phase === ABSTENTION.takenBack || phase === ABSTENTION.undermined) {
       m.begin();
-      if (m.guards['free-promises']) promiseAnew(m, voter, epoch);
+      if (m.guards['free-promises']) renewPromise(m, voter, epoch);
       wipe(m, voter);
       m.take(HEARS_FREE, voter, m.get(at.owner + epoch), epoch);
     }
-    if (isTakenUp(m, epoch)) {
+    if (isHigherEpochSeen(m, epoch)) {
       m.begin();
-      if (m.guards['higher-promises']) promiseAnew(m, voter, epoch);
+      if (m.guards['higher-promises']) renewPromise(m, voter, epoch);
       m.put(at.highest + voter, Math.max(m.get(at.highest + voter), 2 * epoch + 1));
       endAbstention(m, voter);
       m.take(HEARS_HIGHER, voter, 0, epoch);
@@ -172,27 +176,27 @@ export const hearEnd: Rule = (m) => {
   }
 };
 
-/** An ask is answered with a promise. Of a higher epoch that is over by now nothing is known but that it is higher. */
-function promiseAnew(m: Machine, voter: number, epoch: number): void {
+/** Replies to a request with a promise. Of a higher epoch that has ended, the model knows only that it is higher. */
+function renewPromise(m: Machine, voter: number, epoch: number): void {
   const { at } = m;
   m.put(at.promise + voter, Math.max(m.promiseLength, m.get(at.promise + voter)));
   m.put(at.promised + voter, Math.max(epoch, m.get(at.promised + voter)));
 }
 
-/** Has anybody asked for a higher epoch? Whoever asks has it on disk. */
-function isTakenUp(m: Machine, epoch: number): boolean {
+/** True if a node may have asked for a higher epoch: a node that asks has the epoch on disk. */
+function isHigherEpochSeen(m: Machine, epoch: number): boolean {
   const { at } = m;
   for (let node = 0; node < at.nodes; node++) if (m.get(at.highest + node) > 2 * epoch) return true;
   return false;
 }
 
-/** Does the coordinator know that a higher epoch has begun? */
+/** True if the coordinator knows that a higher epoch has begun. */
 function isFollowed(m: Machine, epoch: number): boolean {
   const { at } = m;
   return m.get(at.current) > epoch && (m.get(at.confirmed) !== 0 || !m.guards['followed-confirmed']);
 }
 
-/** Does the coordinator know of a release of that epoch or a higher one? */
+/** True if the coordinator knows of a release of this epoch or a higher one. */
 function isReleased(m: Machine, epoch: number): boolean {
   const { at } = m;
   if (m.get(at.released) !== 0 && m.get(at.current) >= epoch) return true;

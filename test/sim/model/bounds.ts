@@ -1,6 +1,6 @@
 /**
- * What one run of the model check explores: how many nodes, how long a lease is in steps of the model's clock, and how often each fault
- * may strike. Everything that is not bounded here is unbounded: time, messages, takeovers, restarts that follow a crash.
+ * The bounds of one model check: the number of nodes, the lease in ticks, and how often each fault may occur.
+ * Everything else is unbounded: time, messages, takeovers, restarts that follow a crash.
  */
 export const NODE_NAMES = ['alice', 'bob', 'carol', 'dave'] as const;
 
@@ -8,13 +8,13 @@ export const NODE_NAMES = ['alice', 'bob', 'carol', 'dave'] as const;
 export const FAULTS = [
   /** SIGSTOP of an agent at any moment, SIGCONT at any later one. */
   'pause',
-  /** The agent dies; its guard lives and the next agent goes on as the same incarnation. */
+  /** The agent dies; its guard survives, and the next agent continues as the same incarnation. */
   'crash',
   /** The host loses power, and may come back as a new incarnation. */
   'power',
-  /** The guard dies under a running agent: a new incarnation on a host that still runs what it ran. */
+  /** The guard dies under a running agent: a new incarnation on a host whose resources still run. */
   'guard',
-  /** The coordinator's object starts anew; what was only in memory is lost. */
+  /** The coordinator's object restarts and loses its volatile state. */
   'coordinator',
   /** The coordinator's wall clock jumps forward, further than any wait. */
   'clock-forward',
@@ -22,37 +22,44 @@ export const FAULTS = [
   'clock-back',
   /** The coordinator changes the voters of the running epoch. */
   'voters',
-  /** A lease is given back: a planned move, a group that would not run. */
+  /** A lease is released: a planned move, or a group that fails to run. */
   'release',
-  /** A fence agent's or an operator's word that the owner is off. */
+  /** A fence agent or an operator confirms that the owner is off. */
   'proof',
-  /** The coordinator's data is put back to an older copy; every node reports to it sooner or later, and one that knows better at once. */
+  /**
+   * The coordinator's data is restored from an older snapshot. Every node reports eventually; a node with newer
+   * knowledge reports at once.
+   */
   'restore',
-  /** Another coordinator takes the place of one that is thought lost and lives on, until all nodes have gone over. */
+  /** A new coordinator replaces one that is presumed lost, but keeps running until all nodes have switched. */
   'replace',
-  /** The coordinator answers neither owner nor voters, who may abstain: not a budget, once allowed it happens at any time and as often as it likes. */
+  /** The coordinator replies to neither owner nor voters, which may abstain. A switch, not a budget. */
   'abstain',
   /** With `abstain`: `outage.abstainAfter` in ticks, and no budget. Without it voters abstain at any time, which includes every delay. */
   'delay',
   /** The owner gives up a grant that never reached it, when the coordinator asks. */
   'forfeit',
-  /** A clock is off by a tick: a lease ends that much sooner by the owner's, or a wait later by the waiter's. */
+  /** A clock is off by a tick: the owner's lease ends that much sooner, or a wait ends that much later. */
   'drift',
 ] as const;
 export type Fault = (typeof FAULTS)[number];
 
 export interface Bounds {
   readonly nodes: number;
-  /** L in ticks. An owner's lease ends at the latest after that many, every wait (T_C, T_P) at the soonest. */
+  /** L in ticks: the maximum length of an owner's lease, and the minimum length of every wait (T_C, T_P). */
   readonly lease: number;
-  /** How many epochs may matter to anyone at one time; old ones are forgotten and their places used again. */
+  /** How many epochs may be relevant at one time; old ones are forgotten and their slots reused. */
   readonly epochs: number;
   /** How many nodes are voters at the start (the owner and those after it); `on` always names all. */
   readonly voters: number;
   /**
-   * As strict as the product, for replays: a grant is taken up only where it may be started upon at once, and ignored otherwise; who stops
-   * what it owns gives it back; voters are changed only of an epoch that was confirmed; a machine that runs is not taken for dead; and,
-   * stricter still, no incarnation that has ended is granted anything (its claim says how long it had waited, so that hardly one is).
+   * As strict as the product, for replays:
+   * - A grant is ignored unless the group can start at once.
+   * - An owner that stops its group releases the lease.
+   * - Voters change only in a confirmed epoch.
+   * - A running machine is not confirmed dead.
+   * - Stricter still, an ended incarnation is granted nothing. In the product that is merely rare, because its claim
+   *   states how long it had waited.
    */
   readonly strict: boolean;
   readonly faults: Readonly<Record<Fault, number>>;

@@ -1,4 +1,4 @@
-/** What the coordinator does with what reaches it (C1–C6, proof of death). */
+/** The coordinator's rules (C1–C6, proof of death). */
 import { AGENT, CAUSE, NONE } from './layout.ts';
 import type { Machine, Rule } from './machine.ts';
 import { moveOf } from './moves.ts';
@@ -12,12 +12,12 @@ const RENEWS_OLD = moveOf('renews an old epoch');
 const STALE_RENEWS = moveOf('stale instance renews');
 const GRANTS_AND_FORGETS = moveOf('grants and forgets');
 
-/** Version that goes with every answer: the pending one, or the one in force. */
+/** The version of the voters in every reply: the pending one, or else the one in force. */
 function newest(m: Machine): number {
   return m.get(m.at.inForce) + m.get(m.at.pending);
 }
 
-/** The wait of C2 starts anew on both clocks, and no doubt remains. */
+/** Restarts the wait of C2 on both clocks, and optionally clears the doubt. */
 function renewed(m: Machine, clearsDoubt: boolean): void {
   const { at } = m;
   m.put(at.wait, m.takeover);
@@ -27,12 +27,12 @@ function renewed(m: Machine, clearsDoubt: boolean): void {
   m.put(at.doubtSeen, NONE);
 }
 
-function answer(m: Machine, epoch: number, version: number, age: number): void {
-  const place = m.at.reply + epoch * m.at.versions + version;
-  if (age < m.next(place)) m.put(place, age);
+function sendReply(m: Machine, epoch: number, version: number, age: number): void {
+  const offset = m.at.reply + epoch * m.at.versions + version;
+  if (age < m.next(offset)) m.put(offset, age);
 }
 
-/** C3: an owner that lives by later voters than are on record was told of them by what was lost in a restore. */
+/** C3: an owner reports newer voters than are on record, because a restore has lost the change. */
 export function tellVersion(m: Machine, version: number): void {
   const { at } = m;
   if (version <= newest(m)) return;
@@ -41,7 +41,7 @@ export function tellVersion(m: Machine, version: number): void {
   m.put(at.alone, 1);
 }
 
-/** C1, C3, C6. The owner's request may be of an incarnation that has ended meanwhile: nobody can know. */
+/** C1, C3, C6. The request may come from an incarnation that has since ended; the coordinator cannot know. */
 export const renew: Rule = (m) => {
   const { at } = m;
   if (m.get(at.released) !== 0 || m.get(at.proven) !== 0) return;
@@ -62,7 +62,7 @@ export const renew: Rule = (m) => {
       m.put(at.alone, 0);
     }
     tellVersion(m, version);
-    if (m.get(at.living) !== 0) answer(m, epoch, Math.max(version, newest(m)), age);
+    if (m.get(at.living) !== 0) sendReply(m, epoch, Math.max(version, newest(m)), age);
     m.take(RENEWS, m.get(at.owner + epoch), version, epoch, age);
   }
 };
@@ -82,8 +82,8 @@ export function eligible(m: Machine): number {
   return old & now & (confirmed ? m.all : m.get(at.base));
 }
 
-/** C2: is the lease free? */
-function free(m: Machine): boolean {
+/** C2: true if the lease is free. */
+function isFree(m: Machine): boolean {
   const { at } = m;
   if (m.get(at.restored) > 1 || (m.get(at.restored) === 1 && m.guards['told-all'])) return false;
   if (m.get(at.released) !== 0 || m.get(at.proven) === 2) return true;
@@ -91,7 +91,7 @@ function free(m: Machine): boolean {
   return !(m.guards['wait-claimant'] && m.get(at.seen) > 0);
 }
 
-/** C2: a claim arrives. One of a node that holds a lease by now, or of an incarnation that has ended, is a claim all the same. */
+/** C2: a claim arrives. It counts even if its node now holds a lease, or its incarnation has ended. */
 export const hearClaim: Rule = (m) => {
   const { at } = m;
   const current = m.get(at.current);
@@ -108,7 +108,7 @@ export const hearClaim: Rule = (m) => {
   }
 };
 
-/** C7: a grant is repeated only from data that is not restored, or of an epoch above which nobody has seen another. */
+/** C7: a grant is repeated only if the data is not restored and no node has seen a higher epoch. */
 function isNewest(m: Machine): boolean {
   const { at } = m;
   if (m.get(at.restored) !== 0) return false;
@@ -121,15 +121,15 @@ function repeat(m: Machine, node: number, epoch: number, age: number): void {
   m.begin();
   if (m.guards['repeat-renews']) renewed(m, true);
   m.put(at.living, 1);
-  answer(m, epoch, newest(m), age);
+  sendReply(m, epoch, newest(m), age);
   m.take(REPEATS, node, 0, epoch, age);
 }
 
-/** @param age of the claim; NONE: of an incarnation that has ended. Any set of voters that contains the owner may be chosen. */
+/** Tries every set of voters that contains the owner. @param age the claim's age; NONE if its incarnation has ended. */
 function grantTo(m: Machine, node: number, age: number): void {
   const { at } = m;
-  if (!free(m) || ((eligible(m) >> node) & 1) === 0) return;
-  if (highestPlace(m) === at.epochs) {
+  if (!isFree(m) || ((eligible(m) >> node) & 1) === 0) return;
+  if (highestSlot(m) === at.epochs) {
     m.untried += 1;
     return;
   }
@@ -147,8 +147,8 @@ function grantTo(m: Machine, node: number, age: number): void {
   }
 }
 
-/** Highest place among the epochs that is taken; above the current one only if an answer left before its write. */
-function highestPlace(m: Machine): number {
+/** The highest epoch slot in use; above the current epoch only if a reply was sent before its write. */
+function highestSlot(m: Machine): number {
   const { at } = m;
   let highest = m.get(at.current);
   for (let epoch = highest + 1; epoch <= at.epochs; epoch++) if (m.votersOf(m.from, epoch, 0) !== 0) highest = epoch;
@@ -166,16 +166,16 @@ function grant(m: Machine, node: number, voters: number, age: number): void {
   const { at } = m;
   m.begin();
   const base = m.guards.confirm ? eligible(m) : m.all;
-  const epoch = highestPlace(m) + 1;
+  const epoch = highestSlot(m) + 1;
   m.put(at.current, epoch);
   m.put(at.owner + epoch, node);
   m.put(at.cause + epoch, causeOf(m));
   m.put(at.voters + epoch * at.versions, voters);
   m.put(at.reply + epoch * at.versions, age);
   m.to.fill(NONE, at.request, at.request + at.versions);
-  for (const place of [at.cleanTold, at.releaseTold, at.inForce, at.pending, at.confirmed, at.released, at.proven])
-    m.put(place, 0);
-  for (const place of [at.restored, at.told, at.alone]) m.put(place, 0);
+  for (const offset of [at.cleanTold, at.releaseTold, at.inForce, at.pending, at.confirmed, at.released, at.proven])
+    m.put(offset, 0);
+  for (const offset of [at.restored, at.told, at.alone]) m.put(offset, 0);
   m.put(at.confirmedWait, 0);
   m.put(at.clean, 0);
   m.put(at.base, base);
@@ -183,12 +183,12 @@ function grant(m: Machine, node: number, voters: number, age: number): void {
   renewed(m, true);
 }
 
-/** The mutant of the output gate: the answer leaves, and the instance dies before its write. */
+/** The mutant of the output gate: the reply is sent, and the instance dies before its write. */
 function grantUnwritten(m: Machine, node: number, voters: number, age: number): void {
   const { at } = m;
   m.begin();
   m.spend('coordinator');
-  const epoch = highestPlace(m) + 1;
+  const epoch = highestSlot(m) + 1;
   m.put(at.owner + epoch, node);
   m.put(at.cause + epoch, CAUSE.wait);
   m.put(at.voters + epoch * at.versions, voters);
@@ -197,7 +197,7 @@ function grantUnwritten(m: Machine, node: number, voters: number, age: number): 
   m.take(GRANTS_AND_FORGETS, node, voters, epoch);
 }
 
-/** C4. With `doubt` set, the wait goes on from there, and claimants know it by the same name. */
+/** C4. If `doubt` is set, the wait continues from there, and claimants know it by the same renewal id. */
 export function restartWaits(m: Machine): void {
   const { at } = m;
   if (m.get(at.released) !== 0 || m.get(at.proven) !== 0) return;
@@ -205,7 +205,7 @@ export function restartWaits(m: Machine): void {
     m.put(at.wait, 0);
     m.put(at.seen, 0);
   } else if (m.get(at.doubt) === NONE) {
-    for (const place of [at.wait, at.seen, at.doubt, at.doubtSeen]) m.put(place, m.takeover);
+    for (const offset of [at.wait, at.seen, at.doubt, at.doubtSeen]) m.put(offset, m.takeover);
   } else {
     m.put(at.wait, m.get(at.doubt));
     m.put(at.seen, m.get(at.doubtSeen));
@@ -221,7 +221,7 @@ export const hearRelease: Rule = (m) => {
   m.take(HEARS_RELEASE, m.get(at.owner + m.get(at.current)), 0, m.get(at.current));
 };
 
-/** Mutants of C1 and C5: an owner of an epoch that is over is answered. */
+/** Mutants of C1 and C5: the coordinator renews an epoch that has ended. */
 export const renewWrongly: Rule = (m) => {
   const { at } = m;
   for (let node = 0; node < at.nodes; node++) {
@@ -231,7 +231,7 @@ export const renewWrongly: Rule = (m) => {
     const old = !m.guards['renew-match'] && epoch < m.get(at.current);
     if (!stale && !old) continue;
     m.begin();
-    answer(m, epoch, m.get(at.version + node), 0);
+    sendReply(m, epoch, m.get(at.version + node), 0);
     m.take(stale ? STALE_RENEWS : RENEWS_OLD, node, 0, epoch);
   }
 };

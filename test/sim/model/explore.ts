@@ -11,17 +11,17 @@ import { type Step, Walk } from './walk.ts';
 
 export interface Exploration {
   readonly violation: Violation | undefined;
-  /** The nodes on which the group is up when it is violated, as a set. */
+  /** The set of nodes on which the group is up at the violation. */
   readonly up: number;
-  /** The steps to it, from the initial state; the last one violates. */
+  /** The steps from the initial state to the violation. */
   readonly trace: readonly Step[];
   readonly states: number;
   readonly transitions: number;
   readonly depth: number;
   readonly seconds: number;
-  /** Every reachable state was visited, and no grant was left out for want of places for epochs. */
+  /** Every reachable state was visited, and no grant was skipped for lack of epoch slots. */
   readonly complete: boolean;
-  /** Grants that were not followed because every place for an epoch was taken. */
+  /** Grants that were skipped because all epoch slots were in use. */
   readonly untried: number;
   readonly reached: Reached;
 }
@@ -33,11 +33,11 @@ export interface Limits {
 
 const CHUNK = 1 << 14;
 
-/** States that wait to be expanded, first in first out, in chunks that are given back when they are used up. */
+/** The queue of states to expand, in chunks that are recycled. */
 class Frontier {
   readonly #size: number;
   readonly #chunks: Uint8Array[] = [];
-  readonly #spare: Uint8Array[] = [];
+  readonly #freeChunks: Uint8Array[] = [];
   #head = 0;
   #tail = 0;
   #dropped = 0;
@@ -52,7 +52,7 @@ class Frontier {
 
   push(state: Uint8Array): void {
     const chunk = Math.floor(this.#tail / CHUNK) - this.#dropped;
-    if (this.#chunks.length === chunk) this.#chunks.push(this.#spare.pop() ?? new Uint8Array(CHUNK * this.#size));
+    if (this.#chunks.length === chunk) this.#chunks.push(this.#freeChunks.pop() ?? new Uint8Array(CHUNK * this.#size));
     this.#chunks[chunk]?.set(state, (this.#tail % CHUNK) * this.#size);
     this.#tail += 1;
   }
@@ -65,7 +65,7 @@ class Frontier {
     if (this.#head % CHUNK !== 0) return;
     const used = this.#chunks.shift();
     this.#dropped += 1;
-    if (used !== undefined && this.#spare.length < 4) this.#spare.push(used);
+    if (used !== undefined && this.#freeChunks.length < 4) this.#freeChunks.push(used);
   }
 }
 
@@ -82,7 +82,7 @@ export class Explorer {
   #expanding = 0;
   #found: { violation: Violation; number: number; taken: Taken; up: number } | undefined;
 
-  /** @param reduced without it, nodes keep their names and nothing is delivered at once: to check the reductions against. */
+  /** @param reduced false disables symmetry and eager delivery, to validate those reductions. */
   constructor(bounds: Bounds, guards: Guards, { reduced = true }: { reduced?: boolean } = {}) {
     this.machine = new Machine(bounds, guards, reduced);
     this.#reduced = reduced;
@@ -152,7 +152,7 @@ export class Explorer {
     this.#reached.noteState(m, move, epoch);
   }
 
-  /** Walks from the initial state to the one being expanded when the violation came up, and names what happened. */
+  /** Reconstructs the steps from the initial state to the violation. */
   #trace(from: number, last: Taken, up: number): { trace: Step[]; up: number } {
     const m = this.machine;
     const path: number[] = [];

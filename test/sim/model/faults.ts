@@ -1,4 +1,4 @@
-/** What goes wrong, and what people do; each within its budget. What follows a fault (resuming, booting) may happen at any time, or never. */
+/** Faults and operator actions, each within its budget. Recovery (resuming, booting) happens at any time, or never. */
 import { endAbstention, restartOwner } from './abstentions.ts';
 import { restartWaits } from './coordinator.ts';
 import { AGENT, GROUP, NONE } from './layout.ts';
@@ -45,7 +45,7 @@ export const resumes: Rule = (m) => {
   }
 };
 
-/** The guard knows the deadline of the moment and may be early by its clock; it kills the agent first. */
+/** The guard may fire before the deadline if its clock is fast; it kills the agent first. */
 export const fires: Rule = (m) => {
   const { at } = m;
   for (let node = 0; node < at.nodes; node++) {
@@ -66,7 +66,7 @@ export function blow(m: Machine, node: number): void {
   if (m.next(at.agent + node) !== AGENT.dead) die(m, node);
 }
 
-/** The process is gone; what it had sent may still arrive, but nobody knows the ids any more. */
+/** The agent dies. Its requests may still arrive, but their ids are forgotten. */
 export function die(m: Machine, node: number): void {
   const { at } = m;
   m.put(at.agent + node, AGENT.dead);
@@ -75,7 +75,7 @@ export function die(m: Machine, node: number): void {
   outdateRequests(m, node);
 }
 
-/** Answers under way are worth nothing to the next process. */
+/** The next process ignores the replies in flight. */
 function forgetRequests(m: Machine, node: number): void {
   const { at } = m;
   for (let other = 0; other < at.nodes; other++) m.put(at.answer + node * at.nodes + other, NONE);
@@ -84,7 +84,7 @@ function forgetRequests(m: Machine, node: number): void {
       m.to.fill(NONE, at.reply + epoch * at.versions, at.reply + (epoch + 1) * at.versions);
 }
 
-/** Requests under way may still be carried out, their answers are worth nothing. */
+/** Requests in flight may still be processed, but their replies are worthless. */
 function outdateRequests(m: Machine, node: number): void {
   const { at } = m;
   const age = m.guards['request-ids'] ? m.L : 0;
@@ -104,7 +104,7 @@ export const crashes: Rule = (m) => {
   }
 };
 
-/** The next agent finds in the guard what the one before had: it is the same incarnation. */
+/** The next agent recovers its predecessor's state from the guard, and is the same incarnation. */
 export const startsAgain: Rule = (m) => {
   const { at } = m;
   for (let node = 0; node < at.nodes; node++) {
@@ -117,24 +117,24 @@ export const startsAgain: Rule = (m) => {
     }
     if (!m.guards['guard-keeps-lease']) m.forget(node);
     if (!m.guards['guard-keeps-voters']) m.put(at.version + node, 0);
-    if (!m.guards['request-ids']) creditOldAnswers(m, node);
+    if (!m.guards['request-ids']) creditOldReplies(m, node);
     restartOwner(m, node);
     m.take(RESTARTS, node);
   }
 };
 
-/** Mutant: the new process uses the same ids again, and takes old answers for answers to its own requests. */
-function creditOldAnswers(m: Machine, node: number): void {
+/** Mutant: the new process reuses request ids, and mistakes old replies for replies to its own requests. */
+function creditOldReplies(m: Machine, node: number): void {
   const { at } = m;
   for (let other = 0; other < at.nodes; other++) {
-    const place = at.answer + node * at.nodes + other;
-    if (m.next(place) !== NONE) m.put(place, 0);
+    const offset = at.answer + node * at.nodes + other;
+    if (m.next(offset) !== NONE) m.put(offset, 0);
   }
   for (let epoch = 1; epoch <= at.epochs; epoch++) {
     if (m.next(at.owner + epoch) !== node) continue;
     for (let version = 0; version < at.versions; version++) {
-      const place = at.reply + epoch * at.versions + version;
-      if (m.next(place) !== NONE) m.put(place, 0);
+      const offset = at.reply + epoch * at.versions + version;
+      if (m.next(offset) !== NONE) m.put(offset, 0);
     }
   }
 }
@@ -219,17 +219,17 @@ export const clockForward: Rule = (m) => {
 
 export const clockBack: Rule = (m) => {
   const { at } = m;
-  // a proof that is on record counts from its own time, under its own name, which no step of the clock makes younger
+  // a recorded proof has its own timestamp and renewal id, which a clock step does not reset
   if (m.left('clock-back') === 0 || m.get(at.released) !== 0 || m.get(at.proven) !== 0) return;
   m.begin();
   m.spend('clock-back');
   restoredAgain(m);
   m.put(at.wait, m.takeover);
-  if (m.guards['clock-back']) for (const place of [at.seen, at.doubt, at.doubtSeen]) m.put(place, m.takeover);
+  if (m.guards['clock-back']) for (const offset of [at.seen, at.doubt, at.doubtSeen]) m.put(offset, m.takeover);
   m.take(CLOCK_BACK);
 };
 
-/** C3: one change at a time, the owner always among them. */
+/** C3: one change at a time, and the owner is always a voter. */
 export const changesVoters: Rule = (m) => {
   const { at } = m;
   if (m.get(at.restored) !== 0) return;
@@ -243,7 +243,7 @@ export const changesVoters: Rule = (m) => {
     m.begin();
     m.spend('voters');
     m.put(at.voters + epoch * at.versions + inForce + 1, voters);
-    // of voters that were lost in a restore nothing is heard any more when its wait is over
+    // after the wait of a restore, no reply with the lost voters arrives any more
     m.put(at.reply + epoch * at.versions + inForce + 1, NONE);
     m.put(at.pending, 1);
     m.take(CHANGES_VOTERS, 0, voters, epoch);
@@ -251,8 +251,8 @@ export const changesVoters: Rule = (m) => {
 };
 
 /**
- * The word that the owner's machine is off arrives when its incarnation has really ended, perhaps long ago: it may have been switched
- * on again since, as a fence agent does that turns a machine off and on.
+ * The confirmation that the owner's machine is off arrives after its incarnation has really ended, perhaps long after.
+ * The machine may be on again, as after a fence agent's power cycle.
  */
 export const provenDead: Rule = (m) => {
   const { at } = m;
@@ -265,27 +265,27 @@ export const provenDead: Rule = (m) => {
     ? m.get(at.clean) !== 0
     : m.get(at.confirmed) !== 0 && m.get(at.confirmedWait) === 0;
   m.put(at.proven, sure || !m.guards['proof-waits'] ? 2 : 1);
-  for (const place of [at.wait, at.seen]) m.put(place, m.takeover);
+  for (const offset of [at.wait, at.seen]) m.put(offset, m.takeover);
   m.take(PROVEN_DEAD, m.get(at.owner + m.get(at.current)), 0, m.get(at.current), m.next(at.proven));
 };
 
-/** Rates differ: what counts down here is not at its worst case. */
+/** Clock rates differ: a countdown deviates from its worst case. */
 export const drifts: Rule = (m) => {
   const { at } = m;
   for (let node = 0; node < at.nodes; node++) {
     if (m.left('drift') === 0 || m.get(at.agent + node) === AGENT.off) continue;
     m.begin();
     m.spend('drift');
-    for (const place of [at.lease + node, ...leavesOf(m, node)]) m.put(place, Math.max(0, m.get(place) - 1));
+    for (const offset of [at.lease + node, ...promiseOffsetsOf(m, node)]) m.put(offset, Math.max(0, m.get(offset) - 1));
     m.take(CLOCK_FAST, node);
     m.begin();
     m.spend('drift');
-    for (const place of [at.promise + node, at.quarantine + node])
-      if (m.get(place) > 0) m.put(place, Math.min(m.L, m.get(place) + 1));
+    for (const offset of [at.promise + node, at.quarantine + node])
+      if (m.get(offset) > 0) m.put(offset, Math.min(m.L, m.get(offset) + 1));
     m.take(CLOCK_SLOW, node);
   }
 };
 
-function leavesOf(m: Machine, node: number): number[] {
+function promiseOffsetsOf(m: Machine, node: number): number[] {
   return Array.from({ length: m.at.nodes }, (_, other) => m.at.got + node * m.at.nodes + other);
 }

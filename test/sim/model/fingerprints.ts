@@ -14,7 +14,7 @@ export class Fingerprints {
   readonly #high: Uint32Array[] = [];
   readonly #parent: Uint32Array[] = [];
   size = 0;
-  /** Of the last state that was given to `mark`. */
+  /** The fingerprint of the last state passed to `mark`. */
   low = 0;
   high = 0;
 
@@ -40,17 +40,17 @@ export class Fingerprints {
     if (this.size > 0.6 * this.#table.length) this.#grow();
     const mask = this.#table.length - 1;
     const { low, high } = this;
-    let place = (low ^ Math.imul(high, 0x9e3779b1)) & mask;
+    let slot = (low ^ Math.imul(high, 0x9e3779b1)) & mask;
     for (;;) {
-      const number = this.#table[place] ?? 0;
+      const number = this.#table[slot] ?? 0;
       if (number === 0) break;
       const chunk = (number - 1) >>> CHUNK_BITS;
       const inChunk = (number - 1) & (CHUNK - 1);
       if (this.#low[chunk]?.[inChunk] === low && this.#high[chunk]?.[inChunk] === high) return false;
-      place = (place + 1) & mask;
+      slot = (slot + 1) & mask;
     }
     this.#store(parent);
-    this.#table[place] = this.size;
+    this.#table[slot] = this.size;
     return true;
   }
 
@@ -58,7 +58,7 @@ export class Fingerprints {
     return this.#parent[number >>> CHUNK_BITS]?.[number & (CHUNK - 1)] ?? 0;
   }
 
-  /** Is the marked state the one with this number? */
+  /** True if the marked state has this number. */
   is(number: number): boolean {
     const chunk = number >>> CHUNK_BITS;
     const inChunk = number & (CHUNK - 1);
@@ -87,10 +87,9 @@ export class Fingerprints {
     for (let number = 0; number < this.size; number++) {
       const chunk = number >>> CHUNK_BITS;
       const inChunk = number & (CHUNK - 1);
-      let place =
-        ((this.#low[chunk]?.[inChunk] ?? 0) ^ Math.imul(this.#high[chunk]?.[inChunk] ?? 0, 0x9e3779b1)) & mask;
-      while (table[place] !== 0) place = (place + 1) & mask;
-      table[place] = number + 1;
+      let slot = ((this.#low[chunk]?.[inChunk] ?? 0) ^ Math.imul(this.#high[chunk]?.[inChunk] ?? 0, 0x9e3779b1)) & mask;
+      while (table[slot] !== 0) slot = (slot + 1) & mask;
+      table[slot] = number + 1;
     }
     this.#table = table;
   }

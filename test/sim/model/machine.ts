@@ -1,4 +1,4 @@
-/** One step of the model: a state that is left, a state that is being made, and what rules ask of both. */
+/** One step of the model: the current state, the next state, and the queries that rules make of both. */
 import type { Bounds } from './bounds.ts';
 import { FAULTS, type Fault } from './bounds.ts';
 import type { Guards } from './guards.ts';
@@ -7,7 +7,10 @@ import type { Move } from './moves.ts';
 
 export interface Taken {
   readonly move: Move;
-  /** Who moves, whom (or which version of the voters) it concerns, which epoch, and a set of nodes or a number; in the names of the state that is left. */
+  /**
+   * The acting node, the other node (or version of the voters), the epoch, and a set of nodes or a number; all numbered
+   * as in the current state.
+   */
   readonly node: number;
   readonly other: number;
   readonly epoch: number;
@@ -33,13 +36,13 @@ export class Machine {
   readonly quarantineLength: number;
   /** Messages that only lengthen a lease are delivered at once (docs/model.md); not where a mutant makes lateness matter. */
   readonly eager: boolean;
-  /** Two guards that only C7 needs are there only where data may be restored: everything else is shown to hold without them. */
+  /** Two guards that only C7 needs, enabled only with `restore`: everything else is shown to hold without them. */
   readonly keepsClaims: boolean;
   readonly votersInTime: boolean;
   /** A1 to A5: nodes may abstain. */
   readonly abstains: boolean;
   readonly replaces: boolean;
-  /** Grants that were not followed because every place for an epoch was taken. */
+  /** Grants that were skipped because all epoch slots were in use. */
   untried = 0;
   /** Called for every step that a rule takes; `to` then holds the raw next state. */
   onTaken: (move: Move, node: number, other: number, epoch: number, extra: number) => void = () => {};
@@ -62,18 +65,18 @@ export class Machine {
     this.eager = reduced && guards['send-time'] && guards['request-ids'] && guards['lost-is-lost'];
   }
 
-  /** Of the state that is left. */
-  get(place: number): number {
-    return this.from[place] ?? 0;
+  /** Reads the current state. */
+  get(offset: number): number {
+    return this.from[offset] ?? 0;
   }
 
-  /** Of the state that is being made. */
-  next(place: number): number {
-    return this.to[place] ?? 0;
+  /** Reads the next state. */
+  next(offset: number): number {
+    return this.to[offset] ?? 0;
   }
 
-  put(place: number, value: number): void {
-    this.to[place] = value;
+  put(offset: number, value: number): void {
+    this.to[offset] = value;
   }
 
   begin(): void {
@@ -88,14 +91,14 @@ export class Machine {
     return state[this.at.voters + epoch * this.at.versions + version] ?? 0;
   }
 
-  /** O1: what an answer is worth to an owner who sent the request so long ago. */
+  /** O1: the lease time that a reply gives if its request has this age. */
   worth(age: number): number {
     if (age === NONE) return 0;
     if (!this.guards['send-time']) return this.L;
     return age < this.L ? this.L - age : 0;
   }
 
-  /** O2: what remains by the promises of all other voters that do not abstain; without such voters nothing is needed. */
+  /** O2: the lease time left by the promises of all other voters that do not abstain; NONE without such voters. */
   byPromises(state: Uint8Array, node: number): number {
     const { at } = this;
     const others = this.votersOf(state, state[at.held + node] ?? 0, state[at.version + node] ?? 0) & ~(1 << node);
@@ -121,14 +124,14 @@ export class Machine {
     return false;
   }
 
-  /** Does this node hold a lease that still runs? */
+  /** True if this node holds an unexpired lease. */
   valid(state: Uint8Array, node: number): boolean {
     const { at } = this;
     if (state[at.held + node] === 0 || state[at.lost + node] !== 0) return false;
     return (state[at.lease + node] ?? 0) > 0 || this.byPromises(state, node) > 0;
   }
 
-  /** A6: it speaks with the new coordinator, which only listens yet. */
+  /** A6: true if the node has switched to the new coordinator, which only listens so far. */
   hasGone(state: Uint8Array, node: number): boolean {
     return this.replaces && (((state[this.at.gone] ?? 0) >> node) & 1) === 1;
   }
@@ -137,17 +140,17 @@ export class Machine {
     return this.from[this.at.agent + node] === AGENT.running;
   }
 
-  /** Uses one of the fault's budget in the state that is being made. Call after `begin`. */
+  /** Spends one unit of the fault's budget in the next state. Call after `begin`. */
   spend(fault: Fault): void {
-    const place = this.at.budget + FAULTS.indexOf(fault);
-    this.put(place, this.next(place) - 1);
+    const offset = this.at.budget + FAULTS.indexOf(fault);
+    this.put(offset, this.next(offset) - 1);
   }
 
   left(fault: Fault): number {
     return this.get(this.at.budget + FAULTS.indexOf(fault));
   }
 
-  /** The lease is over at this node, and nothing of it is remembered but the highest epoch. */
+  /** Ends the lease on this node, which remembers only the highest epoch. */
   forget(node: number): void {
     const { at } = this;
     this.put(at.held + node, 0);

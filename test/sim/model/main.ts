@@ -1,7 +1,7 @@
 /**
  * `npm run model`: checks the lease protocol within the bounds of the standard suite, and that every guard is needed.
  *
- * `npm run model -- --nodes 3 --faults voters,power=2` explores what it is told to instead.
+ * `npm run model -- --nodes 3 --faults voters,power=2` explores the given bounds instead.
  */
 import { parseArgs } from 'node:util';
 import { type Bounds, boundsOf, boundsText, FAULTS, type Fault, NODE_NAMES } from './bounds.ts';
@@ -18,14 +18,14 @@ const USAGE = `npm run model [-- OPTION…]
   --long            the long suite: hundreds of millions of states, about an hour, some GB of memory
   --mutants         the mutants alone
   --nodes N         explore one configuration of N nodes (2 to 4) …
-  --faults LIST     … with these faults, FAULT or FAULT=TIMES, by commas: ${FAULTS.join(', ')}
+  --faults LIST     … with these faults, FAULT or FAULT=TIMES, comma-separated: ${FAULTS.join(', ')}
   --voters N        … N voters at the start
   --lease N         … a lease of N ticks (2)
   --epochs N        … N epochs that matter at one time
   --drop LIST       … without these guards: ${GUARD_NAMES.join(', ')}
   --states N, --seconds N   … and stop there
-  --minutes N       with a suite: what has not ended by then is cut short, or not begun
-  --record FILE     adds what came out to FILE, a line of JSON for each run; a suite does not repeat what is exhausted there
+  --minutes N       with a suite: stop after N minutes, and skip the remaining runs
+  --record FILE     appends the results to FILE, a line of JSON for each run; a suite skips the runs that are exhausted there
   --tables FILE…    writes the tables of docs/model.md from such files`;
 
 const LONG_LIMITS: Limits = { states: LONG_STATES, seconds: UNLIMITED.seconds };
@@ -36,11 +36,11 @@ function print(lines: readonly string[]): void {
 
 class UsageError extends Error {}
 
-function numberOf(option: string, text: string | undefined, least: number, most: number): number | undefined {
+function numberOf(option: string, text: string | undefined, min: number, max: number): number | undefined {
   if (text === undefined) return undefined;
   const value = Number(text);
-  if (!Number.isInteger(value) || value < least || value > most)
-    throw new UsageError(`--${option} ${text}: a whole number from ${least} to ${most} is wanted`);
+  if (!Number.isInteger(value) || value < min || value > max)
+    throw new UsageError(`--${option} ${text}: expected an integer from ${min} to ${max}`);
   return value;
 }
 
@@ -53,7 +53,7 @@ function faultsOf(text: string | undefined): Partial<Record<Fault, number>> {
   for (const word of listOf(text)) {
     const [name = '', times] = word.split('=');
     const fault = FAULTS.find((known) => known === name);
-    if (fault === undefined) throw new UsageError(`--faults ${name}: there are ${FAULTS.join(', ')}`);
+    if (fault === undefined) throw new UsageError(`--faults ${name}: expected one of ${FAULTS.join(', ')}`);
     faults[fault] = numberOf('faults', times, 0, 8) ?? 1;
   }
   return faults;
@@ -62,12 +62,12 @@ function faultsOf(text: string | undefined): Partial<Record<Fault, number>> {
 function guardsOf(text: string | undefined): GuardName[] {
   return listOf(text).map((word) => {
     const guard = GUARD_NAMES.find((known) => known === word);
-    if (guard === undefined) throw new UsageError(`--drop ${word}: there are ${GUARD_NAMES.join(', ')}`);
+    if (guard === undefined) throw new UsageError(`--drop ${word}: expected one of ${GUARD_NAMES.join(', ')}`);
     return guard;
   });
 }
 
-/** Tells every few seconds how far a long run has come. */
+/** Prints the progress of a long run on a terminal. */
 function progress(): ((states: number, depth: number) => void) | undefined {
   if (!process.stderr.isTTY) return undefined;
   return (states, depth) => process.stderr.write(`\r  depth ${depth}, ${states.toLocaleString('en')} states `);
@@ -80,7 +80,7 @@ function runOne(bounds: Bounds, dropped: readonly GuardName[], limits: Limits, r
   return result;
 }
 
-/** @param endsMs performance.now() from which on nothing more is begun. @returns what is wrong, if anything. */
+/** @param endsMs the performance.now() after which no run starts. @returns the problems found. */
 function runSuite(suite: readonly Bounds[], limits: Limits, endsMs: number, record?: string): string[] {
   const problems: string[] = [];
   const reached = new Float64Array(SITUATIONS.length);
@@ -97,7 +97,7 @@ function runSuite(suite: readonly Bounds[], limits: Limits, endsMs: number, reco
     }
     const seconds = Math.min(limits.seconds, (endsMs - performance.now()) / 1_000);
     if (seconds <= 0) {
-      print([`${boundsText(bounds)}: not begun, the time is over`]);
+      print([`${boundsText(bounds)}: skipped, out of time`]);
       continue;
     }
     const result = runOne(bounds, [], { ...limits, seconds }, record);
@@ -135,7 +135,7 @@ function runMutants(record?: string): string[] {
   }
   for (const guard of GUARD_NAMES)
     if (!MUTANTS.some(({ drop }) => drop.length === 1 && drop[0] === guard))
-      problems.push(`no mutant is without ${guard}`);
+      problems.push(`no mutant removes ${guard}`);
   return problems;
 }
 

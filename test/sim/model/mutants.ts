@@ -1,6 +1,6 @@
 /**
- * Every guard removed once. Its mutant must violate the property within small bounds; where it does not, other guards do the same work,
- * and the reason says which. So a guard that nobody needs any more, or that the model does not feel, cannot hide.
+ * Removes every guard once. Its mutant must violate the property within small bounds; if it does not, other guards do
+ * the same work, and the reason names them. This exposes a guard that is obsolete or has no effect in the model.
  */
 import { type Bounds, boundsOf } from './bounds.ts';
 import type { GuardName } from './guards.ts';
@@ -8,7 +8,7 @@ import type { GuardName } from './guards.ts';
 export interface Mutant {
   readonly drop: readonly GuardName[];
   readonly bounds: Bounds;
-  /** What goes wrong, in one sentence; of a guard that is redundant, why it is. */
+  /** The failure, in one sentence; for a redundant guard, why it is redundant. */
   readonly why: string;
   /** Set: no counterexample is expected within the bounds, which are exhausted. */
   readonly redundant?: true;
@@ -30,13 +30,13 @@ const redundant = (drop: GuardName, bounds: Bounds, why: string): Mutant => ({
 const third = { voters: 2 } as const;
 
 export const MUTANTS: readonly Mutant[] = [
-  killed('send-time', boundsOf(2), 'a late answer lengthens a lease whose wait has ended elsewhere'),
-  killed('request-ids', boundsOf(2, { crash: 1 }), 'an old answer is taken for an answer to a request of now'),
-  killed('all-voters', boundsOf(3), 'one voter promises, another, who did not, takes the group over'),
+  killed('send-time', boundsOf(2), 'a late reply extends a lease whose wait has ended elsewhere'),
+  killed('request-ids', boundsOf(2, { crash: 1 }), 'an old reply is mistaken for the reply to a current request'),
+  killed('all-voters', boundsOf(3), 'one voter promises, and another voter, which did not, takes the group over'),
   redundant(
     'lost-is-lost',
     boundsOf(2, { pause: 1 }),
-    'a promise that would revive it is refused by everyone who could have taken over (refuse-lower), and an answer by the coordinator (renew-match)',
+    'every possible successor refuses the promise that would revive it (refuse-lower), and the coordinator refuses the renewal (renew-match)',
   ),
   killed(
     ['lost-is-lost', 'refuse-lower', 'refuse-holder'],
@@ -54,7 +54,7 @@ export const MUTANTS: readonly Mutant[] = [
   killed(
     'arm-first',
     boundsOf(2, { pause: 1 }),
-    'an agent paused between decision and start goes on long after its lease has ended',
+    'an agent paused between decision and start continues long after its lease has ended',
   ),
   killed('release-stopped', boundsOf(2, { release: 1 }), 'the next owner starts while this one still runs'),
   killed(
@@ -62,7 +62,7 @@ export const MUTANTS: readonly Mutant[] = [
     boundsOf(3, { release: 1 }, third),
     'an owner two epochs back lives on the promise that the releasing node has given',
   ),
-  killed('release-final', boundsOf(2, { release: 1 }), 'an answer that comes after the release is acted upon'),
+  killed('release-final', boundsOf(2, { release: 1 }), 'a reply that arrives after the release revives the lease'),
   killed(
     'refuse-lower',
     boundsOf(3, {}, third),
@@ -73,7 +73,7 @@ export const MUTANTS: readonly Mutant[] = [
     boundsOf(3, {}, third),
     'an owner’s own epoch is the highest it has seen, so requests that could hurt are below it (refuse-lower)',
   ),
-  killed('promise-length', boundsOf(2), 'the voter starts while its promise is still counted upon'),
+  killed('promise-length', boundsOf(2), 'the voter starts while the owner still relies on its promise'),
   killed(
     'highest-durable',
     boundsOf(3, { power: 1 }, third),
@@ -82,10 +82,14 @@ export const MUTANTS: readonly Mutant[] = [
   redundant(
     'epoch-fence',
     boundsOf(3, {}, third),
-    'a grant still young enough to be started upon has no successor yet: the next one had to wait for it (wait-claimant)',
+    'a grant that is recent enough for a start has no successor yet, because a successor has to wait (wait-claimant)',
   ),
-  killed('start-valid', boundsOf(2), 'a grant that comes after its lease has ended is started upon'),
-  killed('promise-check', boundsOf(2), 'a voter that is granted the lease starts while its promise is counted upon'),
+  killed('start-valid', boundsOf(2), 'the group starts on a grant whose lease has expired'),
+  killed(
+    'promise-check',
+    boundsOf(2),
+    'a voter that is granted the lease starts while the owner relies on its promise',
+  ),
   killed(
     'void-by-release',
     boundsOf(2, { release: 1 }),
@@ -95,31 +99,31 @@ export const MUTANTS: readonly Mutant[] = [
   killed(
     'quarantine-length',
     boundsOf(2, { power: 1 }),
-    'a voter reboots, and starts a moment before its promise has run out',
+    'a voter reboots, and starts a moment before its promise has expired',
   ),
   killed(
     'restart-stops',
     boundsOf(2, { guard: 1 }),
-    'a new incarnation knows of no lease, and what the old one started stays up',
+    'a new incarnation knows of no lease, and the resources of the old one stay up',
   ),
   killed('guard-keeps-promise', boundsOf(2, { crash: 1 }), 'the next agent knows nothing of the promise and starts'),
-  killed('guard-keeps-lease', boundsOf(2, { crash: 1 }), 'the next agent knows no deadline for what runs'),
+  killed('guard-keeps-lease', boundsOf(2, { crash: 1 }), 'the next agent knows no deadline for the running group'),
   killed(
     'guard-keeps-voters',
     boundsOf(3, { crash: 1, voters: 1 }, third),
-    'the next agent lives on the promise of a node that votes no more, while one takes over that votes by now',
+    'the next agent lives on the promise of a former voter, while a new voter takes over',
   ),
   redundant(
     'incarnation',
     boundsOf(2, { power: 1, release: 1 }),
-    'the highest epoch is on disk, so a new incarnation cannot take up what the old one had (release-final)',
+    'the highest epoch is on disk, so a new incarnation cannot adopt the old one’s lease (release-final)',
   ),
   killed(
     ['incarnation', 'highest-durable'],
     boundsOf(2, { power: 1, release: 1 }),
-    'a new incarnation takes the lease up again that the old one had released',
+    'a new incarnation adopts the lease that the old one had released',
   ),
-  killed('output-gate', boundsOf(2, { coordinator: 1 }), 'a grant that nobody remembers, and one to another node'),
+  killed('output-gate', boundsOf(2, { coordinator: 1 }), 'a grant is forgotten, and another node is granted the group'),
   killed('renew-match', boundsOf(2), 'the coordinator keeps an owner alive whose epoch is over'),
   killed(
     'doubt-cleared',
@@ -129,7 +133,7 @@ export const MUTANTS: readonly Mutant[] = [
   redundant(
     'wait-coordinator',
     boundsOf(2, { 'clock-forward': 1, 'clock-back': 1 }),
-    'the claimant’s clock has seen the same wait (wait-claimant); this is the second lock on the door, against a claimant whose clock lies',
+    'the claimant’s clock has seen the same wait (wait-claimant); this is a second defence, against a claimant whose clock is wrong',
   ),
   killed(['wait-coordinator', 'wait-claimant'], boundsOf(2), 'nobody waits'),
   killed(
@@ -165,7 +169,7 @@ export const MUTANTS: readonly Mutant[] = [
     boundsOf(2, { coordinator: 1 }),
     'an instance that was replaced keeps an owner alive whose epoch is over',
   ),
-  killed('confirm', boundsOf(3, {}, third), 'a grant that was never heard of changes who may take over next'),
+  killed('confirm', boundsOf(3, {}, third), 'a grant that was never received changes who may take over next'),
   killed('proof-true', boundsOf(2, { proof: 1 }), 'a living owner is declared dead'),
   killed(
     'proof-waits',
@@ -180,38 +184,38 @@ export const MUTANTS: readonly Mutant[] = [
   killed(
     'proof-base',
     boundsOf(3, { power: 1, proof: 1 }, third),
-    'the dead owner never heard of its grant, boots, and goes on promising to the owner before it',
+    'the dead owner never received its grant, boots, and keeps promising to the owner before it',
   ),
   killed(
     'told-late',
     boundsOf(3, { restore: 1 }, third),
-    'a node says that it holds nothing, and then starts by a grant that was on its way when the data was restored',
+    'a node reports no lease, and then starts on a grant that was in flight during the restore',
   ),
   killed(
     'told-all',
     boundsOf(3, { restore: 1 }, third),
-    'restored data grants what an owner runs that could not be heard yet',
+    'restored data grants a group whose owner has not reported yet',
   ),
   killed(
     'enter-owner',
     boundsOf(3, { restore: 1 }, third),
-    'the owner has told its epoch, is not on record with it, and is overtaken while it lives on promises',
+    'the owner has reported its epoch, is not recorded, and is overtaken while it lives on promises',
   ),
   killed('enter-alone', boundsOf(3, { restore: 1 }, third), 'a node takes over whose promise the owner does not need'),
   killed(
     'claim-or-promise',
     boundsOf(3, { restore: 1 }, third),
-    'a node has promised, is granted the lease by what was lost, and starts while the restored coordinator renews the owner',
+    'a node has promised, is granted the lease by the lost data, and starts while the restored coordinator renews the owner',
   ),
   killed(
     'voters-in-time',
     boundsOf(3, { restore: 1, voters: 1 }, third),
-    'the owner hears late of voters that restored data does not know, and lives without one that takes over',
+    'the owner applies voters that restored data lacks, and does without a node that takes over',
   ),
   killed(
     'newest-only',
     boundsOf(2, { replace: 1 }),
-    'a node goes over, and then starts by a grant of the old coordinator, while the new one renews the owner',
+    'a node switches, and then starts on a grant of the old coordinator, while the new one renews the owner',
   ),
   killed(
     'abstention-durable',
@@ -221,12 +225,12 @@ export const MUTANTS: readonly Mutant[] = [
   killed(
     'count-newer',
     boundsOf(2, { abstain: 1 }),
-    'an old answer makes the owner count on an abstention that it has taken back',
+    'an old reply makes the owner rely on an abstention that it has revoked',
   ),
   killed(
     'count-from-start',
     boundsOf(2, { abstain: 1, crash: 1 }),
-    'the next agent counts on an abstention that the one before has taken back, and the word of that arrives',
+    'the next agent relies on an abstention that its predecessor has revoked, and the revocation arrives',
   ),
   redundant(
     'count-when-guarded',
@@ -236,30 +240,30 @@ export const MUTANTS: readonly Mutant[] = [
   killed(
     'abstainer-starts-nothing',
     boundsOf(2, { abstain: 1 }),
-    'the coordinator hears nothing of the owner, and grants',
+    'the coordinator has no contact with the owner, and grants the lease to the abstaining voter',
   ),
   killed(
     'abstainer-claims-nothing',
     boundsOf(2, { abstain: 1, restore: 1 }),
-    'a voter is granted the lease while it abstains, is told that it is free, and starts while the restored coordinator renews the owner',
+    'a voter is granted the lease while it abstains, is freed, and starts while the restored coordinator renews the owner',
   ),
   redundant(
     'abstainer-gives-nothing-back',
     boundsOf(2, { abstain: 1, release: 1, restore: 1 }),
-    'what is granted again is an epoch that the node has had itself, and one that it abstains from is later',
+    'a repeated grant is for an epoch that the node has held itself, and it abstains only from later ones',
   ),
   killed('free-when-guarded', boundsOf(2, { abstain: 1 }), 'the voter is free, and the owner still lives without it'),
-  killed('free-by-number', boundsOf(2, { abstain: 1 }), 'a late word wipes the abstention that came after it'),
+  killed('free-by-number', boundsOf(2, { abstain: 1 }), 'a late revocation clears a newer abstention'),
   killed(
     'free-promises',
     boundsOf(2, { abstain: 1 }),
-    'the voter starts before the deadline that the owner had when it took the voter back',
+    'the voter starts before the deadline that the owner had when it revoked the abstention',
   ),
   killed('over-known', boundsOf(2, { abstain: 1 }), 'a voter takes silence for the owner’s end'),
-  killed('followed-confirmed', boundsOf(2, { abstain: 1 }), 'a grant of which nobody has heard yet frees the voters'),
+  killed('followed-confirmed', boundsOf(2, { abstain: 1 }), 'a grant that no node has received yet frees the voters'),
   killed(
     'higher-promises',
     boundsOf(3, { abstain: 1 }, third),
-    'the next owner is still kept out by its promise to the one before; whom it has asked is not, and takes over from it',
+    'the next owner is still bound by its promise to the previous one; the voter that it has asked is not, and takes over',
   ),
 ];

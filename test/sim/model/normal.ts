@@ -1,7 +1,4 @@
-/**
- * Brings a state into its normal form, so that states that differ in nothing that can ever matter are one state.
- * Each step is argued in docs/model.md.
- */
+/** Normalises a state, so that states with no relevant difference become one. docs/model.md justifies each step. */
 import { abstainsFrom, counts, dropAbstentions } from './abstentions.ts';
 import { FAULTS } from './bounds.ts';
 import { AGENT, NONE } from './layout.ts';
@@ -12,25 +9,25 @@ const PROOF = FAULTS.indexOf('proof');
 const COORDINATOR = FAULTS.indexOf('coordinator');
 const VOTERS = FAULTS.indexOf('voters');
 
-/** Who runs says all the time what it has to say: a request or a claim that is never sent is one that is lost. */
+/** A running agent sends constantly: a request or claim that is never sent equals one that is lost. */
 function sendAlways(m: Machine): void {
   const { at } = m;
   const current = m.next(at.current);
   for (let node = 0; node < at.nodes; node++) {
     if (m.next(at.agent + node) !== AGENT.running) continue;
     const held = m.next(at.held + node);
-    const says = !m.hasGone(m.to, node);
-    if (held === 0 && says && mayClaim(m, node)) m.put(at.claim + node, 0);
+    const reports = !m.hasGone(m.to, node);
+    if (held === 0 && reports && mayClaim(m, node)) m.put(at.claim + node, 0);
     if (held !== 0 && m.next(at.lost + node) === 0) {
       m.put(at.ask + node, 0);
-      if (held !== current || !says) continue;
+      if (held !== current || !reports) continue;
       m.put(at.request + m.next(at.version + node), 0);
       if (m.next(at.promise + node) === 0 && m.next(at.quarantine + node) === 0) m.put(at.cleanTold, 1);
     }
   }
 }
 
-/** P2, P4: what could not be started upon is not claimed; a promise is void where the lease was given back. */
+/** P2, P4: a node claims only a group that it could start; a release voids its promise. */
 function mayClaim(m: Machine, node: number): boolean {
   const { at } = m;
   if (!m.keepsClaims) return true;
@@ -40,17 +37,17 @@ function mayClaim(m: Machine, node: number): boolean {
   return m.next(at.promise + node) === 0 || (m.next(at.released) !== 0 && m.next(at.current) !== 0);
 }
 
-/** What only lengthens a lease of a running agent is delivered at once. */
+/** Delivers at once the messages that only extend the lease of a running agent. */
 function deliver(m: Machine): void {
   const { at } = m;
   for (let node = 0; node < at.nodes; node++) {
     const held = m.next(at.held + node);
     if (held === 0 || m.next(at.lost + node) !== 0 || m.next(at.agent + node) !== AGENT.running) continue;
     for (let other = 0; other < at.nodes; other++) {
-      const place = node * at.nodes + other;
-      const worth = m.worth(m.next(at.answer + place));
-      if (worth > m.next(at.got + place)) m.put(at.got + place, worth);
-      if (m.abstains && counts(m, m.to, node, other)) m.put(at.without + place, 1);
+      const offset = node * at.nodes + other;
+      const worth = m.worth(m.next(at.answer + offset));
+      if (worth > m.next(at.got + offset)) m.put(at.got + offset, worth);
+      if (m.abstains && counts(m, m.to, node, other)) m.put(at.without + offset, 1);
     }
     for (let version = 0; version < at.versions; version++) {
       const worth = m.worth(m.next(at.reply + held * at.versions + version));
@@ -59,22 +56,22 @@ function deliver(m: Machine): void {
   }
 }
 
-/** Messages and memories that nobody can act upon any more. */
+/** Drops messages and state that can no longer have an effect. */
 function dropUseless(m: Machine): void {
   const { at } = m;
   for (let node = 0; node < at.nodes; node++) dropOfNode(m, node);
   for (let epoch = 1; epoch <= at.epochs; epoch++)
     for (let version = 0; version < at.versions; version++) {
-      const place = at.reply + epoch * at.versions + version;
-      if (m.next(place) === NONE) continue;
-      if (!usefulReply(m, epoch, version, m.next(place))) m.put(place, NONE);
-      else if (onlyTeaches(m, epoch, m.next(place))) m.put(place, m.L);
+      const offset = at.reply + epoch * at.versions + version;
+      if (m.next(offset) === NONE) continue;
+      if (!usefulReply(m, epoch, version, m.next(offset))) m.put(offset, NONE);
+      else if (onlyUpdatesVoters(m, epoch, m.next(offset))) m.put(offset, m.L);
     }
   for (let version = 0; version < at.versions; version++) {
     // a newer version at least as young does all that this one does, and completes the change as well
-    const place = at.request + version;
+    const offset = at.request + version;
     for (let newer = version + 1; newer < at.versions; newer++)
-      if (m.next(place) !== NONE && m.next(at.request + newer) <= m.next(place)) m.put(place, NONE);
+      if (m.next(offset) !== NONE && m.next(at.request + newer) <= m.next(offset)) m.put(offset, NONE);
   }
   dropOfCoordinator(m);
 }
@@ -83,7 +80,7 @@ function dropOfNode(m: Machine, node: number): void {
   const { at } = m;
   const held = m.next(at.held + node);
   const live = held !== 0 && (m.next(at.lost + node) === 0 || !m.guards['lost-is-lost']);
-  // a node that may come to vote may have promised before
+  // a future voter may already have promised
   let asked = live && held === m.next(at.current) && m.next(at.budget + VOTERS) > 0 ? m.all : 0;
   if (live)
     for (let version = m.next(at.version + node); version < at.versions; version++)
@@ -92,12 +89,12 @@ function dropOfNode(m: Machine, node: number): void {
   if (!live) m.put(at.lease + node, 0);
   if (m.next(at.ask + node) !== NONE && m.worth(m.next(at.ask + node)) === 0) m.put(at.ask + node, NONE);
   for (let other = 0; other < at.nodes; other++) {
-    const place = node * at.nodes + other;
-    if (other === node || ((asked >> other) & 1) === 0) m.put(at.got + place, 0);
-    if (m.abstains && ((asked >> other) & 1) === 0) m.put(at.without + place, 0);
-    const answer = m.next(at.answer + place);
+    const offset = node * at.nodes + other;
+    if (other === node || ((asked >> other) & 1) === 0) m.put(at.got + offset, 0);
+    if (m.abstains && ((asked >> other) & 1) === 0) m.put(at.without + offset, 0);
+    const answer = m.next(at.answer + offset);
     if (answer === NONE) continue;
-    if (((asked >> other) & 1) === 0 || m.worth(answer) <= m.next(at.got + place)) m.put(at.answer + place, NONE);
+    if (((asked >> other) & 1) === 0 || m.worth(answer) <= m.next(at.got + offset)) m.put(at.answer + offset, NONE);
   }
 }
 
@@ -117,31 +114,31 @@ function dropOfCoordinator(m: Machine): void {
   if (m.next(at.restored) === 0) m.put(at.told, 0);
   const released = m.next(at.released) !== 0;
   const proven = m.next(at.proven);
-  if (released || proven === 2) for (const place of [at.wait, at.seen]) m.put(place, 0);
-  if (released) for (const place of [at.living, at.inForce, at.pending, at.proven, at.alone]) m.put(place, 0);
+  if (released || proven === 2) for (const offset of [at.wait, at.seen]) m.put(offset, 0);
+  if (released) for (const offset of [at.living, at.inForce, at.pending, at.proven, at.alone]) m.put(offset, 0);
   if (released) m.put(at.confirmed, 1);
   if (released || proven !== 0) {
     m.to.fill(NONE, at.request, at.request + at.versions);
-    for (const place of [at.clean, at.cleanTold, at.releaseTold, at.confirmedWait]) m.put(place, 0);
+    for (const offset of [at.clean, at.cleanTold, at.releaseTold, at.confirmedWait]) m.put(offset, 0);
   }
   const proofs = m.next(at.budget + PROOF) > 0;
-  if (!proofs || !m.guards['proof-clean']) for (const place of [at.clean, at.cleanTold]) m.put(place, 0);
+  if (!proofs || !m.guards['proof-clean']) for (const offset of [at.clean, at.cleanTold]) m.put(offset, 0);
   if (!proofs || m.guards['proof-clean'] || m.next(at.confirmed) === 0) m.put(at.confirmedWait, 0);
   if (released || proven !== 0 || m.next(at.budget + COORDINATOR) === 0)
-    for (const place of [at.doubt, at.doubtSeen]) m.put(place, NONE);
+    for (const offset of [at.doubt, at.doubtSeen]) m.put(offset, NONE);
   if (m.next(at.confirmed) !== 0) m.put(at.base, m.all);
 }
 
-/** An answer that is worth no more than what its holder has: it tells of new voters, and how old it is does not matter any more. */
-function onlyTeaches(m: Machine, epoch: number, age: number): boolean {
+/** True if a reply adds no lease time: it only carries new voters, so its age is irrelevant. */
+function onlyUpdatesVoters(m: Machine, epoch: number, age: number): boolean {
   const { at, guards } = m;
   const node = m.next(at.owner + epoch);
   if (!m.eager || m.votersInTime || !guards['release-final'] || m.next(at.held + node) !== epoch) return false;
   return m.next(at.lost + node) === 0 && m.worth(age) <= m.next(at.lease + node);
 }
 
-/** Does anyone still hold this epoch, or may take it up? */
-function matters(m: Machine, epoch: number): boolean {
+/** True if a node still holds this epoch, or may adopt it. */
+function isRelevant(m: Machine, epoch: number): boolean {
   const { at } = m;
   if (epoch === m.next(at.current) || epoch === m.next(at.stale)) return true;
   for (let node = 0; node < at.nodes; node++) if (m.next(at.held + node) === epoch) return true;
@@ -162,15 +159,15 @@ function dropVersions(m: Machine, epoch: number): void {
     const held = holds && (m.guards['guard-keeps-voters'] ? version === known : version <= known);
     const counted = current && version >= m.next(at.inForce) && version <= m.next(at.inForce) + m.next(at.pending);
     const asked = epoch === m.next(at.current) && m.next(at.request + version) !== NONE;
-    // a copy of the data may know the first ones
-    const copied = version === 0 && m.bounds.faults.restore > 0;
-    if (!replied && !held && !counted && !asked && !copied) m.put(at.voters + epoch * at.versions + version, 0);
+    // a snapshot of the data may contain the first voters
+    const isInSnapshot = version === 0 && m.bounds.faults.restore > 0;
+    if (!replied && !held && !counted && !asked && !isInSnapshot) m.put(at.voters + epoch * at.versions + version, 0);
   }
 }
 
-/** Epochs keep their order and lose their numbers: those that matter to nobody make room, so takeovers are not bounded. */
+/** Renumbers epochs in order. Irrelevant epochs free their slots, so takeovers are not bounded. */
 export class Ranks {
-  /** Of the last state: old number → new number; 0: forgotten. */
+  /** For the last state: old number → new number; 0: forgotten. */
   readonly rank: Uint8Array;
 
   constructor(epochs: number) {
@@ -183,8 +180,8 @@ export class Ranks {
     let next = 0;
     let moved = false;
     for (let epoch = 1; epoch <= at.epochs; epoch++) {
-      const exists = m.votersOf(m.to, epoch, 0) !== 0 || matters(m, epoch);
-      const stays = exists && matters(m, epoch);
+      const exists = m.votersOf(m.to, epoch, 0) !== 0 || isRelevant(m, epoch);
+      const stays = exists && isRelevant(m, epoch);
       rank[epoch] = stays ? ++next : 0;
       if (stays) dropVersions(m, epoch);
       if (rank[epoch] !== epoch) moved = true;
@@ -206,10 +203,10 @@ export class Ranks {
       m.put(at.held + node, this.rank[m.next(at.held + node)] ?? 0);
       if (m.abstains) m.put(at.abstained + node, this.rank[m.next(at.abstained + node)] ?? 0);
       m.put(at.highest + node, this.#highest(m.next(at.highest + node), last));
-      // compared as `promised < epoch`: the next below says the same
+      // compared as `promised < epoch`, so the next lower relevant epoch is equivalent
       m.put(at.promised + node, this.#below(m.next(at.promised + node)));
     }
-    // compared as `epoch < started`: the next epoch above that still matters says the same
+    // compared as `epoch < started`, so the next higher relevant epoch is equivalent
     m.put(at.started, this.#above(m.next(at.started), last + 1));
   }
 

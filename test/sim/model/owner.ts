@@ -1,4 +1,4 @@
-/** What a node does with a lease: learns of it, lives on it, starts, stops, gives it back (O1–O5, P2). */
+/** The owner's rules: it adopts and extends a lease, starts and stops the group, and releases it (O1–O5, P2). */
 import { abstainsFrom, endAbstention, keepAbstainers, keepsOut } from './abstentions.ts';
 import { CAUSE, GROUP, NONE } from './layout.ts';
 import type { Machine, Rule } from './machine.ts';
@@ -15,7 +15,7 @@ const RELEASES = moveOf('releases');
 const GIVES_BACK = moveOf('gives back');
 const FORFEITS = moveOf('forfeits');
 
-/** O1, P2: an answer of the coordinator arrives. */
+/** O1, P2: a reply of the coordinator arrives. */
 export const hearAnswer: Rule = (m) => {
   const { at } = m;
   for (let epoch = 1; epoch <= at.epochs; epoch++) {
@@ -43,7 +43,7 @@ function extend(m: Machine, node: number, epoch: number, version: number, age: n
   if (version > m.get(at.version + node) && (age < m.L || !m.votersInTime)) learn(m, node, epoch, version);
 }
 
-/** C3: other voters count from when the guard has them, which takes its time; what the old ones have promised is still good for as long as it was. */
+/** C3: new voters count once the guard has them, which takes time. The old voters' promises stay valid. */
 function learn(m: Machine, node: number, epoch: number, version: number): void {
   const { at } = m;
   m.begin();
@@ -53,7 +53,7 @@ function learn(m: Machine, node: number, epoch: number, version: number): void {
   m.take(LEARNS, node, version, epoch);
 }
 
-/** May this node take up the epoch? Only above everything it has seen, so that what was given back or overtaken stays closed. */
+/** True if the node may adopt the epoch: only above all it has seen, so released or superseded epochs stay closed. */
 export function adoptable(m: Machine, state: Uint8Array, node: number, epoch: number, age: number): boolean {
   const highest = state[m.at.highest + node] ?? 0;
   if (2 * epoch < highest && m.guards['epoch-fence']) return false;
@@ -81,7 +81,7 @@ function adopt(m: Machine, node: number, epoch: number, version: number, age: nu
   m.take(ADOPTS, node, version, epoch, age);
 }
 
-/** P2: would nothing but its lease be asked of a start here? */
+/** P2: true if neither quarantine nor promise prevents a start on this node. */
 function mayStart(m: Machine, node: number, promiseIsVoid = false): boolean {
   const { at, guards } = m;
   if (guards.quarantine && m.get(at.quarantine + node) > 0) return false;
@@ -96,18 +96,18 @@ export const hearPromise: Rule = (m) => {
     const held = m.get(at.held + node);
     if (!m.runs(node) || held === 0 || (m.guards['lost-is-lost'] && m.get(at.lost + node) !== 0)) continue;
     for (let voter = 0; voter < at.nodes; voter++) {
-      const place = node * at.nodes + voter;
-      const worth = m.worth(m.get(at.answer + place));
-      if (worth <= m.get(at.got + place)) continue;
+      const offset = node * at.nodes + voter;
+      const worth = m.worth(m.get(at.answer + offset));
+      if (worth <= m.get(at.got + offset)) continue;
       m.begin();
-      m.put(at.got + place, worth);
+      m.put(at.got + offset, worth);
       if (!m.guards['lost-is-lost'] && m.byPromises(m.to, node) > 0) m.put(at.lost + node, 0);
       m.take(EXTENDS_BY_PROMISE, node, voter, held, worth);
     }
   }
 };
 
-/** P2. The fuse is armed in this step; between it and the start the process may be stopped for any time. */
+/** P2. The guard is armed in this step; before the start, the process may be stopped for any length of time. */
 export const decide: Rule = (m) => {
   const { at } = m;
   for (let node = 0; node < at.nodes; node++) {
@@ -131,7 +131,7 @@ export const start: Rule = (m) => {
   }
 };
 
-/** O3: a revocation, a clock that is fast, a lease that ran out. Nothing is told to the coordinator. */
+/** O3: a revocation, a fast clock or an expired lease. Nothing is reported to the coordinator. */
 export const stopAndForget: Rule = (m) => {
   const { at } = m;
   for (let node = 0; node < at.nodes; node++) {
@@ -144,8 +144,8 @@ export const stopAndForget: Rule = (m) => {
   }
 };
 
-/** O5: nothing older than this node's own epoch can be alive on its word. */
-function clean(m: Machine, node: number): boolean {
+/** O5: true if no older epoch can be alive on this node's promise or abstention. */
+function isClean(m: Machine, node: number): boolean {
   if (m.guards['abstainer-gives-nothing-back'] && abstainsFrom(m, m.from, node) !== 0) return false;
   if (!m.guards['release-clean']) return true;
   return m.get(m.at.promise + node) === 0 && m.get(m.at.quarantine + node) === 0;
@@ -157,7 +157,7 @@ export const release: Rule = (m) => {
   if (m.left('release') === 0) return;
   for (let node = 0; node < at.nodes; node++) {
     const held = m.get(at.held + node);
-    if (!m.runs(node) || held === 0 || held !== m.get(at.current) || !clean(m, node)) continue;
+    if (!m.runs(node) || held === 0 || held !== m.get(at.current) || !isClean(m, node)) continue;
     m.begin();
     m.spend('release');
     m.put(at.releaseTold, 1);
@@ -169,26 +169,26 @@ export const release: Rule = (m) => {
   }
 };
 
-/** O5: granted again what it has had and lost, it gives that back, on the same conditions. */
+/** O5: a node that is granted a lost epoch again releases it, on the same conditions. */
 export const giveBack: Rule = (m) => {
   const { at } = m;
   const current = m.get(at.current);
   const node = m.get(at.owner + current);
   if (m.left('release') === 0 || m.get(at.living) === 0 || !m.runs(node)) return;
-  if (m.get(at.held + node) !== 0 || m.get(at.highest + node) !== 2 * current || !clean(m, node)) return;
+  if (m.get(at.held + node) !== 0 || m.get(at.highest + node) !== 2 * current || !isClean(m, node)) return;
   m.begin();
   m.spend('release');
   m.put(at.releaseTold, 1);
   m.take(GIVES_BACK, node, 0, current);
 };
 
-/** O5: asked about a grant that it has never seen, it stores the epoch, and can then give it back. */
+/** O5: asked about a grant that it never received, a node stores the epoch, and can then release it. */
 export const forfeit: Rule = (m) => {
   const { at } = m;
   const current = m.get(at.current);
   const node = m.get(at.owner + current);
   if (m.left('forfeit') === 0 || m.get(at.living) === 0 || !m.runs(node)) return;
-  if (m.get(at.held + node) !== 0 || m.get(at.highest + node) >= 2 * current || !clean(m, node)) return;
+  if (m.get(at.held + node) !== 0 || m.get(at.highest + node) >= 2 * current || !isClean(m, node)) return;
   m.begin();
   m.spend('forfeit');
   m.put(at.highest + node, 2 * current);

@@ -1,4 +1,4 @@
-/** What must never be so, and what must have come up for a run to prove anything. */
+/** The safety properties, and the situations that a run must reach to prove anything. */
 import { AGENT, CAUSE, GROUP } from './layout.ts';
 import type { Machine } from './machine.ts';
 import { type Move, moveOf } from './moves.ts';
@@ -17,7 +17,7 @@ export function nodesUp(m: Machine): number {
   return up;
 }
 
-/** Judges the step just taken, by true time. */
+/** Checks the step just taken, in true time. */
 export function violated(m: Machine, move: Move, epoch: number): Violation | undefined {
   const up = nodesUp(m);
   if ((up & (up - 1)) !== 0) return 'two';
@@ -44,7 +44,7 @@ const ADOPTS = moveOf('adopts');
 export class Reached {
   readonly counts = new Float64Array(SITUATIONS.length);
 
-  /** Of every step: a promise that is made void leads to a state that is reached sooner without one. */
+  /** Called for every step, because a voided promise leads to a state that is reached sooner without a promise. */
   noteStep(m: Machine, move: Move, node: number, epoch: number): void {
     const { at } = m;
     if (move !== ADOPTS || m.get(at.cause + epoch) !== CAUSE.release || m.get(at.promise + node) === 0) return;
@@ -59,13 +59,13 @@ export class Reached {
       const index = cause === CAUSE.wait ? 0 : cause === CAUSE.release ? 1 : 3;
       counts[index] = (counts[index] ?? 0) + 1;
     }
-    for (let other = 0; other < at.nodes; other++) this.#look(m, other);
+    for (let other = 0; other < at.nodes; other++) this.#noteNode(m, other);
     if (m.next(at.pending) !== 0) counts[8] = (counts[8] ?? 0) + 1;
     if (m.next(at.doubt) !== 255) counts[9] = (counts[9] ?? 0) + 1;
   }
 
-  /** Of the state just made; the nodes may be in another order than in the state that was left. */
-  #look(m: Machine, node: number): void {
+  /** Counts a node's situations in the next state, whose nodes may be ordered differently from the current one. */
+  #noteNode(m: Machine, node: number): void {
     const { at } = m;
     const { counts } = this;
     if (m.next(at.group + node) !== GROUP.up) return;

@@ -1,4 +1,4 @@
-/** One run, and what is said of it. */
+/** Runs one check and formats its result. */
 import { type Bounds, boundsText, NODE_NAMES } from './bounds.ts';
 import { type Exploration, Explorer, type Limits } from './explore.ts';
 import { type GuardName, guardsWithout } from './guards.ts';
@@ -20,7 +20,7 @@ export function verdict(result: Exploration): string {
   if (result.violation !== undefined) return `COUNTEREXAMPLE in ${result.trace.length} steps`;
   if (result.complete) return 'no violation, exhausted';
   return result.untried > 0
-    ? `no violation; ${result.untried} grants not followed for want of places for epochs`
+    ? `no violation; ${result.untried} grants skipped for lack of epoch slots`
     : 'no violation so far, NOT exhausted';
 }
 
@@ -28,7 +28,7 @@ function figures(result: Exploration): string {
   return `${result.states.toLocaleString('en')} states, depth ${result.depth}, ${result.seconds.toFixed(1)} s`;
 }
 
-/** What a run says of itself in one line; and below it, what its states have shown. */
+/** A one-line summary of a run, followed by the situations that it reached. */
 export function resultText(bounds: Bounds, dropped: readonly GuardName[], result: Exploration): string[] {
   const without = dropped.length === 0 ? '' : ` without ${dropped.join(', ')}`;
   const reached = SITUATIONS.map((situation, index) => ({ situation, count: result.reached.counts[index] ?? 0 }))
@@ -42,6 +42,6 @@ export function resultText(bounds: Bounds, dropped: readonly GuardName[], result
 
 export function counterexample(result: Exploration): string[] {
   if (result.violation === undefined) return [];
-  const who = NODE_NAMES.filter((_, node) => ((result.up >> node) & 1) === 1).join(' and ');
-  return traceText(result.trace, `${VIOLATIONS[result.violation]} (up: ${who})`);
+  const nodes = NODE_NAMES.filter((_, node) => ((result.up >> node) & 1) === 1).join(' and ');
+  return traceText(result.trace, `${VIOLATIONS[result.violation]} (up: ${nodes})`);
 }

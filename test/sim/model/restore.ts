@@ -1,6 +1,6 @@
 /**
- * C7: the coordinator's data is an older copy. What it lacks it learns from the nodes: who holds a later epoch is its owner, and that nobody
- * else holds one is known when all have told.
+ * C7: the coordinator's data is an older snapshot. It learns the rest from the nodes: the holder of a later epoch is
+ * the owner, and once all nodes have reported, no other node holds one.
  */
 import { tellVersion } from './coordinator.ts';
 import { NONE } from './layout.ts';
@@ -14,8 +14,8 @@ const REPLACED = moveOf('coordinator replaced');
 const GOES_OVER = moveOf('goes over');
 
 /**
- * The copy knows of no epoch; or of the newest, with its first voters. One that ends at an epoch between them does nothing that the first does
- * not do: its owner is renewed instead of entered, and fewer may take over from it.
+ * The snapshot has no epoch, or the newest with its first voters. A snapshot that ends in between adds nothing to the
+ * first case: its owner is renewed instead of recorded, and fewer nodes may take over.
  */
 export const restores: Rule = (m) => {
   const { at } = m;
@@ -27,10 +27,10 @@ export const restores: Rule = (m) => {
     m.put(at.told, 0);
     record(m, epoch, 0);
     m.put(at.released, epoch === 0 ? 1 : 0);
-    if (epoch > 0) for (const place of [at.confirmed, at.base]) m.put(place, m.get(place));
+    if (epoch > 0) for (const offset of [at.confirmed, at.base]) m.put(offset, m.get(offset));
     m.put(at.living, epoch > 0 ? m.get(at.living) : 0);
     m.put(at.alone, 0);
-    // what was said to the instance before is not heard by this one
+    // messages to the previous instance do not reach this one
     for (let node = 0; node < at.nodes; node++) {
       m.put(at.claim + node, NONE);
       m.put(at.oldClaim + node, 0);
@@ -45,12 +45,12 @@ function record(m: Machine, epoch: number, version: number): void {
   m.put(at.current, epoch);
   m.put(at.inForce, version);
   m.to.fill(NONE, at.request, at.request + at.versions);
-  for (const place of [at.cleanTold, at.releaseTold, at.clean, at.pending, at.proven, at.confirmedWait])
-    m.put(place, 0);
+  for (const offset of [at.cleanTold, at.releaseTold, at.clean, at.pending, at.proven, at.confirmedWait])
+    m.put(offset, 0);
   m.put(at.confirmed, 1);
   m.put(at.base, m.all);
-  for (const place of [at.wait, at.seen]) m.put(place, m.takeover);
-  for (const place of [at.doubt, at.doubtSeen]) m.put(place, epoch === 0 ? NONE : m.takeover);
+  for (const offset of [at.wait, at.seen]) m.put(offset, m.takeover);
+  for (const offset of [at.doubt, at.doubtSeen]) m.put(offset, epoch === 0 ? NONE : m.takeover);
 }
 
 export const tells: Rule = (m) => {
@@ -60,32 +60,32 @@ export const tells: Rule = (m) => {
   for (let node = 0; node < at.nodes; node++) {
     if (!m.runs(node)) continue;
     const held = m.get(at.lost + node) === 0 ? m.get(at.held + node) : 0;
-    const told = counts ? m.get(at.told) | (1 << node) : m.get(at.told);
-    if (held > m.get(at.current) && m.guards['enter-owner']) enter(m, node, held, told);
-    else if (told !== m.get(at.told)) {
+    const reported = counts ? m.get(at.told) | (1 << node) : m.get(at.told);
+    if (held > m.get(at.current) && m.guards['enter-owner']) recordOwner(m, node, held, reported);
+    else if (reported !== m.get(at.told)) {
       m.begin();
       if (held !== 0 && held === m.get(at.current)) tellVersion(m, m.get(at.version + node));
-      m.put(at.told, told);
+      m.put(at.told, reported);
       m.take(HEARS, node, 0, held);
     }
   }
 };
 
-function enter(m: Machine, node: number, epoch: number, told: number): void {
+function recordOwner(m: Machine, node: number, epoch: number, reported: number): void {
   const { at } = m;
   const version = m.get(at.version + node);
   m.begin();
   record(m, epoch, version);
-  m.put(at.told, told);
+  m.put(at.told, reported);
   m.put(at.released, 0);
   m.put(at.living, 1);
   m.put(at.alone, m.guards['enter-alone'] ? 1 : 2);
-  for (const place of [at.doubt, at.doubtSeen]) m.put(place, NONE);
+  for (const offset of [at.doubt, at.doubtSeen]) m.put(offset, NONE);
   m.put(at.reply + epoch * at.versions + version, 0);
   m.take(ENTERS, node, 0, epoch);
 }
 
-/** It begins anew with the same data, and hears everybody anew. */
+/** The coordinator restarts with the same restored data, and waits for all nodes again. */
 export function restoredAgain(m: Machine): void {
   const { at } = m;
   if (m.get(at.restored) === 0) return;
@@ -93,7 +93,7 @@ export function restoredAgain(m: Machine): void {
   m.put(at.told, 0);
 }
 
-/** A6. The old coordinator goes on as if nothing had happened, for all who have not gone over. */
+/** A6. The old coordinator keeps serving the nodes that have not switched. */
 export const replaces: Rule = (m) => {
   if (m.left('replace') === 0 || m.get(m.at.gathers) !== 0) return;
   m.begin();
@@ -102,16 +102,19 @@ export const replaces: Rule = (m) => {
   m.take(REPLACED);
 };
 
-/** What a node holds then it may lose, and it gets nothing new. So what the new coordinator knows when all have come is what they hold at that moment. */
+/**
+ * A node that has switched may lose its lease, but gets no new one. So once all nodes have switched, the new
+ * coordinator knows exactly the leases that they hold.
+ */
 export const goesOver: Rule = (m) => {
   const { at } = m;
   if (!m.replaces || m.get(at.gathers) === 0) return;
   for (let node = 0; node < at.nodes; node++) {
     if (!m.runs(node) || m.hasGone(m.from, node)) continue;
-    const gone = m.get(at.gone) | (1 << node);
-    const isLast = gone === m.all || !m.guards['told-all'];
+    const switched = m.get(at.gone) | (1 << node);
+    const isLast = switched === m.all || !m.guards['told-all'];
     m.begin();
-    m.put(at.gone, gone);
+    m.put(at.gone, switched);
     if (isLast) takeOver(m);
     m.take(GOES_OVER, node, 0, 0, isLast ? 1 : 0);
   }
@@ -124,7 +127,7 @@ function takeOver(m: Machine): void {
   for (let node = 0; node < at.nodes; node++) {
     const held = m.get(at.lost + node) === 0 && m.hasGone(m.to, node) ? m.get(at.held + node) : 0;
     if (held > epoch) [owner, epoch] = [node, held];
-    // the old coordinator hears nothing any more, and its grants are worth nothing
+    // the old coordinator receives nothing more, and its grants are void
     m.put(at.claim + node, NONE);
     m.put(at.oldClaim + node, 0);
   }
@@ -138,5 +141,5 @@ function takeOver(m: Machine): void {
   m.put(at.released, epoch === 0 ? 1 : 0);
   m.put(at.living, epoch === 0 ? 0 : 1);
   m.put(at.alone, epoch === 0 ? 0 : 1);
-  for (const place of [at.doubt, at.doubtSeen]) m.put(place, NONE);
+  for (const offset of [at.doubt, at.doubtSeen]) m.put(offset, NONE);
 }

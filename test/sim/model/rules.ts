@@ -1,4 +1,4 @@
-/** All rules, in no order that matters. */
+/** All rules; their order is irrelevant. */
 
 import { countOn, hearEnd, takeBack } from './abstentions.ts';
 import { hearClaim, hearRelease, renew, renewWrongly } from './coordinator.ts';

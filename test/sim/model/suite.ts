@@ -3,7 +3,7 @@ import { type Bounds, boundsOf } from './bounds.ts';
 
 const third = { voters: 2 } as const;
 
-/** The nodes of the standard suite have a lease of two ticks; that three say the same is checked where it is cheap. */
+/** The standard suite uses a lease of two ticks, and checks with three ticks where that is cheap. */
 export const STANDARD: readonly Bounds[] = [
   boundsOf(2, { pause: 1, crash: 1, power: 1, coordinator: 1 }),
   boundsOf(2, { pause: 2, release: 1 }),
@@ -49,8 +49,8 @@ export const SMOKE: readonly Bounds[] = [
 ];
 
 /**
- * `--long`: pairs and triples of faults on three nodes, longer leases, four nodes; those first that are most wanted. A run that reaches
- * LONG_STATES ends there and says so.
+ * `--long`: pairs and triples of faults on three nodes, longer leases, four nodes; the most important first. A run that
+ * reaches LONG_STATES stops and reports that.
  */
 export const LONG: readonly Bounds[] = [
   // a change of voters and a second fault

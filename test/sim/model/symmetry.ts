@@ -7,7 +7,7 @@ import type { Machine } from './machine.ts';
 export class Symmetry {
   readonly #scratch: Uint8Array;
   readonly #keys: Int32Array;
-  /** Of the last state: place in the order → node. */
+  /** For the last state: position in the order → node. */
   readonly order: Uint8Array;
   readonly #place: Uint8Array;
   readonly #masks: Uint8Array;
@@ -74,7 +74,7 @@ export class Symmetry {
   }
 }
 
-/** Everything of a node that does not depend on the names of others. */
+/** A hash of the part of a node's state that does not depend on the names of other nodes. */
 function keyOf(m: Machine, node: number): number {
   const { at } = m;
   const n = at.nodes;

@@ -1,4 +1,4 @@
-/** The tables of docs/model.md, made from what runs have recorded. */
+/** Generates the tables of docs/model.md from recorded runs. */
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import * as z from 'zod';
 import { type Bounds, boundsText, FAULTS } from './bounds.ts';
@@ -64,7 +64,7 @@ export function exhaustedIn(file: string | undefined): ReadonlyMap<string, numbe
   return new Map(whole.map(({ bounds, states }) => [bounds, states]));
 }
 
-/** Fills what stands between the markers of docs/model.md. Of a configuration that was run more than once the last run counts. */
+/** Replaces the text between the markers of docs/model.md. The last run of each configuration counts. */
 export function writeTables(files: readonly string[]): void {
   const runs = files.flatMap(runsIn);
   const last = new Map(runs.map((run) => [`${run.dropped.join()} ${run.bounds}`, run]));
@@ -126,7 +126,7 @@ function mutants(last: ReadonlyMap<string, Run>): string[] {
       mutant.why,
     ];
   });
-  const spare = MUTANTS.filter(({ redundant }) => redundant === true).map((mutant) => {
+  const redundantRows = MUTANTS.filter(({ redundant }) => redundant === true).map((mutant) => {
     const run = runOf(mutant);
     const states = run === undefined ? 'not run' : run.complete ? grouped(run.states) : 'NEEDED';
     return [namesOf(mutant), ruleOf(mutant), states, mutant.why];
@@ -136,6 +136,6 @@ function mutants(last: ReadonlyMap<string, Run>): string[] {
     '',
     'Redundant as long as the others are there: exhausted without them, also on three nodes with up to three faults.',
     '',
-    ...table(['guard', 'rule', 'states', 'why nothing goes wrong without it'], spare, new Set([2])),
+    ...table(['guard', 'rule', 'states', 'why nothing goes wrong without it'], redundantRows, new Set([2])),
   ];
 }

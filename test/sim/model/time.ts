@@ -1,4 +1,4 @@
-/** One tick: every wait and every deadline comes nearer, everything under way grows older, and what has run out is down (O3, O4). */
+/** One tick: waits and deadlines count down, messages age, and groups with expired leases go down (O3, O4). */
 import { blow } from './faults.ts';
 import { AGENT, GROUP, NONE } from './layout.ts';
 import type { Machine, Rule } from './machine.ts';
@@ -9,16 +9,16 @@ const TICK = moveOf('time passes');
 export const tick: Rule = (m) => {
   const { at } = m;
   m.begin();
-  for (const place of [at.wait, at.seen, at.confirmedWait, at.doubt, at.doubtSeen]) countDown(m, place);
+  for (const offset of [at.wait, at.seen, at.confirmedWait, at.doubt, at.doubtSeen]) countDown(m, offset);
   if (m.next(at.restored) > 1) m.put(at.restored, m.next(at.restored) - 1);
   for (let version = 0; version < at.versions; version++) age(m, at.request + version);
-  for (let place = at.reply; place < at.reply + (at.epochs + 1) * at.versions; place++) age(m, place);
+  for (let offset = at.reply; offset < at.reply + (at.epochs + 1) * at.versions; offset++) age(m, offset);
   for (let node = 0; node < at.nodes; node++) {
-    for (const place of [at.lease, at.promise, at.quarantine]) countDown(m, place + node);
+    for (const offset of [at.lease, at.promise, at.quarantine]) countDown(m, offset + node);
     if (m.next(at.promise + node) === 0) m.put(at.promised + node, 0);
-    for (let place = node * at.nodes; place < (node + 1) * at.nodes; place++) {
-      countDown(m, at.got + place);
-      age(m, at.answer + place);
+    for (let offset = node * at.nodes; offset < (node + 1) * at.nodes; offset++) {
+      countDown(m, at.got + offset);
+      age(m, at.answer + offset);
     }
     age(m, at.claim + node);
     age(m, at.ask + node);
@@ -29,24 +29,24 @@ export const tick: Rule = (m) => {
   m.take(TICK, 0, 0, 0, stopped);
 };
 
-function countDown(m: Machine, place: number): void {
-  const value = m.next(place);
-  if (value !== NONE && value > 0) m.put(place, value - 1);
+function countDown(m: Machine, offset: number): void {
+  const value = m.next(offset);
+  if (value !== NONE && value > 0) m.put(offset, value - 1);
 }
 
 /** A1: an agent counts from its own start. */
 function countSilence(m: Machine, node: number): void {
-  const place = m.at.silence + node;
+  const offset = m.at.silence + node;
   const isAlive = m.next(m.at.agent + node) < AGENT.dead;
-  m.put(place, isAlive ? Math.min(m.next(place) + 1, m.bounds.faults.delay) : 0);
+  m.put(offset, isAlive ? Math.min(m.next(offset) + 1, m.bounds.faults.delay) : 0);
 }
 
-function age(m: Machine, place: number): void {
-  const value = m.next(place);
-  if (value !== NONE && value < m.L) m.put(place, value + 1);
+function age(m: Machine, offset: number): void {
+  const value = m.next(offset);
+  if (value !== NONE && value < m.L) m.put(offset, value + 1);
 }
 
-/** @returns whether something went down. */
+/** @returns whether the group went down. */
 function expire(m: Machine, node: number): boolean {
   const { at } = m;
   const group = m.next(at.group + node);

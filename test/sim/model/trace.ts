@@ -1,4 +1,4 @@
-/** A trace in the words of an operator. */
+/** Formats a trace for people. */
 import { NODE_NAMES } from './bounds.ts';
 import { CAUSE } from './layout.ts';
 import { MOVES, type MoveName } from './moves.ts';
@@ -13,7 +13,7 @@ function set(mask: number): string {
   return named.length === 0 ? 'nobody' : named.join(', ');
 }
 
-function because(cause: number): string {
+function causeText(cause: number): string {
   switch (cause) {
     case CAUSE.release:
       return 'after the release';
@@ -27,97 +27,97 @@ function because(cause: number): string {
 /** @returns one line. */
 export function words(step: Step): string {
   const move: MoveName = MOVES[step.move] ?? 'time passes';
-  const who = name(step.node);
+  const node = name(step.node);
   const epoch = `epoch ${step.epoch}`;
   switch (move) {
     case 'time passes':
-      return step.extra === 0 ? 'time passes' : `time passes; down on ${set(step.extra)}: the lease has run out`;
+      return step.extra === 0 ? 'time passes' : `time passes; down on ${set(step.extra)}: the lease has expired`;
     case 'learns':
-      return `${who} hears of the new voters of ${epoch}, and lives by them`;
+      return `${node} applies the new voters of ${epoch}`;
     case 'extends by answer':
-      return `${who} hears an answer to a request ${step.extra} old, and extends ${epoch}`;
+      return `${node} receives a reply to a request ${step.extra} old, and extends ${epoch}`;
     case 'extends by promise':
-      return `${who} hears the promise of ${name(step.other)}, and extends ${epoch}`;
+      return `${node} receives the promise of ${name(step.other)}, and extends ${epoch}`;
     case 'adopts':
-      return `${who} hears that it was granted ${epoch} (its claim is ${step.extra} old)`;
+      return `${node} receives the grant of ${epoch} (its claim is ${step.extra} old)`;
     case 'decides to start':
-      return `${who} arms its fuse and decides to start in ${epoch}`;
+      return `${node} arms its guard and decides to start in ${epoch}`;
     case 'starts':
-      return `${who} STARTS the group in ${epoch}`;
+      return `${node} STARTS the group in ${epoch}`;
     case 'stops and forgets':
-      return `${who} stops and gives ${epoch} up without a word`;
+      return `${node} stops and drops ${epoch} without reporting it`;
     case 'releases':
-      return `${who} sends its release of ${epoch}`;
+      return `${node} sends its release of ${epoch}`;
     case 'gives back':
-      return `${who}, granted ${epoch} again after it was lost, releases it`;
+      return `${node}, granted ${epoch} again after it was lost, releases it`;
     case 'promises':
-      return `${who} promises ${name(step.other)} to keep out of ${epoch}`;
+      return `${node} promises ${name(step.other)} to keep out of ${epoch}`;
     case 'forfeits':
-      return `${who} stores ${epoch}, whose grant has not reached it`;
+      return `${node} stores ${epoch}, whose grant has not reached it`;
     case 'is answered':
-      return `${who} is answered by the coordinator`;
+      return `${node} receives a reply from the coordinator`;
     case 'abstains and leaves':
-      return `${who} abstains from ${epoch}, and its agent ends`;
+      return `${node} abstains from ${epoch}, and its agent ends`;
     case 'abstains':
-      return `${who} promises ${name(step.other)} and ABSTAINS from ${epoch}`;
+      return `${node} promises ${name(step.other)} and ABSTAINS from ${epoch}`;
     case 'counts on an abstention':
-      return `${who} hears that ${name(step.other)} abstains from ${epoch}, and lives on without it`;
+      return `${node} learns that ${name(step.other)} abstains from ${epoch}, and continues without it`;
     case 'takes back an abstention':
-      return `${who} needs the promise of ${name(step.other)} again, and tells it that it is free`;
+      return `${node} needs the promise of ${name(step.other)} again, and frees it`;
     case 'hears that it is free':
-      return `${who} hears that it is free, and promises ${name(step.other)} to keep out of ${epoch}`;
+      return `${node} learns that it is free, and promises ${name(step.other)} to keep out of ${epoch}`;
     case 'hears of a higher epoch':
-      return `${who} is asked for an epoch above ${step.epoch}: it abstains no longer`;
+      return `${node} is asked for an epoch above ${step.epoch}: it abstains no longer`;
     case 'hears of a confirmed epoch':
-      return `${who} hears of the coordinator that an epoch above ${step.epoch} has begun: it abstains no longer`;
+      return `${node} learns from the coordinator that an epoch above ${step.epoch} has begun: it abstains no longer`;
     case 'hears of a release':
-      return `${who} hears that ${epoch} or a later one was released: it abstains no longer`;
+      return `${node} learns that ${epoch} or a later one was released: it abstains no longer`;
     case 'forgets its abstention':
-      return `${who} takes the owner’s silence for the end of ${epoch}: it abstains no longer`;
+      return `${node} takes the owner’s silence for the end of ${epoch}: it abstains no longer`;
     case 'renews':
-      return `the coordinator renews ${epoch} of ${who} (request ${step.extra} old)`;
+      return `the coordinator renews ${epoch} of ${node} (request ${step.extra} old)`;
     case 'grants':
-      return `the coordinator GRANTS ${epoch} to ${who} ${because(step.extra)}, voters ${set(step.other)}`;
+      return `the coordinator GRANTS ${epoch} to ${node} ${causeText(step.extra)}, voters ${set(step.other)}`;
     case 'grants to a dead incarnation':
-      return `the coordinator GRANTS ${epoch} to an incarnation of ${who} that has ended, ${because(step.extra)}, voters ${set(step.other)}`;
+      return `the coordinator GRANTS ${epoch} to an incarnation of ${node} that has ended, ${causeText(step.extra)}, voters ${set(step.other)}`;
     case 'repeats the grant':
-      return `the coordinator repeats the grant of ${epoch} to ${who} (claim ${step.extra} old)`;
+      return `the coordinator repeats the grant of ${epoch} to ${node} (claim ${step.extra} old)`;
     case 'hears the release':
-      return `the coordinator hears the release of ${epoch} by ${who}`;
+      return `the coordinator receives the release of ${epoch} by ${node}`;
     case 'renews an old epoch':
-      return `the coordinator renews ${epoch} of ${who}, which is over`;
+      return `the coordinator renews ${epoch} of ${node}, which is over`;
     case 'stale instance renews':
-      return `a replaced instance of the coordinator renews ${epoch} of ${who}`;
+      return `a replaced instance of the coordinator renews ${epoch} of ${node}`;
     case 'grants and forgets':
-      return `the coordinator grants ${epoch} to ${who}, and dies before that is written`;
+      return `the coordinator grants ${epoch} to ${node}, and dies before that is written`;
     case 'enters the owner':
-      return `the coordinator hears that ${who} holds ${epoch}, and enters it as the owner`;
+      return `the coordinator learns that ${node} holds ${epoch}, and records it as the owner`;
     case 'hears what it holds':
       return step.epoch === 0
-        ? `the coordinator hears that ${who} holds nothing`
-        : `the coordinator hears that ${who} holds ${epoch}`;
+        ? `the coordinator learns that ${node} holds nothing`
+        : `the coordinator learns that ${node} holds ${epoch}`;
     case 'goes over':
-      return `${who} goes over to the new coordinator${step.extra === 0 ? '' : ', the last to do so'}`;
+      return `${node} switches to the new coordinator${step.extra === 0 ? '' : ', the last to do so'}`;
     case 'coordinator replaced':
-      return 'a new coordinator takes the place of the old one, which lives on';
+      return 'a new coordinator replaces the old one, which keeps running';
     case 'pauses':
-      return `the agent on ${who} is paused`;
+      return `the agent on ${node} is paused`;
     case 'resumes':
-      return `the agent on ${who} goes on`;
+      return `the agent on ${node} resumes`;
     case 'fuse fires early':
-      return `the guard on ${who} takes everything down`;
+      return `the guard on ${node} takes everything down`;
     case 'crashes':
-      return `the agent on ${who} dies, its guard lives`;
+      return `the agent on ${node} dies, its guard lives`;
     case 'agent starts again':
-      return `the agent on ${who} starts again and asks its guard`;
+      return `the agent on ${node} starts again and asks its guard`;
     case 'loses power':
-      return `${who} loses power`;
+      return `${node} loses power`;
     case 'boots':
-      return `${who} boots as a new incarnation`;
+      return `${node} boots as a new incarnation`;
     case 'loses its guard':
-      return `the guard on ${who} dies: a new incarnation`;
+      return `the guard on ${node} dies: a new incarnation`;
     case 'coordinator restarts':
-      return 'the coordinator starts anew, its memory is lost';
+      return 'the coordinator restarts and loses its memory';
     case 'clock forward':
       return 'the clock of the coordinator jumps forward';
     case 'clock back':
@@ -125,13 +125,13 @@ export function words(step: Step): string {
     case 'changes voters':
       return `the coordinator changes the voters of ${epoch} to ${set(step.other)}`;
     case 'is proven dead':
-      return `the coordinator is told that ${who} is off: ${epoch} is free ${step.extra === 2 ? 'at once' : 'after T_C'}`;
+      return `the coordinator is told that ${node} is off: ${epoch} is free ${step.extra === 2 ? 'at once' : 'after T_C'}`;
     case 'data restored':
-      return `the coordinator is restored from a copy that knows ${step.epoch === 0 ? 'of no epoch' : epoch}`;
+      return `the coordinator is restored from a snapshot that knows ${step.epoch === 0 ? 'of no epoch' : epoch}`;
     case 'clock is fast':
-      return `the clock on ${who} is fast: its lease ends sooner`;
+      return `the clock on ${node} is fast: its lease ends sooner`;
     case 'clock is slow':
-      return `the clock on ${who} is slow: its promise and its quarantine end later`;
+      return `the clock on ${node} is slow: its promise and its quarantine end later`;
     default:
       return move satisfies never;
   }

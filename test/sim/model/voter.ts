@@ -1,4 +1,4 @@
-/** What a node promises to the owner of a lease (P1). */
+/** The voter's rules: promises to the owner of a lease (P1). */
 
 import { abstain, hearAsk } from './abstentions.ts';
 import { die } from './faults.ts';
@@ -22,22 +22,22 @@ export const promise: Rule = (m) => {
     const epoch = m.get(at.held + owner);
     const voters = asked(m, owner, epoch);
     for (let voter = 0; voter < at.nodes; voter++)
-      if (voter !== owner && ((voters >> voter) & 1) === 1 && willing(m, voter, epoch))
-        answer(m, voter, owner, epoch, age);
+      if (voter !== owner && ((voters >> voter) & 1) === 1 && mayPromise(m, voter, epoch))
+        reply(m, voter, owner, epoch, age);
   }
 };
 
-/** A1: who could promise may abstain as well: after the delay, or as its agent ends in order. */
-function answer(m: Machine, voter: number, owner: number, epoch: number, age: number): void {
+/** A1: a voter that could promise may also abstain: after the delay, or when its agent exits cleanly. */
+function reply(m: Machine, voter: number, owner: number, epoch: number, age: number): void {
   const { at } = m;
-  give(m, voter, owner, epoch, age);
+  givePromise(m, voter, owner, epoch, age);
   m.take(PROMISES, voter, owner, epoch, m.next(at.promise + voter));
   if (!m.abstains) return;
   const stands = m.get(at.abstained + voter) === epoch && m.get(at.abstention + voter) === ABSTENTION.stands;
   const { delay } = m.bounds.faults;
   const isDue = delay === 0 || m.get(at.silence + voter) === delay;
   if (stands || !(isDue || m.left('crash') > 0)) return;
-  give(m, voter, owner, epoch, age);
+  givePromise(m, voter, owner, epoch, age);
   abstain(m, voter, epoch);
   if (!isDue) {
     m.spend('crash');
@@ -46,7 +46,7 @@ function answer(m: Machine, voter: number, owner: number, epoch: number, age: nu
   m.take(isDue ? ABSTAINS : LEAVES, voter, owner, epoch);
 }
 
-/** A1: one answer of the coordinator ends the silence. */
+/** A1: one reply of the coordinator ends the silence. */
 export const isAnswered: Rule = (m) => {
   if (m.bounds.faults.delay === 0) return;
   for (let node = 0; node < m.at.nodes; node++) {
@@ -57,7 +57,7 @@ export const isAnswered: Rule = (m) => {
   }
 };
 
-/** The voters that the owner lives by, and those of whom it has heard and that are not in its guard yet. */
+/** The owner's current voters, plus new voters that are not in its guard yet. */
 function asked(m: Machine, owner: number, epoch: number): number {
   const { at } = m;
   const known = m.get(at.version + owner);
@@ -67,7 +67,7 @@ function asked(m: Machine, owner: number, epoch: number): number {
   return voters;
 }
 
-function willing(m: Machine, voter: number, epoch: number): boolean {
+function mayPromise(m: Machine, voter: number, epoch: number): boolean {
   const { at } = m;
   if (!m.runs(voter)) return false;
   if (m.guards['refuse-lower'] && 2 * epoch < m.get(at.highest + voter)) return false;
@@ -75,19 +75,22 @@ function willing(m: Machine, voter: number, epoch: number): boolean {
   return !(m.guards['refuse-holder'] && holds);
 }
 
-function give(m: Machine, voter: number, owner: number, epoch: number, age: number): void {
+function givePromise(m: Machine, voter: number, owner: number, epoch: number, age: number): void {
   const { at } = m;
   m.begin();
   m.put(at.promise + voter, Math.max(m.promiseLength, m.get(at.promise + voter)));
   if (epoch > m.get(at.promised + voter)) m.put(at.promised + voter, epoch);
   m.put(at.highest + voter, Math.max(2 * epoch, m.get(at.highest + voter)));
   if (m.keepsClaims) dropClaim(m, voter);
-  const answer = at.answer + owner * at.nodes + voter;
-  if (age < m.get(answer)) m.put(answer, age);
+  const offset = at.answer + owner * at.nodes + voter;
+  if (age < m.get(offset)) m.put(offset, age);
   if (m.abstains) hearAsk(m, voter, epoch);
 }
 
-/** P1: a node that has a claim under way promises nothing. One that does all the same, and acts on no grant that may come of it, does more. */
+/**
+ * P1: a node with a claim in flight promises nothing. The model over-approximates this: the node promises, and ignores
+ * any resulting grant.
+ */
 function dropClaim(m: Machine, voter: number): void {
   const { at } = m;
   m.put(at.claim + voter, NONE);

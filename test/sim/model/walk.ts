@@ -11,9 +11,9 @@ export interface Step extends Taken {
 }
 
 interface Names {
-  /** Node inside → its name. */
+  /** Internal node index → its name. */
   readonly nodes: readonly number[];
-  /** Epoch inside → its number. */
+  /** Internal epoch rank → its number. */
   readonly epochs: readonly number[];
   readonly lastEpoch: number;
 }
@@ -42,7 +42,7 @@ export class Walk {
   readonly steps: Step[] = [];
   #names: Names;
 
-  /** @param reduced as for the search that is retraced; without it nodes keep their places. */
+  /** @param reduced as in the search that is retraced; if false, nodes keep their positions. */
   constructor(machine: Machine, reduced: boolean) {
     this.#m = machine;
     this.#ranks = new Ranks(machine.at.epochs);

@@ -1,4 +1,4 @@
-/** One agent process with what outlives it, as loop.ts and beginning.ts drive the lease keeper. */
+/** One agent process with its disk and guard. It drives the lease keeper as loop.ts and beginning.ts do. */
 import { heldBy } from '../../../../node-agent/leases/guarded-leases.ts';
 import {
   type KeepEffect,
@@ -21,22 +21,22 @@ export class Agent {
   readonly on: readonly string[];
   readonly timing: LeaseTiming;
   readonly guard = new Guard();
-  /** Undefined while none runs. A paused one keeps its state and does nothing. */
+  /** Undefined while no agent runs. A paused agent keeps its state and does nothing. */
   keep: KeepState | undefined;
   paused = false;
   incarnation: string;
   process = 0;
   #boots = 1;
-  /** What a runner would have made of the keeper’s orders. */
+  /** The state to which a runner would have brought the group. */
   group: 'down' | 'starting' | 'up' = 'down';
-  /** A lease, or other voters, on their way into the guard. */
+  /** A lease or a change of voters that is on its way to the guard. */
   #arming: Extract<KeepEffect, { kind: 'arm' }> | undefined;
-  #answers: readonly Answer[] = [];
-  /** Its guard takes until the start to have a lease that was taken up: an agent that is killed before has not taken it up. */
+  #replies: readonly Answer[] = [];
+  /** The guard is armed only at the start, so an agent that is killed earlier has not adopted the lease. */
   slow = false;
-  /** It promises also while a claim of its own is under way, so that what a grant then meets with is tried as well. */
+  /** The agent promises even with its own claim in flight, to test how it handles the resulting grant. */
   bold = false;
-  /** The highest number of an abstention that it has asked for: its clock would have gone on before another process begins. */
+  /** The highest abstention number requested: a real clock would have passed it before the next process starts. */
   newestNumber = 0;
   /** Its lease may be shorter than in the model, see lockstep.ts `#align`. */
   shortened = false;
@@ -49,19 +49,19 @@ export class Agent {
     this.startAgent(nowMs);
   }
 
-  /** @returns what puts everything back as it is now. */
+  /** @returns a function that restores the current state. */
   save(): () => void {
     const { keep, paused, process, incarnation, group, slow, bold, shortened } = this;
     const guard = this.guard.save();
     const boots = this.#boots;
     const arming = this.#arming;
-    const answers = this.#answers;
+    const replies = this.#replies;
     return () => {
       Object.assign(this, { keep, paused, process, incarnation, group, slow, bold, shortened });
       guard();
       this.#boots = boots;
       this.#arming = arming;
-      this.#answers = answers;
+      this.#replies = replies;
     };
   }
 
@@ -73,20 +73,20 @@ export class Agent {
     return this.keep?.leases[GROUP];
   }
 
-  /** The lease that it acts upon. */
+  /** The held lease, if it is active. */
   get active() {
     const { held } = this;
     return held?.phase === 'active' ? held : undefined;
   }
 
-  /** What keeps it out of the group. */
+  /** The unexpired promise that keeps this node out of the group. */
   promise(nowMs: number) {
     if (this.keep !== undefined) return runningPromise(this.keep, GROUP, nowMs);
     const { promised } = this.guard;
     return promised !== undefined && nowMs < promised.untilMs ? promised : undefined;
   }
 
-  /** As beginning.ts does: what the guard has is held and promised. */
+  /** Recovers leases and promises from the guard, as beginning.ts does. */
   startAgent(nowMs: number): void {
     const { history, epochs, promiseMs, coordinator, frees, abstentions } = this.guard.disk;
     const found = this.guard.state(this.incarnation, nowMs);
@@ -130,20 +130,20 @@ export class Agent {
     this.startAgent(nowMs);
   }
 
-  /** As loop.ts does: a tick follows whatever happens. What is armed is in the guard when that says so: see `settle`. */
+  /** Handles an event and then a tick, as loop.ts does. Arming completes only in `settle`. */
   does(event: KeepEvent, nowMs: number): void {
     for (const next of [event, { type: 'tick' } as const]) {
       if (this.keep === undefined) return;
-      // whether the coordinator answers is not the model's affair: what is asked, answered and heard of abstentions says it
+      // assume an outage: the model decides about abstentions through requests and replies alone
       const outage = { unanswered: 2, unansweredSinceMs: nowMs - this.keep.timing.retryMs, frees: true };
       if (next.type === 'ask' || next.type === 'promised') this.keep = { ...this.keep, ...outage };
       const outcome = keep(this.keep, next, nowMs);
       this.keep = outcome.state;
-      for (const effect of outcome.effects) this.#carryOut(effect, nowMs);
+      for (const effect of outcome.effects) this.#applyEffect(effect, nowMs);
     }
   }
 
-  /** The guard has the voters, or the whole lease; the keeper hears of it. */
+  /** Completes the arming of the lease or its voters, and notifies the keeper. */
   settle(nowMs: number): void {
     const arming = this.#arming;
     if (arming === undefined) return;
@@ -153,7 +153,7 @@ export class Agent {
     this.does({ type: 'armed', group: GROUP, epoch: arming.epoch, ...arming.voters }, nowMs);
   }
 
-  #carryOut(effect: KeepEffect, nowMs: number): void {
+  #applyEffect(effect: KeepEffect, nowMs: number): void {
     switch (effect.kind) {
       case 'stop':
         this.group = 'down';
@@ -182,7 +182,7 @@ export class Agent {
         break;
       case 'answer':
         this.guard.mayAnswer(effect, nowMs);
-        this.#answers = [...this.#answers.slice(-3), effect];
+        this.#replies = [...this.#replies.slice(-3), effect];
         break;
       default:
     }
@@ -195,22 +195,22 @@ export class Agent {
     else this.#arming = { ...arming, deadlineMs: effect.deadlineMs, fireMs: effect.fireMs };
   }
 
-  /** A peer asks. @returns its answer. */
+  /** Handles a peer's request. @returns the reply. */
   asked(ask: Ask, nowMs: number): Answer | undefined {
     if (this.bold && this.keep !== undefined) {
       const unclaimed = [...this.keep.requests].map(([id, request]) => [id, { ...request, claims: [] }] as const);
       this.keep = { ...this.keep, requests: new Map(unclaimed) };
     }
     this.does({ type: 'ask', ask }, nowMs);
-    return this.#answers.findLast(({ id }) => id === ask.id);
+    return this.#replies.findLast(({ id }) => id === ask.id);
   }
 
-  /** Does this change nothing at all? */
+  /** True if the event would change nothing. */
   ignores(event: KeepEvent, nowMs: number): boolean {
     return this.keep === undefined || keep(this.keep, event, nowMs).state === this.keep;
   }
 
-  /** Would it take up this grant? Nothing is changed. */
+  /** True if the agent would adopt this grant. Has no side effects. */
   wouldAdopt(reply: Reply, nowMs: number): boolean {
     if (this.keep === undefined || this.held !== undefined) return false;
     return keep(this.keep, { type: 'reply', reply }, nowMs).state.leases[GROUP] !== undefined;

@@ -1,6 +1,6 @@
 /**
- * The product's decision code, driven step by step along the model: what the coordinator, owners and voters say to each other, and what they
- * make of it. Each step is tried as the model has it; the answer is why the code does not follow.
+ * The product's decision code, driven step by step along the model: the messages between coordinator, owners and
+ * voters. Each method attempts one step of the model, and returns the reason if the code refuses it.
  */
 import type { Report } from '../../../../schemas/wire/report.ts';
 import type { Refusal } from './desk.ts';
@@ -26,7 +26,7 @@ export class Code extends World {
     owner.group = 'up';
   }
 
-  #answered(answer: Omit<UnderWay, 'atMs'>, sent: Sent<Report>): void {
+  #sendReply(answer: Omit<UnderWay, 'atMs'>, sent: Sent<Report>): void {
     const node = this.node(answer.index);
     if (sent.process === node.process && node.keep !== undefined) this.post.answer({ ...answer, atMs: sent.atMs });
     else this.mustIgnore(node, { type: 'reply', reply: answer.reply });
@@ -39,12 +39,12 @@ export class Code extends World {
     const sent = node.said.renewals.get(version + 1);
     const epoch = sent?.what.leases[0]?.epoch;
     if (sent === undefined || epoch !== held) return node.held?.armed === false ? 'not-kept' : 'nothing-sent';
-    // what a process that is no more has sent counts as old: its answer is worth nothing
+    // a request of a dead process counts as old: its reply is worthless
     const old = node.keep === undefined || sent.process !== node.process;
     if (!old && this.age(sent.atMs) !== age) return 'nothing-sent';
     const { reply } = this.desk.hears(sent.what, this.nowMs);
     if (reply.leases[0]?.verdict !== 'renewed') return reply.problem?.code ?? 'not-renewed';
-    this.#answered({ kind: 'renewal', index, epoch, version: (this.desk.newest ?? 1) - 1, reply }, sent);
+    this.#sendReply({ kind: 'renewal', index, epoch, version: (this.desk.newest ?? 1) - 1, reply }, sent);
     this.inform();
     return undefined;
   }
@@ -52,7 +52,7 @@ export class Code extends World {
   /** A claim arrives; a living agent makes it now. */
   grant(index: number, kind: 'claim' | 'oldClaim', voters: readonly string[]): Refusal | undefined {
     const node = this.node(index);
-    // a new incarnation may not have spoken yet
+    // a new incarnation may not have reported yet
     if (kind === 'claim' && node.keep?.instance === null) this.greet(node);
     if (kind === 'claim') node.claimNow(this.nowMs);
     const claim = node.said[kind];
@@ -61,12 +61,12 @@ export class Code extends World {
     const [grant] = reply.grants;
     if (grant === undefined) return reasons[0] ?? 'not-granted';
     const version = grant.voters.version - 1;
-    if (kind === 'claim') this.#answered({ kind: 'grant', index, epoch: grant.epoch, version, reply }, claim);
+    if (kind === 'claim') this.#sendReply({ kind: 'grant', index, epoch: grant.epoch, version, reply }, claim);
     this.inform();
     return undefined;
   }
 
-  /** The claim of an owner that has not heard of its grant. */
+  /** The claim of an owner that has not received its grant. */
   repeat(index: number): Refusal | undefined {
     const refused = this.grant(index, 'claim', []);
     return refused === undefined || refused === 'nothing-sent' ? refused : 'not-repeated';
@@ -74,15 +74,15 @@ export class Code extends World {
 
   /** A grant arrives. Until the guard has it, no renewal names its voters, and none confirms it. */
   adopt(index: number, epoch: number, version: number, age: number): Refusal | undefined {
-    // in the model an answer to a renewal is as good as a grant
-    const under = (['grant', 'renewal'] as const)
+    // in the model a reply to a renewal is as good as a grant
+    const inFlight = (['grant', 'renewal'] as const)
       .map((kind) => this.post.reply({ kind, index, epoch, version }))
       .find((one) => one !== undefined && this.age(one.atMs) === age);
-    if (under === undefined) return 'nothing-sent';
+    if (inFlight === undefined) return 'nothing-sent';
     const node = this.node(index);
-    if (!node.wouldAdopt(under.reply, this.nowMs)) return 'not-adopted';
+    if (!node.wouldAdopt(inFlight.reply, this.nowMs)) return 'not-adopted';
     node.sendAll(this.nowMs);
-    node.does({ type: 'reply', reply: under.reply }, this.nowMs);
+    node.does({ type: 'reply', reply: inFlight.reply }, this.nowMs);
     node.shortened = false;
     const confirmed = this.probe(() => {
       node.sendAll(this.nowMs);
@@ -92,13 +92,13 @@ export class Code extends World {
     });
     if (epoch === this.desk.lease?.epoch && confirmed !== null && this.desk.lease.confirmedAt === null)
       throw new OutOfOrder(`epoch ${epoch} is confirmed before it is on the disk of ${node.name}`);
-    // what is void stays in the guard until the lease is armed
+    // a void promise stays in the guard until the lease is armed
     if (!node.slow || node.guard.promised !== undefined) node.settle(this.nowMs);
     node.sendAll(this.nowMs);
     return undefined;
   }
 
-  /** The fuse must have been armed by then (O4). */
+  /** The guard must be armed by then (O4). */
   decideToStart(index: number): Refusal | undefined {
     const node = this.node(index);
     if (node.held?.armed === false) node.settle(this.nowMs);
@@ -108,7 +108,7 @@ export class Code extends World {
     return undefined;
   }
 
-  /** What was decided is carried out, however long the process has slept in between. */
+  /** Carries out the decided start, however long the process was paused in between. */
   start(index: number): Refusal | undefined {
     const node = this.node(index);
     if (node.group !== 'starting') return 'not-active';
@@ -116,45 +116,45 @@ export class Code extends World {
     return undefined;
   }
 
-  /** An answer to a renewal arrives; voters that it tells of are not in the guard yet. (A repeated grant is no answer to one.) */
+  /** A reply to a renewal (not a repeated grant) arrives; its new voters are not in the guard yet. */
   extend(index: number, epoch: number, version: number, age: number): Refusal | undefined {
-    const under = this.post.reply({ kind: 'renewal', index, epoch, version });
-    if (under === undefined || this.age(under.atMs) !== age) return 'nothing-sent';
-    this.node(index).does({ type: 'reply', reply: under.reply }, this.nowMs);
+    const inFlight = this.post.reply({ kind: 'renewal', index, epoch, version });
+    if (inFlight === undefined || this.age(inFlight.atMs) !== age) return 'nothing-sent';
+    this.node(index).does({ type: 'reply', reply: inFlight.reply }, this.nowMs);
     return undefined;
   }
 
-  /** The guard has the new voters. Until then no renewal names them, and none of their promises is asked for less than those of the old. */
+  /** The guard gets the new voters. Until then no renewal names them, but they are asked for promises like the old. */
   learn(index: number, epoch: number, version: number): Refusal | undefined {
     const node = this.node(index);
     if (node.held?.nextVoters?.version !== version + 1) {
-      const under = this.post.reply({ kind: 'renewal', index, epoch, version });
-      if (under === undefined) return 'nothing-sent';
-      if (this.nowMs - under.atMs >= LEASE_MS) return 'forgotten';
+      const inFlight = this.post.reply({ kind: 'renewal', index, epoch, version });
+      if (inFlight === undefined) return 'nothing-sent';
+      if (this.nowMs - inFlight.atMs >= LEASE_MS) return 'forgotten';
       const untilMs = node.held?.deadlineMs;
-      node.does({ type: 'reply', reply: under.reply }, this.nowMs);
+      node.does({ type: 'reply', reply: inFlight.reply }, this.nowMs);
       if (node.held?.deadlineMs !== untilMs) return 'extends-first';
     }
     if (node.held?.nextVoters?.version !== version + 1) return 'not-learned';
     if ((node.renewal(this.nowMs)?.voters ?? 0) > version)
       throw new OutOfOrder(`${node.name} names voters that its guard does not know`);
     node.settle(this.nowMs);
-    // what the new voters have promised lengthens the lease with the next answer
+    // the new voters' promises extend the lease with the next reply
     node.shortened = true;
     node.sendAll(this.nowMs);
     return node.held?.voters.version === version + 1 ? undefined : 'not-learned';
   }
 
-  /** The owner's newest question arrives at a voter, which knows disk and guard to be done before it answers (guard.ts). */
+  /** The owner's newest request arrives at a voter, which waits for disk and guard before it replies (guard.ts). */
   promise(voter: number, owner: number, epoch: number, abstains = false): Refusal | undefined {
     const [asker, asked] = [this.node(owner), this.node(voter)];
     asker.sendAll(this.nowMs);
     const ask = asker.said.asks.get(asked.name);
-    // one that is older than the lease binds the voter and gives its owner nothing: the model has none
+    // a request older than the lease binds the voter and gives the owner nothing: the model omits it
     if (ask === undefined || ask.process !== asker.process || this.age(ask.atMs) === LEASE_TICKS) return 'nothing-sent';
-    // nor does the model have one of an owner whose lease has run out while it is paused
+    // the model also omits the request of an owner whose lease expired while it was paused
     if (asker.active !== undefined && this.remaining(asker.active.deadlineMs) === 0) return 'nothing-sent';
-    const why = this.#unwilling(asked);
+    const why = this.#refusalOf(asked);
     const { abstain, ...what } = ask.what;
     const answer = asked.asked(abstains ? { ...what, abstain } : what, this.nowMs);
     if (!answer?.promised.some((lease) => lease.group === GROUP && lease.epoch === epoch)) return why;
@@ -163,7 +163,7 @@ export class Code extends World {
     return undefined;
   }
 
-  #unwilling({ held, keep }: CodeNode): Refusal {
+  #refusalOf({ held, keep }: CodeNode): Refusal {
     if (held !== undefined) return 'held';
     const claims = [...(keep?.requests.values() ?? [])].some(
       ({ claims, sentMs, leaseMs }) => claims.length > 0 && this.nowMs < sentMs + leaseMs,
@@ -171,11 +171,11 @@ export class Code extends World {
     return claims ? 'claimed' : 'not-promised';
   }
 
-  /** A voter's answer arrives. */
+  /** A voter's reply arrives. */
   hearPromise(owner: number, voter: number): Refusal | undefined {
-    const under = this.post.promise(owner, voter);
-    if (under === undefined) return 'nothing-sent';
-    this.node(owner).does(eventOf(under), this.nowMs);
+    const inFlight = this.post.promise(owner, voter);
+    if (inFlight === undefined) return 'nothing-sent';
+    this.node(owner).does(eventOf(inFlight), this.nowMs);
     return undefined;
   }
 
@@ -191,13 +191,15 @@ export class Code extends World {
     return undefined;
   }
 
-  /** Granted again what it has had: it gives that back. */
+  /** A node releases an epoch that it has held and is granted again. */
   giveBack(index: number, epoch: number): Refusal | undefined {
     const node = this.node(index);
     if (node.held !== undefined) return this.release(index);
-    const under = this.post.replies.find((one) => one.kind === 'grant' && one.index === index && one.epoch === epoch);
-    if (under === undefined) return 'nothing-sent';
-    node.does({ type: 'reply', reply: under.reply }, this.nowMs);
+    const inFlight = this.post.replies.find(
+      (one) => one.kind === 'grant' && one.index === index && one.epoch === epoch,
+    );
+    if (inFlight === undefined) return 'nothing-sent';
+    node.does({ type: 'reply', reply: inFlight.reply }, this.nowMs);
     if (node.keep?.releases[GROUP]?.epoch !== epoch) return 'not-released';
     node.sendAll(this.nowMs);
     return undefined;

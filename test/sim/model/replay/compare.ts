@@ -1,4 +1,4 @@
-/** Do model and code mean the same state? */
+/** Compares the state of the model with that of the code. */
 import { abstainsFrom } from '../abstentions.ts';
 import { NODE_NAMES } from '../bounds.ts';
 import { eligible } from '../coordinator.ts';
@@ -9,34 +9,34 @@ import { abstention } from './abstentions.ts';
 import { GROUP } from './guard.ts';
 import type { Lockstep } from './lockstep.ts';
 
-/** What a mutant lacks makes it see differently what depends on it; what follows from that is what counts. */
-const SEEN_BY = {
+/** The guards on which each value depends. For a mutant without one of them, only the consequences are compared. */
+const DEPENDS_ON = {
   eligible: ['eligible', 'current-voters', 'pending-voters', 'confirm', 'proof-base'],
   free: ['wait-coordinator', 'wait-claimant', 'takeover-length', 'restart-doubt', 'doubt-cleared', 'repeat-renews'],
   promise: ['promise-length'],
   quarantine: ['quarantine', 'quarantine-length'],
 } as const satisfies Record<string, readonly GuardName[]>;
 
-function comparable({ guards }: Machine, what: keyof typeof SEEN_BY): boolean {
-  return SEEN_BY[what].every((guard) => guards[guard]);
+function comparable({ guards }: Machine, label: keyof typeof DEPENDS_ON): boolean {
+  return DEPENDS_ON[label].every((guard) => guards[guard]);
 }
 
 type Both = Pick<Lockstep, 'machine' | 'walk' | 'code'>;
-type Same = (what: string, model: unknown, code: unknown) => void;
+type Same = (label: string, model: unknown, code: unknown) => void;
 
 export function differences(both: Both): string[] {
   const found: string[] = [];
-  const same: Same = (what, model, code) => {
-    if (model !== code) found.push(`${what}: ${String(model)} in the model, ${String(code)} in the code`);
+  const same: Same = (label, model, code) => {
+    if (model !== code) found.push(`${label}: ${String(model)} in the model, ${String(code)} in the code`);
   };
   both.code.nodes.forEach((_, index) => {
-    ofNode(both, index, same, found);
+    compareNode(both, index, same, found);
   });
-  ofCoordinator(both, same);
+  compareCoordinator(both, same);
   return found;
 }
 
-function ofNode({ machine: m, walk, code }: Both, index: number, same: Same, found: string[]): void {
+function compareNode({ machine: m, walk, code }: Both, index: number, same: Same, found: string[]): void {
   const { at } = m;
   const node = code.node(index);
   const { name, active, keep } = node;
@@ -46,7 +46,7 @@ function ofNode({ machine: m, walk, code }: Both, index: number, same: Same, fou
   const promise = node.promise(code.nowMs);
   if (comparable(m, 'promise'))
     same(
-      `what remains of the promise of ${name}`,
+      `remaining promise of ${name}`,
       m.get(at.promise + index),
       promise === undefined ? 0 : code.remaining(promise.untilMs),
     );
@@ -58,7 +58,7 @@ function ofNode({ machine: m, walk, code }: Both, index: number, same: Same, fou
   const epoch = abstainsFrom(m, m.from, index);
   // the code may have to keep out for longer, see lockstep.ts `#align`
   if (epoch !== 0) same(`epoch that ${name} abstains from`, walk.names.epochs[epoch], abstention(node)?.epoch);
-  highest(m, walk.names.epochs, index, keep.epochs[GROUP] ?? 0, same);
+  compareHighestEpoch(m, walk.names.epochs, index, keep.epochs[GROUP] ?? 0, same);
   if (active === undefined) return;
   same(`version of the voters on ${name}`, m.get(at.version + index) + 1, active.voters.version);
   same(
@@ -72,21 +72,21 @@ function ofNode({ machine: m, walk, code }: Both, index: number, same: Same, fou
   same(`voters that ${name} does without`, inOrder(others), inOrder(active.voters.abstaining ?? []));
   const model = remainsOf(m, index);
   const remains = code.remaining(active.deadlineMs);
-  if (!node.shortened || remains > model) same(`what remains of the lease on ${name}`, model, remains);
-  // another process of the agent does not know what was promised to the one before
+  if (!node.shortened || remains > model) same(`remaining lease on ${name}`, model, remains);
+  // a restarted agent does not know the promises given to its predecessor
   const knows = NODE_NAMES.slice(0, at.nodes).every(
     (voter, other) => code.remaining(active.promised[voter] ?? 0) >= m.get(at.got + index * at.nodes + other),
   );
   if (found.length === 0 && remains === model && m.get(at.lease + index) === model && knows) node.shortened = false;
 }
 
-/** Of the lease held there, in the model. */
+/** The remaining time of this node's lease in the model. */
 export function remainsOf(m: Machine, index: number): number {
   return Math.max(m.get(m.at.lease + index), Math.min(m.L, m.byPromises(m.from, index)));
 }
 
-/** An epoch that nobody cares for any more has no number in the model: there it is only known to lie below another. */
-function highest(m: Machine, epochs: readonly number[], index: number, seen: number, same: Same): void {
+/** An irrelevant epoch has no number in the model, which knows only that it is below another. */
+function compareHighestEpoch(m: Machine, epochs: readonly number[], index: number, seen: number, same: Same): void {
   const twice = m.get(m.at.highest + index);
   const above = epochs[(twice + 1) >> 1] ?? 0;
   const name = `highest epoch that ${NODE_NAMES[index]} has seen`;
@@ -94,7 +94,7 @@ function highest(m: Machine, epochs: readonly number[], index: number, seen: num
   else same(`${name} is below ${above}`, true, seen < above);
 }
 
-function ofCoordinator({ machine: m, walk, code }: Both, same: Same): void {
+function compareCoordinator({ machine: m, walk, code }: Both, same: Same): void {
   const { at } = m;
   const { desk, nowMs } = code;
   const { lease } = desk;

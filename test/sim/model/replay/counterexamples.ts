@@ -1,4 +1,4 @@
-/** Counterexamples of mutants, shown to the code: somewhere on the way it must refuse to go along. */
+/** Replays the counterexamples of mutants against the code, which must refuse one of the steps. */
 import type { Bounds } from '../bounds.ts';
 import { Explorer } from '../explore.ts';
 import { type GuardName, guardsWithout } from '../guards.ts';
@@ -9,7 +9,7 @@ import { Disagreement, Lockstep, moveName } from './lockstep.ts';
 
 export interface Shown {
   readonly steps: number;
-  /** The step that the code refuses, and why; or after which it is in another state than the mutant. Undefined: it went all the way. */
+  /** The step at which the code refuses or diverges from the mutant, and why. Undefined: it followed every step. */
   readonly refused: { readonly step: string; readonly why: string } | undefined;
 }
 
@@ -20,10 +20,10 @@ function find(bounds: Bounds, dropped: readonly GuardName[]): readonly Step[] {
   return trace;
 }
 
-/** A reduced search may name in passing what a move has no use for, so the words are compared. */
+/** Compares texts, because a reduced search may fill in fields that a move does not use. */
 const sameStep = (a: Step) => (b: Step) => words(a) === words(b) && (!VERSIONS.has(a.move) || a.other === b.other);
 
-/** What only lengthens a lease is no step of a reduced trace: it happens at once. */
+/** Moves that only extend a lease happen at once, and are not steps of a reduced trace. */
 const LENGTHENS: ReadonlySet<string> = new Set(['extends by answer', 'extends by promise', 'counts on an abstention']);
 
 export function show(bounds: Bounds, dropped: readonly GuardName[]): Shown {

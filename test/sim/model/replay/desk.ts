@@ -1,6 +1,6 @@
 /**
- * The product's coordinator, with its clock: `decide`, `restart`, `buildReply`. Which nodes vote it would choose by who is there; here the
- * model says it, and that is written into the state: with a grant, and when a change begins.
+ * The product's coordinator with its clock: `decide`, `restart`, `buildReply`. The product would choose the voters from
+ * the nodes present; here the model chooses them, and they are written into the state at each grant and change.
  */
 import { type Config, NO_RULES } from '../../../../schemas/document/config.ts';
 import type { LeaseTiming } from '../../../../schemas/limits.ts';
@@ -15,11 +15,11 @@ import { GROUP } from './guard.ts';
 
 const HOUR_MS = 3_600_000;
 
-/** Why the code does not do what was tried: a rule of its own, or nothing to try it with. */
+/** Why the code refuses a step: one of its own rules, or no message to attempt the step with. */
 export type Refusal = string;
 
-/** What one report has led to. */
-interface Judged {
+/** The result of one report. */
+interface ReportResult {
   readonly reply: Reply;
   /** By which rules a claim was refused. */
   readonly reasons: readonly string[];
@@ -46,7 +46,7 @@ export class Desk {
     this.happens({ type: 'apply', config }, nowMs);
   }
 
-  /** @returns what puts everything back as it is now. */
+  /** @returns a function that restores the current state. */
   save(): () => void {
     const { state } = this;
     const offsetMs = this.#offsetMs;
@@ -64,12 +64,12 @@ export class Desk {
     return this.state.durable.groups[GROUP]?.lease ?? null;
   }
 
-  /** May the lease be granted, by the coordinator's clock? */
+  /** True if the lease may be granted, by the coordinator's clock. */
   free(nowMs: number): boolean {
     return freedom(this.lease, this.state.volatile.renewals[GROUP], timingOf(this.state), this.#wall(nowMs)).free;
   }
 
-  /** The nodes that may be granted it. */
+  /** The nodes that may be granted the lease. */
   get eligible(): readonly string[] {
     return eligibleVoters(this.lease) ?? this.#names;
   }
@@ -97,7 +97,7 @@ export class Desk {
     this.state = { ...this.state, durable: { ...durable, groups } };
   }
 
-  hears(report: Report, nowMs: number): Judged {
+  hears(report: Report, nowMs: number): ReportResult {
     this.state = { ...this.state, volatile: { ...this.state.volatile, lastRefusals: {} } };
     const { verdicts, effects } = this.happens({ type: 'report', report }, nowMs);
     const none = { problem: undefined, leases: [], grants: [], refused: [] };
@@ -112,8 +112,8 @@ export class Desk {
     return { reply, reasons: reply.problem === undefined ? reasons : [reply.problem.code] };
   }
 
-  /** A claim arrives. Its node is the only candidate then: placement is not what is checked. */
-  hearsClaim(report: Report, voters: readonly string[], nowMs: number): Judged {
+  /** A claim arrives. Its node is made the only candidate, because placement is not under test. */
+  hearsClaim(report: Report, voters: readonly string[], nowMs: number): ReportResult {
     const { config } = this.state.durable;
     const epoch = this.lease?.epoch;
     this.#listOnly(report.node);
@@ -144,7 +144,7 @@ export class Desk {
     return undefined;
   }
 
-  /** A moment has passed in which nothing was heard of the node: the operator's word is not taken of one that has just spoken. */
+  /** Backdates the node's last report, because `confirm-dead` is refused for a node that has just reported. */
   hearsNothingOf(node: string, forMs: number): void {
     const { volatile } = this.state;
     const live = volatile.nodes[node];

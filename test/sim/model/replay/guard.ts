@@ -1,7 +1,7 @@
 /**
- * What outlives an agent on one node: its disk, and its guard as node-agent/guard/protocol.c keeps it. Both refuse what comes in the wrong
- * order, as a disagreement: an epoch must be on disk before its lease is armed, and both disk and guard must know of a promise before it
- * is answered.
+ * The state that outlives an agent: its disk, and its guard as in node-agent/guard/protocol.c. Both treat a wrong order
+ * as a disagreement: an epoch must be on disk before its lease is armed, and both disk and guard must have a promise
+ * before the reply is sent.
  */
 
 import type { GuardGroup, GuardPromise, GuardState } from '../../../../node-agent/guard/index.ts';
@@ -11,7 +11,7 @@ export const GROUP = 'db';
 
 type Effect<Kind extends KeepEffect['kind']> = Extract<KeepEffect, { kind: Kind }>;
 
-/** The code does something in an order in which it must not be done. */
+/** The code has violated a required order. */
 export class OutOfOrder extends Error {
   override name = 'OutOfOrder';
 }
@@ -32,7 +32,7 @@ export class Guard {
   promised: Promised | undefined;
   quarantineEndMs = 0;
 
-  /** @returns what puts everything back as it is now. */
+  /** @returns a function that restores the current state. */
   save(): () => void {
     const { disk, lease, promised, quarantineEndMs } = this;
     return () => {
@@ -47,7 +47,7 @@ export class Guard {
   arm({ epoch, voters, deadlineMs, fireMs }: Effect<'arm'>): void {
     if ((this.disk.epochs[GROUP] ?? 0) < epoch) throw new OutOfOrder(`epoch ${epoch} is armed before it is on disk`);
     const same = this.lease?.epoch === epoch ? this.lease : undefined;
-    if (same?.fired === true) throw new OutOfOrder(`epoch ${epoch} is armed again after its fuse has fired`);
+    if (same?.fired === true) throw new OutOfOrder(`epoch ${epoch} is armed again after the guard has fired for it`);
     this.lease = {
       epoch,
       voters,
@@ -76,23 +76,23 @@ export class Guard {
     this.promised = { owner, epoch, untilMs: Math.max(untilMs, least) };
   }
 
-  /** P1: is an answer certain to outlast agent and host? */
+  /** P1: throws unless the reply's promises would survive a crash of agent or host. */
   mayAnswer({ promised, abstained }: Effect<'answer'>, nowMs: number): void {
     if (abstained !== undefined && this.disk.abstentions[GROUP]?.number !== abstained)
-      throw new OutOfOrder('an answer before its abstention is on disk');
+      throw new OutOfOrder('a reply before its abstention is on disk');
     for (const { epoch } of promised) {
-      if ((this.disk.epochs[GROUP] ?? 0) < epoch) throw new OutOfOrder('an answer before its epoch is on disk');
+      if ((this.disk.epochs[GROUP] ?? 0) < epoch) throw new OutOfOrder('a reply before its epoch is on disk');
       if (this.promised?.epoch !== epoch || nowMs >= this.promised.untilMs)
-        throw new OutOfOrder('an answer before its promise is in the guard');
+        throw new OutOfOrder('a reply before its promise is in the guard');
       if (this.disk.promiseMs < this.promised.untilMs - nowMs - 10)
-        throw new OutOfOrder('an answer before the disk knows how long the promise is');
+        throw new OutOfOrder('a reply before the disk knows how long the promise is');
     }
   }
 
-  /** A4: is the voter that hears this one that the guard needs again? */
+  /** A4: throws unless the guard requires this voter again. */
   mayFree(voter: string): void {
     if (this.lease?.voters.abstaining?.includes(voter) === true)
-      throw new OutOfOrder(`${voter} hears that it is free before the guard needs it again`);
+      throw new OutOfOrder(`${voter} is freed before the guard requires it again`);
   }
 
   fire(): void {

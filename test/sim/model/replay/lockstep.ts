@@ -1,6 +1,6 @@
 /**
- * Model and code side by side. After every step of the model the code has done the same, and whatever the code would do next the model
- * allows. Where the code does less than the model allows, it must be for a reason that is known by name (stricter.ts).
+ * Runs model and code in lockstep. The code follows every step of the model, and the model must allow every next step
+ * of the code. The code may do less than the model allows only for a reason listed in stricter.ts.
  */
 import { type Bounds, type Fault, NODE_NAMES } from '../bounds.ts';
 import { eligible } from '../coordinator.ts';
@@ -18,7 +18,7 @@ import { OutOfOrder } from './guard.ts';
 import { forbidden } from './probe.ts';
 import { NOT_REPLAYED, STRICTER } from './stricter.ts';
 
-/** Of random walks: whatever the model knows. */
+/** The fault budgets of random walks. */
 export const EVERYTHING: Partial<Record<Fault, number>> = {
   pause: 2,
   crash: 2,
@@ -56,12 +56,12 @@ export class Lockstep {
   /** Everything both can do next. Throws where the code would do what the model forbids. */
   choices(): Choice[] {
     const choices = this.walk.choices();
-    const what = this.#inOrder(() => forbidden(this, choices));
-    if (what !== undefined) this.#disagree(what);
+    const problem = this.#inOrder(() => forbidden(this, choices));
+    if (problem !== undefined) this.#disagree(problem);
     return choices.filter(({ step }) => NOT_REPLAYED[moveName(step)] === undefined);
   }
 
-  /** @returns why the code does not follow; nothing has happened then. */
+  /** @returns why the code refuses the step, in which case nothing has changed. */
   take(choice: Choice): Refusal | undefined {
     const refusal = this.#inOrder(() => this.code.probe(() => this.#attempt(choice.step)));
     if (refusal !== undefined) {
@@ -173,7 +173,7 @@ export class Lockstep {
     }
   }
 
-  /** The code tells; where its epoch is over, that changes nothing. */
+  /** The code always reports a release, which changes nothing if the epoch is over. */
   #forget(node: number, epoch: number): Refusal | undefined {
     const { code } = this;
     if (epoch === code.desk.lease?.epoch && !code.desk.lease.released) return 'says-so';
@@ -181,9 +181,9 @@ export class Lockstep {
   }
 
   /**
-   * The code's lease may be shorter than the model's: another process of the agent does not know who has promised until when, nor of a
-   * lease that the guard did not have yet, and a sole voter lengthens its own lease only while its agent runs and the guard has it. Who has less
-   * time may always stop; so the model stops as well.
+   * The code's lease may be shorter than the model's. A restarted agent knows neither the promises it had received nor
+   * a lease that was not armed yet, and a sole voter extends its own lease only while its agent runs and the guard has
+   * the lease. Stopping early is always allowed, so the model stops as well.
    */
   #align(): void {
     const { at } = this.machine;
@@ -206,7 +206,7 @@ export class Lockstep {
 
   #alsoTake(move: MoveName, node: number): void {
     const choice = this.walk.choices().find(({ step }) => moveName(step) === move && step.node === node);
-    if (choice === undefined) this.#disagree(`${NODE_NAMES[node]} has stopped, in the model it cannot have`);
+    if (choice === undefined) this.#disagree(`${NODE_NAMES[node]} has stopped, which the model forbids`);
     this.walk.take(choice);
     count(this.done, `${move}, after the code`);
   }
@@ -216,13 +216,13 @@ export class Lockstep {
     if (difference !== undefined) this.#disagree(difference);
   }
 
-  #disagree(what: string): never {
-    const story = this.walk.steps.map((step, index) => `${index + 1}. ${words(step)}`);
-    throw new Disagreement(`${what}\n${story.join('\n')}`);
+  #disagree(problem: string): never {
+    const trace = this.walk.steps.map((step, index) => `${index + 1}. ${words(step)}`);
+    throw new Disagreement(`${problem}\n${trace.join('\n')}`);
   }
 }
 
-/** What must have come up for walks to prove anything about promises and voters. */
+/** The situations that walks must reach to prove anything about promises and voters. */
 export const SITUATIONS = [
   'lives on promises',
   'takes up, its promise void',

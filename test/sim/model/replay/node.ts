@@ -1,4 +1,4 @@
-/** One node as the product's code sees it: its agent, and the newest that it has said to everybody. */
+/** One node of the replay: its agent, and the newest message of each kind that it has sent. */
 import { compose, composeAsks, type KeepState } from '../../../../node-agent/leases/keeper/keeper.ts';
 import type { Report } from '../../../../schemas/wire/report.ts';
 import type { Told } from './abstentions.ts';
@@ -6,26 +6,26 @@ import { Agent, type Ask } from './agent.ts';
 import { GROUP } from './guard.ts';
 import type { PromiseUnderWay } from './post.ts';
 
-/** Something under way, and when it was sent. */
-export interface Sent<What> {
-  readonly what: What;
+/** A message in flight, and when it was sent. */
+export interface Sent<Message> {
+  readonly what: Message;
   readonly atMs: number;
-  /** Which process of the agent sent it: no other knows its id. */
+  /** The agent process that sent the message; no other knows its id. */
   readonly process: number;
 }
 
-interface Said {
+interface Outbox {
   /** By the version of the voters that they name. */
   readonly renewals: ReadonlyMap<number, Sent<Report>>;
   readonly claim: Sent<Report> | undefined;
-  /** Of an incarnation that has ended. */
+  /** The claim of an incarnation that has ended. */
   readonly oldClaim: Sent<Report> | undefined;
   readonly release: Sent<Report> | undefined;
-  /** By the one who is asked. */
+  /** By recipient. */
   readonly asks: ReadonlyMap<string, Sent<Ask>>;
 }
 
-const NOTHING: Said = {
+const NOTHING: Outbox = {
   renewals: new Map(),
   claim: undefined,
   oldClaim: undefined,
@@ -35,8 +35,8 @@ const NOTHING: Said = {
 
 export class CodeNode extends Agent {
   #messages = 0;
-  said: Said = NOTHING;
-  /** It claims whenever it may; otherwise only when it is told to. */
+  said: Outbox = NOTHING;
+  /** The node claims whenever it may; otherwise only on request. */
   wants = false;
 
   override save(): () => void {
@@ -69,19 +69,19 @@ export class CodeNode extends Agent {
   }
 
   /**
-   * Nobody tells whom it keeps out for, so that the coordinator, which would then grant nothing, has to do without.
-   * @param claim whether it may claim: which node is best is not the model's affair.
+   * Omits promises and abstentions from the report, because the coordinator would otherwise grant nothing.
+   * @param claim whether the node may claim: the model does not cover placement.
    */
   #compose(state: KeepState, claim: boolean, nowMs: number): Report {
     const seen = state.observed[GROUP];
-    const told =
+    const overrides =
       seen === undefined ? {} : { [GROUP]: { ...seen, claim: claim ? ('now' as const) : ('never' as const) } };
     this.#messages += 1;
     const id = `${this.incarnation}.${this.#messages}`;
-    const composed = compose({ ...state, observed: told }, id, '0.1.0', {}, nowMs);
+    const composed = compose({ ...state, observed: overrides }, id, '0.1.0', {}, nowMs);
     const { promises, abstentions, quarantineEndMs, releases, observed } = this.keep ?? state;
     this.keep = { ...composed.state, promises, abstentions, quarantineEndMs, releases, observed };
-    const { promised: _untold, abstained: _neither, ...report } = composed.report;
+    const { promised: _promised, abstained: _abstained, ...report } = composed.report;
     return report;
   }
 
@@ -91,16 +91,16 @@ export class CodeNode extends Agent {
     return { ...this.#compose(this.keep, false, nowMs), leases: [], claims: [], releases: [] };
   }
 
-  /** What a renewal would say now. Nothing is changed. */
+  /** The renewal that the node would send now. Has no side effects. */
   renewal(nowMs: number): Report['leases'][number] | undefined {
     return this.keep === undefined ? undefined : compose(this.keep, 'never sent', '0.1.0', {}, nowMs).report.leases[0];
   }
 
-  /** Sends whatever it has to say now. */
+  /** Sends all messages that are due. */
   sendAll(nowMs: number): void {
     if (!this.runs || this.keep === undefined) return;
     const report = this.#compose(this.keep, this.wants, nowMs);
-    const sent = <What>(what: What): Sent<What> => ({ what, atMs: nowMs, process: this.process });
+    const sent = <Message>(what: Message): Sent<Message> => ({ what, atMs: nowMs, process: this.process });
     const part = (some: Partial<Report>) => sent({ ...report, leases: [], claims: [], releases: [], ...some });
     const [lease] = report.leases;
     if (lease !== undefined)
@@ -123,8 +123,8 @@ export class CodeNode extends Agent {
   }
 
   /**
-   * Claims now, whatever it has promised, in its quarantine, and while a release is unanswered. That an agent claims nothing then (P4) is
-   * for liveness; what keeps the group from running twice is what it does with a grant.
+   * Claims now, despite promises, quarantine or an unacknowledged release. The rule against such claims (P4) serves
+   * liveness; safety depends on how the agent handles a grant.
    */
   claimNow(nowMs: number): void {
     if (!this.runs || this.keep === undefined) return;
@@ -138,13 +138,13 @@ export class CodeNode extends Agent {
     this.said = { ...this.said, claim: { what, atMs: nowMs, process: this.process } };
   }
 
-  /** A voter's answer, which has arrived, arrives in a second copy that says this of abstentions: the owner asks more than once. */
-  hearsAgain({ from, answer, atMs }: PromiseUnderWay, told: Told, nowMs: number): void {
+  /** Delivers a voter's reply again with these abstention fields, as when the owner asks more than once. */
+  hearsAgain({ from, answer, atMs }: PromiseUnderWay, overrides: Told, nowMs: number): void {
     if (this.keep === undefined) return;
     const { id, promised } = answer;
     const { leaseMs, stopMs } = this.timing;
     const ask = { to: from, sentMs: atMs, leaseMs, stopMs, leases: [...promised] };
     this.keep = { ...this.keep, asks: { ...this.keep.asks, [id]: ask } };
-    this.does({ type: 'promised', answer: { id, from, promised, ...told } }, nowMs);
+    this.does({ type: 'promised', answer: { id, from, promised, ...overrides } }, nowMs);
   }
 }

@@ -1,20 +1,20 @@
-/** Answers under way: of each kind the youngest, for an older one does nothing that it does not do. */
+/** Replies in flight: only the youngest of each kind, because an older one has no additional effect. */
 import type { KeepEvent } from '../../../../node-agent/leases/keeper/keeper.ts';
 import type { Reply } from '../../../../schemas/wire/reply.ts';
 import type { Answer } from './agent.ts';
 
-/** The coordinator's. */
+/** A reply of the coordinator. */
 export interface UnderWay {
   readonly index: number;
   readonly kind: 'renewal' | 'grant';
   readonly epoch: number;
-  /** Of the newest voters that it tells of, as the model counts it. */
+  /** The version of the newest voters in the reply, as the model counts it. */
   readonly version: number;
   readonly reply: Reply;
   readonly atMs: number;
 }
 
-/** A voter's. */
+/** A reply of a voter. */
 export interface PromiseUnderWay {
   readonly owner: number;
   readonly voter: number;
@@ -29,10 +29,10 @@ type Kind = Pick<UnderWay, 'index' | 'kind' | 'epoch' | 'version'>;
 export class Post {
   replies: readonly UnderWay[] = [];
   promises: readonly PromiseUnderWay[] = [];
-  /** To processes that are no more. */
+  /** Replies to dead processes. */
   #stale: readonly (UnderWay | PromiseUnderWay)[] = [];
 
-  /** @returns what puts everything back as it is now. */
+  /** @returns a function that restores the current state. */
   save(): () => void {
     const { replies, promises } = this;
     const stale = this.#stale;
@@ -72,12 +72,12 @@ export class Post {
     this.promises = this.promises.filter((one) => !isTo(one, index));
   }
 
-  /** What is under way to this node: answers of the coordinator first. */
+  /** The replies in flight to this node, the coordinator's first. */
   events(index: number): KeepEvent[] {
     return [...this.replies, ...this.promises].filter((one) => isTo(one, index)).map(eventOf);
   }
 
-  /** What may still arrive at the next process of a node, and must mean nothing to it. */
+  /** The stale replies that may reach a node's next process, which must ignore them. */
   stale(index: number): KeepEvent[] {
     return this.#stale.filter((one) => isTo(one, index)).map(eventOf);
   }

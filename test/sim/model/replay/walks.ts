@@ -4,7 +4,7 @@ import { boundsOf } from '../bounds.ts';
 import type { Choice } from '../walk.ts';
 import { EVERYTHING, Lockstep, moveName } from './lockstep.ts';
 
-/** What would otherwise be chosen too often, or too rarely, to get anywhere. */
+/** Weights of the moves that would otherwise be chosen too often or too rarely for a walk to make progress. */
 const WEIGHTS: Readonly<Partial<Record<string, number>>> = {
   'time passes': 8,
   renews: 3,

@@ -1,4 +1,4 @@
-/** The coordinator, the agents, what is under way between them, the time, and what can befall them. */
+/** The world of the replay: the coordinator, the agents, the messages in flight, the time and the faults. */
 import type { KeepEvent } from '../../../../node-agent/leases/keeper/keeper.ts';
 import { type LeaseTiming, takeoverWaitMs } from '../../../../schemas/limits.ts';
 import { Desk, type Refusal } from './desk.ts';
@@ -13,7 +13,7 @@ export const LEASE_TICKS = 2;
 
 const TIMING: LeaseTiming = {
   leaseMs: LEASE_MS,
-  // a coordinator tells agents without the ability another timing than a shorter one
+  // with a shorter interval, the coordinator would send another timing to agents that lack the capability
   renewMs: 250,
   retryMs: 50,
   retries: 2,
@@ -44,7 +44,7 @@ export class World {
     return node;
   }
 
-  /** Tries without consequences. */
+  /** Runs the attempt, then rolls its effects back. */
   probe<Result>(attempt: () => Result): Result {
     const { nowMs } = this;
     const restores = [this.desk.save(), this.post.save(), ...this.nodes.map((node) => node.save())];
@@ -59,18 +59,18 @@ export class World {
     return Math.min(LEASE_TICKS, Math.round((this.nowMs - atMs) / TICK_MS));
   }
 
-  /** What remains until then, in ticks. */
+  /** The remaining time, in ticks. */
   remaining(untilMs: number): number {
     return Math.max(0, Math.ceil((untilMs - this.nowMs) / TICK_MS));
   }
 
-  /** Whoever runs and holds nothing learns at once which renewal is the newest: that is when its wait begins. */
+  /** Every running node without a lease learns the newest renewal at once, which starts its wait. */
   inform(): void {
     for (const node of this.nodes) if (node.held === undefined) this.greet(node);
   }
 
   greet(node: CodeNode): void {
-    for (let told = 0; told < 2; told++) {
+    for (let round = 0; round < 2; round++) {
       const report = node.runs ? node.hello(this.nowMs) : undefined;
       if (report === undefined) return;
       const { reply } = this.desk.hears(report, this.nowMs);
@@ -90,7 +90,7 @@ export class World {
     this.inform();
   }
 
-  /** Of a lease that has ended meanwhile, what has arrived is heard before the clock is looked at: it revives nothing. */
+  /** If the lease has expired meanwhile, delivers pending replies before the tick: they must not revive it. */
   #wake(node: CodeNode): void {
     const { active } = node;
     const over = active !== undefined && this.nowMs >= active.deadlineMs - TIMING.stopMs;
@@ -104,19 +104,19 @@ export class World {
     const { lease } = node.guard;
     if (lease === undefined || lease.fired || this.nowMs < lease.fireMs) return;
     if (node.runs && node.active !== undefined)
-      throw new OutOfOrder(`the fuse on ${node.name} fires under a lease that its agent relies on`);
+      throw new OutOfOrder(`the guard on ${node.name} fires under a lease that its agent relies on`);
     node.guard.fire();
-    // the real guard takes the agent along in any case; in the model only where there is something to take down
+    // the real guard always kills the agent; the model's guard does so only if there is a group to stop
     if (node.runs || node.group === 'down') return;
     node.group = 'down';
     node.killed();
     this.post.forget(this.nodes.indexOf(node));
   }
 
-  /** An answer to a request of a process that is no more arrives at the next one. */
+  /** A reply to a dead process arrives at its successor. */
   mustIgnore(node: CodeNode, event: KeepEvent): void {
     if (!node.ignores(event, this.nowMs))
-      throw new OutOfOrder(`${node.name} acts upon the answer to a request of another process`);
+      throw new OutOfOrder(`${node.name} acts on the reply to a request of another process`);
   }
 
   restart(): void {
