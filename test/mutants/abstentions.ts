@@ -1,4 +1,4 @@
-/** Abstentions: when a voter keeps out for good, when its owner counts on that, and when it is over. */
+/** Abstentions: when a voter abstains, when the owner relies on that, and when the abstention ends. */
 import type { Mutant } from './mutant.ts';
 import { force, keep, remove, set } from './source/edits.ts';
 
@@ -13,39 +13,39 @@ export const ABSTENTIONS: readonly Mutant[] = [
     rule: 'A3',
     guard: 'a node that abstains does not claim the group',
     edit: remove(),
-    why: 'it is granted what its owner runs without it',
+    why: 'the node is granted a group that the owner still runs without its promise',
     check: [TEST, KEEPS_OUT],
   },
   {
     name: 'abstainer-starts-nothing',
     rule: 'A3',
-    guard: 'a node that abstains takes up no grant',
+    guard: 'a node that abstains accepts no grant',
     edit: remove('operand 2'),
-    why: 'a grant that was under way is begun while the owner runs the group without it',
+    why: 'a grant in flight starts the group while the owner still runs it',
     check: [TEST, KEEPS_OUT],
   },
   {
     name: 'abstainer-gives-nothing-back',
     rule: 'A3',
-    guard: 'a node that abstains gives back no grant that it never began',
+    guard: 'a node that abstains does not release a grant that it never used',
     edit: remove('operand 2'),
-    why: 'a release frees everybody who abstains, while the owner runs on',
+    why: 'the release frees all abstaining voters while the owner keeps running',
     check: [TEST, 'gives no grant back that it never took up: the owner would count as gone'],
   },
   {
     name: 'abstention-durable',
     rule: 'A1',
-    guard: 'an abstention is on disk before it is told',
+    guard: 'an abstention is on disk before it is sent',
     edit: remove('condition > operand 3'),
-    why: 'a voter reboots, has forgotten it, and takes over',
+    why: 'a voter reboots, forgets its abstention, and takes over',
     check: [TEST, 'writes an abstention down although it has promised the same before'],
   },
   {
     name: 'abstain-only-in-outage',
     rule: 'A1',
-    guard: 'a voter that hears the coordinator does not abstain',
+    guard: 'a voter in contact with the coordinator does not abstain',
     edit: remove('operand 3'),
-    why: 'where only the owner has lost the coordinator, nobody could take over from it',
+    why: 'if only the owner has lost the coordinator, no node can take over',
     check: [
       TEST,
       'does not abstain while the coordinator answers it, unless it is leaving, nor where nobody would end that',
@@ -56,13 +56,13 @@ export const ABSTENTIONS: readonly Mutant[] = [
     rule: 'A1',
     guard: 'a voter abstains only after `outage.abstainAfter`',
     edit: remove('operand 2'),
-    why: 'an owner that dies just after a restart of the coordinator needs a person',
+    why: 'an owner that dies just after a coordinator restart needs an operator',
     check: [TEST, 'abstains only when the coordinator has been silent for `abstainAfterMs` without a break'],
   },
   {
     name: 'abstain-only-if-ended',
     rule: 'A5',
-    guard: 'nobody abstains where the coordinator could not end that',
+    guard: 'no voter abstains under a coordinator that cannot end abstentions',
     edit: remove('operand 2'),
     why: 'a coordinator of an earlier version never frees the node',
     check: [
@@ -81,24 +81,24 @@ export const ABSTENTIONS: readonly Mutant[] = [
   {
     name: 'count-newer',
     rule: 'A2',
-    guard: 'an abstention that was taken back counts no more',
+    guard: 'a revoked abstention no longer counts',
     edit: remove('condition > operand 4'),
-    why: 'an answer that comes late revives it while the voter may take over',
+    why: 'a late reply revives the abstention while the voter may take over',
     check: [TEST, 'does not count an abstention from before its start, nor one of another epoch'],
   },
   {
     name: 'count-from-start',
     rule: 'A2',
     edit: set('operand 2', '0'),
-    why: 'the next agent counts on an abstention that the one before has taken back',
+    why: 'the next agent relies on an abstention that its predecessor has revoked',
     check: [TEST, 'does not count an abstention from before its start, nor one of another epoch'],
   },
   {
     name: 'free-promises',
     rule: 'A4',
-    guard: 'an ask ends an abstention only together with a promise',
+    guard: 'a promise request ends an abstention only together with a promise',
     edit: set('argument 3', 'leases'),
-    why: 'the voter starts before the deadline that the owner had when it took the voter back',
+    why: 'the voter starts before the deadline that the owner had when it revoked the abstention',
     check: [
       TEST,
       'is free only with a promise: what it refuses ends nothing, neither a higher number nor a later epoch',
@@ -115,7 +115,7 @@ export const ABSTENTIONS: readonly Mutant[] = [
     name: 'followed-confirmed',
     rule: 'A5',
     edit: remove('condition > operand 2 > operand 2 > operand 2'),
-    why: 'a grant of which nobody has heard frees the voters of the owner before it',
+    why: 'a grant that no node has received frees the voters of the previous owner',
     check: [
       COORDINATOR_TEST,
       'is free when the owner of a later epoch is dead, unless that one never said that it had begun',
@@ -124,9 +124,9 @@ export const ABSTENTIONS: readonly Mutant[] = [
   {
     name: 'free-when-guarded',
     rule: 'A4',
-    guard: 'a voter is told that it is free only when the guard needs its promise again',
+    guard: 'a voter is freed only when the guard requires its promise again',
     edit: keep('', 'else > property free'),
-    why: 'it takes over from an owner that does without it',
+    why: 'the voter takes over from an owner that does without it',
     check: [
       TEST,
       'takes a voter back when the coordinator answers: first in the guard, then in words, and old answers count no more',
@@ -135,25 +135,25 @@ export const ABSTENTIONS: readonly Mutant[] = [
   {
     name: 'free-by-number',
     rule: 'A4',
-    guard: 'a voter is free of no abstention that is newer than the word about it',
+    guard: 'a revocation does not end a newer abstention',
     edit: set('condition > operand 2 > operand 2', 'true'),
-    why: 'a word that comes late frees it from the abstention that its owner counts on',
+    why: 'a late revocation ends the abstention that the owner relies on',
     check: [TEST, 'keeps the number of its abstention, and is free by one that is not lower, with a new promise'],
   },
   {
     name: 'free-per-message',
     rule: 'A4',
-    guard: 'leases that count on an abstention are asked for in a message of their own',
+    guard: 'leases that rely on an abstention get a separate promise request',
     edit: keep('value', 'receiver > element 1'),
-    why: 'the voter is freed of all leases by the word about one',
+    why: 'a revocation for one lease frees the voter from all leases',
     check: [TEST, 'asks for leases that count on an abstention in a message of their own'],
   },
   {
     name: 'lowest-number',
     rule: 'A2',
-    guard: 'one number for several leases is the lowest of theirs',
+    guard: 'a number that stands for several leases is the lowest of their numbers',
     edit: set('member', 'max'),
-    why: 'an abstention that was taken back counts by the number of another',
+    why: 'a revoked abstention counts under the number of another',
     check: [TEST, 'says one number for all leases of a message, the lowest'],
   },
   {
@@ -161,15 +161,15 @@ export const ABSTENTIONS: readonly Mutant[] = [
     rule: 'A5',
     guard: 'the owner’s next incarnation frees nobody before its quarantine is over',
     edit: remove('condition > operand 3'),
-    why: 'it is still taking away what the one before ran',
+    why: 'the new incarnation is still stopping the resources of the previous one',
     check: [COORDINATOR_TEST, 'is free when the owner’s machine reports anew, and its quarantine is over'],
   },
   {
     name: 'free-when-copies-told',
     rule: 'A4',
-    guard: 'a voter with a copy is free when the coordinator knows whose copies are whole',
+    guard: 'a voter with a replica is freed only when the coordinator knows which replicas are up to date',
     edit: remove('then > operand 2'),
-    why: 'the owner dies, and the voter goes on without its last writes',
+    why: 'the owner dies, and the voter takes over without the last writes',
     check: [
       TEST,
       'takes back no voter with a copy of its data before it can tell the coordinator whose copies are whole',
@@ -178,7 +178,7 @@ export const ABSTENTIONS: readonly Mutant[] = [
   {
     name: 'alone-copy-behind',
     rule: 'A3',
-    guard: 'a copy that its writer may have gone on without counts as behind',
+    guard: 'a replica counts as behind if the writer may have continued without it',
     edit: force(false),
     why: 'writes that were acknowledged are lost',
     check: [
@@ -189,7 +189,7 @@ export const ABSTENTIONS: readonly Mutant[] = [
   {
     name: 'let-go-when-ended',
     rule: 'A5',
-    guard: 'an owner does not say of a lease that it still has that it is over',
+    guard: 'an owner does not report the end of a lease that it still holds',
     edit: remove('operand 2'),
     why: 'a voter takes over while the owner runs the group, or still stops it',
     check: [LET_GO_TEST, 'says nothing while it has the lease, also one that is lost'],
@@ -197,7 +197,7 @@ export const ABSTENTIONS: readonly Mutant[] = [
   {
     name: 'let-go-when-down',
     rule: 'A5',
-    guard: 'an owner says that a lease is over only when the group is down',
+    guard: 'an owner reports the end of a lease only when the group is down',
     edit: remove('body > operand 2'),
     why: 'a voter takes over while a stop command still runs',
     check: [LET_GO_TEST, 'says nothing while something of the group is not down'],
@@ -205,17 +205,17 @@ export const ABSTENTIONS: readonly Mutant[] = [
   {
     name: 'let-go-durable',
     rule: 'A5',
-    guard: 'an owner says that a lease is over only when its epoch is on disk',
+    guard: 'an owner reports the end of a lease only when its epoch is on disk',
     edit: remove(),
-    why: 'its next agent is granted the same epoch, and the old word frees those that it counts on',
+    why: 'the next agent is granted the same epoch, and the old report frees the voters that it relies on',
     check: [LET_GO_TEST, 'says nothing of an epoch that it could still be granted'],
   },
   {
     name: 'let-go-of-that-epoch',
     rule: 'A5',
-    guard: 'the word of an owner frees from that one lease',
+    guard: 'an owner’s report frees the voters from that one lease only',
     edit: remove('body > operand 2'),
-    why: 'the end of one lease frees those that the next one counts on',
+    why: 'the end of one lease frees the voters that the next lease relies on',
     check: [COORDINATOR_TEST, 'is not free by the word of another node, or about another lease'],
   },
 ];

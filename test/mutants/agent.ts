@@ -1,4 +1,6 @@
-/** The agent around its lease keeper: what it runs at all, and the order of disk, guard and groups from a grant to a release. */
+/**
+ * The agent around its lease keeper: what it may run, and the order of disk, guard and groups from grant to release.
+ */
 import type { Mutant } from './mutant.ts';
 import { force, keep, remove, set } from './source/edits.ts';
 
@@ -17,9 +19,9 @@ export const AGENT: readonly Mutant[] = [
   {
     name: 'policy/asked',
     rule: 'policy',
-    guard: 'what the policy of the node refuses is not run',
+    guard: 'a resource that the node’s policy refuses is not run',
     edit: force(false),
-    why: 'whoever has the coordinator runs what he likes as root on every node',
+    why: 'whoever controls the coordinator runs anything as root on every node',
     check: TAKEN_OVER,
   },
   {
@@ -36,9 +38,9 @@ export const AGENT: readonly Mutant[] = [
   {
     name: 'policy/conditions',
     rule: 'policy',
-    guard: 'a node looks only at what a document can say',
+    guard: 'a node runs only probes that a valid document can express',
     edit: remove(),
-    why: 'whoever has the coordinator writes requests to the services of every node, and has other machines asked',
+    why: 'whoever controls the coordinator sends arbitrary requests from every node, to local services and other machines',
     check: [
       'node-agent/policy/asked.test.ts',
       'what no document can say is refused, whatever the list has: its texts would go to sockets and command lines',
@@ -47,9 +49,9 @@ export const AGENT: readonly Mutant[] = [
   {
     name: 'policy/ways',
     rule: 'policy',
-    guard: 'a node adds only routes and rules that a document can say',
+    guard: 'a node adds only routes and rules that a valid document can express',
     edit: remove(),
-    why: 'the words of a route are a command line',
+    why: 'the text of a route becomes a command line',
     check: [
       'node-agent/policy/ways.test.ts',
       'what no document can say is refused, whatever the list has: its words go to the command line of ip',
@@ -58,7 +60,7 @@ export const AGENT: readonly Mutant[] = [
   {
     name: 'policy/without-lease',
     rule: 'C1',
-    guard: 'nothing that belongs to one node runs without a lease',
+    guard: 'no exclusive resource runs without a lease',
     edit: force(false),
     why: 'two nodes have one address',
     check: [
@@ -77,7 +79,7 @@ export const AGENT: readonly Mutant[] = [
   {
     name: 'arm-first/on-disk',
     rule: 'P2, O4',
-    guard: 'what the guard waits for is the write of this epoch',
+    guard: 'arming the guard waits for the write of this very epoch',
     edit: keep('argument 2', 'then'),
     why: 'a node runs in an epoch that it has forgotten after a power cut',
     check: [LOOP_TEST, 'that cannot be written to disk is neither armed nor started, and is given back'],
@@ -85,9 +87,9 @@ export const AGENT: readonly Mutant[] = [
   {
     name: 'arm-first/start',
     rule: 'O4',
-    guard: 'the group starts when the guard has answered that it is armed',
+    guard: 'the group starts only after the guard has confirmed that it is armed',
     edit: set('receiver', 'Promise.resolve()'),
-    why: 'an agent paused between decision and start goes on long after its lease has ended',
+    why: 'an agent paused between decision and start continues long after its lease has ended',
     check: [LOOP_TEST, 'is on disk before the guard is asked, and the group starts when that has answered'],
   },
   {
@@ -95,40 +97,40 @@ export const AGENT: readonly Mutant[] = [
     rule: 'O4',
     guard: 'the group starts when the guard knows its cgroup',
     edit: remove(),
-    why: 'what the group runs outlives the lease',
+    why: 'the group’s processes outlive the lease',
     check: [FUSE_GUARDS, 'the cgroup of a group is known to the guard before the group may start'],
   },
   {
     name: 'hold-first',
     rule: 'O4',
-    guard: 'what a start makes exclusive is known to the guard before it begins',
+    guard: 'the guard knows a resource’s holdings before the start begins',
     edit: force(true),
-    why: 'an address stays up of which the guard knows nothing',
+    why: 'an address stays up unknown to the guard',
     check: [GROUP_TEST, 'nothing is started that the guard does not take'],
   },
   {
     name: 'hold-first/order',
     rule: 'O4',
-    guard: 'what a start makes exclusive is registered before it, not after',
+    guard: 'a resource’s holdings are registered before its start, not after',
     edit: set('', 'const held = await start(); await this.hold(resource);'),
     and: keep('value', 'else'),
-    why: 'an agent that is paused in between leaves an address up of which the guard knows nothing',
+    why: 'an agent that is paused in between leaves an address up unknown to the guard',
     check: [GROUP_TEST, 'what a start makes exclusive is known to the guard before it begins'],
   },
   {
     name: 'hold-first/found',
     rule: 'O4',
-    guard: 'what already runs is taken up only when the guard knows of it',
+    guard: 'a running resource is adopted only once the guard knows of it',
     edit: remove(),
-    why: 'an address stays up of which the guard knows nothing',
+    why: 'an address stays up unknown to the guard',
     check: [GROUP_TEST, 'what already runs is taken up under a lease only when the guard knows of it'],
   },
   {
     name: 'hold-first/more',
     rule: 'O4',
-    guard: 'what a resource holds besides, once it runs, is told to the guard when it is found',
+    guard: 'further holdings of a running resource are registered with the guard when they are found',
     edit: remove('operand 3'),
-    why: 'a unit that has opened a session by `su -` goes on past its lease',
+    why: 'a unit that has opened a session by `su -` keeps running past its lease',
     check: [GROUP_TEST, 'what a resource holds besides, once it runs, is known to the guard when it is found'],
   },
   {
@@ -142,9 +144,9 @@ export const AGENT: readonly Mutant[] = [
   {
     name: 'one-action',
     rule: 'O3',
-    guard: 'a stop waits for the end of the start that was called off',
+    guard: 'a stop waits until the cancelled start has ended',
     edit: set('value > receiver', 'Promise.resolve()'),
-    why: 'a start that ends after the stop puts back what was taken away',
+    why: 'a start that ends after the stop brings the resource up again',
     check: [GROUP_TEST, 'a stop waits for the end of the start that was called off'],
   },
   {
@@ -158,7 +160,7 @@ export const AGENT: readonly Mutant[] = [
   {
     name: 'release-closing/shell',
     rule: 'O5',
-    guard: 'the keeper hears of a release before the guard is asked to forget',
+    guard: 'the keeper is notified of a release before the guard is disarmed',
     edit: remove(),
     why: 'a group whose guard was still being armed starts in the middle of its release',
     check: [LOOP_TEST, 'that is being given back while the guard arms it is not started any more'],
@@ -166,23 +168,23 @@ export const AGENT: readonly Mutant[] = [
   {
     name: 'release-closing/arm',
     rule: 'O5',
-    guard: 'what is being given back is not armed any more',
+    guard: 'a lease that is being released is not armed',
     edit: force(false),
-    why: 'the next agent finds a lease armed that was given back, and takes it up again',
+    why: 'the next agent finds a released lease armed, and adopts it',
     check: [FUSE_TEST, 'a lease that was given back while its epoch was being written is never armed, nor petted'],
   },
   {
     name: 'release-closing/pet',
     rule: 'O5',
-    guard: 'what is being given back is not renewed any more',
+    guard: 'a lease that is being released is not renewed',
     edit: remove(),
-    why: 'the guard fires too late for a lease that was given back',
+    why: 'the guard fires too late for a released lease',
     check: [FUSE_GUARDS, 'a lease that is being given back, or is not held any more, is not petted'],
   },
   {
     name: 'release-stopped',
     rule: 'O5, 0005',
-    guard: 'a lease is given back only when the guard has forgotten it, which it does when nothing of it is held',
+    guard: 'a lease is released only after the guard is disarmed, which requires that nothing is held',
     edit: remove(),
     why: 'the next owner starts while an address is still here',
     check: [LOOP_TEST, 'is not told while the guard still finds something held'],
@@ -190,7 +192,7 @@ export const AGENT: readonly Mutant[] = [
   {
     name: 'release-stopped/told',
     rule: 'O5, 0005',
-    guard: 'what the guard still finds after three looks counts as held',
+    guard: 'a holding that the guard still finds after three probes counts as held',
     edit: set('then > value', "{ is: 'closed' }"),
     why: 'the next owner starts while an address is still here',
     check: [
@@ -201,17 +203,17 @@ export const AGENT: readonly Mutant[] = [
   {
     name: 'disarm-first',
     rule: '0005',
-    guard: 'a lease is not given back before the guard has answered',
+    guard: 'a lease is not released before the guard has replied',
     edit: set('value', "(void $(receiver).close($(argument 1), $(argument 2)), { is: 'closed' })"),
-    why: 'the next agent finds a lease armed that was given back, and takes it up again',
+    why: 'the next agent finds a released lease armed, and adopts it',
     check: [LOOP_TEST, 'is told when the guard has forgotten the lease, which is renewed until then'],
   },
   {
     name: 'disarm-first/unsure',
     rule: '0005',
-    guard: 'a lease is not given back when the guard’s answer cannot be relied on',
+    guard: 'a lease is not released if the guard’s reply is unreliable',
     edit: remove(),
-    why: 'the next agent finds a lease armed that was given back, and takes it up again',
+    why: 'the next agent finds a released lease armed, and adopts it',
     check: [LOOP_TEST, 'is not told when the guard gives no answer that can be relied on'],
   },
   {
@@ -219,7 +221,7 @@ export const AGENT: readonly Mutant[] = [
     rule: '0005',
     guard: 'a connection that ended does not prove the guard dead',
     edit: set('operand 1 > operator', '!=='),
-    why: 'the next agent finds a lease armed that was given back, and takes it up again',
+    why: 'the next agent finds a released lease armed, and adopts it',
     check: [
       FUSE_TEST,
       'a guard that does not answer may still have the lease armed: nothing is given back unless its process is gone',
@@ -228,7 +230,7 @@ export const AGENT: readonly Mutant[] = [
   {
     name: 'confirm/kept',
     rule: 'C6',
-    guard: 'the keeper hears that epoch and lease are kept when the guard has answered',
+    guard: 'the keeper treats epoch and lease as stored only after the guard has replied',
     edit: set('receiver', 'Promise.resolve()'),
     why: 'the coordinator builds on an epoch that its owner may still forget',
     check: [LOOP_TEST, 'is on disk before the guard is asked, and the group starts when that has answered'],
@@ -236,9 +238,9 @@ export const AGENT: readonly Mutant[] = [
   {
     name: 'gone/unwatched',
     rule: 'O3',
-    guard: 'the guard has forgotten what a resource held before its stop commands begin',
+    guard: 'the guard forgets a resource’s holdings before its stop commands begin',
     edit: remove(),
-    why: 'the guard kills the agent over a stop command that outlasts the lease, and what only that would take away stays',
+    why: 'the guard kills the agent over a stop command that outlasts the lease, and the command’s cleanup never happens',
     check: [OCF_TEST, 'a stop that does the work is never cut short: whoever asks again waits for it'],
   },
   {
@@ -246,23 +248,23 @@ export const AGENT: readonly Mutant[] = [
     rule: 'O3',
     guard: 'the guard forgets a lost lease early only where it finds nothing held',
     edit: remove(),
-    why: 'an agent that hangs in the middle of a forced stop leaves an address to nobody',
+    why: 'an agent that hangs during a forced stop leaves an address unguarded',
     check: [GROUP_TEST, 'the guard is not to forget a group that still holds something'],
   },
   {
     name: 'gone/by-monitor',
     rule: 'O5',
-    guard: 'what is no process is gone when its monitor says so',
+    guard: 'a resource without a process is stopped only when its monitor confirms that',
     edit: force(true),
-    why: 'a container outlives a stop that only says that it succeeded, and another node starts it',
+    why: 'a container outlives a stop that wrongly reports success, and another node starts it',
     check: [OCF_TEST, 'of what is no process only the monitor says that it is gone'],
   },
   {
     name: 'gone/by-stop-commands',
     rule: 'O5',
-    guard: 'a unit that lasts without a process is gone when its stop commands ended well',
+    guard: 'a unit that stays active without a process is stopped only when its stop commands have succeeded',
     edit: remove('condition > operand 3'),
-    why: 'systemd calls a unit down whose ExecStop= was killed, and what it would have taken away runs on',
+    why: 'systemd reports a unit as down after its ExecStop= was killed, but the workload keeps running',
     check: [
       'node-agent/resources/service/state.test.ts',
       'a unit whose stop commands did not end well is not gone, until somebody has looked and says so to systemd',

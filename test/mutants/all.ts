@@ -63,68 +63,68 @@ export interface Exempt {
   readonly why: string;
 }
 
-/** By name, in the model where that has it. */
+/** By name; the model's name if the model has the guard. */
 export const EXEMPT: Readonly<Record<string, Exempt>> = {
   'proof-clean': {
     rule: 'proof',
     guard: GUARDS['proof-clean'].text,
-    why: 'nothing on the wire says it: a node that has promised activates nothing (`promise-check`, `refuse-claimant`), and only what is activated is confirmed (`confirm/named`, `confirm/renewal`): decision 0015',
+    why: 'no wire field is needed: a node that has promised activates nothing (`promise-check`, `refuse-claimant`), and only an activated lease is confirmed (`confirm/named`, `confirm/renewal`): decision 0015',
   },
   'higher-promises': {
     rule: 'A5, P1',
     guard: GUARDS['higher-promises'].text,
-    why: 'it stands in one place with `free-promises`, and has the same test',
+    why: 'it shares its code and its test with `free-promises`',
   },
   'claim-or-promise': {
     rule: 'P1, P4, C7',
     guard: GUARDS['claim-or-promise'].text,
-    why: 'each half has one: `refuse-claimant` and `wait-for-promise`',
+    why: 'each half has a mutant: `refuse-claimant` and `wait-for-promise`',
   },
   'fuse/agent-first': {
     rule: 'O4',
-    guard: 'the agent is killed before anything is taken away, not after',
-    why: 'what it puts back in between is taken away at the next look (`fuse/looks-on`), 20 ms later',
+    guard: 'the agent is killed before its resources are removed, not after',
+    why: 'anything that the agent restores in between is removed by the next probe (`fuse/looks-on`), 20 ms later',
   },
   'fuse/late-request': {
     rule: 'O4',
-    guard: 'what is due fires before a request is read; and a request finds out by itself that it is late',
-    why: 'each does the other’s work; `fuse/never-later` takes both',
+    guard: 'due timers fire before a request is read, and each request also checks whether it is late',
+    why: 'the two checks are redundant; `fuse/never-later` removes both',
   },
   'fuse/fired': {
     rule: 'O4',
     guard: 'a group that has fired is neither renewed nor armed before it is disarmed',
-    why: 'its instant has passed as well (`fuse/never-later`)',
+    why: 'its firing time has passed as well (`fuse/never-later`)',
   },
   'fuse/lateness': {
     rule: 'I2',
     guard: 'locked memory, real-time priority, protection from the out-of-memory killer',
-    why: 'no test can tell on a machine that is not starved; where they cannot be had the guard says so, and `holdfast doctor` too',
+    why: 'only a starved machine shows the difference; if these are unavailable, the guard and `holdfast doctor` report it',
   },
   'fence/claim': {
     rule: 'fuse',
     guard: 'a node claims nothing that it could not fence',
-    why: 'the coordinator grants nothing to it either (`fence`), by what it tells; `isEnoughFor` of leases/fencing.ts is tested beside it',
+    why: 'the coordinator also grants nothing to such a node (`fence`); `isEnoughFor` of leases/fencing.ts has its own test',
   },
   'watchdog/stale-pet': {
     rule: 'I2',
     guard:
-      'real-time priority and locked memory keep the guard from being stopped between the look at the clock and the pet',
-    why: 'no test can stop it just there; decision 0018 says what that would mean',
+      'real-time priority and locked memory keep the guard from being preempted between reading the clock and the pet',
+    why: 'no test can stop the guard exactly there; decision 0018 describes the consequences',
   },
   'one-agent/user': {
     rule: 'guard',
-    guard: 'only root and the guard’s own user may speak with it',
-    why: 'its socket is 0600, which is tested (“has one instance per state directory”); that it looks at the credentials as well is the second lock',
+    guard: 'only root and the guard’s own user may connect to the guard',
+    why: 'its socket is 0600, which is tested (“has one instance per state directory”); the check of credentials is a second defence',
   },
   'pair-key/low-order-ours': {
     rule: 'transport: authenticity',
     guard: 'a shared secret of zero is refused here, and by OpenSSL',
-    why: 'each does the other’s work; `pair-key/low-order` takes both',
+    why: 'the two checks are redundant; `pair-key/low-order` removes both',
   },
   'repeat-renews/dead': {
     rule: 'proof',
     guard: 'a grant is not repeated to an owner that is proven dead',
-    why: 'its incarnation is not heard at all (`dead-incarnation`)',
+    why: 'all reports of its incarnation are refused (`dead-incarnation`)',
   },
 };
 

@@ -1,4 +1,4 @@
-/** The coordinator's decisions while nothing is lost: who is renewed, who is granted, who votes. */
+/** The coordinator's decisions in normal operation: renewals, grants and voters. */
 import type { Mutant } from './mutant.ts';
 import { force, keep, remove, set } from './source/edits.ts';
 
@@ -21,15 +21,15 @@ export const COORDINATOR: readonly Mutant[] = [
     rule: 'C1',
     guard: 'only the owner renews',
     edit: remove(),
-    why: 'a node renews what another one owns',
+    why: 'a node renews another node’s lease',
     check: [LEASE_TEST, 'of another node'],
   },
   {
     name: 'renew-match/released',
     rule: 'C1, O5',
-    guard: 'what was released is not renewed',
+    guard: 'a released lease is not renewed',
     edit: remove(),
-    why: 'a renewal that comes after the release keeps alive what is free to be granted',
+    why: 'a late renewal keeps a released lease alive, although it may be granted',
     check: [LEASE_TEST, 'of what was released'],
   },
   {
@@ -37,7 +37,7 @@ export const COORDINATOR: readonly Mutant[] = [
     rule: 'C1, proof',
     guard: 'an owner that is proven dead is not renewed',
     edit: remove(),
-    why: 'an owner lives on whose lease was given to another',
+    why: 'an owner keeps running after its lease was granted to another node',
     check: [LEASE_TEST, 'refuses them also when a new incarnation has come and gone since'],
   },
   {
@@ -58,9 +58,9 @@ export const COORDINATOR: readonly Mutant[] = [
   {
     name: 'restored/repeat',
     rule: 'C7',
-    guard: 'old data does not repeat a grant, nor may data that may be old',
+    guard: 'data that is or may be stale does not repeat a grant',
     edit: force(false),
-    why: 'an owner that was overtaken since the copy was saved starts beside its successor',
+    why: 'an owner that was superseded since the snapshot starts beside its successor',
     check: [
       LEASE_TEST,
       'is not granted again from data that others may know to be old (C7): one of them may have been granted it since',
@@ -71,7 +71,7 @@ export const COORDINATOR: readonly Mutant[] = [
     rule: 'O5',
     guard: 'a release by another incarnation frees nothing',
     edit: set('condition > operand 2 > argument 2', '{ ...$(), incarnation: lease?.incarnation }'),
-    why: 'what the old incarnation may still run is granted at once',
+    why: 'a group that the old incarnation may still run is granted at once',
     check: [REPORT_TEST, 'by another incarnation frees nothing'],
   },
   {
@@ -87,7 +87,7 @@ export const COORDINATOR: readonly Mutant[] = [
     rule: 'O5',
     guard: 'a release by another node frees nothing',
     edit: set('condition > operand 2 > argument 2', '{ ...$(), node: lease?.owner, incarnation: lease?.incarnation }'),
-    why: 'a node gives back what another one runs',
+    why: 'a node releases a group that another node runs',
     check: [REPORT_TEST, 'by another node'],
   },
   {
@@ -101,7 +101,7 @@ export const COORDINATOR: readonly Mutant[] = [
     name: 'wait-coordinator',
     rule: 'C2',
     edit: force(false),
-    why: 'a claimant whose clock lies is granted what another one runs',
+    why: 'a claimant with a wrong clock is granted a group that another node runs',
     check: [LEASE_TEST, 'is refused while the coordinator’s clock has not seen T_C since the last renewal'],
   },
   {
@@ -122,17 +122,17 @@ export const COORDINATOR: readonly Mutant[] = [
   {
     name: 'wait-claimant/names',
     rule: 'C2',
-    guard: 'every renewal has a name of its own, also that of a request that comes twice',
+    guard: 'every renewal has its own id, even for a duplicated request',
     edit: keep('value', 'left'),
-    why: 'a claimant counts on over a renewal that it could not tell from the one before',
+    why: 'a claimant’s wait continues across a renewal that it cannot distinguish from the previous one',
     check: [LEASE_TEST, 'that names an older renewal is refused, however long it was watched'],
   },
   {
     name: 'wait-claimant/instances',
     rule: 'C2',
-    guard: 'no renewal is named like one of an earlier instance',
+    guard: 'renewal ids differ from those of earlier instances',
     edit: set('property id > value', 'String(renewalCount)'),
-    why: 'a claimant counts on over a restart and the renewals after it',
+    why: 'a claimant’s wait continues across a restart and the renewals after it',
     check: [GUARDS, 'C2: a renewal is never named like one of an earlier instance'],
   },
   {
@@ -154,9 +154,9 @@ export const COORDINATOR: readonly Mutant[] = [
   {
     name: 'lease-length/overtaken',
     rule: '0002',
-    guard: 'a report by an older configuration shortens no lease',
+    guard: 'a report under an older configuration does not shorten a lease',
     edit: keep('value', 'argument 2'),
-    why: 'a report that was overtaken has the coordinator wait for less than its owner counts',
+    why: 'a reordered report makes the coordinator wait for less than the owner’s lease',
     check: [LEASE_TEST, 'is not shortened by a report of an older configuration that was overtaken on its way'],
   },
   {
@@ -214,7 +214,7 @@ export const COORDINATOR: readonly Mutant[] = [
   {
     name: 'removed-group/rejoined',
     rule: 'C3',
-    guard: 'a machine that was joined anew under its owner’s name does not prove the owner gone',
+    guard: 'a machine that rejoins under the owner’s name does not prove that the owner is gone',
     edit: remove('operand 3'),
     why: 'a group that is removed and comes back is granted while its owner lives on promises',
     check: [
@@ -225,9 +225,9 @@ export const COORDINATOR: readonly Mutant[] = [
   {
     name: 'restored/refused',
     rule: 'C7',
-    guard: 'also a report that is refused tells of older data',
+    guard: 'even a refused report can prove that the data is stale',
     edit: set('value', '{ state: $(argument 1), effects: [] }'),
-    why: 'old data takes the newest owner for a stranger, and grants its epoch again',
+    why: 'stale data rejects the newest owner, and grants its epoch again',
     check: [HISTORY_TEST, 'is betrayed also by a node that it takes for another, and refuses'],
   },
   {
@@ -235,15 +235,15 @@ export const COORDINATOR: readonly Mutant[] = [
     rule: 'C7',
     guard: 'a change of voters raises the generation of the data',
     edit: remove(),
-    why: 'a copy that was saved before the change lets a node take over that votes no more',
+    why: 'a snapshot from before the change lets a former voter take over',
     check: [HISTORY_TEST, 'is betrayed by a node that has heard of a change of voters since it was saved'],
   },
   {
     name: 'kept-out',
     rule: '0015',
-    guard: 'what a voter keeps out of for its owner is granted to nobody, whoever is said to be off',
+    guard: 'a group is not granted while a voter has promised it to the owner, whichever node is confirmed dead',
     edit: remove(),
-    why: 'a word of death that is not true makes two owners, although a voter knows better',
+    why: 'a false confirm-dead creates two owners, although a voter knows that the owner is alive',
     check: [
       VOTERS_TEST,
       'is granted to nobody, not even to another incarnation of its owner or after a word that it is off',
@@ -260,7 +260,7 @@ export const COORDINATOR: readonly Mutant[] = [
   {
     name: 'void-by-release/told',
     rule: 'P2, P4',
-    guard: 'candidates are told of a release only when there was one',
+    guard: 'candidates are notified of a release only if there was one',
     edit: set('value', '$(then > receiver)?.epoch ?? null'),
     why: 'a voter claims in spite of a promise that still counts',
     check: [GUARDS, 'a candidate is not told of a release before there was one'],
@@ -294,7 +294,7 @@ export const COORDINATOR: readonly Mutant[] = [
     rule: 'C3',
     guard: 'voters change one step at a time',
     edit: remove('condition > operand 2'),
-    why: 'the owner lives by one change, the coordinator counts by the next',
+    why: 'the owner uses one set of voters while the coordinator uses the next',
     check: [GUARDS, 'C3: a change of the voters that is under way is not replaced by another one'],
   },
   {
@@ -302,7 +302,7 @@ export const COORDINATOR: readonly Mutant[] = [
     rule: 'C3',
     guard: 'a change is complete only when the owner’s request carries it',
     edit: remove('condition > operand 2'),
-    why: 'a new voter takes over while the owner still lives by the old ones',
+    why: 'a new voter takes over while the owner still relies on the old voters',
     check: [VOTERS_TEST, 'change one step at a time, told with the renewal, complete when the request carries it'],
   },
   {
@@ -310,14 +310,13 @@ export const COORDINATOR: readonly Mutant[] = [
     rule: 'C3',
     guard: 'the owner is always a voter',
     edit: remove('element 1'),
-    why: 'an owner that boots again cannot take up what it had, and an empty V stops the group for ever',
+    why: 'a rebooted owner cannot take its group again, and an empty V stops the group for ever',
     check: [VOTERS_TEST, 'are its owner and every node of `on` that is there'],
   },
   {
     name: 'unknown-voters',
     rule: 'C3, C7',
-    guard:
-      'an owner that names voters of a later version than is known may be followed by nobody before the next change',
+    guard: 'if an owner reports newer voters than are on record, no node may succeed it before the next change',
     edit: set(
       'then > value',
       '{ ...$(), voters: { version: $(argument 2), names: voters.names }, pendingVoters: null }',
@@ -332,9 +331,9 @@ export const COORDINATOR: readonly Mutant[] = [
     name: 'rejoined-voter',
     rule: 'C3, C7',
     guard:
-      'a machine joined anew under a voter’s name takes over from nobody who may live on what the one before has promised',
+      'a machine that rejoins under a voter’s name does not succeed an owner that may live on the old machine’s promise',
     edit: remove('body > operand 1'),
-    why: 'it has promised nothing, and starts while the owner lives on the promise of its name',
+    why: 'the new machine has promised nothing, and starts while the owner lives on the old machine’s promise',
     check: [
       VOTERS_TEST,
       'does not take over on the strength of promises that it knows nothing of, also if it has the owner’s name',
@@ -343,24 +342,24 @@ export const COORDINATOR: readonly Mutant[] = [
   {
     name: 'rejoined-voter/newest',
     rule: 'C3, C7',
-    guard: 'a machine joined anew does not take over by voters either that the owner is about to take up',
+    guard: 'a rejoined machine does not take over as a pending voter either',
     edit: set('property node > receiver', '$(argument 1).voters'),
-    why: 'it has promised nothing, and starts while the owner lives on the promise of its name',
+    why: 'the new machine has promised nothing, and starts while the owner lives on the old machine’s promise',
     check: [GUARDS, 'C7: a machine joined anew during a change of the voters does not take over by it either'],
   },
   {
     name: 'confirm/base',
     rule: 'C6',
-    guard: 'who may follow an unconfirmed epoch is kept with it',
+    guard: 'an unconfirmed epoch records the nodes that may succeed it',
     edit: set('', 'eligibleBase: null'),
-    why: 'a grant that was never heard of changes who may take over next',
+    why: 'a grant that was never received changes who may take over next',
     check: [VOTERS_TEST, 'C6: until an epoch is confirmed only who could have been granted it counts'],
   },
   {
     name: 'confirm',
     rule: 'C6',
     edit: remove('body > operand 3'),
-    why: 'a grant that was never heard of changes who may take over next',
+    why: 'a grant that was never received changes who may take over next',
     check: [VOTERS_TEST, 'C6: until an epoch is confirmed only who could have been granted it counts'],
   },
   {
@@ -374,9 +373,9 @@ export const COORDINATOR: readonly Mutant[] = [
   {
     name: 'gone/granted',
     rule: 'C2',
-    guard: 'nobody is granted what a node that answers still has without a lease',
+    guard: 'a group is not granted while a reporting node has an orphan of it',
     edit: remove(),
-    why: 'a second node starts what the first, which says so, has not been able to stop',
+    why: 'a second node starts a resource that the first has reported it cannot stop',
     check: [
       'worker/decide/placement/strays.test.ts',
       'keeps the group from others while the node answers, with the way out',

@@ -1,4 +1,4 @@
-/** DRBD on a node: the role that the guard takes away, and the handler whose word lets a frozen Primary go on. */
+/** DRBD on a node: the guard's demotion, and the fence-peer handler that lets a frozen Primary resume. */
 import type { Mutant } from './mutant.ts';
 import { keep, remove, set } from './source/edits.ts';
 
@@ -11,7 +11,7 @@ export const DRBD_ROLE: readonly Mutant[] = [
   {
     name: 'fuse/demotes',
     rule: 'O4, 0016',
-    guard: 'firing it demotes DRBD',
+    guard: 'firing demotes DRBD',
     edit: set('then > argument 1', 'PROBE'),
     why: 'DRBD refuses the next owner, or the old one writes once more',
     check: [TEST, 'demotes every volume when the lease of a stopped agent runs out, and reads the role back'],
@@ -21,7 +21,7 @@ export const DRBD_ROLE: readonly Mutant[] = [
     rule: '0016',
     guard: 'DRBD is demoted when its users are gone: a file system that is being unmounted still writes',
     edit: remove('operand 1'),
-    why: 'what was already acknowledged within the lease is not written out',
+    why: 'writes that were acknowledged within the lease are not flushed',
     check: [TEST, IN_ORDER],
   },
   {
@@ -35,7 +35,7 @@ export const DRBD_ROLE: readonly Mutant[] = [
   {
     name: 'fuse/demotes-9',
     rule: 'O4, 0016',
-    guard: 'DRBD is asked in the version that its module names',
+    guard: 'requests to DRBD use the version that its module reports',
     edit: set('value', '1'),
     why: 'DRBD 9 refuses to be demoted, by force as well',
     check: [TEST, 'demotes all volumes of DRBD 9 by the name'],
@@ -45,7 +45,7 @@ export const DRBD_ROLE: readonly Mutant[] = [
     rule: 'O4, 0016',
     guard: 'the guard knows of the role before DRBD is promoted',
     edit: remove('argument 1 > element 1'),
-    why: 'the guard does not demote what it does not know',
+    why: 'the guard does not demote a resource that it does not know',
     check: ['node-agent/resources/drbd/drbd.test.ts', 'makes the Primary role exclusive, by the name of the resource'],
   },
   {
@@ -53,21 +53,21 @@ export const DRBD_ROLE: readonly Mutant[] = [
     rule: '0005, 0016',
     guard: 'the guard forgets a group only when its DRBD resources are not Primary any more',
     edit: set('then > value', 'false'),
-    why: 'a lease is given back by a node that is still Primary',
+    why: 'a lease is released by a node that is still Primary',
     check: [TEST, NEITHER],
   },
   {
     name: 'disarm-first/role-unsaid',
     rule: '0005, 0016',
-    guard: 'a resource that says nothing of its role counts as Primary',
+    guard: 'a resource that reports no role counts as Primary',
     edit: set('value', '0'),
-    why: 'a module of another version is believed to have nothing',
+    why: 'a module of another version is assumed to have no Primary',
     check: [TEST, NEITHER],
   },
   {
     name: 'disarm-first/role-unanswered',
     rule: '0005, 0016',
-    guard: 'a module that does not answer counts as Primary',
+    guard: 'a module that does not reply counts as Primary',
     edit: set('then > argument 1', 'ANSWER_GONE'),
     why: 'the guard forgets a role of which it knows nothing',
     check: [TEST, NEITHER],
@@ -83,7 +83,7 @@ export const DRBD_ROLE: readonly Mutant[] = [
   {
     name: 'fuse/role-read-back',
     rule: 'O4, 0016',
-    guard: 'a demotion is believed when the role says so',
+    guard: 'a demotion counts only when the role confirms it',
     edit: remove('condition > operand 2'),
     why: 'DRBD refuses, and the guard reports that nothing is held',
     check: [TEST, IN_ORDER],
@@ -91,15 +91,15 @@ export const DRBD_ROLE: readonly Mutant[] = [
   {
     name: 'fuse/role-since',
     rule: 'O4, 0016',
-    guard: 'a look from before the lease ended does not count',
+    guard: 'a probe from before the lease ended does not count',
     edit: remove('operand 4'),
-    why: 'what was promoted after the last look is reported as gone',
+    why: 'a resource promoted after the last probe is reported as demoted',
     check: [TEST, 'believes no look from before it fired'],
   },
   {
     name: 'fuse/role-lateness',
     rule: 'I2, 0016',
-    guard: 'the guard waits for no look when a group has to be fired',
+    guard: 'the guard waits for no probe when it has to fire for a group',
     edit: set('argument 2', '$() + PROBE_TIMEOUT_MS'),
     why: 'every other group fires late, or never',
     check: [TEST, 'does not wait for a module that hangs: another group fires in time'],
@@ -109,31 +109,31 @@ export const DRBD_ROLE: readonly Mutant[] = [
     rule: 'I2, 0016',
     guard: 'the guard waits once for a module that hangs, not for each resource',
     edit: remove('condition > operand 2'),
-    why: 'the guard answers nobody for as long as there are resources',
+    why: 'the guard is unresponsive for one timeout per resource',
     check: [TEST, 'waits once for a module that hangs, not for each resource'],
   },
   {
     name: 'fence-peer/understood',
     rule: '0016',
-    guard: 'what the handler does not understand is no permission',
+    guard: 'the handler treats a reply that it cannot parse as a refusal',
     edit: keep('value', 'operand 3'),
-    why: 'a Primary goes on by an answer that was cut off',
+    why: 'a Primary resumes on a truncated reply',
     check: [HANDLER_TEST, 'what is not understood is no permission'],
   },
   {
     name: 'fence-peer/patience',
     rule: '0016',
-    guard: 'a handler that got no answer permits nothing',
+    guard: 'a handler that gets no reply permits nothing',
     edit: set('value', 'PEER_IS_OUTDATED'),
-    why: 'a Primary that is cut off from everybody writes on, and the other side is promoted',
+    why: 'an isolated Primary keeps writing while its peer is promoted',
     check: [HANDLER_TEST, 'gives up a promotion soon, and after a while where no agent says what waits'],
   },
   {
     name: 'fence-peer/in-its-place',
     rule: '0016',
-    guard: 'frozen writes that no handler asks for go on by the same answer as for a handler',
+    guard: 'frozen writes without a waiting handler resume only on the verdict that a handler would get',
     edit: remove('condition > operand 1'),
-    why: 'a Primary that is cut off from everybody writes on, and the other side is promoted',
+    why: 'an isolated Primary keeps writing while its peer is promoted',
     check: [
       'node-agent/groups/drbd-thaw.test.ts',
       'frozen writes that no handler asks for go on by the same answer as for a handler',

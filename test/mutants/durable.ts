@@ -1,4 +1,4 @@
-/** What the agent says or does only when it is on disk or in the guard. */
+/** Messages and actions of the agent that must wait for the disk or the guard. */
 import type { Mutant } from './mutant.ts';
 import { force, remove, set } from './source/edits.ts';
 
@@ -18,7 +18,7 @@ export const DURABLE: readonly Mutant[] = [
   {
     name: 'guard-keeps-promise/told',
     rule: 'P1, guard',
-    guard: 'every promise is told to the guard',
+    guard: 'every promise is stored in the guard',
     edit: set('value', 'Promise.resolve()'),
     why: 'the next agent knows nothing of the promise and starts',
     check: [LOOP_TEST, 'is answered when its epoch is on disk and the guard has it'],
@@ -28,13 +28,13 @@ export const DURABLE: readonly Mutant[] = [
     rule: 'P1, guard',
     guard: 'an agent that starts keeps the promises that the guard remembers',
     edit: set('value', '{}'),
-    why: 'an agent that was killed and started again claims what it has promised to keep out of',
+    why: 'a restarted agent claims a group despite its promise',
     check: [RESTART_TEST, 'with a guard that remembers a promise keeps out, and says so'],
   },
   {
     name: 'highest-durable/answer',
     rule: 'P1',
-    guard: 'a promise is answered only when its epoch is on disk',
+    guard: 'a promise is sent only when its epoch is on disk',
     edit: remove('value > receiver > element 1'),
     why: 'a voter reboots, forgets the epoch and promises to the owner before it',
     check: [LOOP_TEST, 'is not answered when its epoch cannot be written'],
@@ -42,7 +42,7 @@ export const DURABLE: readonly Mutant[] = [
   {
     name: 'highest-durable/written',
     rule: 'P1',
-    guard: 'what could not be written is tried again, and not answered until it is',
+    guard: 'a failed write is retried, and no reply is sent until it succeeds',
     edit: remove(),
     why: 'a voter reboots, forgets the epoch and promises to the owner before it',
     check: [LOOP_TEST, 'is not answered when its epoch cannot be written'],
@@ -50,7 +50,7 @@ export const DURABLE: readonly Mutant[] = [
   {
     name: 'promise-refused',
     rule: 'P1',
-    guard: 'where disk or guard fail nothing is answered',
+    guard: 'no reply is sent if disk or guard fail',
     edit: set('argument 3', 'verdict'),
     why: 'an owner counts on a promise that nobody keeps',
     check: [LOOP_TEST, 'is not answered when the guard refuses it'],
@@ -58,7 +58,7 @@ export const DURABLE: readonly Mutant[] = [
   {
     name: 'highest-durable/saved',
     rule: 'P1, P2',
-    guard: 'what the keeper has made durable is written before anything that follows',
+    guard: 'the keeper’s durable state is written before any later effect',
     edit: remove(),
     why: 'a node reboots, forgets its epoch and promises to the owner before it',
     check: [LOOP_TEST, 'is answered when its epoch is on disk and the guard has it'],
@@ -66,23 +66,23 @@ export const DURABLE: readonly Mutant[] = [
   {
     name: 'highest-durable/shared-write',
     rule: 'P1, P2',
-    guard: 'whoever shares a write finds his own epoch in it',
+    guard: 'a batched write contains the epoch of every caller',
     edit: remove(),
-    why: 'of many groups that come at once all but the first are acted upon and forgotten',
+    why: 'of many simultaneous grants, all but the first are used without being stored',
     check: ['node-agent/state/state-file-guards.test.ts', 'epochs that share a write are all in it'],
   },
   {
     name: 'highest-durable/sync',
     rule: 'P1, P2',
-    guard: 'what is said to be on disk has been synced',
+    guard: 'a file counts as stored only after it is synced',
     edit: remove(),
-    why: 'a power cut takes the epoch back that was acted upon',
+    why: 'a power cut loses an epoch that was already used',
     check: [FILES_TEST, 'content is synced before it takes the old one’s place, and its directory after'],
   },
   {
     name: 'highest-durable/directory',
     rule: 'P1, P2',
-    guard: 'the directory of what is said to be on disk has been synced as well',
+    guard: 'the directory of a stored file is synced as well',
     edit: remove(),
     why: 'a power cut brings the old file back',
     check: [FILES_TEST, 'content is synced before it takes the old one’s place, and its directory after'],
@@ -90,7 +90,7 @@ export const DURABLE: readonly Mutant[] = [
   {
     name: 'highest-durable/read',
     rule: 'P1, P2',
-    guard: 'an agent that starts goes on from the epochs on disk',
+    guard: 'a starting agent continues from the epochs on disk',
     edit: force(true),
     why: 'a node reboots, forgets its epoch and promises to the owner before it',
     check: [
@@ -112,9 +112,9 @@ export const DURABLE: readonly Mutant[] = [
   {
     name: 'generation-durable',
     rule: 'C7',
-    guard: 'a later start of the coordinator is written to disk when it is heard',
+    guard: 'a newer coordinator start is stored as soon as the agent learns of it',
     edit: remove('condition > operand 1'),
-    why: 'an agent that was started again vouches for an older copy of the data',
+    why: 'a restarted agent vouches for an older snapshot of the data',
     check: [KEEPER_GUARDS, 'later than any before is on disk with the answer that tells of it'],
   },
 ];

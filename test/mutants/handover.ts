@@ -1,4 +1,4 @@
-/** A guard that takes over from the one that runs, after an upgrade. */
+/** The handover from the running guard to a new one, after an upgrade. */
 import type { Mutant } from './mutant.ts';
 import { set } from './source/edits.ts';
 
@@ -8,25 +8,25 @@ export const HANDED_OVER: readonly Mutant[] = [
   {
     name: 'handover/nobody-else',
     rule: 'O4',
-    guard: 'a guard that is replaced takes changes from nobody but its successor',
+    guard: 'a guard that is being replaced accepts changes only from its successor',
     edit: set('argument 1', '"reset"'),
-    why: 'an agent extends a lease that the new guard ends by the instant before, or takes its guard for lost',
+    why: 'an agent extends a lease that the new guard ends at the old time, or considers its guard lost',
     check: [TEST, 'passes on a pause whose lease has run out, and what the state does not say'],
   },
   {
     name: 'handover/fired',
     rule: 'O4',
-    guard: 'a guard that takes something away is not replaced',
+    guard: 'a guard that is removing resources is not replaced',
     edit: set('then', 'return;'),
-    why: 'nobody goes on with what is still held',
+    why: 'the remaining resources are never removed',
     check: [TEST, 'leaves another build alone, with a reason, where a group has fired or is about to'],
   },
   {
     name: 'handover/whole',
     rule: 'O4',
-    guard: 'a new guard knows also what the state does not say',
+    guard: 'the handover includes the data that the guard’s state report omits',
     edit: set('value', '"end"'),
-    why: 'a group that only a reset ends is swept, and what the guard cannot see runs on',
+    why: 'a group that only a reset ends is swept, and resources invisible to the guard keep running',
     check: [TEST, 'passes on a pause whose lease has run out, and what the state does not say'],
   },
   {

@@ -1,4 +1,4 @@
-/** The agent's lease keeper: what an answer is worth, when a lease is lost, what is acted upon, claimed and given back. */
+/** The agent's lease keeper: how replies extend a lease, and when a lease is claimed, used, lost and released. */
 import type { Mutant } from './mutant.ts';
 import { force, keep, remove, set } from './source/edits.ts';
 
@@ -11,9 +11,9 @@ export const KEEPER: readonly Mutant[] = [
   {
     name: 'send-time',
     rule: 'O1',
-    guard: 'a renewal counts from the sending of the request, not from the answer',
+    guard: 'a renewal counts from the sending of the request, not from the reply',
     edit: set('value', 'nowMs + $(argument 1).timing.leaseMs'),
-    why: 'a late answer lengthens a lease whose wait has ended elsewhere',
+    why: 'a late reply extends a lease whose wait has ended elsewhere',
     check: [TEST, 'counts from the sending of the request, not from its answer'],
   },
   {
@@ -28,21 +28,21 @@ export const KEEPER: readonly Mutant[] = [
     name: 'request-ids',
     rule: 'O1, P3',
     edit: set('value', '$() ?? [...$(receiver).values()].at(-1)'),
-    why: 'an answer from before the agent’s end is taken for one to a request of now',
+    why: 'a reply to the previous agent is mistaken for the reply to a current request',
     check: [TEST, 'to a request that this process did not send (P3)'],
   },
   {
     name: 'named-lease',
     rule: 'O1',
-    guard: 'an answer extends only the leases that its request named',
+    guard: 'a reply extends only the leases that its request named',
     edit: remove('condition > operand 3'),
-    why: 'a lease is counted from a request that left before it was asked for',
+    why: 'a lease is counted from a request that was sent before the lease was claimed',
     check: [TEST, 'is not moved by the answer to a request that did not name the lease'],
   },
   {
     name: 'named-lease/grant',
     rule: 'O1',
-    guard: 'a grant is acted upon only as the answer to the request that claimed it',
+    guard: 'a grant is accepted only in the reply to the request that claimed it',
     edit: remove('condition > operand 2'),
     why: 'a grant is counted from a request that did not ask for it',
     check: [TEST, 'that was not asked for in that request is not acted upon'],
@@ -50,7 +50,7 @@ export const KEEPER: readonly Mutant[] = [
   {
     name: 'named-epoch',
     rule: 'O1',
-    guard: 'an answer about another epoch extends nothing',
+    guard: 'a reply about another epoch extends nothing',
     edit: remove('condition > operand 2'),
     why: 'a renewal of a lease that is over lengthens the one that is held now',
     check: [TEST, 'about another epoch'],
@@ -58,7 +58,7 @@ export const KEEPER: readonly Mutant[] = [
   {
     name: 'never-shorter',
     rule: 'O1',
-    guard: 'an older answer that was overtaken moves no deadline back',
+    guard: 'a reordered reply does not shorten a deadline',
     edit: remove(),
     why: 'agent and guard count by different deadlines',
     check: [TEST, 'is not moved back by an older answer that was overtaken'],
@@ -66,7 +66,7 @@ export const KEEPER: readonly Mutant[] = [
   {
     name: 'lost-is-lost',
     rule: 'O2',
-    guard: 'the answer to a renewal does not reach a lease that was lost',
+    guard: 'the reply to a renewal does not extend a lost lease',
     edit: remove(),
     why: 'a lease that was lost before its time is renewed in the guard while it is being stopped',
     check: [GUARDS, 'a lease that was lost before its time is not petted by an answer that was under way'],
@@ -74,9 +74,9 @@ export const KEEPER: readonly Mutant[] = [
   {
     name: 'lost-is-lost/late-answer',
     rule: 'O2',
-    guard: 'an answer after deadline − S loses the lease, also before a timer has said so',
+    guard: 'a reply after deadline − S loses the lease, even before the timer has fired',
     edit: remove(),
-    why: 'an agent that was stopped for a while revives the lease with the first answer it reads',
+    why: 'an agent that was stopped for a while revives the lease with the first reply it reads',
     check: [TEST, 'is lost when its renewal is answered too late, though no tick came before'],
   },
   {
@@ -84,7 +84,7 @@ export const KEEPER: readonly Mutant[] = [
     rule: 'O2',
     guard: 'a report that is composed after deadline − S renews nothing',
     edit: remove('body > operand 2'),
-    why: 'the coordinator goes on renewing a lease that is being taken down',
+    why: 'the coordinator keeps renewing the lease of a group that is being stopped',
     check: [TEST, 'is not renewed by a report that is composed too late, before anyone has noticed'],
   },
   {
@@ -106,9 +106,9 @@ export const KEEPER: readonly Mutant[] = [
   {
     name: 'stop-at-deadline/stuck',
     rule: 'O3',
-    guard: 'what cannot be stopped costs the lease',
+    guard: 'a resource that cannot be stopped costs the lease',
     edit: set('value', 'nothing($(argument 1))'),
-    why: 'a lease is renewed for ever over what will not stop, also in the guard',
+    why: 'the lease of a group that will not stop is renewed for ever, also in the guard',
     check: [TEST, 'is not renewed any more, and everything else of the group is forced down at once'],
   },
   {
@@ -116,7 +116,7 @@ export const KEEPER: readonly Mutant[] = [
     rule: 'O3',
     guard: 'a refused renewal ends the lease now',
     edit: set('value', 'nothing($(argument 1))'),
-    why: 'a group goes on under an epoch that is proven to be over, until its deadline',
+    why: 'a group keeps running until its deadline under an epoch that is known to be over',
     check: [TEST, 'a refused renewal ends it now; of another epoch it says nothing'],
   },
   {
@@ -124,13 +124,13 @@ export const KEEPER: readonly Mutant[] = [
     rule: 'O3',
     guard: 'a coordinator that refuses the node ends every lease now',
     edit: force(true),
-    why: 'a node that was declared dead, or removed, goes on until its deadlines',
+    why: 'a node that was declared dead or removed keeps running until its deadlines',
     check: [TEST, 'declared-dead'],
   },
   {
     name: 'pet-in-time',
     rule: 'O4, I2',
-    guard: 'no renewal is sent to the guard after the instant at which it would fire for it',
+    guard: 'no renewal is sent to the guard after that renewal’s own firing time',
     edit: remove(),
     why: 'the agent relies on a renewal that came after the guard had to fire',
     check: [GUARDS, 'I2: no pet is sent after the instant at which the fuse would act upon it'],
@@ -164,7 +164,7 @@ export const KEEPER: readonly Mutant[] = [
     rule: 'O4',
     guard: 'the guard is armed with the grant, before the start',
     edit: set('value', '[ $(element 1), $(element 3), $(element 2), ]'),
-    why: 'an agent paused between decision and start goes on long after its lease has ended',
+    why: 'an agent paused between decision and start continues long after its lease has ended',
     check: [TEST, 'is made durable, then the fuse is armed, then the group may start: in this order'],
   },
   {
@@ -172,21 +172,21 @@ export const KEEPER: readonly Mutant[] = [
     rule: 'P2',
     guard: 'a grant to another incarnation is not acted upon',
     edit: remove('condition > operand 1'),
-    why: 'a new incarnation takes the lease up again that the old one had released',
+    why: 'a new incarnation adopts the lease that the old one had released',
     check: [TEST, 'to another incarnation'],
   },
   {
     name: 'epoch-fence',
     rule: 'P2',
     edit: set('condition > operator', '==='),
-    why: 'a grant from before a restore, or one that was overtaken, is started upon',
+    why: 'the group starts on a superseded grant, or on one from before a restore',
     check: [TEST, 'after epoch 5 was seen is given back: nothing of it runs here'],
   },
   {
     name: 'release-final',
     rule: 'O5',
     edit: set('condition > operator', '<'),
-    why: 'an answer that comes after the release is acted upon',
+    why: 'a reply that arrives after the release revives the lease',
     check: [TEST, 'is final: the epoch is not acted upon again, whatever arrives'],
   },
   {
@@ -199,7 +199,7 @@ export const KEEPER: readonly Mutant[] = [
   {
     name: 'release-closing',
     rule: 'O5',
-    guard: 'what is being given back is not started any more',
+    guard: 'a group that is being released is not started',
     edit: keep('value', 'else'),
     why: 'a group whose grant was still on its way to the disk starts in the middle of its release',
     check: [TEST, 'has nothing started once it is being made, though its grant was still on the way to the disk'],
@@ -209,14 +209,14 @@ export const KEEPER: readonly Mutant[] = [
     rule: 'P2, I6',
     guard: 'nothing is started on a lease of which no more than S + W + δ is left',
     edit: remove('condition > operand 2'),
-    why: 'a grant that comes after its lease has ended is started upon',
+    why: 'the group starts on a grant whose lease has expired',
     check: [TEST, 'that came too late to leave the time to stop (I6)'],
   },
   {
     name: 'promise-check',
     rule: 'P2',
     edit: remove('condition > operand 3'),
-    why: 'a voter that is granted the lease starts while its promise is counted upon',
+    why: 'a voter that is granted the lease starts while the owner relies on its promise',
     check: [PROMISES, 'does not act upon a grant that follows no release, nor the release of an earlier epoch'],
   },
   {
@@ -232,7 +232,7 @@ export const KEEPER: readonly Mutant[] = [
     rule: 'P3',
     guard: 'nothing is claimed within the quarantine',
     edit: remove('condition > operand 1'),
-    why: 'a node is granted again and again what it may not start, and nobody else is',
+    why: 'a node is repeatedly granted a group that it may not start, and no other node gets it',
     check: [REPORTS, 'claims nothing before its quarantine has ended'],
   },
   {
@@ -240,13 +240,13 @@ export const KEEPER: readonly Mutant[] = [
     rule: 'P3',
     guard: 'a grant is acted upon only where the group was verified to be stopped',
     edit: remove('condition > operand 5'),
-    why: 'a group is started beside what an earlier incarnation left running',
+    why: 'a group is started beside the orphans of an earlier incarnation',
     check: [TEST, 'of what is not verified to be stopped here'],
   },
   {
     name: 'wait-claimant/measure',
     rule: 'C2',
-    guard: 'the claimant counts anew from each newer renewal',
+    guard: 'the claimant restarts its wait at each newer renewal',
     edit: set('property sinceMs > value', '$(then > receiver)?.sinceMs ?? $(else)'),
     why: 'the claimant’s clock vouches for a wait that it has not seen',
     check: [REPORTS, 'begins anew with a newer renewal, told by'],
@@ -254,7 +254,7 @@ export const KEEPER: readonly Mutant[] = [
   {
     name: 'wait-claimant/told',
     rule: 'C2',
-    guard: 'the claimant counts anew also from a renewal that it is told of unasked',
+    guard: 'the claimant also restarts its wait at a renewal that the coordinator pushes',
     edit: remove('property sinceMs'),
     why: 'the claimant’s clock vouches for a wait that it has not seen',
     check: [REPORTS, 'begins anew with a newer renewal, told by'],
@@ -262,9 +262,9 @@ export const KEEPER: readonly Mutant[] = [
   {
     name: 'wait-claimant/steps',
     rule: 'C2',
-    guard: 'the claimant’s wait begins a step of its clock late rather than early',
+    guard: 'the start of the claimant’s wait is rounded up to the clock’s granularity',
     edit: keep('else', 'left'),
-    why: 'its wait is up to 10 ms shorter than it says',
+    why: 'the claimant waits up to 10 ms less than it reports',
     check: [REPORTS, 'counts from when it learned of the newest renewal, a step of its clock late rather than early'],
   },
   {
@@ -280,46 +280,46 @@ export const KEEPER: readonly Mutant[] = [
     rule: 'P4',
     guard: 'nothing is claimed while a promise runs',
     edit: set('argument 1 > body', 'true'),
-    why: 'a node is granted what it may not start, and refuses the promises that the owner lives on meanwhile',
+    why: 'a node is granted a group that it may not start, and meanwhile refuses the promises that the owner needs',
     check: [PROMISES, 'does not claim before that is over, says so meanwhile, and then claims at once'],
   },
   {
     name: 'lease-length/told',
     rule: '0002',
-    guard: 'a shorter lease is told only as fast as the deadlines set before really end',
+    guard: 'the reported lease shrinks only as fast as the earlier deadlines expire',
     edit: keep('value', 'argument 1'),
-    why: 'the coordinator waits for less than what the guard was told',
+    why: 'the coordinator’s wait ends before the guard’s deadline',
     check: [REPORTS, 'a shorter lease is not told before the deadline that the guard was given has come'],
   },
   {
     name: 'lease-length/asked',
     rule: '0002',
-    guard: 'an answer is worth no more than the lease that its request named',
+    guard: 'a reply gives no longer a lease than its request named',
     edit: keep('right', 'argument 2'),
-    why: 'an owner counts by a longer lease than the coordinator has been told of',
+    why: 'an owner uses a longer lease than it has reported to the coordinator',
     check: [REPORTS, 'a longer lease is counted from requests that named it, not from those under way'],
   },
   {
     name: 'lease-length/under-way',
     rule: '0002',
-    guard: 'an answer is worth no more than the lease that is counted by now',
+    guard: 'a reply gives no longer a lease than the current timing allows',
     edit: keep('right', 'argument 1'),
-    why: 'a late answer gives a longer lease than the coordinator has been told of since',
+    why: 'a late reply gives a longer lease than the owner has reported since',
     check: [REPORTS, 'a shorter lease is counted from requests under way as well'],
   },
   {
     name: 'guard-keeps-voters',
     rule: 'guard, C3',
     edit: keep('property nextVoters', 'value'),
-    why: 'the next agent lives on the promise of a node that votes no more, while one takes over that votes by now',
+    why: 'the next agent lives on the promise of a former voter, while a new voter takes over',
     check: [PROMISES, 'are named by a request only when the guard has them; until then the old ones count'],
   },
   {
     name: 'newest-only',
     rule: 'C7',
-    guard: 'no grant of an earlier start of the coordinator is taken up than one that was heard',
+    guard: 'a grant from an earlier coordinator start than the newest known is ignored',
     edit: keep('', 'then'),
-    why: 'a node that has told the new instance that it holds nothing starts by what the one before had granted',
+    why: 'a node reports no leases to the new instance, and then starts on a grant of the previous one',
     check: [
       'node-agent/leases/keeper/guards.test.ts',
       'C7: a grant of an earlier start of the coordinator than one that was heard is not taken up',
@@ -329,7 +329,7 @@ export const KEEPER: readonly Mutant[] = [
     name: 'voters-in-time',
     rule: 'C3, C7',
     edit: set('value', 'true'),
-    why: 'the owner hears late of voters that restored data does not know, and lives without one that takes over',
+    why: 'the owner applies voters that restored data lacks, and does without a node that takes over',
     check: [
       'node-agent/leases/keeper/guards.test.ts',
       'C7: an answer that is older than a lease tells of no voters: restored data may know of others by now',
@@ -338,9 +338,9 @@ export const KEEPER: readonly Mutant[] = [
   {
     name: 'newer-voters',
     rule: 'C3',
-    guard: 'voters of an older version are not taken back',
+    guard: 'voters of an older version are ignored',
     edit: remove(),
-    why: 'an overtaken answer has the owner live on those that no longer vote',
+    why: 'a reordered reply makes the owner rely on former voters',
     check: [GUARDS, 'C3: voters of an older version are not written to the guard again'],
   },
   {
@@ -354,7 +354,7 @@ export const KEEPER: readonly Mutant[] = [
   {
     name: 'confirm/epoch',
     rule: 'C6',
-    guard: 'what disk and guard have of another epoch says nothing about this one',
+    guard: 'a confirmation of disk and guard for another epoch does not count for this one',
     edit: remove('condition > operand 2'),
     why: 'the coordinator builds on an epoch that its owner may still forget',
     check: [GUARDS, 'C6: that an earlier epoch is kept does not confirm the one that followed'],
@@ -362,9 +362,9 @@ export const KEEPER: readonly Mutant[] = [
   {
     name: 'tells-epochs',
     rule: 'C7',
-    guard: 'each instance of the coordinator is told the epochs seen, until it has acknowledged them',
+    guard: 'the epochs seen are reported to each coordinator instance until it acknowledges them',
     edit: remove('operand 2'),
-    why: 'a coordinator that was restored does not learn of it',
+    why: 'a restored coordinator does not detect the restore',
     check: [
       REPORTS,
       'tells its epochs until this instance of the coordinator has acknowledged them, then no more (C7)',
@@ -373,9 +373,9 @@ export const KEEPER: readonly Mutant[] = [
   {
     name: 'tells-generation',
     rule: 'C7',
-    guard: 'the newest start of the coordinator is remembered, on disk, and told with the epochs',
+    guard: 'the newest coordinator start is stored on disk, and reported with the epochs',
     edit: remove(),
-    why: 'data that is older by a change of voters, and by no epoch, is believed',
+    why: 'data that lacks a change of voters, but no epoch, is trusted',
     check: [GUARDS, 'that is the newest heard is told to every other instance'],
   },
 ];

@@ -1,4 +1,4 @@
-/** What a test leaves behind that had to be killed: processes, networks, cgroups. Only what it made, by its directory or its process id. */
+/** Removes the processes, networks and cgroups that a killed test has left, found by its directory or process id. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, readlinkSync, rmdirSync } from 'node:fs';
 import { join, relative } from 'node:path';
@@ -7,7 +7,7 @@ export function endGroup(leader: number | undefined): void {
   if (leader !== undefined) end(-leader);
 }
 
-/** Ends what works in this directory: a guard outlives the test that started it, and is in no process group of it. */
+/** Kills the processes in this directory: a guard outlives its test, and is not in the test's process group. */
 export function endStrays(directory: string): void {
   for (const name of readdirSync('/proc')) {
     const pid = Number(name);
@@ -26,7 +26,7 @@ export function removeLeftovers(pid: number | undefined): void {
   for (const name of [`hfg-${pid}`, `hfgf-${pid}`, `loop-guards-${pid}`]) removeCgroup(join(mount, name));
 }
 
-/** One in which something still dies stays. */
+/** A cgroup whose processes are still exiting is left in place. */
 function removeCgroup(path: string): void {
   if (!existsSync(path)) return;
   for (const entry of readdirSync(path, { withFileTypes: true }))
@@ -42,7 +42,7 @@ function end(pid: number): void {
   try {
     process.kill(pid, 'SIGKILL');
   } catch {
-    // it has ended meanwhile
+    // the process has exited meanwhile
   }
 }
 

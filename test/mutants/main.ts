@@ -1,7 +1,7 @@
 /**
- * `npm run mutants`: takes each guard out of a copy of the product and asks whether the test notices that is to.
+ * `npm run mutants`: removes each guard from a copy of the product, and checks that the designated test fails.
  *
- * `npm run mutants -- send-time fuse/clock` tries those alone.
+ * `npm run mutants -- send-time fuse/clock` runs only those mutants.
  */
 import { parseArgs } from 'node:util';
 import { chosenBy, EXEMPT } from './all.ts';
@@ -12,8 +12,8 @@ import { type Sound, Trial, type Tried } from './trial.ts';
 import { checksOf, root } from './workspace.ts';
 
 const USAGE = `npm run mutants [-- OPTION… NAME…]
-  NAME…    those mutants, or all of a guard or of a rule (O4); left out: every one
-  --list   tries nothing; prints the code before and after each mutant, and the test that kills it
+  NAME…    those mutants, or all of a guard or of a rule (O4); default: all
+  --list   runs nothing; prints the code before and after each mutant, and the test that kills it
   --json   one line of JSON for each`;
 
 function print(line: string): void {

@@ -1,4 +1,4 @@
-/** One guard of the product taken out: what is changed and where, what goes wrong without it, and which test has to notice. */
+/** A mutant removes one guard (safety check) of the product: the edit, its consequence, and the test that must fail. */
 import { GUARDS } from '../sim/model/guards.ts';
 import { type Change, resolveEdit } from './source/changes.ts';
 import type { Edit } from './source/edits.ts';
@@ -11,28 +11,28 @@ export interface Check {
 }
 
 export interface Mutant {
-  /** Of the guard, as in the model where that has it. One that stands in several places: `send-time`, `send-time/grant`. */
+  /** The guard's name, as in the model. A guard in several places has suffixes: `send-time`, `send-time/grant`. */
   readonly name: string;
-  /** Of protocol.md, or the number of a decision. */
+  /** A rule of protocol.md, or the number of a decision. */
   readonly rule: string;
-  /** The guard in words. Left out: those of the model. */
+  /** A description of the guard. Default: the model's. */
   readonly guard?: string;
   /** Applies at the comment `// mutant: NAME`. */
   readonly edit: Edit;
-  /** What goes wrong without it. */
+  /** What goes wrong without the guard. */
   readonly why: string;
   /** File and name of the test. */
   readonly check: readonly [file: string, test: string];
-  /** Where one guard is behind another of the same kind, both have to go. Applies at `// mutant: NAME#2`. */
+  /** Removes a second, redundant guard as well. Applies at `// mutant: NAME#2`. */
   readonly and?: Edit;
 }
 
-/** The guard that it belongs to. */
+/** The name of the guard that the mutant removes. */
 export function guardOf({ name }: Pick<Mutant, 'name'>): string {
   return name.split('/')[0] ?? name;
 }
 
-/** What the guard does. */
+/** The description of the mutant's guard. */
 export function wordsOf(mutant: Mutant): string {
   const name = guardOf(mutant);
   const ofModel = Object.hasOwn(GUARDS, name) ? GUARDS[name as keyof typeof GUARDS].text : undefined;

@@ -1,4 +1,4 @@
-/** The `needs` of a group: where it starts, and when an owner that does not meet them gives it back. */
+/** The `needs` of a group: where it starts, and when an owner that does not meet them releases it. */
 import type { Mutant } from './mutant.ts';
 import { force, remove, set } from './source/edits.ts';
 
@@ -16,23 +16,23 @@ export const NEEDED: readonly Mutant[] = [
   {
     name: 'needs/document',
     rule: 'needs',
-    guard: 'what a node has said by an earlier document does not count',
+    guard: 'a needs status reported under an earlier document does not count',
     edit: remove('condition > operand 2'),
-    why: 'a node is taken to meet needs that it has never looked at',
+    why: 'a node is assumed to meet needs that it has never probed',
     check: [TEST, 'what a node has said by an earlier document does not count: it may have had other needs'],
   },
   {
     name: 'needs/hold-down',
     rule: 'needs',
-    guard: 'the time for which a node must have met them doubles with each move',
+    guard: 'the time for which a node must have met the needs doubles with each move',
     edit: set('argument 1 > right > left', '1'),
-    why: 'a condition that comes and goes on two nodes sends the group to and fro',
+    why: 'a condition that flaps on two nodes moves the group back and forth',
     check: [TEST, 'conditions that come and go on all nodes do not send it to and fro'],
   },
   {
     name: 'needs/doubt',
     rule: 'needs',
-    guard: 'a node whose last look failed takes nothing from an owner',
+    guard: 'a node whose last probe failed does not preempt an owner',
     edit: remove('condition > operand 4'),
     why: 'when both have lost their gateway, the group is moved for nothing',
     check: [TEST, 'a node whose last look failed takes nothing from an owner: both may have lost the same gateway'],
@@ -40,7 +40,7 @@ export const NEEDED: readonly Mutant[] = [
   {
     name: 'needs/mends',
     rule: 'needs',
-    guard: 'an owner whose last look was good again keeps the group',
+    guard: 'an owner whose last probe succeeded keeps the group',
     edit: remove('condition > operand 2'),
     why: 'when the gateway of all nodes is back, the group is moved for nothing',
     check: [TEST, 'an owner whose last look was good again keeps the group, though another node was a moment sooner'],
@@ -48,7 +48,7 @@ export const NEEDED: readonly Mutant[] = [
   {
     name: 'needs/taken-back',
     rule: 'needs',
-    guard: 'an owner that gave way takes the group back when nobody meets the needs any more',
+    guard: 'an owner that has yielded takes the group back if no node meets the needs any more',
     edit: remove(),
     why: 'a group that was up stays down',
     check: [TEST, 'when the node that was to take it fails in that moment, the last owner takes it back'],

@@ -1,4 +1,4 @@
-/** What the host keeps: its own addresses and routes, and its time for other groups. */
+/** Protects the host's own addresses and routes, and its ability to run other groups. */
 import type { Mutant } from './mutant.ts';
 import { remove, set } from './source/edits.ts';
 
@@ -12,15 +12,15 @@ export const HOSTS_OWN: readonly Mutant[] = [
     rule: '0027',
     guard: 'a node refuses a group whose address is there without a lease',
     edit: set('value', '$(else).filter((found) => !found.entry.finite)'),
-    why: 'the address that a host has by DHCP is taken for one that moves, and the host is cut off',
+    why: 'a host’s DHCP address is mistaken for a virtual address, and the host is cut off',
     check: [VIP_TEST, BY_DHCP],
   },
   {
     name: 'own/adopted',
     rule: '0027',
-    guard: 'an address that came without a lease is not taken for one that runs',
+    guard: 'an address that appeared without a lease does not count as a running resource',
     edit: set('then > value', "{ state: 'running' }"),
-    why: 'the guard gives the host’s own address the end of a lease',
+    why: 'the guard makes the host’s own address expire with a lease',
     check: [VIP_TEST, BY_DHCP],
   },
   {
@@ -34,7 +34,7 @@ export const HOSTS_OWN: readonly Mutant[] = [
   {
     name: 'own/guard',
     rule: '0027',
-    guard: 'the guard neither deletes what the host has by DHCP, nor gives it an end',
+    guard: 'the guard neither deletes a DHCP address of the host nor sets its expiry',
     edit: remove('operand 1'),
     why: 'the guard cuts the host off where DHCP gave it the address of a group',
     check: [ROUTES_TEST, 'leaves an address alone that the host has from DHCP'],
@@ -42,15 +42,15 @@ export const HOSTS_OWN: readonly Mutant[] = [
   {
     name: 'own/routes',
     rule: '0027',
-    guard: 'a route of the host’s own that goes with an address is put back',
+    guard: 'a host route that disappears with a virtual address is restored',
     edit: set('value', 'false'),
-    why: 'a host whose default route spoke from the virtual address is cut off when that moves',
+    why: 'a host whose default route has the virtual address as its source is cut off when the address moves',
     check: [ROUTES_TEST, 'puts the host’s own routes back when the address goes that was made their source'],
   },
   {
     name: 'own/renumbered',
     rule: '0027',
-    guard: 'routes that go with an address of the host’s own stay away',
+    guard: 'routes that disappear with one of the host’s own addresses are not restored',
     edit: set('else > condition', '$() || ifa->ifa_family == AF_INET'),
     why: 'a host whose address is moved to a bridge keeps the old routes, and is cut off',
     check: [ROUTES_TEST, 'leaves it to the host what becomes of its routes when it gives up an address of its own'],
@@ -60,7 +60,7 @@ export const HOSTS_OWN: readonly Mutant[] = [
     rule: '0027',
     guard: 'a group that the guard had to end, because it could not be stopped, has failed on its node',
     edit: remove(),
-    why: 'it is started again at once, the guard ends the agent again and again, and the node takes no other group',
+    why: 'the group restarts at once, the guard kills the agent repeatedly, and the node takes no other group',
     check: [
       'node-agent/agent/loop-restart.test.ts',
       'with a guard that had to end what could not be stopped says that the group has failed here',

@@ -1,12 +1,12 @@
-/** In which function a text stands. Told by the layout that the formatters keep: no parser is needed for that. */
+/** Finds the function around a position from the formatters' layout, without a parser. */
 import { basename } from 'node:path';
 
-/** Begins something at the margin of a TypeScript module: a function, a constant, a class. */
+/** The start of a top-level TypeScript declaration: a function, a constant, a class. */
 const AT_MARGIN = /^(?:export )?(?:default )?(?:async )?(?:abstract )?(function\*?|const|class|interface|enum) (\w+)/;
-/** Begins a method. */
+/** The start of a method. */
 const METHOD = /^ {2}(?:static |async |override |get )*(#?\w+)\(.*/;
 const NO_METHOD = new Set(['if', 'for', 'while', 'switch', 'return', 'catch', 'constructor']);
-/** Begins a function of C. */
+/** The start of a C function. */
 const C_FUNCTION = /^(?:[a-zA-Z_]\w*[ *]+)+(\w+)\([^;]*$|^(?:[a-zA-Z_]\w*[ *]+)+(\w+)\(.*\{/;
 
 /** @returns the name of the function around the position; the file's own name where there is none. */

@@ -1,4 +1,4 @@
-/** The agent's promises: when one is given, for how long, and what it is worth to the one who asked. */
+/** The agent's promises: when one is given, how long it lasts, and how it extends the owner's lease. */
 import type { Mutant } from './mutant.ts';
 import { force, keep, remove, set } from './source/edits.ts';
 
@@ -9,17 +9,17 @@ export const PROMISES: readonly Mutant[] = [
   {
     name: 'send-time/promise',
     rule: 'O1',
-    guard: 'a promise counts from the sending of the question',
+    guard: 'a promise counts from the sending of the request',
     edit: set('argument 2', '{ ...$(), untilMs: nowMs + state.timing.leaseMs }'),
-    why: 'the owner goes on after the promise has ended for the one who gave it',
+    why: 'the owner keeps running after the promise has expired on the voter',
     check: [TEST, 'lengthen the lease as an answer of the coordinator does: from the sending of the question'],
   },
   {
     name: 'request-ids/promise',
     rule: 'O1, P3',
-    guard: 'answers to questions that this process did not put are ignored',
+    guard: 'replies to requests that this process did not send are ignored',
     edit: set('value', '$() ?? Object.values($(receiver)).at(-1)'),
-    why: 'an answer from before the agent’s end is taken for one to a question of now',
+    why: 'a reply to the previous agent is mistaken for the reply to a current request',
     check: [TEST, 'of a question that was not put, of another node, of another epoch, or twice, count for nothing'],
   },
   {
@@ -27,15 +27,15 @@ export const PROMISES: readonly Mutant[] = [
     rule: 'O2',
     guard: 'a promise counts for the node that was asked',
     edit: remove('condition > operand 2'),
-    why: 'one voter’s word stands for another’s',
+    why: 'one voter’s promise is credited to another',
     check: [GUARDS, 'to a question that was put to another voter counts for nobody'],
   },
   {
     name: 'asked-lease',
     rule: 'O1',
-    guard: 'a promise counts only for the leases that the question named',
+    guard: 'a promise counts only for the leases that the request named',
     edit: remove(),
-    why: 'a promise is counted from a question that did not ask for it',
+    why: 'a promise is counted from a request that did not ask for it',
     check: [GUARDS, 'for a lease that its question did not name extends nothing'],
   },
   {
@@ -43,14 +43,14 @@ export const PROMISES: readonly Mutant[] = [
     rule: 'O2',
     guard: 'a promise for an epoch that is over extends nothing',
     edit: remove('condition > operand 2'),
-    why: 'what was promised for a lease that is over lengthens the one that is held now',
+    why: 'a promise for an ended lease extends the current lease',
     check: [GUARDS, 'for an epoch that is over does not extend the one that followed'],
   },
   {
     name: 'all-voters',
     rule: 'O2',
     edit: set('then', 'continue;'),
-    why: 'one voter promises, another, who did not, takes the group over',
+    why: 'one voter promises, and another voter, which did not, takes the group over',
     check: [TEST, 'count only when all other voters have promised, and as long as the earliest of them'],
   },
   {
@@ -81,7 +81,7 @@ export const PROMISES: readonly Mutant[] = [
   {
     name: 'requires-uplink',
     rule: '0015',
-    guard: 'a group that requires its uplink lives on no promise',
+    guard: 'promises do not extend the lease of a group that requires its uplink',
     edit: remove('operand 2'),
     why: 'a group stays where nobody reaches it, against its configuration',
     check: [TEST, 'are not asked for, nor counted, where the group requires its uplink'],
@@ -89,17 +89,17 @@ export const PROMISES: readonly Mutant[] = [
   {
     name: 'sole-voter',
     rule: 'O2',
-    guard: 'only who is the only voter lives on nobody’s promise',
+    guard: 'only a sole voter keeps its lease without promises',
     edit: remove('operand 3'),
-    why: 'an owner goes on for ever while others take over',
+    why: 'an owner keeps running for ever while other nodes take over',
     check: ['node-agent/leases/keeper/keeper.test.ts', 'is lost at deadline − S: forced down, not a moment earlier'],
   },
   {
     name: 'sole-voter/kept',
     rule: 'O2, C6',
-    guard: 'a sole voter lives on by itself only when the guard has the lease with these voters',
+    guard: 'a sole voter extends its own lease only once the guard has the lease with these voters',
     edit: remove('operand 1'),
-    why: 'an epoch that nobody has confirmed is lived by for ever',
+    why: 'an unconfirmed epoch is extended for ever',
     check: [GUARDS, 'an owner that is the only voter does not go on by itself before the guard has its lease'],
   },
   {
@@ -113,16 +113,16 @@ export const PROMISES: readonly Mutant[] = [
     name: 'refuse-holder',
     rule: 'P1',
     edit: remove(),
-    why: 'a node keeps another alive in what it runs itself',
+    why: 'a node extends another node’s lease on a group that it runs itself',
     check: [GUARDS, 'is refused while this node holds the group, and while it still stops it'],
   },
   {
     name: 'refuse-claimant',
     rule: '0015',
     guard:
-      'no promise while a claim of this node may still be granted, so that whoever holds a lease was clean when it took it up',
+      'no promise while a claim of this node may still be granted, so that every owner was clean when it accepted its lease',
     edit: remove(),
-    why: 'a proof of death frees a lease on whose owner’s promise an earlier one lives',
+    why: 'a proof of death frees a lease while an earlier owner lives on the dead owner’s promise',
     check: [TEST, 'while a claim of this node is under way'],
   },
   {
@@ -138,7 +138,7 @@ export const PROMISES: readonly Mutant[] = [
     rule: 'P1',
     guard: 'no promise for a group that this node does not know',
     edit: set('then > value', 'undefined'),
-    why: 'names without end fill disk and guard',
+    why: 'unlimited group names fill disk and guard',
     check: [TEST, 'for a group that is not configured here'],
   },
   {
@@ -152,7 +152,7 @@ export const PROMISES: readonly Mutant[] = [
   {
     name: 'epoch-step',
     rule: 'P1',
-    guard: 'no promise for an epoch out of all proportion',
+    guard: 'no promise for an implausibly high epoch',
     edit: set('condition > operand 2', 'false'),
     why: 'one message makes a group ungrantable for ever',
     check: [TEST, 'for an epoch out of all proportion, which would end the counting'],
@@ -161,21 +161,21 @@ export const PROMISES: readonly Mutant[] = [
     name: 'promise-length',
     rule: 'I4',
     edit: keep('value', 'argument 1'),
-    why: 'the voter starts while its promise is still counted upon',
+    why: 'the voter starts while the owner still relies on its promise',
     check: [TEST, 'lasts for T_P of the lease as the owner counts it, and never ends early by a step of the clock'],
   },
   {
     name: 'promise-length/asked',
     rule: 'I4',
-    guard: 'a promise lasts for the lease of the one who asks, whatever this node counts by',
+    guard: 'a promise lasts for the requester’s lease time, whatever this node’s timing is',
     edit: set('argument 1', 'Math.min($(), before.timing.leaseMs)'),
-    why: 'while a longer lease is being introduced, promises end before what they are counted for',
+    why: 'during the rollout of a longer lease, promises expire before the leases that rely on them',
     check: [TEST, 'lasts for T_P of the lease as the owner counts it, and never ends early by a step of the clock'],
   },
   {
     name: 'promise-length/steps',
     rule: 'I4',
-    guard: 'a promise ends a step of the clock late rather than early',
+    guard: 'the expiry of a promise is rounded up to the clock’s granularity',
     edit: keep('left', 'left'),
     why: 'a promise is up to 10 ms shorter than it has to be',
     check: [TEST, 'lasts for T_P of the lease as the owner counts it, and never ends early by a step of the clock'],
@@ -183,9 +183,9 @@ export const PROMISES: readonly Mutant[] = [
   {
     name: 'promise-kept',
     rule: 'P1',
-    guard: 'a promise is not shortened by the next question of its owner',
+    guard: 'a promise is not shortened by the owner’s next request',
     edit: keep('value', 'argument 1'),
-    why: 'a question by a shorter lease ends what was promised to a longer one',
+    why: 'a request with a shorter lease time cuts short a promise for a longer one',
     check: [TEST, 'lasts for T_P of the lease as the owner counts it, and never ends early by a step of the clock'],
   },
   {
@@ -209,15 +209,15 @@ export const PROMISES: readonly Mutant[] = [
     rule: 'P3, I5',
     guard: 'the longest promise that may still run is on disk, for the quarantine of the next incarnation',
     edit: remove(),
-    why: 'a voter reboots, and starts before the longest of its promises has run out',
+    why: 'a voter reboots, and starts before its longest promise has expired',
     check: [TEST, 'P3: the longest one is known to the next incarnation, for as long as it may run'],
   },
   {
     name: 'guard-keeps-promise/order',
     rule: 'P1, guard',
-    guard: 'disk, then guard, then the answer: the effects come in this order',
+    guard: 'the effects come in this order: disk, guard, reply',
     edit: set('member', 'unshift'),
-    why: 'a promise is answered that the next agent, or the next boot, knows nothing of',
+    why: 'a promise is sent that the next agent, or the next boot, does not know',
     check: [TEST, 'is written to disk if its epoch is new, then into the guard, then answered'],
   },
   {
@@ -238,7 +238,7 @@ export const PROMISES: readonly Mutant[] = [
   {
     name: 'release-clean/quarantine',
     rule: 'O5',
-    guard: 'nothing is released within the quarantine: what was promised before is not known',
+    guard: 'no lease is released during the quarantine, because earlier promises are unknown',
     edit: remove('operand 1'),
     why: 'an owner two epochs back lives on a promise that the releasing node has given and forgotten',
     check: ['node-agent/leases/keeper/keeper.test.ts', 'is not sent during the quarantine: the lease runs out instead'],

@@ -1,4 +1,4 @@
-/** Promotable OCF agents: who may be promoted, what the guard kills, and what passes between nodes. */
+/** Promotable OCF agents: which node may be promoted, what the guard kills, and what passes between nodes. */
 import type { Mutant } from './mutant.ts';
 import { force, keep, remove, set } from './source/edits.ts';
 
@@ -20,7 +20,7 @@ export const PROMOTION: readonly Mutant[] = [
   {
     name: 'promotion/old-view',
     rule: 'promote',
-    guard: 'an instance cannot raise its score before it knows what the primary has said of it',
+    guard: 'an instance cannot raise its score before it has seen the score that the primary set for it',
     edit: set('operand 2 > then', 'true'),
     why: 'a standby that was cut off calls itself current, and is promoted',
     check: [ROLES_TEST, 'a standby cannot raise its score by a view from before the primary marked it'],
@@ -44,7 +44,7 @@ export const PROMOTION: readonly Mutant[] = [
   {
     name: 'promotion/values',
     rule: 'promote',
-    guard: 'an attribute has no character that means something to a shell',
+    guard: 'an attribute contains no shell metacharacter',
     edit: remove('body > operand 3'),
     why: 'another node, or the coordinator, gets a command into a script that runs as root',
     check: [`${PROMOTABLE}/tools.test.ts`, 'no value that means something to a shell comes from another node'],
@@ -52,7 +52,7 @@ export const PROMOTION: readonly Mutant[] = [
   {
     name: 'promotion/ability',
     rule: 'promote',
-    guard: 'an agent that cannot promote is not told of `promote`, and is not granted its group',
+    guard: 'an agent that cannot promote is neither sent `promote` nor granted its group',
     edit: remove(),
     why: 'an older agent drops every reply, and loses its leases',
     check: [ROLES_TEST, 'an agent that cannot promote is told neither the instances nor the promotion'],
@@ -84,9 +84,9 @@ export const PROMOTION: readonly Mutant[] = [
   {
     name: 'promotion/last-writes',
     rule: 'promote',
-    guard: 'after a planned demote the successor has all that the primary had',
+    guard: 'after a planned demote the successor has all writes of the primary',
     edit: force(true),
-    why: 'a planned change loses the writes that were in flight',
+    why: 'a planned switchover loses the writes that were in flight',
     check: [PLANNED_TEST, 'status names the way back without loss'],
   },
   {
@@ -102,27 +102,27 @@ export const PROMOTION: readonly Mutant[] = [
     rule: 'promote',
     guard: 'a primary that has crashed is promoted only if it is shown to have the newest data',
     edit: set('then > value', "'verified'"),
-    why: 'it comes back with old data or none, and its standbys drop theirs',
+    why: 'the primary returns with old data or none, and its standbys drop theirs',
     check: [FAILOVER_TEST, 'with probing agents a rebooted primary is not promoted again under manual failover'],
   },
   {
     name: 'promotion/absent-copy',
     rule: 'promote',
-    guard: 'the copy of a node that is lost, drained or refusing exists',
+    guard: 'the replica of a lost, drained or refusing node still counts',
     edit: set(
       'value',
       'others(candidate).filter((node) => isRunning($(argument 1), $(argument 2), node, candidate.now))',
     ),
-    why: 'a suspect is promoted while a better copy is away',
+    why: 'a suspect instance is promoted while a better replica is unavailable',
     check: [FAILOVER_TEST, 'a suspect waits for the copy of a drained node until a person accepts the risk'],
   },
   {
     name: 'promotion/timelines',
     rule: 'promote',
-    guard: 'copies compare by their promotion before their position',
+    guard: 'replicas are compared first by promotion, then by position',
     edit: remove(),
     and: remove(),
-    why: 'an old primary with a higher position outranks the copy with the latest writes',
+    why: 'an old primary with a higher position outranks the replica with the latest writes',
     check: [FAILOVER_TEST, 'a higher position of an earlier timeline does not beat the latest promotion'],
   },
   {
@@ -138,7 +138,7 @@ export const PROMOTION: readonly Mutant[] = [
     rule: 'promote',
     guard: 'a pause of either group of a database covers both',
     edit: set('else > receiver', '[$(argument 2)]'),
-    why: 'the primary fails over while a person works on the paused instances',
+    why: 'the primary fails over while an operator works on the paused instances',
     check: [PLANNED_TEST, 'a pause or a resume of either group covers both'],
   },
   {
@@ -184,15 +184,15 @@ export const PROMOTION: readonly Mutant[] = [
   {
     name: 'promotion/needs-person',
     rule: 'promote',
-    guard: 'a database that only a person can bring back is shown as failed',
+    guard: 'a database that only an operator can recover is shown as failed',
     edit: force(false),
-    why: 'it is shown as waiting, and stays down',
+    why: 'the database is shown as waiting, and stays down',
     check: [FAILOVER_TEST, 'status says failed and gives the commands'],
   },
   {
     name: 'promotion/stored-view',
     rule: 'promote',
-    guard: 'a standby starts by its stored view when the coordinator is away',
+    guard: 'a standby starts from its stored view when the coordinator is unreachable',
     edit: set('property stored > value', 'null'),
     why: 'a synchronous primary takes no writes until the coordinator is back',
     check: [`${PROMOTABLE}/promote.test.ts`, 'a standby starts after a boot by its stored view'],

@@ -6,7 +6,7 @@ export interface Ended {
   readonly ok: boolean;
   readonly skipped: boolean;
   readonly suite: boolean;
-  /** Of a failure: `testCodeFailure`, or what kept it from being one. */
+  /** The type of a failure: `testCodeFailure`, or a cause outside the test's code. */
   readonly failure?: string;
   /** What was thrown. */
   readonly error?: string;

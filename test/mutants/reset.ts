@@ -21,25 +21,25 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
   {
     name: 'watchdog/held',
     rule: 'O4',
-    guard: 'what has fired and is still held is not petted for',
+    guard: 'the watchdog is not petted while a fired group is still held',
     edit: remove(),
-    why: 'a forced stop that fails stays without a reset',
+    why: 'no reset follows a failed forced stop',
     check: [TEST, 'lets the watchdog act when it has fired and something is still held'],
   },
   {
     name: 'watchdog/only-a-reset',
     rule: 'O4',
-    guard: 'a group that has fired, and that only a reset ends, is held until then whatever is found',
+    guard: 'a fired group that only a reset ends counts as held until the reset, whatever the probes find',
     edit: set('value', 'false'),
-    why: 'a container goes on running beside the one on the next owner',
+    why: 'a container keeps running beside the one on the next owner',
     check: [TEST, 'lets the watchdog act when it has fired for a group that only a reset ends, whatever it finds'],
   },
   {
     name: 'watchdog/not-called-off',
     rule: 'O4',
-    guard: 'no agent has a guard forget a group that has fired and that only a reset ends',
+    guard: 'an agent cannot disarm a fired group that only a reset ends',
     edit: force(false),
-    why: 'the agent that follows calls the reset off',
+    why: 'the next agent cancels the reset',
     check: [TEST, 'lets the watchdog act when it has fired for a group that only a reset ends, whatever it finds'],
   },
   {
@@ -47,7 +47,7 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
     rule: 'O4',
     guard: 'the guard knows that only a reset ends a group before the group starts',
     edit: remove(),
-    why: 'what cannot be taken away runs, and no watchdog would end it',
+    why: 'a resource that the guard cannot stop runs without a watchdog to end it',
     check: [
       'node-agent/agent/loop-guards.test.ts',
       'is known to the guard before the group starts, and fires when it is lost',
@@ -56,9 +56,9 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
   {
     name: 'watchdog/until-down',
     rule: 'O4',
-    guard: 'the guard knows of a lost lease that only a reset ends until the group is down',
+    guard: 'a lost lease that only a reset ends stays in the guard until the group is down',
     edit: remove('condition > operand 3'),
-    why: 'a container whose stop takes its time runs on beside the one on the next owner',
+    why: 'a container that is slow to stop keeps running beside the one on the next owner',
     check: [
       'node-agent/agent/effects.test.ts',
       'is not forgotten where the machine has to be reset unless they are done in time',
@@ -67,9 +67,9 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
   {
     name: 'watchdog/able',
     rule: 'O4',
-    guard: 'a group that demands a reset always is granted only to a node that says that it can',
+    guard: 'a group that always requires a reset is granted only to a node with that capability',
     edit: force(true),
-    why: 'an agent of an older version runs it with a watchdog that the guard may call off',
+    why: 'an older agent runs the group with a watchdog that the guard may cancel',
     check: [FENCE_TEST, 'is for nodes that know it, which they tell with each report'],
   },
   {
@@ -91,9 +91,9 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
   {
     name: 'watchdog/longer-counts',
     rule: 'I2',
-    guard: 'the time-out that the device has counts until it has another one',
+    guard: 'the device’s current timeout applies until a new one is set',
     edit: force(false),
-    why: 'after a change of the lease the watchdog acts later than it is petted for',
+    why: 'after a change of the lease, the watchdog fires later than the guard assumes',
     check: [TEST, 'goes by the longer time-out until the next lease brings the other one'],
   },
   {
@@ -115,7 +115,7 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
   {
     name: 'watchdog/in-use',
     rule: 'O4',
-    guard: 'a watchdog that something else has is refused',
+    guard: 'a watchdog that another process holds is refused',
     edit: set('then > value', 'NULL'),
     why: 'a group runs that no watchdog would end',
     check: [TEST, 'refuses a lease while something else has the watchdog'],
@@ -123,15 +123,15 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
   {
     name: 'watchdog/stays-armed',
     rule: 'O4',
-    guard: 'it is stopped only when no lease is known any more',
+    guard: 'the watchdog is stopped only when no lease remains',
     edit: set('condition', '$() || may_pet(now)'),
-    why: 'it is not armed while something runs',
+    why: 'the watchdog is disarmed while a group runs',
     check: [TEST, ARMS],
   },
   {
     name: 'watchdog/magic',
     rule: 'O4',
-    guard: 'it is closed by the magic character, so that a guard that dies leaves it armed',
+    guard: 'the watchdog is closed with the magic character, so that a guard that dies leaves it armed',
     edit: remove('condition > operand 3'),
     why: 'the machine is reset when the last group has left it',
     check: [TEST, ARMS],
@@ -139,7 +139,7 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
   {
     name: 'watchdog/no-way-out',
     rule: 'O4',
-    guard: 'one that cannot be stopped is petted on without a lease',
+    guard: 'a watchdog that cannot be stopped is still petted without a lease',
     edit: remove('condition > operand 2'),
     why: 'the machine is reset when the last group has left it',
     check: [
@@ -158,17 +158,17 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
   {
     name: 'sysrq/held',
     rule: 'O4',
-    guard: 'a reset by sysrq follows only what is still held',
+    guard: 'a sysrq reset happens only if a resource is still held',
     edit: remove('condition > operand 2'),
-    why: 'a lease that runs out in order resets the machine',
+    why: 'a lease that expires cleanly resets the machine',
     check: [TEST, 'resets by sysrq what is still held when the deadline is near, and nothing else'],
   },
   {
     name: 'sysrq/in-time',
     rule: 'O4, I2',
-    guard: 'it comes δ before the deadline',
+    guard: 'a sysrq reset happens δ before the deadline',
     edit: set('then', '$(left) + 3600000'),
-    why: 'what cannot be taken away is still there when the next owner starts',
+    why: 'a resource that the guard cannot stop is still up when the next owner starts',
     check: [TEST, 'resets by sysrq before the deadline, not before it has tried'],
   },
   {
@@ -185,15 +185,15 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
   {
     name: 'watchdog/no-start',
     rule: 'I6',
-    guard: 'a node whose watchdog leaves no time for a start is told so',
+    guard: 'a watchdog that leaves no time for a start is reported as unfit',
     edit: force(false),
-    why: 'it is granted groups that it never starts',
+    why: 'the node is granted groups that it never starts',
     check: [FUSE_TEST, 'I6: a lease in which nothing could be started is refused'],
   },
   {
     name: 'start-valid/watchdog',
     rule: 'I6',
-    guard: 'what must be left of a lease to start upon it counts the watchdog',
+    guard: 'the minimum lease time for a start includes the watchdog',
     edit: remove('left > operand 1'),
     why: 'a group is started whose lease ends before the watchdog that is armed for it',
     check: [
@@ -204,7 +204,7 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
   {
     name: 'watchdog/own-timing',
     rule: 'I2, I6',
-    guard: 'a node counts by the fencing that it has, whatever the configuration says',
+    guard: 'a node’s timing follows its actual fencing, whatever the configuration says',
     edit: keep('value', 'argument 1'),
     why: 'after the next change of the document the watchdog is not counted any more',
     check: ['node-agent/leases/keeper/keeper.test.ts', 'the timing of a new configuration gets this node’s own fuse'],
@@ -214,7 +214,7 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
     rule: 'fuse',
     guard: 'a group that demands a watchdog is granted only to nodes that have one',
     edit: remove(),
-    why: 'a shared disk is mounted where nothing resets a node that cannot let go of it',
+    why: 'a shared disk is mounted on a node that is not reset if it fails to unmount',
     check: [FENCE_TEST, 'is granted to no node without one, and `why` names it'],
   },
   {
@@ -222,13 +222,13 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
     rule: '0010, fuse',
     guard: 'a shared disk demands a watchdog unless the risk is accepted by name',
     edit: keep('property fence > right', 'then'),
-    why: 'a shared disk is mounted where nothing resets a node that cannot let go of it',
+    why: 'a shared disk is mounted on a node that is not reset if it fails to unmount',
     check: ['schemas/document/fence.test.ts', 'a shared disk demands a watchdog, unless the risk is accepted by name'],
   },
   {
     name: 'fence/forgotten',
     rule: 'fuse',
-    guard: 'what a node told of its fencing ends with its incarnation',
+    guard: 'a node’s reported fencing expires with its incarnation',
     edit: set('condition', '$(operand 1) && $(operand 2)'),
     why: 'a node that came back without its watchdog is taken for one that has it',
     check: [FENCE_TEST, 'is not known any more when another incarnation or another program reports without it'],

@@ -1,4 +1,4 @@
-/** An agent that begins, with a guard that remembers something or nothing, and one that ends. */
+/** The start of an agent, with a new or an existing guard, and its exit. */
 import type { Mutant } from './mutant.ts';
 import { force, keep, move, remove, set } from './source/edits.ts';
 
@@ -10,7 +10,7 @@ export const RESTART: readonly Mutant[] = [
   {
     name: 'quarantine/noted',
     rule: 'P3',
-    guard: 'a new guard is told of the quarantine before it has an incarnation',
+    guard: 'a new guard receives the quarantine before the incarnation',
     edit: move(1),
     why: 'an agent that is killed between the two begins without a quarantine',
     check: [
@@ -31,7 +31,7 @@ export const RESTART: readonly Mutant[] = [
     rule: 'I5',
     guard: 'the quarantine is as long as the longest promise that may still run',
     edit: keep('else > right', 'argument 1'),
-    why: 'a voter reboots, and starts before a promise has run out that was asked for by a longer lease',
+    why: 'a voter reboots, and starts before a promise for a longer lease has expired',
     check: [
       RESTART_TEST,
       'with a new guard waits as long as the longest promise of the one before may run, and notes that before its own name',
@@ -42,15 +42,15 @@ export const RESTART: readonly Mutant[] = [
     rule: 'P3',
     guard: 'an agent that is started again waits out the quarantine of its incarnation',
     edit: set('value', '0'),
-    why: 'to kill the agent ends the quarantine',
+    why: 'killing the agent ends the quarantine',
     check: [RESTART_TEST, 'with a guard that remembers its quarantine waits it out'],
   },
   {
     name: 'guard-keeps-lease',
     rule: 'guard',
-    guard: 'an agent that starts takes up what the guard remembers, and ends what has fired or is about to',
+    guard: 'a starting agent adopts the guard’s leases, and ends those that have fired or are about to',
     edit: force(true),
-    why: 'an agent that is started again puts back what the guard has taken away',
+    why: 'a restarted agent restores the resources that the guard has removed',
     check: [
       FUSE_GUARDS,
       'of what a guard remembers only a lease that runs is gone on with, by its voters, and nothing is touched before an order',
@@ -59,17 +59,17 @@ export const RESTART: readonly Mutant[] = [
   {
     name: 'guard-keeps-lease/found',
     rule: 'guard',
-    guard: 'what the guard has armed is held',
+    guard: 'a lease that the guard has armed counts as held',
     edit: set('argument 1', '{ ...$(), groups: new Map() }'),
-    why: 'the next agent knows no deadline for what runs',
+    why: 'the next agent knows no deadline for the running group',
     check: [RESTART_TEST, 'with a guard that remembers a lease goes on with it, as the same incarnation'],
   },
   {
     name: 'guard-keeps-voters/found',
     rule: 'guard, C3',
-    guard: 'an agent that starts goes on by the voters that the guard remembers',
+    guard: 'a starting agent continues with the voters that the guard remembers',
     edit: set('value', '{ ...$(), names: [] }'),
-    why: 'the next agent lives on nobody’s promise',
+    why: 'the next agent keeps the lease without any promise',
     check: [
       FUSE_GUARDS,
       'of what a guard remembers only a lease that runs is gone on with, by its voters, and nothing is touched before an order',
@@ -79,31 +79,31 @@ export const RESTART: readonly Mutant[] = [
     name: 'restart-stops',
     rule: 'P3',
     edit: force(false),
-    why: 'a new incarnation knows of no lease, and what the old one started stays up',
+    why: 'a new incarnation knows of no lease, and the resources of the old one stay up',
     check: [RESTART_TEST, 'with a new guard ends what it finds of groups that it knows nothing of'],
   },
   {
     name: 'restart-stops/found',
     rule: 'P3',
-    guard: 'what runs without a lease is stopped by force',
+    guard: 'a resource that runs without a lease is stopped by force',
     edit: force(false),
-    why: 'a new incarnation knows of no lease, and what the old one started stays up',
+    why: 'a new incarnation knows of no lease, and the resources of the old one stay up',
     check: [RUN_TEST, 'without a lease is stopped by force, all at once: another node may already run it'],
   },
   {
     name: 'restart-stops/looked',
     rule: 'P3',
-    guard: 'a group counts as down only when all of it was looked at',
+    guard: 'a group counts as down only when all its resources were probed',
     edit: remove('condition > operand 1'),
-    why: 'a node claims what it may still run',
+    why: 'a node claims a group that it may still run',
     check: [RUN_TEST, 'nothing is said to be down before everything was looked at'],
   },
   {
     name: 'restart-stops/operations',
     rule: 'guard',
-    guard: 'an agent that goes on ends the operations of the one before',
+    guard: 'a restarted agent kills the operations of its predecessor',
     edit: remove(),
-    why: 'a start of the agent before ends after the stop of this one',
+    why: 'a start by the previous agent completes after this agent’s stop',
     check: [
       FUSE_GUARDS,
       'a lease that is taken up has the operations of the agent before ended, and its cgroup in the guard',
@@ -114,7 +114,7 @@ export const RESTART: readonly Mutant[] = [
     rule: 'P3',
     guard: 'the configuration on disk names everything that is not verified to be down',
     edit: remove('receiver > element 2'),
-    why: 'after a power cut a node does not know what it has to look for',
+    why: 'after a power cut a node does not know which resources to probe',
     check: [RESTART_TEST, 'that leaves the configuration is known on disk until it is down'],
   },
   {
@@ -128,9 +128,9 @@ export const RESTART: readonly Mutant[] = [
   {
     name: 'one-incarnation/retiring',
     rule: 'P3',
-    guard: 'an agent says that another incarnation may follow it only when it holds nothing any more',
+    guard: 'an agent reports that another incarnation may follow only when it holds no lease',
     edit: remove('operand 2'),
-    why: 'the next incarnation is heard while this one still stops',
+    why: 'the next incarnation is accepted while this one is still stopping',
     check: [RESTART_TEST, 'and may still live costs the lease at once, and is given back by nobody'],
   },
   {
@@ -146,7 +146,7 @@ export const RESTART: readonly Mutant[] = [
     rule: 'O4, P3',
     guard: 'nothing is claimed any more without a guard',
     edit: keep('value', 'then'),
-    why: 'a node is granted what it cannot protect',
+    why: 'a node is granted a group that it cannot protect',
     check: [RESTART_TEST, 'while it holds nothing: what it claimed until then it claims no more'],
   },
 ];

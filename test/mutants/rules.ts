@@ -1,4 +1,7 @@
-/** The rules between groups that look ahead: `givesWay`, `near`, an optional `after`, and `after` of a group that runs everywhere. */
+/**
+ * The constraints that depend on planned placement: `givesWay`, `near`, an optional `after`, and `after` of a group
+ * that runs everywhere.
+ */
 import type { Mutant } from './mutant.ts';
 import { remove, set } from './source/edits.ts';
 
@@ -11,7 +14,7 @@ export const BETWEEN_GROUPS: readonly Mutant[] = [
   {
     name: 'gives-way/released-first',
     rule: 'apart',
-    guard: 'a node is granted a group only after the one that gives way has released it',
+    guard: 'a node is granted a group only after the yielding group has left it',
     edit: remove(),
     and: set('then', '[]'),
     why: 'two groups that are kept apart share a node while one of them stops',
@@ -20,7 +23,7 @@ export const BETWEEN_GROUPS: readonly Mutant[] = [
   {
     name: 'gives-way/due',
     rule: 'apart',
-    guard: 'a group gives way only to one that can start at once',
+    guard: 'a group yields only to a group that can start at once',
     edit: set('value', 'true'),
     why: 'a service is stopped for a group that may never start',
     check: [WAY_TEST, 'nothing is stopped before what the named group is `after` is up'],
@@ -28,7 +31,7 @@ export const BETWEEN_GROUPS: readonly Mutant[] = [
   {
     name: 'gives-way/retries',
     rule: 'apart',
-    guard: 'nothing gives way for another try on a node where the start has failed',
+    guard: 'no group yields for a retry on a node where the start has failed',
     edit: remove('operand 2'),
     why: 'a broken group takes a healthy one down again and again',
     check: [WAY_TEST, 'after a start that failed there the other group returns'],
@@ -44,7 +47,7 @@ export const BETWEEN_GROUPS: readonly Mutant[] = [
   {
     name: 'everywhere-after/runs-on',
     rule: 'after',
-    guard: 'an instance that has to wait is paused, and never told to stop',
+    guard: 'an instance that has to wait is paused, and never ordered to stop',
     edit: set('then', "'stop'"),
     why: 'a coordinator that has just started stops every instance while the other group is down',
     check: [ORDER_TEST, 'holds up the start of an instance, and never stops one that runs'],

@@ -1,4 +1,6 @@
-/** What runs without a lease: whose it may be, who takes a group first, and what is stopped. */
+/**
+ * Orphans, which run without a lease: when they are adopted, which node gets their group, and when they are stopped.
+ */
 import type { Mutant } from './mutant.ts';
 import { force, remove, set } from './source/edits.ts';
 
@@ -10,23 +12,23 @@ export const UNLEASED: readonly Mutant[] = [
   {
     name: 'unleased/left-over',
     rule: 'P3',
-    guard: 'what runs without a lease is stopped, but for what is known to be nobody’s',
+    guard: 'an orphan is stopped unless its group is known to have no owner',
     edit: set('value', "'unheard'"),
-    why: 'a new incarnation leaves running what the one before had under a lease, while another node has the group',
+    why: 'a new incarnation leaves its predecessor’s resources running while another node owns the group',
     check: [STRAYS_TEST, 'before the coordinator has spoken it is left alone unless an earlier lease may have left it'],
   },
   {
     name: 'unleased/owned',
     rule: 'P2',
-    guard: 'what runs without a lease is stopped where somebody else has the group, unless hands are off',
+    guard: 'an orphan is stopped if another node owns the group, unless the group is unmanaged',
     edit: set('value', "'unmanaged'"),
-    why: 'what a person or a package starts runs on two nodes for good',
+    why: 'a service that an administrator or a package starts runs on two nodes for good',
     check: [STRAYS_TEST, 'by what the coordinator says of the group'],
   },
   {
     name: 'unleased/harm',
     rule: 'P2',
-    guard: 'where two copies damage data, the second is stopped by force at once',
+    guard: 'an orphan that could corrupt data is stopped by force at once',
     edit: remove('operand 2'),
     why: 'two nodes write to one disk for as long as a service takes to stop',
     check: [RUN_TEST, 'is stopped by force at once, all of it, where two copies damage data'],
@@ -34,15 +36,15 @@ export const UNLEASED: readonly Mutant[] = [
   {
     name: 'unleased/wanted',
     rule: 'P2',
-    guard: 'a look at what is down ends with the next lease',
+    guard: 'the probe of a stopped group is cancelled by the next lease',
     edit: set('condition', "$(operand 2) && $(operand 3) && is !== 'starting'"),
-    why: 'a look that was under way when the lease came takes what it starts for a second copy',
+    why: 'a probe in flight when the lease arrives mistakes the starting resource for an orphan',
     check: [RUN_TEST, 'a look that ends when the group is wanted here says nothing'],
   },
   {
     name: 'first-owner/looked',
     rule: 'C2',
-    guard: 'the first grant of a group waits until its nodes have looked whether it runs there',
+    guard: 'the first grant of a group waits until its nodes have probed it',
     edit: force(true),
     why: 'a group starts beside the service that it is to take over, which is then stopped',
     check: [FIRST_TEST, 'waits until every living node has looked, and then goes by the `on` list'],
@@ -66,9 +68,9 @@ export const UNLEASED: readonly Mutant[] = [
   {
     name: 'first-owner/own',
     rule: 'C2',
-    guard: 'a node knows its own first grant from another node’s',
+    guard: 'a node distinguishes its own first grant from another node’s',
     edit: remove(),
-    why: 'a node whose first grant is late takes it for another’s, and stops what it was to take over',
+    why: 'a node mistakes its own late first grant for another node’s, and stops the service that it should adopt',
     check: [FIRST_TEST, 'is told as the first until it is confirmed'],
   },
 ];

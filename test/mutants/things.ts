@@ -1,4 +1,4 @@
-/** C8: what a lease covers, when the document gives things to other groups or calls groups otherwise. */
+/** C8: the exclusive keys that a lease covers when a document moves resources or renames groups. */
 import type { Mutant } from './mutant.ts';
 import { force, remove, set } from './source/edits.ts';
 
@@ -11,7 +11,7 @@ export const COVERED_THINGS: readonly Mutant[] = [
   {
     name: 'things-stay',
     rule: 'C8',
-    guard: 'what a document takes out of a group stays with its lease',
+    guard: 'a resource that a document removes from a group stays covered by its lease',
     edit: remove('property lease'),
     why: 'a resource that goes to another group starts there while its old owner still stops it',
     check: [THINGS_TEST, 'a new group with a thing of another one is not granted while that one has it'],
@@ -19,17 +19,17 @@ export const COVERED_THINGS: readonly Mutant[] = [
   {
     name: 'things-stay/told',
     rule: 'C8',
-    guard: 'a thing is free when its owner says so under the new revision',
+    guard: 'an exclusive key is free only when its owner reports that under the new revision',
     edit: force(false),
-    why: 'what an owner said before it heard of the new document frees what it still runs',
+    why: 'a report from before the new document frees a resource that the owner still runs',
     check: [THINGS_TEST, 'a resource that goes to another group starts there when its old owner has let go of it'],
   },
   {
     name: 'things-stay/withheld',
     rule: 'C8',
-    guard: 'an owner is not told of a resource that another lease covers',
+    guard: 'an owner is not sent a resource that another lease covers',
     edit: remove('body > operand 1'),
-    why: 'a group that runs takes up at once what another node still has',
+    why: 'a running group at once starts a resource that another node still runs',
     check: [THINGS_TEST, 'a resource that goes to another group starts there when its old owner has let go of it'],
   },
   {
@@ -51,9 +51,9 @@ export const COVERED_THINGS: readonly Mutant[] = [
   {
     name: 'things-stay/overtaken',
     rule: 'C8',
-    guard: 'an answer that was overtaken brings no older configuration back',
+    guard: 'a reordered reply does not bring an older configuration back',
     edit: set('value', 'true'),
-    why: 'a node takes up again what it has let go of, and another one has by now',
+    why: 'a node restarts a resource that it has released, and that another node now runs',
     check: [
       'node-agent/leases/keeper/reports.test.ts',
       'an older configuration is not put in force again by an answer that was overtaken (C8)',
@@ -64,7 +64,7 @@ export const COVERED_THINGS: readonly Mutant[] = [
     rule: 'C8',
     guard: 'an agent claims nothing before the newest configuration is in force there',
     edit: set('value', 'state.claimable'),
-    why: 'a node that says that it works by the new document starts what the old one has in the group',
+    why: 'a node reports the new revision, but starts the resources of the old one',
     check: [
       'node-agent/leases/keeper/reports.test.ts',
       'nothing is claimed before a new configuration is in force (C8)',
@@ -73,9 +73,9 @@ export const COVERED_THINGS: readonly Mutant[] = [
   {
     name: 'old-data/number',
     rule: 'C8',
-    guard: 'what a node says by a revision counts when this start of the coordinator has told it that revision',
+    guard: 'a node’s report under a revision counts only if this coordinator instance has sent it that revision',
     edit: remove('operand 1'),
-    why: 'a revision of a lost document is taken for the newest one, and what the node still runs is free',
+    why: 'a revision of a lost document is mistaken for the newest, which frees resources that the node still runs',
     check: [
       RESTORED_TEST,
       'the numbers of revisions repeat: what a node says by one before it has heard this instance frees nothing',
@@ -84,39 +84,39 @@ export const COVERED_THINGS: readonly Mutant[] = [
   {
     name: 'old-data/own-word',
     rule: 'C8',
-    guard: 'after a start of the coordinator an owner has what it says itself',
+    guard: 'after a coordinator start, an owner holds the exclusive keys that it reports',
     edit: set('value', '[]'),
-    why: 'what a lost document had given to another node is started beside it',
+    why: 'a resource that a lost document had given to another node runs twice',
     check: [RESTORED_TEST, 'an owner has what it says, and not what the data says'],
   },
   {
     name: 'old-data/first-word',
     rule: 'C8',
-    guard: 'only the first word of an owner takes things from it',
+    guard: 'only an owner’s first report removes exclusive keys from it',
     edit: remove('condition > operand 1'),
-    why: 'a node is believed not to have what it was told to start meanwhile',
+    why: 'a node is assumed not to have a resource that it was ordered to start meanwhile',
     check: [RESTORED_TEST, 'what an owner says later takes nothing from it: a configuration may be on its way to it'],
   },
   {
     name: 'old-data/untold',
     rule: 'C8',
-    guard: 'a node is told of no configuration before it has said what it has',
+    guard: 'a node is sent no configuration before it has reported its exclusive keys',
     edit: set('value', '$(left) !== undefined'),
-    why: 'a node starts what old data gives it before anybody has said who has it',
+    why: 'a node starts a resource from stale data before the resource’s owner has reported',
     check: [RESTORED_TEST, 'a node is told of no configuration before it has said what it has'],
   },
   {
     name: 'old-data/nothing-new',
     rule: 'C8',
-    guard: 'nothing new comes into a group while the data may be old',
+    guard: 'no resource is added to a group while the data may be stale',
     edit: set('value', 'false'),
-    why: 'a resource is started whose owner has not been heard since the restore',
+    why: 'a resource is started whose owner has not reported since the restore',
     check: [RESTORED_TEST, 'nothing new comes into a group while somebody is unheard'],
   },
   {
     name: 'old-data/claims',
     rule: 'C8',
-    guard: 'nor is a group taken over before the owners of others were heard',
+    guard: 'no group is taken over before the owners of the other groups have reported',
     edit: remove(),
     why: 'a group is taken over with a resource that a lost document had given to another owner',
     check: [RESTORED_TEST, 'a group whose lease has run out waits for the owners of others'],
@@ -124,15 +124,15 @@ export const COVERED_THINGS: readonly Mutant[] = [
   {
     name: 'old-data/passes',
     rule: 'C8',
-    guard: 'a node passes on what it has by a lease that it has renewed',
+    guard: 'a node passes a resource between groups only under a lease that it has renewed',
     edit: remove('operand 1'),
-    why: 'a node takes over as its own what another one runs by now',
+    why: 'a node adopts a resource that another node now runs',
     check: [RESTORED_TEST, 'a node passes on only what it has by a lease that it has renewed'],
   },
   {
     name: 'lease-name',
     rule: 'C8',
-    guard: 'the lease of a group keeps its name when the group gets another one',
+    guard: 'a lease keeps its name when its group is renamed',
     edit: force(true),
     why: 'promises and epochs of the group do not bind under its new name',
     check: [NAMES_TEST, 'keeps its lease, by which nodes go on knowing it, and what people have said of it'],
@@ -140,7 +140,7 @@ export const COVERED_THINGS: readonly Mutant[] = [
   {
     name: 'lease-name/free',
     rule: 'C8',
-    guard: 'no two groups have a lease of one name',
+    guard: 'no two groups share a lease name',
     edit: force(false),
     why: 'a node takes the new group for the one that it runs',
     check: [NAMES_TEST, 'leaves its old name to another group, whose lease has a name of its own'],
@@ -148,9 +148,9 @@ export const COVERED_THINGS: readonly Mutant[] = [
   {
     name: 'passes-on/same-node',
     rule: 'C8',
-    guard: 'only the node that has a thing takes it over as it runs',
+    guard: 'only the node that runs a resource adopts it without a restart',
     edit: remove(),
-    why: 'another node starts it at once, as if it could go on there',
+    why: 'another node starts the resource at once, as if it already ran there',
     check: [THINGS_TEST, 'is told at once what comes into another of its groups, and lets go of it by its own word'],
   },
   {
@@ -158,16 +158,16 @@ export const COVERED_THINGS: readonly Mutant[] = [
     rule: 'C8',
     guard: 'the guard holds a resource for its new group before the old one forgets it',
     edit: set('receiver > argument 1', 'other.name'),
-    why: 'when the old group ends, what has passed to the new one ends with it',
+    why: 'stopping the old group also stops the resource that has passed to the new one',
     check: [REGROUP_TEST, 'the guard holds a resource for its new group before the old one forgets it'],
   },
   {
     name: 'passes-on/order',
     rule: 'C8',
-    guard: 'a new configuration is in force before what is to be stopped by it',
+    guard: 'a new configuration is applied before the stops that it causes',
     edit: remove(),
     and: set('', "$() effects.push({ kind: 'configure', config });"),
-    why: 'what a removed group leaves to another one on its node is stopped and started',
+    why: 'a resource that a removed group leaves to another group on its node is restarted',
     check: [
       'node-agent/leases/keeper/reports.test.ts',
       'a configuration is put in force before what is to be stopped by it: another group may take that over',
@@ -176,9 +176,9 @@ export const COVERED_THINGS: readonly Mutant[] = [
   {
     name: 'passes-on/waits',
     rule: 'C8',
-    guard: 'what another group of the node still stops is waited for',
+    guard: 'a group waits for a resource that another group on the node is still stopping',
     edit: force(true),
-    why: 'the new group starts it while the old one still ends it',
+    why: 'the new group starts the resource while the old group is still stopping it',
     check: [
       REGROUP_TEST,
       'a resource that its old group has begun to stop is started by the new one, and not before it is down',
@@ -189,7 +189,7 @@ export const COVERED_THINGS: readonly Mutant[] = [
     rule: 'C8',
     guard: 'a group does not stop a resource that another group of the node owns',
     edit: remove(),
-    why: 'the end of one lease stops what runs under another',
+    why: 'the end of one lease stops a resource that runs under another',
     check: ['node-agent/groups/ownership.test.ts', 'one group owns a resource'],
   },
 ];

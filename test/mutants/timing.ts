@@ -1,4 +1,4 @@
-/** The sums that make a lease safe, and the refusal of those that do not. */
+/** The timing inequalities that make a lease safe, and the rejection of timings that violate them. */
 import type { Mutant } from './mutant.ts';
 import { force, keep, set } from './source/edits.ts';
 
@@ -23,7 +23,7 @@ export const TIMING: readonly Mutant[] = [
   {
     name: 'takeover-length/rate-error',
     rule: 'I3, I4',
-    guard: 'clocks may differ by one part in a thousand of the time each',
+    guard: 'each clock may drift by one part in a thousand',
     edit: set('value', '1e-5'),
     why: 'a clock that chronyd slews ends a lease early',
     check: [TEST, 'I3: no other node starts before the lease has ended, however much the clocks differ'],
@@ -38,9 +38,9 @@ export const TIMING: readonly Mutant[] = [
   {
     name: 'start-valid/reserve',
     rule: 'I6',
-    guard: 'what must be left of a lease to start upon it is S + W + δ',
+    guard: 'a start requires a remaining lease time of S + W + δ',
     edit: keep('value', 'left > operand 2'),
-    why: 'a group is started that is to be stopped in the same moment, and has no time for it',
+    why: 'a group starts when it should already be stopping, with no time left to stop',
     check: [TEST, 'I6: what is started can still be stopped in its time'],
   },
   {

@@ -14,14 +14,14 @@ export interface Tried {
   readonly ms: number;
 }
 
-/** Do these tests of a file pass without any mutant? */
+/** The result of a file's tests without any mutant. */
 export interface Sound {
   readonly file: string;
   readonly problem: string | undefined;
   readonly ms: number;
 }
 
-/** Whatever is asked of it at once is done in its order, so many at a time. */
+/** Runs requests in order, with limited concurrency. */
 export class Trial {
   readonly #all: readonly Workspace[];
   readonly #markers: readonly Marker[];
@@ -30,7 +30,7 @@ export class Trial {
 
   constructor() {
     const first = new Workspace();
-    // of the copy, so that all are of one moment
+    // copy the first copy, so that all workspaces are identical
     this.#all = [first, ...Array.from({ length: AT_ONCE - 1 }, () => new Workspace(first.directory))];
     this.#markers = findMarkers(first.directory);
     this.#free = [...this.#all];

@@ -1,6 +1,6 @@
 /**
- * A copy of the product in a temporary directory, in which a mutant can be tried: its source is changed, one test is run, and the source
- * is as it was before. What a test leaves behind that had to be killed goes with the directory.
+ * A copy of the product in a temporary directory for trying a mutant: the source is changed, one test runs, and the
+ * source is restored. The orphans of a killed test are removed with the directory.
  */
 import { spawn } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -14,7 +14,7 @@ import { type Marker, PRODUCT, type Source } from './source/markers.ts';
 
 export const root = resolve(import.meta.dirname, '../..');
 
-/** What tests need of the tree. */
+/** The parts of the tree that tests need. */
 const COPIED = [...PRODUCT, 'scripts', 'test', 'package.json', 'tsconfig.base.json', 'wrangler.toml'];
 
 /** How long one run may take: a test of the guard compiles it first, on a machine that may be busy. */
@@ -23,25 +23,25 @@ const RUN_MS = 90_000;
 export interface Run {
   readonly ended: readonly Ended[];
   readonly ms: number;
-  /** It was killed at its time limit. */
+  /** The run was killed at its time limit. */
   readonly overtime: boolean;
-  /** The end of what it wrote, for a person. */
+  /** The tail of the output, for people. */
   readonly output: string;
 }
 
 export type Verdict =
-  /** The test failed, as it must; or it did not come to its end. */
+  /** The test failed, as it must, or did not finish. */
   | { readonly is: 'killed'; readonly why: string }
   | { readonly is: 'survived' }
   /** The marker is missing or ambiguous, or the edit does not fit the marked code. */
   | { readonly is: 'does not apply'; readonly why: string }
-  /** The test could not be run with it, which proves nothing. */
+  /** The test could not run with the mutant, which proves nothing. */
   | { readonly is: 'does not run'; readonly why: string };
 
 export class Workspace {
   readonly directory: string;
 
-  /** @param of the tree that is copied. */
+  /** @param of the tree to copy. */
   constructor(of: string = root) {
     this.directory = mkdtempSync(join(tmpdir(), 'holdfast-mutants-'));
     for (const name of COPIED) cpSync(join(of, name), join(this.directory, name), { recursive: true });
@@ -58,7 +58,7 @@ export class Workspace {
     rmSync(this.directory, { recursive: true, force: true });
   }
 
-  /** Tries a mutant. Nothing of it is left afterwards. */
+  /** Tries a mutant, then restores the source. */
   async try(mutant: Mutant, markers: readonly Marker[]): Promise<{ readonly verdict: Verdict; readonly run?: Run }> {
     const [file, test] = mutant.check;
     let mutated: Map<Source, string>;
@@ -76,11 +76,11 @@ export class Workspace {
     }
   }
 
-  /** Runs those tests of a file whose name holds one of these texts. */
+  /** Runs the tests of a file whose names contain one of these texts. */
   async run(file: string, tests: readonly string[]): Promise<Run> {
     const report = join(this.#temporary, 'report.jsonl');
     rmSync(report, { force: true });
-    // of the run that this is part of: the test would report to it, and try its Worker instead of the mutant
+    // drop the parent run's variables: the test would report to that run, and use its Worker instead of the mutant
     const { NODE_TEST_CONTEXT: _outer, HOLDFAST_TEST_WORKER: _built, ...env } = process.env;
     const child = spawn(
       process.execPath,
@@ -92,10 +92,10 @@ export class Workspace {
       ],
       {
         cwd: this.directory,
-        // a process group of its own, so that all of it can be ended
+        // a separate process group, so that all its processes can be killed
         detached: true,
         stdio: ['ignore', 'pipe', 'pipe'],
-        // what is not the mutant’s is compiled once
+        // unmutated code is compiled only once
         env: {
           ...env,
           TMPDIR: this.#temporary,
@@ -115,7 +115,7 @@ export class Workspace {
     const timer = setTimeout(() => {
       overtime = true;
       endGroup(child.pid);
-      // whoever still writes to it would be waited for
+      // otherwise the run would wait for any process that still has the pipe open
       endStrays(this.directory);
     }, RUN_MS);
     await new Promise((done) => child.once('close', done));
@@ -127,7 +127,7 @@ export class Workspace {
   }
 }
 
-/** Is this the test, or part of its name? */
+/** True if the text is the test's name or a part of it. */
 const isOf =
   (test: string) =>
   ({ suite, name }: Ended) =>
@@ -145,7 +145,7 @@ function judge({ ended, overtime, output }: Run, test: string): Verdict {
 
 const notEnded = `it had not come to its end after ${RUN_MS / 1_000} s`;
 
-/** A test that is not even reached (a guard that does not compile), or a mutant that is no program, proves nothing. */
+/** A test that is not reached (the guard does not compile) or a mutant with invalid code proves nothing. */
 function isProof({ failure, error }: Ended): boolean {
   const own = failure === 'testCodeFailure' || failure === 'testTimeoutFailure' || failure === 'uncaughtException';
   return own && !/^ReferenceError/.test(error ?? '');
