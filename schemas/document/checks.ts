@@ -58,10 +58,11 @@ export function* check(parts: Parts, source: Source): InParts<Checked> {
     if (parts.nodes !== undefined) checkOn(group, nodes, report);
     const on = group.on === undefined ? nodes : defined(group.on);
     const written = checkResources(group, taken, report, parts.nodes === undefined ? undefined : on);
-    const resources = [...written, ...scriptsOf(group, written, report)];
-    const fence = fenceOf(group, resources, report);
+    const declared = [...written, scriptsOf(group, written.flat(), report)];
+    const resources = declared.flat();
+    const fence = fenceOf(group, declared, report);
     const needs = needsOf(group, parts.nodes === undefined ? undefined : on, resources, report);
-    const everywhere = everywhereOf(group, resources, report);
+    const everywhere = everywhereOf(group, written, report);
     groups[group.name] = {
       name: group.name,
       on,
@@ -79,7 +80,8 @@ export function* check(parts: Parts, source: Source): InParts<Checked> {
   checkFences(timing, groups, report);
   yield;
   checkRules(parts, new Map(Object.entries(groups)), source, report);
-  return { errors, config: { cluster: parts.cluster ?? '', nodes, labels: parts.labels, timing, ...outage, groups } };
+  const labels = Object.fromEntries(Object.entries(parts.labels).map(([node, given]) => [node, defined(given)]));
+  return { errors, config: { cluster: parts.cluster ?? '', nodes, labels, timing, ...outage, groups } };
 }
 
 function needsOf(
@@ -115,16 +117,15 @@ function defined<T>(items: readonly (T | undefined)[]): T[] {
 }
 
 function checkNodes({ nodes = [], labels }: Parts, report: Report): void {
-  nodes.forEach((node, index) => {
-    const path = ['nodes', index];
-    if (node === undefined) return;
-    if (nodes.indexOf(node) !== index) report.atValue(path, `\`${node}\` stands twice in nodes`);
+  checkUnique(nodes, ['nodes'], report);
+  for (const [node, given] of Object.entries(labels)) checkUnique(given, ['nodes', node, 'labels'], report);
+}
+
+function checkUnique(items: readonly (string | undefined)[], path: readonly string[], report: Report): void {
+  items.forEach((item, index) => {
+    if (item !== undefined && items.indexOf(item) !== index)
+      report.atValue([...path, index], `\`${item}\` stands twice in ${path.at(-1)}`);
   });
-  for (const [node, given] of Object.entries(labels))
-    given.forEach((label, index) => {
-      const path = ['nodes', node, 'labels', index];
-      if (given.indexOf(label) !== index) report.atValue(path, `\`${label}\` stands twice in labels`);
-    });
 }
 
 function checkOutage({ abstainAfter }: WrittenOutage = {}, report: Report): Pick<Config, 'abstainAfterMs'> {
@@ -167,19 +168,18 @@ function checkOn(group: PartsOfGroup, nodes: readonly string[], report: Report):
 const OF_ONE_NODE = ['with', 'apart', 'near', 'prefer', 'failback', 'failover', 'requires', 'fence'] as const;
 
 /**
- * A group with `everywhere: true` can have nothing that belongs to one node at a time, nor rules that choose a node.
- * @param declared the group's resources; where one could not be read, what is returned counts for nothing.
- * @returns what holds for the group; what cannot run everywhere is reported.
+ * Reports exclusive resources and placement rules in a group with `everywhere: true`.
+ * @param declared the declarations of each item of `resources`.
  */
 function everywhereOf(
   { name, rules, needs, resources }: PartsOfGroup,
-  declared: readonly ResourceDeclaration[],
+  declared: readonly (readonly ResourceDeclaration[])[],
   report: Report,
 ): Pick<GroupConfig, 'everywhere'> {
   if (rules.everywhere !== true) return {};
-  declared.forEach((resource, index) => {
-    const what = belongsToOne(resource);
-    if (what === undefined) return;
+  declared.forEach(([resource], index) => {
+    const what = resource && belongsToOne(resource);
+    if (resource === undefined || what === undefined) return;
     const path = ['groups', name, 'resources', index, resource.type];
     report.atKey(
       path,

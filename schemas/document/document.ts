@@ -132,13 +132,13 @@ function nodeNames(value: unknown): (string | undefined)[] | undefined {
   return names(isMapping(value) ? Object.keys(value) : value);
 }
 
-function labelsOf(value: unknown): Record<string, readonly string[]> {
+function labelsOf(value: unknown): Parts['labels'] {
   if (!isMapping(value)) return {};
-  const labels: Record<string, readonly string[]> = {};
+  const labels: Record<string, (string | undefined)[]> = {};
   for (const [name, node] of Object.entries(value)) {
     const given = property(node, 'labels');
     const read = Array.isArray(given) ? given.map((label) => labelSchema.safeParse(label).data) : [];
-    if (read.length > 0) labels[name] = read.filter((label) => label !== undefined);
+    if (read.length > 0) labels[name] = read;
   }
   return labels;
 }

@@ -5,12 +5,12 @@ import type { PartsOfGroup, Report, WrittenResource } from './parts.ts';
 import { type Path, pathText, property } from './source.ts';
 
 /**
- * @param declared the group's resources; where one could not be read, what is returned counts for nothing.
- * @returns the demand with the default filled in; words that contradict each other are reported.
+ * Reports keys that contradict each other.
+ * @param declared the declarations of each item of `resources`, then those of the group's scripts.
  */
 export function fenceOf(
   { name, rules, resources }: PartsOfGroup,
-  declared: readonly ResourceDeclaration[],
+  declared: readonly (readonly ResourceDeclaration[])[],
   report: Report,
 ): Pick<GroupConfig, 'fence' | 'resetAlways' | 'mayRunTwice'> {
   const path = ['groups', name, 'fence'];
@@ -25,7 +25,7 @@ export function fenceOf(
       'watchdog',
     );
   const mayRunTwice: string[] = [];
-  const accept = (risk: string, at: Path, id: string | undefined) => {
+  const accept = (risk: string, at: Path, item: readonly ResourceDeclaration[] = []) => {
     if (rules.fence !== undefined && rules.fence !== 'guard')
       report.atKey(
         at,
@@ -36,16 +36,16 @@ export function fenceOf(
         at,
         `the shared disk of ${sharedAt} has the group run only where a watchdog resets the node, so there is no risk to accept: leave it out`,
       );
-    else if (risk === TWICE_RISK && id !== undefined) mayRunTwice.push(id);
+    else if (risk === TWICE_RISK) mayRunTwice.push(...item.map(({ id }) => id));
   };
   resources.forEach((resource, index) => {
     const [accepted] = acceptedRisks(resource);
     // that a disk which is not shared has no risk is reported by mount.ts
     if (accepted !== undefined && (accepted.risk !== SHARED_DISK_RISK || hasSharedDisk(resource)))
-      accept(accepted.risk, [...pathOf(index), accepted.kind, 'acceptRisk'], declared[index]?.id);
+      accept(accepted.risk, [...pathOf(index), accepted.kind, 'acceptRisk'], declared[index]);
   });
   if (typeof rules.onStop === 'object' && rules.onStop.acceptRisk !== undefined)
-    accept(rules.onStop.acceptRisk, ['groups', name, 'onStop', 'acceptRisk'], declared.at(-1)?.id);
+    accept(rules.onStop.acceptRisk, ['groups', name, 'onStop', 'acceptRisk'], declared.at(-1));
   return {
     fence: fence === 'guard' ? 'guard' : 'watchdog',
     ...(fence === 'always' ? { resetAlways: true } : {}),

@@ -1,6 +1,6 @@
 /** A document in parts, each of them as it was written or, where it is not well formed, left out: what the checks work on. */
 import type * as z from 'zod';
-import type { Config, documentSchema, groupSchema, resourceSchema } from './config.ts';
+import type { documentSchema, groupSchema, resourceSchema } from './config.ts';
 import type { Path } from './source.ts';
 
 export type WrittenResource = z.output<typeof resourceSchema>;
@@ -16,7 +16,7 @@ export type WrittenRules = Omit<WrittenGroup, 'on' | 'resources' | 'needs'>;
 export interface Parts {
   readonly cluster: string | undefined;
   readonly nodes: readonly (string | undefined)[] | undefined;
-  readonly labels: Config['labels'];
+  readonly labels: Readonly<Record<string, readonly (string | undefined)[]>>;
   readonly lease: WrittenLease;
   readonly outage: WrittenOutage;
   readonly groups: readonly PartsOfGroup[];

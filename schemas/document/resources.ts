@@ -36,13 +36,16 @@ interface Place {
 /** What only one resource of the whole document may name, by what it is, and where it is named first. */
 export type Taken = Map<Thing['what'], Map<string, Place>>;
 
-/** @param on the nodes that may run the group; undefined: that is not known. */
+/**
+ * @param on the nodes that may run the group, if known.
+ * @returns the declarations of each list item: several for a list of addresses, none for an invalid item.
+ */
 export function checkResources(
   group: PartsOfGroup,
   taken: Taken,
   report: Report,
   on: readonly string[] | undefined,
-): ResourceDeclaration[] {
+): ResourceDeclaration[][] {
   const ids = new Map<string, string>();
   const pathOf = (index: number): Path => ['groups', group.name, 'resources', index];
   group.resources.forEach((resource, index) => {
@@ -52,22 +55,21 @@ export function checkResources(
     if (first === undefined) ids.set(resource.id, pathText(pathOf(index)));
     else report.atValue(path, `the id \`${resource.id}\` is already that of ${first}`, freeId(resource.id, ids));
   });
-  const declarations: ResourceDeclaration[] = [];
-  group.resources.forEach((resource, index) => {
-    if (resource === undefined) return;
+  const declarations = group.resources.map((resource, index) => {
+    if (resource === undefined) return [];
     const path = pathOf(index);
     checkTimes(resource, path, report);
     checkPolicy(resource, path, report);
     const all = declarationsOf(resource, path, taken, report, on);
     const check = checkOf(resource, path, report);
-    for (const bare of all) {
+    return all.map((bare) => {
       const own = all.length === 1 ? resource.id : idAmong(resource.id, defaultId(bare), [...path, 'id'], report);
       const id = own ?? freeId(defaultId(bare), ids);
       ids.set(id, pathText(path));
-      declarations.push(declare({ ...bare, id, times: timesOf(resource), policy: policyOf(resource), ...check }));
-    }
+      return declare({ ...bare, id, times: timesOf(resource), policy: policyOf(resource), ...check });
+    });
   });
-  const { length } = declarations;
+  const { length } = declarations.flat();
   if (length > MAX_RESOURCES_PER_GROUP && group.resources.length <= MAX_RESOURCES_PER_GROUP)
     report.atKey(
       ['groups', group.name, 'resources'],

@@ -132,7 +132,7 @@ function checkPlace(part: PartsOfGroup, { nodes, labels }: Pick<Parts, 'labels' 
 function checkPrefer(part: PartsOfGroup, labels: Parts['labels'], { groups, source, report }: Context): void {
   const entries = part.rules.prefer ?? [];
   const on = groups.get(part.name)?.on ?? [];
-  const carried = [...new Set(on.flatMap((node) => labels[node] ?? []))];
+  const carried = [...new Set(on.flatMap((node) => labels[node] ?? []))].filter((label) => label !== undefined);
   const path = ['groups', part.name, 'prefer'];
   if (entries.length > MAX_PREFERENCES)
     report.atValue(
@@ -285,17 +285,17 @@ function checkTogetherWithApart({ groups, report }: Context): void {
   }
 }
 
-function checkApart({ groups, source, report }: Context): void {
+function checkApart(context: Context): void {
+  const { groups, report } = context;
   const told = new Set<string>();
   for (const group of groups.values())
-    group.apart.forEach((other, index) => {
+    for (const other of group.apart) {
       const pair = [group.name, other].sort().join(' ');
-      if (told.has(pair)) return;
+      if (told.has(pair)) continue;
       told.add(pair);
       const problem = neverApart(group.name, other, groups);
-      const at = placeOf(group, 'apart', index, source);
-      if (problem !== undefined) report.atValue(at, problem);
-    });
+      if (problem !== undefined) report.atValue(placeOfName(group.name, 'apart', other, context), problem);
+    }
 }
 
 /** @returns why these two can never both run while they are kept apart. */
