@@ -63,17 +63,13 @@ function problemsOfIssue(issue: Issue, path: Path, source: Source): ProblemError
       if (typeof value === 'number') return here(`must be at least ${issue.minimum}, not ${value}`);
       return here(issue.message);
     default:
-      if (path.at(-1) === 'script' && typeof value === 'string' && /[\s/]/.test(value)) {
+      if (typeof value !== 'string') return here(issue.message);
+      if (path.at(-1) === 'script' && /[\s/]/.test(value)) {
         const meant = path[2] === 'needs' ? needMeant(value) : undefined;
         const instead = meant === undefined ? '' : `, or write \`${meant}\` in its place`;
         return here(`“${shortened(value)}”: ${issue.message}${instead}`);
       }
-      return here(
-        typeof value === 'string' && !issue.message.includes(' is ')
-          ? `“${shortened(value)}”: ${issue.message}`
-          : issue.message,
-        typeof value === 'string' ? firstAccepted(path, spellingsOf(value)) : undefined,
-      );
+      return here(`“${shortened(value)}”: ${issue.message}`, firstAccepted(path, spellingsOf(value)));
   }
 }
 

@@ -181,17 +181,17 @@ function checkCycles(context: Context): boolean {
 function checkGivingWay(context: Context): void {
   const { groups, report } = context;
   const steps = (name: string) => [
-    ...(groups.get(name)?.givesWayTo ?? []).map((to) => ({ to, how: 'gives way to' })),
-    ...(groups.get(name)?.with ?? []).map((to) => ({ to, how: 'runs with' })),
+    ...(groups.get(name)?.givesWayTo ?? []).map((to) => ({ to, yields: true })),
+    ...(groups.get(name)?.with ?? []).map((to) => ({ to, yields: false })),
   ];
   for (const circle of findCircles(groups.keys(), steps)) {
-    const [first, ...more] = circle.filter(({ how }) => how === 'gives way to');
+    const [first, ...more] = circle.filter(({ yields }) => yields);
     // with one step alone the two can never be apart, which is told already
     if (first === undefined || more.length === 0) continue;
-    const chain = circle.map(({ from, how, to }) => `${from} ${how} ${to}`).join(', ');
+    const chain = circle.map(({ from, yields, to }) => `${from} ${yields ? 'gives way to' : 'runs with'} ${to}`);
     report.atValue(
       placeOfName(first.from, 'apart', first.to, context),
-      `these give way to each other (${chain}); leave \`givesWay\` out at the one that is to keep its node`,
+      `these give way to each other (${chain.join(', ')}); leave \`givesWay\` out at the one that is to keep its node`,
     );
   }
 }
@@ -302,11 +302,10 @@ function checkApart(context: Context): void {
 function neverApart(group: string, other: string, groups: Context['groups']): string | undefined {
   const mine = leadersOf(group, groups);
   const theirs = leadersOf(other, groups);
-  for (const [leader, chain] of mine) {
-    const way = theirs.get(leader);
-    if (way === undefined) continue;
-    const ways = [chain, way].filter((text) => text.includes(' '));
-    return `\`${group}\` and \`${other}\` can never be apart, they run on one node: ${ways.join('; ')}`;
+  const common = [...mine.keys()].find((leader) => theirs.has(leader));
+  if (common !== undefined) {
+    const chains = [group, other].filter((name) => name !== common).map((name) => leadersOf(name, groups).get(common));
+    return `\`${group}\` and \`${other}\` can never be apart, they run on one node: ${chains.join('; ')}`;
   }
   const [only, ...more] = sharedNodes(group, groups);
   const [otherOnly, ...otherMore] = sharedNodes(other, groups);
