@@ -168,23 +168,16 @@ export function guardFindings(facts: GuardFacts): Finding[] {
     ],
     [facts.spared, 'the kernel may end it when memory runs out', 'CAP_SYS_RESOURCE'],
   ] as const;
-  const found = lacks.flatMap(([has, what, needs]) =>
-    has
-      ? []
-      : say.warning(
-          'guard',
-          what,
-          `run the agent as root, with ${needs}; with nothing held here, end the guard (kill ${facts.pid}) and the agent starts it anew`,
-        ),
-  );
-  if (facts.old !== undefined)
+  const restart = `with nothing held here, end the guard (kill ${facts.pid}) and the agent starts it anew`;
+  const found = lacks
+    .filter(([has]) => !has)
+    .flatMap(([, what, needs]) => say.warning('guard', what, `run the agent as root, with ${needs}; ${restart}`));
+  if (facts.old !== undefined) {
+    const detail = `is of another version than the agent, so that an upgrade has mended nothing in it: ${facts.old}`;
     found.push(
-      ...say.warning(
-        'guard',
-        `is of another version than the agent, so that an upgrade has mended nothing in it: ${facts.old}`,
-        'systemctl restart holdfast, which has it replaced; what runs here goes on',
-      ),
+      ...say.warning('guard', detail, 'systemctl restart holdfast, which has it replaced; what runs here goes on'),
     );
+  }
   return orHealthy(
     found,
     say.ok('guard', 'has its memory locked, real-time priority, and is spared when memory runs out'),

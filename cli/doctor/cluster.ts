@@ -158,11 +158,7 @@ function leaseFindings({ status, timing, events }: ClusterFacts): Finding[] {
     );
   const counts = Map.groupBy(lost, ({ node }) => node ?? 'unknown');
   const nodes = [...counts].map(([node, all]) => `${node} ${all.length}×`).join(', ');
-  return warning(
-    'lease',
-    `of ${timing.leaseMs} ms ran out on nodes that were up within a day: ${nodes}`,
-    timing.leaseMs < 10_000
-      ? 'look at load and network of those nodes (holdfast events --since 24h); a longer lease forgives more: `lease: wan` in the document'
-      : 'look at load and network of those nodes (holdfast events --since 24h)',
-  );
+  const longer = timing.leaseMs < 10_000 ? '; a longer lease forgives more: `lease: wan` in the document' : '';
+  const fix = `look at load and network of those nodes (holdfast events --since 24h)${longer}`;
+  return warning('lease', `of ${timing.leaseMs} ms ran out on nodes that were up within a day: ${nodes}`, fix);
 }

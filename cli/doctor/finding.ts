@@ -3,8 +3,7 @@
 export { type Check, type Finding, type Level, sayer } from '../../schemas/doctor.ts';
 
 import { textOf } from '../../node-agent/system/index.ts';
-import type { Finding, Level } from '../../schemas/doctor.ts';
-import { type Check, sayer } from '../../schemas/doctor.ts';
+import { type Check, type Finding, type Level, sayer } from '../../schemas/doctor.ts';
 
 /** From the worst down. */
 const RANK = ['ok', 'unknown', 'warning', 'error'] as const satisfies readonly Level[];

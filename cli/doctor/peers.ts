@@ -50,15 +50,10 @@ export function peerFindings(facts: PeerFacts, declared: Declared): Finding[] {
   const found = portFindings(facts);
   if (!agentRuns)
     return [...found, ...unknown('peers', 'the agent does not run, so whether it hears the other nodes is not known')];
-  if (known === undefined)
-    return [
-      ...found,
-      ...warning(
-        'peers',
-        `the agent has not been told of any: ${AT_STAKE}`,
-        'the coordinator tells it with its first answer: see that the agent reaches it',
-      ),
-    ];
+  if (known === undefined) {
+    const fix = 'the coordinator tells it with its first answer: see that the agent reaches it';
+    return [...found, ...warning('peers', `the agent has not been told of any: ${AT_STAKE}`, fix)];
+  }
   return [...found, ...others.flatMap((peer) => peerFinding(peer, facts, known))];
 }
 

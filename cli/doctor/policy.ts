@@ -20,30 +20,21 @@ export function policyFindings(facts: PolicyFacts, declared: Declared): Finding[
   if ('problem' in facts) return error(path, facts.problem, `mend ${path}; until then this node runs nothing`);
   const { policy } = facts;
   const misread = policy.mistake === undefined ? [] : misreadFinding(path, policy, policy.mistake);
-  const all = declared.groups.flatMap((group) =>
-    group.resources.map((declaration) => ({
-      subject: `${group.name}/${declaration.id}`,
-      declaration,
-      group: group.resources,
-    })),
-  );
   const fix = fixOf(facts, optionsFor(policy, declared));
-  const refused = all.flatMap(({ subject, declaration, group }) => {
-    const verdict = policy.checkWhole(declaration, group);
-    if (verdict.allowed) return [];
-    const where = verdict.line === undefined ? policy.path : `${policy.path}:${verdict.line}`;
-    const detail = facts.joined ? `${where}: ${verdict.reason}` : verdict.reason;
-    return error(subject, detail, policy.isAllowable(declaration, group) ? fix : NEVER);
-  });
+  const refused: Finding[] = [];
+  for (const { name, resources } of declared.groups)
+    for (const resource of resources) {
+      const verdict = policy.checkWhole(resource, resources);
+      if (verdict.allowed) continue;
+      const where = verdict.line === undefined ? policy.path : `${policy.path}:${verdict.line}`;
+      const detail = facts.joined ? `${where}: ${verdict.reason}` : verdict.reason;
+      refused.push(...error(`${name}/${resource.id}`, detail, policy.isAllowable(resource, resources) ? fix : NEVER));
+    }
   refused.push(...declared.groups.flatMap((group) => needsNotAsked(facts, policy, group)));
   if (refused.length > 0) return [...misread, ...refused];
-  return [
-    ...misread,
-    ...ok(
-      policy.path,
-      all.length === 0 ? 'nothing is declared for this node' : 'allows everything that is declared here',
-    ),
-  ];
+  const isEmpty = declared.groups.every(({ resources }) => resources.length === 0);
+  const detail = isEmpty ? 'nothing is declared for this node' : 'allows everything that is declared here';
+  return [...misread, ...ok(policy.path, detail)];
 }
 
 /** `needs` that this node may not look at, so that it never meets them. */

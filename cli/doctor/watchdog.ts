@@ -50,17 +50,15 @@ function deviceFinding(fact: WatchdogDevice, facts: WatchdogFacts, declared: Dec
   const mine =
     facts.chosen === 'watchdog' &&
     (facts.device === `/dev/${name}` || (facts.device === '/dev/watchdog' && name === 'watchdog0'));
-  const holder = facts.holder && `${facts.holder.name} (process ${facts.holder.pid})`;
-  if (facts.holder !== undefined)
-    return mine
-      ? error(
-          name,
-          `${what}; in use by ${holder}`,
-          facts.holder.name === 'systemd'
-            ? 'RuntimeWatchdogSec=off in /etc/systemd/system.conf, and systemctl daemon-reexec'
-            : `end ${holder}, or give the guard another one: --watchdog`,
-        )
-      : ok(name, `${what}; in use by ${holder}`);
+  if (facts.holder !== undefined) {
+    const holder = `${facts.holder.name} (process ${facts.holder.pid})`;
+    const fix =
+      facts.holder.name === 'systemd'
+        ? 'RuntimeWatchdogSec=off in /etc/systemd/system.conf, and systemctl daemon-reexec'
+        : `end ${holder}, or give the guard another one: --watchdog`;
+    const detail = `${what}; in use by ${holder}`;
+    return mine ? error(name, detail, fix) : ok(name, detail);
+  }
   if (flaw !== undefined)
     return mine
       ? error(name, `${what}; no watchdog for this: ${flaw}`, `give the guard another one: --watchdog; ${LOAD_SOFTDOG}`)

@@ -118,6 +118,11 @@ export function readYaml(text: string, path: string, problemOf = ({ message }: Y
   return { document, lineOf };
 }
 
+export function unknownKeyText(key: string, known: readonly string[], separator = ', '): string {
+  const near = nearest(key, known);
+  return `unknown key ${key}; ${near === undefined ? `known are ${known.join(separator)}` : `did you mean ${near}?`}`;
+}
+
 function yamlProblem({ code, message }: YAMLParseError): string {
   return code === 'DUPLICATE_KEY' ? 'this key is there already; put what it holds below the first one' : message;
 }
@@ -146,11 +151,7 @@ export function parsePolicy(text: string, path: string): PolicyRules {
   const only = (pair: Pair, known: readonly string[]): string => {
     const key = plainValue(textOf(pair.key));
     if (known.includes(key)) return key;
-    const near = nearest(key, known);
-    return fail(
-      `unknown key ${key}; ${near === undefined ? `known are ${known.join(', ')}` : `did you mean ${near}?`}`,
-      pair.key,
-    );
+    return fail(unknownKeyText(key, known), pair.key);
   };
 
   const lists: Partial<Record<ListName, readonly Entry[]>> = {};

@@ -79,12 +79,7 @@ function doubtAbout(text: string | undefined, rules: PolicyRules, before: string
   return 'ends in the middle of a line, as a file does that was not written to its end; if this is all of it, end the last line';
 }
 
-interface Last {
-  readonly rules: PolicyRules;
-  readonly text: string;
-}
-
-async function readCopy(path: string): Promise<Last | undefined> {
+async function readCopy(path: string) {
   try {
     const text = await readPolicyFile(copyOf(path));
     return text === undefined ? undefined : parsed(text, copyOf(path));
@@ -95,7 +90,7 @@ async function readCopy(path: string): Promise<Last | undefined> {
   }
 }
 
-function parsed(text: string, path: string): Last | undefined {
+function parsed(text: string, path: string) {
   const rules = rulesIn(text, path);
   return rules === undefined ? undefined : { rules, text };
 }

@@ -2,9 +2,8 @@
 import { join } from 'node:path';
 import { isScalar, visit } from 'yaml';
 import * as z from 'zod';
-import { nearest } from '../../schemas/spelling.ts';
 import { plainValue, slipOfPair } from '../../schemas/text.ts';
-import { NO_ALIAS, PolicyError, readPolicyFile, readYaml } from './file.ts';
+import { NO_ALIAS, PolicyError, readPolicyFile, readYaml, unknownKeyText } from './file.ts';
 
 const fileSchema = z.strictObject({
   /** Http as well: it is the administrator of this machine who names it. */
@@ -53,12 +52,8 @@ function parseNotify(text: string, path: string): Notify {
   const parsed = fileSchema.safeParse(value);
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
-  if (issue?.code === 'unrecognized_keys') {
-    const [key = ''] = issue.keys;
-    const meant = nearest(key, KEYS);
-    const known = meant === undefined ? `known are ${KEYS.join(' and ')}` : `did you mean ${meant}?`;
-    throw new PolicyError(path, `unknown key ${key}; ${known}`);
-  }
+  if (issue?.code === 'unrecognized_keys')
+    throw new PolicyError(path, unknownKeyText(issue.keys[0] ?? '', KEYS, ' and '));
   const node = issue === undefined ? undefined : document.getIn(issue.path, true);
   const problem = isScalar(node) && node.value === null ? 'is empty' : issue?.message;
   throw new PolicyError(path, `${issue?.path.join('.') || 'the file'}: ${problem}`, lineOf(node));

@@ -196,11 +196,8 @@ function parameterProblem(agent: string, listed: AgentEntry, parameter: string, 
   if (/[\0\n\r]/.test(value))
     return refuse(`ocf: the value of ${parameter} has a line end or a NUL in it`, allowed.line);
   if (allowed.values.some((entry) => matches(entry.value, value))) return undefined;
-  const danger = valueDanger(value);
   const why =
-    danger === undefined
-      ? `allowed are ${allowed.values.map((entry) => entry.value).join(', ') || 'no values'}`
-      : danger;
+    valueDanger(value) ?? `allowed are ${allowed.values.map((entry) => entry.value).join(', ') || 'no values'}`;
   return refuse(`ocf: ${agent} may not be given ${parameter}=${JSON.stringify(value)}: ${why}`, allowed.line);
 }
 

@@ -42,8 +42,8 @@ export interface Checked {
 export function* check(parts: Parts, source: Source): InParts<Checked> {
   const errors: ProblemError[] = [];
   const report: Report = {
-    atValue: (path, ...said) => errors.push(problem(path, source.valueAt(path), ...said)),
-    atKey: (path, ...said) => errors.push(problem(path, source.keyAt(path), ...said)),
+    atValue: (path, ...said) => void errors.push(problem(path, source.valueAt(path), ...said)),
+    atKey: (path, ...said) => void errors.push(problem(path, source.keyAt(path), ...said)),
   };
   checkNodes(parts, report);
   const timing = checkLease(parts.lease, report);

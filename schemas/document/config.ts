@@ -20,7 +20,6 @@ import {
   MAX_GROUPS,
   MAX_LABELS,
   MAX_LEASE_MS,
-  MAX_MONITORS_IN_A_ROW,
   MAX_NAME_LENGTH,
   MAX_NEEDS,
   MAX_NODES,
@@ -33,7 +32,7 @@ import {
 } from '../limits.ts';
 import { nameSchema } from '../names.ts';
 import { namesText } from '../phrases.ts';
-import { checkSchema, needSchema } from '../resources/conditions.ts';
+import { checkSchema, inARow, needSchema } from '../resources/conditions.ts';
 import {
   kindOf,
   type Need,
@@ -84,8 +83,6 @@ const timeouts = z
   .describe(
     `How long its actions may take, each at most ${formatDuration(MAX_OPERATION_MS)}; one that takes longer is killed and has failed.`,
   );
-
-const inARow = z.int().min(1).max(MAX_MONITORS_IN_A_ROW);
 
 /** The failure policy of a resource: one model for monitors, starts and whatever else fails. */
 const failurePolicy = {

@@ -12,7 +12,7 @@ import { slipOfPair } from '../text.ts';
 import { keepalivedWord, needMeant } from './keepalived-words.ts';
 import { firstAccepted, firstAcceptedKey, isDuration, knownKeys, schemaAt, spellingsOf } from './keys.ts';
 import { pacemakerWord } from './pacemaker-words.ts';
-import { isMapping, type Path, pathText, type Source } from './source.ts';
+import { isMapping, type Path, type Position, pathText, type Source } from './source.ts';
 
 type Issue = z.core.$ZodIssue;
 /** The problem at the place that is looked at. */
@@ -73,12 +73,7 @@ function problemsOfIssue(issue: Issue, path: Path, source: Source): ProblemError
   }
 }
 
-export function problem(
-  path: Path,
-  position: { line?: number; column?: number },
-  detail: string,
-  suggestion?: string,
-): ProblemError {
+export function problem(path: Path, position: Position, detail: string, suggestion?: string): ProblemError {
   return { path: pathText(path), ...position, detail, ...(suggestion === undefined ? {} : { suggestion }) };
 }
 
@@ -250,27 +245,19 @@ function formOf(issue: Issue, path: Path): string {
   return issue.code === 'invalid_type' ? typeWord(issue.expected, path) : issue.message;
 }
 
+const TYPE_NAMES: Readonly<Record<string, string>> = {
+  string: 'text',
+  array: 'a list',
+  object: 'a mapping',
+  record: 'a mapping',
+  number: 'a number',
+  int: 'a whole number',
+  boolean: 'true or false',
+};
+
 function typeWord(expected: string, path: Path): string {
-  switch (expected) {
-    case 'string':
-      return 'text';
-    case 'array':
-      return 'a list';
-    case 'object': {
-      const keys = knownKeys(path);
-      return keys.length === 0 ? 'a mapping' : `a mapping with ${namesText(keys)}`;
-    }
-    case 'record':
-      return 'a mapping';
-    case 'number':
-      return 'a number';
-    case 'int':
-      return 'a whole number';
-    case 'boolean':
-      return 'true or false';
-    default:
-      return expected;
-  }
+  const keys = expected === 'object' ? knownKeys(path) : [];
+  return keys.length === 0 ? (TYPE_NAMES[expected] ?? expected) : `a mapping with ${namesText(keys)}`;
 }
 
 function described(value: unknown): string {

@@ -5,6 +5,8 @@ import { durationMeant } from '../duration.ts';
 import { documentSchema } from './config.ts';
 import type { Path } from './source.ts';
 
+type Schema = z.core.$ZodType | undefined;
+
 /** The keys that the schema knows for the mapping at `path`. */
 export function knownKeys(path: Path): string[] {
   const schema = objectSchema(schemaAt(path));
@@ -15,31 +17,28 @@ export function isDuration(path: Path): boolean {
   return schemaAt(path) instanceof z.ZodPipe;
 }
 
-export function schemaAt(path: Path): z.core.$ZodType | undefined {
-  let schema: z.core.$ZodType | undefined = documentSchema;
+export function schemaAt(path: Path): Schema {
+  let schema: Schema = documentSchema;
   for (const step of path) {
     const bare = unwrapped(schema);
-    schema = bare instanceof z.ZodUnion ? firstOf(bare.options, step) : partOf(bare, step);
+    const options = bare instanceof z.ZodUnion ? bare.options : [bare];
+    schema = options.map((option) => partOf(unwrapped(option), step)).find((part) => part !== undefined);
   }
   return unwrapped(schema);
 }
 
-function firstOf(options: readonly z.core.$ZodType[], step: PropertyKey): z.core.$ZodType | undefined {
-  return options.map((option) => partOf(unwrapped(option), step)).find((part) => part !== undefined);
-}
-
-function partOf(schema: z.core.$ZodType | undefined, step: PropertyKey): z.core.$ZodType | undefined {
+function partOf(schema: Schema, step: PropertyKey): Schema {
   if (schema instanceof z.ZodArray) return typeof step === 'number' ? schema.element : undefined;
   if (schema instanceof z.ZodRecord) return schema.valueType;
   return objectSchema(schema)?.shape[String(step)];
 }
 
-function unwrapped(schema: z.core.$ZodType | undefined): z.core.$ZodType | undefined {
+function unwrapped(schema: Schema): Schema {
   if (schema instanceof z.ZodOptional || schema instanceof z.ZodDefault) return unwrapped(schema.unwrap());
   return schema;
 }
 
-function objectSchema(schema: z.core.$ZodType | undefined): z.ZodObject | undefined {
+function objectSchema(schema: Schema): z.ZodObject | undefined {
   if (schema instanceof z.ZodObject) return schema;
   if (schema instanceof z.ZodUnion) return schema.options.map(objectSchema).find((option) => option !== undefined);
   return undefined;
@@ -57,10 +56,7 @@ export function firstAcceptedKey(path: Path, spellings: readonly (string | undef
   return firstFitting(options.find((one) => one instanceof z.ZodRecord)?.keyType, spellings);
 }
 
-function firstFitting(
-  schema: z.core.$ZodType | undefined,
-  spellings: readonly (string | undefined)[],
-): string | undefined {
+function firstFitting(schema: Schema, spellings: readonly (string | undefined)[]): string | undefined {
   if (schema === undefined) return undefined;
   return spellings.find((text) => text !== undefined && !text.includes('\n') && accepts(schema, text));
 }

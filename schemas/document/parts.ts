@@ -31,6 +31,6 @@ export interface PartsOfGroup {
   readonly rules: WrittenRules;
 }
 
-type Say = (path: Path, detail: string, suggestion?: string) => void;
+type Say = (path: Path, detail: string, suggestion?: string) => undefined;
 /** Reports a problem, at the value that stands under the path or at its key. */
 export type Report = Readonly<Record<'atValue' | 'atKey', Say>>;

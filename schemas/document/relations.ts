@@ -23,11 +23,9 @@ export function writtenEntries(rules: WrittenRules, word: 'after' | 'with' | 'ap
 export function rulesOf(rules: WrittenRules): Omit<GroupConfig, 'name' | 'on' | 'resources' | 'fence'> {
   const names = (entries: readonly Entry[]) => entries.map(({ group }) => group);
   const isLoose = ({ optional, only }: Order) => optional === true || only !== undefined;
-  const [after, apart, near] = [
-    writtenEntries(rules, 'after'),
-    writtenEntries(rules, 'apart'),
-    writtenEntries(rules, 'near'),
-  ];
+  const after = writtenEntries(rules, 'after');
+  const apart = writtenEntries(rules, 'apart');
+  const near = writtenEntries(rules, 'near');
   const looselyAfter = after.filter(isLoose);
   const givesWayTo = names(apart.filter(({ givesWay }) => givesWay === true));
   return {

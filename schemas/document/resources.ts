@@ -6,7 +6,7 @@
 import { formatDuration } from '../duration.ts';
 import { MAX_COPIES, MAX_NAME_LENGTH, MAX_OPERATION_MS, MAX_RESOURCES_PER_GROUP, MIN_INTERVAL_MS } from '../limits.ts';
 import { namesText } from '../phrases.ts';
-import { readCheck } from '../resources/conditions.ts';
+import { checkRange, readCheck } from '../resources/conditions.ts';
 import {
   type BareDeclaration,
   DEFAULT_POLICY,
@@ -16,7 +16,6 @@ import {
   type FailurePolicy,
   isBelow,
   kindOf,
-  type Problem,
   type ProblemAt,
   RESOURCE_KINDS,
   type ResourceDeclaration,
@@ -83,11 +82,10 @@ function idAmong(id: string | undefined, own: string, at: Path, report: Report):
   if (id === undefined) return undefined;
   const name = `${id}-${own.slice(own.indexOf('-') + 1)}`;
   if (name.length <= MAX_NAME_LENGTH) return name;
-  report.atValue(
+  return report.atValue(
     at,
     `each address is called after it, and \`${name}\` is too long; at most ${MAX_NAME_LENGTH} characters`,
   );
-  return undefined;
 }
 
 function checkOf({ check }: WrittenResource, path: Path, report: Report): Pick<ResourceDeclaration, 'check'> {
@@ -127,8 +125,10 @@ function declarationsOf(
   const read = [kindOf(kind).read(written, problem, on)].flat();
   return read.flatMap((declared, index) => {
     if (declared === undefined) return [];
-    const at: Problem = (part, ...said) => problem(isListed(written, part) ? [part, index] : part, ...said);
-    for (const thing of thingsOf(declared)) takeThing(thing, taken, path, at);
+    for (const thing of thingsOf(declared)) {
+      const at = isListed(written, thing.part) ? [thing.part, index] : thing.part;
+      takeThing(thing, taken, path, (detail) => problem(at, detail));
+    }
     return [declared];
   });
 }
@@ -136,17 +136,17 @@ function declarationsOf(
 /** Does the part stand there as a list? */
 const isListed = (written: unknown, part: string) => Array.isArray(written) || Array.isArray(property(written, part));
 
-function takeThing({ what, name, part }: Thing, taken: Taken, path: Path, problem: Problem): void {
+function takeThing({ what, name }: Thing, taken: Taken, path: Path, problem: (detail: string) => void): void {
   // two agents may be told the same and do different work, as two of heartbeat:Delay
   if (what === 'agent') return;
   const things = taken.get(what) ?? new Map<string, Place>();
   taken.set(what, things);
   const first = things.get(name);
   if (first === undefined) things.set(name, { group: path[1], at: pathText(path) });
-  else problem(part, `the ${what} ${name} is already that of ${first.at}`);
-  if (what === 'directory') checkNesting(name, things, path[1], (detail) => problem(part, detail));
+  else problem(`the ${what} ${name} is already that of ${first.at}`);
+  if (what === 'directory') checkNesting(name, things, path[1], problem);
   if (what === 'DRBD resource' && first === undefined && things.size === MAX_COPIES + 1)
-    problem(part, `at most ${MAX_COPIES} DRBD resources; put several volumes into one`);
+    problem(`at most ${MAX_COPIES} DRBD resources; put several volumes into one`);
 }
 
 /** A mount point below another one: only within one group, and after it. */
@@ -177,17 +177,10 @@ function freeId(wanted: string, taken: { has(id: string): boolean }): string {
 const MIN_WINDOW_MS = 1_000;
 const ACTIONS = ['start', 'stop', 'monitor', 'promote', 'demote'] as const;
 
-/** Reports a time outside of its range. */
-export function checkRange(at: Path, ms: number | undefined, least: number, report: Report): void {
-  if (ms === undefined || (ms >= least && ms <= MAX_OPERATION_MS)) return;
-  const range = `from ${formatDuration(least)} to ${formatDuration(MAX_OPERATION_MS)}`;
-  report.atValue(at, `must be ${range}, not ${formatDuration(ms)}`);
-}
-
-function checkTimes(resource: WrittenResource, path: Path, report: Report): void {
-  for (const action of ACTIONS) checkRange([...path, 'timeouts', action], resource.timeouts?.[action], 1, report);
-  checkRange([...path, 'interval'], resource.interval, MIN_INTERVAL_MS, report);
-  checkRange([...path, 'failures', 'window'], resource.failures?.window, MIN_WINDOW_MS, report);
+function checkTimes(resource: WrittenResource, path: Path, { atValue }: Report): void {
+  for (const action of ACTIONS) checkRange([...path, 'timeouts', action], resource.timeouts?.[action], 1, atValue);
+  checkRange([...path, 'interval'], resource.interval, MIN_INTERVAL_MS, atValue);
+  checkRange([...path, 'failures', 'window'], resource.failures?.window, MIN_WINDOW_MS, atValue);
 }
 
 /** Words that contradict each other, or that would be read and then ignored. */
@@ -197,14 +190,12 @@ function checkPolicy(
   report: Report,
 ): void {
   const failuresPath = [...path, 'failures'];
-  if (critical === false && onFail !== 'restart' && onFail !== 'ignore') {
-    const at = [...path, 'onFail'];
+  if (critical === false && onFail !== 'restart' && onFail !== 'ignore')
     report.atValue(
-      at,
+      [...path, 'onFail'],
       `\`critical: false\` lets the group run on without it, \`onFail: ${onFail}\` does not; with \`critical: false\` it can be restart or ignore`,
       'restart',
     );
-  }
   if (failures === undefined) return;
   if (onFail !== 'restart')
     report.atKey(

@@ -4,11 +4,11 @@
  */
 import { MAX_PREFERENCES, MAX_RELATED_GROUPS } from '../limits.ts';
 import { namesText } from '../phrases.ts';
+import { checkRange } from '../resources/conditions.ts';
 import { nearest } from '../spelling.ts';
 import { type GroupConfig, labelSchema, type Nearness, type Order } from './config.ts';
 import type { Parts, PartsOfGroup, Report, WrittenRules } from './parts.ts';
 import { holdsFor, waitedFor, writtenEntries } from './relations.ts';
-import { checkRange } from './resources.ts';
 import { type Path, property, type Source } from './source.ts';
 
 const RELATIONS = ['after', 'with', 'apart', 'near'] as const;
@@ -25,12 +25,7 @@ interface Context {
 }
 
 /** @param groups as far as they are well formed, with the defaults filled in. */
-export function checkRules(
-  parts: Pick<Parts, 'groups' | 'labels' | 'nodes'>,
-  groups: ReadonlyMap<string, GroupConfig>,
-  source: Source,
-  report: Report,
-): void {
+export function checkRules(parts: Parts, groups: Context['groups'], source: Source, report: Report): void {
   const written = new Map(parts.groups.map(({ name, rules }) => [name, rules]));
   const context: Context = { groups, written, source, report };
   for (const part of parts.groups) {
@@ -115,7 +110,7 @@ function checkPlace(part: PartsOfGroup, { nodes, labels }: Pick<Parts, 'labels' 
   const { rules } = part;
   const path = (word: string) => ['groups', part.name, word];
   const failback = path('failback');
-  checkRange(failback, rules.failback, MIN_FAILBACK_MS, report);
+  checkRange(failback, rules.failback, MIN_FAILBACK_MS, report.atValue);
   if (rules.failback !== undefined && rules.failover === 'manual')
     report.atKey(failback, '`failback` moves the group by itself, `failover: manual` forbids that; keep one of them');
   // one that runs everywhere leaves a choice
@@ -256,9 +251,8 @@ function checkTogether({ groups, report }: Context): void {
     const together = [...leadersOf(group.name, groups).keys()];
     const leaders = [...together.slice(1), ...companionsOf(together, groups)];
     const lists = [group.name, ...leaders].map((name) => `${name} on ${groups.get(name)?.on.join(', ') ?? 'none'}`);
-    const path = ['groups', group.name, 'with'];
     report.atKey(
-      path,
+      ['groups', group.name, 'with'],
       `it has to run on the node of ${namesText(leaders)}, but their \`on\` lists share no node: ${lists.join('; ')}`,
     );
   }
@@ -277,9 +271,8 @@ function checkTogetherWithApart({ groups, report }: Context): void {
     const pair = torn(group.name);
     // one above it that is torn as well is the mistake to mend
     if (pair === undefined || group.with.some((leader) => torn(leader) !== undefined)) continue;
-    const path = ['groups', group.name, 'with'];
     report.atKey(
-      path,
+      ['groups', group.name, 'with'],
       `it has to run on the node of ${namesText(pair)}, which are kept apart (\`apart\` of ${pair[0]})`,
     );
   }

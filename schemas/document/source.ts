@@ -26,7 +26,7 @@ import { takeAsMeant } from './lenient-yaml.ts';
 import { MERGE, placeAliases } from './yaml-aliases.ts';
 
 export type Path = readonly PropertyKey[];
-interface Position {
+export interface Position {
   readonly line?: number;
   readonly column?: number;
 }
@@ -92,7 +92,7 @@ export function* readSource(text: string): InParts<Reading> {
     .map(({ code, message, offset }) => ({
       path: '',
       ...at(offset),
-      ...(slipOfKey(code, text, offset) ?? explained(code, message)),
+      ...(slipOfKey(code, text, offset) ?? { detail: explained(code, message) }),
     }))
     // the reader may object to one slip twice
     .filter(({ line, detail }, index, all) => {
@@ -112,7 +112,7 @@ export function* readSource(text: string): InParts<Reading> {
 
 /** Keys that begin with `x-` are for the writer, as in Compose files: most hold what is merged elsewhere. */
 function withoutExtensions(value: unknown): unknown {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
+  if (!isMapping(value)) return value;
   return Object.fromEntries(Object.entries(value).filter(([key]) => !key.startsWith('x-')));
 }
 
@@ -162,16 +162,10 @@ function refused(problem: Omit<ProblemError, 'path'>): Reading {
   return { ok: false, errors: [{ path: '', ...problem }] };
 }
 
-interface Slip {
-  readonly code: string;
-  readonly message: string;
-  readonly offset: number;
-}
-
 /**
  * The reader takes what is indented wrongly for a key, and then finds more wrong with that key. Of a list it says so where the line before ends.
  */
-function withoutConsequences(errors: readonly YAMLError[], text: string): readonly Slip[] {
+function withoutConsequences(errors: readonly YAMLError[], text: string) {
   const told = new Set<number>();
   return errors.flatMap(({ code, message, pos: [offset] }) => {
     if (told.has(offset)) return [];
@@ -196,11 +190,8 @@ const LINE_LENGTH = 120;
 /** What is wrong with a key of which only the punctuation is, so that YAML takes the line for text; undefined: something else is wrong. */
 function slipOfKey(code: string, text: string, offset: number): { detail: string; suggestion?: string } | undefined {
   if (!NO_KEY.has(code)) return undefined;
-  const before =
-    text
-      .slice(Math.max(0, offset - LINE_LENGTH), offset)
-      .split('\n')
-      .at(-1) ?? '';
+  const preceding = text.slice(Math.max(0, offset - LINE_LENGTH), offset);
+  const before = preceding.slice(preceding.lastIndexOf('\n') + 1);
   const [rest = ''] = text.slice(offset, offset + LINE_LENGTH).split(/\r?\n/);
   if (!/^[ -]*$/.test(before)) return undefined;
   const [, key] = /^([\w-]+)\s*(?:#.*)?$/.exec(rest) ?? [];
@@ -209,28 +200,20 @@ function slipOfKey(code: string, text: string, offset: number): { detail: string
     : { detail: `a colon is missing after \`${key}\``, suggestion: `${key}:` };
 }
 
-/** The reader's errors in words that say what to do. */
-function explained(code: string, message: string): { detail: string } {
-  switch (code) {
-    case 'MULTIPLE_DOCS':
-      return { detail: 'a second document begins here; a file holds one document' };
-    case 'TAB_AS_INDENT':
-      return { detail: 'a tab cannot indent YAML; use spaces' };
-    case 'NON_STRING_KEY':
-      return { detail: 'a key must be plain text' };
-    case 'TAG_RESOLVE_FAILED':
-      return { detail: 'tags (`!…`) are not used here; leave it out' };
-    case 'MISPLACED_LIST':
-      return { detail: 'this list stands at a wrong depth: indent each `-` of a list alike, and no less than its key' };
-    case 'BLOCK_AS_IMPLICIT_KEY':
-    case 'MULTILINE_IMPLICIT_KEY':
-      return { detail: `not YAML: ${lowerFirst(message)}; is the line indented as its neighbours are?` };
-    default:
-      return { detail: `not YAML: ${lowerFirst(message)}` };
-  }
-}
+const EXPLANATIONS: Readonly<Record<string, string>> = {
+  MULTIPLE_DOCS: 'a second document begins here; a file holds one document',
+  TAB_AS_INDENT: 'a tab cannot indent YAML; use spaces',
+  NON_STRING_KEY: 'a key must be plain text',
+  TAG_RESOLVE_FAILED: 'tags (`!…`) are not used here; leave it out',
+  MISPLACED_LIST: 'this list stands at a wrong depth: indent each `-` of a list alike, and no less than its key',
+};
 
-const lowerFirst = (text: string) => text.charAt(0).toLowerCase() + text.slice(1);
+/** Turns an error of the YAML parser into a message with a fix. */
+function explained(code: string, message: string): string {
+  const isMisindented = code === 'BLOCK_AS_IMPLICIT_KEY' || code === 'MULTILINE_IMPLICIT_KEY';
+  const hint = isMisindented ? '; is the line indented as its neighbours are?' : '';
+  return EXPLANATIONS[code] ?? `not YAML: ${message.charAt(0).toLowerCase()}${message.slice(1)}${hint}`;
+}
 
 function positionOf(node: unknown, at: (offset: number) => Position): Position {
   const offset = (node as Partial<Node> | null | undefined)?.range?.[0];

@@ -41,10 +41,7 @@ export function readVirtualAddress(written: string): AddressVerdict {
     return refused(`${ipText} ${range}`, mappedFix(ip, slash === -1 ? undefined : text.slice(slash + 1)));
   const [firstByte = 0] = ip.toByteArray();
   if (bits === 32 && firstByte >= 240) return refused(`${ipText} is in the reserved range 240.0.0.0/4`);
-  if (slash === -1) {
-    const whole = `${ipText}/${usual}`;
-    return refused(`${ipText} has no prefix length; write that of its subnet`, whole);
-  }
+  if (slash === -1) return refused(`${ipText} has no prefix length; write that of its subnet`, `${ipText}/${usual}`);
   const maskText = text.slice(slash + 1);
   const prefixText = String((bits === 32 ? prefixOfMask(maskText) : undefined) ?? maskText);
   if (!/^(0|[1-9]\d*)$/.test(prefixText) || Number(prefixText) < 1 || Number(prefixText) > bits) {
@@ -74,12 +71,8 @@ function prefixOfMask(text: string): number | undefined {
 /** `0.0.0.255`, as access lists of routers have it, is 24. */
 function prefixOfWildcard(text: string): number | undefined {
   if (!ipaddr.IPv4.isValidFourPartDecimal(text)) return undefined;
-  return prefixOfMask(
-    text
-      .split('.')
-      .map((part) => 255 - Number(part))
-      .join('.'),
-  );
+  const inverted = text.split('.').map((part) => 255 - Number(part));
+  return prefixOfMask(inverted.join('.'));
 }
 
 function readIp(text: string): ipaddr.IPv4 | ipaddr.IPv6 | string {
@@ -100,12 +93,7 @@ function mappedFix(ip: ipaddr.IPv4 | ipaddr.IPv6, prefix: string | undefined): s
 /** Subnets of one or two addresses have neither a network nor a broadcast address (RFC 3021, RFC 6164). */
 function endOfSubnet(bytes: readonly number[], prefix: number, bits: number): 'first' | 'last' | undefined {
   if (prefix >= bits - 1) return undefined;
-  let zeros = true;
-  let ones = true;
-  for (let bit = prefix; bit < bits; bit++) {
-    const set = (((bytes[bit >> 3] ?? 0) >> (7 - (bit & 7))) & 1) === 1;
-    if (set) zeros = false;
-    else ones = false;
-  }
-  return zeros ? 'first' : ones ? 'last' : undefined;
+  const hostBits = bytes.flatMap((byte) => [...byte.toString(2).padStart(8, '0')]).slice(prefix);
+  if (!hostBits.includes('1')) return 'first';
+  return hostBits.includes('0') ? undefined : 'last';
 }

@@ -11,7 +11,7 @@ import { checkInterface, checkInterfaces, interfaceSchema } from './interfaces.t
 import { definedFields, durationSchema, hasAll, line, type ProblemAt } from './kind.ts';
 import { readUnitName } from './unit-name.ts';
 
-const inARow = z.int().min(1).max(MAX_MONITORS_IN_A_ROW);
+export const inARow = z.int().min(1).max(MAX_MONITORS_IN_A_ROW);
 const ms = z.int().nonnegative().max(MAX_OPERATION_MS);
 
 const paceSchema = {
@@ -100,21 +100,19 @@ const answerWords = {
     .describe('Of `http`: name of the web site that is asked for. Left out: the address in the URL.'),
 };
 
-const http = line('the URL')
-  .optional()
-  .describe(
-    'An `http://` or `https://` URL of this machine. Its host is an address of the node or of the group, or `localhost`. Left out: another key says what is looked at.',
-  );
-const tcp = line('the address')
-  .optional()
-  .describe(
-    '`address:port` of this machine that must take a connection. Left out: another key says what is looked at.',
-  );
-const script = scriptNameSchema
-  .optional()
-  .describe(
-    'Name of a command in the `scripts` of the node’s policy; well if it ends with 0. The command itself never stands in a document. Left out: another key says what is looked at.',
-  );
+/** One of the keys of which a condition has exactly one. */
+const targetKey = <Schema extends z.ZodType>(schema: Schema, meaning: string) =>
+  schema.optional().describe(`${meaning} Left out: another key says what is looked at.`);
+
+const http = targetKey(
+  line('the URL'),
+  'An `http://` or `https://` URL of this machine. Its host is an address of the node or of the group, or `localhost`.',
+);
+const tcp = targetKey(line('the address'), '`address:port` of this machine that must take a connection.');
+const script = targetKey(
+  scriptNameSchema,
+  'Name of a command in the `scripts` of the node’s policy; well if it ends with 0. The command itself never stands in a document.',
+);
 
 export const checkSchema = z
   .union([
@@ -137,21 +135,14 @@ export const checkSchema = z
   );
 
 export const needSchema = z.strictObject({
-  service: line('the unit')
-    .optional()
-    .describe(
-      'A systemd service that must be active, whoever started it. Left out: another key says what is looked at.',
-    ),
+  service: targetKey(line('the unit'), 'A systemd service that must be active, whoever started it.'),
   http,
   tcp,
-  ping: line('the address')
-    .optional()
-    .describe('IP address that must answer a ping, such as the gateway. Left out: another key says what is looked at.'),
-  interface: interfaceSchema
-    .optional()
-    .describe(
-      'Network interface, by its name or an alternative one, that must have a carrier; or a name for each node of the group (`{ alice: eth1, bob: enp2s0 }`). Left out: another key says what is looked at.',
-    ),
+  ping: targetKey(line('the address'), 'IP address that must answer a ping, such as the gateway.'),
+  interface: targetKey(
+    interfaceSchema,
+    'Network interface, by its name or an alternative one, that must have a carrier; or a name for each node of the group (`{ alice: eth1, bob: enp2s0 }`).',
+  ),
   script,
   leader: z.boolean().optional().meta({
     description:
@@ -202,18 +193,16 @@ function longForm(text: string): Written {
   return /^tcp:/i.test(text) ? { tcp: text } : { http: text };
 }
 
-function readPace(
-  { every, timeout, fall, rise }: Written,
-  defaults: Pick<typeof CHECK_PACE, 'everyMs' | 'timeoutMs' | 'fall' | 'rise'>,
-  problem: ProblemAt,
-) {
-  const inRange = (part: string, value: number | undefined, least: number) => {
-    if (value === undefined || (value >= least && value <= MAX_OPERATION_MS)) return;
-    const range = `from ${formatDuration(least)} to ${formatDuration(MAX_OPERATION_MS)}`;
-    problem(part, `must be ${range}, not ${formatDuration(value)}`);
-  };
-  inRange('every', every, MIN_INTERVAL_MS);
-  inRange('timeout', timeout, 1);
+/** Reports a duration outside its range. */
+export function checkRange<At>(at: At, ms: number | undefined, minMs: number, report: (at: At, text: string) => void) {
+  if (ms === undefined || (ms >= minMs && ms <= MAX_OPERATION_MS)) return;
+  const range = `from ${formatDuration(minMs)} to ${formatDuration(MAX_OPERATION_MS)}`;
+  report(at, `must be ${range}, not ${formatDuration(ms)}`);
+}
+
+function readPace({ every, timeout, fall, rise }: Written, defaults: typeof CHECK_PACE, problem: ProblemAt) {
+  checkRange('every', every, MIN_INTERVAL_MS, problem);
+  checkRange('timeout', timeout, 1, problem);
   return {
     everyMs: every ?? defaults.everyMs,
     timeoutMs: timeout ?? defaults.timeoutMs,
@@ -233,19 +222,12 @@ function readTarget(
   on?: readonly string[],
 ): Target | undefined {
   const [kind, second] = kinds.filter((one) => written[one] !== undefined);
-  if (kind === undefined) {
-    problem('', `it names nothing to look at; it needs one of ${kinds.join(', ')}`);
-    return undefined;
-  }
-  if (second !== undefined) {
-    problem(second, `one condition looks at one thing, not at \`${kind}\` and \`${second}\`; make two of it`);
-    return undefined;
-  }
+  if (kind === undefined) return problem('', `it names nothing to look at; it needs one of ${kinds.join(', ')}`);
+  if (second !== undefined)
+    return problem(second, `one condition looks at one thing, not at \`${kind}\` and \`${second}\`; make two of it`);
   for (const word of ['status', 'contains', 'host'] as const)
-    if (written[word] !== undefined && kind !== 'http') {
-      problem(word, `\`${word}\` is about the answer to \`http\`; with \`${kind}\` leave it out`);
-      return undefined;
-    }
+    if (written[word] !== undefined && kind !== 'http')
+      return problem(word, `\`${word}\` is about the answer to \`http\`; with \`${kind}\` leave it out`);
   switch (kind) {
     case 'http':
       return readHttp(written, problem);
@@ -255,20 +237,16 @@ function readTarget(
       return { kind, name: written.script ?? '' };
     case 'service': {
       const verdict = readUnitName(written.service ?? '');
-      if (verdict.ok) return { kind, unit: verdict.unit };
-      problem(kind, verdict.detail, verdict.suggestion);
-      return undefined;
+      return verdict.ok ? { kind, unit: verdict.unit } : problem(kind, verdict.detail, verdict.suggestion);
     }
     case 'ping': {
       const address = plainAddress(written.ping ?? '');
       if (address !== undefined && /^fe80:[^%]*$/.test(address)) {
         const detail = `${address} means something else on every link; name the interface behind it`;
-        problem(kind, detail, `${address}%eth0`);
-        return undefined;
+        return problem(kind, detail, `${address}%eth0`);
       }
       if (address !== undefined) return { kind, address };
-      problem(kind, `“${written.ping}” is not an IP address; names are not looked up, write the address`);
-      return undefined;
+      return problem(kind, `“${written.ping}” is not an IP address; names are not looked up, write the address`);
     }
     case 'interface': {
       let isWrong = false;
@@ -306,10 +284,8 @@ function writtenOf(condition: Condition): Written {
       const { url, host, status, contains } = condition;
       return { http: url, host, status: status.map((range) => range.join('-')).join(), contains };
     }
-    case 'tcp': {
-      const { address, port } = condition;
-      return { tcp: `${address.includes(':') ? `[${address}]` : address}:${port}` };
-    }
+    case 'tcp':
+      return { tcp: endpointText(condition) };
     case 'script':
       return { script: condition.name };
     case 'service':
@@ -340,10 +316,7 @@ function hostOf(text: string): string | undefined {
 }
 
 function readHttp({ http: written = '', host, status, contains }: Written, problem: ProblemAt): Target | undefined {
-  const say = (detail: string, suggestion?: string) => {
-    problem('http', detail, suggestion);
-    return undefined;
-  };
+  const say = (detail: string, suggestion?: string) => problem('http', detail, suggestion);
   const text = written.trim();
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url === undefined || (url.protocol !== 'http:' && url.protocol !== 'https:')) {
@@ -364,15 +337,11 @@ function readHttp({ http: written = '', host, status, contains }: Written, probl
       `“${url.hostname}” is a name; a check asks this machine by its address. For the site of that name: \`{ http: "${local.href}", host: ${url.hostname} }\``,
     );
   }
-  if (host !== undefined && !/^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?(:\d+)?$/.test(host)) {
-    problem('host', `“${host}” is not the name of a web site, such as www.example.org`);
-    return undefined;
-  }
+  if (host !== undefined && !/^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?(:\d+)?$/.test(host))
+    return problem('host', `“${host}” is not the name of a web site, such as www.example.org`);
   const codes = status === undefined ? [[200, 399] as [number, number]] : readStatus(String(status));
-  if (codes === undefined) {
-    problem('status', `“${status}” is no range of status codes; write 200-299, or 200, 401`);
-    return undefined;
-  }
+  if (codes === undefined)
+    return problem('status', `“${status}” is no range of status codes; write 200-299, or 200, 401`);
   url.hash = '';
   return { kind: 'http', url: url.href, status: codes, ...definedFields({ host, contains }) };
 }
@@ -392,9 +361,11 @@ function readTcp(written: string, problem: ProblemAt): Target | undefined {
   if (address !== undefined && number >= 1 && number <= 65_535) return { kind: 'tcp', address, port: number };
   const [, alone] = /^:?(\d{1,5})$/.exec(written.trim()) ?? [];
   const meant = alone === undefined ? undefined : `127.0.0.1:${alone}`;
-  problem('tcp', `“${written}” is no address with a port, such as 127.0.0.1:3306`, meant);
-  return undefined;
+  return problem('tcp', `“${written}” is no address with a port, such as 127.0.0.1:3306`, meant);
 }
+
+const endpointText = ({ address, port }: Extract<Target, { kind: 'tcp' }>) =>
+  `${address.includes(':') ? `[${address}]` : address}:${port}`;
 
 /** The address that is asked for an answer, without brackets; undefined: none is. */
 export function addressAsked(condition: Condition): string | undefined {
@@ -410,7 +381,7 @@ export function conditionText(condition: Condition): string {
       return `${url.origin}${url.pathname}${url.search === '' ? '' : '?…'}`;
     }
     case 'tcp':
-      return `tcp://${condition.address.includes(':') ? `[${condition.address}]` : condition.address}:${condition.port}`;
+      return `tcp://${endpointText(condition)}`;
     case 'script':
       return `script ${condition.name}`;
     case 'service':

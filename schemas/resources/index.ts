@@ -12,15 +12,7 @@ import { vip } from './vip.ts';
 
 export * from './common.ts';
 export { type Check, type Condition, conditionDanger, conditionText, type Need } from './conditions.ts';
-export {
-  type Dependence,
-  type Ending,
-  type Problem,
-  type ProblemAt,
-  type Remainder,
-  type Thing,
-  TWICE_RISK,
-} from './kind.ts';
+export { type Dependence, type Ending, type ProblemAt, type Remainder, type Thing, TWICE_RISK } from './kind.ts';
 export { FSCK_POLICIES, SHARED_DISK_RISK } from './mount.ts';
 export { isBelow } from './mount-fields.ts';
 export { OCF_REMAINDERS } from './ocf-remainders.ts';

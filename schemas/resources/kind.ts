@@ -70,11 +70,11 @@ export type Dependence = 'independent' | 'leaf';
 
 /** The name by which a document accepts that the guard leaves something of a resource behind, and another node starts it all the same. */
 export const TWICE_RISK = 'may-run-twice';
+export const twiceRiskSchema = (meaning: string) =>
+  z.literal(TWICE_RISK).optional().describe(`${meaning} Left out: no risk is accepted, and a warning stays.`);
 
-/** Reports what is wrong with a value of the document. @param part its key, where the value is a mapping. */
-export type Problem = (part: string, detail: string, suggestion?: string) => void;
-/** The same, also for something inside of that value. */
-export type ProblemAt = (part: string | readonly (string | number)[], detail: string, suggestion?: string) => void;
+/** Reports an error in a value of the document. @param part the key or path inside that value. */
+export type ProblemAt = (part: string | readonly (string | number)[], detail: string, suggestion?: string) => undefined;
 
 /** What an agent must report among its `abilities` before it is sent a type or key that the first release lacks. */
 export type Capability = {

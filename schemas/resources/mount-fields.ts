@@ -136,18 +136,15 @@ const REFUSED_OPTIONS = new Set(
 
 /** The node's policy relies on this too. */
 export function optionsProblem(options: string): MountProblem | undefined {
+  const problem = (detail: string): MountProblem => ({ part: 'options', detail });
   for (const option of options.split(',')) {
     const name = option.split('=', 1)[0] ?? '';
     if (!/^[A-Za-z0-9_][A-Za-z0-9_.-]*(?:=[A-Za-z0-9_.:/-]*)?$/.test(option))
-      return {
-        part: 'options',
-        detail: `“${option}” is not a mount option; write them as in /etc/fstab: noatime,commit=5`,
-      };
+      return problem(`“${option}” is not a mount option; write them as in /etc/fstab: noatime,commit=5`);
     if (REFUSED_OPTIONS.has(name) || /^x-/i.test(name))
-      return {
-        part: 'options',
-        detail: `the mount option \`${option}\` is not taken: it would mount something else, or let others unmount`,
-      };
+      return problem(
+        `the mount option \`${option}\` is not taken: it would mount something else, or let others unmount`,
+      );
   }
   return undefined;
 }

@@ -60,10 +60,7 @@ export const mount: Kind<typeof mountSchema, typeof mountDeclaration> = {
   read(written, problem) {
     const more: Partial<Exclude<typeof written, string>> = typeof written === 'string' ? {} : written;
     const fields = typeof written === 'string' ? readMountLine(written) : written;
-    if ('detail' in fields) {
-      problem('device', fields.detail, fields.suggestion);
-      return undefined;
-    }
+    if ('detail' in fields) return problem('device', fields.detail, fields.suggestion);
     const { options } = fields;
     const device = plainPath(devicePath(fields.device));
     const directory = plainPath(fields.directory);

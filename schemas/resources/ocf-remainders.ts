@@ -42,12 +42,12 @@ export const OCF_REMAINDERS: Readonly<Record<string, Remainder>> = {
 };
 
 /** They set up nothing, or what every node may have at once. */
-const HARMLESS = new Set([
-  ...['heartbeat:Delay', 'heartbeat:Dummy', 'heartbeat:Stateful', 'heartbeat:MailTo', 'heartbeat:SendArp'],
-  ...['heartbeat:Route', 'heartbeat:IPsrcaddr', 'heartbeat:portblock', 'heartbeat:symlink', 'heartbeat:SysInfo'],
-  ...['heartbeat:ethmonitor', 'heartbeat:NodeUtilization', 'heartbeat:machine-info', 'heartbeat:AudibleAlarm'],
-  ...['pacemaker:Dummy', 'pacemaker:Stateful', 'pacemaker:SysInfo', 'pacemaker:ping'],
-]);
+const HARMLESS = new Set(
+  `heartbeat:Delay heartbeat:Dummy heartbeat:Stateful heartbeat:MailTo heartbeat:SendArp
+  heartbeat:Route heartbeat:IPsrcaddr heartbeat:portblock heartbeat:symlink heartbeat:SysInfo
+  heartbeat:ethmonitor heartbeat:NodeUtilization heartbeat:machine-info heartbeat:AudibleAlarm
+  pacemaker:Dummy pacemaker:Stateful pacemaker:SysInfo pacemaker:ping`.split(/\s+/),
+);
 
 /** Of these several nodes may have one mounted at a time. */
 const SHARED_FILE_SYSTEMS = new Set(

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { MAX_PARAMETERS, OPERATION_TIMES } from '../limits.ts';
 import { nameSchema, scriptNameSchema } from '../names.ts';
 import { common } from './common.ts';
-import { BY_RESET, type Kind, line, nameFrom, TWICE_RISK } from './kind.ts';
+import { BY_RESET, type Kind, line, nameFrom, twiceRiskSchema } from './kind.ts';
 import { ofOneNode, remainderOf } from './ocf-remainders.ts';
 import { PROMOTION } from './promote.ts';
 
@@ -38,12 +38,9 @@ const ocfSchema = z
       .describe(
         'With `promotable: true`: name of a command in the `scripts` of the node’s policy that prints the replication state of the instance (replicated.md). Left out: Holdfast’s own probe for pgsql, pgsqlms and redis; for other agents the promotion scores decide alone.',
       ),
-    acceptRisk: z
-      .literal(TWICE_RISK)
-      .optional()
-      .describe(
-        'For an agent whose resource is no process of its own (a container, a volume group, an address): another node may start it although the silent one still has it. Left out: no risk is accepted, and a warning stays.',
-      ),
+    acceptRisk: twiceRiskSchema(
+      'For an agent whose resource is no process of its own (a container, a volume group, an address): another node may start it although the silent one still has it.',
+    ),
   })
   .describe('A resource run by an OCF agent (1.0 or 1.1), as Pacemaker runs them.');
 

@@ -7,7 +7,7 @@ import { formatDuration } from '../duration.ts';
 import { OPERATION_TIMES } from '../limits.ts';
 import { nameSchema, scriptNameSchema } from '../names.ts';
 import { common } from './common.ts';
-import { type Bare, BY_RESET, definedFields, durationSchema, type Kind, TWICE_RISK } from './kind.ts';
+import { type Bare, BY_RESET, definedFields, durationSchema, type Kind, twiceRiskSchema } from './kind.ts';
 
 const script = scriptNameSchema.describe('Its name in the `scripts` of the node’s policy.');
 const timeout = (limitMs: number) =>
@@ -28,12 +28,9 @@ export const onStopSchema = z
     z.strictObject({
       script,
       timeout: timeout(OPERATION_TIMES.script.stopMs),
-      acceptRisk: z
-        .literal(TWICE_RISK)
-        .optional()
-        .describe(
-          'Accept that it does not run on a node that loses its lease or its power, so that what it takes back stays there while another node has the group. Left out: no risk is accepted, and a warning stays.',
-        ),
+      acceptRisk: twiceRiskSchema(
+        'Accept that it does not run on a node that loses its lease or its power, so that what it takes back stays there while another node has the group.',
+      ),
     }),
   ])
   .describe(

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { OPERATION_TIMES } from '../limits.ts';
 import { common } from './common.ts';
-import { BY_RESET, type Kind, line, nameFrom, TWICE_RISK } from './kind.ts';
+import { BY_RESET, type Kind, line, nameFrom, twiceRiskSchema } from './kind.ts';
 import { readUnitName } from './unit-name.ts';
 
 const serviceSchema = z
@@ -9,12 +9,9 @@ const serviceSchema = z
     line('the unit').describe('name of the unit'),
     z.strictObject({
       unit: line('the unit').describe('Its name; .service may be left out: mariadb, app@1.service.'),
-      acceptRisk: z
-        .literal(TWICE_RISK)
-        .optional()
-        .describe(
-          'For a unit that leaves something behind which is no process of its own, such as a oneshot unit: another node may start it although the silent one still has it. Left out: no risk is accepted, and a warning stays.',
-        ),
+      acceptRisk: twiceRiskSchema(
+        'For a unit that leaves something behind which is no process of its own, such as a oneshot unit: another node may start it although the silent one still has it.',
+      ),
     }),
   ])
   .describe('A systemd service unit, started and stopped by systemd. It must not be enabled at boot.');
@@ -30,8 +27,7 @@ export const service: Kind<typeof serviceSchema, typeof serviceDeclaration> = {
   read(written, problem) {
     const verdict = readUnitName(typeof written === 'string' ? written : written.unit);
     if (verdict.ok) return { type: 'service', unit: verdict.unit };
-    problem('unit', verdict.detail, verdict.suggestion);
-    return undefined;
+    return problem('unit', verdict.detail, verdict.suggestion);
   },
   /** `nginx`, `app-1` */
   defaultId: ({ unit }) => nameFrom(unit.slice(0, -'.service'.length).replaceAll(/[^A-Za-z0-9._-]/g, '-'), 'service'),

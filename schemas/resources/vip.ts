@@ -21,7 +21,7 @@ const vipSchema = z
     several.describe('Several addresses, which come and go together.'),
     z.strictObject({
       address: z
-        .union([line('the address').describe('`address/prefix`'), several])
+        .union([addressLine, several])
         .describe(
           '`address/prefix`, IPv4 or IPv6, with the prefix length of its subnet; or a list, whose addresses come and go together.',
         ),
@@ -67,24 +67,18 @@ type Vip = Bare<typeof vipDeclaration>;
 /** An address as keepalived and `ip address` take it, with more words behind it. */
 const BESIDE = /^(\S+) +((?:dev|brd|broadcast|scope|label|noprefixroute|-?nodad|home|preferred_lft)\b.*)$/;
 
-function readAddress(address: string, isShort: boolean, problem: (detail: string, suggestion?: string) => void) {
+function readAddress(address: string, isShort: boolean, problem: (detail: string, suggestion?: string) => undefined) {
   const [, alone, more = ''] = BESIDE.exec(address) ?? [];
   const read = alone === undefined ? undefined : readVirtualAddress(alone);
   const bare = read?.ok === false ? read.suggestion : alone;
   if (bare !== undefined) {
     const [, device] = /(?:^|\s)dev +(\S+)/.exec(more) ?? [];
-    if (device === undefined) problem(`“${address}”: only the address stands here`, bare);
-    else
-      problem(
-        `“${address}”: the interface has a key of its own`,
-        isShort ? `{ address: ${bare}, interface: ${device} }` : bare,
-      );
-    return undefined;
+    if (device === undefined) return problem(`“${address}”: only the address stands here`, bare);
+    const suggestion = isShort ? `{ address: ${bare}, interface: ${device} }` : bare;
+    return problem(`“${address}”: the interface has a key of its own`, suggestion);
   }
   const verdict = readVirtualAddress(address);
-  if (verdict.ok) return verdict.address;
-  problem(verdict.detail, verdict.suggestion);
-  return undefined;
+  return verdict.ok ? verdict.address : problem(verdict.detail, verdict.suggestion);
 }
 
 /** @returns what was read, by the address that it goes with. */

@@ -24,6 +24,20 @@ const DEPLOY = 'git pull && npm install && npx wrangler deploy';
 
 const install = (packages: string) => `apt-get update && apt-get install --only-upgrade ${packages}`;
 
+const COSTS = {
+  command: [
+    'this also upgrades an agent or a coordinator on this machine: if there is one, leave it to its own step',
+    'then run `holdfast upgrade` again',
+  ],
+  standby: [
+    'it restarts and copies everything anew; the cluster does not notice',
+    'it comes before the coordinator, because it refuses data of a newer version',
+  ],
+  guard: [
+    'the new guard takes over leases and watchdog, and nothing stops; if the old one stays, `holdfast doctor` there says why',
+  ],
+};
+
 /** @param parts those to upgrade. */
 export function stepsFor(parts: readonly Part[], facts: UpgradeFacts): Step[] {
   const { status } = facts;
@@ -33,30 +47,14 @@ export function stepsFor(parts: readonly Part[], facts: UpgradeFacts): Step[] {
   const inOrder = agents.toSorted((a, b) => groupsOn(a, status).length - groupsOn(b, status).length);
   return [
     // before the command: on the coordinator's machine, apt upgrades both together
-    ...(of('coordinator').length > 0 ? backupSteps(facts) : []),
-    ...of('command').map((part) =>
-      plain(
-        part,
-        [install('holdfast')],
-        [
-          'this also upgrades an agent or a coordinator on this machine: if there is one, leave it to its own step',
-          'then run `holdfast upgrade` again',
-        ],
-      ),
-    ),
-    ...of('standby').map((part) =>
-      plain(
-        part,
-        [install('holdfast holdfast-coordinator')],
-        [
-          'it restarts and copies everything anew; the cluster does not notice',
-          'it comes before the coordinator, because it refuses data of a newer version',
-        ],
-      ),
-    ),
+    ...(of('coordinator').length > 0 ? [backupStep(facts)] : []),
+    ...of('command').map((part) => plain(part, [install('holdfast')], COSTS.command)),
+    ...of('standby').map((part) => plain(part, [install('holdfast holdfast-coordinator')], COSTS.standby)),
     ...of('coordinator').map((part) => coordinatorStep(part, facts)),
     ...inOrder.map((node) => agentStep(node, facts)),
-    ...of('guard').flatMap((part) => (agents.includes(part.name ?? '') ? [] : guardStep(part))),
+    ...of('guard')
+      .filter(({ name }) => !agents.includes(name ?? ''))
+      .map((part) => plain(part, [`systemctl restart holdfast   # on ${part.name}`], COSTS.guard)),
   ];
 }
 
@@ -68,30 +66,22 @@ function groupsOn(node: string, { groups }: Status): string[] {
   return Object.keys(groups).filter((name) => groups[name]?.owner === node);
 }
 
-function backupSteps({ versions, platform, status }: UpgradeFacts): Step[] {
+function backupStep({ versions, platform, status }: UpgradeFacts): Step {
   const step = { kind: 'backup', name: null } as const;
   const { cluster } = status;
   if (versions !== undefined) {
     const costs = ['nothing stops. Do the same for every other cluster of this coordinator'];
-    return [
-      {
-        ...step,
-        title: 'take a backup',
-        commands: [`holdfast --cluster ${cluster} cluster backup ${cluster}.backup`],
-        costs,
-      },
-    ];
+    const commands = [`holdfast --cluster ${cluster} cluster backup ${cluster}.backup`];
+    return { ...step, title: 'take a backup', commands, costs };
   }
   const save = `holdfast --cluster ${cluster} config get > ${cluster}.yaml`;
   const copy = `systemctl stop holdfast-coordinator && cp -a ${DATA} /var/backups/holdfast-$(date +%F); systemctl start holdfast-coordinator`;
-  return [
-    {
-      ...step,
-      title: 'save what this coordinator has; it is too old for `cluster backup`',
-      commands: [save, ...(platform === 'own' ? [copy] : [`${copy}   # on its machine, unless it is on Cloudflare`])],
-      costs: ['the copy is an outage of the coordinator, as its upgrade is'],
-    },
-  ];
+  return {
+    ...step,
+    title: 'save what this coordinator has; it is too old for `cluster backup`',
+    commands: [save, platform === 'own' ? copy : `${copy}   # on its machine, unless it is on Cloudflare`],
+    costs: ['the copy is an outage of the coordinator, as its upgrade is'],
+  };
 }
 
 function coordinatorStep(part: Part, facts: UpgradeFacts): Step {
@@ -126,28 +116,9 @@ function agentStep(node: string, { status, timing = LEASE_PROFILES.default }: Up
   const isTight = groups.length > 0 && stranded.length === 0 && leftMs < TIGHT_MS;
   const upgrade = `${install('holdfast')}   # on ${node}`;
   const running = `${someOf(groups, ', ')} ${groups.length === 1 ? 'goes' : 'go'} on if the new agent starts within ${lasting(leftMs)}; otherwise the lease ends and ${stranded.length === 0 ? 'another node takes over' : `${someOf(stranded, ', ')} ${stranded.length === 1 ? 'is' : 'are'} down until then, because no other node would take over`}`;
-  return plain(
-    { kind: 'agent', name: node },
-    isTight ? [`holdfast node drain ${node}`, upgrade, `holdfast node ready ${node}`] : [upgrade],
-    [
-      `the agent restarts and replaces its guard; ${node} takes over nothing meanwhile`,
-      ...(groups.length === 0
-        ? []
-        : [
-            isTight
-              ? `the lease leaves only ${lasting(leftMs)} for that, so the drain moves ${someOf(groups, ', ')} first`
-              : running,
-          ]),
-    ],
-  );
-}
-
-function guardStep(part: Part): Step {
-  return plain(
-    part,
-    [`systemctl restart holdfast   # on ${part.name}`],
-    [
-      'the new guard takes over leases and watchdog, and nothing stops; if the old one stays, `holdfast doctor` there says why',
-    ],
-  );
+  const drained = `the lease leaves only ${lasting(leftMs)} for that, so the drain moves ${someOf(groups, ', ')} first`;
+  const costs = [`the agent restarts and replaces its guard; ${node} takes over nothing meanwhile`];
+  if (groups.length > 0) costs.push(isTight ? drained : running);
+  const commands = isTight ? [`holdfast node drain ${node}`, upgrade, `holdfast node ready ${node}`] : [upgrade];
+  return plain({ kind: 'agent', name: node }, commands, costs);
 }
