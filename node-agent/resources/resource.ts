@@ -5,7 +5,7 @@
  * 1. schemas/resources/TYPE.ts: a `Kind` (kind.ts there) with its document keys, its declaration, default timeouts,
  *    exclusive keys, risk, and a capability, so that older agents are not sent it. Add it to `WRITTEN` in index.ts there.
  * 2. node-agent/resources/TYPE/type.ts: a `ResourceType` with the driver (a `Resource`), its list in policy.yaml, the
- *    permissions that a declaration needs, and `diagnose`, which should call the same probes as `obstacle`. Add it to
+ *    permissions that a declaration needs, and `diagnose`, which should call the same probes as `blocker`. Add it to
  *    `TYPES` in index.ts here.
  * `npm run schema` then writes the references. Tests of a type are beside it; test/lab/ makes hosts for them.
  *
@@ -29,7 +29,7 @@ import type { AllowList, Permission } from './permission.ts';
 
 export type { OperationTimes };
 
-/** What this agent has for one type of resource. */
+/** The agent's implementation of one resource type. */
 export interface ResourceType<Declaration, Context = ResourceContext> {
   /**
    * Makes the resource. The node's policy has allowed the declaration before. Starts and stops nothing.
@@ -40,11 +40,11 @@ export interface ResourceType<Declaration, Context = ResourceContext> {
   readonly allowList?: AllowList;
   /** What the policy must grant, all of it, before the resource is created. The declaration is untrusted input. */
   permissions(declaration: Omit<Declaration, keyof typeof common>): readonly Permission[];
-  /** What a second copy on another node damages at once: data on a shared disk, or traffic to an address. Undefined: neither, so it may stop gracefully. */
+  /** What a second instance on another node damages at once. Undefined: neither, so a graceful stop is safe. */
   secondHarms(declaration: Declaration): 'data' | 'traffic' | undefined;
   /** Its checks in `holdfast doctor`. @param resources all of this type that the node may run, at least one. */
   diagnose?(resources: readonly Diagnosed<Declaration>[], context: DiagnosisContext): Diagnosis;
-  /** The names on this node that the declaration may have mistyped. Absent: it names nothing that could be looked up. */
+  /** Candidates on this node for a mistyped name. Absent if the declaration has no name that can be looked up. */
   alternatives?(declaration: Declaration, addresses: Addresses): Promise<Alternatives | undefined>;
 }
 
@@ -60,17 +60,17 @@ export type Created = Resource | Refused;
 /** Why a node cannot run what was declared. */
 export interface Refused {
   readonly problem: string;
-  /** This node must not start it, but has to stop it should it run here. */
+  /** Set if this node must not start the resource, but must stop it if it is running. */
   readonly resource?: Resource;
-  /** Nothing of that name is on this node, so nothing of it can run. */
+  /** The software is not installed on this node, so the resource cannot be running. */
   readonly absent?: true;
 }
 
-/** What the resources of one group are given to work with. */
+/** The dependencies of one group's resources. */
 export interface ResourceContext {
   /** Name of the group; names its cgroup. */
   readonly group: string;
-  /** It has no lease, so it is no harm when something else starts it, such as systemd at boot. */
+  /** True if the group has no lease, so that an outside start, such as by systemd at boot, is harmless. */
   readonly everywhere?: boolean;
   readonly announcer: Announcer;
   readonly addresses: Addresses;
@@ -78,15 +78,15 @@ export interface ResourceContext {
   readonly cgroups: Cgroups | undefined;
   /** The guard's program, which keeps what the actions of OCF agents start (system/process.ts). */
   readonly keeper: string;
-  /** Whether heartbeat:IPsrcaddr in the group makes this address the source of what the host sends, by the present configuration. */
+  /** True if a heartbeat:IPsrcaddr in the group's current configuration makes this the host's source address. */
   isSource(address: string): boolean;
-  /** Whether something that starts before this resource may bring the device or interface it needs. Absent: it may. */
+  /** True if an earlier resource may provide the device or interface that this one needs. Absent: it may. */
   comesLate?(id: string): boolean;
-  /** Of the group, for `onStart` and `onStop`. Left out: the agent runs none. */
+  /** The group's scripts, for `onStart` and `onStop`. Absent: the agent runs none. */
   readonly scripts?: Scripts;
   /** How long an address may live without being refreshed: what is left of the group's lease, in seconds. */
   lifetimeSeconds(): number;
-  /** The resource is only asked whether it could run here: `create` changes nothing, not even systemd's settings of a unit. */
+  /** Set for a preflight: `create` changes nothing, not even a unit's settings in systemd. */
   readonly looksOnly?: true;
   readonly log: Log;
 }
@@ -96,15 +96,15 @@ export interface Scripts {
   find(name: string): { readonly command: string } | { readonly problem: string };
   /** Name of this node. */
   readonly node: string;
-  /** What people call the group now. */
+  /** The group's current display name. */
   group(): string;
 }
 
-/** Speaks to the neighbours on an interface's segment; the guard does this. */
+/** Sends ARP and neighbour discovery messages on an interface's segment, through the guard. */
 export interface Announcer {
   /** Announces the address (gratuitous ARP request and reply, or an unsolicited neighbour advertisement). @param address without prefix. */
   announce(interfaceName: string, address: string): Promise<void>;
-  /** Asks the segment who has the address, and listens for `timeoutMs`. */
+  /** Sends a conflict probe for the address, and waits `timeoutMs` for a reply. */
   probe(
     interfaceName: string,
     address: string,
@@ -112,7 +112,7 @@ export interface Announcer {
   ): Promise<{ readonly taken: false } | { readonly taken: true; readonly mac: string }>;
 }
 
-/** Something only one node may have at a time; the guard takes it away when the lease ends. */
+/** A kernel object that only one node may hold at a time. The guard releases it when the lease ends. */
 export type Holding =
   | { readonly kind: 'vip'; readonly interface: string; readonly address: string }
   | { readonly kind: 'cgroup'; readonly path: string }
@@ -122,14 +122,14 @@ export type Holding =
   | { readonly kind: 'drbd'; readonly resource: string };
 
 /**
- * How bad a failure is, in Pacemaker's terms (as it really treats OCF exit codes).
- * soft: try again here. hard: this node gives the group up, and may try again after a wait. fatal: as hard, and the agent calls the configuration
- * wrong. Pacemaker then gives up on every node; Holdfast still tries the next one, whose files may be right.
+ * The severity of a failure, as Pacemaker treats OCF exit codes. soft: retry on this node. hard: this node releases the
+ * group, and may retry after a delay. fatal: like hard, but the OCF agent reports a configuration error. Pacemaker then
+ * gives up on all nodes; Holdfast still tries the next one, whose files may be correct.
  */
 export type Severity = 'soft' | 'hard' | 'fatal';
 
 export type Outcome =
-  /** `warning`: of a stop that has ended all the same: what did not work in it. */
+  /** `warning`: an error during a stop that succeeded nevertheless. */
   | { readonly ok: true; readonly warning?: string }
   /** `action`: the reason already begins with the name of this action. */
   | {
@@ -143,7 +143,7 @@ export type Outcome =
 /** Why a start would fail on this node now. */
 export interface Obstacle {
   readonly reason: string;
-  /** It may pass at any time and does not speak against the declaration: a link that is down, something else mounted in the same place. */
+  /** The blocker is transient and no fault of the declaration: a link that is down, an occupied mount point. */
   readonly passes?: true;
 }
 
@@ -153,15 +153,15 @@ export type Probe =
   | {
       readonly state: 'running';
       readonly note?: string;
-      /** Another one than before: it was started anew, by whomever. Absent: nothing tells. */
+      /** An instance id that changes with every restart, whatever caused it. Absent if restarts are undetectable. */
       readonly life?: string;
-      /** `holdings` has more now than the guard was told. */
+      /** `holdings` has grown since it was registered with the guard. */
       readonly holdsMore?: true;
       /** For a resource that should be down: what has most likely started it. */
       readonly startedBy?: string;
       /** It is still starting; `start` waits for it. */
       readonly isStarting?: true;
-      /** Describes something beside the resource that should not be there; `repair` removes it without disturbing the resource. */
+      /** Describes an unwanted extra, such as a duplicate address. `repair` removes it without disruption. */
       readonly surplus?: string;
     }
   | { readonly state: 'stopped' }
@@ -170,28 +170,28 @@ export type Probe =
       readonly severity: Severity;
       readonly reason: string;
       readonly output?: string;
-      /** Nothing of it is left, so a second probe would find nothing more. */
+      /** Nothing of the resource is left, so a second probe is pointless. */
       readonly ended?: boolean;
-      /** Nothing is to follow from it, whatever the policy of the resource says. */
+      /** The failure triggers no recovery, regardless of the resource's failure policy. */
       readonly ignored?: true;
     };
 
-/** What a node says of its copy of replicated data; the caller knows the group and the resource. */
+/** A node's report on its replica. The caller adds the group and the resource. */
 export type CopyFacts = Omit<Copy, 'group' | 'resource'>;
 
 export interface Attendance {
-  /** Looks now. Settles after the result was passed to `tell`. @returns false where the copy could not be seen. */
+  /** Probes now, and settles once the result is reported. @returns false if the replica's state could not be read. */
   look(): Promise<boolean>;
-  /** By the last look, writes wait until the coordinator knows that a peer is lost. */
+  /** True if the last probe found writes frozen until the coordinator knows of a lost peer. */
   readonly frozen?: boolean;
-  /** The coordinator knows: resumes the writes without that peer, unless the lease has ended meanwhile. @returns whether it has. */
+  /** Resumes writes once the coordinator knows of the lost peer, if the lease is still held. @returns true if so. */
   thaw?(isLeaseHeld: () => boolean): Promise<boolean>;
   end(): void;
 }
 
 /**
- * Called when force can take away nothing more and the resource's own stop commands come next. Settles when the guard, which would kill those, has
- * forgotten the holdings.
+ * Called when nothing more can be released by force and the resource's own stop commands come next. Settles when the
+ * guard, which would kill those commands, has forgotten the holdings.
  */
 export type LetGo = () => Promise<void>;
 
@@ -204,65 +204,65 @@ export interface Resource {
   readonly type: string;
   /** `Infinity` for a start or stop that systemd or the resource itself limits. */
   readonly times: OperationTimes;
-  /** How long something outside of the resource, such as a link, may be away before that counts as a failure. Absent: not at all. */
+  /** The grace period before the loss of an external dependency, such as a link, is a failure. Absent: none. */
   readonly patienceMs?: number;
-  /** When last seen running it had no process of its own, so the guard could not take it away. */
+  /** True if the resource had no process of its own when last seen running, so that the guard cannot fence it. */
   readonly outside?: boolean;
-  /** What the resource says about itself while it starts or stops; empty or absent: nothing. */
+  /** The resource's status text during a start or stop. Empty or absent if there is none. */
   readonly progress?: string;
   /** What `start` will make exclusive to this node. Registered with the guard before `start` is called. */
   holdings(): Promise<readonly Holding[]>;
   /** Whether it runs. Called before anything else, after every action, and as the recurring monitor (`recurring: true`). */
   probe(options: ProbeOptions): Promise<Probe>;
-  /** This node may start it in a moment: does ahead what takes time and changes nothing. Absent: there is no such thing. */
+  /** Called shortly before a likely start, to do slow work in advance. Changes nothing. */
   prepare?(): void;
   start(signal: AbortSignal): Promise<Outcome>;
   /** Succeeds only with the proof that the resource is gone (`endings` of its `Kind`; docs/safety.md). */
-  stop(signal: AbortSignal, letGo?: LetGo, why?: StopReason): Promise<Outcome>;
+  stop(signal: AbortSignal, release?: LetGo, why?: StopReason): Promise<Outcome>;
   /**
    * Called when `stop` has failed or the lease ends: releases every holding by force within the lease's stop time. Stop commands that do the
-   * work themselves are never killed: when the signal fires first, this fails, they go on, and the next call waits for them.
+   * work themselves are never killed: when the signal fires first, this fails, they continue, and the next call waits for them.
    */
-  forceStop(signal: AbortSignal, letGo?: LetGo): Promise<Outcome>;
+  forceStop(signal: AbortSignal, release?: LetGo): Promise<Outcome>;
   /**
-   * Calls `changed` when the resource may not be as it should any more: it stopped by itself (a deleted address, the last process gone) or,
-   * where it should be down, somebody started it. The runner then probes. What sends no event is only found by the monitor.
-   * @param should absent: `run`.
+   * Calls `changed` when the resource may have left its desired state: it stopped by itself (address deleted, last
+   * process gone) or was started unexpectedly. The runner then probes. Only the monitor finds changes without events.
+   * @param should the desired state. Default: `run`.
    * @returns a function that ends the watch.
    */
   watch(changed: (what: string) => void, should?: 'run' | 'be down'): () => void;
-  /** Puts back at once, under a valid lease, what was taken away (a deleted address). Absent where only a restart helps. */
+  /** Repairs the resource in place under a valid lease (a deleted address). Absent if only a restart helps. */
   repair?(signal: AbortSignal): Promise<Outcome>;
   /**
-   * Why a start would fail on this node now, found without starting anything, by the functions that `start` uses. In doubt undefined: a node that
-   * is excluded by mistake is missing when it is needed.
+   * Why a start would fail on this node now. Uses the same checks as `start`, but starts nothing. Undefined if in
+   * doubt, because a wrongly excluded node is unavailable for a failover.
    */
   obstacle?(): Promise<Obstacle | undefined>;
-  /** Who else has what `start` would take, found by asking the network. Asked only while no node of the cluster may have it. Absent where nobody can tell. */
+  /** Probes the network for a host that has what `start` would take. Called only while no cluster node may have it. */
   stranger?(): Promise<string | undefined>;
   /**
-   * Takes over what another group of this node has run by the same declaration, with what `before` knows of it. Nothing stops. Absent where the
-   * next probe finds all there is to know.
+   * Adopts the state of the same resource from another group on this node, without stopping it. Absent if the next
+   * probe finds all of that state.
    */
   inherit?(before: Resource): void;
   /**
-   * Looks after a replica on every node that may run the resource, with or without a lease: keeps it up and connected, never active, and passes its
-   * state to `tell` now and on every change. Absent where nothing runs on the other nodes.
+   * Monitors a replica on every eligible node, with or without a lease: keeps it up and connected, never promotes it,
+   * and calls `report` now and on every change. Absent if nothing runs on the other nodes.
    */
-  attend?(tell: (copy: CopyFacts) => void): Attendance;
+  attend?(report: (copy: CopyFacts) => void): Attendance;
 }
 
-/** A probe that failed; a `soft` failure may pass by itself. */
+/** A failed probe. A `soft` failure may be transient. */
 export function failedProbe(reason: string, severity: Severity = 'soft'): Extract<Probe, { state: 'failed' }> {
   return { state: 'failed', severity, reason };
 }
 
-/** A probe that could not look counts as a failure: nothing shows that the resource runs. */
+/** A probe that throws counts as a failure, because nothing shows that the resource is running. */
 export function couldNotLook(error: unknown): Probe {
   return failedProbe(textOf(error));
 }
 
-/** The times of the document, and `defaults` for those that it leaves out. */
+/** The document's timeouts, completed by `defaults`. */
 export function timesWith(defaults: OperationTimes, declared: DeclaredTimes): OperationTimes {
   return {
     startMs: declared.startMs ?? defaults.startMs,
@@ -272,12 +272,12 @@ export function timesWith(defaults: OperationTimes, declared: DeclaredTimes): Op
   };
 }
 
-/** A failure; a `soft` one another attempt may overcome. */
+/** A failed outcome. A retry may overcome a `soft` failure. */
 export function fail(reason: string, severity: Severity = 'soft', output = ''): Outcome & { readonly ok: false } {
   return { ok: false, severity, reason, ...(output.trim() === '' ? {} : { output }) };
 }
 
-/** `fail` for something that was thrown. */
+/** `fail` for an exception. */
 export function failure(error: unknown): Outcome {
   return fail(textOf(error));
 }
@@ -299,10 +299,10 @@ export abstract class BaseResource<Declaration extends ResourceDeclaration> {
   protected abstract runProbe(options: ProbeOptions): Promise<Probe>;
   protected abstract runStart(signal: AbortSignal): Promise<Outcome>;
   protected abstract runStop(signal: AbortSignal, why?: StopReason): Promise<Outcome>;
-  protected abstract runForceStop(signal: AbortSignal, letGo?: LetGo): Promise<Outcome>;
+  protected abstract runForceStop(signal: AbortSignal, release?: LetGo): Promise<Outcome>;
 
   readonly probe: Resource['probe'] = (options) => this.runProbe(options).catch(couldNotLook);
   readonly start: Resource['start'] = (signal) => this.runStart(signal).catch(failure);
-  readonly stop: Resource['stop'] = (signal, _letGo, why) => this.runStop(signal, why).catch(failure);
-  readonly forceStop: Resource['forceStop'] = (signal, letGo) => this.runForceStop(signal, letGo).catch(failure);
+  readonly stop: Resource['stop'] = (signal, _release, why) => this.runStop(signal, why).catch(failure);
+  readonly forceStop: Resource['forceStop'] = (signal, release) => this.runForceStop(signal, release).catch(failure);
 }

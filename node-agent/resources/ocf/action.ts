@@ -1,4 +1,4 @@
-/** Runs one action of an OCF agent: its environment, and what its end means. */
+/** Runs one action of an OCF agent: builds its environment and interprets its exit status. */
 import { mkdirSync } from 'node:fs';
 import { type Cgroup, type RunResult, run, tolerating } from '../../system/index.ts';
 import { BASE_ENVIRONMENT, type OcfAgent } from './agents.ts';
@@ -12,11 +12,11 @@ export type Answer = Ended | Omit<Ended, 'code'>;
 
 export interface Action {
   readonly action: 'start' | 'stop' | 'monitor' | 'promote' | 'demote' | 'notify';
-  /** Killed as a whole at the time-out, and when the signal fires. */
+  /** The whole cgroup is killed on timeout, and when the signal fires. */
   readonly cgroup: Cgroup;
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
-  /** Of a recurring monitor. */
+  /** Set for a recurring monitor. */
   readonly intervalMs?: number;
   readonly environment?: Readonly<Record<string, string>>;
 }
@@ -29,17 +29,17 @@ interface Subject {
 }
 
 /** @param keeper the guard's program. */
-export async function runAction(subject: Subject, what: Action, keeper: string): Promise<Answer> {
-  const { action, cgroup, timeoutMs, signal } = what;
-  // without it an agent that needs it says so itself
+export async function runAction(subject: Subject, request: Action, keeper: string): Promise<Answer> {
+  const { action, cgroup, timeoutMs, signal } = request;
+  // an OCF agent that needs the directory reports the error itself
   const refused = ['EEXIST', 'ENOENT', 'EACCES', 'EROFS', 'ENOSPC'];
   tolerating(refused, () => mkdirSync(subject.stateDirectory, { mode: 0o1755 }), undefined);
-  const env = environmentOf(subject, what);
+  const env = environmentOf(subject, request);
   const result = await run([subject.agent.path, action], { env, cgroup: cgroup.path, keeper, timeoutMs, signal });
   return interpret(action, result, timeoutMs);
 }
 
-/** Exactly this and nothing else: OCF Resource Agent API 1.1, section 5, and what the heartbeat agents' shell functions read besides. */
+/** The complete environment: OCF Resource Agent API 1.1, section 5, plus what heartbeat's shell functions read. */
 function environmentOf(
   { id, agent: { provider, type, root }, params, stateDirectory }: Subject,
   { action, timeoutMs, intervalMs = 0, environment }: Action,
@@ -63,16 +63,16 @@ function environmentOf(
   };
 }
 
-/** An agent's last word is its reason (`ocf-exit-reason:` on standard error); without one, the meaning of the exit code. */
+/** The reason is the OCF agent's last `ocf-exit-reason:` line, or else the meaning of its exit code. */
 function interpret(action: string, result: RunResult, timeoutMs: number): Answer {
   const output = result.output.trim() === '' ? {} : { output: result.output };
   const cleaned = result.unkillable ? ' and a process does not end after SIGKILL' : '; its processes were killed';
   if (result.notStarted !== undefined) return { action, reason: `${action}: ${result.notStarted}` };
   if (result.timedOut) return { reason: `${action} did not end within ${timeoutMs / 1_000} s${cleaned}`, ...output };
-  if (result.aborted) return { reason: `${action} was called off${cleaned}`, ...output };
+  if (result.aborted) return { reason: `${action} was cancelled${cleaned}`, ...output };
   if (result.code === null)
     return { reason: `${action} was ended by ${result.signal ?? 'an unknown signal'}`, ...output };
-  const said = [...result.output.matchAll(/^ocf-exit-reason:(.*)$/gm)].at(-1)?.[1]?.trim();
-  const reason = `${action}: ${said || `${meaningOf(result.code)} (exit code ${result.code})`}`;
+  const exitReason = [...result.output.matchAll(/^ocf-exit-reason:(.*)$/gm)].at(-1)?.[1]?.trim();
+  const reason = `${action}: ${exitReason || `${meaningOf(result.code)} (exit code ${result.code})`}`;
   return { code: result.code, action, reason, ...output };
 }

@@ -10,11 +10,11 @@ export function parseAgentName(agent: string): { readonly provider: string; read
   const [provider, type] = parts;
   if (parts.length !== 2 || provider === undefined || type === undefined) return undefined;
   // no file has a longer name, and no key of the policy may be much longer
-  const sound = (name: string) => /^[A-Za-z0-9_][A-Za-z0-9._-]{0,254}$/.test(name) && !name.includes('..');
-  return sound(provider) && sound(type) ? { provider, type } : undefined;
+  const isValid = (name: string) => /^[A-Za-z0-9_][A-Za-z0-9._-]{0,254}$/.test(name) && !name.includes('..');
+  return isValid(provider) && isValid(type) ? { provider, type } : undefined;
 }
 
-/** What may be the name of an OCF parameter: it becomes part of the name of an environment variable. */
+/** True for a valid OCF parameter name, which becomes part of the name of an environment variable. */
 export function isParameterName(name: string): boolean {
   return /^[A-Za-z_][A-Za-z0-9_]{0,254}$/.test(name);
 }
@@ -30,7 +30,7 @@ export interface OcfAgent {
 
 /** Where Debian and everyone else installs agents. */
 export const OCF_ROOT = '/usr/lib/ocf';
-/** The environment of every action begins with this. Nothing of the agent's own environment gets in. */
+/** The base environment of every action. Nothing is inherited from the node agent. */
 export const BASE_ENVIRONMENT: Readonly<Record<string, string>> = {
   PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
   LC_ALL: 'C',
@@ -39,7 +39,7 @@ export const BASE_ENVIRONMENT: Readonly<Record<string, string>> = {
 };
 const METADATA_TIMEOUT_MS = 10_000;
 
-/** @returns the agent of that name; what is wrong with the name otherwise. Whether it is installed is asked with {@link agentFault}. */
+/** @returns the OCF agent, or why its name is invalid. {@link agentFault} checks that it is installed. */
 export function findAgent(name: string, root = OCF_ROOT): OcfAgent | { readonly problem: string } {
   const parsed = parseAgentName(name);
   if (parsed === undefined)
@@ -51,8 +51,8 @@ export function findAgent(name: string, root = OCF_ROOT): OcfAgent | { readonly 
 export type AgentFault = { readonly problem: string; readonly absent?: boolean; readonly fix?: string };
 
 /**
- * Why the agent must not be run: it is missing, or somebody other than root can change it or put another in its place.
- * (An agent of the user that runs us counts as root's: then nothing is gained by it.)
+ * Why the OCF agent must not run: it is missing, or a user other than root can change or replace it. This process's own
+ * user counts as root, because that user would gain no privilege.
  */
 export function agentFault(agent: OcfAgent): AgentFault | undefined {
   const { provider, type, root, path } = agent;
@@ -72,7 +72,7 @@ export function agentFault(agent: OcfAgent): AgentFault | undefined {
     const code = errnoOf(error);
     if (code === 'ENOENT' || code === 'ENOTDIR')
       return { problem: `the agent ${provider}:${type} is not installed: there is no ${path}`, absent: true };
-    return { problem: `${path} cannot be looked at (${code})`, absent: !existsSync(path) };
+    return { problem: `${path} cannot be accessed (${code})`, absent: !existsSync(path) };
   }
 }
 
@@ -83,12 +83,12 @@ export function installedAgents(root = OCF_ROOT): string[] {
   return entries(place).flatMap((provider) => entries(join(place, provider)).map((type) => `${provider}:${type}`));
 }
 
-/** What became of asking an agent for its meta-data. `installed` false: no use in asking again. */
+/** The result of an OCF agent's `meta-data` action. */
 export type MetadataAnswer =
   | { readonly ok: true; readonly metadata: OcfMetadata }
   | { readonly ok: false; readonly reason: string };
 
-/** Meta-data by path; asked again when the file has changed. */
+/** Caches meta-data by path until the file changes. */
 export class MetadataCache {
   readonly #known = new Map<string, { readonly stamp: string; readonly metadata: OcfMetadata }>();
 

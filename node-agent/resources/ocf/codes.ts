@@ -1,11 +1,8 @@
 import type { Outcome, Probe, Severity } from '../resource.ts';
 
-/**
- * What the exit codes of an agent mean, the way Pacemaker really treats them (lib/pengine/unpack.c, which differs from its
- * manual's table in calling 1 soft). Pure: the process that ended with the code is somebody else's business.
- */
+/** Interprets OCF exit codes as Pacemaker does in lib/pengine/unpack.c, where 1 is soft despite the manual. Pure. */
 
-/** What an operation ended with, and the words for it. */
+/** The exit code of an action, with its message. */
 export interface Ended {
   readonly code: number;
   /** The agent's own reason, or the code's meaning. */
@@ -33,33 +30,33 @@ export function meaningOf(code: number): string {
   return MEANING[code] ?? 'an exit code that OCF does not know';
 }
 
-/** What an unwelcome exit code says, in an outcome or a probe. */
-function unwelcome({ code, reason, output }: Ended) {
+/** The severity and reason of a failing exit code, for an outcome or a probe. */
+function failureOf({ code, reason, output }: Ended) {
   const severity: Severity = code === 6 ? 'fatal' : code >= 2 && code <= 5 ? 'hard' : 'soft';
   return { severity, reason, ...(output === undefined ? {} : { output }) };
 }
 
 function failedOutcome(ended: Ended): Outcome {
-  return { ok: false, ...unwelcome(ended), ...(ended.action !== undefined && { action: ended.action }) };
+  return { ok: false, ...failureOf(ended), ...(ended.action !== undefined && { action: ended.action }) };
 }
 
 export function startOutcome(ended: Ended): Outcome {
   return ended.code === 0 || ended.code === 190 ? { ok: true } : failedOutcome(ended);
 }
 
-/** Stopping what is stopped succeeds, so that 7 is no failure here; the monitor that follows is what is believed. */
+/** Stopping a stopped resource succeeds, so 7 is no failure here. The following monitor decides. */
 export function stopOutcome(ended: Ended): Outcome {
   return ended.code === 0 || ended.code === 7 ? { ok: true } : failedOutcome(ended);
 }
 
 /**
- * What a monitor says right after a stop. `not installed` proves nothing where something ran outside of the agent's own processes: the software
- * that would find it is missing, not what it has set up.
+ * Interprets the monitor after a stop. `not installed` proves nothing if the resource may exist without processes: the
+ * software that would detect it is missing, but what it set up may remain.
  */
 export function monitorAfterStop(ended: Ended, mayBeOutside: boolean): Probe {
   if (ended.code !== 5 || !mayBeOutside) return monitorResult(ended, false);
   const reason = `${ended.reason}; without its software nobody can tell whether it is gone`;
-  return { state: 'failed', ...unwelcome(ended), reason };
+  return { state: 'failed', ...failureOf(ended), reason };
 }
 
 export function monitorResult(ended: Ended, recurring: boolean): Probe {
@@ -75,12 +72,12 @@ export function monitorResult(ended: Ended, recurring: boolean): Probe {
     case 191:
       return { state: 'running', note: reason };
     case 5:
-      // Without the software nothing of it can run: the node is ruled out when a start is tried, not by looking.
+      // Without its software the resource cannot be running. A failed start excludes the node; a probe does not.
       if (!recurring) return { state: 'stopped' };
       break;
     case 3:
       if (recurring) return { state: 'running', note: 'the agent has no monitor' };
       break;
   }
-  return { state: 'failed', ...unwelcome(ended) };
+  return { state: 'failed', ...failureOf(ended) };
 }

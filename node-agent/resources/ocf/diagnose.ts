@@ -46,9 +46,9 @@ async function readAgent(one: Wanted<'ocf'>, { isAllowed }: DiagnosisContext): P
   if (fault !== undefined) return { wanted: one, programs, fault };
   if (!isAllowed(resource))
     return { wanted: one, programs, notAsked: 'the agent is not executed before the policy allows it' };
-  const answer = await new MetadataCache().get(agent);
-  if (!answer.ok) return { wanted: one, programs, notAsked: answer.reason };
-  const { metadata } = answer;
+  const result = await new MetadataCache().get(agent);
+  if (!result.ok) return { wanted: one, programs, notAsked: result.reason };
+  const { metadata } = result;
   const timeout = (action: string) => findAction(metadata, action)?.timeoutMs;
   const advised = { startMs: timeout('start'), stopMs: timeout('stop'), monitorMs: timeout('monitor') };
   const parameters = parameterProblem(resource.params, metadata);
@@ -70,8 +70,8 @@ export function packageFindings({ wanted: { subject, resource }, fault, paramete
 function fixOf({ absent, fix }: AgentFault, agent: string): string {
   if (absent !== true) return fix ?? 'give it and the directories above it to root';
   const [provider = ''] = agent.replace(/^ocf:/, '').split(':');
-  const brings = PROVIDERS[provider];
-  return brings === undefined ? `install what brings the agents of ${provider}` : aptGet(brings);
+  const packageName = PROVIDERS[provider];
+  return packageName === undefined ? `install the package with the agents of ${provider}` : aptGet(packageName);
 }
 
 export function timeoutFindings({ wanted: { subject, resource }, advised }: AgentFacts): Finding[] {
@@ -81,7 +81,7 @@ export function timeoutFindings({ wanted: { subject, resource }, advised }: Agen
     if (least === undefined || given === undefined || given >= least) return [];
     return sayer('timing').warning(
       subject,
-      `its ${action} is given up after ${formatDuration(given)}; ${resource.agent} asks for ${formatDuration(least)} at least`,
+      `its ${action} times out after ${formatDuration(given)}; ${resource.agent} asks for ${formatDuration(least)} at least`,
       `timeouts: { ${action}: ${formatDuration(least)} } in the document, or leave it out`,
     );
   });
@@ -91,7 +91,7 @@ export function timeoutFindings({ wanted: { subject, resource }, advised }: Agen
 interface AgentProgram {
   /** The parameter that names it, where there is one. */
   readonly parameter?: string;
-  /** Where it is looked for when the parameter is not given: the first that is there is taken. A name alone is looked for on the PATH. */
+  /** Default locations, of which the first that exists is used. A bare name is searched on the PATH. */
   readonly usual: readonly string[];
   readonly package: string;
 }

@@ -30,7 +30,7 @@ test('the processes of a resource are those with its environment, and their desc
   deepEqual(among(su, living(11, 10, 'mysqld_safe'), living(12, 11, 'mariadbd'), ...other), [10, 11, 12]);
 });
 
-test('they are found in the login session that su has opened', () => {
+test('processes are found in the login session that su has opened', () => {
   const session = '/user.slice/user-105.slice/session-c1.scope';
   const shell = living(30, 1, 'bash', {}, '/user.slice/user-0.slice/session-4.scope');
   deepEqual(among({ ...su, cgroup: session }, living(11, 10, 'mariadbd', {}, session), shell), [10, 11]);
@@ -46,11 +46,11 @@ test('under another name only the same agent with the same parameters is the res
   deepEqual(processesOf({ ...sought, params: {} }, [living(10, 1, 'su', started('p_sql', {}))]), []);
 });
 
-test('nothing is taken while a process that Pacemaker has left cannot be assigned', () => {
+test('no process is adopted while one that Pacemaker has left cannot be attributed', () => {
   deepEqual(among(su, living(40, 1, 'nginx')), []);
 });
 
-test('nothing is taken if a part of it is in a container or a unit', () => {
+test('no process is adopted if one of them is in a container or a unit', () => {
   deepEqual(among(su, living(11, 10, 'mariadbd', {}, '/machine.slice/libpod-1.scope')), []);
   deepEqual(among({ ...su, cgroup: '/system.slice/other.service' }), []);
 });

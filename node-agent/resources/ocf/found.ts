@@ -11,21 +11,21 @@ export interface Sought {
   readonly params: Readonly<Record<string, string>>;
 }
 
-/** Where cluster managers leave what they have started. */
-const OF_MANAGER = new RegExp(`/((pacemaker|pacemaker_remote|heartbeat)\\.service|${LEFT_RUNNING})$`);
-/** Where `su -` takes it from there. Nothing is taken from other cgroups: they belong to a unit or a container. */
-const OF_LOGIN = /\/session-\w+\.scope$/;
+/** The cgroups in which cluster managers leave the processes that they start. */
+const MANAGER_CGROUP = new RegExp(`/((pacemaker|pacemaker_remote|heartbeat)\\.service|${LEFT_RUNNING})$`);
+/** The session scopes to which `su -` moves them. Other cgroups belong to a unit or container and are left alone. */
+const SESSION_CGROUP = /\/session-\w+\.scope$/;
 /** The managers' own daemons, by the first 15 characters of their names. */
 const MANAGER = /^(pacemaker(d|-.*)|heartbeat|ccm|cib|lrmd|crmd|attrd|pengine|stonithd|ipfail)$/;
 const PARAMETER = 'OCF_RESKEY_';
-/** How often to look for processes that were forked while the others were moved. */
+/** The number of scans for processes that were forked while the others were moved. */
 const PASSES = 10;
 
 type Environment = ReadonlyMap<string, string>;
 
-const isMovable = ({ cgroup }: LivingProcess) => OF_MANAGER.test(cgroup) || OF_LOGIN.test(cgroup);
+const isMovable = ({ cgroup }: LivingProcess) => MANAGER_CGROUP.test(cgroup) || SESSION_CGROUP.test(cgroup);
 
-function isOf({ provider, type, id, params }: Sought, environment: Environment): boolean {
+function matches({ provider, type, id, params }: Sought, environment: Environment): boolean {
   if (environment.get('OCF_RESOURCE_TYPE') !== type || environment.get('OCF_RESOURCE_PROVIDER') !== provider)
     return false;
   const declared = Object.entries(params);
@@ -41,13 +41,13 @@ function isOf({ provider, type, id, params }: Sought, environment: Environment):
  * @returns the processes of the resource; none unless all are known and may be moved. A daemon that has overwritten its environment and has
  * lost its parent may belong to any resource, so it counts against all.
  */
-export function processesOf(sought: Sought, all: readonly LivingProcess[]): number[] {
+export function processesOf(identity: Sought, all: readonly LivingProcess[]): number[] {
   const environments = new Map(all.filter(isMovable).map((one) => [one.pid, one.environment()]));
   const byPid = new Map(all.map((one) => [one.pid, one]));
-  /** The environment of an OCF agent that it or its nearest ancestor has. */
+  /** The OCF environment of the process, or of its nearest ancestor that has one. */
   const originOf = (start: LivingProcess): Environment | undefined => {
     let one: LivingProcess | undefined = start;
-    // the list was not read in one instant, so parents may form a circle
+    // the list was not read atomically, so parents may form a cycle
     for (let step = 0; one !== undefined && step < all.length; step++, one = byPid.get(one.parent)) {
       const environment = environments.get(one.pid);
       if (environment?.has('OCF_RESOURCE_TYPE') === true) return environment;
@@ -57,18 +57,18 @@ export function processesOf(sought: Sought, all: readonly LivingProcess[]): numb
   const own: LivingProcess[] = [];
   for (const one of all) {
     const origin = originOf(one);
-    if (origin === undefined && OF_MANAGER.test(one.cgroup) && !MANAGER.test(one.name)) return [];
-    if (origin !== undefined && isOf(sought, origin)) own.push(one);
+    if (origin === undefined && MANAGER_CGROUP.test(one.cgroup) && !MANAGER.test(one.name)) return [];
+    if (origin !== undefined && matches(identity, origin)) own.push(one);
   }
   return own.every(isMovable) ? own.map(({ pid }) => pid) : [];
 }
 
 /**
- * Moves all of them or none: a resource with processes in its cgroup counts as one that the guard can end, and nobody is warned of it.
- * @returns whether they were moved.
+ * Moves all processes or none: a resource with a populated cgroup counts as fenceable, and raises no warning.
+ * @returns true if they were moved.
  */
-export function takeProcesses(sought: Sought, cgroup: Cgroup): boolean {
-  let next = processesOf(sought, livingProcesses());
+export function takeProcesses(identity: Sought, cgroup: Cgroup): boolean {
+  let next = processesOf(identity, livingProcesses());
   const taken = new Set<number>();
   for (let pass = 0; pass < PASSES && next.length > 0; pass++) {
     for (const pid of next) {

@@ -14,7 +14,7 @@ const wrap = (inside: string) => `<?xml version="1.0"?><resource-agent name="x">
 const parameters = (inside: string) => parseMetadata(wrap(`<parameters>${inside}</parameters>`)).parameters;
 const actions = (inside: string) => parseMetadata(wrap(`<actions>${inside}</actions>`));
 
-test('a document with all that XML can put in the way', () => {
+test('parses a document with a DOCTYPE, comments, CDATA and entities', () => {
   const metadata = parseMetadata(`noise before
 <?xml version='1.0' encoding="utf-8"?>
 <!DOCTYPE resource-agent SYSTEM "ra-api-1.dtd" [ <!ENTITY a "<b>"> <!ELEMENT c (d)> ]>
@@ -43,7 +43,7 @@ test('a document with all that XML can put in the way', () => {
   assert.equal(findAction(metadata, 'start')?.timeoutMs, 60_000);
 });
 
-test('a required parameter with a default can be left out', () => {
+test('a required parameter with a default is optional', () => {
   assert.equal(
     parameters('<parameter name="nic" required="1"><content type="string" default="eth0"/></parameter>').get('nic')
       ?.required,
@@ -51,7 +51,7 @@ test('a required parameter with a default can be left out', () => {
   );
 });
 
-test('a type that the default of the agent itself contradicts is not believed', () => {
+test('a type that contradicts its own default is ignored', () => {
   const found = parameters(`<parameter name="suffix"><content type="integer" default=".%F"/></parameter>
     <parameter name="port"><content type="boolean" default="5672"/></parameter>
     <parameter name="odd"><content type="second" default="5"/></parameter>`);
@@ -61,7 +61,7 @@ test('a type that the default of the agent itself contradicts is not believed', 
   );
 });
 
-test('values are held against the type', () => {
+test('values are validated against their type', () => {
   const of = (type: 'integer' | 'boolean' | 'select') => ({
     name: 'p',
     required: false,
@@ -77,7 +77,7 @@ test('values are held against the type', () => {
   assert.match(valueProblem(of('select'), 'c') ?? '', /one of a, b/);
 });
 
-test('the monitor of level 0 counts, that for no role before those for roles', () => {
+test('the depth 0 monitor is used, preferably one without a role', () => {
   const plain = actions(`<action name="monitor" depth="10" interval="60s" timeout="9s"/>
     <action name="monitor" role="Promoted" interval="5s"/> <action name="monitor" depth="0" interval="20" timeout="30s"/>`);
   assert.deepEqual(findAction(plain, 'monitor'), {
@@ -115,7 +115,7 @@ test('entities beyond Unicode stay as they are', () => {
   assert.equal(decodeEntities('&#x110000;&#9999999;'), '&#x110000;&#9999999;');
 });
 
-test('what is no meta-data is refused with the reason', () => {
+test('invalid meta-data is refused with the reason', () => {
   const table: readonly (readonly [string, RegExp])[] = [
     ['', /no <resource-agent>/],
     ['usage: x {start|stop}', /no <resource-agent>/],
@@ -129,7 +129,7 @@ test('what is no meta-data is refused with the reason', () => {
   for (const [text, reason] of table) assert.throws(() => parseMetadata(text), reason);
 });
 
-test('a text made to be slow is refused quickly', () => {
+test('pathological input is refused quickly', () => {
   const texts = [
     `<a ${'b="c" '.repeat(80_000)}`,
     '<'.repeat(400_000),

@@ -1,6 +1,6 @@
 /**
- * The meta-data that an OCF agent prints about itself (Open Cluster Framework Resource Agent API 1.1, ra-api-1.1.rng; the DTD
- * of 1.0 has the same elements). Read with a tokenizer of our own: the little of XML that is needed, and nothing that fetches.
+ * Parses an OCF agent's meta-data (OCF Resource Agent API 1.1, ra-api-1.1.rng; the 1.0 DTD has the same elements). The
+ * tokenizer handles only the necessary subset of XML, and never fetches external entities.
  */
 
 export interface OcfParameter {
@@ -9,7 +9,7 @@ export interface OcfParameter {
   readonly required: boolean;
   readonly type: 'string' | 'integer' | 'boolean' | 'select';
   readonly default: string | undefined;
-  /** Of a `select`. */
+  /** The allowed values of a `select`. */
   readonly options: readonly string[];
 }
 
@@ -30,10 +30,10 @@ export interface OcfMetadata {
 /** The largest agent of Debian 12 prints 60 kB. */
 export const MAX_METADATA_BYTES = 512 * 1024;
 
-/** As it is declared. */
+/** A parameter as the meta-data declares it. */
 type RawParameter = { name: string; required: boolean; type: string; default: string | undefined; options: string[] };
 
-/** @throws with the reason when the text is no meta-data. */
+/** @throws if the text is not valid meta-data. */
 export function parseMetadata(text: string): OcfMetadata {
   if (text.length > MAX_METADATA_BYTES) throw new Error(`more than ${MAX_METADATA_BYTES} bytes of meta-data`);
   let name: string | undefined;
@@ -70,7 +70,7 @@ export function parseMetadata(text: string): OcfMetadata {
   return { name, parameters, actions };
 }
 
-/** A type that the agent's own default contradicts is not believed (`integer` with a default of `.%F` exists). */
+/** A type that the agent's own default contradicts is ignored (`integer` with a default of `.%F` exists). */
 function completeParameter(raw: RawParameter): OcfParameter {
   const declared = raw.type === 'integer' || raw.type === 'boolean' || raw.type === 'select' ? raw.type : 'string';
   const hasDefault = raw.default !== undefined && raw.default !== '';
@@ -142,7 +142,7 @@ interface Tag {
   readonly attributes: ReadonlyMap<string, string>;
 }
 
-/** Descriptions are prose and often no XML (`<host>`, a lone `&`): they are skipped as a whole. */
+/** Descriptions are prose and often invalid XML (`<host>`, a lone `&`): they are skipped as a whole. */
 const PROSE = new Set(['longdesc', 'shortdesc', 'desc']);
 const TAG = /<(\/?)([A-Za-z_][\w.:-]*)((?:\s+[\w.:-]+\s*=\s*(?:"[^"]*"|'[^']*'))*)\s*(\/?)>/y;
 const ATTRIBUTE = /([\w.:-]+)\s*=\s*(?:"([^"]*)"|'([^']*)')/g;
@@ -174,7 +174,7 @@ function pastText(text: string, end: string, from: number, what: string): number
   return found + end.length;
 }
 
-/** The end tag of a description, not one that a CDATA section or a comment in it talks about. */
+/** Skips past the end tag of a description, ignoring end tags inside CDATA sections and comments. */
 function pastProse(text: string, from: number, name: string): number {
   const marks = new RegExp(`</${name}\\s*>|<!\\[CDATA\\[|<!--`, 'g');
   marks.lastIndex = from;

@@ -39,7 +39,7 @@ const METADATA = `cat <<'END'
 END
 exit 0`;
 
-// Does what the parameter named like the action says: an exit code, or a word. Its daemon has a pid file as most have.
+// The parameter named after the action selects an exit code or a behaviour. The daemon has a pid file, as most do.
 install(
   'knob',
   `[ "$1" = meta-data ] && { ${METADATA}
@@ -91,7 +91,7 @@ test('OCF', { skip: noCgroups() }, async (t) => {
   };
   const probe = (resource: OcfResource, recurring = false) => resource.probe({ recurring, signal: signal() });
 
-  await t.test('a life: stopped, started, seen, monitored, stopped; each action twice is fine', async () => {
+  await t.test('lifecycle: start, probe, monitor and stop; start and stop are idempotent', async () => {
     const resource = await make('life');
     const path = join(cgroups.root, 'g', 'life');
     assert.deepEqual(await resource.holdings(), [{ kind: 'cgroup', path }]);
@@ -208,7 +208,7 @@ test('OCF', { skip: noCgroups() }, async (t) => {
     },
   );
 
-  await t.test('a start that is called off is killed before the promise settles', async () => {
+  await t.test('a cancelled start is killed before the promise settles', async () => {
     const resource = await make('off', { start: 'hang' });
     const abort = new AbortController();
     const started = resource.start(abort.signal);
@@ -216,7 +216,7 @@ test('OCF', { skip: noCgroups() }, async (t) => {
     abort.abort();
     const outcome = await started;
     assert.ok(!outcome.ok);
-    assert.match(outcome.reason, /called off/);
+    assert.match(outcome.reason, /cancelled/);
     assert.ok(!isAlive(pidOf('off')));
   });
 
@@ -224,41 +224,41 @@ test('OCF', { skip: noCgroups() }, async (t) => {
     'the end of the last process is an event, but only after a start and not because of a stop',
     async () => {
       const resource = await make('event');
-      const said: string[] = [];
-      const end = resource.watch((what) => said.push(what));
+      const events: string[] = [];
+      const end = resource.watch((what) => events.push(what));
       await resource.start(signal());
-      assert.equal(said.length, 0);
+      assert.equal(events.length, 0);
       const killedAt = performance.now();
       process.kill(pidOf('event'), 'SIGKILL');
-      await until('told', () => said.length > 0);
-      t.diagnostic(`daemon killed → told after ${(performance.now() - killedAt).toFixed(1)} ms`);
-      assert.deepEqual(said, ['its last process ended']);
+      await until('the event', () => events.length > 0);
+      t.diagnostic(`daemon killed → reported after ${(performance.now() - killedAt).toFixed(1)} ms`);
+      assert.deepEqual(events, ['its last process ended']);
       assert.deepEqual(await probe(resource, true), { state: 'stopped' });
       await resource.start(signal());
       await resource.stop(signal());
-      assert.equal(said.length, 1);
+      assert.equal(events.length, 1);
       const without = await make('event-less', { start: '0', monitor: '0' });
-      const endOther = without.watch((what) => said.push(what));
+      const endOther = without.watch((what) => events.push(what));
       await without.start(signal());
       assert.deepEqual(await probe(without), { state: 'running' });
-      assert.equal(said.length, 1);
+      assert.equal(events.length, 1);
       end();
       endOther();
     },
   );
 
-  await t.test('a new agent process that finds the resource running is told of its end too', async () => {
+  await t.test('a new agent process that adopts a running resource also detects its exit', async () => {
     await (await make('adopt')).start(signal());
     const adopted = await make('adopt');
-    const said: string[] = [];
-    const end = adopted.watch((what) => said.push(what));
+    const events: string[] = [];
+    const end = adopted.watch((what) => events.push(what));
     assert.deepEqual(await probe(adopted), { state: 'running' });
     process.kill(pidOf('adopt'), 'SIGKILL');
-    await until('told', () => said.length > 0);
+    await until('the event', () => events.length > 0);
     end();
   });
 
-  await t.test('an agent that says stopped while its daemon lives is not believed', async () => {
+  await t.test('a monitor that reports stopped while the daemon runs is a failure', async () => {
     const resource = await make('liar', { stop: 'lie' });
     await resource.start(signal());
     const pid = pidOf('liar');
@@ -272,7 +272,7 @@ test('OCF', { skip: noCgroups() }, async (t) => {
     assert.deepEqual(await probe(resource), { state: 'stopped' });
   });
 
-  await t.test('the forced stop kills first, lets the agent tidy up, and believes the monitor alone', async () => {
+  await t.test('a forced stop kills first, then runs the stop action, and trusts only the monitor', async () => {
     const stubborn = await make('stubborn', { stop: '1' });
     await stubborn.start(signal());
     const pid = pidOf('stubborn');
@@ -308,7 +308,7 @@ test('OCF', { skip: noCgroups() }, async (t) => {
     assert.deepEqual(needy, { problem: 'needy needs the parameter it' });
   });
 
-  await t.test('no name leads out of the agents, and nothing is run that others could have written', async () => {
+  await t.test('agent names cannot escape the OCF root, and agents writable by others are refused', async () => {
     for (const agent of [
       'knob',
       'test:../test/knob',

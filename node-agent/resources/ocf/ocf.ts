@@ -35,13 +35,13 @@ export interface OcfOptions {
 
 const DEFAULT_TIMES: OperationTimes = OPERATION_TIMES.ocf;
 /** How long processes may still run after a successful stop; then they are killed. */
-const LEFTOVER_GRACE_MS = 2_000;
+const ORPHAN_GRACE_MS = 2_000;
 /** How long to wait for the agent's stop if the resource was only processes and those were killed. */
-const FORCED_TIDY_MS = 400;
+const FORCED_CLEANUP_MS = 400;
 const sharedMetadata = new MetadataCache();
 
 /** What the resource consists of here. `outside`: something without a process of its own (a container, a pool, an export). */
-type Substance = 'unknown' | 'nothing' | 'processes' | 'outside';
+type Footprint = 'unknown' | 'nothing' | 'processes' | 'outside';
 
 /** Checks the parameters against the agent's meta-data. @returns what is wrong, with what would be right. */
 export function parameterProblem(params: Readonly<Record<string, string>>, metadata: OcfMetadata): string | undefined {
@@ -81,11 +81,11 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
   readonly #environment: OcfOptions['environment'];
   readonly #group: GroupCgroup;
   readonly #cgroup: Cgroup;
-  /** It was seen running with processes of its own, so the end of the last one is a change. */
+  /** True once seen running with processes. The exit of the last one is then reported as a change. */
   #hasProcesses = false;
-  /** The last of them has ended, by itself. */
+  /** True if the last process has exited by itself. */
   #ended = false;
-  #substance: Substance = 'unknown';
+  #footprint: Footprint = 'unknown';
   /** A first probe has found it running outside of its cgroup. */
   #found = false;
   /** The agent's stop, while it runs. Another call waits for the same one. */
@@ -110,8 +110,8 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
   }
 
   /**
-   * Finds the agent and checks the declaration against its meta-data. An agent that cannot give its meta-data just now is no
-   * problem yet (the resource may be running): default times are used, and a start asks again.
+   * Finds the OCF agent and validates the declaration against its meta-data. A failed `meta-data` action is no refusal,
+   * because the resource may be running: default timeouts apply, and a start retries the action.
    * @returns the resource, or why this node cannot run it.
    */
   static async create(
@@ -142,7 +142,7 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
   async holdings(): Promise<readonly Holding[]> {
     this.#cgroup.create();
     if (this.#found && takeProcesses({ ...this.#agent, id: this.id, params: this.declared.params }, this.#cgroup))
-      this.#consistsOf(true);
+      this.#recordFootprint(true);
     this.#found = false;
     return [{ kind: 'cgroup', path: this.#cgroup.path }];
   }
@@ -158,7 +158,7 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
     if (populated) this.#ended = false;
     if (!recurring) this.#found = result.state === 'running' && !populated;
     if (result.state === 'running') this.#hasProcesses ||= populated;
-    if (result.state === 'running' || populated) this.#consistsOf(populated);
+    if (result.state === 'running' || populated) this.#recordFootprint(populated);
     if (result.state === 'failed' && !populated && (this.#hasProcesses || this.#ended))
       return { ...result, ended: true };
     if (result.state === 'stopped' && populated) {
@@ -167,16 +167,16 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
     }
     // a stop that an earlier agent process began
     if (result.state === 'stopped' && this.#group.stops(this.id).populated()) return failedProbe('its stop still runs');
-    if (result.state === 'stopped' && !recurring) this.#substance = 'nothing';
+    if (result.state === 'stopped' && !recurring) this.#footprint = 'nothing';
     return result;
   }
 
   get outside(): boolean {
-    return this.#substance === 'outside';
+    return this.#footprint === 'outside';
   }
 
-  #consistsOf(populated: boolean): void {
-    if (this.#substance !== 'processes') this.#substance = populated ? 'processes' : 'outside';
+  #recordFootprint(populated: boolean): void {
+    if (this.#footprint !== 'processes') this.#footprint = populated ? 'processes' : 'outside';
   }
 
   /** Its processes belong to this group from now on: they move to its cgroup. */
@@ -185,7 +185,7 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
     this.#cgroup.create();
     before.#cgroup.moveTo(this.#cgroup);
     this.#hasProcesses = before.#hasProcesses;
-    this.#substance = before.#substance;
+    this.#footprint = before.#footprint;
     before.#hasProcesses = false;
   }
 
@@ -199,20 +199,18 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
     if (problem !== undefined) return fail(problem, 'hard');
     await this.#stopping?.answer;
     this.#cgroup.create();
-    this.#substance = 'unknown';
+    this.#footprint = 'unknown';
     const ended = await this.#run('start', this.#cgroup, this.times.startMs, signal);
     if (!('code' in ended)) return { ok: false, severity: 'soft', ...ended };
     const outcome = startOutcome(ended);
     this.#hasProcesses = outcome.ok && this.#cgroup.populated();
-    if (outcome.ok) this.#consistsOf(this.#hasProcesses);
-    else if (ended.code === 5) this.#substance = 'nothing';
+    if (outcome.ok) this.#recordFootprint(this.#hasProcesses);
+    else if (ended.code === 5) this.#footprint = 'nothing';
     this.#ended = false;
     return outcome;
   }
 
-  /**
-   * Runs the agent's stop, then kills the processes that it left. Whether something without a process is gone, only the monitor can tell.
-   */
+  /** Runs `stop`, then kills orphans. A resource without processes counts as stopped only if a monitor confirms it. */
   protected async runStop(signal: AbortSignal): Promise<Outcome> {
     this.#hasProcesses = false;
     const ended = await this.#stopOnce(signal);
@@ -220,28 +218,28 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
     if (!('code' in ended)) return { ok: false, severity: 'soft', ...ended };
     const outcome = stopOutcome(ended);
     if (!outcome.ok) return outcome;
-    if (!(await this.#cgroup.waitEmpty(LEFTOVER_GRACE_MS, signal))) {
+    if (!(await this.#cgroup.waitEmpty(ORPHAN_GRACE_MS, signal))) {
       const left = this.#cgroup.processNames().join(', ');
       this.#context.log.warn(`${this.id}: stop succeeded but left ${left}; killed`);
       if (!(await this.#cgroup.kill())) return fail(`${left} does not end after SIGKILL`);
       return outcome;
     }
-    if (this.#substance === 'processes') return outcome; // mutant: gone/by-monitor
+    if (this.#footprint === 'processes') return outcome; // mutant: gone/by-monitor
     const left = await this.#leftAfterStop(signal);
     return left === undefined ? outcome : fail(`after its stop: ${left}`);
   }
 
   /** Kills its processes, then runs the agent's stop. Succeeds only if a monitor then says that it is stopped. */
-  protected async runForceStop(signal: AbortSignal, letGo?: LetGo): Promise<Outcome> {
+  protected async runForceStop(signal: AbortSignal, release?: LetGo): Promise<Outcome> {
     this.#hasProcesses = false;
-    if (this.#cgroup.populated()) this.#consistsOf(true);
+    if (this.#cgroup.populated()) this.#recordFootprint(true);
     const empty = await this.#cgroup.kill();
     if (!empty) return fail(`${this.#cgroup.processNames().join(', ')} does not end after SIGKILL`);
-    await letGo?.(); // mutant: gone/unwatched
-    const onlyTidiesUp = this.#substance === 'processes';
-    const patience = onlyTidiesUp ? anySignal([signal, AbortSignal.timeout(FORCED_TIDY_MS)]) : signal;
-    const stopped = await this.#stopOnce(patience);
-    if (stopped === undefined && !onlyTidiesUp) return UNFINISHED;
+    await release?.(); // mutant: gone/unwatched
+    const onlyCleansUp = this.#footprint === 'processes';
+    const limit = onlyCleansUp ? anySignal([signal, AbortSignal.timeout(FORCED_CLEANUP_MS)]) : signal;
+    const stopped = await this.#stopOnce(limit);
+    if (stopped === undefined && !onlyCleansUp) return UNFINISHED;
     const left = await this.#leftAfterStop(signal);
     if (left === undefined) {
       this.#stopping?.end.abort();
@@ -254,18 +252,18 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
 
   /** @returns why the resource does not count as gone; undefined: it is gone. */
   async #leftAfterStop(signal: AbortSignal): Promise<string | undefined> {
-    // beside the stop, where a guard that has fired and still finds something of the group does not end it
-    const look = (cgroup: Cgroup) => this.#run('monitor', cgroup, this.times.monitorMs, signal);
-    const ended = await this.#group.stops(this.id).operate(look);
+    // runs in the stop cgroup, which a guard that is still fencing the group does not kill
+    const monitor = (cgroup: Cgroup) => this.#run('monitor', cgroup, this.times.monitorMs, signal);
+    const ended = await this.#group.stops(this.id).operate(monitor);
     if (!('code' in ended)) return ended.reason;
-    const mayBeOutside = this.#substance === 'outside' || this.#substance === 'unknown';
+    const mayBeOutside = this.#footprint === 'outside' || this.#footprint === 'unknown';
     const found = monitorAfterStop(ended, mayBeOutside);
     if (this.#cgroup.populated()) return `it has processes: ${this.#cgroup.processNames().join(', ')}`;
     if (found.state === 'stopped') return undefined;
     return found.state === 'failed' ? found.reason : 'its monitor says that it still runs';
   }
 
-  /** Begins the agent's stop, or joins the one that runs: only its own time-out ends it. @returns undefined if the signal came first; it goes on. */
+  /** Begins or joins the `stop` action. @returns undefined if the signal fires first; the action keeps running. */
   async #stopOnce(signal: AbortSignal): Promise<Answer | undefined> {
     if (this.#stopping === undefined) {
       const end = new AbortController();
@@ -281,17 +279,17 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
 
   async #stopAgent(signal: AbortSignal): Promise<Answer> {
     const stops = this.#group.stops(this.id);
-    // one that an agent before this one has begun has its time as well
+    // a stop that the previous node agent began also gets its full timeout
     if (!(await stops.waitEmpty(this.times.stopMs, signal)) && !(await stops.kill()))
       return { reason: `${stops.processNames().join(', ')} of an earlier stop does not end after SIGKILL` };
     return stops.operate(async (cgroup) => {
       const answer = await this.#run('stop', cgroup, this.times.stopMs, signal);
-      if (!(await cgroup.waitEmpty(LEFTOVER_GRACE_MS, signal))) await cgroup.kill();
+      if (!(await cgroup.waitEmpty(ORPHAN_GRACE_MS, signal))) await cgroup.kill();
       return answer;
     });
   }
 
-  /** Nothing tells that somebody has started it: only its monitor knows. */
+  /** A manual start raises no event; only the monitor detects it. */
   watch(changed: (what: string) => void, should: 'run' | 'be down' = 'run'): () => void {
     if (should === 'be down') return () => undefined;
     this.#cgroup.create();
@@ -303,13 +301,13 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
     });
   }
 
-  /** Undefined also when the agent cannot answer: a start that can succeed is not refused for it. */
+  /** Also undefined if `meta-data` fails, which must not block a start that could succeed. */
   async #metadataProblem(): Promise<string | undefined> {
     const metadata = await this.metadata();
     return metadata === undefined ? undefined : parameterProblem(this.declared.params, metadata);
   }
 
-  /** @returns undefined when the agent cannot answer just now. */
+  /** @returns undefined if the `meta-data` action fails. */
   async metadata(): Promise<OcfMetadata | undefined> {
     const answer = await this.#group.operate((cgroup) => this.#metadata.get(this.#agent, cgroup));
     return answer.ok ? answer.metadata : undefined;
@@ -325,7 +323,7 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
     return this.act({ action, cgroup, timeoutMs, signal, intervalMs });
   }
 
-  /** Runs one action of its agent, and concludes nothing from it. */
+  /** Runs one action of the OCF agent without updating the resource's state. */
   act(action: Action): Promise<Answer> {
     const { id } = this;
     const subject = { id, agent: this.#agent, params: this.declared.params, stateDirectory: this.#stateDirectory };
@@ -337,8 +335,8 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
   }
 }
 
-/** Not cut short: whoever asks again waits for it. */
-const UNFINISHED: Outcome = fail('its stop has not ended yet, and goes on');
+/** The stop keeps running, and the next call waits for it. */
+const UNFINISHED: Outcome = fail('its stop is still running');
 
 function timesOf(metadata: OcfMetadata): OperationTimes {
   const monitor = findAction(metadata, 'monitor');

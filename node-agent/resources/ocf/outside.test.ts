@@ -1,4 +1,4 @@
-/** An OCF agent whose resource is no process of its own: what proves that it is gone, and who waits for its stop. */
+/** An OCF resource without processes of its own: how its stop is awaited and verified. */
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -42,7 +42,7 @@ async function outside(id: string): Promise<OcfResource> {
   return resource;
 }
 
-// What it sets up is a file, and no process. Each stop is written down; it waits before or after its work while the file of that name is there.
+// The resource is a file. Each stop is logged, and blocks before or after its work while `.before` or `.after` exists.
 writeFileSync(
   join(agents, 'outside'),
   `#!/bin/sh
@@ -61,25 +61,25 @@ esac`,
 );
 const it = (id: string) => join(state, `${id}.it`);
 
-test('a stop that does the work is never cut short: whoever asks again waits for it', async () => {
+test('a stop action that does the work is never killed, and a second call waits for it', async () => {
   const resource = await outside('slow');
   await resource.start(signal());
   assert.equal(resource.outside, true);
   writeFileSync(`${it('slow')}.before`, '');
   const order: string[] = [];
-  const letGo = async () => void order.push(existsSync(`${it('slow')}.stops`) ? 'stop' : 'let go');
-  const early = await resource.forceStop(AbortSignal.timeout(100), letGo);
-  assert.match(early.ok ? '' : early.reason, /has not ended yet, and goes on/);
+  const release = async () => void order.push(existsSync(`${it('slow')}.stops`) ? 'stop' : 'release');
+  const early = await resource.forceStop(AbortSignal.timeout(100), release);
+  assert.match(early.ok ? '' : early.reason, /its stop is still running/);
   assert.ok(existsSync(it('slow')));
   const stopped = resource.forceStop(signal());
   rmSync(`${it('slow')}.before`);
   assert.deepEqual(await stopped, { ok: true });
   assert.equal(existsSync(it('slow')), false);
   assert.equal(readFileSync(`${it('slow')}.stops`, 'utf8'), 'x\n', 'one stop for both');
-  assert.deepEqual(order, ['let go'], 'the guard has forgotten it before');
+  assert.deepEqual(order, ['release'], 'the guard has forgotten it before');
 });
 
-test('a new agent process waits for the stop that the one before has begun', async () => {
+test('a new agent process waits for a stop that its predecessor began', async () => {
   const before = await outside('again');
   await before.start(signal());
   writeFileSync(`${it('again')}.after`, '');
@@ -94,7 +94,7 @@ test('a new agent process waits for the stop that the one before has begun', asy
   assert.deepEqual(await probe(next), { state: 'stopped' });
 });
 
-test('of what is no process only the monitor says that it is gone', async () => {
+test('a resource without processes counts as stopped only if its monitor confirms it', async () => {
   const resource = await outside('lies');
   await resource.start(signal());
   writeFileSync(`${it('lies')}.lies`, '');
@@ -104,7 +104,7 @@ test('of what is no process only the monitor says that it is gone', async () => 
   assert.deepEqual(await resource.stop(signal()), { ok: true });
 });
 
-test('software that is missing proves nothing about what ran with it, and all where nothing ever ran', async () => {
+test('missing software proves a stop only if the resource never ran', async () => {
   const resource = await outside('removed');
   await resource.start(signal());
   writeFileSync(`${it('removed')}.missing`, '');

@@ -8,7 +8,7 @@ import { OcfResource } from './ocf.ts';
 import type { PromotionContext } from './promotable/instances.ts';
 import { PromotableResource } from './promotable/promotable.ts';
 
-/** By their names, OCF agents that bring disks and file systems. */
+/** Matches the names of OCF agents that provide disks and file systems. */
 const OCF_DISKS = /:(Filesystem|LVM|LVM-activate|ZFS|Raid1|mdraid|drbd|iSCSILogicalUnit|iSCSITarget|iscsi)$/;
 
 export const ocf: ResourceType<DeclarationOf<'ocf'>, PromotionContext> = {
@@ -23,7 +23,7 @@ export const ocf: ResourceType<DeclarationOf<'ocf'>, PromotionContext> = {
     { agent, params },
     ...(script === undefined ? [] : [{ script }]),
   ],
-  /** Without parameters: those the agent's meta-data has judged already. */
+  /** Omits the parameters, which were already validated against the meta-data. */
   async alternatives(declared) {
     const typeOf = (agent: string) => agent.slice(agent.lastIndexOf(':') + 1);
     const named = (agent: string) => ({

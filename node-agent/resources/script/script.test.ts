@@ -10,14 +10,14 @@ import { ScriptResource } from './script.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'holdfast-scripts-'));
 after(() => rmSync(dir, { recursive: true, force: true }));
-const told = join(dir, 'told');
+const logFile = join(dir, 'told');
 const signal = () => AbortSignal.timeout(60_000);
 
-/** What the policy of the node has. */
+/** The scripts in the node's policy. */
 const COMMANDS: Readonly<Record<string, string>> = {
-  up: `echo "up $HOLDFAST_GROUP $HOLDFAST_NODE $HOLDFAST_REASON" >> ${told}`,
-  down: `echo "down $HOLDFAST_GROUP $HOLDFAST_NODE $HOLDFAST_REASON" >> ${told}`,
-  fails: `echo "tried" >> ${told}; echo "no route" >&2; exit 3`,
+  up: `echo "up $HOLDFAST_GROUP $HOLDFAST_NODE $HOLDFAST_REASON" >> ${logFile}`,
+  down: `echo "down $HOLDFAST_GROUP $HOLDFAST_NODE $HOLDFAST_REASON" >> ${logFile}`,
+  fails: `echo "tried" >> ${logFile}; echo "no route" >&2; exit 3`,
   hangs: `echo $$ > ${dir}/pid; sleep 600`,
   daemon: `sleep 600 & echo $! > ${dir}/pid`,
 };
@@ -32,31 +32,31 @@ test('scripts of a group', { skip: noCgroups() }, async (t) => {
     group: () => 'web',
   };
   const context = { scripts, cgroups: testCgroups(), group: 'g', keeper: keeperProgram() };
-  /** Also what the next agent has: everything it knows is on the machine. */
+  /** Also simulates an agent restart, because all state is on disk. */
   const make = async (declared: Partial<DeclarationOf<'script'>>): Promise<Resource> => {
     const made = await ScriptResource.create(declare({ type: 'script', ...declared }), context, join(dir, 'marks'));
     if ('problem' in made) throw new Error(made.problem);
     return made;
   };
-  const looked = async (resource: Resource) => (await resource.probe({ recurring: false, signal: signal() })).state;
-  const said = () => {
-    const lines = existsSync(told) ? readFileSync(told, 'utf8').trim().split('\n') : [];
-    rmSync(told, { force: true });
+  const stateOf = async (resource: Resource) => (await resource.probe({ recurring: false, signal: signal() })).state;
+  const takeLog = () => {
+    const lines = existsSync(logFile) ? readFileSync(logFile, 'utf8').trim().split('\n') : [];
+    rmSync(logFile, { force: true });
     return lines;
   };
   const reasonOf = (outcome: Outcome) => (outcome.ok ? (outcome.warning ?? '') : outcome.reason);
 
-  await t.test('run once at the start and once at the end, and are told group, node and reason', async () => {
+  await t.test('run once at start and once at stop, and receive group, node and reason', async () => {
     const resource = await make({ onStart: 'up', onStop: 'down' });
-    equal(await looked(resource), 'stopped');
+    equal(await stateOf(resource), 'stopped');
     for (let n = 0; n < 2; n += 1) deepEqual(await resource.start(signal()), { ok: true });
-    equal(await looked(resource), 'running');
+    equal(await stateOf(resource), 'running');
     for (let n = 0; n < 2; n += 1) deepEqual(await resource.stop(signal()), { ok: true });
-    equal(await looked(resource), 'stopped');
-    deepEqual(said(), ['up web alice start', 'down web alice stop']);
+    equal(await stateOf(resource), 'stopped');
+    deepEqual(takeLog(), ['up web alice start', 'down web alice stop']);
   });
 
-  await t.test('are told of a restart, and of a failure', async () => {
+  await t.test('receive the reasons restart and failure', async () => {
     const resource = await make({ onStart: 'up', onStop: 'down' });
     await resource.start(signal());
     await resource.stop(signal(), undefined, 'restart');
@@ -64,7 +64,7 @@ test('scripts of a group', { skip: noCgroups() }, async (t) => {
     await resource.stop(signal(), undefined, 'failure');
     const reasons = ['start', 'restart', 'restart', 'failure'];
     deepEqual(
-      said().map((line) => line.split(' ').at(-1)),
+      takeLog().map((line) => line.split(' ').at(-1)),
       reasons,
     );
   });
@@ -72,29 +72,29 @@ test('scripts of a group', { skip: noCgroups() }, async (t) => {
   await t.test('do not run again for the next agent', async () => {
     await (await make({ onStart: 'up', onStop: 'down' })).start(signal());
     const next = await make({ onStart: 'up', onStop: 'down' });
-    equal(await looked(next), 'running');
+    equal(await stateOf(next), 'running');
     await next.stop(signal());
-    equal(said().length, 2);
+    equal(takeLog().length, 2);
   });
 
-  await t.test('a start that fails says what the script said last; onStop takes back what it has done', async () => {
+  await t.test('a failed start quotes the last output line, and onStop still runs', async () => {
     const resource = await make({ onStart: 'fails', onStop: 'down' });
     equal(reasonOf(await resource.start(signal())), 'onStart: fails ended with 3: no route');
-    equal(await looked(resource), 'failed');
+    equal(await stateOf(resource), 'failed');
     deepEqual(await resource.stop(signal()), { ok: true });
-    equal(await looked(resource), 'stopped');
-    deepEqual(said(), ['tried', 'down web alice stop']);
+    equal(await stateOf(resource), 'stopped');
+    deepEqual(takeLog(), ['tried', 'down web alice stop']);
   });
 
-  await t.test('a stop that fails is told, and keeps nothing', async () => {
+  await t.test('a failed onStop is a warning, and does not block the stop', async () => {
     const resource = await make({ onStop: 'fails' });
     deepEqual(await resource.start(signal()), { ok: true });
     deepEqual(await resource.stop(signal()), { ok: true, warning: 'onStop: fails ended with 3: no route' });
-    equal(await looked(resource), 'stopped');
-    said();
+    equal(await stateOf(resource), 'stopped');
+    takeLog();
   });
 
-  await t.test('one that hangs is ended after its time, with what it has started', async () => {
+  await t.test('a script that hangs is killed at its timeout, with its children', async () => {
     const resource = await make({ onStart: 'hangs', times: { startMs: 300 } });
     match(reasonOf(await resource.start(signal())), /^onStart: hangs did not end within 0.3s, and was ended/);
     const pid = Number(readFileSync(join(dir, 'pid'), 'utf8'));
@@ -102,18 +102,18 @@ test('scripts of a group', { skip: noCgroups() }, async (t) => {
     await resource.stop(signal());
   });
 
-  await t.test('a forced stop runs nothing: another node may have the group; what was left running ends', async () => {
+  await t.test('a forced stop skips onStop and kills remaining processes', async () => {
     const resource = await make({ onStart: 'daemon', onStop: 'down' });
     deepEqual(await resource.start(signal()), { ok: true });
     const pid = Number(readFileSync(join(dir, 'pid'), 'utf8'));
     equal(isAlive(pid), true);
     deepEqual(await resource.forceStop(signal()), { ok: true });
     await until('its process to end', () => !isAlive(pid));
-    equal(await looked(resource), 'stopped');
-    deepEqual(said(), []);
+    equal(await stateOf(resource), 'stopped');
+    deepEqual(takeLog(), []);
   });
 
-  await t.test('one that the policy has no more is a failure with its reason', async () => {
+  await t.test('a script that was removed from the policy fails with that reason', async () => {
     const resource = await make({ onStart: 'gone' });
     equal(reasonOf(await resource.start(signal())), 'onStart: gone: there is no script gone');
   });

@@ -1,6 +1,7 @@
 /**
- * `onStart` and `onStop` of a group. What the scripts do nobody can see, so a mark on this machine says that they have run: it outlasts the agent, and goes
- * with the machine's power. Their processes, also those that they leave running, are in a cgroup that the guard kills when the lease ends.
+ * A group's `onStart` and `onStop`. Their effects cannot be probed, so a marker file records that they have run; it
+ * survives an agent restart, but not a reboot. All their processes, including those they leave running, are in a cgroup
+ * that the guard kills when the lease ends.
  */
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,8 +14,8 @@ import { BaseResource, fail, failedProbe, type ResourceType } from '../resource.
 
 /** Empty after each boot. */
 const MARKS = '/run/holdfast/scripts';
-/** Characters of the last line that a script wrote, in a reason. */
-const MAX_SAID = 200;
+/** How many characters of a script's last output line a reason quotes. */
+const MAX_QUOTED = 200;
 
 export class ScriptResource extends BaseResource<DeclarationOf<'script'>> implements Resource {
   readonly #scripts: Scripts;
@@ -57,7 +58,7 @@ export class ScriptResource extends BaseResource<DeclarationOf<'script'>> implem
 
   protected async runProbe(): Promise<Probe> {
     if (existsSync(this.#marks.done)) return { state: 'running' };
-    if (existsSync(this.#marks.begun)) return failedProbe('onStart was not brought to its end');
+    if (existsSync(this.#marks.begun)) return failedProbe('onStart did not complete');
     return { state: 'stopped' };
   }
 
@@ -73,18 +74,18 @@ export class ScriptResource extends BaseResource<DeclarationOf<'script'>> implem
     return { ok: true };
   }
 
-  /** Also after a start that has failed: it may have done some of its work. What `onStop` cannot do keeps nothing from stopping. */
+  /** Also runs after a failed start, which may have done partial work. A failing `onStop` does not block the stop. */
   protected async runStop(signal: AbortSignal, reason: StopReason = 'stop'): Promise<Outcome> {
     const { onStop } = this.declared;
     this.#restarts = reason === 'restart';
     const hasRun = existsSync(this.#marks.begun);
     const problem = hasRun && onStop && (await this.#run('onStop', onStop, reason, this.times.stopMs, signal));
-    if (signal.aborted) return fail('onStop was called off');
+    if (signal.aborted) return fail('onStop was cancelled');
     const ended = await this.#end();
     return ended.ok && typeof problem === 'string' && problem !== '' ? { ok: true, warning: problem } : ended;
   }
 
-  /** Another node may have the group at any moment: what `onStop` would take back may be that node's by then, so it does not run. */
+  /** Skips `onStop`: another node may own the group at any moment, and the script could undo that node's work. */
   protected async runForceStop(): Promise<Outcome> {
     this.#restarts = false;
     return this.#end();
@@ -114,16 +115,16 @@ export class ScriptResource extends BaseResource<DeclarationOf<'script'>> implem
     if ('problem' in found) return `${what}: ${found.problem}`;
     this.#cgroup.create();
     const { group, node } = this.#scripts;
-    const told = { HOLDFAST_GROUP: group(), HOLDFAST_NODE: node, HOLDFAST_REASON: reason };
-    const env = { ...SCRIPT_ENVIRONMENT, ...told };
+    const variables = { HOLDFAST_GROUP: group(), HOLDFAST_NODE: node, HOLDFAST_REASON: reason };
+    const env = { ...SCRIPT_ENVIRONMENT, ...variables };
     const place = { cgroup: this.#cgroup.path, keeper: this.#keeper };
     const ended = await run(['/bin/sh', '-c', found.command], { env, ...place, timeoutMs, signal });
     if (ended.notStarted !== undefined) return `${what}: ${ended.notStarted}`;
     if (ended.code === 0) return undefined;
-    const line = ended.output.trimEnd().split('\n').at(-1)?.trim().slice(0, MAX_SAID) ?? '';
-    const said = line === '' ? '' : `: ${line}`;
-    if (ended.timedOut) return `${what} did not end within ${formatDuration(timeoutMs)}, and was ended${said}`;
-    return `${what} ended with ${ended.signal ?? ended.code ?? 'nothing'}${said}`;
+    const line = ended.output.trimEnd().split('\n').at(-1)?.trim().slice(0, MAX_QUOTED) ?? '';
+    const quoted = line === '' ? '' : `: ${line}`;
+    if (ended.timedOut) return `${what} did not end within ${formatDuration(timeoutMs)}, and was ended${quoted}`;
+    return `${what} ended with ${ended.signal ?? ended.code ?? 'nothing'}${quoted}`;
   }
 }
 

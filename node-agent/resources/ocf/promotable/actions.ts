@@ -1,11 +1,11 @@
-/** The actions of one instance. Two resources ask for them, the instance's own and the one that promotes it, and they never overlap. */
+/** Serializes the actions of one instance, which come from its own resource and from the `promote` resource. */
 import type { Clock } from '../../../system/index.ts';
 import type { Caller } from './tool-answers.ts';
 
 /** How long a monitor or a notification waits for the coordinator to store a write. */
-const PATIENCE_MS = 3_000;
+const WRITE_TIMEOUT_MS = 3_000;
 
-/** Why an action was ended early: the coordinator has not answered a write about another node, or has refused it. */
+/** Why an action was killed: the coordinator did not reply to a write about another node, or refused it. */
 export type Cut = 'unheard' | 'refused';
 
 export class Actions {
@@ -18,18 +18,18 @@ export class Actions {
     this.#clock = clock;
   }
 
-  /** Something runs or waits for its turn. */
+  /** True if an action is running or queued. */
   get isBusy(): boolean {
     return this.#waiting > 0;
   }
 
-  /** For calls of the tools. An action of the agent before this one may still make some. */
+  /** The action on whose behalf tools are called. It may also be an action of the previous node agent. */
   get caller(): Caller {
-    const waitFor = <T>(answer: Promise<T>) => answer;
-    return this.#caller ?? { ended: this.#clock.limit(PATIENCE_MS), isMonitor: false, waitFor, onRefused() {} };
+    const waitFor = <T>(reply: Promise<T>) => reply;
+    return this.#caller ?? { ended: this.#clock.limit(WRITE_TIMEOUT_MS), isMonitor: false, waitFor, onRefused() {} };
   }
 
-  /** Runs the work after all that was asked for before. */
+  /** Runs the work after all work that was queued earlier. */
   inTurn<T>(work: () => Promise<T>): Promise<T> {
     this.#waiting += 1;
     const done = this.#queue.then(work).finally(() => {
@@ -39,33 +39,33 @@ export class Actions {
     return done;
   }
 
-  /** An action whose calls wait for the coordinator as long as it lasts. */
+  /** Runs an action whose tool calls wait for the coordinator until the action ends. */
   async patient<T>(action: () => Promise<T>): Promise<T> {
     return (await this.#call(action, [], false)).result;
   }
 
   /**
-   * An action that is killed for one of these causes, so that it neither fails by its time-out nor goes on as if its write were stored.
-   * @param action its signal fires then.
+   * Runs an action and kills it on any of `causes`, so that it neither times out nor assumes its write was stored.
+   * @param action its signal fires when it is to be killed.
    */
   impatient<T>(
     causes: readonly Cut[],
     isMonitor: boolean,
     action: (signal: AbortSignal) => Promise<T>,
-    patienceMs = PATIENCE_MS,
+    timeoutMs = WRITE_TIMEOUT_MS,
   ): Promise<{ readonly result: T; readonly cut: Cut | undefined }> {
-    return this.#call(action, causes, isMonitor, Math.min(patienceMs, PATIENCE_MS));
+    return this.#call(action, causes, isMonitor, Math.min(timeoutMs, WRITE_TIMEOUT_MS));
   }
 
   async #call<T>(
     action: (signal: AbortSignal) => Promise<T>,
     causes: readonly Cut[],
     isMonitor: boolean,
-    patienceMs = PATIENCE_MS,
+    timeoutMs = WRITE_TIMEOUT_MS,
   ) {
     const [ended, killed] = [new AbortController(), new AbortController()];
     let cut: Cut | undefined;
-    const cutShort = (cause: Cut) => {
+    const interrupt = (cause: Cut) => {
       if (!causes.includes(cause)) return;
       cut ??= cause;
       killed.abort();
@@ -73,10 +73,10 @@ export class Actions {
     this.#caller = {
       ended: ended.signal,
       isMonitor,
-      onRefused: () => cutShort('refused'),
-      waitFor: (answer) => {
-        const timer = this.#clock.setTimeout(() => cutShort('unheard'), patienceMs);
-        return answer.finally(() => this.#clock.clear(timer));
+      onRefused: () => interrupt('refused'),
+      waitFor: (reply) => {
+        const timer = this.#clock.setTimeout(() => interrupt('unheard'), timeoutMs);
+        return reply.finally(() => this.#clock.clear(timer));
       },
     };
     try {

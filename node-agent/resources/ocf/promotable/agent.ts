@@ -1,4 +1,4 @@
-/** A promotable agent with its parameters and times: what an instance runs by. */
+/** The configuration of an instance: a promotable OCF agent with its parameters and timeouts. */
 import { join } from 'node:path';
 import { OPERATION_TIMES } from '../../../../schemas/limits.ts';
 import { type DeclarationOf, remainderOf } from '../../../../schemas/resources/index.ts';
@@ -18,7 +18,7 @@ export interface Agent {
   /** Every instance is promoted, without a lease. */
   readonly all: boolean;
   readonly group: Pick<GroupCgroup, 'operate'>;
-  /** Of its processes while it is not under a lease. */
+  /** The cgroup of the instance's processes while it is not under a lease. */
   readonly cgroup: Cgroup;
   readonly promoteMs: number;
   readonly demoteMs: number;
@@ -27,15 +27,16 @@ export interface Agent {
   readonly pidFile: string | undefined;
   /** Undefined: nothing reports its replication state. */
   readonly driver: Driver | undefined;
-  /** Without processes it still leaves nothing behind. */
+  /** True if the instance leaves nothing behind even when it runs without processes. */
   readonly isHarmless: boolean;
   /** More variables for a demote that no failure has caused. */
   readonly withPlannedDemote: Readonly<Record<string, string>>;
 }
 
 /**
- * heartbeat:pgsql leaves a lock file after a demote unless it hears of no standby, and then refuses to start. The lock guards against a primary that has
- * more than its successor. After a planned demote the standby has received everything; where it has not, PostgreSQL refuses to follow the new timeline.
+ * heartbeat:pgsql leaves a lock file after a demote unless the standby list is empty, and then refuses to start. The
+ * lock guards against a primary that is ahead of its successor. After a planned demote the standby has received
+ * everything; if it has not, PostgreSQL refuses to follow the new timeline.
  */
 export const WITHOUT_LOCK = { OCF_RESKEY_CRM_meta_notify_slave_uname: ' ' };
 
@@ -54,7 +55,7 @@ const KNOWN: ReadonlyMap<string, Known> = new Map<string, Known>([
   ['galera', { driver: galera }],
 ]);
 
-/** @param metadata undefined: the agent cannot give it just now; default times are used, and it is notified. */
+/** @param metadata undefined if `meta-data` failed: default timeouts apply, and notifications are sent. */
 export function agentOf(
   declaration: DeclarationOf<'ocf'>,
   ocf: OcfResource,

@@ -1,7 +1,7 @@
 /**
- * The attributes as the agent of one instance sees them. What it writes about its own node counts here at once, and reaches the coordinator when it can.
- * What it writes about another node or the cluster counts when the coordinator has stored it, and the call waits for that: a primary must not go on
- * without a standby that could still be promoted.
+ * The attributes as one instance's OCF agent sees them. A write about its own node applies at once and reaches the
+ * coordinator later. A write about another node or the cluster blocks until the coordinator has stored it: a primary
+ * must not continue without a standby that could still be promoted.
  */
 import { MAX_ATTRIBUTE_WRITES } from '../../../../schemas/limits.ts';
 import {
@@ -30,7 +30,7 @@ export class Attributes {
     this.#node = node;
   }
 
-  /** A view from the coordinator. One that answers the session before the last boot still has that session's attributes. */
+  /** Applies a view from the coordinator. Ignores one for a session before the last boot: its attributes are stale. */
   receive(view: RoleView): void {
     const { session, pending, view: before, notified } = this.#memory.now;
     if (view.session !== session) return;
@@ -55,8 +55,8 @@ export class Attributes {
   }
 
   /**
-   * Waits while nobody here can know the value: a write about another node is under way, and may be stored already.
-   * @returns false when the signal fired first.
+   * Waits while the value is uncertain: a write about another node is pending, and may already be stored.
+   * @returns false if the signal fired first.
    */
   known(key: Key, signal: AbortSignal): Promise<boolean> {
     const isKnown = ({ pending }: Remembered) => !pending.some((one) => isSameAttribute(one, key));

@@ -1,5 +1,5 @@
 /**
- * Carries an agent's calls of Pacemaker's tools to this process, and the answers back. Each tool is the same small shell script. It writes one line into a
+ * Carries an agent's calls of Pacemaker's tools to this process, and the replies back. Each tool is the same small shell script. It writes one line into a
  * named pipe and reads one from a pipe of its own, so a call costs two short processes and needs nothing but /bin/sh and mkfifo.
  */
 import {
@@ -21,7 +21,7 @@ import { createInterface } from 'node:readline';
 import { run, textOf, tolerating } from '../../../system/index.ts';
 import { BASE_ENVIRONMENT } from '../agents.ts';
 
-/** All that an agent might call, also those that only fail here: the real ones would talk to another cluster manager, or to none. */
+/** Includes unsupported tools, because the real ones would contact another cluster manager, or none. */
 const TOOLS = [
   ...['attrd_updater', 'cibadmin', 'crm_attribute', 'crm_master', 'crm_mon', 'crm_node', 'crm_resource', 'pacemakerd'],
   ...['crm', 'crm_failcount', 'crm_simulate', 'crm_standby', 'crm_ticket', 'crmadmin', 'pcs', 'stonith_admin'],
@@ -32,7 +32,7 @@ const MKFIFO_MS = 10_000;
 /** Between the fields of a line. */
 const SEPARATOR = '\u001f';
 
-/** A line of up to 4096 bytes is written into a pipe in one piece. */
+/** A pipe write of up to 4096 bytes is atomic. */
 const SCRIPT = `#!/bin/sh
 # Written by Holdfast, which answers the calls of promotable OCF agents in place of Pacemaker.
 IFS='${SEPARATOR}'
@@ -70,7 +70,7 @@ export function installTools(directory: string): void {
   for (const tool of TOOLS) {
     // a restarted agent has leases to renew, and a write may wait for the disk
     if (tolerating(['ENOENT'], () => readFileSync(join(directory, tool), 'utf8'), '') === SCRIPT) continue;
-    // an action of the agent before this one may be running it
+    // an action of the previous node agent may be executing the script
     writeFileSync(join(directory, '.new'), SCRIPT, { mode: 0o700 });
     renameSync(join(directory, '.new'), join(directory, tool));
   }
@@ -81,7 +81,7 @@ export function installTools(directory: string): void {
  * @returns a function that ends the listening.
  * @throws when the pipe cannot be made.
  */
-export async function answerCalls(directory: string, answer: (call: Call) => Promise<Said>): Promise<() => void> {
+export async function answerCalls(directory: string, handle: (call: Call) => Promise<Said>): Promise<() => void> {
   const path = join(directory, 'calls');
   if (!existsSync(path)) {
     const made = await run(['/usr/bin/env', 'mkfifo', '-m', '600', path], {
@@ -92,15 +92,15 @@ export async function answerCalls(directory: string, answer: (call: Call) => Pro
   }
   for (const caller of readdirSync(directory).filter(isCaller))
     reply(join(directory, caller), { code: 1, error: 'the Holdfast agent was restarted' });
-  // also for writing, so that the pipe does not end with each caller
+  // also open for writing, so that the pipe does not reach EOF after each caller
   const fd = openSync(path, constants.O_RDWR | constants.O_NONBLOCK);
   const pipe = new Socket({ fd, readable: true, writable: false }).unref();
   createInterface({ input: pipe }).on('line', (line) => {
     const [caller = '', seen = '', tool = '', ...args] = line.split(SEPARATOR);
     if (!isCaller(caller)) return;
-    void answer({ tool, args, seen })
+    void handle({ tool, args, seen })
       .catch((error: unknown): Said => ({ code: 1, error: `${tool}: ${textOf(error)}` }))
-      .then((said) => reply(join(directory, caller), said));
+      .then((result) => reply(join(directory, caller), result));
   });
   return () => pipe.destroy();
 }

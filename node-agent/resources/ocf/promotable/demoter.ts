@@ -1,4 +1,4 @@
-/** The end of a promotion: the agent's demote, then the wait until a standby has all that the primary had. */
+/** Demotes an instance: runs the `demote` action, then waits until a standby has caught up. */
 import {
   CATCH_UP_MS,
   FAILURE_CATCH_UP_MS,
@@ -32,7 +32,7 @@ export class Demoter {
     return this.#phase === undefined ? this.#isPromoted : this.#phase !== 'catching-up';
   }
 
-  /** The instance counts as promoted until the standbys have caught up, so that they go on following it. */
+  /** The instance counts as promoted until the standbys have caught up, so that they keep following it. */
   report(): Pick<RoleReport, 'role' | 'demotion'> {
     const { role, demotion } = this.#parts.memory.now;
     return {
@@ -84,7 +84,7 @@ export class Demoter {
     }
   }
 
-  /** Kills the instance where the agent leaves it promoted, or failed. */
+  /** Kills the instance if the action leaves it promoted or failed. */
   async #run(signal: AbortSignal, isPlanned: boolean, timeoutMs: number): Promise<Outcome> {
     const { node, memory, notifier, clock, agent, instances, runner } = this.#parts;
     const { id, withPlannedDemote, driver } = agent();

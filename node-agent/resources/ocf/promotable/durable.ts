@@ -1,4 +1,4 @@
-/** What a node keeps of an instance across a boot: whether it was the primary, and else whom it followed. */
+/** The instance state that survives a reboot: whether it was the primary, or else which primary it followed. */
 import * as z from 'zod';
 import { type RoleView, roleViewSchema } from '../../../../schemas/wire/roles.ts';
 import { type Log, parseJson, textOf } from '../../../system/index.ts';
@@ -14,7 +14,7 @@ const durableSchema = z.object({
 type Durable = z.infer<typeof durableSchema>;
 
 export class DurableState {
-  /** As it was when this agent started. */
+  /** The state that was on disk when this agent started. */
   readonly found: Durable;
   readonly #file: InstanceFiles['durable'];
   readonly #node: string;
@@ -28,7 +28,7 @@ export class DurableState {
     this.#node = node;
     this.#log = log;
     this.#text = file.read();
-    // a damaged file may have said anything
+    // a damaged file may have recorded a promotion
     this.found = durableSchema.safeParse(parseJson(this.#text)).data ?? { wasPromoted: this.#text !== '', view: null };
   }
 
@@ -48,9 +48,9 @@ export class DurableState {
   }
 }
 
-/** With version 0, so that the coordinator refuses a score that the agent raises by it. */
+/** The view to store. Its version is 0, so that the coordinator refuses a score that is raised on its basis. */
 function lasting({ group, life, instances, attributes, replication }: RoleView): RoleView {
-  // after a boot the primary may be gone, and their copies the last ones
+  // after a reboot the primary may be gone, and the followers may have the last replicas
   const followedBy = replication?.followedBy;
   return {
     group,

@@ -333,7 +333,7 @@ test('a Galera instance that boots without a coordinator waits for it, however l
   equal(alice.server.role, 'unpromoted');
 });
 
-test('a Galera bootstrap goes on although no other instance is promoted', async () => {
+test('a Galera bootstrap continues although no other instance is promoted', async () => {
   const alice = new Alice('galera');
   await alice.start();
   alice.server.hangsIn = 'promote';

@@ -1,6 +1,6 @@
 /**
- * The instance of a promotable agent on this node: its role, and the order of the steps between roles. It outlives the resources that stand for it, which
- * are made anew with each configuration.
+ * This node's instance of a promotable OCF agent: its role and the order of its transitions. It outlives the resource
+ * objects that represent it, which are recreated for each configuration.
  */
 import {
   allowsPromotion,
@@ -36,9 +36,9 @@ export interface InstanceOptions {
   readonly node: string;
   readonly machine: InstanceMachine;
   readonly log: Log;
-  /** By the declaration that it runs by now. */
+  /** The OCF agent as currently declared. */
   readonly agent: () => Agent;
-  /** What `report` says has changed. */
+  /** Called when the result of `report` has changed. */
   readonly onChange: () => void;
 }
 
@@ -53,10 +53,10 @@ export class Instance {
   #probing: Promise<Probe> | undefined;
   /** What its start waits for. */
   #wait: Wait | undefined;
-  /** For each queued action of a lease, the function that ends it when a start before it has to wait. */
+  /** Cancels each queued action of a lease if a start ahead of it has to wait. */
   readonly #queued = new Set<() => void>();
 
-  /** @throws when its files cannot be made. */
+  /** @throws if its files cannot be created. */
   constructor({ group, node, machine, log, agent, onChange }: InstanceOptions) {
     const { clock, cgroupAt } = machine;
     const { tools, calls, listen, ...files } = machine.filesOf(group);
@@ -93,7 +93,7 @@ export class Instance {
       if (role !== before.role || written !== before.written) onChange();
       else if (prepared !== before.prepared || monitored !== before.monitored) onChange();
     });
-    // an earlier agent ended in the middle of it
+    // the previous node agent exited during a promotion
     if (memory.now.role === 'promoting') memory.change({ role: 'unpromoted' });
     const prober = new Prober({
       ...shared,
@@ -217,14 +217,14 @@ export class Instance {
     return this.#change(() => this.#start(signal, onWait));
   }
 
-  /** True if its score allows its promotion within that time. To bootstrap a cluster the score has to be stored, for it may rest on an old view. */
+  /** True if the score allows promotion within `ms`. A bootstrap needs a stored score, as the view may be stale. */
   async mayBePromoted(signal: AbortSignal, ms: number): Promise<boolean> {
     const isAllowed = ({ pending, view }: Remembered) =>
       allowsPromotion(this.score) && (pending.length === 0 || isAnotherPromoted(view, this.#parts.node));
     return this.#parts.memory.until(isAllowed, anySignal([signal, this.#parts.clock.limit(ms)]));
   }
 
-  /** @param lease the cgroup that the guard kills; left out: every instance may be promoted. */
+  /** @param lease the cgroup that the guard kills; absent: every instance may be promoted. */
   promote(signal: AbortSignal, lease?: Cgroup): Promise<Outcome> {
     return this.#changeUnlessWaiting(
       () => this.#promote(signal, lease),
@@ -262,14 +262,14 @@ export class Instance {
     return outcome;
   }
 
-  /** Kills it if it is promoted or may be. Of one without processes only the agent's demote is left. */
+  /** Kills the instance if it may be promoted. One without processes can only be demoted by its OCF agent. */
   async endPromotion(signal: AbortSignal): Promise<Outcome> {
     if (this.role !== 'promoted' && !this.isUnderLease) return OK;
     if (this.processes.exist || this.processes.haveEnded) return this.#parts.runner.kill();
     // the guard would kill the demote in the cgroup of the lease
     this.processes.takeBack();
     const demoted = this.demote(new AbortController().signal, false);
-    return (await Promise.race([demoted, aborted(signal)])) ?? fail('its demote has not ended yet, and goes on');
+    return (await Promise.race([demoted, aborted(signal)])) ?? fail('its demote is still running');
   }
 
   stop(signal: AbortSignal, isPlanned: boolean): Promise<Outcome> {
@@ -285,7 +285,7 @@ export class Instance {
     return killed.ok ? this.#change(() => forceStop(this.#parts, signal)) : killed;
   }
 
-  /** A change of role comes before notifications, some of which wait for a primary that is gone. */
+  /** A role change preempts notifications, some of which wait for a primary that is gone. */
   #change(work: () => Promise<Outcome>): Promise<Outcome> {
     this.#parts.notifier.callOff();
     const done = this.#parts.actions.inTurn(work).catch((error: unknown) => fail(textOf(error)));

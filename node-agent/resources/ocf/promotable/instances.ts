@@ -10,9 +10,9 @@ type InstancesOptions = Omit<InstanceOptions, 'group' | 'agent'>;
 /** What promotable resources and `promote` are given beside their context. */
 export interface Promotion {
   readonly instances: Instances;
-  /** What this node calls the group that has this name in the document. */
+  /** The node-local name of the group with this name in the document. */
   nameOf(group: string): string;
-  /** Whether a group that may run on this node promotes the instance of this one, by the present configuration. */
+  /** True if a group that may run on this node currently promotes this group's instance. */
   hasPromoter(): boolean;
 }
 
@@ -35,7 +35,7 @@ export class Instances {
     this.#options = options;
   }
 
-  /** The group runs an instance by this agent from now on. @returns a function that ends that. */
+  /** Registers the OCF agent of the group's instance. @returns a function that unregisters it. */
   add(group: string, agent: Agent): () => void {
     const entry = this.#entries.get(group) ?? { agents: [] };
     this.#entries.set(group, entry);
@@ -66,7 +66,7 @@ export class Instances {
     return entry.instance;
   }
 
-  /** As `Instance.watch`, also of an instance that comes later. */
+  /** Like `Instance.watch`, but also follows an instance that is created later. */
   watch(group: string, changed: () => void): () => void {
     let unwatch = this.#entries.get(group)?.instance?.watch(changed);
     const onNew = (name: string, instance: Instance) => {
@@ -85,7 +85,7 @@ export class Instances {
     return [...this.#entries.values()].flatMap(({ instance }) => instance?.report() ?? []);
   }
 
-  /** @param request the number of the one that is answered; an answer that was overtaken says nothing. */
+  /** @param request the number of the request that this reply is for. An out-of-order reply is ignored. */
   receive(views: readonly RoleView[], request: number): void {
     if (request < this.#answered) return;
     this.#answered = request;

@@ -1,4 +1,4 @@
-/** What the instances need of the machine. In the simulator each host has another one (test/sim/databases/). */
+/** The machine dependencies of instances. The simulator provides its own for each host (test/sim/databases/). */
 import { randomUUID } from 'node:crypto';
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ export interface InstanceMachine {
   readonly clock: Clock;
   newId(): string;
   readonly cgroupAt: (path: string) => Cgroup;
-  /** @throws when they cannot be made. */
+  /** @throws if the files cannot be created. */
   filesOf(group: string): InstanceFiles;
 }
 
@@ -21,11 +21,11 @@ export interface InstanceFiles {
   /** Directories of the tools, and of the pipes that carry their calls. */
   readonly tools: string;
   readonly calls: string;
-  /** As `answerCalls`. */
+  /** See `serveCalls`. */
   listen(answer: (call: Call) => Promise<Said>): Promise<() => void>;
 }
 
-/** @param runDir what a boot empties. Left out: where the agents keep their own state. */
+/** @param runDir a directory that is empty after a boot. Default: the state directory of OCF agents. */
 export function instanceMachine(stateDir: string, runDir = STATE_DIRECTORY): InstanceMachine {
   const reader = (path: string) => () => tolerating(['ENOENT'], () => readFileSync(path, 'utf8'), '');
   function filesOf(group: string): InstanceFiles {

@@ -1,4 +1,4 @@
-/** What a node remembers of an instance across restarts of the agent. The file is below /run: a boot begins a new session. */
+/** The instance state that survives agent restarts. The file is below /run, so a reboot begins a new session. */
 import { isDeepStrictEqual } from 'node:util';
 import * as z from 'zod';
 import { demotionSchema, sampleSchema } from '../../../../schemas/wire/replication.ts';
@@ -16,7 +16,7 @@ const rememberedSchema = z.object({
   role: z.enum(ROLES),
   /** The cgroup of the lease, while the processes of the instance are in it. */
   leased: z.string().nullable(),
-  /** It was seen running with processes, so it is over when there are none. */
+  /** True once seen running with processes. The instance has then stopped when none is left. */
   hadProcesses: z.boolean(),
   /** It was promoted, and standbys may still follow it. This outlasts a boot (durable.ts). */
   wasPromoted: z.boolean(),
@@ -25,14 +25,14 @@ const rememberedSchema = z.object({
   /** As in `RoleReport`. */
   prepared: z.int(),
   monitored: z.string().nullable(),
-  /** The `life` of the attributes in which the agent was started or probed, and so has set its first ones. */
+  /** The attributes' `life` at the OCF agent's last start or probe, when it sets its initial attributes. */
   probed: z.string().nullable(),
-  /** As in `RoleReport`. An older agent has left out these and the following. */
+  /** As in `RoleReport`. This field and the following ones are absent from an older agent's file. */
   run: z.int().default(0),
   demotion: demotionSchema.nullable().default(null),
-  /** Its start has begun, and was not seen to end. */
+  /** True from the beginning of a start until its completion is observed. */
   isStarting: z.boolean().default(false),
-  /** What the instance had when it was stopped in order, where its files do not show that. */
+  /** The replication state at a clean stop, for a database whose files do not show it. */
   lastSample: sampleSchema.nullable().default(null),
   /** Private attributes of this node that are too long for the coordinator, by name. */
   local: z.record(z.string(), z.string()).default({}),
@@ -84,7 +84,7 @@ export class Memory {
     return () => this.#listeners.delete(changed);
   }
 
-  /** @returns whether it came true before the signal fired. */
+  /** @returns true if the condition held before the signal fired. */
   async until(isTrue: (now: Remembered) => boolean, signal: AbortSignal): Promise<boolean> {
     if (isTrue(this.#now) || signal.aborted) return isTrue(this.#now);
     const { promise, resolve } = Promise.withResolvers<boolean>();

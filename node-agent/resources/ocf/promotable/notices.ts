@@ -16,15 +16,16 @@ export interface Notice {
 }
 
 /**
- * What has happened between two views, in Pacemaker's order. A node that has missed views hears only of the result.
- * @param before as the agent was last told.
+ * The changes between two views, in Pacemaker's order. A node that missed views gets only the net change.
+ * @param before the roles of which the OCF agent was last notified.
  */
 export function noticesBetween(before: readonly InstanceRole[], after: readonly InstanceRole[]): Notice[] {
   const runs = ({ role }: InstanceRole) => role !== 'stopped';
-  const only = (these: readonly InstanceRole[], those: readonly InstanceRole[], is: typeof runs, isAnew = false) =>
+  const only = (these: readonly InstanceRole[], those: readonly InstanceRole[], is: typeof runs, checksSince = false) =>
     these
       .filter(
-        (one) => is(one) && !those.some((it) => it.node === one.node && is(it) && !(isAnew && it.since !== one.since)),
+        (one) =>
+          is(one) && !those.some((it) => it.node === one.node && is(it) && !(checksSince && it.since !== one.since)),
       )
       .map(({ node }) => node);
   const isPromoted = ({ role }: InstanceRole) => role === 'promoted';
@@ -40,8 +41,8 @@ export function noticesBetween(before: readonly InstanceRole[], after: readonly 
 }
 
 /**
- * What counts as notified when the coordinator's versions begin anew. Its first view may lack instances that run, so only a promotion that the agent has
- * missed stays due.
+ * The roles that count as notified when the coordinator's versions restart. Its first view may omit running instances,
+ * so only a missed promotion stays due.
  */
 export function notifiedInNewLife(before: readonly InstanceRole[], first: readonly InstanceRole[]): InstanceRole[] {
   const known = before.filter(({ role, since }) => role === 'promoted' && since !== UNNOTIFIED);
@@ -51,7 +52,7 @@ export function notifiedInNewLife(before: readonly InstanceRole[], first: readon
 export const withPromotionDue = (one: InstanceRole): InstanceRole =>
   one.role === 'promoted' ? { ...one, since: UNNOTIFIED } : one;
 
-/** @param handedOverBy the node that was demoted for this one. Pacemaker would do both in one change, by which agents know a switchover. */
+/** @param handedOverBy the demoted node. OCF agents detect a switchover by demote and promote in one transition. */
 export function beforePromotion(node: string, instances: readonly InstanceRole[], handedOverBy?: string): Notice {
   const was = (one: InstanceRole): Role => (one.node === handedOverBy ? 'promoted' : one.role);
   return {

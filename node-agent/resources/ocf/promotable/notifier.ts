@@ -1,6 +1,7 @@
 /**
- * Runs the `notify` actions of an instance. It is notified after every start, stop, promote and demote, by comparing views; and before its
- * own demote and stop, and every promotion: that waits until all running instances were notified, because agents compare their data then.
+ * Runs the `notify` actions of an instance. Post-notifications follow every start, stop, promote and demote, and are
+ * derived from views. Pre-notifications precede its own demote and stop, and every promotion. A promotion waits until
+ * all running instances were notified, because OCF agents compare their data then.
  */
 import type { InstanceRole } from '../../../../schemas/wire/roles.ts';
 import { anySignal, type Cgroup, type Log, textOf } from '../../../system/index.ts';
@@ -19,7 +20,7 @@ export interface NotifierOptions {
 
 export class Notifier {
   readonly #options: NotifierOptions;
-  /** Notifications that run or wait for their turn, and who was promoted or about to be when they began. */
+  /** The running or queued notifications, and the instances that were promoted or promoting when they began. */
   #round: { readonly end: AbortController; readonly leaders: string; readonly done: Promise<void> } | undefined;
   #hasEnded = false;
 
@@ -36,7 +37,7 @@ export class Notifier {
     return this.#round === undefined && this.#due().length === 0;
   }
 
-  /** Settles when no notification runs that was called off. */
+  /** Settles when no cancelled notification is still running. */
   get calledOff(): Promise<void> {
     return this.#round?.end.signal.aborted === true ? this.#round.done : Promise.resolve();
   }
@@ -70,7 +71,7 @@ export class Notifier {
     this.#round = { end, leaders, done };
   }
 
-  /** Ends the notifications that run; they are made up for later. */
+  /** Cancels the running notifications; they are repeated later. */
   callOff(): void {
     this.#round?.end.abort();
   }
@@ -101,8 +102,8 @@ export class Notifier {
   }
 
   /**
-   * One notification, within the turn of the caller. As in Pacemaker, its failure stops nothing.
-   * @param cgroup for one that may start processes; left out: one of its own.
+   * Runs one notification in the caller's queue slot. As in Pacemaker, its failure stops nothing.
+   * @param cgroup for a notification that may start processes. Default: a temporary cgroup.
    */
   async notify(notice: Notice, signal: AbortSignal, cgroup?: Cgroup): Promise<void> {
     const { agent, actions, log } = this.#options;

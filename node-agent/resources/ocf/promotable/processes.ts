@@ -6,7 +6,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { type Cgroup, livingProcesses, tolerating } from '../../../system/index.ts';
 import type { Memory } from './memory.ts';
 
-/** How often to look for processes that were forked while the others were moved. */
+/** The number of scans for processes that were forked while the others were moved. */
 const PASSES = 20;
 const GONE = ['ENOENT', 'ESRCH'];
 
@@ -21,7 +21,7 @@ export class Processes {
     this.#memory = memory;
   }
 
-  /** Where they are, and where actions run that may start more. */
+  /** The cgroup that holds the processes, and in which actions run that may start more. */
   get cgroup(): Cgroup {
     const { leased } = this.#memory.now;
     const cgroup = leased === null ? this.#own : this.#cgroupAt(leased);
@@ -38,13 +38,13 @@ export class Processes {
     return this.#memory.now.hadProcesses && !this.exist;
   }
 
-  /** Noted first, so that an agent that starts in between finds them in either place. */
+  /** Moves the processes to the lease's cgroup. Records that first, so that a restarted agent checks both cgroups. */
   putUnder(lease: Cgroup): void {
     this.#memory.change({ leased: lease.path });
     this.#own.moveTo(this.cgroup);
   }
 
-  /** Only when no promoted process is among them. */
+  /** Moves the processes back to the instance's cgroup. Call only if none of them is promoted. */
   takeBack(): void {
     if (this.#memory.now.leased === null) return;
     this.#own.create();
@@ -57,7 +57,7 @@ export class Processes {
     return (await Promise.all([this.cgroup.kill(), this.#own.kill()])).every(Boolean);
   }
 
-  /** Moves in the process that the file names, with its descendants. Whoever may write the file can so name only processes of their own. */
+  /** Adopts the process in the pid file with its descendants, but only if it belongs to the file's owner. */
   capture(pidFile: string): void {
     const owner = (path: string) => tolerating(GONE, () => statSync(path).uid, undefined);
     const pid = Number.parseInt(

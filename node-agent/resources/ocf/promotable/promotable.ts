@@ -27,7 +27,7 @@ import { type Agent, agentOf } from './agent.ts';
 import type { Instance } from './instance.ts';
 import type { Promotion, PromotionContext } from './instances.ts';
 
-/** Between two monitors of an instance that waits for its score, at most. In them the agent decides. */
+/** The longest monitor interval while an instance waits for its score, which the OCF agent sets in a monitor. */
 const SCORE_MONITOR_MS = 5_000;
 
 export class PromotableResource implements Resource {
@@ -46,7 +46,7 @@ export class PromotableResource implements Resource {
     this.#agent = agent;
     this.#group = group;
     this.#promotion = promotion;
-    // each action of the agent has its own time-out; these leave room for all that one step consists of
+    // each OCF action has its own timeout; these cover all actions of one step
     this.times = {
       ...ocf.times,
       startMs: Number.POSITIVE_INFINITY,
@@ -102,7 +102,7 @@ export class PromotableResource implements Resource {
     const isPromoted = instance.role === 'promoted';
     if (this.#agent.all && !isPromoted)
       return recurring ? failedProbe('it is not promoted any more') : { ...found, isStarting: true };
-    // otherwise the resource that promotes it finds the stray
+    // if there is a `promote` resource, that one detects the orphaned primary
     if (isPromoted && !this.#agent.all && !instance.isUnderLease && !this.#promotion.hasPromoter())
       return failedProbe('it runs promoted, and no group may promote it on this node');
     return found;
@@ -127,7 +127,7 @@ export class PromotableResource implements Resource {
     while (instance.role !== 'promoted') {
       this.progress = 'waits until its agent allows the promotion';
       const isAllowed = await instance.mayBePromoted(signal, pauseMs);
-      if (signal.aborted) return fail('its start was called off');
+      if (signal.aborted) return fail('its start was cancelled');
       if (isAllowed) {
         this.progress = 'is being promoted';
         const promoted = await instance.promote(signal);
@@ -145,7 +145,7 @@ export class PromotableResource implements Resource {
     return started;
   }
 
-  async stop(signal: AbortSignal, _letGo?: LetGo, why?: StopReason): Promise<Outcome> {
+  async stop(signal: AbortSignal, _release?: LetGo, why?: StopReason): Promise<Outcome> {
     return this.#instance.stop(signal, why !== 'failure');
   }
 

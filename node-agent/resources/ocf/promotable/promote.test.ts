@@ -28,7 +28,7 @@ esac`;
 const skip = noCgroups();
 const [cgroups, keeper] = skip === undefined ? [testCgroups(), keeperProgram()] : [undefined, ''];
 
-/** The wait for the coordinator's first view runs out at once. */
+/** The wait for the coordinator's first view expires at once. */
 const clock: Clock = { ...systemClock, limit: (ms) => systemClock.limit(ms === FIRST_VIEW_MS ? 0 : ms) };
 
 /** @returns a function that boots alice: her run directory is empty then, and her state directory is as it was. */
@@ -57,7 +57,7 @@ async function boot(root: string) {
     const files = machine.filesOf(group);
     return { ...files, durable: { ...files.durable, write: (text) => (written = files.durable.write(text)) } };
   };
-  /** What the coordinator answers to each report. Undefined: it is away. */
+  /** The coordinator's reply to each report. Undefined: it is unreachable. */
   let answer: { readonly bob: Role; readonly replication?: RoleView['replication'] } | undefined;
   const instances = new Instances({
     node: 'alice',

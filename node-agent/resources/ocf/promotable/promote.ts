@@ -74,7 +74,7 @@ export class PromoteResource implements Resource {
   async #probe({ recurring, signal }: ProbeOptions): Promise<Probe> {
     const instance = this.#instance;
     if (instance !== undefined && (await instance.isPromoted(signal))) {
-      // only under a lease is a probe recurring: this takes over an instance that was promoted before
+      // probes recur only under a lease, so this adopts an instance that is already promoted
       if (recurring) instance.processes.putUnder(this.#cgroup);
       this.outside = instance.isOutside;
       return { state: 'running' };
@@ -92,7 +92,7 @@ export class PromoteResource implements Resource {
     return outcome;
   }
 
-  stop(signal: AbortSignal, _letGo?: LetGo, why?: StopReason): Promise<Outcome> {
+  stop(signal: AbortSignal, _release?: LetGo, why?: StopReason): Promise<Outcome> {
     return this.#end((instance) => instance.demote(signal, why !== 'failure')).catch(failure);
   }
 

@@ -1,4 +1,4 @@
-/** Runs the agent's actions on an instance, within the turn of the caller, and keeps the result of the last monitor. */
+/** Runs OCF actions on an instance, in the caller's queue slot, and keeps the result of the last monitor. */
 
 import type { Role } from '../../../../schemas/wire/roles.ts';
 import type { Cgroup, Clock } from '../../../system/index.ts';
@@ -65,7 +65,7 @@ export class Runner {
     return actions.patient(() => agent().ocf.act({ action, cgroup, timeoutMs, signal, environment }));
   }
 
-  /** @param isDemoted just now; some agents stop the instance for that, and a start follows. */
+  /** @param isDemoted true right after a demote, for which some OCF agents stop the instance; a start follows. */
   async monitor(signal: AbortSignal, isDemoted = false): Promise<Probe> {
     const { agent, prober } = this.#options;
     const subject = {
@@ -106,7 +106,7 @@ export class Runner {
 
 /** How long a monitor waits for the first view of a session. */
 const FIRST_VIEW_MS = 2_000;
-/** Monitors in a row that may end without an exit code on a standby with data in memory. They also time out when this agent is stalled. */
+/** Consecutive monitors without exit code that an in-memory standby survives. A stalled node agent causes them too. */
 const TOLERATED_UNANSWERED = 2;
 
 const ROLE_BY_CODE: Readonly<Record<number, Role>> = {
@@ -127,26 +127,26 @@ interface Subject extends Pick<RunnerOptions, 'memory' | 'actions' | 'clock'> {
 }
 
 /**
- * Runs it within the turn of the caller, and notes the role. A monitor that fails leaves the role as it was, unless no process is left.
- * @param mayLinger processes of a server that was just stopped may still be ending.
+ * Runs a monitor and records the role. A failed monitor leaves the role unchanged, unless no process is left.
+ * @param mayLinger processes of a server that was just stopped may still be exiting.
  */
 async function monitor(subject: Subject, signal: AbortSignal, mayLinger: boolean): Promise<Probe> {
   const { agent, memory, processes, clock, unanswered } = subject;
-  const patienceMs = Math.ceil(agent.ocf.times.monitorMs / 4);
+  const waitMs = Math.ceil(agent.ocf.times.monitorMs / 4);
   if (memory.now.view === null)
-    await memory.until(({ view }) => view !== null, clock.limit(Math.min(FIRST_VIEW_MS, patienceMs)));
+    await memory.until(({ view }) => view !== null, clock.limit(Math.min(FIRST_VIEW_MS, waitMs)));
   const { role: was, view, probed } = memory.now;
   const life = view?.life ?? null;
   const begunAt = clock.bootMs();
-  // in a probe agents set their first scores, which would take a good one from a standby
+  // in a probe OCF agents set their initial scores, which would overwrite a standby's good score
   const isProbe = was === 'stopped' || probed !== life;
-  let { result, cut } = await run(subject, isProbe, patienceMs, signal);
+  let { result, cut } = await run(subject, isProbe, waitMs, signal);
   const hasFailed = cut === undefined && 'code' in result && probeBy(result, !isProbe).state === 'failed';
   if (hasFailed && was !== 'stopped' && !mayLinger && agent.driver !== undefined && processes.exist) {
-    const note = await excuse(subject);
+    const note = await recoveryNote(subject);
     if (note !== undefined && processes.exist) return { state: 'running', note };
-    // the server may have recovered between the two
-    ({ result, cut } = await run(subject, isProbe, patienceMs, signal));
+    // the server may have recovered between the monitor and the replication probe
+    ({ result, cut } = await run(subject, isProbe, waitMs, signal));
   }
   if ('code' in result) unanswered.count = 0;
   else if (cut === undefined && ++unanswered.count <= TOLERATED_UNANSWERED && (await isStandbyInMemory(subject)))
@@ -156,9 +156,9 @@ async function monitor(subject: Subject, signal: AbortSignal, mayLinger: boolean
   // heartbeat:redis starts its server as a primary
   if (role === 'promoted' && memory.now.isStarting) return failedProbe('its start was interrupted');
   const note = cut === 'unheard' ? { note: 'its agent waits for the coordinator' } : {};
-  const said: Probe = cut === undefined ? probeBy(result, !isProbe) : { state: 'running', ...note };
-  if (said.state === 'running' && agent.pidFile !== undefined && !processes.exist) processes.capture(agent.pidFile);
-  const found = withProcesses(said, processes, mayLinger);
+  const reported: Probe = cut === undefined ? probeBy(result, !isProbe) : { state: 'running', ...note };
+  if (reported.state === 'running' && agent.pidFile !== undefined && !processes.exist) processes.capture(agent.pidFile);
+  const found = withProcesses(reported, processes, mayLinger);
   if (found.state === 'running' && role === 'promoted' && was === 'promoted') subject.prober.monitored(begunAt);
   if (found.state === 'running')
     memory.change({
@@ -175,7 +175,7 @@ async function monitor(subject: Subject, signal: AbortSignal, mayLinger: boolean
 }
 
 /** @returns why a restart would only delay the server's own recovery. */
-async function excuse({ agent, memory, prober }: Subject): Promise<string | undefined> {
+async function recoveryNote({ agent, memory, prober }: Subject): Promise<string | undefined> {
   await prober.probe();
   const kind = prober.reading.condition?.kind;
   if (kind === 'recovering' && prober.conditionMs < agent.ocf.times.startMs) return 'it is recovering from a crash';
@@ -184,7 +184,7 @@ async function excuse({ agent, memory, prober }: Subject): Promise<string | unde
   return kind === 'partitioned' && order !== undefined && order.restart !== true ? 'it has no quorum' : undefined;
 }
 
-/** True if the server itself reports that it is a standby, and a restart would end its data. */
+/** True if the server itself reports that it is a standby, and a restart would lose its data. */
 async function isStandbyInMemory({ agent, memory, processes, prober }: Subject): Promise<boolean> {
   const { role, leased, wasPromoted } = memory.now;
   const mayPromoteTakeEffect = leased !== null && wasPromoted;
@@ -194,7 +194,7 @@ async function isStandbyInMemory({ agent, memory, processes, prober }: Subject):
   return follows !== undefined && sample?.persistence === 'none' && sample.isEmpty !== true;
 }
 
-function run({ agent, memory, actions }: Subject, isProbe: boolean, patienceMs: number, signal: AbortSignal) {
+function run({ agent, memory, actions }: Subject, isProbe: boolean, waitMs: number, signal: AbortSignal) {
   const { ocf, group, all } = agent;
   const { monitorMs: timeoutMs, monitorIntervalMs } = ocf.times;
   const intervalMs = isProbe ? 0 : monitorIntervalMs;
@@ -203,24 +203,24 @@ function run({ agent, memory, actions }: Subject, isProbe: boolean, patienceMs: 
       ocf.act({ action: 'monitor', cgroup, timeoutMs, intervalMs, signal: anySignal([signal, killed]) }),
     );
   const isRoleUnknown = all && memory.now.role === 'stopped';
-  return actions.impatient(isRoleUnknown ? [] : ['unheard', 'refused'], !isProbe, act, patienceMs);
+  return actions.impatient(isRoleUnknown ? [] : ['unheard', 'refused'], !isProbe, act, waitMs);
 }
 
-function withProcesses(said: Probe, processes: Processes, mayLinger: boolean): Probe {
-  if (said.state === 'stopped')
+function withProcesses(reported: Probe, processes: Processes, mayLinger: boolean): Probe {
+  if (reported.state === 'stopped')
     return processes.exist && !mayLinger
       ? failedProbe(
           `its monitor says that it does not run, but it has processes: ${processes.cgroup.processNames().join(', ')}`,
         )
-      : said;
-  if (!processes.haveEnded) return said;
+      : reported;
+  if (!processes.haveEnded) return reported;
   // they may have been killed while the monitor ran
-  return { ...(said.state === 'failed' ? said : failedProbe('its last process ended')), ended: true };
+  return { ...(reported.state === 'failed' ? reported : failedProbe('its last process ended')), ended: true };
 }
 
-const roleBy = (answer: Answer) => ('code' in answer ? ROLE_BY_CODE[answer.code] : undefined);
+const roleBy = (result: Answer) => ('code' in result ? ROLE_BY_CODE[result.code] : undefined);
 
-function probeBy(answer: Answer, recurring: boolean): Probe {
-  if (!('code' in answer)) return { state: 'failed', severity: 'soft', ...answer };
-  return answer.code === 8 ? { state: 'running' } : monitorResult(answer, recurring);
+function probeBy(result: Answer, recurring: boolean): Probe {
+  if (!('code' in result)) return { state: 'failed', severity: 'soft', ...result };
+  return result.code === 8 ? { state: 'running' } : monitorResult(result, recurring);
 }

@@ -1,6 +1,6 @@
 /**
- * When an instance may start. A primary that has crashed waits, however long, until no standby follows it any more: Redis comes back with old data or
- * none, and as a primary for a moment, and its replicas would drop theirs.
+ * Decides when an instance may start. A crashed primary waits indefinitely until no standby follows it: Redis restarts
+ * briefly as a primary, with stale data or none, and its replicas would discard theirs.
  */
 
 import { namesText } from '../../../../schemas/phrases.ts';
@@ -10,7 +10,7 @@ import type { Outcome } from '../../resource.ts';
 import type { Agent } from './agent.ts';
 import type { Memory, Remembered } from './memory.ts';
 
-/** How long a standby that has booted waits for the coordinator before it starts by the view that its node has stored. */
+/** How long a rebooted standby waits for the coordinator before it starts from the stored view. */
 export const FIRST_VIEW_MS = 3_000;
 
 interface Starting {
@@ -106,7 +106,7 @@ function startHold(
   if (followers?.length === 0 || !wasPromoted) return undefined;
   if (followers !== undefined)
     return `was the primary, and waits until it is no longer followed by ${namesText(followers)}`;
-  // an older coordinator has no standby detached, so one of them has to be promoted first
+  // an older coordinator does not detach standbys, so one of them must be promoted first
   const scoreOf = (other: string) =>
     view.attributes.find((one) => one.node === other && one.name === scoreName(resource))?.value;
   const hasSuccessor = view.instances.some((one) => one.role !== 'stopped' && allowsPromotion(scoreOf(one.node)));

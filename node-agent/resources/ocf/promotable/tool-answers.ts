@@ -1,4 +1,4 @@
-/** Answers the calls that the agent of one instance makes, and gives its actions the environment that leads the calls here. */
+/** Handles the tool calls of one instance's OCF agent, and provides the environment that routes them here. */
 import type { InstanceRole, Stamp } from '../../../../schemas/wire/roles.ts';
 import type { Log } from '../../../system/index.ts';
 import { BASE_ENVIRONMENT } from '../agents.ts';
@@ -7,7 +7,7 @@ import type { Call, Said } from './calls.ts';
 import type { Memory } from './memory.ts';
 import { requestOf } from './tools.ts';
 
-/** That of Pacemaker 2.1.5, by which agents choose the options of the tools. */
+/** The CRM feature set of Pacemaker 2.1.5. OCF agents choose tool options by it. */
 const FEATURE_SET = '3.16.2';
 /** Pacemaker's CRM_EX_UNIMPLEMENT_FEATURE. */
 const UNSUPPORTED = 3;
@@ -22,7 +22,7 @@ const NOT_WRITTEN: Readonly<Record<Exclude<Written, 'written'>, string>> = {
 export interface Caller {
   /** Fires when the action has ended. */
   readonly ended: AbortSignal;
-  /** A recurring monitor writes the same again and again. */
+  /** True for a recurring monitor, which repeats the same writes. */
   readonly isMonitor: boolean;
   /** Settles as the promise does; the action may be cut short meanwhile. */
   waitFor<T>(coordinator: Promise<T>): Promise<T>;
@@ -50,7 +50,7 @@ export class ToolAnswers {
     this.#options = options;
   }
 
-  /** By the last view, with the role that this one has now. */
+  /** The instances in the last view, with this instance's current role. */
   get instances(): InstanceRole[] {
     const { node, memory } = this.#options;
     const { view, role } = memory.now;
@@ -67,7 +67,7 @@ export class ToolAnswers {
       OCF_RESKEY_crm_feature_set: FEATURE_SET,
       PATH: `${tools}:${BASE_ENVIRONMENT.PATH}`,
       HA_SBIN_DIR: tools,
-      // the agents' shell functions run crm_mon by it, with syntax that only bash has
+      // the OCF shell functions run crm_mon through $SHELL, with bash-only syntax
       SHELL: '/bin/bash',
       HOLDFAST_CALLS: calls,
       HOLDFAST_SEEN: view === null ? '' : `${view.version} ${view.life}`,
@@ -106,7 +106,7 @@ export class ToolAnswers {
     }
   }
 
-  /** Also in the log, because agents throw away what the tools say. */
+  /** Also logs the error, because OCF agents discard the tools' output. */
   #failed({ tool, args }: Call, code: number, why: string): Said {
     const problem = `${[tool, ...args].join(' ').slice(0, 300)}: ${why}`;
     if (problem !== this.#lastProblem) this.#options.log.warn(`${this.#options.resource().id}: ${problem}`);

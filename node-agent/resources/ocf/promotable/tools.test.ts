@@ -65,13 +65,13 @@ async function alice(t: TestContext) {
   return { sh, store, pending, actions, file };
 }
 
-test('what an agent writes about its own node it reads at once, also without the coordinator', async (t) => {
+test('an OCF agent reads its own node’s writes at once, even without the coordinator', async (t) => {
   const { sh, file } = await alice(t);
-  const said = await sh(`crm_master -G -q 2>/dev/null; echo $?
+  const output = await sh(`crm_master -G -q 2>/dev/null; echo $?
     $HA_SBIN_DIR/crm_attribute -p -v -INFINITY; crm_master --lifetime forever --quiet --get-value
     attrd_updater --private --name nodes --update 'alice bob'; attrd_updater --name nodes --query
     attrd_updater -n nodes -D; crm_attribute -N ALICE -l reboot -n nodes -d none -q`);
-  equal(said, '105\n-INFINITY\nname="nodes" host="alice" value="alice bob"\nnone\n');
+  equal(output, '105\n-INFINITY\nname="nodes" host="alice" value="alice bob"\nnone\n');
   equal(new Memory(file, FIRST).now.pending.length, 2, 'the next agent has them, each attribute once');
 });
 
@@ -93,16 +93,16 @@ test('a write about another node returns when it is stored, and fails when it is
     ['STREAMING|SYNC', false, '0\nSTREAMING|SYNC\n'],
     ['DISCONNECT', true, '1\nSTREAMING|SYNC\n'],
   ] as const) {
-    const said = actions.patient(() =>
+    const output = actions.patient(() =>
       sh(`crm_attribute -N bob -n s -v '${value}' 2>/dev/null; echo $?; crm_attribute -N bob -n s -q`),
     );
     ok(await pending());
     store(isRefused);
-    equal(await said, expected);
+    equal(await output, expected);
   }
 });
 
-test('without the coordinator a monitor gets past neither such a write nor a later read of it', async (t) => {
+test('without the coordinator, a monitor is killed at a write about another node or a later read of it', async (t) => {
   const { sh, actions } = await alice(t);
   for (const call of ['crm_attribute -N bob -n s -v DISCONNECT', 'crm_attribute -N bob -n s -G']) {
     const ended = await actions.impatient(['unheard'], true, (killed) => sh(`${call}; echo went on`, killed), 20);
@@ -111,19 +111,19 @@ test('without the coordinator a monitor gets past neither such a write nor a lat
 });
 
 test('agents find the nodes and the promoted instance as they search for them', async (t) => {
-  const said = await (await alice(t)).sh(
+  const output = await (await alice(t)).sh(
     'pacemakerd -$; crm_node -n; crm_node --partition; crm_mon -1 --output-as=xml',
   );
-  match(said, /^Pacemaker 2\S+\nalice\nalice bob\n/);
-  match(said, /<node name="bob" .* online="true"/);
-  match(said, /<resource id="pg" .* role="Promoted".* active="true".* orphaned="false".* failed="false"/);
+  match(output, /^Pacemaker 2\S+\nalice\nalice bob\n/);
+  match(output, /<node name="bob" .* online="true"/);
+  match(output, /<resource id="pg" .* role="Promoted".* active="true".* orphaned="false".* failed="false"/);
 });
 
-test('a call that is not supported fails, and says which it was', async (t) => {
-  const said = await (await alice(t)).sh(`crm_failcount -G; echo $?; crm_mon -1; echo $?; crm_master --what; echo $?
+test('an unsupported call fails, and the error quotes it', async (t) => {
+  const output = await (await alice(t)).sh(`crm_failcount -G; echo $?; crm_mon -1; echo $?; crm_master --what; echo $?
     crm_master -v '1;x'; echo $?; crm_master -v '1
 2'; echo $?`);
-  match(said, /^3\n3\n3\n3\n64\nocf-exit-reason:crm_failcount -G: Holdfast does not answer this call\n/);
+  match(output, /^3\n3\n3\n3\n64\nocf-exit-reason:crm_failcount -G: Holdfast does not answer this call\n/);
 });
 
 /** The request of a call on alice. A read is shown with its answer to the value 7. */
@@ -225,7 +225,7 @@ test('each form of call by the agents of resource-agents 4.16 and PAF 2.3 is ans
     match(parsed(`crm_mon ${options}`) ?? '', /^<pacemaker-result>/);
 });
 
-test('no value that means something to a shell comes from another node', () => {
+test('attribute values that are unsafe in a shell are refused', () => {
   const passes = (value: string) => attributeValueSchema.safeParse(value).success;
   const good = ['-INFINITY', '1000', 'HS:sync', 'STREAMING|SYNC', '2#50331648', 'alice bob', 'normal (master)'];
   deepEqual(good.filter(passes), good);
@@ -250,13 +250,15 @@ test('no value that means something to a shell comes from another node', () => {
   deepEqual(bad.filter(passes), []);
 });
 
-test('a node that has missed views hears of the result, in the order of Pacemaker', () => {
+test('a node that has missed views is notified of the net change, in Pacemaker’s order', () => {
   const after = [
     { ...INSTANCES[0], role: 'promoted', since: 5 },
     { ...INSTANCES[1], role: 'stopped', since: 3 },
   ] as const;
-  const told = noticesBetween(INSTANCES, after).map(({ operation, changes }) => `${operation} ${changes[operation]}`);
-  deepEqual(told, ['demote bob', 'stop bob', 'promote alice']);
+  const notices = noticesBetween(INSTANCES, after).map(
+    ({ operation, changes }) => `${operation} ${changes[operation]}`,
+  );
+  deepEqual(notices, ['demote bob', 'stop bob', 'promote alice']);
   deepEqual(noticesBetween(after, after), []);
 });
 

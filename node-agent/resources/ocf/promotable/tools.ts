@@ -1,9 +1,9 @@
 /**
- * What an agent means by a call of one of Pacemaker's tools, and the answers that need no attribute. Options, output and exit codes follow the manual
- * pages of Pacemaker 2.1 and 3.0. Pure.
+ * Parses calls of Pacemaker's tools, and replies to those that need no attribute. Options, output and exit codes follow
+ * the manual pages of Pacemaker 2.1 and 3.0. Pure.
  *
- * Every node of the group is shown as online, also one that is lost. Agents judge only online nodes, and a primary has to mark exactly those standbys
- * that it cannot reach.
+ * Every node of the group is shown as online, even a lost one: OCF agents evaluate only online nodes, and a primary
+ * must mark exactly the standbys that it cannot reach.
  */
 import { MAX_ATTRIBUTE_LENGTH } from '../../../../schemas/limits.ts';
 import { nameSchema } from '../../../../schemas/names.ts';
@@ -42,7 +42,7 @@ const NO_SUCH = 105;
 type Options = Readonly<Record<string, string>>;
 type Given = ReadonlyMap<string, string>;
 
-const OF_ATTRIBUTES: Options = {
+const ATTRIBUTE_OPTIONS: Options = {
   name: 'n=',
   node: 'N=',
   lifetime: 'l=',
@@ -64,8 +64,8 @@ const OF_ATTRIBUTES: Options = {
 
 const TOOLS: Readonly<Record<string, readonly [Options, (given: Given, situation: Situation) => Request | undefined]>> =
   {
-    crm_attribute: [{ ...OF_ATTRIBUTES, promotion: 'p?' }, crmAttribute], // mutant: promotion/optional-resource
-    crm_master: [OF_ATTRIBUTES, crmMaster],
+    crm_attribute: [{ ...ATTRIBUTE_OPTIONS, promotion: 'p?' }, crmAttribute], // mutant: promotion/optional-resource
+    crm_master: [ATTRIBUTE_OPTIONS, crmMaster],
     attrd_updater: [
       {
         name: 'n=',
@@ -87,7 +87,7 @@ const TOOLS: Readonly<Record<string, readonly [Options, (given: Given, situation
     crm_resource: [{ resource: 'r=', node: 'N=', meta: 'm', 'get-parameter': 'g=', ban: 'B', quiet: 'Q' }, crmResource],
     // the agents' shell functions hand this to crm_mon
     cibadmin: [{ query: 'Q' }, (given) => (given.has('query') ? answered('<cib/>') : undefined)],
-    // by this the agents decide to ask crm_node for the name of the node
+    // this version makes OCF agents get the node name from crm_node
     pacemakerd: [{ version: '$' }, (given) => (given.has('version') ? answered('Pacemaker 2.1.5') : undefined)],
   };
 

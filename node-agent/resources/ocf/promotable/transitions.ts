@@ -1,4 +1,4 @@
-/** The start, promotion and stop of an instance. Each runs within the turn of its caller; demoter.ts has the demotion. */
+/** The start, promotion and stop of an instance. Each runs in its caller's queue slot. For demotion see demoter.ts. */
 import type { InstanceRole } from '../../../../schemas/wire/roles.ts';
 import type { Clock } from '../../../system/index.ts';
 import { anySignal } from '../../../system/index.ts';
@@ -23,7 +23,7 @@ export interface Parts {
   readonly runner: Runner;
   readonly notifier: Notifier;
   readonly prober: Prober;
-  /** By the present declaration. */
+  /** The OCF agent as currently declared. */
   readonly agent: () => Agent;
   /** The instances as the agent is shown them. */
   readonly instances: () => InstanceRole[];
@@ -43,7 +43,7 @@ export async function start(
   // after a common power cut every Galera server would join the others, and together they would lose their positions
   // mutant: promotion/stored-view
   const starting = { node, memory, agent, clock, stored: agent.all ? null : durable.found.view };
-  if (!(await awaitStart(starting, signal, onWait))) return fail('its start was called off');
+  if (!(await awaitStart(starting, signal, onWait))) return fail('its start was cancelled');
   runner.processes.takeBack();
   runner.clearFailure();
   const probed = memory.now.view?.life ?? null;
@@ -95,7 +95,7 @@ async function promote(parts: Parts, signal: AbortSignal): Promise<Outcome> {
   return fail(`after its promote: ${reason}`, result.state === 'running' ? 'soft' : 'hard');
 }
 
-/** No address leads clients here before the coordinator has stored the new timeline. */
+/** Waits until the coordinator has stored the new timeline. No address may lead clients here before that. */
 async function awaitRecord({ node, memory, prober }: Parts, signal: AbortSignal): Promise<Outcome> {
   await prober.probe();
   const isRecorded = ({ view, role }: Remembered) =>
@@ -123,12 +123,12 @@ export async function stop(parts: Parts, signal: AbortSignal, hasFailed: boolean
   return outcome;
 }
 
-/** After its processes were killed. */
+/** Called after the instance's processes were killed. */
 export async function forceStop(parts: Parts, signal: AbortSignal): Promise<Outcome> {
   return noteStop(parts, await parts.actions.patient(() => parts.agent().ocf.forceStop(signal)));
 }
 
-/** The state of an instance that follows nobody, and keeps its data when it is stopped. */
+/** The sample of a detached instance whose data survives a stop; otherwise null. */
 async function lastingSample({ memory, prober }: Parts): Promise<Remembered['lastSample']> {
   if (memory.now.role !== 'unpromoted') return null;
   await prober.probe();

@@ -5,22 +5,22 @@ import type { RunResult } from '../../../../system/index.ts';
 export interface Reading {
   readonly sample?: Sample;
   readonly condition?: Condition;
-  /** The host that a standby is set to follow; null: none. Left out where that never changes. */
+  /** The host that a standby is set to follow; null: none. Absent if that never changes. */
   readonly follows?: string | null;
 }
 
 export interface Driver {
   /** Its agent never starts the server as a primary, not even for a moment. */
   readonly startsAsStandby: boolean;
-  /** Asks the server. @param others the other nodes of the group. @throws with the reason why it cannot. */
+  /** Queries the server. @param others the other nodes of the group. @throws with the reason if the query fails. */
   probe(others: readonly string[]): Promise<Reading>;
   /** Reads the files of a server that should be down. @throws as `probe`. */
   inspect?(): Promise<Reading & { readonly isRunning: boolean }>;
-  /** Makes a standby follow nobody. Leaves a primary alone. @throws as `probe`. */
+  /** Detaches a standby from its primary. Does nothing on a primary. @throws as `probe`. */
   detach?(): Promise<void>;
-  /** Drops those of these standbys for which writes wait, and that have stalled before this position. @throws as `probe`. */
+  /** Disconnects those of `nodes` that are synchronous and have stalled before `position`. @throws as `probe`. */
   disconnect?(nodes: readonly string[], position: number): Promise<void>;
-  /** Makes a standby connect anew, if its connection has delivered nothing between the last two probes. @throws as `probe`. */
+  /** Makes a standby reconnect, if its connection has delivered nothing between the last two probes. @throws as `probe`. */
   reconnect?(): Promise<void>;
 }
 
@@ -33,8 +33,10 @@ export const PROBE_OUTPUT_BYTES = 64 * 1024;
 /** @returns the standard output. @throws unless the program has succeeded. */
 export function outputOf(program: string, { code, stdout, output, timedOut, notStarted }: RunResult): string {
   if (code === 0) return stdout;
-  const [said] = output.trim().split('\n');
-  throw new Error(notStarted ?? (timedOut ? `${program} did not answer in time` : said || `${program} has failed`));
+  const [firstLine] = output.trim().split('\n');
+  throw new Error(
+    notStarted ?? (timedOut ? `${program} did not answer in time` : firstLine || `${program} has failed`),
+  );
 }
 
 /** The lines of a text that have a name and a value. */

@@ -10,7 +10,7 @@ export MYSQL_PWD="\${CHECK_PASSWORD-$MYSQL_PASSWORD}"
 exec "$0" --batch --user="\${CHECK_USER:-\${MYSQL_USERNAME:-root}}" \${MYSQL_HOST:+-h "$MYSQL_HOST"} \${MYSQL_PORT:+-P "$MYSQL_PORT"} \\
   -e "show global status like 'wsrep%'"`;
 
-/** Of wsrep_local_state: donor, and synced. */
+/** The values of wsrep_local_state for Donor and Synced. */
 const IN_STEP = ['2', '4'];
 
 export function galera(parameter: Parameter): Driver {
@@ -41,7 +41,7 @@ export function readingOf(text: string): Reading {
       timeline: status.get('wsrep_cluster_state_uuid') || 'none',
       ...(Number.isSafeInteger(position) && position >= 0 && { position }),
     },
-    // one that is `Disconnected` has left for good, and only a restart helps
+    // a `Disconnected` member has left permanently, and needs a restart
     ...(status.get('wsrep_cluster_status') === 'non-Primary' && { condition: { kind: 'partitioned' } }),
   };
 }

@@ -12,7 +12,7 @@ import { type Driver, outputOf, type Parameter, PROBE_OUTPUT_BYTES, type Reading
 
 interface Server {
   readonly dataDirectory: string;
-  /** Where its programs may be, the best place first. */
+  /** Directories that may contain its programs, in order of preference. */
   readonly directories: readonly string[];
   /** libpq's variables. */
   readonly connection: Readonly<Record<string, string>>;
@@ -22,7 +22,7 @@ interface Server {
   crashed(state: number): Condition | undefined;
 }
 
-/** Of `DBState` (src/include/catalog/pg_control.h): shut down; and shutting down, in crash recovery, in production. */
+/** `DBState` values (src/include/catalog/pg_control.h): shut down; shutting down, in crash recovery, in production. */
 const SHUT_DOWN = 1;
 const AS_PRIMARY = [3, 4, 6];
 /** pg_isready's exit code while the server refuses connections. */
@@ -101,11 +101,11 @@ type State = z.infer<typeof stateSchema>;
 class Postgres implements Driver {
   readonly startsAsStandby = true;
   readonly #server: Server;
-  /** By the last probe of the primary: its state, the standbys that may confirm a commit, and those that had not advanced since the one before. */
+  /** From the primary's last probe: its state, the standbys that may confirm a commit, and the stalled senders. */
   #last:
     | { readonly state: State; readonly synchronous: string[] | undefined; readonly stalled: State['senders'] }
     | undefined;
-  /** By the last probe: the WAL receiver, and whether it had not advanced since the one before. */
+  /** From the last probe: the WAL receiver, and whether it had stalled since the previous probe. */
   #receiver: { readonly pid: number; readonly position: number; readonly isStalled: boolean } | undefined;
 
   constructor(server: Server) {
@@ -115,10 +115,10 @@ class Postgres implements Driver {
   async probe(others: readonly string[]): Promise<Reading> {
     const before = this.#receiver;
     this.#receiver = undefined;
-    const answer = await this.#psql(STATE);
-    if (answer.code !== 0 && !answer.timedOut && (await this.#isRecovering()))
+    const result = await this.#psql(STATE);
+    if (result.code !== 0 && !result.timedOut && (await this.#isRecovering()))
       return { condition: { kind: 'recovering' } };
-    const state = stateSchema.parse(parseJson(outputOf('psql', answer)));
+    const state = stateSchema.parse(parseJson(outputOf('psql', result)));
     const sample = { timeline: (await this.#control()).timeline, persistence: 'crash' } as const;
     const { position, receiver: pid } = state;
     if (pid !== null)
@@ -183,7 +183,7 @@ class Postgres implements Driver {
     return others.filter((node) => words.includes('*') || words.includes(node));
   }
 
-  /** The identifier of the cluster with the newest timeline of which there is a segment; and what pg_control says at fixed offsets. */
+  /** Reads pg_control at fixed offsets. `timeline` is the system identifier and the newest timeline in pg_wal. */
   async #control(): Promise<{ timeline: string; state: number; checkpoint: number }> {
     const { dataDirectory } = this.#server;
     const bytes = await readFile(join(dataDirectory, 'global/pg_control'));
@@ -210,7 +210,7 @@ class Postgres implements Driver {
     return this.#run('psql', ['--no-psqlrc', '--no-password', '--no-align', '--tuples-only', '--command', sql]);
   }
 
-  /** As the owner of the data, whom the server trusts as it trusts the agent. */
+  /** Runs a program as the owner of the data, whom the server trusts as it trusts the OCF agent. */
   async #run(program: string, args: readonly string[]) {
     const { dataDirectory, directories, connection } = this.#server;
     const { uid, gid } = await stat(dataDirectory);

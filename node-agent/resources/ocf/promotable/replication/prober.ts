@@ -13,7 +13,7 @@ import type { Notifier } from '../notifier.ts';
 import type { Reading } from './driver.ts';
 import { type HealthyRun, healthBy, spanMs, withMonitor, withProbe } from './health.ts';
 
-/** Between two attempts to make a standby follow the primary. */
+/** The interval between attempts to make a standby follow the primary. */
 const REPAIR_MS = 30_000;
 
 /** For how long a probe has to fail before that is reported. Until then a failover waits for the position of this instance. */
@@ -37,28 +37,28 @@ export interface ProberOptions {
 
 interface Probed extends Reading {
   readonly error?: string;
-  /** When it began, with which view, and in which phase of the instance. */
+  /** The time, view and instance phase at which the probe began. */
   readonly at: number;
   readonly seen?: Stamp;
   readonly phase?: string;
 }
 
-/** A reading says nothing of an instance that has been started, stopped, promoted or demoted since. */
+/** A reading is invalid once the instance has been started, stopped, promoted or demoted. */
 const phaseOf = ({ run, role }: Remembered) => `${run} ${role === 'promoting' ? 'unpromoted' : role}`;
 
 export class Prober {
   readonly #options: ProberOptions;
   #probed: Probed;
   #healthy: HealthyRun | undefined;
-  /** Since when no probe has found the link up, and since when each has found the same condition. */
+  /** When the link was first found down, and when the current condition was first found. */
   #downSince: number | undefined;
   #conditionSince = 0;
-  /** When the first of the probes began that have failed in a row, and whether that is long enough ago. */
+  /** When the consecutive probe failures began, and whether they have outlasted the grace period. */
   #failure: { readonly since: number; readonly isLasting: boolean } | undefined;
   #detached: number | undefined;
   #repairedAt = Number.NEGATIVE_INFINITY;
   #reconnectedAt = Number.NEGATIVE_INFINITY;
-  /** In the view with which the last probe began. */
+  /** The primary in the view with which the last probe began. */
   #primary: string | undefined;
   #last: Promise<void> = Promise.resolve();
   #isQueued = false;
@@ -130,7 +130,7 @@ export class Prober {
     return this.#last;
   }
 
-  /** The agent's monitor, which began then, has found it promoted. While the probe fails, that shows the primary to be healthy. */
+  /** Records that a monitor begun `at` found the instance promoted. While probes fail, that proves it healthy. */
   monitored(at: number): void {
     if (this.#probed.error !== undefined) this.#healthy = withMonitor(this.#healthy, at);
   }
@@ -143,7 +143,7 @@ export class Prober {
     const { memory, clock, transition, onChange } = this.#options;
     if (transition() === 'demote') return;
     const { view } = memory.now;
-    const [at, phase, before] = [clock.bootMs(), phaseOf(memory.now), this.#news()];
+    const [at, phase, before] = [clock.bootMs(), phaseOf(memory.now), this.#urgentState()];
     // first, so that the position is final
     const isDetached = view?.replication?.detach === true && (await this.#detach());
     const reading = await this.#read()
@@ -151,8 +151,8 @@ export class Prober {
       .catch((error: unknown) => ({ error: textOf(error).slice(0, MAX_REPLICATION_TEXT) }));
     if (phase !== phaseOf(memory.now) || transition() === 'demote') return;
     if (isDetached && orderIn(view) === orderIn(memory.now.view)) this.#detached = view?.replication?.poll;
-    this.#note({ ...reading, at, phase, ...(view && { seen: { life: view.life, version: view.version } }) });
-    if (!isDeepStrictEqual(before, this.#news())) onChange();
+    this.#record({ ...reading, at, phase, ...(view && { seen: { life: view.life, version: view.version } }) });
+    if (!isDeepStrictEqual(before, this.#urgentState())) onChange();
     await this.#reconnect(view);
     await this.#repair();
   }
@@ -167,7 +167,7 @@ export class Prober {
     return driver.probe((view?.instances ?? []).map((one) => one.node).filter((one) => one !== node));
   }
 
-  #note(probed: Probed): void {
+  #record(probed: Probed): void {
     const { sample, condition, at } = probed;
     const { role, demotion } = this.#options.memory.now;
     if (condition?.kind !== this.#probed.condition?.kind) this.#conditionSince = at;
@@ -182,8 +182,8 @@ export class Prober {
     this.#probed = probed;
   }
 
-  /** What the coordinator must not wait for until the next regular report. */
-  #news(): unknown {
+  /** The values whose change must be reported at once, before the next regular report. */
+  #urgentState(): unknown {
     const { poll = 0, isWatching, detach } = this.#options.memory.now.view?.replication ?? {};
     const { sample, condition, error, seen } = this.#reported;
     const position = isWatching === true || detach === true ? sample?.position : undefined;
@@ -191,7 +191,7 @@ export class Prober {
     return [sample?.link, sample?.timeline, sample?.synchronous, position, condition, error, answered, this.#detached];
   }
 
-  /** @returns true if the instance is certain to follow nobody. */
+  /** @returns true if the instance certainly follows no primary. */
   async #detach(): Promise<boolean> {
     const { memory, notifier, agent, transition, hasProcesses, log } = this.#options;
     const { driver } = agent();
@@ -232,14 +232,14 @@ export class Prober {
     if (mark !== undefined) return agent().driver?.disconnect?.(stale, mark.position);
     const { follows } = this.reading;
     const primary = memory.now.view?.instances.find(({ role }) => role === 'promoted')?.node;
-    const isMisled = stale.includes(node) && follows !== undefined && follows !== primary;
-    if (!isMisled || !notifier.isSettled || clock.bootMs() - this.#repairedAt < REPAIR_MS) return;
+    const followsWrongHost = stale.includes(node) && follows !== undefined && follows !== primary;
+    if (!followsWrongHost || !notifier.isSettled || clock.bootMs() - this.#repairedAt < REPAIR_MS) return;
     this.#repairedAt = clock.bootMs();
     notifier.repeatPromotion();
   }
 }
 
-/** One value that does not fit would make the coordinator refuse the whole report, with its renewals. */
+/** Validates a reading. One invalid value would make the coordinator refuse the whole report, with its renewals. */
 function checked(reading: Reading): Reading {
   const { sample, condition } = reading;
   const [issue] = (sample && sampleSchema.safeParse(sample).error?.issues) ?? [];
@@ -248,7 +248,7 @@ function checked(reading: Reading): Reading {
   return condition === undefined || fits ? reading : { ...reading, condition: { kind: condition.kind } };
 }
 
-/** Changes when the coordinator asks for a new probe, or for another pace. */
+/** Changes when the coordinator requests a new probe or a different probe interval. */
 function orderIn(view: RoleView | null): string {
   const { poll, detach, isWatching } = view?.replication ?? {};
   return [view?.life, poll, detach, isWatching].join();

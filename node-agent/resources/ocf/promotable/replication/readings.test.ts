@@ -148,7 +148,7 @@ function probedUntil(until: number): HealthyRun {
   return run;
 }
 
-test('where Redis has no CONFIG, its file says whether it saves', () => {
+test('if Redis has no CONFIG command, persistence is read from its file', () => {
   const refused = REPLICA.replace(/save\n.*\n/, "ERR unknown command 'CONFIG'\n");
   const persistence = (config: string) => redisReading(refused, config).sample?.persistence;
   deepEqual(['', 'save 60 1\n', 'save 60 1\r\nsave ""\r\n'].map(persistence), ['stop', 'stop', 'none']);

@@ -5,31 +5,31 @@ import { readIfThere, run } from '../../../../system/index.ts';
 import { BASE_ENVIRONMENT } from '../../agents.ts';
 import { type Driver, fieldsOf, outputOf, type Parameter, PROBE_OUTPUT_BYTES, type Reading } from './driver.ts';
 
-/** The host that the agent lets a replica follow while there is no primary. */
-const NOBODY = 'no-such-master';
+/** The placeholder host that heartbeat:redis sets on a replica while there is no primary. */
+const NO_PRIMARY = 'no-such-master';
 
 export function redis(parameter: Parameter): Driver {
   const configText = async () => (await readIfThere(parameter('config'))) ?? '';
-  /** With the password that the agent uses. */
-  async function ask(commands: string): Promise<string> {
+  /** Runs redis-cli with the password that the OCF agent uses. */
+  async function query(commands: string): Promise<string> {
     const password = settingIn(await configText(), 'requirepass');
-    const answer = await run([parameter('client_bin'), '-s', join(parameter('rundir'), parameter('socket_name'))], {
+    const reply = await run([parameter('client_bin'), '-s', join(parameter('rundir'), parameter('socket_name'))], {
       env: { ...BASE_ENVIRONMENT, ...(password && { REDISCLI_AUTH: password }) },
       input: commands,
       timeoutMs: REPLICATION_PROBE_TIMEOUT_MS,
       stdoutLimit: PROBE_OUTPUT_BYTES,
     });
     // it reports a failed connection on standard error, and succeeds
-    return outputOf('redis-cli', answer) || answer.output;
+    return outputOf('redis-cli', reply) || reply.output;
   }
   return {
     startsAsStandby: false,
-    probe: async () => readingOf(await ask('INFO\nCONFIG GET save\n'), await configText()),
+    probe: async () => readingOf(await query('INFO\nCONFIG GET save\n'), await configText()),
     async detach() {
-      const { follows } = sourceIn(infoOf(await ask('INFO\n')));
+      const { follows } = sourceIn(infoOf(await query('INFO\n')));
       if (follows === undefined || follows === null) return;
-      const answer = (await ask(`SLAVEOF ${NOBODY} ${Number(parameter('port'))}\n`)).trim();
-      if (!answer.startsWith('OK')) throw new Error(answer);
+      const reply = (await query(`SLAVEOF ${NO_PRIMARY} ${Number(parameter('port'))}\n`)).trim();
+      if (!reply.startsWith('OK')) throw new Error(reply);
     },
   };
 }
@@ -46,11 +46,11 @@ function infoOf(text: string): ReadonlyMap<string, string> {
 }
 
 function sourceIn(info: ReadonlyMap<string, string>): Pick<Reading, 'follows'> {
-  const host = info.get('master_host') ?? NOBODY;
-  return info.get('role') === 'slave' ? { follows: host === NOBODY ? null : host } : {};
+  const host = info.get('master_host') ?? NO_PRIMARY;
+  return info.get('role') === 'slave' ? { follows: host === NO_PRIMARY ? null : host } : {};
 }
 
-/** @param text the answers to INFO and CONFIG GET save. @param config counts where CONFIG is renamed or denied. */
+/** @param text the replies to INFO and CONFIG GET save. @param config the fallback if CONFIG is renamed or denied. */
 export function readingOf(text: string, config = ''): Reading {
   const info = infoOf(text);
   const timeline = info.get('master_replid') ?? '';

@@ -29,7 +29,7 @@ const printedSchema = z.strictObject({
     .optional(),
 });
 
-/** @param own Holdfast's driver for this agent. Its positions do not compare with those of the script, so only what needs none is kept. */
+/** @param own the built-in driver. Its positions are not comparable, so only its position-free methods are used. */
 export function script(name: string, scripts: Scripts | undefined, group: GroupCgroup, own?: Driver): Driver {
   async function probe(): Promise<Reading> {
     const found = scripts?.find(name) ?? { problem: 'this agent has no scripts to run' };
