@@ -148,9 +148,9 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
   }
 
   protected async runProbe({ recurring, signal }: ProbeOptions): Promise<Probe> {
-    const { monitorMs, monitorIntervalMs } = this.times;
+    const intervalMs = recurring ? this.times.monitorIntervalMs : 0;
     const ended = await this.#group.operate((cgroup) =>
-      this.#run('monitor', cgroup, monitorMs, signal, recurring ? monitorIntervalMs : 0),
+      this.act({ action: 'monitor', cgroup, timeoutMs: this.times.monitorMs, signal, intervalMs }),
     );
     const result: Probe =
       'code' in ended ? monitorResult(ended, recurring) : { state: 'failed', severity: 'soft', ...ended };
@@ -200,7 +200,7 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
     await this.#stopping?.answer;
     this.#cgroup.create();
     this.#footprint = 'unknown';
-    const ended = await this.#run('start', this.#cgroup, this.times.startMs, signal);
+    const ended = await this.act({ action: 'start', cgroup: this.#cgroup, timeoutMs: this.times.startMs, signal });
     if (!('code' in ended)) return { ok: false, severity: 'soft', ...ended };
     const outcome = startOutcome(ended);
     this.#hasProcesses = outcome.ok && this.#cgroup.populated();
@@ -253,7 +253,8 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
   /** @returns why the resource does not count as gone; undefined: it is gone. */
   async #leftAfterStop(signal: AbortSignal): Promise<string | undefined> {
     // runs in the stop cgroup, which a guard that is still fencing the group does not kill
-    const monitor = (cgroup: Cgroup) => this.#run('monitor', cgroup, this.times.monitorMs, signal);
+    const monitor = (cgroup: Cgroup) =>
+      this.act({ action: 'monitor', cgroup, timeoutMs: this.times.monitorMs, signal });
     const ended = await this.#group.stops(this.id).operate(monitor);
     if (!('code' in ended)) return ended.reason;
     const mayBeOutside = this.#footprint === 'outside' || this.#footprint === 'unknown';
@@ -283,7 +284,7 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
     if (!(await stops.waitEmpty(this.times.stopMs, signal)) && !(await stops.kill()))
       return { reason: `${stops.processNames().join(', ')} of an earlier stop does not end after SIGKILL` };
     return stops.operate(async (cgroup) => {
-      const answer = await this.#run('stop', cgroup, this.times.stopMs, signal);
+      const answer = await this.act({ action: 'stop', cgroup, timeoutMs: this.times.stopMs, signal });
       if (!(await cgroup.waitEmpty(ORPHAN_GRACE_MS, signal))) await cgroup.kill();
       return answer;
     });
@@ -313,25 +314,12 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
     return answer.ok ? answer.metadata : undefined;
   }
 
-  #run(
-    action: 'start' | 'stop' | 'monitor',
-    cgroup: Cgroup,
-    timeoutMs: number,
-    signal: AbortSignal,
-    intervalMs = 0,
-  ): Promise<Answer> {
-    return this.act({ action, cgroup, timeoutMs, signal, intervalMs });
-  }
-
   /** Runs one action of the OCF agent without updating the resource's state. */
   act(action: Action): Promise<Answer> {
     const { id } = this;
     const subject = { id, agent: this.#agent, params: this.declared.params, stateDirectory: this.#stateDirectory };
-    return runAction(
-      subject,
-      { ...action, environment: { ...this.#environment?.(), ...action.environment } },
-      this.#context.keeper,
-    );
+    const environment = { ...this.#environment?.(), ...action.environment };
+    return runAction(subject, { ...action, environment }, this.#context.keeper);
   }
 }
 

@@ -9,7 +9,7 @@ import {
   type RoleView,
   scoreName,
 } from '../../../../schemas/wire/roles.ts';
-import { aborted, anySignal, type Cgroup, type Log, textOf } from '../../../system/index.ts';
+import { aborted, anySignal, type Cgroup, type Clock, type Log, textOf } from '../../../system/index.ts';
 import { fail, type Outcome, type Probe } from '../../resource.ts';
 import { Actions } from './actions.ts';
 import type { Agent } from './agent.ts';
@@ -25,21 +25,27 @@ import { Prober } from './replication/prober.ts';
 import { Runner } from './runner.ts';
 import { isAnotherPromoted, type Wait } from './succession.ts';
 import { ToolAnswers } from './tool-answers.ts';
-import type { Parts } from './transitions.ts';
-import { forceStop, join, promoteAlone, start, stop } from './transitions.ts';
+import { forceStop, join, type Parts, promoteAlone, start, stop } from './transitions.ts';
 
 const OK: Outcome = { ok: true };
 const NOT_RUNNING = fail('its instance does not run here', 'hard');
 
-export interface InstanceOptions {
-  readonly group: string;
+/** The dependencies that the parts of an instance share. */
+export interface InstanceDeps {
   readonly node: string;
-  readonly machine: InstanceMachine;
+  readonly clock: Clock;
   readonly log: Log;
+  readonly memory: Memory;
+  readonly actions: Actions;
   /** The OCF agent as currently declared. */
   readonly agent: () => Agent;
-  /** Called when the result of `report` has changed. */
+  /** Called when the report has changed and should be sent to the coordinator now. */
   readonly onChange: () => void;
+}
+
+export interface InstanceOptions extends Pick<InstanceDeps, 'node' | 'log' | 'agent' | 'onChange'> {
+  readonly group: string;
+  readonly machine: InstanceMachine;
 }
 
 export class Instance {
@@ -79,8 +85,6 @@ export class Instance {
       tools,
       calls,
       attributes: this.#attributes,
-      resource: agent,
-      caller: () => actions.caller,
       onBan: () => runner.markFailed('its agent has banned it from this node'),
     });
     this.#listening = actions.inTurn(() => listen((call) => this.#answers.answer(call)));

@@ -4,27 +4,18 @@
  * all running instances were notified, because OCF agents compare their data then.
  */
 import type { InstanceRole } from '../../../../schemas/wire/roles.ts';
-import { anySignal, type Cgroup, type Log, textOf } from '../../../system/index.ts';
-import type { Actions } from './actions.ts';
-import type { Agent } from './agent.ts';
-import type { Memory, Remembered } from './memory.ts';
+import { anySignal, type Cgroup, textOf } from '../../../system/index.ts';
+import type { InstanceDeps } from './instance.ts';
+import type { Remembered } from './memory.ts';
 import { beforePromotion, type Notice, noticesBetween, variablesOf, withPromotionDue } from './notices.ts';
 
-export interface NotifierOptions {
-  readonly node: string;
-  readonly memory: Memory;
-  readonly actions: Actions;
-  readonly log: Log;
-  readonly agent: () => Agent;
-}
-
 export class Notifier {
-  readonly #options: NotifierOptions;
+  readonly #options: InstanceDeps;
   /** The running or queued notifications, and the instances that were promoted or promoting when they began. */
   #round: { readonly end: AbortController; readonly leaders: string; readonly done: Promise<void> } | undefined;
   #hasEnded = false;
 
-  constructor(options: NotifierOptions) {
+  constructor(options: InstanceDeps) {
     this.#options = options;
   }
 

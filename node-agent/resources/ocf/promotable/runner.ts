@@ -1,22 +1,16 @@
 /** Runs OCF actions on an instance, in the caller's queue slot, and keeps the result of the last monitor. */
 
 import type { Role } from '../../../../schemas/wire/roles.ts';
-import type { Cgroup, Clock } from '../../../system/index.ts';
-import { anySignal } from '../../../system/index.ts';
+import { anySignal, type Cgroup } from '../../../system/index.ts';
 import { fail, failedProbe, type Outcome, type Probe } from '../../resource.ts';
 import type { Action, Answer } from '../action.ts';
 import { monitorResult } from '../codes.ts';
-import type { Actions } from './actions.ts';
 import type { Agent } from './agent.ts';
-import type { Memory } from './memory.ts';
+import type { InstanceDeps } from './instance.ts';
 import { Processes } from './processes.ts';
 import type { Prober, Transition } from './replication/prober.ts';
 
-export interface RunnerOptions {
-  readonly memory: Memory;
-  readonly actions: Actions;
-  readonly clock: Clock;
-  readonly agent: () => Agent;
+export interface RunnerOptions extends InstanceDeps {
   readonly prober: () => Prober;
   readonly cgroupAt: (path: string) => Cgroup;
   /** The instance has failed between two monitors. */

@@ -5,19 +5,17 @@
 
 import { namesText } from '../../../../schemas/phrases.ts';
 import { allowsPromotion, type RoleView, scoreName } from '../../../../schemas/wire/roles.ts';
-import { anySignal, type Clock } from '../../../system/index.ts';
+import { anySignal } from '../../../system/index.ts';
 import type { Outcome } from '../../resource.ts';
 import type { Agent } from './agent.ts';
+import type { InstanceDeps } from './instance.ts';
 import type { Memory, Remembered } from './memory.ts';
 
 /** How long a rebooted standby waits for the coordinator before it starts from the stored view. */
 export const FIRST_VIEW_MS = 3_000;
 
-interface Starting {
-  readonly node: string;
-  readonly memory: Memory;
+interface Starting extends Pick<InstanceDeps, 'node' | 'memory' | 'clock'> {
   readonly agent: Agent;
-  readonly clock: Clock;
   readonly stored: RoleView | null;
 }
 

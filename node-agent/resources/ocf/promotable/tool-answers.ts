@@ -1,10 +1,9 @@
 /** Handles the tool calls of one instance's OCF agent, and provides the environment that routes them here. */
 import type { InstanceRole, Stamp } from '../../../../schemas/wire/roles.ts';
-import type { Log } from '../../../system/index.ts';
 import { BASE_ENVIRONMENT } from '../agents.ts';
 import type { Attributes, Written } from './attributes.ts';
 import type { Call, Said } from './calls.ts';
-import type { Memory } from './memory.ts';
+import type { InstanceDeps } from './instance.ts';
 import { requestOf } from './tools.ts';
 
 /** The CRM feature set of Pacemaker 2.1.5. OCF agents choose tool options by it. */
@@ -29,16 +28,11 @@ export interface Caller {
   onRefused(): void;
 }
 
-export interface ToolAnswersOptions {
-  readonly node: string;
-  readonly memory: Memory;
+export interface ToolAnswersOptions extends Omit<InstanceDeps, 'clock' | 'onChange'> {
   readonly attributes: Attributes;
-  readonly log: Log;
   /** Directories of the tools, and of the pipes. */
   readonly tools: string;
   readonly calls: string;
-  readonly resource: () => { readonly id: string; readonly all: boolean };
-  readonly caller: () => Caller;
   readonly onBan: () => void;
 }
 
@@ -75,9 +69,9 @@ export class ToolAnswers {
   }
 
   async answer(call: Call): Promise<Said> {
-    const { node, attributes, resource, onBan } = this.#options;
-    const caller = this.#options.caller();
-    const request = requestOf(call, { node, resource: resource().id, instances: this.instances, meta: this.#meta() });
+    const { node, attributes, agent, onBan } = this.#options;
+    const { caller } = this.#options.actions;
+    const request = requestOf(call, { node, resource: agent().id, instances: this.instances, meta: this.#meta() });
     switch (request.kind) {
       case 'answered':
         return request.said;
@@ -109,14 +103,14 @@ export class ToolAnswers {
   /** Also logs the error, because OCF agents discard the tools' output. */
   #failed({ tool, args }: Call, code: number, why: string): Said {
     const problem = `${[tool, ...args].join(' ').slice(0, 300)}: ${why}`;
-    if (problem !== this.#lastProblem) this.#options.log.warn(`${this.#options.resource().id}: ${problem}`);
+    if (problem !== this.#lastProblem) this.#options.log.warn(`${this.#options.agent().id}: ${problem}`);
     this.#lastProblem = problem;
     return { code, error: `ocf-exit-reason:${problem}` };
   }
 
   #meta(): Record<string, string> {
     const count = String(this.instances.length);
-    const promoted = this.#options.resource().all ? count : '1';
+    const promoted = this.#options.agent().all ? count : '1';
     return {
       promotable: 'true',
       notify: 'true',

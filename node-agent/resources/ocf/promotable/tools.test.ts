@@ -37,8 +37,8 @@ async function alice(t: TestContext) {
     tools,
     calls,
     onBan() {},
-    resource: () => ({ id: 'pg', all: false }),
-    caller: () => actions.caller,
+    agent: () => ({ id: 'pg', all: false }),
+    actions,
   });
   const end = await listen((call) => answers.answer(call));
   t.after(() => {

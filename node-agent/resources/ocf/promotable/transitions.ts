@@ -1,34 +1,24 @@
 /** The start, promotion and stop of an instance. Each runs in its caller's queue slot. For demotion see demoter.ts. */
 import type { InstanceRole } from '../../../../schemas/wire/roles.ts';
-import type { Clock } from '../../../system/index.ts';
 import { anySignal } from '../../../system/index.ts';
 import { fail, failedProbe, type Outcome } from '../../resource.ts';
 import { startOutcome } from '../codes.ts';
-import type { Actions } from './actions.ts';
-import type { Agent } from './agent.ts';
 import type { DurableState } from './durable.ts';
-import type { Memory, Remembered } from './memory.ts';
+import type { InstanceDeps } from './instance.ts';
+import type { Remembered } from './memory.ts';
 import { beforePromotion, listsOf } from './notices.ts';
 import type { Notifier } from './notifier.ts';
 import type { Prober } from './replication/prober.ts';
 import type { Runner } from './runner.ts';
 import { awaitStart, type Wait, whileJoinable, whileSamePrimary } from './succession.ts';
 
-export interface Parts {
-  readonly node: string;
-  readonly clock: Clock;
-  readonly memory: Memory;
+export interface Parts extends InstanceDeps {
   readonly durable: DurableState;
-  readonly actions: Actions;
   readonly runner: Runner;
   readonly notifier: Notifier;
   readonly prober: Prober;
-  /** The OCF agent as currently declared. */
-  readonly agent: () => Agent;
   /** The instances as the agent is shown them. */
   readonly instances: () => InstanceRole[];
-  /** The report to the coordinator has changed. */
-  readonly onChange: () => void;
 }
 
 /** Starts it as a standby. @param onWait called with what it waits for, and with undefined when the wait has ended. */

@@ -6,9 +6,9 @@ import { isDeepStrictEqual } from 'node:util';
 import { REPLICATION_PROBE_MS, REPLICATION_WATCH_MS } from '../../../../../schemas/limits.ts';
 import { MAX_REPLICATION_TEXT, type ReplicationReport, sampleSchema } from '../../../../../schemas/wire/replication.ts';
 import type { RoleReport, RoleView, Stamp } from '../../../../../schemas/wire/roles.ts';
-import { type Clock, type Log, type Timer, textOf } from '../../../../system/index.ts';
-import type { Agent } from '../agent.ts';
-import type { Memory, Remembered } from '../memory.ts';
+import { type Timer, textOf } from '../../../../system/index.ts';
+import type { InstanceDeps } from '../instance.ts';
+import type { Remembered } from '../memory.ts';
 import type { Notifier } from '../notifier.ts';
 import type { Reading } from './driver.ts';
 import { type HealthyRun, healthBy, spanMs, withMonitor, withProbe } from './health.ts';
@@ -22,17 +22,10 @@ const FAILURE_GRACE_MS = 2 * REPLICATION_PROBE_MS;
 /** An action of the agent that changes the role. */
 export type Transition = 'start' | 'promote' | 'demote';
 
-export interface ProberOptions {
-  readonly node: string;
-  readonly memory: Memory;
+export interface ProberOptions extends Omit<InstanceDeps, 'actions'> {
   readonly notifier: Pick<Notifier, 'isSettled' | 'calledOff' | 'repeatPromotion'>;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly agent: () => Agent;
   readonly transition: () => Transition | undefined;
   readonly hasProcesses: () => boolean;
-  /** The coordinator should get a report now. */
-  readonly onChange: () => void;
 }
 
 interface Probed extends Reading {
